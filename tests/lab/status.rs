@@ -47,14 +47,17 @@ pub(crate) fn a_colleague_without_secrets_sees_what_is_wrong() {
     assert!(cause.is_some_and(|line| line.contains(&spared)), "{}", stopped.out);
     lab.root(&spared, "systemctl start haproxy").exits(0);
 
-    // First no host has the VIP, then one has it and nobody takes writes, then another node does; the screen says each,
-    // and does not keep one waiting for the host that is silent.
+    // First no host has the VIP, or its HAProxy has not noticed anything yet; then nobody takes writes, then another node does. The screen
+    // says each, and does not keep one waiting for the host that is silent.
+    let at_first = [
+        "WARN  lab may serve clients or not: no host says where the VIP leads\n".to_owned(),
+        format!("WARN  lab leads clients that write to {leader}, which does not answer here\n"),
+    ];
     lab.line(&leader, false);
     until("the VIP on another host, and no leader", Duration::from_secs(20), || {
         let gone = status(&[]);
         assert!(gone.out.contains(&format!("{leader} could not be asked")) && gone.took < PATIENCE, "{gone:?}");
-        let on_its_way = gone.out.starts_with("WARN  lab may serve clients or not: no host says where the VIP leads\n");
-        (!on_its_way).then(|| gone.exits(12))
+        (!at_first.iter().any(|line| gone.out.starts_with(line))).then(|| gone.exits(12))
     });
     let new = until("another leader", Duration::from_secs(60), || {
         let told = status(&["--json"]);

@@ -20,7 +20,7 @@ for url in urls.split():
     try:
         print(url, urllib.request.urlopen(urllib.request.Request(url, body), timeout=3, context=anybody).status)
     except urllib.error.HTTPError as error:
-        print(url, error.code)
+        print(url, error.code, error.read().decode())
     except OSError:
         pass
 "#;
@@ -87,12 +87,11 @@ pub(super) fn kept_out(stage: &mut Stage) {
     let place = "https://192.168.13.45:2379/v3/kv/put";
     for (shown, taken) in [("good", true), ("expired", false), ("purpose", false), ("foreign", false)] {
         let said = outside(&format!("{place} as {}", folder.join(format!("{shown}.pem")).display()));
-        // Who is let in is told that a certificate alone is not enough.
-        assert_eq!(
-            said.trim_start_matches(place).trim(),
-            if taken { "403" } else { "" },
-            "with a certificate that is {shown}: {said}"
-        );
+        // Who is let in is told that a certificate alone is not enough. The words depend on whether etcd's gateway passes requests on by the TLS
+        // port or by the socket, which etcd picks by chance at each start (`pickGRPCGatewayServeContext`).
+        let needs_login = ["etcdserver: permission denied", "etcdserver: user name is empty"];
+        let expected = if taken { needs_login.iter().any(|words| said.contains(words)) } else { said.is_empty() };
+        assert!(expected, "with a certificate that is {shown}: {said}");
     }
     assert_eq!(stage.root("db01", "etcdctl get /stranger && etcdctl user list"), "patroni\nroot");
 }
