@@ -269,3 +269,14 @@ fn a_value_that_is_refused_changes_nothing() {
     untouched(&world, &before, "a parameter");
     assert_eq!(world.with(|world| world.dcs.clone()), settings);
 }
+
+/// Each time it is woken, a Patroni runs its whole loop, and its host starts an interpreter.
+#[test]
+fn only_the_patroni_that_is_waited_for_is_woken() {
+    let (bench, world) = (bench(|cluster| cluster.nodes[1].tags.clonefrom = true), Bench::installed());
+    assert_eq!(bench.run(&world).done(), ["db02/patroni/reload"]);
+    let woken: Vec<String> = world.with(|world| {
+        world.seen.iter().filter(|(_, command)| command.id == "wake").map(|(node, _)| node.to_string()).collect()
+    });
+    assert!(!woken.is_empty() && woken.iter().all(|node| node == "db02"), "{woken:?}");
+}

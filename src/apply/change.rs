@@ -130,7 +130,7 @@ impl Run<'_> {
     async fn took_over(&self, node: &NodeName) -> Result<(), ApplyError> {
         let until = "Patroni has read its file";
         let mut first = None;
-        let turns = self.poll(until, Duration::from_secs(30), async || {
+        let turns = self.poll(until, Duration::from_secs(30), Some(node), async || {
             let probes = probe::ask_one(self.context, self.fleet, &self.observation.hosts, node).await;
             let body = probes.get(node).and_then(|probe| probe.as_ref().ok()?.patroni.ok());
             let seen = body.and_then(|http| http.body.get("dcs_last_seen")).and_then(serde_json::Value::as_i64);

@@ -176,7 +176,8 @@ impl Run<'_> {
     }
 
     pub(super) async fn restart_now(&self, node: &NodeName) -> Result<(), ApplyError> {
-        let leads = self.cluster_state().await.leader.as_ref() == Some(node);
+        let leader = self.cluster_state().await.leader;
+        let leads = leader.as_ref() == Some(node);
         // Nobody waits for a replica that has much to replay. A short stop needs a checkpoint before it.
         let limit = if leads { RESTART_LIMIT } else { LONGEST_START };
         let _ = self.checkpoint(node).await;
@@ -187,21 +188,21 @@ impl Run<'_> {
             // HAProxy's checks need seconds to believe that it is back.
             return self.follow(node, None).await;
         }
-        // A synchronous standby that goes away makes commits wait until Patroni has chosen another: it is woken for that.
+        // A synchronous standby that goes away makes commits wait until the leader's Patroni has chosen another: it is woken for that.
         let restarted = async {
             tokio::select! {
                 result = restart => result.map(drop),
-                () = self.keep_awake() => Ok(()),
+                () = self.keep_awake(leader.as_ref()) => Ok(()),
             }
         };
         restarted.await
     }
 
-    /// Wakes every Patroni again and again; never ends by itself.
-    async fn keep_awake(&self) {
+    /// Wakes the leader's Patroni again and again, or all where none is known; never ends by itself.
+    async fn keep_awake(&self, leader: Option<&NodeName>) {
         loop {
             tokio::time::sleep(Duration::from_millis(150)).await;
-            self.nudge().await;
+            self.nudge(leader).await;
         }
     }
 
@@ -213,7 +214,7 @@ impl Run<'_> {
             if tokio::time::Instant::now() > until {
                 return Ok(false);
             }
-            self.nudge().await;
+            self.nudge(Some(node)).await;
             tokio::time::sleep(Duration::from_millis(200)).await;
         }
         Ok(true)
@@ -274,7 +275,7 @@ impl Run<'_> {
                     let (until, ms) = (until.clone(), millis(began.elapsed()));
                     self.events.send(Event::Waiting { until, missing: Vec::new(), ms });
                 }
-                self.nudge().await;
+                self.nudge(None).await;
                 tokio::time::sleep(Duration::from_millis(500)).await;
             }
         };

@@ -13,12 +13,10 @@ use crate::component::{self, Ends, Gate, Names, patroni};
 use crate::health::{Finding, Level, Scope};
 use crate::host::{Command, Fleet, Host, HostError};
 use crate::observe::probe::{self, Depth};
-use crate::observe::{Event, Events, Observation, RunContext, millis};
+use crate::observe::{Event, Events, Observation, RunContext, millis, pause_after};
 use crate::plan::{Action, Verb};
 use crate::verify;
 
-/// Between two questions; each takes about half a second itself.
-const POLL: Duration = Duration::from_millis(200);
 /// The least time between two requests that make Patroni run its loop at once: each costs every host such a run.
 const NUDGE: Duration = Duration::from_millis(500);
 /// How long a wait hopes that what was not well before the run gets well by what it has changed.
@@ -58,6 +56,7 @@ impl Wait<'_> {
         events
             .step("", &format!("waiting until {}", self.gate.until), async {
                 loop {
+                    let asked = Instant::now();
                     // Only where that is judged, a row is written through the VIP and PostgreSQL asked what it knows of itself. New connections
                     // between the nodes are tried along with it.
                     let findings = self.gate.findings;
@@ -118,9 +117,9 @@ impl Wait<'_> {
                     // A member whose copy has failed is seen stopped only until the next turn.
                     if self.nudge && !moves && nudged.is_none_or(|at: Instant| at.elapsed() >= NUDGE) {
                         nudged = Some(Instant::now());
-                        nudge(context, fleet, observation).await;
+                        nudge(context, fleet, observation, None).await;
                     }
-                    tokio::time::sleep(POLL).await;
+                    pause_after(asked).await;
                 }
             })
             .await
@@ -244,9 +243,9 @@ pub(super) async fn settled(
         .map(|findings| verify::fold(context.cluster, findings))
 }
 
-/// Wakes every Patroni; one that does not listen yet is no failure. The request takes out a setting that nobody has: Patroni
+/// Wakes every Patroni, or `only` one; one that does not listen yet is no failure. The request takes out a setting that nobody has: Patroni
 /// compares, writes nothing, and looks at its cluster at once (api.py, `do_PATCH_config`).
-pub(super) async fn nudge(context: &RunContext<'_>, fleet: &Fleet, observation: &Observation) {
+async fn nudge(context: &RunContext<'_>, fleet: &Fleet, observation: &Observation, only: Option<&NodeName>) {
     let cluster = context.cluster;
     let question = |host: &Host| {
         let node = cluster.node(&host.name);
@@ -257,32 +256,34 @@ pub(super) async fn nudge(context: &RunContext<'_>, fleet: &Fleet, observation: 
             .args([python, CALL.to_owned()])
             .stdin(asked.to_string())
     };
-    fleet.ask_all(question).await;
+    fleet.ask_some(|host| only.is_none_or(|name| *name == host.name).then(|| question(host))).await;
 }
 
 impl Run<'_> {
-    /// Has every Patroni look at its cluster at once.
-    pub(super) async fn nudge(&self) {
-        nudge(self.context, self.fleet, self.observation).await;
+    /// Has every Patroni, or `only` one, look at its cluster at once.
+    pub(super) async fn nudge(&self, only: Option<&NodeName>) {
+        nudge(self.context, self.fleet, self.observation, only).await;
     }
 
-    /// Asks again and again until the answer is that nothing is missing, and has every Patroni look at its cluster meanwhile.
+    /// Asks again and again until the answer is that nothing is missing, and has every Patroni, or `only` one, look at its cluster meanwhile.
     pub(super) async fn poll(
         &self,
         until: &str,
         limit: Duration,
+        only: Option<&NodeName>,
         mut ask: impl AsyncFnMut() -> Result<(), Vec<Finding>>,
     ) -> Result<(), ApplyError> {
         let began = Instant::now();
-        while let Err(missing) = ask().await {
+        loop {
+            let asked = Instant::now();
+            let Err(missing) = ask().await else { return Ok(()) };
             if began.elapsed() > limit {
                 let (until, seconds, journal) = (until.to_owned(), limit.as_secs(), String::new());
                 return Err(ApplyError::Gate { until, seconds, missing, journal });
             }
-            self.nudge().await;
-            tokio::time::sleep(Duration::from_millis(150)).await;
+            self.nudge(only).await;
+            pause_after(asked).await;
         }
-        Ok(())
     }
 }
 

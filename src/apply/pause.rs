@@ -160,7 +160,7 @@ impl Run<'_> {
                 http.body.get("pause").is_some_and(|pause| pause == true) == paused
             })
         };
-        self.poll(until, Duration::from_secs(30), async || {
+        self.poll(until, Duration::from_secs(30), None, async || {
             let mut probes = probe::ask(self.context, self.fleet, &self.observation.hosts, Depth::Health).await;
             let outside = super::gate::outside(self.context, self.observation, self.events);
             probes.retain(|name, _| !self.fleet.left_out().contains_key(name) && !outside.contains(&name));

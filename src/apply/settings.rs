@@ -31,7 +31,7 @@ impl Run<'_> {
         let title = "changing the settings in the DCS";
         self.patroni(&leader, title, "PATCH", "/config", Some(change.patch.clone()), limit).await?;
         // Members look for themselves only every `loop_wait` seconds; what they do not bear shows once they have looked.
-        self.nudge().await;
+        self.nudge(None).await;
         let patroni = ComponentName::Patroni.as_str();
         let judged = async {
             self.wait_excusing(patroni::HAS_SETTINGS, &[], patroni).await?;
@@ -55,7 +55,7 @@ impl Run<'_> {
     /// Waits until PostgreSQL on every member runs with those new parameters that it takes over as it runs.
     async fn runs_with_parameters(&self) -> Result<(), ApplyError> {
         let until = "PostgreSQL runs with the new parameters everywhere";
-        let live = self.poll(until, Duration::from_secs(30), async || {
+        let live = self.poll(until, Duration::from_secs(30), None, async || {
             let missing = self.not_live().await;
             if missing.is_empty() { Ok(()) } else { Err(missing) }
         });

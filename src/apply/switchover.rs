@@ -77,7 +77,7 @@ impl Run<'_> {
             && self.cluster_state().await.synchronous.is_empty()
             && Instant::now() < until
         {
-            self.nudge().await;
+            self.nudge(None).await;
             tokio::time::sleep(Duration::from_millis(200)).await;
         }
     }

@@ -2,19 +2,17 @@
 
 use std::collections::BTreeSet;
 use std::process::ExitCode;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use quorate::health::{Finding, Level, Verdict};
 use quorate::host::Fleet;
-use quorate::observe::{self, ObserveError, RunContext};
+use quorate::observe::{self, ObserveError, RunContext, pause_after};
 use quorate::report::table;
+use tokio::time::Instant;
 
 use super::context::Context;
 use super::failure::Failure;
 use super::run_input::RunInput;
-
-/// Between two looks of `--wait`.
-const POLL: Duration = Duration::from_millis(250);
 
 /// Options of `verify`.
 #[derive(Debug, clap::Args)]
@@ -31,11 +29,12 @@ pub(crate) fn run(context: &Context, verb: &Verify) -> Result<ExitCode, Failure>
     let until = Instant::now() + Duration::from_secs(verb.wait.unwrap_or(0));
     let look = async {
         loop {
+            let asked = Instant::now();
             // A new connection each time: a host that was down may be back.
             let findings = match ask(&run).await {
                 // Hosts that do not answer yet are what one waits for.
                 Err(ObserveError::Hosts(_)) if Instant::now() < until => {
-                    tokio::time::sleep(POLL).await;
+                    pause_after(asked).await;
                     continue;
                 }
                 told => told?,
@@ -43,7 +42,7 @@ pub(crate) fn run(context: &Context, verb: &Verify) -> Result<ExitCode, Failure>
             if Verdict::of(&findings).level() == Level::Ok || Instant::now() >= until {
                 return Ok(findings);
             }
-            tokio::time::sleep(POLL).await;
+            pause_after(asked).await;
         }
     };
     let what = if verb.wait.is_some() { "waiting until all is well" } else { "looking at all hosts" };
