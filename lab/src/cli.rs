@@ -111,6 +111,9 @@ pub(crate) struct Up {
     /// Boot this host alone and leave the others as they are; can be given several times
     #[arg(long, value_name = "NODE")]
     only: Vec<String>,
+    /// New hosts never wait for the disk; what they write may be lost if this machine crashes
+    #[arg(long)]
+    volatile: bool,
 }
 
 /// A Debian release, as written on the command line.
@@ -155,9 +158,9 @@ impl From<SuiteArgument> for Suite {
 /// Runs a command to its end.
 pub(crate) fn run(command: LabCommand) -> Result<()> {
     match command {
-        LabCommand::Up(Up { lab, suite, like, nodes, archive, only }) => {
+        LabCommand::Up(Up { lab, suite, like, nodes, archive, only, volatile }) => {
             let (suite, like) = (suite.map(Suite::from), like.map(Like::from));
-            lab::up(&UpRequest { name: lab.name, suite, like, nodes, archive, only }, &progress)?;
+            lab::up(&UpRequest { name: lab.name, suite, like, nodes, archive, only, volatile }, &progress)?;
         }
         LabCommand::Stop { lab } => lab::stop(&lab.name, &progress)?,
         LabCommand::Copy { lab, to } => lab::copy(&lab.name, &to, &progress)?,

@@ -24,12 +24,14 @@ pub(super) fn root(lab: &Lab, node: &LabNode) -> PathBuf {
     lab.node_folder(node).join("root")
 }
 
-/// Mounts the host's root, and makes it this host if it is new.
-pub(super) fn ensure(lab: &Lab, node: &LabNode) -> Result<(), Error> {
+/// Mounts the host's root if it is not, and makes it this host if it is new. On a `volatile` root, `fsync` returns at once.
+pub(super) fn ensure(lab: &Lab, node: &LabNode, volatile: bool) -> Result<(), Error> {
     let folder = lab.node_folder(node);
     let root = root(lab, node);
     if files::mounts_below(&root)?.is_empty() {
         let [upper, work] = [UPPER, "work"].map(|name| folder.join(name));
+        // It holds nothing between two mounts, but for a mark that forbids to mount a volatile layer again.
+        files::remove_folder(&work)?;
         for path in [&root, &upper, &work] {
             files::make_folder(path, 0o755)?;
         }
@@ -38,6 +40,9 @@ pub(super) fn ensure(lab: &Lab, node: &LabNode) -> Result<(), Error> {
         if lab.repository.is_some() {
             // SELinux's tools rename the policy store, a folder of the image.
             options.push_str(",redirect_dir=on");
+        }
+        if volatile {
+            options.push_str(",volatile");
         }
         let options = std::ffi::CString::new(options).unwrap_or_default();
         mount("overlay", &root, "overlay", MountFlags::empty(), options.as_c_str())

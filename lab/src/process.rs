@@ -62,7 +62,10 @@ impl Process {
 
     /// The first process of the guest that this one (its nspawn) holds: the guest's own systemd.
     pub(super) fn guest_init(self) -> Option<Self> {
-        all().find(|process| {
+        // Its children are listed, but not by every kernel.
+        let children = fs::read_to_string(format!("/proc/{0}/task/{0}/children", self.pid)).unwrap_or_default();
+        let children = children.split_whitespace().filter_map(|pid| Self::of(pid.parse().ok()?));
+        children.chain(all()).find(|process| {
             let status = fs::read_to_string(format!("/proc/{}/status", process.pid)).unwrap_or_default();
             let field = |name: &str| status.lines().find_map(|line| line.strip_prefix(name)).map(str::trim);
             let parent = field("PPid:").and_then(|value| value.parse::<i32>().ok());

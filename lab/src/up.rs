@@ -37,6 +37,8 @@ pub struct UpRequest {
     pub archive: Option<String>,
     /// The hosts to boot, by name; all if none is named.
     pub only: Vec<String>,
+    /// Whether hosts that boot for the first time never wait for the disk. What they write may be lost if this machine crashes.
+    pub volatile: bool,
 }
 
 /// Brings a lab up and waits until every host answers.
@@ -56,7 +58,7 @@ pub fn up(request: &UpRequest, event: &(dyn Fn(&Event) + Sync)) -> Result<Lab, E
     network::ensure(&lab)?;
     let served = server::ensure(&lab)?;
     machine::make_room();
-    let changed = boot_all(&lab, &request.only, event)? || served;
+    let changed = boot_all(&lab, request, event)? || served;
     event(&Event::Ready { folder: lab.name.folder(), changed, took: start.elapsed() });
     Ok(lab)
 }
@@ -128,15 +130,16 @@ fn write_inventory(lab: &Lab) -> Result<(), Error> {
     Ok(())
 }
 
-/// Boots what doesn't run, or `only` these of it, and waits for all, side by side; whether any had to be booted. The first failure is returned
+/// Boots what doesn't run, or what is asked for of it, and waits for all, side by side; whether any had to be booted. The first failure is returned
 /// after all hosts had their time.
-fn boot_all(lab: &Lab, only: &[String], event: &(dyn Fn(&Event) + Sync)) -> Result<bool, Error> {
-    let asked = only.iter().map(|name| lab.node(name)).collect::<Result<Vec<_>, _>>()?;
+fn boot_all(lab: &Lab, request: &UpRequest, event: &(dyn Fn(&Event) + Sync)) -> Result<bool, Error> {
+    let asked = request.only.iter().map(|name| lab.node(name)).collect::<Result<Vec<_>, _>>()?;
     let asked = if asked.is_empty() { lab.nodes.iter().collect() } else { asked };
     // Anybody may write there, as in `/tmp`.
     files::make_folder(&lab.shared_folder(), 0o1777)?;
     let outcomes: Vec<Result<bool, Error>> = std::thread::scope(|scope| {
-        let threads: Vec<_> = asked.into_iter().map(|node| scope.spawn(|| bring_up(lab, node, event))).collect();
+        let threads: Vec<_> =
+            asked.into_iter().map(|node| scope.spawn(|| bring_up(lab, node, request.volatile, event))).collect();
         threads
             .into_iter()
             .map(|thread| thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
@@ -146,13 +149,13 @@ fn boot_all(lab: &Lab, only: &[String], event: &(dyn Fn(&Event) + Sync)) -> Resu
 }
 
 /// Boots one host if it doesn't run, and waits until it answers; whether it was booted.
-fn bring_up(lab: &Lab, node: &LabNode, event: &(dyn Fn(&Event) + Sync)) -> Result<bool, Error> {
+fn bring_up(lab: &Lab, node: &LabNode, volatile: bool, event: &(dyn Fn(&Event) + Sync)) -> Result<bool, Error> {
     let start = Instant::now();
     let booted = ps::status(lab, node).state == HostState::Down;
     if booted {
         event(&Event::Booting { node: node.name.clone() });
         clear_remains(lab, node)?;
-        guest::ensure(lab, node)?;
+        guest::ensure(lab, node, volatile)?;
         supervise::start(lab, node)?;
     }
     let state = wait_ready(lab, node)?;
