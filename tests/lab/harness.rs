@@ -6,6 +6,8 @@ use std::path::PathBuf;
 use std::process::{Command, Output, Stdio};
 use std::time::{Duration, Instant};
 
+use crate::cores;
+
 /// What a command that is run inside a host finds in its environment.
 pub(crate) const ENVIRONMENT: [&str; 2] =
     ["LC_ALL=C", "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"];
@@ -82,9 +84,15 @@ impl Lab {
     pub(crate) fn fresh(name: &str, options: &[&str]) -> Self {
         let lab = Self::named(name);
         lab.discard();
-        lab.lab("up", options).exits(0);
-        lab.log_in_quickly();
+        lab.up(options);
         lab
+    }
+
+    #[track_caller]
+    fn up(&self, options: &[&str]) {
+        self.lab("up", &[options, cores::options()].concat()).exits(0);
+        self.log_in_quickly();
+        cores::share(self);
     }
 
     /// Removes what an earlier run left under this name, and its copies, which a failed test may have left, before it.
@@ -121,7 +129,7 @@ impl Lab {
     /// Boots those of its hosts that are off.
     #[track_caller]
     pub(crate) fn boot(&self) {
-        self.lab("up", &[]).exits(0);
+        self.up(&[]);
     }
 
     /// Boots a copy of a lab that is shut down.
@@ -130,8 +138,7 @@ impl Lab {
         let lab = Self::named(name);
         lab.discard();
         Self::named(from).lab("copy", &[&lab.name]).exits(0);
-        lab.lab("up", &[]).exits(0);
-        lab.log_in_quickly();
+        lab.boot();
         lab
     }
 
@@ -222,15 +229,17 @@ impl Lab {
     }
 }
 
-/// Polls until `look` gives something.
+/// Polls until `look` gives something. It pauses for as long as the last look took, up to a second: looks that keep the hosts busy delay what
+/// is waited for.
 #[track_caller]
 pub(crate) fn until<T>(what: &str, limit: Duration, mut look: impl FnMut() -> Option<T>) -> T {
     let began = Instant::now();
     loop {
+        let asked = Instant::now();
         if let Some(found) = look() {
             return found;
         }
         assert!(began.elapsed() < limit, "{what} did not come true within {limit:?}");
-        std::thread::sleep(Duration::from_millis(100));
+        std::thread::sleep(asked.elapsed().clamp(Duration::from_millis(100), Duration::from_secs(1)));
     }
 }

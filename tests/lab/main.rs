@@ -1,8 +1,8 @@
 //! The lab suite: the real binary against real systemd hosts. Needs root; run by `make test` and `make test-full`.
 //!
-//! [`TESTS`] names every test with what it needs. Each has labs of its own, so that what one leaves behind can't help another. Most
-//! tests wait much of the time, so up to three labs run beside each other; what measures gaps and times has one other lab beside it at
-//! most, or none. A test that is not about the install itself starts from a copy of a cluster that this very run has installed (`base`).
+//! [`TESTS`] names every test with what it needs. Each has labs of its own, so that what one leaves behind can't help another. Up to
+//! three labs run beside each other; those that measure gaps and times get the processors first (`cores`).
+//! A test that is not about the install itself starts from a copy of a cluster that this very run has installed (`base`).
 
 #![allow(
     clippy::expect_used,
@@ -16,6 +16,7 @@
 mod base;
 mod bundle;
 mod change;
+mod cores;
 mod destroy;
 mod faults;
 mod harness;
@@ -28,7 +29,7 @@ mod smoke;
 mod status;
 mod variants;
 
-use runner::How::{Alone, Beside, Heavy};
+use runner::How::{Alone, Beside, Timed};
 use runner::Test;
 
 /// A test under its own path.
@@ -38,27 +39,27 @@ macro_rules! test {
     };
 }
 
-/// What `make test` runs, in its order: those that run beside others first, since one that waits for the whole machine holds up all behind
-/// it. Whoever changes a line waits for it, so of each kind it has what finds most in the least time; the rest is in [`FULL`].
+/// What `make test` runs: the timed ones one after another, and the others beside them, the long ones first so that the last ones end together.
+/// Whoever changes a line waits for it, so of each kind it has what finds most in the least time; the rest is in [`FULL`].
 const TESTS: &[Test] = &[
-    test!(Heavy rhel::rhel9),
-    test!(Beside base::current),
-    // Bare hosts are enough for these two; the others wait for the cluster.
-    test!(Beside faults::bare_hosts_are_left_as_they_were),
-    test!(Beside host::a_lock_a_fence_and_a_change_that_undoes_itself),
+    // Most others wait for this cluster.
+    test!(Timed base::current),
+    test!(Timed change::encryption),
+    test!(Timed change::operations),
+    test!(Timed change::the_table),
+    test!(Timed change::pools),
+    test!(Timed change::what_can_not_work),
+    test!(Timed status::a_colleague_without_secrets_sees_what_is_wrong),
+    test!(Timed change::reloads_and_a_full_port),
+    test!(Timed change::a_restart_of_the_leader_is_seen),
+    test!(Beside rhel::rhel9),
     test!(Beside change::truth),
-    test!(Beside install::bare_hosts_become_a_verified_cluster_that_survives),
-    test!(Beside status::a_colleague_without_secrets_sees_what_is_wrong),
-    test!(Beside change::guarded),
     test!(Beside change::backups),
+    test!(Beside change::guarded),
+    test!(Beside faults::bare_hosts_are_left_as_they_were),
+    test!(Beside install::bare_hosts_become_a_verified_cluster_that_survives),
+    test!(Beside host::a_lock_a_fence_and_a_change_that_undoes_itself),
     test!(Beside change::writer::silences_are_measured_between_acknowledged_writes),
-    test!(Alone change::what_can_not_work),
-    test!(Alone change::encryption),
-    test!(Alone change::operations),
-    test!(Alone change::the_table),
-    test!(Alone change::reloads_and_a_full_port),
-    test!(Alone change::a_restart_of_the_leader_is_seen),
-    test!(Alone change::pools),
 ];
 
 /// What `make test-full` runs besides.

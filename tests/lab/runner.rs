@@ -1,6 +1,6 @@
 //! Runs the tests: several beside each other, and the times of all of them at the end.
 //!
-//! Tests begin in the order of their list, each as soon as the machine has room for it. libtest-mimic reads the command line, runs and
+//! Whenever there is room, the first test of the list that fits into it begins. libtest-mimic reads the command line, runs and
 //! reports; what it has no word for is how much room a test takes.
 
 use std::process::ExitCode;
@@ -9,6 +9,8 @@ use std::time::{Duration, Instant};
 
 use libtest_mimic::{Arguments, Trial};
 use quorate::cluster::sha256;
+
+use crate::cores;
 
 /// The machine's room: three labs, since more stall a machine of two cores.
 const ROOM: usize = 3;
@@ -22,9 +24,9 @@ const ORDER: &str = "QUORATE_LAB_ORDER";
 pub(crate) enum How {
     /// A lab's worth.
     Beside,
-    /// It builds for long: one other lab at most.
-    Heavy,
-    /// All of it: it measures gaps or times, and on two cores the applies of another lab alone make a commit wait for half a second.
+    /// It measures gaps or times: one other lab at most, which yields the processors to it. Alone on a machine that can't weigh labs.
+    Timed,
+    /// All of it, and hosts that wait for the disk: its figures stand in the documents, or it has several labs.
     Alone,
 }
 
@@ -32,7 +34,7 @@ impl How {
     fn room(self) -> usize {
         match self {
             Self::Beside => 1,
-            Self::Heavy => 2,
+            Self::Timed => 2,
             Self::Alone => ROOM,
         }
     }
@@ -56,7 +58,14 @@ impl Test {
 /// Who waits for room, in the order in which they may begin, and how much is taken.
 struct Queue {
     taken: usize,
-    waiting: Vec<&'static str>,
+    waiting: Vec<Test>,
+}
+
+impl Queue {
+    /// Returns the test that may begin now.
+    fn next(&self) -> Option<&'static str> {
+        self.waiting.iter().find(|test| self.taken + test.how.room() <= ROOM).map(|test| test.name)
+    }
 }
 
 static QUEUE: Mutex<Queue> = Mutex::new(Queue { taken: 0, waiting: Vec::new() });
@@ -66,14 +75,13 @@ static CHANGED: Condvar = Condvar::new();
 struct Room(usize);
 
 impl Room {
-    /// Waits until there is room and nobody who was listed before waits.
+    /// Waits until it is this test's turn.
     fn take(test: &Test) -> Self {
         let room = test.how.room();
         let queue = QUEUE.lock().expect("no panic before");
-        let waits = |queue: &mut Queue| queue.waiting.first() != Some(&test.name) || queue.taken + room > ROOM;
-        let mut queue = CHANGED.wait_while(queue, waits).expect("no panic before");
+        let mut queue = CHANGED.wait_while(queue, |queue| queue.next() != Some(test.name)).expect("no panic before");
         queue.taken += room;
-        queue.waiting.remove(0);
+        queue.waiting.retain(|other| other.name != test.name);
         CHANGED.notify_all();
         Self(room)
     }
@@ -94,13 +102,17 @@ pub(crate) fn run(tests: &[Test], full: &[Test]) -> ExitCode {
     let asked = Arguments::from_args();
     let mut all: Vec<(Test, bool)> =
         tests.iter().map(|test| (*test, false)).chain(full.iter().map(|test| (*test, true))).collect();
+    let group = cores::Group::join();
+    for (test, _) in all.iter_mut().filter(|(test, _)| group.is_none() && test.how == How::Timed) {
+        test.how = How::Alone;
+    }
     if let Ok(order) = std::env::var(ORDER) {
         all.sort_by_key(|(test, _)| sha256(format!("{order} {}", test.name).as_bytes()));
     }
     let trials = all.iter().map(|(test, full)| trial(*test, *full)).collect::<Vec<_>>();
     let runs = |trial: &&Trial| !asked.is_filtered_out(trial) && !asked.is_ignored(trial);
     let chosen: Vec<bool> = trials.iter().map(|trial| runs(&trial)).collect();
-    let waiting = all.iter().zip(chosen).filter(|(_, runs)| *runs).map(|((test, _), _)| test.name);
+    let waiting = all.iter().zip(chosen).filter(|(_, runs)| *runs).map(|((test, _), _)| *test);
     QUEUE.lock().expect("no panic before").waiting = waiting.collect();
     // A thread each: they wait for room, not for a thread.
     let conclusion = libtest_mimic::run(&Arguments { test_threads: Some(trials.len()), ..asked }, trials);
@@ -113,6 +125,7 @@ fn trial(test: Test, full: bool) -> Trial {
     let run = move || {
         let room = Room::take(&test);
         let began = Instant::now();
+        cores::set(test.how);
         eprintln!("begun: {}", test.name);
         let outcome = std::panic::catch_unwind(test.run);
         drop(room);

@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 use super::stage::{NODES, Stage};
 use super::table::APPLY;
 use super::writer::{Client, Figures};
+use crate::cores;
 use crate::harness::{Run, until};
 
 /// The folder that all hosts of a lab share.
@@ -253,7 +254,7 @@ pub(super) fn repository_away(stage: &mut Stage) {
     });
     assert!(told.contains(&format!("WAL is not archived since {segment}")), "{told}");
 
-    let moved = moved(&stage.run(&["switchover", "--yes", "--json"]));
+    let moved = moved(&cores::timed(stage.name(), || stage.run(&["switchover", "--yes", "--json"])));
     eprintln!("a switchover without the repository: {moved}");
     assert_ne!(stage.leader(), leader);
     // PostgreSQL itself would try three times before it ends.

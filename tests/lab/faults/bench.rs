@@ -16,12 +16,16 @@ pub(super) const NODES: [&str; 3] = ["db01", "db02", "db03"];
 /// last four: a file that comes and goes leaves no trace), units and their states, addresses. The kernel's own time of the last change tells of
 /// every write, also of one that is made undone. Left out is what changes by itself: apt's lists, systemd's timers and clock, the log of
 /// logins, the private folders of services.
+///
+/// Which units there are, and whether each is enabled or masked, follows from the files in systemd's search path, all of which are listed:
+/// `systemctl list-unit-files` says no more, and takes longer than all the rest.
 const FINGERPRINT: &str = r"
 cd /
 find etc opt usr/local var/lib root home tmp var/tmp usr/libexec usr/lib/systemd/system run/quorate/reloaded run/quorate/restart run/quorate/holder run/tmp.* \
     \( -path var/lib/apt -o -path var/lib/systemd -o -path var/lib/wtmpdb -o -path etc/resolv.conf -o -name 'systemd-private-*' \) -prune \
     -o -type d -printf '%y %m %u:%g - - %p\n' -o -printf '%y %m %u:%g %s %i:%T@:%C@ %p %l\n' 2>/dev/null | sort -k 6
-systemctl list-unit-files --no-legend --plain --type=service,socket,timer | sort
+find run/systemd/system run/systemd/system.* run/systemd/generator* run/systemd/transient \
+    \( -name '*.service' -o -name '*.socket' -o -name '*.timer' \) -printf '%p %l\n' 2>/dev/null | sort
 systemctl list-units --all --no-legend --plain --type=service,socket | awk '$1 !~ /^(user|user-runtime-dir|session|apt-|dpkg-|fstrim|e2scrub|logrotate|systemd-|modprobe)/ { print $1, $2, $3, $4 }' | sort
 ip -o addr show | awk '{ print $2, $3, $4 }'
 getent passwd; getent group
