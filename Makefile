@@ -5,7 +5,7 @@ export PATH := $(HOME)/.cargo/bin:$(PATH)
 
 help:
 	@echo 'make build      the release binaries: quorate, and quorate-lab for `quorate lab`, in target/release'
-	@echo 'make quick      between two commits: lint, unit, one install with its proof (root on Debian)'
+	@echo 'make quick      between two commits: lint, unit but for the longest, one install with its proof (root on Debian)'
 	@echo 'make test       everything, the lab included (root on Debian): setup, lint, unit, the lab suite'
 	@echo 'make test-full  that, more of it, bundles, destroy, package archives, other Debian releases, RHEL 8, five nodes, the pools of applications, and the lab itself'
 	@echo 'make demo       from nothing to a verified cluster of three hosts on this machine (root on Debian)'
@@ -27,7 +27,7 @@ lint:
 	@scripts/stage.sh lint scripts/lint.sh
 
 unit:
-	@scripts/stage.sh unit scripts/unit.sh
+	@scripts/stage.sh unit scripts/unit.sh $(SKIP)
 	@scripts/compiled.sh keep
 
 # Told at the start, not after the other tests.
@@ -37,6 +37,8 @@ root:
 lab-suite: root
 	@scripts/stage.sh lab scripts/lab.sh
 
+# These two break whole runs at each of their commands, which takes two thirds of the offline tests' time.
+quick: SKIP = --skip apply_fake:: --skip change_fake::
 quick: root setup lint unit
 	@scripts/stage.sh install scripts/lab.sh base::current
 
