@@ -47,9 +47,8 @@ pub use record::forget_old;
 use supply::Supplies;
 
 // Work on all hosts at once, on this task: it borrows the run, which tasks of their own could not.
-use std::time::Instant;
-
 use futures_util::future::join_all as all;
+use tokio::time::Instant;
 
 use crate::health::{Finding, Level, Verdict};
 use crate::host::{Command, Fleet, Host, HostError, Output};

@@ -18,7 +18,7 @@ mod undo;
 use std::collections::{BTreeMap, BTreeSet};
 use std::pin::Pin;
 use std::sync::{Arc, Mutex};
-use std::time::{Duration, SystemTime};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 pub(crate) use machine::{Live, Machine, Unit};
 pub(crate) use patroni::Member;
@@ -154,7 +154,7 @@ impl Shared {
     pub(crate) fn bare(cluster: &Cluster, dcs: Value) -> Self {
         let of = |node: &quorate::cluster::Node| (node.name.clone(), node.address.to_string());
         let addresses: BTreeMap<NodeName, String> = cluster.nodes.iter().map(of).collect();
-        let since = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap();
+        let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap();
         Self::of(World {
             machines: addresses.keys().map(|name| (name.clone(), Machine::default())).collect(),
             members: addresses.keys().map(|name| (name.clone(), Member::default())).collect(),
@@ -311,14 +311,17 @@ impl World {
     }
 
     fn arrive(&mut self, name: &NodeName, command: &Command) -> (Result<Output, HostError>, Duration) {
+        let fault = self.strikes(name, command);
+        // By the hosts' own clock: they would seem to be apart whenever the test has to wait for a processor.
+        let began = UNIX_EPOCH + Duration::from_secs_f64(self.clock);
         let output = |code, text: String| Output {
             code,
             stdout: text.into_bytes(),
             stderr: b"the fake said so".to_vec(),
-            began: SystemTime::now(),
+            began,
         };
         let lost = || HostError::Lost { host: name.to_string(), step: command.step.clone() };
-        match self.strikes(name, command) {
+        match fault {
             Some(Fault::Code(code)) => (Ok(output(code, String::new())), LATENCY),
             Some(Fault::LostBefore | Fault::Dead) => (Err(lost()), LATENCY),
             Some(Fault::LostAfter) => {

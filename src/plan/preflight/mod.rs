@@ -241,7 +241,6 @@ impl Preflight<'_> {
         };
         let taken: Vec<String> = Endpoint::ALL
             .into_iter()
-            .filter(|endpoint| !ours(endpoint.component()) || self.comes_to(node, *endpoint))
             .filter_map(|endpoint| {
                 let port = cluster.port(endpoint);
                 let for_what = match endpoint {
@@ -249,6 +248,9 @@ impl Preflight<'_> {
                     other => other.component().as_str(),
                 };
                 let listener = survey.listeners.iter().find(|listener| listener.port == port && !unclear(listener))?;
+                if ours(endpoint.component()) && !self.comes_to(node, endpoint) {
+                    return None;
+                }
                 let by = if listener.program.is_empty() {
                     "an unknown program".to_owned()
                 } else {
