@@ -38,11 +38,14 @@ lab-suite: root
 	@scripts/stage.sh lab scripts/lab.sh
 
 # These two break whole runs at each of their commands, which takes two thirds of the offline tests' time.
-quick: SKIP = --skip apply_fake:: --skip change_fake::
+FAKES = apply_fake:: change_fake::
+quick test: SKIP = $(FAKES:%=--skip %)
+
 quick: root setup lint unit
 	@scripts/stage.sh install scripts/lab.sh base::current
 
-test: root setup lint unit lab-suite
+test: root setup lint unit
+	@scripts/lab-and-fakes.sh $(FAKES)
 
 test-full: root setup lint unit
 	@scripts/setup.sh full
