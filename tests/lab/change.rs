@@ -165,10 +165,15 @@ pub(crate) fn long_held() {
 
 /// Whatever is not as the inventory says is found, named and fixed.
 pub(crate) fn truth() {
-    on_a_copy("truth", &[("faults", truth::faults), ("half owned", truth::half_owned)]);
+    on_a_copy("truth", &[("drift", truth::drift)]);
 }
 
-/// Who gets in without a certificate, and a cluster that turns encryption off and on.
+/// So are members that have stopped or lost their data, and what a killed run has left.
+pub(crate) fn long_truth() {
+    on_a_copy("truth-long", &[("losses", truth::losses), ("half owned", truth::half_owned)]);
+}
+
+/// Who gets in without a certificate, and a cluster that loses its own.
 pub(crate) fn encryption() {
     on_a_copy(
         "encryption",
@@ -177,8 +182,18 @@ pub(crate) fn encryption() {
             ("Patroni is limited", strangers::patroni_is_limited),
             ("without a certificate", strangers::without_a_certificate),
             ("wrong servers", strangers::wrong_servers),
-            ("Patroni turned", encryption::patroni_turned),
             ("lost certificates", encryption::lost),
+            ("checked by clients", |stage| encryption::is_on(stage)),
+        ],
+    );
+}
+
+/// A cluster gets other certificates, and turns encryption off and on.
+pub(crate) fn long_encryption() {
+    on_a_copy(
+        "tls-long",
+        &[
+            ("Patroni turned", encryption::patroni_turned),
             ("other certificates", encryption::replaced),
             ("encryption", encryption::turned_off_and_on),
         ],
@@ -197,7 +212,12 @@ pub(crate) fn long_ufw() {
 
 /// Backups, and what they are for.
 pub(crate) fn backups() {
-    on_a_copy("backups", &[("a mistake", backups::a_mistake), ("repository away", backups::repository_away)]);
+    on_a_copy("backups", &[("rows come back", backups::rows_come_back)]);
+}
+
+/// A restore that is rehearsed, refused and undone, and a repository that is away.
+pub(crate) fn long_mistake() {
+    on_a_copy("mistake", &[("a mistake", backups::a_mistake), ("repository away", backups::repository_away)]);
 }
 
 /// A gap in the archive, and backups of a cluster that is no more.
@@ -261,13 +281,18 @@ pub(crate) fn long_backups_like_rhel() {
 pub(crate) fn operations() {
     on_a_copy(
         "operations",
+        &[("looks", operations::looks), ("switchovers", operations::switchovers), ("adverts", operations::adverts)],
+    );
+}
+
+/// Those that restart or copy members, and those that meet a member that is not well.
+pub(crate) fn long_members() {
+    on_a_copy(
+        "members",
         &[
-            ("looks", operations::looks),
             ("members", operations::members),
-            ("switchovers", operations::switchovers),
             ("given up", operations::given_up),
             ("an ill replica", operations::an_ill_replica),
-            ("adverts", operations::adverts),
         ],
     );
 }
@@ -351,14 +376,17 @@ pub(crate) fn guarded() {
         "guarded",
         &[
             ("ports taken", guarded::ports_taken),
-            ("the REST port taken", guarded::rest_port_taken),
             ("a removal raced", guarded::removal_raced),
             ("a forged generation", guarded::forged_generation),
             ("hostile answers", guarded::hostile_answers),
             ("passwords asked for", guarded::passwords_asked_for),
-            ("closed ports", guarded::closed_ports),
         ],
     );
+}
+
+/// Nor does whoever takes Patroni's port, or comes from the network to ports that are closed.
+pub(crate) fn long_ports() {
+    on_a_copy("ports", &[("the REST port taken", guarded::rest_port_taken), ("closed ports", guarded::closed_ports)]);
 }
 
 /// The cluster's own processes are kept from what they do not need, and from nothing else; and passwords stay where they belong.

@@ -64,6 +64,12 @@ const TESTS: &[Test] = &[
 
 /// What `make test-full` runs besides.
 const FULL: &[Test] = &[
+    test!(Timed change::long_encryption),
+    test!(Timed change::long_members),
+    test!(Beside change::long_truth),
+    test!(Beside change::long_mistake),
+    test!(Beside change::long_ports),
+    test!(Beside rhel::long_rhel9),
     test!(Beside base::vacated_and_older),
     test!(Beside faults::what_is_wrong_with_archives_and_programs_activates_nothing),
     test!(Alone change::long_table),

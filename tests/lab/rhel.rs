@@ -16,19 +16,30 @@ struct Like {
     python: &'static str,
     /// What its systemd can't close of a unit.
     older: f64,
+    /// Whether PostgreSQL's packages go back and forth there.
+    upgrades: bool,
     /// Whether encryption is turned off and on there.
     turns: bool,
 }
 
+const RHEL9: Like =
+    Like { word: "rhel9", postgresql: "15", python: "/usr/bin/python3", older: 0.0, upgrades: false, turns: false };
+const RHEL8: Like =
+    Like { word: "rhel8", postgresql: "13", python: "/usr/bin/python3.11", older: 1.0, upgrades: true, turns: true };
+
 pub(crate) fn rhel9() {
-    whole_life(&Like { word: "rhel9", postgresql: "15", python: "/usr/bin/python3", older: 0.0, turns: false });
+    whole_life("rhel9", &RHEL9);
+}
+
+pub(crate) fn long_rhel9() {
+    whole_life("rhel9-long", &Like { upgrades: true, ..RHEL9 });
 }
 
 pub(crate) fn long_rhel8() {
     // etcd is built there too, and not taken from what a lab of Debian has left.
     Lab::forget("linux-amd64");
     Lab::forget("rhel-8-amd64");
-    whole_life(&Like { word: "rhel8", postgresql: "13", python: "/usr/bin/python3.11", older: 1.0, turns: true });
+    whole_life("rhel8", &RHEL8);
 }
 
 /// What a shell command as root on a host prints.
@@ -44,8 +55,8 @@ fn open(lab: &Lab, port: u16) -> bool {
     Run::of(Command::new("ip").args(words)).code == 0
 }
 
-fn whole_life(like: &Like) {
-    let lab = Lab::fresh(&format!("l{}", like.word), &["--like", like.word]);
+fn whole_life(name: &str, like: &Like) {
+    let lab = Lab::fresh(name, &["--like", like.word]);
     let nodes = lab.nodes();
     for node in &nodes {
         until("firewalld runs", Duration::from_secs(20), || {
@@ -65,7 +76,9 @@ fn whole_life(like: &Like) {
     // Nothing newer is in the archives than what came from there just now.
     let upgrade = lab.verb(&["upgrade", "--yes"]).exits(0);
     assert!(upgrade.out.contains("nothing to do"), "{}", upgrade.out);
-    back_and_forth(&lab, like);
+    if like.upgrades {
+        back_and_forth(&lab, like);
+    }
     as_the_article_has_it(&lab, like);
     if like.turns {
         turned_off_and_on(&lab);

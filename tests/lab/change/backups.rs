@@ -32,37 +32,77 @@ fn at_a_terminal(stage: &Stage, verb: &[&str]) -> Command {
     terminal
 }
 
-/// The first backup comes by itself; the state of any moment since comes back, with every row that was acknowledged before it.
-pub(super) fn a_mistake(stage: &mut Stage) {
-    with_backups(stage);
-    until("the first backup", Duration::from_secs(180), || {
-        stage.run(&["verify"]).out.contains("; no restore has been tried yet").then_some(())
-    });
-    stage.run(&["verify"]).exits(0);
-    assert!(stage.run(&["backup", "list"]).exits(0).out.contains(" full "));
-    let checked = stage.run(&["backup", "check"]).exits(0).out;
-    assert!(checked.contains(": all WAL since") && checked.matches(": reaches the backups").count() == 2, "{checked}");
-    assert!(stage.run(&["status"]).exits(0).out.contains("\nbackup  the last one is "));
+const COUNT: &str = "SELECT count(*) FROM written";
 
-    let writer = Client::start(stage, "write", 5000, 1);
-    let mark = writer.good();
-    std::thread::sleep(Duration::from_secs(1));
-    let figures = Figures::of(&writer.since(mark));
-    drop(writer);
-    let leader = stage.leader();
-    let moment = stage.root(leader, "date -u +%FT%T.%6NZ");
-    let count = "SELECT count(*) FROM written";
-    let before = stage.sql_in("lab", leader, count).expect("a leader");
-    stage.sql_in("lab", leader, "DELETE FROM written").expect("a leader");
+/// Rows that were acknowledged, and then deleted.
+struct Mistake {
+    written: Figures,
+    /// How many rows there were.
+    rows: String,
+    /// The last moment at which they were there.
+    moment: String,
+}
+
+impl Mistake {
+    /// Asks for backups, waits for the first one, which comes by itself, and then writes the rows and deletes them.
+    fn make(stage: &mut Stage) -> Self {
+        with_backups(stage);
+        until("the first backup", Duration::from_secs(180), || {
+            stage.run(&["verify"]).out.contains("; no restore has been tried yet").then_some(())
+        });
+        stage.run(&["verify"]).exits(0);
+        assert!(stage.run(&["backup", "list"]).exits(0).out.contains(" full "));
+        let checked = stage.run(&["backup", "check"]).exits(0).out;
+        assert!(
+            checked.contains(": all WAL since") && checked.matches(": reaches the backups").count() == 2,
+            "{checked}"
+        );
+        assert!(stage.run(&["status"]).exits(0).out.contains("\nbackup  the last one is "));
+
+        let writer = Client::start(stage, "write", 5000, 1);
+        let mark = writer.good();
+        std::thread::sleep(Duration::from_secs(1));
+        let written = Figures::of(&writer.since(mark));
+        drop(writer);
+        let leader = stage.leader();
+        let moment = stage.root(leader, "date -u +%FT%T.%6NZ");
+        let rows = stage.sql_in("lab", leader, COUNT).expect("a leader");
+        stage.sql_in("lab", leader, "DELETE FROM written").expect("a leader");
+        Self { written, rows, moment }
+    }
+
+    /// Returns the verb that brings the rows back.
+    fn verb(&self) -> [&str; 7] {
+        ["restore", "--time", &self.moment, "--database", "lab", "--show", COUNT]
+    }
+
+    /// Brings them back, and demands every one of them.
+    fn restore(&self, stage: &Stage) {
+        let restored = stage.run(&[self.verb().as_slice(), &["--yes"]].concat()).exits(0);
+        eprintln!("restored: {}", restored.took.as_secs_f64());
+        assert_eq!(stage.sql_in("lab", stage.leader(), COUNT).as_ref(), Some(&self.rows));
+        assert_eq!(self.written.lost(stage), Vec::<u64>::new());
+        stage.run(&["verify", "--wait", "30"]).exits(0);
+    }
+}
+
+/// The state of a moment comes back, with every row that was acknowledged before it.
+pub(super) fn rows_come_back(stage: &mut Stage) {
+    Mistake::make(stage).restore(stage);
+}
+
+/// The same with all that an operator may do around it: rehearse, hesitate, undo and forget.
+pub(super) fn a_mistake(stage: &mut Stage) {
+    let mistake = Mistake::make(stage);
+    let (leader, asked) = (stage.leader(), mistake.verb());
     std::thread::sleep(Duration::from_secs(1));
     let emptied = stage.root(leader, "date -u +%FT%T.%6NZ");
 
-    let asked = ["restore", "--time", &moment, "--database", "lab", "--show", count];
     // Whoever owns a table could put a view of theirs in its place.
     let who = [
         "restore",
         "--time",
-        &moment,
+        &mistake.moment,
         "--database",
         "lab",
         "--show",
@@ -70,14 +110,14 @@ pub(super) fn a_mistake(stage: &mut Stage) {
     ];
     assert!(stage.run(&[who.as_slice(), &["--rehearse"]].concat()).exits(0).err.ends_with("\nf\n"));
     let rehearsed = stage.run(&[asked.as_slice(), &["--rehearse"]].concat()).exits(0);
-    assert!(rehearsed.err.ends_with(&format!("{before}\n")), "{}", rehearsed.err);
-    assert_eq!(stage.sql_in("lab", leader, count).as_deref(), Some("0"), "a rehearsal changes nothing");
+    assert!(rehearsed.err.ends_with(&format!("{}\n", mistake.rows)), "{}", rehearsed.err);
+    assert_eq!(stage.sql_in("lab", leader, COUNT).as_deref(), Some("0"), "a rehearsal changes nothing");
     let data = stage.sql(leader, "SHOW data_directory").expect("a leader");
     assert_eq!(stage.root(leader, &format!("ls -d {data}*")), data, "and leaves nothing");
 
     // Nobody is there to be asked.
     stage.run(&asked).exits(5);
-    assert_eq!(stage.sql_in("lab", leader, count).as_deref(), Some("0"), "nor does one that was not approved");
+    assert_eq!(stage.sql_in("lab", leader, COUNT).as_deref(), Some("0"), "nor does one that was not approved");
     // While somebody reads the question, the same look of another leaves alone what was restored for it.
     let reading = at_a_terminal(stage, &asked).stdout(Stdio::piped()).spawn().expect("a terminal");
     let there = format!("test ! -e {data}.restored/restore.moment || echo there");
@@ -89,21 +129,17 @@ pub(super) fn a_mistake(stage: &mut Stage) {
     let said = String::from_utf8_lossy(&refused.stdout);
     assert_eq!(refused.status.code(), Some(5), "{said}");
     assert!(said.contains("what was typed is not the cluster's name") && said.contains("goes on with it"), "{said}");
-    let restored = stage.run(&[asked.as_slice(), &["--yes"]].concat()).exits(0);
-    eprintln!("restored: {}", restored.took.as_secs_f64());
-    assert_eq!(stage.sql_in("lab", stage.leader(), count), Some(before));
-    assert_eq!(figures.lost(stage), Vec::<u64>::new());
-    stage.run(&["verify", "--wait", "30"]).exits(0);
+    mistake.restore(stage);
     assert!(stage.run(&asked).exits(5).err.contains("restore --forget"));
     // What the cluster has left behind by that is no less a moment than others.
-    let behind = ["restore", "--time", &emptied, "--database", "lab", "--show", count, "--rehearse"];
+    let behind = ["restore", "--time", &emptied, "--database", "lab", "--show", COUNT, "--rehearse"];
     assert!(stage.run(&behind).exits(0).err.ends_with("\n0\n"));
     // It was no mistake after all.
-    let undo = ["restore", "--undo", "--database", "lab", "--show", count];
+    let undo = ["restore", "--undo", "--database", "lab", "--show", COUNT];
     assert!(stage.run(&[undo.as_slice(), &["--rehearse"]].concat()).exits(0).err.ends_with("\n0\n"));
     let undone = stage.run(&[undo.as_slice(), &["--yes"]].concat()).exits(0);
     eprintln!("taken back: {}", undone.took.as_secs_f64());
-    assert_eq!(stage.sql_in("lab", stage.leader(), count).as_deref(), Some("0"));
+    assert_eq!(stage.sql_in("lab", stage.leader(), COUNT).as_deref(), Some("0"));
     stage.run(&["verify", "--wait", "30"]).exits(0);
     // Whoever leads by then, the former data is not replaced.
     let keeps = stage.leader();

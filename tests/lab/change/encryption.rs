@@ -71,7 +71,7 @@ fn another_certificate(stage: &Stage) {
 }
 
 /// Nobody gets into etcd without a certificate, and whoever checks PostgreSQL's gets in by the cluster's own authority alone.
-fn is_on(stage: &Stage) {
+pub(super) fn is_on(stage: &Stage) {
     assert_eq!(open_ports(stage), Vec::<String>::new());
     assert_eq!(super::strangers::allowed_to_patroni(stage), "own");
     let authority = stage.run(&["certs", "ca"]).exits(0).out.clone();

@@ -45,7 +45,8 @@ fn sql(stage: &Stage, node: &str, statements: &[&str]) {
     }
 }
 
-const FAULTS: &[Fault] = &[
+/// What somebody changed behind the inventory's back.
+const DRIFT: &[Fault] = &[
     Fault {
         name: "ALTER SYSTEM on a replica",
         happen: |stage| {
@@ -134,6 +135,34 @@ const FAULTS: &[Fault] = &[
         back: Back::Hand(|stage| drop(stage.root("db01", "chage -d 20000 ops"))),
     },
     Fault {
+        name: "a limit of HAProxy is changed as it runs",
+        happen: |stage| {
+            let program = "import socket; s = socket.socket(socket.AF_UNIX); s.connect('/run/haproxy/admin.sock'); \
+                           s.send(b'set maxconn frontend primary 9\\n'); s.recv(99)";
+            stage.root("db02", &format!("python3 -c \"{program}\""));
+        },
+        says: ("haproxy.sessions", &["port 5000 on db02 takes 9 connections"]),
+        back: Back::Printed,
+    },
+    Fault {
+        name: "a unit is changed by a file beside it",
+        happen: |stage| {
+            let folder = "/etc/systemd/system/haproxy.service.d";
+            stage.root(
+                "db03",
+                &format!(
+                    "mkdir -p {folder} && printf '[Service]\\nNice=5\\n' >{folder}/mine.conf && systemctl daemon-reload"
+                ),
+            );
+        },
+        says: ("host.units", &["haproxy.service on db03 is changed by"]),
+        back: Back::Printed,
+    },
+];
+
+/// Members that have stopped, or lost their data.
+const LOSSES: &[Fault] = &[
+    Fault {
         name: "Patroni is stopped on a replica",
         happen: |stage| drop(stage.root(replica(stage), "systemctl stop patroni")),
         says: ("units", &["patroni.service is inactive"]),
@@ -161,30 +190,6 @@ const FAULTS: &[Fault] = &[
         },
         says: ("units", &["etcd.service is inactive"]),
         back: Back::Apply,
-    },
-    Fault {
-        name: "a limit of HAProxy is changed as it runs",
-        happen: |stage| {
-            let program = "import socket; s = socket.socket(socket.AF_UNIX); s.connect('/run/haproxy/admin.sock'); \
-                           s.send(b'set maxconn frontend primary 9\\n'); s.recv(99)";
-            stage.root("db02", &format!("python3 -c \"{program}\""));
-        },
-        says: ("haproxy.sessions", &["port 5000 on db02 takes 9 connections"]),
-        back: Back::Printed,
-    },
-    Fault {
-        name: "a unit is changed by a file beside it",
-        happen: |stage| {
-            let folder = "/etc/systemd/system/haproxy.service.d";
-            stage.root(
-                "db03",
-                &format!(
-                    "mkdir -p {folder} && printf '[Service]\\nNice=5\\n' >{folder}/mine.conf && systemctl daemon-reload"
-                ),
-            );
-        },
-        says: ("host.units", &["haproxy.service on db03 is changed by"]),
-        back: Back::Printed,
     },
     Fault {
         name: "most voters are stopped",
@@ -235,9 +240,19 @@ fn pasted(stage: &Stage, command: &str) {
     Run::of(Command::new("bash").args(["-c", &script])).exits(0);
 }
 
+/// Drift is found and ended.
+pub(super) fn drift(stage: &mut Stage) {
+    found_and_ended(stage, DRIFT);
+}
+
+/// Losses are found and ended.
+pub(super) fn losses(stage: &mut Stage) {
+    found_and_ended(stage, LOSSES);
+}
+
 /// Each fault is made, found and ended.
-pub(super) fn faults(stage: &mut Stage) {
-    for fault in FAULTS {
+fn found_and_ended(stage: &mut Stage, faults: &[Fault]) {
+    for fault in faults {
         let began = Instant::now();
         let remembered = stage.remembered();
         (fault.happen)(stage);
