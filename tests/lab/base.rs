@@ -3,11 +3,12 @@
 //! They are made by the program under test in this very run, never taken from an earlier one, and removed at its end unless a test
 //! failed whose lab is left for looking at.
 
+use std::fs;
 use std::panic::catch_unwind;
 use std::sync::OnceLock;
 
 use crate::change;
-use crate::harness::Lab;
+use crate::harness::{INVENTORY_FILES, Lab};
 use crate::install;
 
 /// Hosts to start from.
@@ -19,8 +20,8 @@ struct Base {
     made: OnceLock<bool>,
 }
 
-/// The cluster that the lab's own inventory makes of bare hosts.
-static CURRENT: Base = Base::new("base", install::on_bare_hosts);
+/// The cluster that the lab's own inventory makes of bare hosts, ready for clients.
+static CURRENT: Base = Base::new("base", install);
 /// Hosts from which that cluster was taken away: the packages stay, and nothing else.
 static VACATED: Base = Base::new("vacated", vacate);
 /// A cluster to upgrade, installed there: the oldest versions that can be built on the lab's system.
@@ -44,9 +45,23 @@ impl Base {
     }
 }
 
+fn install(name: &str) -> Lab {
+    let lab = install::on_bare_hosts(name);
+    let folder = lab.folder();
+    for file in INVENTORY_FILES {
+        fs::copy(folder.join(file), folder.join(format!("first-{file}"))).expect("the lab's folder can be written");
+    }
+    change::ready_for_clients(lab)
+}
+
 fn vacate(name: &str) -> Lab {
     let lab = copy(name);
     lab.verb(&["destroy", "--confirm", "lab"]).exits(0);
+    // The inventory is that of a new lab again: tests add lines to it.
+    let folder = lab.folder();
+    for file in INVENTORY_FILES {
+        fs::rename(folder.join(format!("first-{file}")), folder.join(file)).expect("the lab's folder can be written");
+    }
     lab
 }
 

@@ -48,6 +48,11 @@ use writer::{Client, Figures, two_writable};
 use crate::base;
 use crate::harness::{Lab, until};
 
+/// Gives an installed cluster the clients' roles and a short loop, once for all its copies.
+pub(crate) fn ready_for_clients(lab: Lab) -> Lab {
+    Stage::on(lab, Stage::short_loop).kept()
+}
+
 /// Installs the oldest versions that can be built on the lab's system.
 pub(crate) fn installed_of_older_versions(name: &str) -> Lab {
     let stage = Stage::on(base::copy_of_vacated(name), |stage| {
@@ -122,10 +127,9 @@ const LEADER_VANISHES: Part = ("the leader vanishes", vanished::leader);
 
 /// The same with older releases of `HAProxy` that quorate installs.
 pub(crate) fn long_older_haproxies() {
-    let often = |stage: &mut Stage| stage.set("timings.loop_wait", json!("3s"));
     let parts = [("an awaited answer", vanished::awaited_answer as fn(&mut Stage)), POOLS, LEADER_VANISHES];
-    on(Stage::on(base::copy_of_older("haproxy26"), often), &parts);
-    on(Stage::on(Lab::fresh("haproxy22", &["--suite", "bullseye"]), often), &parts);
+    on(Stage::on(base::copy_of_older("haproxy26"), Stage::short_loop), &parts);
+    on(Stage::on(Lab::fresh("haproxy22", &["--suite", "bullseye"]), Stage::short_loop), &parts);
 }
 
 /// Peers that vanish without a word stall nobody for long.
@@ -263,9 +267,8 @@ pub(crate) fn long_killed_restores() {
 
 /// The same backups on hosts like RHEL, whose own archives lack a library for them.
 pub(crate) fn long_backups_like_rhel() {
-    let often = |stage: &mut Stage| stage.set("timings.loop_wait", json!("3s"));
     on(
-        Stage::on(Lab::fresh("backups9", &["--like", "rhel9"]), often),
+        Stage::on(Lab::fresh("backups9", &["--like", "rhel9"]), Stage::short_loop),
         &[
             ("a mistake", backups::a_mistake),
             ("repository away", backups::repository_away),

@@ -12,6 +12,9 @@ use crate::cores;
 pub(crate) const ENVIRONMENT: [&str; 2] =
     ["LC_ALL=C", "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"];
 
+/// A lab's inventory and its secrets, in its folder.
+pub(crate) const INVENTORY_FILES: [&str; 2] = ["inventory.yml", "inventory.secrets.yml"];
+
 /// What the names of the suite's labs begin with; `scripts/labs.sh` removes all of these.
 const PREFIX: &str = "suite-";
 

@@ -12,7 +12,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 use crate::base;
-use crate::harness::{ENVIRONMENT, Lab, Run, until};
+use crate::harness::{ENVIRONMENT, INVENTORY_FILES, Lab, Run, until};
 
 /// The nodes of the lab.
 pub(super) const NODES: [&str; 3] = ["db01", "db02", "db03"];
@@ -36,20 +36,29 @@ impl Stage {
     /// A copy of the cluster that this run has installed. With `QUORATE_LAB_KEEP` in the environment a lab that is there is used as
     /// it is, and left: for working on a test.
     pub(super) fn copy(name: &str) -> Self {
-        let lab = if kept() { Lab::kept(name) } else { base::copy(name) };
-        // Nothing here is about Patroni's own turns, so they come often; the table's cluster has the usual ones.
-        Self::on(lab, |stage| stage.set("timings.loop_wait", json!("3s")))
+        if kept() { Self::on(Lab::kept(name), Self::short_loop) } else { Self::of(base::copy(name)) }
     }
 
-    /// Applies to a lab's hosts the cluster that `change` makes of the lab's inventory.
-    pub(super) fn on(lab: Lab, change: impl FnOnce(&mut Self)) -> Self {
+    /// Lets Patroni's turns come often, for tests that are not about them. The long table's cluster has the usual ones.
+    pub(super) fn short_loop(&mut self) {
+        self.set("timings.loop_wait", json!("3s"));
+    }
+
+    /// Takes a lab with its inventory as it is.
+    fn of(lab: Lab) -> Self {
         let folder = lab.folder();
         let read = |file: &str| fs::read_to_string(folder.join(file)).expect("a file of the lab");
         let pids = lab.pids();
         let inventory = serde_yaml::from_str(&read("inventory.yml")).expect("the lab's inventory");
         let secrets = serde_yaml::from_str(&read("inventory.secrets.yml")).expect("the lab's secrets");
-        let mut stage = Self { lab, work: tempfile::tempdir().expect("a folder"), pids, inventory, secrets };
+        let stage = Self { lab, work: tempfile::tempdir().expect("a folder"), pids, inventory, secrets };
         fs::create_dir(stage.templates()).expect("a folder");
+        stage
+    }
+
+    /// Applies to a lab's hosts the lab's inventory, with what clients need and what `change` makes of it.
+    pub(super) fn on(lab: Lab, change: impl FnOnce(&mut Self)) -> Self {
+        let mut stage = Self::of(lab);
         // `lab` is the clients' role; the probe among them asks each PostgreSQL itself, from the lab's own bridge.
         stage.set("postgresql.roles", json!([{"name": "lab"}, {"name": "app"}]));
         stage.set("postgresql.databases", json!([{"name": "lab", "owner": "lab"}, {"name": "app", "owner": "app"}]));
@@ -64,7 +73,7 @@ impl Stage {
     /// The lab, whose own inventory and secrets are these from now on.
     pub(super) fn kept(self) -> Lab {
         let written = self.written("inventory");
-        for file in ["inventory.yml", "inventory.secrets.yml"] {
+        for file in INVENTORY_FILES {
             fs::copy(written.with_file_name(file), self.lab.folder().join(file))
                 .expect("the lab's folder can be written");
         }
