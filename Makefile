@@ -1,6 +1,6 @@
 # What can be done here: `make`.
 .NOTPARALLEL:
-.PHONY: help setup build lint unit lab-suite root quick test test-full demo bench clean-lab
+.PHONY: help setup build lint unit root quick test test-full demo bench clean-lab
 export PATH := $(HOME)/.cargo/bin:$(PATH)
 
 help:
@@ -33,9 +33,6 @@ unit:
 # Told at the start, not after the other tests.
 root:
 	@[ "$$(id -u)" = 0 ] || { echo 'the lab boots systemd containers: run this as root' >&2; exit 1; }
-
-lab-suite: root
-	@scripts/stage.sh lab scripts/lab.sh
 
 # These two break whole runs at each of their commands, which takes two thirds of the offline tests' time.
 FAKES = apply_fake:: change_fake::

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # The lab suite, and beside it the offline tests with these words in their names: scripts/lab-and-fakes.sh WORD…
 #
-# They get only the processor time that the labs leave, so they must be tests over fake hosts, whose clock does not run meanwhile.
+# They run at a low priority and may wait long for a processor, so they must be tests over fake hosts, whose clock does not run meanwhile.
 set -uo pipefail
 cd "$(dirname "$0")/.." || exit
 # What they print waits in the pipe until the lab has ended.
