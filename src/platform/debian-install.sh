@@ -15,9 +15,13 @@ if [ ! -e "$policy" ] || grep -q quorate "$policy"; then
     made_policy=$policy
 fi
 log=$(mktemp -p /run) || exit 1
-trap 'rm -f "$log" "${made_policy:-$log}"' EXIT
+preset=/run/systemd/system-preset/00-quorate.preset
+trap 'rm -f "$log" "$preset" "${made_policy:-$log}"' EXIT
 # What is made here is for everybody to read, as a package would make it.
 umask 022
+# A new package enables its unit unless a preset says otherwise. If the run then ends early, the next boot would start the daemon with the
+# package's own configuration. Units that are enabled already stay so.
+mkdir -p "${preset%/*}" && printf 'disable %s.service\n' etcd patroni haproxy keepalived >"$preset" || exit 1
 case " $*" in
 *" postgresql"*)
     # Read when postgresql-NN is configured: without it a stray cluster "main" is made, takes the port and starts at boot.

@@ -38,13 +38,18 @@ pub(crate) fn bare_hosts_are_left_as_they_were() {
 
 pub(crate) fn a_failed_build_and_refused_files_activate_nothing() {
     let bench = Bench::vacated("f2");
+    build::packages_stay(&bench);
     build::failing_compile(&bench);
+    bench.down();
+    // On other hosts: those packages have brought files and units of their own.
+    let bench = Bench::vacated("f2");
     files::all(&bench);
     bench.down();
 }
 
 pub(crate) fn what_is_wrong_with_archives_and_programs_activates_nothing() {
     let bench = Bench::vacated("f3");
+    build::packages_stay(&bench);
     artifacts::on_the_host_that_builds(&bench);
     artifacts::on_every_host(&bench);
     bench.down();

@@ -1,7 +1,6 @@
 //! What comes from outside and is wrong: pages instead of files, cut files, archives that were made to break out, programs
 //! that do not run. Exit 7 or 8, and nothing is activated anywhere.
 
-use std::collections::BTreeSet;
 use std::fs;
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::TcpListener;
@@ -11,8 +10,8 @@ use quorate::artifact::{Catalogue, MARK, Recipe};
 use quorate::cluster::{Arch, ComponentName, InstallMethod, Os, OsFamily, Version, sha256};
 use quorate::component::Program;
 
-use super::bench::{Bench, NODES, Variant, differences};
-use super::build::{belongs_to_a_build, borrowed, cold, files};
+use super::bench::{Bench, NODES, Variant};
+use super::build::{borrowed, cold, files, left_by_a_build};
 
 /// A server on a loopback port that answers everything alike; it ends with the test's process.
 fn serve(kind: &'static str, bytes: Vec<u8>) -> String {
@@ -181,11 +180,7 @@ fn activates_nothing(bench: &Bench, variant: &Variant, environment: &[(&str, &st
     let before = bench.before();
     let run = bench.run(&variant.inventory(), &["apply"], environment).exits(code);
     bench.says(&run, said);
-    let packaged = bench.root("db01", "dpkg-query -L $(dpkg-query -Wf '${binary:Package} ')");
-    let packaged: BTreeSet<&str> = packaged.lines().collect();
-    let after = bench.fingerprint();
-    let left: Vec<String> =
-        differences(&before, &after).into_iter().filter(|line| !belongs_to_a_build(line, &packaged)).collect();
+    let left = left_by_a_build(bench, &before);
     assert!(left.is_empty(), "{said:?} left:\n{}", left.join("\n"));
     assert!(bench.root("db01", "ls /var/tmp").lines().all(|name| name.starts_with("systemd-private-")));
 }

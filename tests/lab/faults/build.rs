@@ -3,8 +3,10 @@
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::PathBuf;
+use std::time::Duration;
 
-use super::bench::{Bench, NODES, Variant, differences};
+use super::bench::{Bench, Fingerprint, NODES, Variant, differences};
+use crate::harness::until;
 
 /// Only HAProxy is built from source, so that one download and one compile are all there is to fail.
 const ONLY_HAPROXY: &str = "etcd:\n  install: package\npatroni:\n  install: package\nkeepalived:\n  install: package\n";
@@ -85,6 +87,46 @@ pub(super) fn no_way_out(bench: &Bench) {
     bench.forget();
 }
 
+/// Packages come while programs are being built, so a first run whose build fails leaves them, and none of their services starts, not even at
+/// a reboot. After this run the hosts have them, and whatever else a failed build leaves stands out.
+pub(super) fn packages_stay(bench: &Bench) {
+    let (variant, environment) = cold(bench, "packages");
+    variant.add("haproxy: {version: 3.0.98}");
+    let pin = format!(
+        "artifacts:\n  via: host\n  pins:\n    - {{component: haproxy, version: 3.0.98, kind: source, file: none.tar.gz, sha256: {}, url: 'http://127.0.0.1:9/none.tar.gz'}}\n",
+        "a".repeat(64)
+    );
+    variant.edit("inventory.yml", "artifacts:\n", &pin);
+    bench.run(&variant.inventory(), &["apply"], &borrowed(&environment)).exits(7);
+    let init = || bench.lab.pids().remove("db02");
+    let before = init();
+    bench.try_root("db02", "systemctl reboot");
+    until("the reboot", Duration::from_secs(60), || init().filter(|now| Some(now) != before.as_ref()));
+    until("the end of the boot", Duration::from_secs(60), || {
+        let state = bench.try_root("db02", "systemctl is-system-running").out;
+        matches!(state.trim(), "running" | "degraded").then_some(())
+    });
+    for node in NODES {
+        // That time is 0 for a unit that systemd has not tried to start since the boot.
+        let tried = "systemctl show -p Id,LoadState,ConditionTimestampMonotonic etcd patroni keepalived";
+        let tried = bench.root(node, tried);
+        let count = |line: &str| tried.lines().filter(|one| *one == line).count();
+        assert_eq!((count("LoadState=loaded"), count("ConditionTimestampMonotonic=0")), (3, 3), "{node}: {tried}");
+    }
+}
+
+/// Returns what differs on the hosts, but for what a build needs and the run's own record.
+pub(super) fn left_by_a_build(bench: &Bench, before: &Fingerprint) -> Vec<String> {
+    let after = bench.fingerprint();
+    let packaged = bench.root("db01", "dpkg-query -L $(dpkg-query -Wf '${binary:Package} ')");
+    let packaged: BTreeSet<&str> = packaged.lines().collect();
+    let records = ["var/lib/quorate/journal", "var/lib/quorate/cluster"];
+    let is_record = |line: &str| line.split_whitespace().any(|word| records.contains(&word));
+    let mut left = differences(before, &after);
+    left.retain(|line| !is_record(line) && !belongs_to_a_build(line, &packaged));
+    left
+}
+
 /// The first compiler in the build host's PATH is broken. Build packages and the account quorate-build may appear on the
 /// build host: they are what a build needs. All else, on all hosts, stays.
 pub(super) fn failing_compile(bench: &Bench) {
@@ -100,11 +142,7 @@ pub(super) fn failing_compile(bench: &Bench) {
     let said =
         ["building haproxy 3.0.11 failed on db01", "broken on purpose", "nothing was activated", "quorate apply"];
     bench.says(&run, &said);
-    let after = bench.fingerprint();
-    let packaged = bench.root("db01", "dpkg-query -L $(dpkg-query -Wf '${binary:Package} ')");
-    let packaged: BTreeSet<&str> = packaged.lines().collect();
-    let belongs = |line: &String| belongs_to_a_build(line, &packaged);
-    let left: Vec<String> = differences(&before, &after).into_iter().filter(|line| !belongs(line)).collect();
+    let left = left_by_a_build(bench, &before);
     assert!(left.is_empty(), "a failed build left:\n{}", left.join("\n"));
     assert!(bench.root("db01", "ls /var/tmp").lines().all(|name| name.starts_with("systemd-private-")));
     assert!(files(&variant.path("cache")).iter().all(|path| !path.to_string_lossy().contains("/built/")));
@@ -113,7 +151,7 @@ pub(super) fn failing_compile(bench: &Bench) {
 
 /// Whether a difference is a file of a package on the build host, what packages keep about themselves, or the account that builds and
 /// the line that says it is ours.
-pub(super) fn belongs_to_a_build(line: &str, packaged: &BTreeSet<&str>) -> bool {
+fn belongs_to_a_build(line: &str, packaged: &BTreeSet<&str>) -> bool {
     let kept = ["var/lib/dpkg/", "var/lib/ucf/", "etc/alternatives/", "etc/ld.so.cache"];
     let accounts = [
         "etc/.pwd.lock",
