@@ -139,7 +139,7 @@ variant() {
 }
 
 # client MODE: starts a client of tests/lab/change/clients.py against VIP:5000, in the lab's own network with the files of db01.
-# Its lines are in $folder/MODE.log; it ends when $folder/MODE.running is removed.
+# Waits for the first of its lines, which are in $folder/MODE.log; it ends when $folder/MODE.running is removed.
 client() {
     : >"$folder/$1.running"
     node=$("${maker:-$quorate}" lab ps --name "$LAB" | awk '$1 == "db01" {print $4}')
@@ -153,6 +153,11 @@ client() {
         sh -c 'exec $(ls -d /opt/quorate/patroni-*/bin/python3 | tail -n 1) -u -c "$1" "$2"' sh "$(cat tests/lab/change/clients.py)" "$1" \
         >"$folder/$1.log" &
     clients="${clients:-} $!"
+    for _ in $(seq 600); do
+        [ ! -s "$folder/$1.log" ] || return 0
+        sleep 0.1
+    done
+    die "the client '$1' has said nothing for a minute"
 }
 
 stop_clients() {

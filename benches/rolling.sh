@@ -35,7 +35,6 @@ with_buffers 128
 apply
 client write
 client probe
-until [ -s "$folder/write.log" ] && [ -s "$folder/probe.log" ]; do sleep 0.1; done
 echo "# $runs runs"
 printf '%4s %8s %8s %8s %8s\n' run 'apply s' gap_ms outages failed
 run=0

@@ -28,8 +28,9 @@ import psycopg
 from psycopg import OperationalError, pq
 
 MODE = sys.argv[1]
-# host, port, database, user, password; nodes: {name: address} for `probe`; threads for `login` and `connect`.
+# host, port, database, user, password; nodes: {name: address} for `probe`; threads, if more than one.
 ASKED = json.loads(sys.stdin.buffer.raw.readline())
+THREADS = ASKED.get("threads", 1)
 # Seconds a try may take.
 LIMIT = 1.0
 ENDED = threading.Event()
@@ -161,18 +162,17 @@ def once(session, host, port, statement):
 def write():
     """Inserts one number after the other, each once. Of several threads, each has every so many-th number."""
     session, number, host, port = None, 0, ASKED["host"], ASKED["port"]
-    step = ASKED["threads"]
-    own = next(WORKERS) % step
+    own = next(WORKERS) % THREADS
     for _ in every(0.1):
         try:
             session, _ = once(session, host, port, "CREATE TABLE IF NOT EXISTS written (n bigint PRIMARY KEY)")
             _, last = once(session, host, port, "SELECT coalesce(max(n), 0) FROM written")
-            number = int(last) // step * step + own
+            number = int(last) // THREADS * THREADS + own
             break
         except (Failed, Unknown):
             session = None
     for _ in every(0.02):
-        number += step
+        number += THREADS
         try:
             session, server = once(
                 session, host, port, "INSERT INTO written VALUES (%d) RETURNING host(inet_server_addr())" % number
@@ -292,7 +292,7 @@ def held():
 def main():
     """Runs until standard input ends."""
     work = {"write": write, "probe": probe, "login": login, "secure": login, "connect": connect, "pool": pool, "held": held}[MODE]
-    threads = [threading.Thread(target=work, daemon=True) for work in [pulse] + ASKED.get("threads", 1) * [work]]
+    threads = [threading.Thread(target=work, daemon=True) for work in [pulse] + THREADS * [work]]
     for thread in threads:
         thread.start()
     while os.read(0, 4096):
