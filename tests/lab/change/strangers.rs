@@ -205,7 +205,12 @@ pub(super) fn without_a_certificate(stage: &mut Stage) {
     let shown = |name: &str| format!("sslmode=require sslcert={0}/{name}.crt sslkey={0}/leaf.key", folder.display());
     login("replication", &format!("user=replicator replication=true {}", shown("good"))).exits(0);
     // Other clients need none, and must not show one of somebody else.
-    let foreign = login("role_lab", &format!("user=lab dbname=lab {}", shown("foreign")));
-    assert!(foreign.code != 0 && foreign.err.contains("unknown ca"), "{}{}", foreign.out, foreign.err);
+    // With TLS 1.3 the client has sent more by the time it is refused, so the connection is reset, and the alert that says why can be lost.
+    let why = until("a refusal with its reason", Duration::from_secs(20), || {
+        let foreign = login("role_lab", &format!("user=lab dbname=lab {}", shown("foreign"))).exits(2);
+        let cut = ["SSL SYSCALL error", "server closed the connection unexpectedly"];
+        (!cut.iter().any(|words| foreign.err.contains(words))).then_some(foreign.err)
+    });
+    assert!(why.contains("unknown ca"), "{why}");
     login("role_lab", "user=lab dbname=lab sslmode=require sslcert=/nowhere").exits(0);
 }
