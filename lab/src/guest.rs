@@ -36,11 +36,9 @@ pub(super) fn ensure(lab: &Lab, node: &LabNode, volatile: bool) -> Result<(), Er
             files::make_folder(path, 0o755)?;
         }
         let lower = lowers(lab, node)?.iter().map(|path| path.display().to_string()).collect::<Vec<_>>().join(":");
-        let mut options = format!("lowerdir={lower},upperdir={},workdir={}", upper.display(), work.display());
-        if lab.repository.is_some() {
-            // SELinux's tools rename the policy store, a folder of the image.
-            options.push_str(",redirect_dir=on");
-        }
+        // Without redirect_dir, a directory of a lower layer cannot be renamed. PostgreSQL renames one to drop a replication slot.
+        let mut options =
+            format!("lowerdir={lower},upperdir={},workdir={},redirect_dir=on", upper.display(), work.display());
         if volatile {
             options.push_str(",volatile");
         }
