@@ -31,6 +31,7 @@ mod preflight;
 mod redeploy;
 mod removal;
 mod render;
+mod replication;
 mod rollback;
 mod rules;
 mod secrets;

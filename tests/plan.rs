@@ -454,6 +454,8 @@ fn comments_go_live_with_the_date_of_the_former_file() {
                 "patroni.handover",
                 "patroni.copy",
                 "patroni.control",
+                "patroni.api_guard",
+                "haproxy.release",
             ];
             assert!(scripts.contains(&action.rules[0]), "a script has no keys");
             continue;

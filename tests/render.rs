@@ -49,7 +49,9 @@ fn whole(desired: &Desired, node: &str) -> String {
         if let Some(check) = &file.check {
             writeln!(text, "==== {} as {:?}", check.argv.join(" "), check.user).unwrap();
         }
-        text.push_str(file.content.expose());
+        // A long program without variables would be repeated in every snapshot.
+        let is_verbatim = Templates::embedded_text("patroni/slots.py") == Some(file.content.expose());
+        text.push_str(if is_verbatim { "(templates/patroni/slots.py)\n" } else { file.content.expose() });
     }
     text
 }

@@ -182,7 +182,24 @@ fn script(id: &str) -> Option<(Look, Promise)> {
         let look = live(&path, "[Service]\n", "[Service]\nNice=1\n");
         return Some((look, Promise::Does(each(component, "write"), Impact::None)));
     }
+    let read_at_start = match id {
+        "patroni.runtime" => Some(("/etc/systemd/system/patroni.service.d/quorate-runtime.conf", "=5s", "=6s")),
+        "patroni.sysctl" => Some(("/etc/sysctl.d/60-quorate.conf", "= 6", "= 7")),
+        "patroni.slots" => Some(("/etc/patroni/slots.py", "import json\n", "")),
+        "patroni.slots_unit" => Some(("/etc/systemd/system/quorate-slots.service", "RestartSec=5", "RestartSec=6")),
+        "patroni.api_guard" => Some(("/etc/patroni/api-guard", "sleep 2", "sleep 3")),
+        "patroni.api_guard_unit" => {
+            Some(("/etc/systemd/system/quorate-api-guard.service", "RestartSec=5", "RestartSec=6"))
+        }
+        "patroni.threads" => Some(("/etc/patroni/patroni.yml", "thread_pool_size: 128", "thread_pool_size: 5")),
+        _ => None,
+    };
+    if let Some((path, from, to)) = read_at_start {
+        let restart = vec!["cluster/patroni/pause-restart".to_owned()];
+        return Some((live(path, from, to), Promise::Does(restart, Impact::RestartReplica)));
+    }
     let (path, component) = match id {
+        "haproxy.release" => ("/usr/libexec/keepalived/quorate-release", "haproxy"),
         "patroni.handover" => ("/etc/patroni/handover", "patroni"),
         "patroni.copy" => ("/etc/patroni/copy", "patroni"),
         "patroni.control" => ("/usr/local/sbin/patronictl", "patroni"),
@@ -197,6 +214,7 @@ fn backup(id: &str) -> Option<(Look, Promise)> {
     let (path, line) = match id {
         "backup.settings" => ("/etc/pgbackrest/pgbackrest.conf", "[global]\n"),
         "backup.key" => ("/etc/pgbackrest/sftp.key", "-----END"),
+        "patroni.fetch_wal" => ("/etc/patroni/fetch-wal", "set -u\n"),
         "backup.program" => ("/usr/local/sbin/quorate-backup", "set -u\n"),
         "backup.restore" => ("/usr/local/sbin/quorate-restore", "set -u\n"),
         "backup.service" => ("/etc/systemd/system/quorate-backup.service", "[Service]\n"),
@@ -207,7 +225,8 @@ fn backup(id: &str) -> Option<(Look, Promise)> {
     let server = Server::read("sftp://pg@nas.example/backup").unwrap();
     let (repository, host_key) = (Repository::Server(server), Some("ssh-ed25519 AAAA".to_owned()));
     cluster.backup = Some(Backup { repository, keep: 14 * 86_400, at: "01:30".to_owned(), host_key });
-    let writes = ["db01", "db02", "db03"].map(|node| format!("{node}/pgbackrest/write")).to_vec();
+    let of_pgbackrest = ["db01", "db02", "db03"].map(|node| format!("{node}/pgbackrest/write")).to_vec();
+    let writes = if id.starts_with("patroni.") { each("patroni", "write") } else { of_pgbackrest };
     Some((differing(Look::of(cluster), path, line, "# live\n"), Promise::Does(writes, Impact::None)))
 }
 
@@ -242,8 +261,11 @@ fn keepalived(id: &str) -> Option<(Look, Promise)> {
         ),
         "keepalived.address" => (
             wants(|look| look.cluster.vip.address = "192.168.13.49".parse().unwrap()),
-            // PostgreSQL's certificates name the VIP.
-            Does([each("patroni", "reload"), one("cluster/keepalived/reload")].concat(), Outage),
+            // PostgreSQL's certificates name the VIP, and so does the script that ends its sessions.
+            Does(
+                [each("patroni", "reload"), each("haproxy", "write"), one("cluster/keepalived/reload")].concat(),
+                Outage,
+            ),
         ),
         "keepalived.together" => {
             (wants(|look| look.cluster.keepalived.router_id = 77), Does(one("cluster/keepalived/reload"), Switchover))

@@ -96,7 +96,8 @@ fn a_disk_that_fills_up_and_a_server_that_lets_nobody_in_are_told() {
     let found = |lab: &Lab| look(lab, &[]).findings.first().map(|finding| finding.id);
     let with = |free: u64, total: u64| healthy().set(LEADER, "/disks", json!({"ok": [[free, total]]}));
     assert_eq!(found(&with(1 << 30, 20 << 30)), Some("host.room"));
-    assert_eq!(found(&with(79 << 30, 8 << 40)), None);
+    assert_eq!(found(&with(79 << 30, 8 << 40)), Some("host.room"));
+    assert_eq!(found(&with(1 << 40, 8 << 40)), None);
     let shut = json!({"error": "FATAL:  sorry, too many clients already"});
     assert_eq!(found(&healthy().set(LEADER, "/backups", shut)), Some("postgresql.sessions"));
 }
@@ -219,6 +220,7 @@ fn the_first_line_and_the_first_step_hold() {
     let far_behind = || {
         let mut lab = gone(healthy(), LEADER).set(SYNC, "/vip", json!({"ok": true}));
         lab.cluster.durability = Durability::Async;
+        let lab = lab.set_on_all("/patroni_config/ok/body/maximum_lag_on_failover", &json!(1 << 20));
         (0..3).fold(lab, |lab, at| {
             lab.set_on_all(&format!("/patroni_cluster/ok/body/members/{at}/receive_lag"), &json!(1_u64 << 30))
         })
@@ -232,7 +234,7 @@ fn the_first_line_and_the_first_step_hold() {
     let no_etcd = cases().into_iter().find(|(name, ..)| *name == "no-quorum").unwrap().1;
     let not_at_boot = healthy().set(SYNC, "/units/ok/haproxy.service/enabled", json!("disabled"));
     let two_holders = not_at_boot.set(ASYNC, "/vip/ok", json!(true));
-    let nights: [Night<'_>; 10] = [
+    let nights: [Night<'_>; 11] = [
         (
             "nobody confirms",
             lists(no_standby, &[LEADER]),
@@ -249,6 +251,16 @@ fn the_first_line_and_the_first_step_hold() {
         ),
         ("failsafe", no_etcd, &[], Level::Down, &["but MAY STOP at any moment", "`quorate apply` starts it"]),
         ("all too far behind", far_behind(), &[LEADER], Level::Down, &["NO WRITES: no replica may take over"]),
+        (
+            "behind the published position",
+            gone(healthy(), LEADER)
+                .set(SYNC, "/vip", json!({"ok": true}))
+                .set_on_all("/patroni_config/ok/body/maximum_lag_on_failover", &json!(1 << 20))
+                .set_on_all("/patroni_cluster/ok/body/members/1/receive_lag", &json!(2 << 20)),
+            &[LEADER],
+            Level::Down,
+            &["NO WRITES: no replica may take over"],
+        ),
         ("shut", healthy().set(LEADER, "/backups", shut), &[], Level::Down, &["but NEW CLIENTS wait or are refused"]),
         (
             "most are silent",

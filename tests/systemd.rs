@@ -18,6 +18,8 @@ const DIRECTIVES: &[(&str, &str, u16)] = &[
     ("Unit", "After", 0),
     ("Unit", "RequiresMountsFor", 201),
     ("Unit", "Wants", 0),
+    ("Unit", "PartOf", 188),
+    ("Service", "OOMPolicy", 243),
     ("Unit", "StartLimitIntervalSec", 230),
     ("Service", "Type", 0),
     ("Service", "NotifyAccess", 0),

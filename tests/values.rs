@@ -138,6 +138,7 @@ fn rich() -> Cluster {
         name: Identifier::new("admin").unwrap(),
         createdb: true,
         createrole: true,
+        replication: false,
         parameters: own(&[("search_path", r#""$user", public"#), ("statement_timeout", "30s")]),
         password: SecretSource::SecretsFile,
     }];
@@ -404,13 +405,22 @@ fn what_is_kept_for_replicas_follows_the_smallest_disk() {
         let dcs = desired(&inputs, &Templates::embedded().unwrap()).unwrap().dcs;
         dcs["postgresql"]["parameters"]["max_slot_wal_keep_size"].as_str().unwrap().to_owned()
     };
-    let disks = [(2, "1GB"), (10, "3GB"), (20, "6GB"), (40, "12GB"), (100, "28GB"), (200, "56GB"), (4000, "100GB")];
+    let disks = [
+        (2, "1GB"),
+        (10, "3GB"),
+        (20, "6GB"),
+        (40, "12GB"),
+        (100, "28GB"),
+        (200, "56GB"),
+        (500, "100GB"),
+        (4000, "192GB"),
+    ];
     for (gigabytes, expected) in disks {
         assert_eq!(kept(Some(gigabytes << 30)), expected, "{gigabytes} GB");
         // What a file system takes for itself differs a little from one day to the next.
         assert_eq!(kept(Some((gigabytes << 30) + (100 << 20))), expected, "{gigabytes} GB and a little");
     }
-    assert_eq!(kept(None), "100GB", "the others' disks are known");
+    assert_eq!(kept(None), "192GB", "the others' disks are known");
 }
 
 #[test]

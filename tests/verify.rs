@@ -126,7 +126,7 @@ impl Lab {
     }
 
     /// Holds that exactly these checks are not well, at these levels, with these words in their texts.
-    fn finds(&self, expected: &[(&str, Level, &str)]) {
+    pub(crate) fn finds(&self, expected: &[(&str, Level, &str)]) {
         holds(&self.judged(), expected);
     }
 }
@@ -228,6 +228,7 @@ fn sessions_of_a_role_begin_with_what_the_inventory_gives_it() {
         name: Identifier::new("app").unwrap(),
         createdb: false,
         createrole: false,
+        replication: false,
         parameters: BTreeMap::new(),
         password: SecretSource::SecretsFile,
     };
@@ -866,7 +867,7 @@ fn a_disk_that_fills_up_is_told() {
     };
     assert_eq!(
         [level(2 * gib, 20 * gib + 1), level(gib, 20 * gib), level(9 * gib, 900 * gib)],
-        [Level::Ok, Degraded, Level::Ok]
+        [Level::Ok, Degraded, Degraded]
     );
 }
 

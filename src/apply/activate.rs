@@ -211,7 +211,9 @@ impl Run<'_> {
         let port = self.context.cluster.postgresql.port.to_string();
         let command = Command::new("make-roles", "making roles and databases", include_str!("roles.sh"))
             .args([seen.programs.clone(), port])
-            .stdin(sql.expose().to_owned());
+            .stdin(sql.expose().to_owned())
+            // Before PostgreSQL 15, each CREATE DATABASE waits for two checkpoints.
+            .timeout(super::switchover::CHECKPOINT_LIMIT);
         step(self.events, host, command).await.map(|output| output.text().trim() == "made")
     }
 

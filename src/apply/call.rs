@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
+use super::switchover::LIMIT;
 use super::{ApplyError, Run, step};
 use crate::cluster::{Endpoint, NodeName};
 use crate::component::{self, Aside, Component, LeaderUpdates};
@@ -97,7 +98,8 @@ impl Run<'_> {
     pub(super) async fn follow(&self, leader: &NodeName, former: Option<&NodeName>) -> Result<(), ApplyError> {
         let names = self.context.cluster.nodes.iter().map(|node| &node.name);
         let others: Vec<&NodeName> = names.filter(|name| *name != leader).collect();
-        let mut asked = json!({"url": self.leads_at(leader)?, "leader": leader, "others": others, "seconds": 40});
+        let mut asked =
+            json!({"url": self.leads_at(leader)?, "leader": leader, "others": others, "seconds": LIMIT.as_secs()});
         if let Some(former) = former {
             let url = self.url(Endpoint::Patroni, former)? + "/health";
             asked["former"] = json!({"name": former, "url": url});
@@ -120,8 +122,10 @@ impl Run<'_> {
     async fn guide(&self, asked: &Value, what: fn(LeaderUpdates) -> Aside) -> Result<(), ApplyError> {
         for leader_updates in component::all().filter_map(Component::leader_updates) {
             super::on_all(self.fleet, |host| {
-                let command =
-                    self.aside(host, what(leader_updates)).stdin(asked.to_string()).timeout(Duration::from_secs(45));
+                let command = self
+                    .aside(host, what(leader_updates))
+                    .stdin(asked.to_string())
+                    .timeout(LIMIT + Duration::from_secs(5));
                 async move { step(self.events, host, command).await.map(drop) }
             })
             .await?;

@@ -28,6 +28,8 @@ mark=/run/quorate/copying
 [ -n "$(find "$1/backup_manifest" -newer "$mark" -mmin +10 2>/dev/null)" ] || find "$mark" -mmin -1440 2>/dev/null
 true"#;
 const MARK_COPY: &str = "mkdir -p /run/quorate && touch /run/quorate/copying";
+/// While this file exists, `templates/patroni/copy` deletes the files of the previous data in the tablespace locations.
+const ALLOW_COPY: &str = "touch /run/quorate-reinit";
 
 /// Argument: a file. The generation that was proven last has its former content.
 const FORMER: &str = r#"
@@ -90,7 +92,8 @@ impl Run<'_> {
         }
         // Where no setting is the reason, there is none that Patroni has to learn of before, nor one to take back.
         let asked = action.why.is_empty();
-        if !asked {
+        // Patroni does not report a pending restart for an option in the environment.
+        if action.why.iter().any(|why| why.text != patroni::SENDER_TIMEOUT) {
             self.waits(node).await?;
         }
         let result = async {
@@ -234,6 +237,12 @@ impl Run<'_> {
         let is_copying = self.member(node, "state").await.is_some_and(|state| state.starts_with("creating"));
         let begun = is_copying || !step(self.events, host, command).await?.text().trim().is_empty();
         let before = if begun { None } else { self.database_began(node).await };
+        step(
+            self.events,
+            host,
+            Command::new("allow-copy", "allowing the copy to replace tablespace files", ALLOW_COPY),
+        )
+        .await?;
         if !begun {
             let body = Some(json!({"force": true}));
             let title = "having the leader's data copied";
@@ -243,7 +252,11 @@ impl Run<'_> {
         }
         let copied = self.copied(node, before.as_deref()).await;
         // Only a run that is cut off leaves the next one something to go on with.
-        let unmark = Command::new("unmark-copy", "noting that it copies no more", "rm -f /run/quorate/copying");
+        let unmark = Command::new(
+            "unmark-copy",
+            "noting that it copies no more",
+            "rm -f /run/quorate/copying /run/quorate-reinit",
+        );
         copied.and(step(self.events, host, unmark).await.map(drop))
     }
 
@@ -265,7 +278,8 @@ impl Run<'_> {
                 }
                 patience.look(&state, |name| name == node);
                 if patience.spent() > COPY_PATIENCE {
-                    let missing = vec![Finding::degraded("patroni.replicas", node, "the copy is not done yet")];
+                    let mut missing = self.rejoin_failures(node).await;
+                    missing.push(Finding::degraded("patroni.replicas", node, "the copy is not done yet"));
                     let (until, seconds) = (until.clone(), COPY_PATIENCE.as_secs());
                     let journal = super::gate::journal(self.on(node)?, ComponentName::Patroni.as_str()).await;
                     return Err(ApplyError::Gate { until, seconds, missing, journal });
@@ -273,13 +287,22 @@ impl Run<'_> {
                 if told.elapsed() > Duration::from_secs(15) {
                     told = tokio::time::Instant::now();
                     let (until, ms) = (until.clone(), millis(began.elapsed()));
-                    self.events.send(Event::Waiting { until, missing: Vec::new(), ms });
+                    let missing = self.rejoin_failures(node).await.into_iter().map(|finding| finding.text).collect();
+                    self.events.send(Event::Waiting { until, missing, ms });
                 }
                 self.nudge(None).await;
                 tokio::time::sleep(Duration::from_millis(500)).await;
             }
         };
         self.events.step(node.as_str(), &format!("waiting until {until}"), wait).await
+    }
+
+    /// Returns why a node's last attempt to rejoin failed, if it did.
+    async fn rejoin_failures(&self, node: &NodeName) -> Vec<Finding> {
+        let probes = probe::ask(self.context, self.fleet, &self.observation.hosts, Depth::Database).await;
+        let mut findings = self.observation.judge(self.context, &probes, Scope::Everything);
+        findings.retain(|finding| finding.id == patroni::REJOIN && finding.subject == node.as_str());
+        findings
     }
 
     /// When a node's PostgreSQL began, by its own Patroni's word.

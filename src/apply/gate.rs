@@ -77,10 +77,13 @@ impl Wait<'_> {
                         probe::write_elsewhere(context, fleet, &observation.hosts, &mut probes).await;
                     }
                     let findings = observation.judge(context, &probes, self.gate.scope);
+                    // Reads fail or are stale while replicas lag. That is caused by the workload, and is reported at the end.
+                    let lags = findings.iter().any(|finding| finding.id == patroni::LAG);
                     let missing: Vec<Finding> = observation
                         .unexcused(context, findings.clone(), &outside)
                         .into_iter()
                         .filter(|finding| finding.level != Level::Ok && self.asks(finding))
+                        .filter(|finding| !(lags && finding.id == "sql.read"))
                         .collect();
                     // The last look at everything is the last chance.
                     let hope = if whole { HOPE * 3 } else { HOPE };

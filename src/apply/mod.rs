@@ -9,6 +9,7 @@ mod archive_tests;
 mod build;
 mod bundle;
 mod call;
+mod candidate;
 mod change;
 mod check;
 mod database;

@@ -98,7 +98,8 @@ impl Run<'_> {
 
     /// Pauses the cluster.
     async fn begin_pause(&self, leader: &NodeName) -> Result<(), ApplyError> {
-        let body = Some(json!({"pause": true}));
+        // Patroni drops unknown slots when a pause ends. A cluster from an earlier release does not have `ignore_slots` yet.
+        let body = Some(json!({"pause": true, "ignore_slots": patroni::ignored_slots()}));
         self.patroni(leader, "pausing the cluster", "PATCH", "/config", body, Duration::from_secs(10)).await.map(drop)
     }
 

@@ -18,10 +18,10 @@ use crate::observe::{Event, Moved, millis};
 use crate::plan::{Action, Verb};
 
 /// How long Patroni may take until the lead has moved.
-const LIMIT: Duration = Duration::from_secs(60);
+pub(super) const LIMIT: Duration = Duration::from_secs(60);
 
 /// How long all that is not on the leader's disk may take to get there.
-const CHECKPOINT_LIMIT: Duration = Duration::from_secs(3600);
+pub(super) const CHECKPOINT_LIMIT: Duration = Duration::from_secs(3600);
 
 /// How often it is asked.
 const TRIES: u32 = 3;
@@ -107,10 +107,7 @@ impl Run<'_> {
         if !action.why.is_empty() {
             self.waits(leader).await?;
         }
-        let candidate =
-            action.to.as_ref().or_else(|| crate::plan::candidate(self.context.cluster, &cluster_state, leader));
-        let candidate =
-            candidate.cloned().ok_or_else(|| ApplyError::Bug(format!("no member may take over from {leader} now")))?;
+        let candidate = self.ready_candidate(leader, action.to.as_ref(), cluster_state.clone()).await?;
         let gap_ms = self.hand_over(leader, &candidate, &cluster_state).await?;
         let began = Instant::now();
         match self.well_again(120).await {

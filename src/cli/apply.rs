@@ -68,7 +68,8 @@ pub(crate) struct Approval {
 }
 
 /// Checks that judge whether something is wise. None that protects data, addresses or the quorum is among them.
-const IGNORABLE: [&str; 4] = ["memory.shared_buffers", "disk.space", "clock.offset", "data.others"];
+const IGNORABLE: [&str; 6] =
+    ["memory.shared_buffers", "disk.space", "clock.offset", "data.others", "change.lag", "change.slot_sync"];
 
 impl Limits {
     pub(crate) fn ignored(&self) -> BTreeSet<String> {

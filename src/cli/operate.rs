@@ -33,7 +33,7 @@ pub(crate) struct NodeByNode {
 }
 
 /// What makes a switchover dear, and not unsafe.
-pub(crate) const IGNORABLE: [&str; 2] = ["change.transaction", "change.lag"];
+pub(crate) const IGNORABLE: [&str; 3] = ["change.transaction", "change.lag", "change.slot_sync"];
 
 impl NodeByNode {
     /// Does on the named nodes, or on all, what an operator asks; nobody named is an empty set.

@@ -17,6 +17,7 @@ mod postgresql;
 pub mod quantity;
 mod secret;
 pub mod settings;
+mod slot;
 mod timings;
 mod version;
 mod vocabulary;
@@ -30,11 +31,12 @@ pub use facts::{Arch, Facts, Os, OsFamily};
 pub use name::{ClusterName, Identifier, Interface, InvalidName, Namespace, NodeName};
 pub use network::{Firewall, FirewallMode, Renewal, SERVER_CERTIFICATE, Tls, Vip, netmask};
 pub use postgresql::{
-    COMMAND_PARAMETERS, Database, HbaRule, PROBE_ROLE, PackageSource, ParameterValue, Postgresql, REPLICATION_ROLE,
-    REWIND_ROLE, Role, SUPERUSER, elements,
+    COMMAND_PARAMETERS, Database, HbaRule, MAX_REPLICATION_SLOTS, PROBE_ROLE, PackageSource, ParameterValue,
+    Postgresql, REPLICATION_ROLE, REWIND_ROLE, Role, SUPERUSER, elements,
 };
 pub use secret::{Secret, SecretName, SecretSource, Secrets, without_private_keys};
-pub use settings::{Cluster, Durability, InstallMethod, Node, Ssh, Sudo, Tags, Watchdog};
+pub use settings::{Cluster, Durability, InstallMethod, Node, ReplicaBalance, Ssh, Sudo, Tags, Watchdog};
+pub use slot::{Decoding, MIRROR_PREFIX, Slot, SlotType, member_slot};
 pub use timings::{Preset, Timings};
 pub use version::{InvalidVersion, Version};
 pub(crate) use vocabulary::words;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use super::{Identifier, SecretSource, words};
+use super::{Identifier, SecretSource, Slot, words};
 
 /// PostgreSQL's settings; all of them reach it through Patroni.
 #[derive(Debug, Clone, PartialEq)]
@@ -26,6 +26,8 @@ pub struct Postgresql {
     pub roles: Vec<Role>,
     /// Databases to create.
     pub databases: Vec<Database>,
+    /// Permanent replication slots.
+    pub slots: Vec<Slot>,
 }
 
 impl Postgresql {
@@ -39,6 +41,11 @@ impl Postgresql {
         self.number("max_connections").unwrap_or(MAX_CONNECTIONS)
     }
 
+    /// Returns `max_replication_slots`: the inventory's value, or the default.
+    pub fn max_replication_slots(&self) -> i64 {
+        self.number("max_replication_slots").unwrap_or(MAX_REPLICATION_SLOTS)
+    }
+
     /// Returns how many connections are kept for superusers (3 by PostgreSQL's own default) and for roles with
     /// `pg_use_reserved_connections`.
     pub fn reserved_connections(&self) -> i64 {
@@ -48,6 +55,9 @@ impl Postgresql {
 
 /// `max_connections` where the inventory does not say. Both ports of HAProxy share what it leaves to clients.
 const MAX_CONNECTIONS: i64 = 200;
+
+/// The default of `max_replication_slots`.
+pub const MAX_REPLICATION_SLOTS: i64 = 10;
 
 /// The superuser that Patroni works as.
 pub const SUPERUSER: &str = "postgres";
@@ -134,6 +144,8 @@ pub struct Role {
     pub createdb: bool,
     /// May create roles.
     pub createrole: bool,
+    /// May open replication connections and use replication slots.
+    pub replication: bool,
     /// What its sessions begin with in place of the server's own values.
     pub parameters: BTreeMap<Identifier, ParameterValue>,
     /// Where its password is read from; its [`super::SecretName`] is `Role(name)`.

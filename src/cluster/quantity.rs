@@ -22,6 +22,11 @@ impl ParameterValue {
     pub fn bytes_of_pages(&self) -> Option<u64> {
         u64::try_from(whole(&self.to_string(), "8kB")?).ok()?.checked_mul(8192)
     }
+
+    /// Returns the size in bytes of a parameter whose unit is megabytes, such as `max_wal_size`.
+    pub fn bytes_of_megabytes(&self) -> Option<u64> {
+        u64::try_from(whole(&self.to_string(), "MB")?).ok()?.checked_mul(1 << 20)
+    }
 }
 
 /// Reads a whole number in the parameter's own unit (none: `""`).

@@ -288,6 +288,8 @@ pub struct Patroni {
     pub namespace: Namespace,
     /// How far behind, in bytes, a replica may be and still become leader (asynchronous modes).
     pub maximum_lag_on_failover: u64,
+    /// The rate limit for creating a replica, in bytes per second.
+    pub copy_rate: Option<u64>,
     /// Keep the leader when the DCS is lost as long as all members answer (Patroni 3.0 and later).
     pub failsafe_mode: bool,
     /// How many synchronous standbys.
@@ -296,6 +298,17 @@ pub struct Patroni {
     pub watchdog: Watchdog,
     /// Lines for its unit, behind ours.
     pub unit: Vec<String>,
+}
+
+words! {
+    /// How HAProxy chooses a replica for a new connection.
+    #[derive(Debug, Clone, Copy, PartialEq, Eq)]
+    pub enum ReplicaBalance {
+        /// By the client's address. A cancel request then reaches the replica that runs the query.
+        Source = "source",
+        /// The replica with the fewest connections.
+        Leastconn = "leastconn",
+    }
 }
 
 /// HAProxy's settings.
@@ -315,6 +328,8 @@ pub struct Haproxy {
     pub max_connections: Option<u32>,
     /// Connections to one PostgreSQL by both ports together; by default what `max_connections` leaves to clients.
     pub server_max_connections: Option<u32>,
+    /// How connections are distributed among the replicas.
+    pub replica_balance: ReplicaBalance,
     /// Whether the replicas' port leads to the leader while no replica can be read.
     pub replica_fallback: bool,
     /// How far behind a replica may be and still be offered, in bytes.

@@ -19,7 +19,7 @@ pub fn assumed_facts(cluster: &Cluster) -> AssumedFacts {
     let mut assumptions = vec![
         "operating system: Debian 13 on x86-64 (paths, versions, packages)".to_owned(),
         "memory: 4 GiB on every node (PostgreSQL's memory parameters)".to_owned(),
-        "disk of PostgreSQL's data: 40 GB on every node (max_slot_wal_keep_size)".to_owned(),
+        "disk of PostgreSQL's data: 40 GB on every node (WAL sizes)".to_owned(),
     ];
     let eth0 = Interface::new("eth0").unwrap_or_else(|_| unreachable!("the literal is a valid name"));
     let unnamed: Vec<_> = cluster.nodes.iter().filter(|node| node.interface.is_none()).collect();

@@ -168,8 +168,9 @@ fn is_scalar(value: &serde_json::Value) -> bool {
 fn scalar(value: &serde_json::Value) -> Result<String> {
     match value {
         serde_json::Value::String(value) => yaml_string(value),
-        serde_json::Value::Object(map) if !map.is_empty() => {
-            Err(Error::other("a mapping inside a list is not written by quorate"))
+        serde_json::Value::Object(map) => {
+            let pairs = map.iter().map(|(key, value)| Ok(format!("{}: {}", yaml_string(key)?, scalar(value)?)));
+            Ok(format!("{{{}}}", pairs.collect::<Result<Vec<_>>>()?.join(", ")))
         }
         serde_json::Value::Array(items) if !items.is_empty() => {
             Err(Error::other("a list inside a list is not written by quorate"))
@@ -208,7 +209,8 @@ mod tests {
 
     #[test]
     fn a_block_keeps_types() -> Result<()> {
-        let value = serde_json::json!({"ttl": 30, "on": "on", "off": false, "list": ["a b", "no"], "empty": {}});
+        let value =
+            serde_json::json!({"ttl": 30, "on": "on", "off": false, "list": ["a b", "no", {"a": "b, c"}], "empty": {}});
         let text = yaml_block(&value, 2)?;
         let back: serde_json::Value = serde_yaml::from_str(&text).map_err(Error::other)?;
         assert_eq!(back, value);

@@ -101,6 +101,7 @@ fn keys(path: &str, text: &str) -> BTreeMap<String, Vec<String>> {
         Some("service") => unit(text),
         Some("cfg") => sections(text),
         Some("conf") => blocks(text),
+        Some("py") => vec![("text".to_owned(), lines(text).collect::<Vec<_>>().join("\n"))],
         Some("pem") => certificates(text),
         _ => vec![("text".to_owned(), text.to_owned())],
     };

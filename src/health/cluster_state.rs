@@ -22,7 +22,7 @@ pub struct ClusterState {
     pub lacks: BTreeMap<NodeName, u64>,
     /// Members that copy the leader's data at this moment.
     pub copying: BTreeSet<NodeName>,
-    /// Members whose PostgreSQL is starting.
+    /// Members whose PostgreSQL is stopping, being rewound or starting. None of these reports its progress.
     pub starting: BTreeSet<NodeName>,
     /// Up to where replicas have replayed that do not stream yet, in bytes of WAL.
     pub replaying: BTreeMap<NodeName, u64>,

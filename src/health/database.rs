@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::{Guc, plain};
+use super::{Guc, Replication, plain};
 
 /// All that one PostgreSQL says of itself: the answer to `database.sql`.
 #[derive(Debug, Clone, Default, PartialEq, Deserialize)]
@@ -33,6 +33,8 @@ pub struct Database {
     pub oldest: Option<Transaction>,
     /// What it knows of its backups, if it was asked.
     pub archive: Archive,
+    /// Its replication slots and the state of its WAL.
+    pub replication: Replication,
 }
 
 /// What a server knows of its backups.
@@ -105,6 +107,7 @@ impl From<String> for Database {
                     database.roles.insert(name, fields.map(|word| word == "true").collect());
                 }
                 "database" => drop(database.databases.insert(field(), field())),
+                "replication" => database.replication = serde_json::from_str(&field()).unwrap_or_default(),
                 "hba" => database.hba.push(field()),
                 "refused" => database.refused = Some((field(), field())),
                 "transaction" => {

@@ -232,6 +232,53 @@ def database():
     )
 
 
+def rewinding():
+    """Returns whether pg_rewind, or the single-user crash recovery before it, is running."""
+    for pid in filter(str.isdigit, posix.listdir("/proc")):
+        try:
+            with open("/proc/%s/cmdline" % pid, "rb") as file:
+                words = file.read(256).split(b"\0")
+        except OSError:  # The process has exited.
+            continue
+        if words[0].endswith(b"/pg_rewind") or (words[0].endswith(b"/postgres") and b"--single" in words):
+            return True
+    return False
+
+
+# Prints the last two results of a rewind or a copy since Patroni started, newest first. Patroni's API does not report them.
+REJOIN_LOG = """
+timeout 2 journalctl -q -r -o cat "_SYSTEMD_INVOCATION_ID=$(systemctl show -p InvocationID --value patroni)" | grep -a -m 2 -E \
+    '^(.* stderr=)?pg_(rewind|basebackup): (error|fatal): | (Failed to rewind from healthy|pg_rewind exit code=0|replica has been created)' || true
+"""
+
+
+def patroni():
+    """Returns Patroni's status. For a replica that does not stream, it also records what the node does to rejoin."""
+    answer = service(REST + "/patroni")
+    if not any(text in answer["text"] for text in ('"replication_state": "streaming"', '"role": "primary"', '"role": "master"')):
+        rejoin = {"rewinding": rewinding()}
+        ANSWERS["rejoin"] = {"ok": rejoin}
+        if "sql" in ASKED and not rejoin["rewinding"]:
+            lines = run("sh", "-c", REJOIN_LOG).splitlines() + ["", ""]
+            if "pg_basebackup: " in lines[0]:
+                rejoin["failure"] = {"copy": lines[0].partition("pg_basebackup: ")[2].partition(": ")[2]}
+            elif "Failed to rewind" in lines[0]:
+                rejoin["failure"] = {"rewind": lines[1].partition("pg_rewind: ")[2].partition(": ")[2] or "see the log"}
+    return answer
+
+
+def tcp_retries():
+    """Returns net.ipv4.tcp_retries2."""
+    with open("/proc/sys/net/ipv4/tcp_retries2", encoding="ascii") as file:
+        return int(file.read())
+
+
+def stopped_helpers():
+    """Returns the helper services of Patroni that do not run. systemd keeps a link for each unit that does."""
+    running = posix.listdir("/run/systemd/units")
+    return [unit for unit in ("quorate-slots.service", "quorate-api-guard.service") if "invocation:" + unit not in running]
+
+
 def units():
     """Returns the state of each unit asked for."""
     shown = run("systemctl", "show", "-p", "Id,ActiveState,UnitFileState,NRestarts", *ASKED["units"].split())
@@ -343,7 +390,7 @@ QUESTIONS = {
     "etcd_status": lambda: etcd("/v3/maintenance/status", "{}"),
     "etcd_members": lambda: etcd("/v3/cluster/member/list", "{}"),
     "etcd_alarms": lambda: etcd("/v3/maintenance/alarm", '{"action": "GET"}'),
-    "patroni": lambda: service(REST + "/patroni"),
+    "patroni": patroni,
     "patroni_cluster": lambda: service(REST + "/cluster"),
     "patroni_config": lambda: service(REST + "/config"),
     "haproxy": haproxy,
@@ -353,7 +400,7 @@ QUESTIONS = {
 }
 PASSFILE = ""
 if "sql" in ASKED:
-    QUESTIONS["postgresql"] = database
+    QUESTIONS.update(postgresql=database, tcp_retries=tcp_retries, stopped_helpers=stopped_helpers)
 if "backups" in ASKED:
     QUESTIONS["backups"] = lambda: local(ASKED["backups"])
     QUESTIONS["holder"] = holder

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::{Database, Disk};
+use super::{Database, Disk, Rejoin};
 
 /// The probe itself, run on the host by the interpreter of Patroni's virtual environment.
 pub const PROBE: &str = concat!(include_str!("http.py"), include_str!("probe.py"));
@@ -59,6 +59,15 @@ pub struct Probe {
     pub patroni_cluster: Told<Http>,
     /// Patroni's settings in the DCS.
     pub patroni_config: Told<Http>,
+    /// What the node does to rejoin the cluster, if it does not stream.
+    #[serde(default = "not_asked")]
+    pub rejoin: Told<Rejoin>,
+    /// The helper services of Patroni that do not run.
+    #[serde(default = "not_asked")]
+    pub stopped_helpers: Told<Vec<String>>,
+    /// `net.ipv4.tcp_retries2`.
+    #[serde(default = "not_asked")]
+    pub tcp_retries: Told<u32>,
     /// HAProxy's `show stat`.
     pub haproxy: Told<Vec<Stat>>,
     /// HAProxy's `show proc`: its processes, those among them that a reload has replaced.

@@ -15,13 +15,9 @@ pub struct Disk {
 }
 
 impl Disk {
-    /// Of a disk with data this share must be free, in percent, or so many bytes: a tenth of a large one is plenty.
-    const FREE: u64 = 10;
-    const PLENTY: u64 = 5 << 30;
-
-    /// Returns whether too little is free for a disk with data.
-    pub fn is_short(self) -> bool {
-        self.free < (self.total / 100 * Self::FREE).min(Self::PLENTY)
+    /// Returns whether less than 10 % of the file system is free.
+    pub const fn is_short(self) -> bool {
+        self.free < self.total / 10
     }
 
     /// Returns how full it is, in percent.
@@ -55,6 +51,7 @@ pub struct Firewalls {
 
 /// What a host says of itself.
 #[derive(Debug, Clone, PartialEq)]
+#[expect(clippy::struct_excessive_bools, reason = "independent facts about a host")]
 pub struct Survey {
     /// The operating system, if it is one that says so.
     pub os: Option<Os>,
@@ -92,6 +89,8 @@ pub struct Survey {
     pub systemd: bool,
     /// The service that keeps its clock right, if there is one; `container` where the clock is another host's.
     pub timekeeper: Option<String>,
+    /// Whether the systemd journal is lost at a reboot.
+    pub volatile_journal: bool,
     /// Whether it lacks a watchdog device, if one is wanted.
     pub no_watchdog: bool,
     /// Folders with data of PostgreSQL or etcd, on a host that has nothing of ours.

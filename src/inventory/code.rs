@@ -97,7 +97,7 @@ codes! {
     CONNECTIONS = 606, "Connection limits that do not fit each other", "HAProxy must not let more clients through than PostgreSQL has slots for them.";
     HBA_TRUST = 607, "`trust` lets anyone in", "Whoever reaches the port would be whoever they say they are, the superuser included.";
     HBA_METHOD = 608, "An authentication method that is not offered", "`md5` and `password` are broken or clear text; PostgreSQL 18 warns of md5. Passwords are stored as scram-sha-256.";
-    HBA_REPLICATION = 609, "A replication line", "quorate writes the lines that replication needs, for the nodes alone.";
+    HBA_REPLICATION = 609, "A replication rule for a role that cannot replicate", "quorate writes the replication rules for the nodes. A rule for another client must name roles of `postgresql.roles` that have `replication: yes`.";
     HBA_LINE = 610, "Not a line of `pg_hba.conf`", "Write `host DATABASE USER ADDRESS METHOD`, or `local DATABASE USER METHOD`.";
     BUILT_IN_ROLE = 611, "A role that every cluster has", "postgres, replicator, rewind_user and quorate_probe are made by quorate; names with `pg_` belong to PostgreSQL.";
     BUILT_IN_DATABASE = 612, "A database that every cluster has", "postgres, template0 and template1 exist from the start.";
@@ -112,6 +112,7 @@ codes! {
     ARCHIVE_LOCAL = 621, "An archive that does not outlive its host", "An archive is for the day on which the host's disk is lost. A command that copies to a folder of the same host, or does nothing, leaves none on that day. pgBackRest and WAL-G send WAL to other machines. A network share is fine if the command makes sure that it is mounted: `mountpoint -q /mnt/archive && cp %p /mnt/archive/%f`.";
     SERVER_WIDE = 622, "A parameter that no role or database has of its own", "PostgreSQL lets sessions begin only with values that a session can have; all others are the server's.";
     HBA_REJECT = 623, "A line that shuts all clients out", "Clients come through HAProxy, so with a node's address, and the lines that let them in stand behind those of the inventory. Write lines for those who may come in before it.";
+    SLOT = 624, "An invalid replication slot", "A logical slot needs a database and `wal_level: logical`. A physical slot has no database and no plugin. The names of the nodes and names that begin with `quorate_` are reserved. All slots must fit into `max_replication_slots`.";
 
     SECRET_SOURCE = 701, "A secret with no or several sources", "A secret is read from one place: `file`, `env_file` or `command`.";
     SECRET_COMMAND = 702, "Not a command", "A command is a list of words, run without a shell: `[pass, show, pg/superuser]`.";

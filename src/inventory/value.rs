@@ -10,7 +10,8 @@ use super::parameter::Parameter;
 use super::tree::Span;
 use crate::cluster::{
     Arch, ClusterName, Daemon, Durability, FirewallMode, HbaRule, Identifier, InstallMethod, Interface, Namespace,
-    NodeName, PackageSource, ParameterValue, PinKind, Preset, Repository, Sudo, Tls, Version, Via, Watchdog,
+    NodeName, PackageSource, ParameterValue, PinKind, Preset, ReplicaBalance, Repository, SlotType, Sudo, Tls, Version,
+    Via, Watchdog,
 };
 
 /// A value with its place.
@@ -122,6 +123,8 @@ single!(
     PackageSource,
     PinKind,
     Preset,
+    ReplicaBalance,
+    SlotType,
     Sudo,
     Tls,
     Via,

@@ -8,7 +8,8 @@ use serde_json::Value;
 use super::missing::Parts;
 use super::{Action, Impact, Reason, SettingsChange, Situation, Verb};
 use crate::cluster::{Cluster, ComponentName, Durability, Node, NodeName};
-use crate::component::postgresql::ORDERED;
+use crate::component::patroni;
+use crate::component::postgresql::{self, ORDERED};
 use crate::health::{ClusterState, Database};
 
 /// What one member waits for.
@@ -37,6 +38,11 @@ pub(super) fn restarts(
         let mut one = database.map(|database| waiting(node, database, &wanted, change)).unwrap_or_default();
         let local = parts.get(&node.name).and_then(|parts| parts.get(&ComponentName::Patroni));
         one.now.extend(local.into_iter().flat_map(|need| need.restart_database.iter().cloned()));
+        // The WAL receiver reads this option from the server's environment.
+        let streams_with = cluster_state.databases.get(&node.name).and_then(|one| one.replication.sets_sender_timeout);
+        if streams_with.is_some_and(|short| short != patroni::has_short_replication_timeout(situation.cluster)) {
+            one.now.insert(patroni::SENDER_TIMEOUT.to_owned());
+        }
         if cluster_state.pending.contains(&node.name) && one.now.is_empty() && one.shrinking.is_empty() {
             one.now.insert("a restart that Patroni waits for".to_owned());
         }
@@ -75,7 +81,7 @@ pub(super) fn restarts(
         let mut action = Action::new(Some(leader), ComponentName::Postgresql, Verb::Switchover, Impact::Switchover)
             .effect("one write pause of seconds while a standby takes over; sessions of the leader end");
         action.why = reasons(of_leader);
-        actions.push(action);
+        actions.push(with_local_slots(action, situation.cluster, cluster_state, leader));
     } else {
         actions.push(restart(leader, Impact::RestartLeader, reasons(of_leader)));
     }
@@ -104,6 +110,22 @@ pub(super) fn of_replica(cluster: &Cluster, cluster_state: &ClusterState, name: 
         (Impact::RestartReplica, "reads on this replica are cut; writes go on")
     };
     Action::new(Some(name), ComponentName::Postgresql, Verb::RestartDatabase, impact).effect(effect)
+}
+
+/// Adds to the effect of a switchover which slots stay on the former leader.
+pub(super) fn with_local_slots(
+    mut action: Action,
+    cluster: &Cluster,
+    state: &ClusterState,
+    leader: &NodeName,
+) -> Action {
+    let slots = state.databases.get(leader).map(|database| postgresql::local_slots(cluster, database));
+    if let Some(slots) = slots.filter(|slots| !slots.is_empty()) {
+        let note =
+            format!("these replication slots are not in `postgresql.slots` and stay on {leader}: {}", slots.join(", "));
+        action.effect = format!("{}; {note}", action.effect);
+    }
+    action
 }
 
 fn texts<'a>(texts: impl IntoIterator<Item = &'a String>) -> Vec<Reason> {

@@ -36,7 +36,7 @@ pub use database::candidate;
 pub use difference::{Cause, Difference, FileDifference, ObjectDifference, RunningDifference, SettingDifference};
 pub use host::{HostView, Hosts, applied, left_out};
 pub use missing::{NodePlan, unclear};
-pub use operation::{Operation, not_well};
+pub use operation::{Operation, no_candidate, not_ready, not_well};
 pub use preflight::Preflight;
 pub use proof::proof;
 pub use questions::{
@@ -242,7 +242,8 @@ impl Plan {
                 self.settings.changes.iter().filter_map(|one| situation.rule(one)).collect();
             // Sessions that a new limit ends are cut as if their server had restarted.
             let ends = rules.iter().any(|rule| rule.clients == ClientEffect::SessionsEnd);
-            let impact = if ends { Impact::RestartReplica } else { Impact::None };
+            let copies_slot = self.settings.adds_logical_slot();
+            let impact = if ends || copies_slot { Impact::RestartReplica } else { Impact::None };
             let mut action = Action::new(None, ComponentName::Patroni, Verb::Patch, impact);
             // What clients notice of any of them counts, not that they notice nothing of the others.
             let mut effects: Vec<&str> = rules.iter().map(|rule| rule.effect).filter(|one| *one != NOTHING).collect();
@@ -255,6 +256,10 @@ impl Plan {
                     "no client notices; PostgreSQL takes some of it over at its restart below"
                 };
                 noticed.clone_into(&mut action.effect);
+            }
+            if copies_slot {
+                let restart = "Patroni restarts the replicas to copy the new logical slot, so their sessions end and commits may wait for a few seconds";
+                action.effect = if ends { format!("{}; {restart}", action.effect) } else { restart.to_owned() };
             }
             for rule in rules {
                 if !action.rules.contains(&rule.id) {

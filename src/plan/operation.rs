@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 
 use super::{Action, Impact, Upgrade, Verb, upgrade};
 use crate::cluster::{Cluster, ComponentName, Durability, NodeName};
-use crate::component::patroni;
 use crate::component::rules::NOTHING;
-use crate::health::{ClusterState, Finding, Level};
+use crate::component::{patroni, postgresql};
+use crate::health::{ClusterState, Database, Finding, Level};
 
 /// By how many bytes whoever takes over may be behind: so much it has to replay while nobody can write.
 const LAG: u64 = patroni::NEAR;
@@ -61,7 +61,7 @@ impl Operation {
             Self::Switchover(Some(to)) if to == leader => Vec::new(),
             Self::Switchover(to) => {
                 let who = to.as_ref().or_else(|| super::candidate(cluster, cluster_state, leader));
-                vec![Action { to: to.clone(), ..switchover(leader, who) }]
+                vec![Action { to: to.clone(), ..switchover(cluster, cluster_state, leader, who) }]
             }
             Self::Restart(nodes) => {
                 let asked = |name: &&NodeName| nodes.is_empty() || nodes.contains(*name);
@@ -69,7 +69,11 @@ impl Operation {
                 let replicas = names().filter(|name| *name != leader);
                 let replicas = replicas.map(|name| super::database::of_replica(cluster, cluster_state, name));
                 // Who takes over is known only then: a standby that restarts may be the synchronous one no more.
-                replicas.chain(names().find(|name| *name == leader).map(|name| switchover(name, None))).collect()
+                replicas
+                    .chain(
+                        names().find(|name| *name == leader).map(|name| switchover(cluster, cluster_state, name, None)),
+                    )
+                    .collect()
             }
             Self::Upgrade(upgrade) => upgrade::actions(cluster, cluster_state, upgrade),
             Self::Pause if cluster_state.paused => Vec::new(),
@@ -140,7 +144,12 @@ impl Operation {
         let mut refusals = not_well(health);
         refusals.extend(unfit);
         if last.verb == Verb::Switchover {
-            refusals.extend(candidate(cluster, cluster_state, leader, last.to.as_ref()));
+            let to = last.to.as_ref().or_else(|| super::candidate(cluster, cluster_state, leader));
+            match to.map(|to| (to, candidate(cluster, cluster_state, leader, to))) {
+                None => refusals.push(no_candidate(leader)),
+                Some((_, Some(refusal))) => refusals.push(refusal),
+                Some((to, None)) => refusals.extend(not_ready(cluster, cluster_state, leader, to)),
+            }
             refusals.extend(transaction(cluster_state, leader));
         }
         refusals
@@ -164,11 +173,11 @@ fn ill(health: &[Finding], ids: &[&str]) -> Vec<Finding> {
     health.iter().filter(ill).map(|finding| Finding { level: Level::Down, ..finding.clone() }).collect()
 }
 
-fn switchover(leader: &NodeName, to: Option<&NodeName>) -> Action {
+fn switchover(cluster: &Cluster, state: &ClusterState, leader: &NodeName, to: Option<&NodeName>) -> Action {
     let who = to.map_or("a standby", NodeName::as_str);
     let action = Action::new(Some(leader), ComponentName::Postgresql, Verb::Switchover, Impact::Switchover);
     let effect = format!("{who} takes over: nobody can write for about a second, and sessions of the leader end");
-    action.effect(effect)
+    super::database::with_local_slots(action.effect(effect), cluster, state, leader)
 }
 
 /// The action that makes a replica the leader; none if it leads already.
@@ -272,14 +281,16 @@ fn stays(cluster: &Cluster, state: &ClusterState, leader: &NodeName, name: &Node
     })
 }
 
-/// Why nobody can take over now, or not who shall.
-fn candidate(cluster: &Cluster, state: &ClusterState, leader: &NodeName, to: Option<&NodeName>) -> Option<Finding> {
+/// Reports that no replica can be promoted.
+pub fn no_candidate(leader: &NodeName) -> Finding {
+    Finding::down("change.candidate", "cluster", format!("no member can take over from {leader} now"))
+        .remedy("`quorate verify` says what the replicas lack")
+}
+
+/// Returns why a replica cannot be promoted.
+fn candidate(cluster: &Cluster, state: &ClusterState, leader: &NodeName, to: &NodeName) -> Option<Finding> {
     const ID: &str = "change.candidate";
     let fits = super::candidate(cluster, state, leader);
-    let Some(to) = to.or(fits) else {
-        let text = format!("no member can take over from {leader} now");
-        return Some(Finding::down(ID, "cluster", text).remedy("`quorate verify` says what the replicas lack"));
-    };
     let instead = fits.map_or_else(String::new, |fits| format!("; {fits} can take over now"));
     let refuse = |text: String| Some(Finding::down(ID, to, text));
     if cluster.node(to).is_some_and(|node| node.tags.nofailover) {
@@ -293,9 +304,24 @@ fn candidate(cluster: &Cluster, state: &ClusterState, leader: &NodeName, to: Opt
         let restart = fits.map(|fits| format!("`quorate restart {fits}` makes Patroni choose another one"));
         return finding.map(|finding| finding.remedy(restart.unwrap_or_default()));
     }
-    let lag = state.lag.get(to).copied().filter(|lag| *lag > LAG)?;
-    let text = format!("{to} is {} MiB behind: nobody could write until it has replayed that", lag >> 20);
-    Some(Finding::down("change.lag", to, text).remedy("wait until it has caught up: `quorate verify` shows the lag"))
+    None
+}
+
+/// Returns what a replica must still catch up on before a switchover: WAL, and permanent slots.
+pub fn not_ready(cluster: &Cluster, state: &ClusterState, leader: &NodeName, to: &NodeName) -> Vec<Finding> {
+    let lag = state.lag.get(to).filter(|lag| **lag > LAG).map(|lag| {
+        let text = format!("{to} is {} MiB behind: nobody could write until it has replayed that", lag >> 20);
+        Finding::down("change.lag", to, text).remedy("wait until it has caught up: `quorate verify` shows the lag")
+    });
+    // A replica that does not answer may be restarting to copy a slot.
+    let unknown = Database::default();
+    let replica = state.databases.get(to).unwrap_or(&unknown);
+    let slots = state.databases.get(leader).map(|leader| postgresql::unprotected_slots(cluster, leader, replica));
+    let slots = slots.into_iter().flatten().map(|name| {
+        Finding::down("change.slot_sync", to, format!("the permanent slot {name} is not synchronized to {to} yet"))
+            .remedy("wait until `quorate verify` reports `postgresql.slots` as ok")
+    });
+    lag.into_iter().chain(slots).collect()
 }
 
 /// The leader's transaction that would be lost after much work.

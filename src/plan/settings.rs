@@ -83,6 +83,11 @@ impl SettingsChange {
         self.changes.sort_by(|a, b| a.path.cmp(&b.path));
     }
 
+    /// Returns whether a permanent logical slot is added. Patroni restarts the replicas to copy it.
+    pub fn adds_logical_slot(&self) -> bool {
+        self.changes.iter().any(|one| one.path.starts_with("slots.") && one.to.get("plugin").is_some())
+    }
+
     /// The parameters of PostgreSQL among them that get a value: name and value. Those that go have none.
     pub fn parameters(&self) -> impl Iterator<Item = (&str, &Value)> {
         let set = self.changes.iter().filter(|change| !change.to.is_null());
@@ -102,7 +107,7 @@ impl SettingsChange {
         for (key, value) in map {
             let (there, before) = (live.get(key).unwrap_or(&Value::Null), last.and_then(|last| last.get(key)));
             path.push(key.clone());
-            if value.is_object() {
+            if value.is_object() && !(is_slot(path) && there.is_null()) {
                 self.set(path, value, there, before);
             } else if !same(value, there) {
                 self.add(path, there, value, before.is_some_and(|before| same(value, before)));
@@ -133,6 +138,12 @@ impl SettingsChange {
     }
 }
 
+/// Returns whether a path names a permanent slot. Such an entry is added and removed whole: Patroni reads an empty entry as a physical slot,
+/// and drops a logical slot of that name.
+fn is_slot(path: &[String]) -> bool {
+    matches!(path, [section, _] if section == "slots")
+}
+
 /// The value at a path of nested objects.
 fn at<'a>(value: &'a Value, path: &[String]) -> Option<&'a Value> {
     path.iter().try_fold(value, |value, key| value.get(key))
@@ -140,7 +151,7 @@ fn at<'a>(value: &'a Value, path: &[String]) -> Option<&'a Value> {
 
 /// The paths of all that is no object.
 fn leaves(path: &mut Vec<String>, value: &Value, found: &mut Vec<Vec<String>>) {
-    let Value::Object(map) = value else { return found.push(path.clone()) };
+    let Some(map) = value.as_object().filter(|_| !is_slot(path)) else { return found.push(path.clone()) };
     for (key, value) in map {
         path.push(key.clone());
         leaves(path, value, found);
@@ -261,6 +272,21 @@ mod tests {
         let wanted = json!({"ttl": 30});
         let change = SettingsChange::between(&wanted, &json!({"ttl": 40}), Some(&wanted));
         assert!(change.changes[0].drift);
+    }
+
+    #[test]
+    fn a_permanent_slot_is_added_and_rolled_back_whole() {
+        let wanted = json!({"slots": {"cdc": {"type": "logical", "database": "app", "plugin": "pgoutput"}}});
+        let change = SettingsChange::between(&wanted, &json!({}), None);
+        assert_eq!((&change.patch, &change.undo), (&wanted, &json!({"slots": {"cdc": null}})));
+        let mut next = SettingsChange::between(&json!({}), &wanted, None);
+        next.withdraw(
+            &json!({}),
+            &wanted,
+            None,
+            &[Begun { patch: change.patch, undo: change.undo, ..Begun::default() }],
+        );
+        assert_eq!(next.patch, json!({"slots": {"cdc": null}}));
     }
 
     #[test]

@@ -14,6 +14,9 @@ restapi:
   # HAProxy's checks, the other members and patronictl come here.
   listen: {{ restapi_address }}
   connect_address: {{ restapi_address }}
+  # Each open connection occupies a thread. quorate-api-guard.service closes idle ones before the threads run out.
+  thread_pool_size: {{ restapi_threads }}
+  request_queue_size: 1024
 {%- if restapi_encrypted %}
   # Its key is in the same file.
   certfile: '/etc/patroni/tls/postgresql.pem'
@@ -105,7 +108,13 @@ postgresql:
   pg_ident:
     - '# no account is mapped to a role'
   callbacks: {}
+{%- if restore_command %}
+  recovery_conf:
+    # Standbys and pg_rewind read WAL from the backup archive when it is no longer available elsewhere.
+    restore_command: {{ restore_command }}
+{%- else %}
   recovery_conf: {}
+{%- endif %}
   bin_name: {}
   pre_promote: ''
   # Lets a planned switchover stop PostgreSQL without waiting for Patroni's next look.

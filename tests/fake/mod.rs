@@ -374,7 +374,7 @@ impl World {
             }
             // What the mark of a handover is for is proven on real hosts.
             "log" | "history" | "current-generation" | "former-inventory" | "mark-handover" | "unmark-handover"
-            | "checkpoint" | "copy-begun" | "mark-copy" | "unmark-copy" => at_once(0, String::new()),
+            | "checkpoint" | "copy-begun" | "allow-copy" | "mark-copy" | "unmark-copy" => at_once(0, String::new()),
             "holder" => at_once(0, self.machines[name].lock.as_ref().map(|lock| lock.line.clone()).unwrap_or_default()),
             "retire" | "remove-data" | "remove-rest" | "forget" => {
                 let (code, text) = self.remove(name, command);

@@ -83,6 +83,11 @@ fn with(path: &str, value: &str) -> String {
             let roles = "roles: [{name: app}]";
             format!("{head}{}{vip}postgresql: {{{roles}, databases: [{{name: app, {key}: {value}}}]}}\n", nodes(""))
         }
+        ["postgresql", "slots[]", key] => {
+            let other = if matches!(*key, "plugin" | "type") { "database: app, " } else { "" };
+            let level = "parameters: {wal_level: logical}";
+            format!("{head}{}{vip}postgresql: {{{level}, slots: [{{name: cdc, {other}{key}: {value}}}]}}\n", nodes(""))
+        }
         ["artifacts", "pins[]", key] => {
             format!("{head}{}{vip}artifacts: {{pins: [{{{}}}]}}\n", nodes(""), pin(Some((key, value))))
         }
@@ -128,6 +133,12 @@ fn without(path: &str) -> String {
     }
     if path.starts_with("postgresql.databases[]") {
         return with("postgresql", "{roles: [{name: app}], databases: [{name: app}]}");
+    }
+    if path == "postgresql.slots[].plugin" {
+        return with("postgresql.slots[].database", "app");
+    }
+    if path.starts_with("postgresql.slots[]") {
+        return with("postgresql.slots[].name", "cdc").replace("name: cdc, ", "");
     }
     if path.starts_with("backup.") {
         return with("backup.repository", "/srv/backups");

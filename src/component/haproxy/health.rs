@@ -3,7 +3,7 @@
 use super::routes::{PRIMARY, REPLICAS, up};
 use super::sessions;
 use crate::cluster::NodeName;
-use crate::component::{Ends, FindingKind, Names};
+use crate::component::{Ends, FindingKind, Names, patroni};
 use crate::health::{Evidence, Finding, Scope, Told};
 
 pub(super) const KINDS: &[FindingKind] = &[
@@ -28,7 +28,11 @@ fn routes(evidence: &Evidence<'_>) -> Vec<Finding> {
     let offered = |node: &&crate::cluster::Node| Some(&node.name) != leader && !node.tags.noloadbalance;
     let mut wanted_replicas: Vec<&str> = cluster.nodes.iter().filter(offered).map(|node| node.name.as_str()).collect();
     wanted_replicas.sort_unstable();
-    let is_known = |name: &&str| silent.iter().all(|silent| silent.as_str() != *name);
+    // HAProxy is right to exclude a replica that lags. `patroni.lag` reports that.
+    let lagging = patroni::lagging(cluster, answers);
+    let is_known = |name: &&str| {
+        silent.iter().copied().chain(lagging.iter().map(|(name, _)| name)).all(|other| other.as_str() != *name)
+    };
     let mut findings = Vec::new();
     for (name, probe) in answers {
         let stats = match &probe.haproxy {

@@ -10,7 +10,9 @@ use std::net::Ipv4Addr;
 
 use serde::Serialize;
 
-use crate::cluster::{Cluster, ComponentName, Daemon, InstallMethod, Node, NodeName, SecretName, Tls, Version};
+use crate::cluster::{
+    Cluster, ComponentName, Daemon, InstallMethod, Node, NodeName, ReplicaBalance, SecretName, Tls, Version,
+};
 use crate::component::certificates;
 use crate::component::desired::{Account, Activation, DesiredNode, File, Service};
 use crate::component::inputs::{NodeInputs, RenderError};
@@ -187,6 +189,7 @@ struct Configuration<'a> {
     patroni_turns: bool,
     authority: &'static str,
     replica_fallback: bool,
+    balance_by_source: bool,
     replica_uri: String,
     monitor_uri: &'static str,
     servers: Vec<Server<'a>>,
@@ -290,6 +293,7 @@ fn desired(node: &NodeInputs, templates: &Templates) -> Result<DesiredNode, Rend
         patroni_turns: cluster.api_turns,
         authority: AUTHORITY,
         replica_fallback: haproxy.replica_fallback,
+        balance_by_source: haproxy.replica_balance == ReplicaBalance::Source,
         replica_uri: format!("/replica?lag={}", haproxy.replica_max_lag),
         monitor_uri: MONITOR_URI,
         servers: (2..).zip(&cluster.nodes).map(|(number, node)| server(number, node)).collect(),

@@ -34,4 +34,5 @@ pub(super) const RULES: &[Rule] = &[
     rule("haproxy.program", HAPROXY, Program, &[], Restart, "the VIP moves away first; sessions through this node end"),
     // It asks HAProxy, so it goes live with HAProxy's files: with another statistics port either alone would cost the VIP.
     rule("haproxy.question", HAPROXY, File("/usr/libexec/keepalived/quorate-check"), &[], Write, NOTHING),
+    rule("haproxy.release", HAPROXY, File("/usr/libexec/keepalived/quorate-release"), &[], Write, NOTHING),
 ];

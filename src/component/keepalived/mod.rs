@@ -38,7 +38,12 @@ impl Component for Keepalived {
     }
 
     fn templates(&self) -> &'static [Template] {
-        embedded!["keepalived/keepalived.conf", "keepalived/keepalived.service", "keepalived/quorate-check"]
+        embedded![
+            "keepalived/keepalived.conf",
+            "keepalived/keepalived.service",
+            "keepalived/quorate-check",
+            "keepalived/quorate-release"
+        ]
     }
 
     fn build(&self, _: InstallMethod) -> Option<Build> {
@@ -151,6 +156,7 @@ struct Configuration<'a> {
 
 #[derive(Serialize)]
 struct Script {
+    vip: Ipv4Addr,
     primary_port: u16,
     replica_port: u16,
     stats_port: u16,
@@ -212,6 +218,7 @@ fn desired(node: &NodeInputs, templates: &Templates) -> Result<DesiredNode, Rend
     };
     let haproxy = &cluster.haproxy;
     let script = Script {
+        vip: cluster.vip.address,
         primary_port: haproxy.primary_port,
         replica_port: haproxy.replica_port,
         stats_port: haproxy.stats_port,
@@ -227,6 +234,16 @@ fn desired(node: &NodeInputs, templates: &Templates) -> Result<DesiredNode, Rend
         protection: parts::protection(node, ComponentName::Keepalived, &keepalived.unit),
     };
     let file = |path, text, check, activation| parts::file(ComponentName::Keepalived, path, text, check, activation);
+    // The scripts contain HAProxy's ports, so they go live with HAProxy's files. They must exist before keepalived checks its configuration.
+    let helper = |name: &str| {
+        let (path, text) =
+            (format!("/usr/libexec/keepalived/{name}"), templates.render(&format!("keepalived/{name}"), &script)?);
+        let check = Some(parts::check(&["/bin/bash", "-n", "{}"]));
+        Ok::<_, RenderError>(File {
+            mode: 0o755,
+            ..parts::file(ComponentName::Haproxy, &path, text, check, Activation::None)
+        })
+    };
     let (folder, member_only) = parts::member_only(node, ComponentName::Keepalived, templates)?;
     Ok(DesiredNode {
         packages: parts::packages(node, Daemon::Keepalived),
@@ -238,17 +255,8 @@ fn desired(node: &NodeInputs, templates: &Templates) -> Result<DesiredNode, Rend
             folder,
         ],
         files: vec![
-            // Before the configuration: keepalived's own check of that looks at the script.
-            File {
-                mode: 0o755,
-                component: ComponentName::Haproxy,
-                ..file(
-                    "/usr/libexec/keepalived/quorate-check",
-                    templates.render("keepalived/quorate-check", &script)?,
-                    Some(parts::check(&["/bin/bash", "-n", "{}"])),
-                    Activation::None,
-                )
-            },
+            helper("quorate-check")?,
+            helper("quorate-release")?,
             file(
                 CONFIGURATION,
                 templates.render("keepalived/keepalived.conf", &configuration)?,

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::Value;
 
 use super::view::{Member, fresh_view, leader, leaders, leads, view};
-use super::{settings, unexpected_settings};
+use super::{rejoin, scripts, settings, unexpected_settings};
 use crate::cluster::{Cluster, Durability, NodeName};
 use crate::component::{Ends, FindingKind, Names};
 use crate::health::{Answers, ClusterState, Evidence, Finding, Probe, Role, Scope};
@@ -15,6 +15,9 @@ pub(super) const KINDS: &[FindingKind] = &[
     FindingKind::new("patroni.replicas").shows_silence().ends(Ends::ByItself),
     FindingKind::new("patroni.sync").shows_silence().names(Names::Nobody).ends(Ends::ByItself),
     FindingKind::new("patroni.timeline").shows_silence().ends(Ends::ByItself),
+    // The lag depends on the workload, so no run waits for it.
+    FindingKind::new(rejoin::LAG).ends(Ends::Never),
+    FindingKind::new(scripts::HELPERS).ends(Ends::Never),
     FindingKind::new("patroni.settings").shows_silence().names(Names::Nobody),
 ];
 
@@ -26,11 +29,14 @@ pub(super) fn fill_state(cluster: &Cluster, answers: &Answers<'_>, cluster_state
     cluster_state.api_in_the_clear = api_in_the_clear.map(|(name, _)| (*name).clone()).collect();
     let mute = answers.iter().filter(|(_, probe)| probe.patroni.ok().is_none());
     cluster_state.mute = mute.map(|(name, _)| (*name).clone()).collect();
+    let is_rewinding =
+        |name: &NodeName| answers.get(name).and_then(|probe| probe.rejoin.ok()).is_some_and(|rejoin| rejoin.rewinding);
     for (name, own) in answers.iter().filter_map(|(name, probe)| Some((*name, super::own(probe)?))) {
         cluster_state.has.extend(own.received.max(own.replayed).map(|position| (name.clone(), position)));
         match own.state.as_str() {
             "creating replica" => _ = cluster_state.copying.insert(name.clone()),
-            "starting" => _ = cluster_state.starting.insert(name.clone()),
+            "stopping" | "starting" => _ = cluster_state.starting.insert(name.clone()),
+            _ if is_rewinding(name) => _ = cluster_state.starting.insert(name.clone()),
             _ if own.works() => {}
             _ => cluster_state.replaying.extend(own.replayed.map(|position| (name.clone(), position))),
         }
@@ -102,6 +108,9 @@ pub(super) fn findings(evidence: &Evidence<'_>) -> Vec<Finding> {
     findings.push(settings::judge(dcs, answers));
     if scope >= Scope::Everything {
         findings.extend(unexpected_settings::judge(dcs, answers));
+        findings.extend(rejoin::lag(cluster, answers));
+        findings.extend(rejoin::stuck(evidence));
+        findings.extend(scripts::stopped_helpers(answers));
     }
     findings
 }

@@ -1,43 +1,48 @@
 //! Patroni: its file on each node, its settings in the DCS, the section that creates the cluster, its unit, its program.
 
 mod check;
+mod configuration;
+mod failover;
 mod flags;
 mod gates;
 mod health;
 mod own;
 mod preflight;
+mod rejoin;
 mod releases;
 mod rules;
 mod scripts;
 mod sensitive;
 mod settings;
+mod slots;
 mod tls;
 mod unexpected_settings;
 mod view;
 
 use std::collections::BTreeMap;
 
+pub use configuration::bootstrap_file;
 pub use gates::{HAS_SETTINGS, LEADS, OF_REPLICAS, all_well};
 pub use own::{NEAR, Own, own};
+pub use rejoin::{LAG, REJOIN, lagging};
+pub use scripts::{RUNTIME, SENDER_TIMEOUT, has_short_replication_timeout, restore_command};
 pub use settings::{dcs, same, shows_what_it_demands};
+pub use slots::ignored_slots;
 pub use unexpected_settings::unexpected;
 
 use serde::Serialize;
 
 use crate::cluster::{
-    Cluster, ComponentName, Daemon, Endpoint, InstallMethod, Node, NodeName, OsFamily, POSTGRESQL_SOCKET_FOLDER,
-    REPLICATION_ROLE, REWIND_ROLE, SUPERUSER, SecretName, Tls, Version, Watchdog, sha256,
+    Cluster, ComponentName, Daemon, Endpoint, InstallMethod, Node, NodeName, OsFamily, Version, Watchdog, sha256,
 };
 use crate::component::certificates::Purpose;
 use crate::component::desired::{Activation, DesiredNode, File, Program, Service, Trace};
-use crate::component::inputs::{Inputs, NodeInputs, RenderError};
+use crate::component::inputs::{NodeInputs, RenderError};
 use crate::component::parts::{self, directory};
 use crate::component::releases::Fault;
 use crate::component::rules::Rule;
 use crate::component::templates::{Template, Templates, embedded};
-use crate::component::{
-    Build, Candidate, Component, FindingKind, Gate, KeepsRunning, Moment, Sensitive, Source, etcd, postgresql,
-};
+use crate::component::{Build, Candidate, Component, FindingKind, Gate, KeepsRunning, Moment, Sensitive, Source};
 use crate::health::{Answers, Asked, ClusterState, Doing, Evidence, Finding, Probe};
 use crate::platform::Platform;
 
@@ -67,7 +72,14 @@ impl Component for Patroni {
 
     fn templates(&self) -> &'static [Template] {
         embedded![
+            "patroni/api-guard",
             "patroni/bootstrap.yml",
+            "patroni/fetch-wal",
+            "patroni/quorate-api-guard.service",
+            "patroni/quorate-slots.service",
+            "patroni/runtime.conf",
+            "patroni/slots.py",
+            "patroni/sysctl.conf",
             "patroni/handover",
             "patroni/copy",
             "patroni/needrestart.conf",
@@ -84,7 +96,7 @@ impl Component for Patroni {
     }
 
     fn traces(&self, platform: &dyn Platform) -> Vec<Trace> {
-        vec![Trace::File(passfile(platform))]
+        std::iter::once(Trace::File(passfile(platform))).chain(scripts::traces(platform)).collect()
     }
 
     fn rules(&self) -> &'static [Rule] {
@@ -126,7 +138,7 @@ impl Component for Patroni {
         answers: &Answers<'_>,
         cluster_state: &ClusterState,
     ) -> Option<(i64, &'static str)> {
-        Some(own::failures_left(cluster, answers, cluster_state))
+        Some(failover::failures_left(cluster, answers, cluster_state))
     }
 
     fn findings(&self, evidence: &Evidence<'_>) -> Vec<Finding> {
@@ -197,54 +209,6 @@ impl Component for Patroni {
 }
 
 #[derive(Serialize)]
-#[expect(clippy::struct_excessive_bools, reason = "Patroni's tags are switches")]
-struct Configuration<'a> {
-    cluster: &'a str,
-    namespace: String,
-    node: &'a NodeName,
-    restapi_address: String,
-    restapi_encrypted: bool,
-    patroni_certified: bool,
-    restapi_username: &'a str,
-    restapi_password: &'a str,
-    allowlist: Vec<String>,
-    certificates: bool,
-    checks_leader: bool,
-    sslmode: &'a str,
-    own_certificate: Option<&'static str>,
-    etcd_protocol: &'a str,
-    etcd_username: &'a str,
-    etcd_password: Option<&'a str>,
-    etcd_hosts: Vec<String>,
-    postgresql_listen: String,
-    postgresql_address: String,
-    data_dir: String,
-    bin_dir: String,
-    pgpass: String,
-    hba: Vec<String>,
-    superuser: &'a str,
-    superuser_password: &'a str,
-    replication: &'a str,
-    replication_password: &'a str,
-    rewind: &'a str,
-    rewind_password: &'a str,
-    socket_dir: &'a str,
-    handover: &'static str,
-    copy: &'static str,
-    parameters: Vec<settings::Setting<'a>>,
-    watchdog: Watchdog,
-    nofailover: bool,
-    noloadbalance: bool,
-    clonefrom: bool,
-    nosync: bool,
-}
-
-#[derive(Serialize)]
-struct Bootstrap {
-    dcs: serde_json::Value,
-}
-
-#[derive(Serialize)]
 struct Unit<'a> {
     cluster: &'a str,
     node: &'a NodeName,
@@ -272,9 +236,13 @@ fn desired(node: &NodeInputs, templates: &Templates) -> Result<DesiredNode, Rend
         protection: parts::protection(node, ComponentName::Patroni, &cluster.patroni.unit),
     };
     let (folder, member_only) = parts::member_only(node, ComponentName::Patroni, templates)?;
-    let mut directories = vec![directory("/etc/patroni", "root", "root", 0o755), folder];
+    let mut directories = vec![
+        directory("/etc/patroni", "root", "root", 0o755),
+        folder,
+        directory("/etc/sysctl.d", "root", "root", 0o755),
+    ];
     let mut files = vec![
-        configuration(node, templates, "")?,
+        configuration::configuration(node, templates, "")?,
         member_only,
         parts::unit(node, ComponentName::Patroni, templates.render("patroni/patroni.service", &unit)?),
     ];
@@ -295,78 +263,6 @@ fn desired(node: &NodeInputs, templates: &Templates) -> Result<DesiredNode, Rend
         programs: program(node),
         services: vec![Service::of(ComponentName::Patroni)],
         ..DesiredNode::default()
-    })
-}
-
-/// The file of the node that creates the cluster: [`CONFIGURATION`] with the section `bootstrap`. To be there only while the
-/// cluster does not exist yet, and on that node only.
-///
-/// # Errors
-/// [`RenderError`].
-pub fn bootstrap_file(inputs: Inputs, templates: &Templates, node: &NodeName) -> Result<File, RenderError> {
-    let section = templates.render("patroni/bootstrap.yml", &Bootstrap { dcs: dcs(inputs)? })?;
-    configuration(&inputs.node(node)?, templates, &section)
-}
-
-fn configuration(node: &NodeInputs, templates: &Templates, section: &str) -> Result<File, RenderError> {
-    let inputs = node.inputs;
-    let cluster = inputs.cluster;
-    let at = |endpoint| cluster.address(endpoint, node.node);
-    let tags = node.node.tags;
-    let context = Configuration {
-        cluster: cluster.name.as_str(),
-        namespace: format!("/{}", cluster.patroni.namespace),
-        node: &node.node.name,
-        restapi_address: at(Endpoint::Patroni),
-        patroni_certified: cluster.patroni_is_certified(),
-        restapi_encrypted: cluster.url(Endpoint::Patroni, node.node).starts_with("https:"),
-        restapi_username: RESTAPI_USER,
-        restapi_password: inputs.secret(&SecretName::RestApi)?,
-        allowlist: std::iter::once("127.0.0.1".to_owned())
-            .chain(cluster.nodes.iter().map(|node| node.address.to_string()))
-            .collect(),
-        certificates: cluster.tls != Tls::Off,
-        checks_leader: cluster.postgresql_is_certified(),
-        // Members know each other by address, which libpq finds in a certificate from 15 on.
-        sslmode: if node.postgresql >= 15 { "verify-full" } else { "verify-ca" },
-        // A replica takes over another value, but not that there is none any more. So there is a name, if of no file.
-        own_certificate: if cluster.own_roles_show_certificates() {
-            Some(CLIENT_CERTIFICATE)
-        } else {
-            (cluster.tls != Tls::Off).then_some("/etc/patroni/tls/none")
-        },
-        etcd_protocol: if cluster.tls == Tls::Off { "http" } else { "https" },
-        etcd_username: DCS_USER,
-        etcd_password: etcd::has_users(node).then(|| inputs.secret(&SecretName::Dcs)).transpose()?,
-        etcd_hosts: cluster.nodes.iter().map(|node| cluster.address(Endpoint::EtcdClient, node)).collect(),
-        postgresql_listen: at(Endpoint::Postgresql),
-        postgresql_address: at(Endpoint::Postgresql),
-        data_dir: node.postgresql_data_dir(),
-        bin_dir: node.postgresql_bin_dir(),
-        pgpass: passfile(node.platform),
-        hba: postgresql::hba(cluster),
-        superuser: SUPERUSER,
-        superuser_password: inputs.secret(&SecretName::Superuser)?,
-        replication: REPLICATION_ROLE,
-        replication_password: inputs.secret(&SecretName::Replication)?,
-        rewind: REWIND_ROLE,
-        rewind_password: inputs.secret(&SecretName::Rewind)?,
-        // Both families' packages make this folder at boot.
-        socket_dir: POSTGRESQL_SOCKET_FOLDER,
-        handover: scripts::HANDOVER,
-        copy: scripts::COPY,
-        parameters: settings::own_parameters(node),
-        watchdog: cluster.patroni.watchdog,
-        nofailover: tags.nofailover,
-        noloadbalance: tags.noloadbalance,
-        clonefrom: tags.clonefrom,
-        nosync: tags.nosync,
-    };
-    let text = templates.render("patroni/patroni.yml", &context)? + section;
-    Ok(File {
-        owner: "postgres".to_owned(),
-        group: "postgres".to_owned(),
-        ..parts::file(ComponentName::Patroni, CONFIGURATION, text, check::of(node), Activation::Reload)
     })
 }
 

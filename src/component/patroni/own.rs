@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-use crate::cluster::{Cluster, Durability, NodeName};
-use crate::health::{Answers, ClusterState, Doing, Level, Probe, Role};
+use crate::cluster::NodeName;
+use crate::health::{Answers, Doing, Level, Probe, Role};
 
 /// By how many bytes of WAL a replica may be behind to take the place of another.
 pub const NEAR: u64 = 16 << 20;
@@ -47,50 +47,6 @@ pub(super) fn doing(probe: &Probe) -> Doing {
         }),
         // While nobody leads, a replica that runs has nobody to follow.
         Some(own) => Doing { word: own.state.into(), level: Level::Degraded },
-    }
-}
-
-/// Returns how many nodes may be lost until nobody is left who may lead.
-pub(super) fn failures_left(
-    cluster: &Cluster,
-    answers: &Answers<'_>,
-    cluster_state: &ClusterState,
-) -> (i64, &'static str) {
-    // Only who has every commit may take over, unless the inventory says otherwise.
-    let synchronous = cluster.durability != Durability::Async;
-    let refuses = |name: &NodeName, probe: &Probe| {
-        let unwatched = probe.patroni.ok().is_some_and(|http| http.body.get("watchdog_failed").is_some());
-        // They are not asked in the same instant.
-        let most = cluster.patroni.maximum_lag_on_failover + NEAR;
-        // Without a leader that answers, Patroni itself goes by what that had written last.
-        let lag = cluster_state.lacks.get(name).copied().or_else(|| super::view::listed_lag(answers, name));
-        let behind = lag.is_some_and(|lag| lag > most);
-        unwatched || (behind && !synchronous) || cluster.node(name).is_some_and(|node| node.tags.nofailover)
-    };
-    let members: Vec<(bool, Own)> =
-        answers.iter().filter_map(|(name, probe)| Some((refuses(name, probe), own(probe)?))).collect();
-    let leads = members.iter().any(|(_, own)| own.role == Role::Leader && own.works());
-    let missing = if leads { 0 } else { -1 };
-    if cluster_state.paused {
-        return (missing, "it is paused, and nobody takes over");
-    }
-    // While nobody leads, replicas have nobody to stream from.
-    let runs = |own: &Own| matches!(own.state.as_str(), "running" | "streaming" | "in archive recovery");
-    let heirs = members.iter().filter(|(never, own)| {
-        !never
-            && own.role != Role::Leader
-            && (own.works() || (!leads && runs(own)))
-            && (!synchronous || own.role != Role::Replica)
-    });
-    let most = if synchronous { i64::from(cluster.patroni.synchronous_node_count) } else { i64::MAX };
-    match i64::try_from(heirs.count()).unwrap_or(i64::MAX).min(most) {
-        0 => (missing, "no replica may take over"),
-        _ if !leads => (missing, "nobody leads, and a replica that may take over does so within a minute"),
-        // Whoever leads then needs one more.
-        _ if cluster.durability == Durability::SyncStrict && cluster_state.streaming.len() < 2 => {
-            (0, "commits would wait for a standby")
-        }
-        heirs => (heirs, "no replica may take over"),
     }
 }
 

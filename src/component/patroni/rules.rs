@@ -1,7 +1,9 @@
 //! What a change of Patroni costs: PostgreSQL runs on, whatever happens to its manager.
 
 use super::CONFIGURATION;
-use super::scripts::{CONTROL, COPY, HANDOVER};
+use super::scripts::{
+    API_GUARD, API_GUARD_UNIT, CONTROL, COPY, FETCH_WAL, HANDOVER, RUNTIME, SLOTS, SLOTS_UNIT, SYSCTL,
+};
 use crate::cluster::{ComponentName, SERVER_CERTIFICATE};
 use crate::component::rules::Cost::{Patch, Refused, Reload, RestartPaused, Write};
 use crate::component::rules::Place::{File, Program, Settings};
@@ -10,6 +12,8 @@ use crate::component::rules::{CLIENTS, ClientEffect, LOGS_IN, NOTHING, Rule, SHO
 const PATRONI: ComponentName = ComponentName::Patroni;
 /// Where the unit lies.
 const UNIT: &str = "/etc/systemd/system/patroni.service";
+/// The effect of a restart of Patroni.
+const PAUSED: &str = "no client notices: PostgreSQL runs on; no failover while the cluster is paused";
 
 /// The rows, the narrow ones before the wide ones.
 pub(super) const RULES: &[Rule] = &[
@@ -57,14 +61,7 @@ pub(super) const RULES: &[Rule] = &[
         NOTHING,
     ),
     rule(LOGS_IN, PATRONI, File(CONFIGURATION), &["etcd3.username", "etcd3.password"], Reload, NOTHING),
-    rule(
-        "patroni.store",
-        PATRONI,
-        File(CONFIGURATION),
-        &["etcd3", "etcd"],
-        RestartPaused,
-        "no client notices: PostgreSQL runs on; no failover while the cluster is paused",
-    ),
+    rule("patroni.store", PATRONI, File(CONFIGURATION), &["etcd3", "etcd"], RestartPaused, PAUSED),
     rule("patroni.trusted", PATRONI, File("/etc/patroni/tls/ca.pem"), &["second certificate"], Reload, NOTHING),
     rule(
         "patroni.authority",
@@ -86,6 +83,21 @@ pub(super) const RULES: &[Rule] = &[
     ),
     rule("patroni.handover", PATRONI, File(HANDOVER), &[], Write, NOTHING),
     rule("patroni.copy", PATRONI, File(COPY), &[], Write, NOTHING),
+    rule("patroni.fetch_wal", PATRONI, File(FETCH_WAL), &[], Write, NOTHING),
+    rule(
+        "patroni.threads",
+        PATRONI,
+        File(CONFIGURATION),
+        &["restapi.thread_pool_size", "restapi.request_queue_size"],
+        RestartPaused,
+        PAUSED,
+    ),
+    rule("patroni.runtime", PATRONI, File(RUNTIME), &[], RestartPaused, PAUSED),
+    rule("patroni.sysctl", PATRONI, File(SYSCTL), &[], RestartPaused, PAUSED),
+    rule("patroni.slots", PATRONI, File(SLOTS), &[], RestartPaused, PAUSED),
+    rule("patroni.slots_unit", PATRONI, File(SLOTS_UNIT), &[], RestartPaused, PAUSED),
+    rule("patroni.api_guard", PATRONI, File(API_GUARD), &[], RestartPaused, PAUSED),
+    rule("patroni.api_guard_unit", PATRONI, File(API_GUARD_UNIT), &[], RestartPaused, PAUSED),
     rule("patroni.control", PATRONI, File(CONTROL), &[], Write, NOTHING),
     rule(
         "patroni.member",
@@ -133,22 +145,8 @@ pub(super) const RULES: &[Rule] = &[
     .clients(ClientEffect::SessionsEnd),
     rule("patroni.parameters", PATRONI, File(CONFIGURATION), &["postgresql.parameters"], Reload, NOTHING),
     rule("patroni.reload", PATRONI, File(CONFIGURATION), &[], Reload, NOTHING),
-    rule(
-        "patroni.unit",
-        PATRONI,
-        File(UNIT),
-        &[],
-        RestartPaused,
-        "no client notices: PostgreSQL runs on; no failover while the cluster is paused",
-    ),
-    rule(
-        "patroni.program",
-        PATRONI,
-        Program,
-        &[],
-        RestartPaused,
-        "no client notices: PostgreSQL runs on; no failover while the cluster is paused",
-    ),
+    rule("patroni.unit", PATRONI, File(UNIT), &[], RestartPaused, PAUSED),
+    rule("patroni.program", PATRONI, Program, &[], RestartPaused, PAUSED),
     rule(
         "settings.durability",
         PATRONI,

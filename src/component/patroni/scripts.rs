@@ -1,45 +1,132 @@
-//! The scripts beside Patroni's file: what a planned switchover stops PostgreSQL by, what copies a member's data, and `patronictl` for root.
+//! The scripts and helper services that are installed beside Patroni.
 
 use serde::Serialize;
 
-use crate::cluster::{ComponentName, Daemon, POSTGRESQL_SOCKET_FOLDER};
-use crate::component::desired::{Activation, File};
+use crate::cluster::{
+    Cluster, ComponentName, Daemon, NodeName, POSTGRESQL_SOCKET_FOLDER, REPLICATION_ROLE, member_slot,
+};
+use crate::component::desired::{Activation, File, Trace};
 use crate::component::inputs::{NodeInputs, RenderError};
 use crate::component::parts;
 use crate::component::templates::Templates;
+use crate::health::{Answers, Finding};
+use crate::platform::Platform;
 
-/// What Patroni runs before it stops PostgreSQL.
+/// Patroni runs it before it stops PostgreSQL.
 pub(super) const HANDOVER: &str = "/etc/patroni/handover";
-
-/// What Patroni copies another member's data by.
+/// Patroni runs it to create a replica.
 pub(super) const COPY: &str = "/etc/patroni/copy";
-
-/// Before the program's own folder in root's path.
+/// `patronictl` for root. This directory comes before the program's own in root's `PATH`.
 pub(super) const CONTROL: &str = "/usr/local/sbin/patronictl";
+/// The `restore_command` of a cluster with backups.
+pub(super) const FETCH_WAL: &str = "/etc/patroni/fetch-wal";
+/// The drop-in that starts the helper services. As a separate template, it also applies when the operator overrides `patroni.service`.
+pub const RUNTIME: &str = "/etc/systemd/system/patroni.service.d/quorate-runtime.conf";
+
+/// The id of the finding about the helper services.
+pub(super) const HELPERS: &str = "patroni.helpers";
+
+/// The threads of Patroni's REST API.
+pub(super) const API_THREADS: u16 = 128;
+
+/// The parameter that the standbys set for their own replication connections.
+pub const SENDER_TIMEOUT: &str = "wal_sender_timeout";
+
+/// The kernel setting that detects dead peers.
+pub(super) const SYSCTL: &str = "/etc/sysctl.d/60-quorate.conf";
+/// The program that maintains the replication slots.
+pub(super) const SLOTS: &str = "/etc/patroni/slots.py";
+/// Its unit.
+pub(super) const SLOTS_UNIT: &str = "/etc/systemd/system/quorate-slots.service";
+/// The script that closes idle connections to the REST API.
+pub(super) const API_GUARD: &str = "/etc/patroni/api-guard";
+/// Its unit.
+pub(super) const API_GUARD_UNIT: &str = "/etc/systemd/system/quorate-api-guard.service";
+
+/// The files that take effect when Patroni restarts, each with its template.
+const READ_AT_START: [(&str, &str); 6] = [
+    (RUNTIME, "patroni/runtime.conf"),
+    (SYSCTL, "patroni/sysctl.conf"),
+    (SLOTS, "patroni/slots.py"),
+    (SLOTS_UNIT, "patroni/quorate-slots.service"),
+    (API_GUARD, "patroni/api-guard"),
+    (API_GUARD_UNIT, "patroni/quorate-api-guard.service"),
+];
 
 #[derive(Serialize)]
-struct Places {
+struct Context<'a> {
+    cluster: &'a str,
     socket_dir: &'static str,
     port: u16,
     bin_dir: String,
     data_dir: String,
     patronictl: String,
+    home: &'static str,
+    major: u16,
+    python: String,
+    replication: &'static str,
+    slot: String,
+    copy_rate_kb: Option<u64>,
+    api_port: u16,
+    api_threads: u16,
+    short_replication_timeout: bool,
 }
 
-/// Renders them.
-pub(super) fn files(node: &NodeInputs, templates: &Templates) -> Result<[File; 3], RenderError> {
-    let places = Places {
+/// Returns whether the standbys set a short `wal_sender_timeout` for their own connections. A value in the inventory applies to them too.
+pub fn has_short_replication_timeout(cluster: &Cluster) -> bool {
+    cluster.postgresql.parameters.keys().all(|name| name.as_str() != SENDER_TIMEOUT)
+        && cluster.nodes.iter().all(|node| !node.has_own(SENDER_TIMEOUT))
+}
+
+/// Returns the `restore_command` of the standbys, if the cluster has backups.
+pub fn restore_command(cluster: &Cluster) -> Option<String> {
+    cluster.backup.as_ref().map(|_| format!("{FETCH_WAL} archive-get %f \"%p\""))
+}
+
+/// Returns the state files that the `copy` script creates.
+pub(super) fn traces(platform: &dyn Platform) -> [Trace; 2] {
+    [".quorate-copy", ".quorate-links"].map(|name| Trace::File(format!("{}/{name}", platform.postgres_home())))
+}
+
+/// Reports the helper services that do not run beside a running Patroni.
+pub(super) fn stopped_helpers(answers: &Answers<'_>) -> Vec<Finding> {
+    let running = answers.iter().filter(|(_, probe)| probe.patroni.ok().is_some());
+    let stopped = running
+        .flat_map(|(node, probe)| probe.stopped_helpers.ok().into_iter().flatten().map(move |unit| (node, unit)));
+    let finding = |(node, unit): (&&NodeName, &String)| {
+        Finding::degraded(HELPERS, node, format!("{unit} is not running on {node}")).remedy(
+            "run `systemctl start quorate-slots quorate-api-guard` on the node. If the units do not exist, `quorate apply` installs them",
+        )
+    };
+    stopped.map(finding).collect()
+}
+
+/// Renders the files for a node.
+pub(super) fn files(node: &NodeInputs, templates: &Templates) -> Result<Vec<File>, RenderError> {
+    let cluster = node.inputs.cluster;
+    let context = Context {
+        cluster: cluster.name.as_str(),
         socket_dir: POSTGRESQL_SOCKET_FOLDER,
-        port: node.inputs.cluster.postgresql.port,
+        port: cluster.postgresql.port,
         bin_dir: node.postgresql_bin_dir(),
         data_dir: node.postgresql_data_dir(),
         patronictl: format!("{}ctl", node.program(Daemon::Patroni)),
+        home: node.platform.postgres_home(),
+        major: node.postgresql,
+        python: node.patroni_python(),
+        replication: REPLICATION_ROLE,
+        slot: member_slot(&node.node.name),
+        copy_rate_kb: cluster.patroni.copy_rate.map(|bytes| bytes >> 10),
+        api_port: cluster.patroni.port,
+        api_threads: API_THREADS,
+        short_replication_timeout: has_short_replication_timeout(cluster),
     };
-    let script =
-        |path, text| File { mode: 0o755, ..parts::file(ComponentName::Patroni, path, text, None, Activation::None) };
-    Ok([
-        script(HANDOVER, templates.render("patroni/handover", &places)?),
-        script(COPY, templates.render("patroni/copy", &places)?),
-        script(CONTROL, templates.render("patroni/patronictl", &places)?),
-    ])
+    let render = |(path, template): (&str, &str), mode, activation| {
+        let text = templates.render(template, &context)?;
+        Ok(File { mode, ..parts::file(ComponentName::Patroni, path, text, None, activation) })
+    };
+    let scripts = [(HANDOVER, "patroni/handover"), (COPY, "patroni/copy"), (CONTROL, "patroni/patronictl")];
+    let scripts = scripts.into_iter().chain(cluster.backup.as_ref().map(|_| (FETCH_WAL, "patroni/fetch-wal")));
+    let scripts = scripts.map(|file| render(file, 0o755, Activation::None));
+    scripts.chain(READ_AT_START.map(|file| render(file, 0o644, Activation::Unit))).collect()
 }

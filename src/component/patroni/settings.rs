@@ -38,18 +38,21 @@ pub fn dcs(inputs: Inputs) -> Result<serde_json::Value, RenderError> {
     let mode: serde_json::Value = mode;
     let parameters: serde_json::Map<_, _> =
         postgresql::parameters(inputs)?.into_iter().map(|one| (one.name, one.value)).collect();
+    let major = inputs.nodes()?.iter().map(|node| node.postgresql).min().unwrap_or_default();
     Ok(serde_json::json!({
         "ttl": cluster.timings.ttl,
         "loop_wait": cluster.timings.loop_wait,
         "retry_timeout": cluster.timings.retry_timeout,
         "primary_start_timeout": cluster.primary_start_timeout(),
-        "maximum_lag_on_failover": cluster.patroni.maximum_lag_on_failover,
+        "maximum_lag_on_failover": super::failover::maximum_lag(cluster),
         // A replica on an older timeline than the leader's does not become leader.
         "check_timeline": true,
         "failsafe_mode": cluster.patroni.failsafe_mode,
         "synchronous_mode": mode,
         "synchronous_mode_strict": strict,
         "synchronous_node_count": cluster.patroni.synchronous_node_count,
+        "slots": super::slots::permanent_slots(cluster, major),
+        "ignore_slots": super::ignored_slots(),
         "postgresql": {
             "use_pg_rewind": true,
             "use_slots": true,

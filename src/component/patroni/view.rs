@@ -67,6 +67,18 @@ pub(super) fn listed_lag(answers: &Answers<'_>, name: &NodeName) -> Option<u64> 
     answers.values().filter_map(|probe| lag(probe)).min()
 }
 
+/// Returns the WAL position that the leader published last. Patroni 4.1 lists each replica's position and its distance from that one.
+pub(super) fn published_position(answers: &Answers<'_>) -> Option<u64> {
+    let position = |member: &Value| {
+        let (high, low) = member.get("lsn")?.as_str()?.split_once('/')?;
+        let lsn = u64::from(u32::from_str_radix(high, 16).ok()?) << 32 | u64::from(u32::from_str_radix(low, 16).ok()?);
+        lsn.checked_add(member.get("lag")?.as_u64()?)
+    };
+    let lists = answers.values().filter_map(|probe| probe.patroni_cluster.ok()?.body.get("members")?.as_array());
+    // A replica that is ahead of the published position has a lag of 0, and gives a larger sum.
+    lists.flatten().filter_map(position).min()
+}
+
 pub(super) fn leads(member: &Member) -> bool {
     matches!(member.role.as_str(), "leader" | "master" | "primary")
 }

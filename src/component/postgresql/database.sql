@@ -30,6 +30,21 @@ SELECT pg_catalog.json_build_array('refused', line_number, coalesce(error, 'an o
 SELECT pg_catalog.json_build_array('transaction', pg_catalog.date_part('epoch', pg_catalog.now() - xact_start)::bigint, pid, pg_catalog.pg_get_userbyid(usesysid))
     FROM pg_catalog.pg_stat_get_activity(NULL) WHERE backend_type = 'client backend' AND pid <> pg_catalog.pg_backend_pid() AND xact_start IS NOT NULL
     ORDER BY xact_start LIMIT 1;
+-- Replication slots and WAL: `health/replication.rs`.
+SELECT pg_catalog.json_build_array('replication', pg_catalog.json_build_object(
+    'slots', (SELECT coalesce(pg_catalog.json_object_agg(slot_name, pg_catalog.json_build_object(
+            'database', database, 'plugin', plugin, 'active', active, 'lost', coalesce(wal_status = 'lost', false),
+            'failover', coalesce((pg_catalog.to_jsonb(s) ->> 'failover')::bool, false), 'confirmed', confirmed_flush_lsn - '0/0', 'headroom', safe_wal_size,
+            'retained', greatest(0, CASE WHEN pg_catalog.pg_is_in_recovery() THEN pg_catalog.pg_last_wal_replay_lsn() ELSE pg_catalog.pg_current_wal_lsn() END - restart_lsn))), '{}')
+        FROM pg_catalog.pg_replication_slots s WHERE NOT temporary),
+    'oldest_wal', CASE WHEN NOT pg_catalog.pg_is_in_recovery() AND EXISTS (SELECT FROM pg_catalog.pg_get_replication_slots() WHERE slot_type = 'physical' AND NOT active) THEN (
+        SELECT (('x' || pg_catalog.left(segment, 8))::bit(32)::bigint << 32)
+                + ('x' || pg_catalog.right(segment, 8))::bit(32)::bigint * pg_catalog.pg_size_bytes(pg_catalog.current_setting('wal_segment_size'))
+            FROM (SELECT pg_catalog.min(pg_catalog.substr(name, 9) COLLATE "C") FROM pg_catalog.pg_ls_dir('pg_wal') name WHERE name ~ '^[0-9A-F]{24}$') oldest (segment)) END,
+    'sets_sender_timeout', (SELECT conninfo LIKE '%wal_sender_timeout%' FROM pg_catalog.pg_stat_get_wal_receiver() WHERE status = 'streaming' AND conninfo <> ''),
+    'waits_for_wal', EXISTS (SELECT FROM pg_catalog.pg_stat_get_activity(NULL)
+        WHERE backend_type = 'startup' AND wait_event IN ('RecoveryRetrieveRetryInterval', 'RecoveryWalStream')),
+    'archive_lacks_wal', (pg_catalog.pg_stat_file('/var/run/postgresql/quorate-wal-missing', true)).size IS NOT NULL));
 -- Whether the program on the disk is another one than this server's: its package was upgraded.
 SELECT pg_catalog.json_build_array('program', (SELECT (f.size, f.modification, f.change) FROM pg_catalog.pg_stat_file('/proc/self/exe') f) IS DISTINCT FROM (
     SELECT (f.size, f.modification, f.change) FROM pg_catalog.pg_config() c, pg_catalog.pg_stat_file(c.setting || '/postgres', true) f

@@ -62,6 +62,7 @@ pub(super) fn wanted(cluster: &Cluster, node: Option<&NodeName>, dcs: &Value) ->
         implied(cluster).map(|(name, value)| (name.to_owned(), Value::from(value))).collect();
     let archive = pgbackrest::archive_command(cluster);
     all.extend(archive.map(|command| ("archive_command".to_owned(), command.into())));
+    all.extend(patroni::restore_command(cluster).map(|command| ("restore_command".to_owned(), command.into())));
     let shared = dcs.pointer("/postgresql/parameters").and_then(Value::as_object);
     all.extend(shared.into_iter().flatten().map(|(name, value)| (name.clone(), value.clone())));
     let own = node.and_then(|node| cluster.node(node)).map(|node| &node.parameters);
@@ -74,11 +75,13 @@ pub(super) fn wanted(cluster: &Cluster, node: Option<&NodeName>, dcs: &Value) ->
 /// standby's memory.
 pub(super) fn fits(guc: &Guc, name: &str, value: &str, wanted: &str) -> bool {
     let waits = name == "synchronous_commit" && wanted == "on" && value == "remote_apply";
+    // Patroni sets it on standbys only.
+    let is_unset = name == "restore_command" && value.is_empty();
     // An encoding has more than one name: `utf8`, `UTF-8`.
     let encoding = |text: &str| text.replace(|letter: char| !letter.is_alphanumeric(), "").to_lowercase();
     let encodes = name == "client_encoding" && encoding(value) == encoding(wanted);
     let runs = *value == guc.setting && guc.is_as(wanted);
-    waits || encodes || runs || guc.same(value, wanted)
+    waits || is_unset || encodes || runs || guc.same(value, wanted)
 }
 
 /// With what a node's server runs otherwise than wanted, though the settings that the members share are right. `waits`: a restart is due
@@ -145,16 +148,16 @@ pub fn roles(cluster: &Cluster, database: &Database) -> BTreeMap<String, String>
 
 /// The roles that quorate cares for, and what each may do; `None`: that is nobody's business.
 fn expected(cluster: &Cluster) -> Vec<(&str, [Option<bool>; 7])> {
-    let plain = |createdb, createrole| [true, true, false, false, false, createdb, createrole].map(Some);
+    let plain =
+        |replication, createdb, createrole| [true, true, false, replication, false, createdb, createrole].map(Some);
     let mut roles = vec![
         (SUPERUSER, [Some(true), Some(true), Some(true), None, None, None, None]),
-        (REPLICATION_ROLE, [true, true, false, true, false, false, false].map(Some)),
-        (REWIND_ROLE, plain(false, false)),
-        (PROBE_ROLE, plain(false, false)),
+        (REPLICATION_ROLE, plain(true, false, false)),
+        (REWIND_ROLE, plain(false, false, false)),
+        (PROBE_ROLE, plain(false, false, false)),
     ];
-    roles.extend(
-        cluster.postgresql.roles.iter().map(|role| (role.name.as_str(), plain(role.createdb, role.createrole))),
-    );
+    let declared = cluster.postgresql.roles.iter();
+    roles.extend(declared.map(|role| (role.name.as_str(), plain(role.replication, role.createdb, role.createrole))));
     roles
 }
 
@@ -168,9 +171,19 @@ pub(super) fn names(cluster: &Cluster) -> [(&'static str, Vec<String>); 3] {
     let parameters = parameters.chain(implied(cluster).map(|(name, _)| name.to_owned()));
     // The release: `plan/versions.rs`.
     let parameters: BTreeSet<String> = parameters.chain(["server_version_num".to_owned()]).collect();
+    let of_slots = postgresql.slots.iter().filter_map(|slot| Some(&slot.decoding.as_ref()?.database));
     [
         ("roles", expected(cluster).into_iter().map(|(name, _)| name.to_owned()).collect()),
-        ("databases", postgresql.databases.iter().map(|database| database.name.to_string()).collect()),
+        (
+            "databases",
+            postgresql
+                .databases
+                .iter()
+                .map(|database| &database.name)
+                .chain(of_slots)
+                .map(ToString::to_string)
+                .collect(),
+        ),
         ("parameters", parameters.into_iter().collect()),
     ]
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::deviation::{ORDER, deviations, login_lines, roles};
-use super::sessions;
+use super::{sessions, slots};
 use crate::cluster::{Cluster, NodeName};
 use crate::component::{Ends, FindingKind, Names, parts, patroni};
 use crate::health::{Answers, Database, Evidence, Finding, Scope, Told, Wanted};
@@ -13,6 +13,9 @@ pub(super) const KINDS: &[FindingKind] = &[
     FindingKind::new("postgresql.sessions").shuts_out().ends(Ends::ByItself),
     FindingKind::new("postgresql.overrides").ends(Ends::Never),
     FindingKind::new("tls.certificates").ends(Ends::Never),
+    FindingKind::new(slots::PERMANENT).ends(Ends::ByItself),
+    FindingKind::new(slots::RETENTION).ends(Ends::Never),
+    FindingKind::new("host.tcp").ends(Ends::Never),
     FindingKind::new("postgresql.program").ends(Ends::Never),
 ];
 
@@ -38,7 +41,23 @@ pub(super) fn findings(evidence: &Evidence<'_>) -> Vec<Finding> {
         hba(wanted, &told),
         role_findings(cluster, best),
     ];
-    silent.into_iter().chain(judged).chain(program(&told)).collect()
+    let of_slots = slots::permanent(cluster, &told, leader).into_iter().chain(slots::retention(cluster, &told));
+    silent.into_iter().chain(judged).chain(program(&told)).chain(of_slots).chain(dead_peers(answers)).collect()
+}
+
+/// Reports the hosts on which the kernel needs more than about two minutes to detect a dead peer.
+fn dead_peers(answers: &Answers<'_>) -> Option<Finding> {
+    let slow = answers.iter().filter(|(_, probe)| probe.tcp_retries.ok().is_some_and(|retries| *retries > 8));
+    let slow: Vec<&NodeName> = slow.map(|(name, _)| *name).collect();
+    let nodes = parts::listed(slow.iter().copied());
+    let text = format!(
+        "net.ipv4.tcp_retries2 is above 8 on {nodes}, so the session of a dead client can hold its locks for many minutes"
+    );
+    (!slow.is_empty()).then(|| {
+        Finding::degraded("host.tcp", "cluster", text).naming(&slow).remedy(
+            "`quorate apply` installs /etc/sysctl.d/60-quorate.conf. If the value stays, run `sysctl --system` on the host and check which file overrides it",
+        )
+    })
 }
 
 /// Sessions that are open say nothing of new ones: a server may let nobody in any more while its manager is content. A look that asks nothing of

@@ -1,5 +1,6 @@
 //! PostgreSQL: its parameters and host rules (both reach it through Patroni), its packages and masked units, its roles.
 
+mod defaults;
 mod deviation;
 mod health;
 mod preflight;
@@ -8,6 +9,7 @@ mod roles;
 mod rules;
 mod sessions;
 mod shown;
+mod slots;
 
 use std::collections::BTreeMap;
 
@@ -15,6 +17,9 @@ pub use deviation::{Deviation, deviations, login_rules, roles as wrong_roles};
 pub use roles::{PROBE_TABLE, is_own_role, roles, roles_sql};
 pub use rules::ORDERED;
 pub use shown::{certificates, foreign_certificate};
+pub use slots::{local_slots, unprotected_slots};
+
+use defaults::{Sizing, derived};
 
 use crate::cluster::{
     COMMAND_PARAMETERS, Cluster, ComponentName, Endpoint, HbaRule, Node, NodeName, OwnRoles, PROBE_ROLE,
@@ -107,7 +112,7 @@ impl Component for Postgresql {
     }
 
     fn preflight(&self, host: &Candidate<'_>) -> Vec<Finding> {
-        vec![preflight::memory(host), preflight::shared_memory(host)]
+        [preflight::memory(host), preflight::shared_memory(host)].into_iter().chain(preflight::journal(host)).collect()
     }
 
     fn kernel_faults(&self, host: &Candidate<'_>) -> Vec<KernelFault> {
@@ -162,11 +167,17 @@ pub fn parameters(inputs: Inputs) -> Result<Vec<Parameter>, RenderError> {
     let nodes = inputs.nodes()?;
     let memory = nodes.iter().map(|node| node.facts.memory_bytes).min().unwrap_or_default();
     let disk = nodes.iter().filter_map(|node| node.facts.database_disk_bytes).min();
+    let postgresql = &inputs.cluster.postgresql;
+    let max_wal_size = postgresql.parameters.iter().find(|(name, _)| name.as_str() == "max_wal_size");
+    let sizing = Sizing {
+        memory,
+        disk,
+        max_connections: postgresql.max_connections(),
+        max_wal_size: max_wal_size.and_then(|(_, value)| value.bytes_of_megabytes()),
+        major: nodes.iter().map(|node| node.postgresql).min().unwrap_or_default(),
+    };
     let mut parameters: BTreeMap<String, Parameter> =
-        derived(memory, disk, inputs.cluster.postgresql.max_connections())
-            .into_iter()
-            .map(|one| (one.name.clone(), one))
-            .collect();
+        derived(sizing).into_iter().map(|one| (one.name.clone(), one)).collect();
     let fixed = |(name, value, why): (&str, &str, &'static str)| {
         (name.to_owned(), Parameter { name: name.to_owned(), value: value.into(), why })
     };
@@ -201,7 +212,7 @@ pub(super) fn clients_authority(cluster: &Cluster) -> Option<(&'static str, &'st
 /// The parameters that quorate may give a cluster by itself.
 fn own_parameters() -> impl Iterator<Item = String> {
     let fixed = ENCRYPTION.iter().chain(&ARCHIVING).map(|(name, ..)| (*name).to_owned());
-    derived(0, None, 1).into_iter().map(|one| one.name).chain(fixed).chain([CLIENTS_AUTHORITY.to_owned()])
+    derived(Sizing::of(0, None)).into_iter().map(|one| one.name).chain(fixed).chain([CLIENTS_AUTHORITY.to_owned()])
 }
 
 /// Takes those parameters that follow the smallest host from settings that were applied before, unless the inventory sets them: if not all hosts are
@@ -213,7 +224,8 @@ pub fn as_applied(
     all_known: bool,
 ) -> serde_json::Value {
     const PLACE: &str = "/postgresql/parameters";
-    let [small, large] = [(0, Some(0)), (1 << 50, Some(1 << 50))].map(|(memory, disk)| derived(memory, disk, 1));
+    let [small, large] =
+        [(0, Some(0)), (1 << 50, Some(1 << 50))].map(|(memory, disk)| derived(Sizing::of(memory, disk)));
     let follows = small.into_iter().zip(large).filter(|(small, large)| small.value != large.value);
     let megabytes = |value: Option<&serde_json::Value>| value?.as_str()?.strip_suffix("MB")?.parse::<u64>().ok();
     let moved = |name: &String| {
@@ -234,72 +246,6 @@ pub fn as_applied(
         }
     }
     wanted
-}
-
-fn derived(memory: u64, disk: Option<u64>, max_connections: i64) -> Vec<Parameter> {
-    const MB: u64 = 1 << 20;
-    let megabytes = |bytes: u64, least: u64, most: u64| format!("{}MB", (bytes / MB).clamp(least, most));
-    // Sorts and hashes of all connections together stay within a quarter of the memory, two of them per connection.
-    let work = memory / 4 / 2 / u64::try_from(max_connections.max(1)).unwrap_or(1);
-    let one = |name: &str, value: serde_json::Value, why| Parameter { name: name.to_owned(), value, why };
-    vec![
-        one("max_connections", max_connections.into(), "HAProxy's limits per server are derived from it"),
-        one("shared_buffers", megabytes(memory / 4, 128, u64::MAX).into(), "a quarter of the smallest node's memory"),
-        one(
-            "effective_cache_size",
-            megabytes(memory / 10 * 6, 256, u64::MAX).into(),
-            "what the planner may expect of the cache: 60 % of the memory, since etcd, HAProxy and Patroni live here too",
-        ),
-        one("maintenance_work_mem", megabytes(memory / 32, 64, 1024).into(), "a few vacuums at once fit into memory"),
-        one(
-            "work_mem",
-            megabytes(work, 4, 64).into(),
-            "two sorts of every connection fit into a quarter of the memory",
-        ),
-        one("wal_level", "replica".into(), "what streaming replication needs"),
-        one("hot_standby", "on".into(), "replicas answer reads"),
-        one("wal_log_hints", "on".into(), "pg_rewind brings a former leader back without a new copy"),
-        one("max_wal_senders", 10.into(), "replicas, base backups and a spare"),
-        one("max_replication_slots", 10.into(), "one per member and room for logical ones"),
-        one("wal_keep_size", "512MB".into(), "a replica that was away shortly goes on, and pg_rewind finds its WAL"),
-        one(
-            "max_slot_wal_keep_size",
-            format!("{}GB", kept_for_slots(disk)).into(),
-            "a replica that stays away must not fill the leader's disk: beyond 30 % of it the replica is copied anew",
-        ),
-        one("max_wal_size", "2GB".into(), "checkpoints come by time, not by volume"),
-        one("checkpoint_timeout", "15min".into(), "seldom enough not to write every page in full again and again"),
-        one("checkpoint_completion_target", serde_json::json!(0.9), "a checkpoint's writes are spread"),
-        one(
-            "wal_retrieve_retry_interval",
-            "1s".into(),
-            "after a failover a replica finds its new leader within a second; commits that wait for it go on",
-        ),
-        one(
-            "wal_sender_timeout",
-            "5s".into(),
-            "a standby that was cut off without a word is given up within seconds; commits that wait for it go on",
-        ),
-        one("wal_receiver_timeout", "5s".into(), "a standby looks for its leader anew within seconds"),
-        one("password_encryption", "scram-sha-256".into(), "md5 can be replayed and is going away"),
-        one("authentication_timeout", "10s".into(), "connections without a password do not keep others out for long"),
-        one("tcp_keepalives_idle", 60.into(), "a peer that vanished is noticed within two minutes"),
-        one("tcp_keepalives_interval", 10.into(), "a peer that vanished is noticed within two minutes"),
-        one("tcp_keepalives_count", 6.into(), "a peer that vanished is noticed within two minutes"),
-        one("logging_collector", "off".into(), "the log goes to Patroni's journal, the same place on every system"),
-        one("log_checkpoints", "on".into(), "the log says how long checkpoints take"),
-        one("log_lock_waits", "on".into(), "the log says who waited for whom"),
-        one("log_line_prefix", "%m [%p] %q%u@%d ".into(), "time, process, role and database of each line"),
-    ]
-}
-
-/// How much WAL is kept for replicas that are away, in GB: nearly 30 % of the smallest node's disk, in steps of a quarter to an eighth of
-/// the value, so that a file system that grows or shrinks a little changes nothing.
-fn kept_for_slots(disk: Option<u64>) -> u64 {
-    let Some(disk) = disk else { return 10 };
-    let most = (disk / 10 * 3) >> 30;
-    let step = (most / 4).checked_ilog2().map_or(1, |power| 1 << power);
-    (most - most % step).clamp(1, 100)
 }
 
 /// The connections of one PostgreSQL that are left to clients: without those reserved for superusers, for roles with

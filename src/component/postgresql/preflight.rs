@@ -33,6 +33,19 @@ pub(super) fn shared_memory(host: &Candidate<'_>) -> Finding {
     }
 }
 
+/// Warns if a reboot would erase PostgreSQL's log.
+pub(super) fn journal(host: &Candidate<'_>) -> Option<Finding> {
+    let has_log_files = host
+        .parameter("logging_collector")
+        .is_some_and(|value| matches!(value.to_string().to_ascii_lowercase().as_str(), "on" | "true" | "yes" | "1"));
+    (host.survey.volatile_journal && !has_log_files).then(|| {
+        let text = "the systemd journal is not persistent, so the logs of PostgreSQL and Patroni are lost at a reboot";
+        Finding::degraded("host.journal", &host.node.name, text).remedy(
+            "on that host, as root: `mkdir -p /etc/systemd/journald.conf.d && printf '[Journal]\\nStorage=persistent\\n' >/etc/systemd/journald.conf.d/zz-persistent.conf && systemctl restart systemd-journald && journalctl --flush`",
+        )
+    })
+}
+
 /// Settings of the kernel that hurt a database, or keep it from starting.
 pub(super) fn kernel(host: &Candidate<'_>) -> Vec<KernelFault> {
     let kernel = host.survey.kernel;

@@ -33,12 +33,14 @@ pub fn roles(inputs: Inputs) -> Result<BTreeMap<String, Content>, RenderError> {
         let password = inputs.secret(&secret)?;
         roles.insert(format!("role {name}"), Content::new(made_by_patroni(name, may, password)));
     }
-    let probe = role(PROBE_ROLE, "NOCREATEDB NOCREATEROLE", inputs.secret(&SecretName::Probe)?);
+    let probe =
+        role(PROBE_ROLE, "NOREPLICATION NOBYPASSRLS NOCREATEDB NOCREATEROLE", inputs.secret(&SecretName::Probe)?);
     roles.insert(format!("role {PROBE_ROLE}"), Content::new(probe + &probe_table()));
     for wanted in &inputs.cluster.postgresql.roles {
         let password = inputs.secret(&SecretName::Role(wanted.name.as_str().to_owned()))?;
         let options = format!(
-            "{} {}",
+            "{} NOBYPASSRLS {} {}",
+            if wanted.replication { "REPLICATION" } else { "NOREPLICATION" },
             if wanted.createdb { "CREATEDB" } else { "NOCREATEDB" },
             if wanted.createrole { "CREATEROLE" } else { "NOCREATEROLE" }
         );
@@ -128,7 +130,7 @@ fn role(name: &str, options: &str, password: &str) -> String {
     let create = quoted(&format!("CREATE ROLE \"{name}\" LOGIN"));
     format!(
         "SELECT {create} WHERE NOT EXISTS (SELECT FROM pg_roles WHERE rolname = {})\n\\gexec\n\
-         ALTER ROLE \"{name}\" WITH LOGIN NOSUPERUSER NOREPLICATION NOBYPASSRLS {options} PASSWORD {};\n{}",
+         ALTER ROLE \"{name}\" WITH LOGIN NOSUPERUSER {options} PASSWORD {};\n{}",
         quoted(name),
         quoted(password),
         unlocked(name)

@@ -21,7 +21,7 @@ pub(super) fn check(context: &mut Context<'_>) {
         let of_nodes = rule.as_ref().and_then(|rule| rule.as_ref().ok()).filter(|rule| covers_a_node(rule, context));
         lets_in |= of_nodes.is_some_and(|rule| rule.method != "reject");
         let shuts_out = of_nodes.is_some_and(refuses_everybody) && !lets_in;
-        if let Some(problem) = rule.and_then(|rule| judge(rule, value.span)) {
+        if let Some(problem) = rule.and_then(|rule| judge(rule, value.span, context)) {
             context.report(problem);
         } else if shuts_out {
             let title = "this line shuts out all clients that come through the VIP".to_owned();
@@ -60,7 +60,7 @@ fn refuses_everybody(rule: &HbaRule) -> bool {
     rule.kind == "host" && rule.method == "reject" && all(&rule.database) && all(&rule.user)
 }
 
-fn judge(rule: Result<HbaRule, String>, span: Span) -> Option<Diagnostic> {
+fn judge(rule: Result<HbaRule, String>, span: Span, context: &Context<'_>) -> Option<Diagnostic> {
     let rule = match rule {
         Ok(rule) => rule,
         Err(reason) => {
@@ -80,11 +80,17 @@ fn judge(rule: Result<HbaRule, String>, span: Span) -> Option<Diagnostic> {
         );
     }
     let databases: Vec<&str> = rule.database.split(',').collect();
-    if databases.contains(&"replication") {
+    let roles = &context.cluster.postgresql.roles;
+    let may_replicate = |user: &str| roles.iter().any(|role| role.replication && role.name.as_str() == user);
+    if databases.contains(&"replication") && !rule.user.split(',').all(may_replicate) {
         return Some(
-            Diagnostic::new(Code::HBA_REPLICATION, span, "a line for replication does not belong here")
-                .why("quorate writes the lines that the nodes need for replication; another one opens a copy of all data to more hosts")
-                .help("delete the line"),
+            Diagnostic::new(
+                Code::HBA_REPLICATION,
+                span,
+                "a replication rule must name roles that have `replication: yes`",
+            )
+            .why("quorate writes the rules for the nodes; any other replication client can copy all data")
+            .help("delete the line, or add a role with `replication: yes` to `postgresql.roles` and name it here"),
         );
     }
     match method {

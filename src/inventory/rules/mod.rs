@@ -16,6 +16,7 @@ mod parameter_value;
 mod parameters;
 mod ports;
 mod secrets;
+mod slots;
 mod versions;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -59,6 +60,7 @@ pub(super) fn check(root: &Value, cluster: &Cluster, refused: &BTreeSet<String>,
         archive::check,
         hba::check,
         databases::check,
+        slots::check,
         secrets::check,
         artifacts::check,
         certificate::check,

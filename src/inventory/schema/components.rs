@@ -4,7 +4,7 @@ use super::Word;
 use super::fields::{DAY, PORT};
 use super::kind::{Kind, choice, keys, optional};
 use crate::cluster::settings::{Etcd, Haproxy, Keepalived, Patroni};
-use crate::cluster::{InstallMethod, Watchdog};
+use crate::cluster::{InstallMethod, ReplicaBalance, Watchdog};
 
 const TB: i64 = 1 << 40;
 
@@ -61,7 +61,13 @@ keys!(Patroni {
         Kind::Bytes(0, TB),
         "1MB",
         "2MB",
-        "How far behind a replica may be and still become leader (`durability: async`).",
+        "With `durability: async`, a replica that is further behind is not promoted. The other modes have no limit, because a synchronous standby has every acknowledged commit.",
+    ),
+    copy_rate: optional(
+        Kind::Bytes(32 << 10, 1 << 30),
+        "(no limit)",
+        "100MB",
+        "The amount of data per second that a new or reinitialized replica copies (`pg_basebackup --max-rate`).",
     ),
     failsafe_mode: optional(
         Kind::Bool,
@@ -101,6 +107,12 @@ keys!(Haproxy {
         "(what PostgreSQL's max_connections leaves to clients)",
         "80",
         "Connections to one PostgreSQL: three quarters of them by the leader's port, a quarter by the replicas'. Together they fit when a replica becomes the leader.",
+    ),
+    replica_balance: optional(
+        choice!(ReplicaBalance),
+        "source",
+        "leastconn",
+        "How connections are distributed among the replicas. `source`: by client address, so that queries can be cancelled. `leastconn`: evenly, but a cancel request usually reaches the wrong replica.",
     ),
     replica_fallback: optional(
         Kind::Bool,

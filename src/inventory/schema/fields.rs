@@ -6,6 +6,7 @@
 use super::Word;
 use super::kind::{Field, Kind, choice, keys, optional, required, section};
 use super::secrets::{SECRETS, SOURCE};
+use super::slots::SLOT;
 use crate::cluster::settings::{Etcd, Haproxy, Keepalived, Patroni};
 use crate::cluster::{
     Artifacts, Backup, Database, Durability, Firewall, Node, PackageSource, Postgresql, Preset, Role, Ssh, Sudo, Tags,
@@ -238,6 +239,12 @@ keys!(Postgresql {
         "[{name: app}]",
         "Databases to create."
     ),
+    slots: optional(
+        Kind::List(&Kind::Short("name", SLOT)),
+        "[]",
+        "[{name: barman}]",
+        "Permanent replication slots, which survive a switchover and a failover (docs/guides/replication-slots.md). Removing an entry does not drop the slot on the leader.",
+    ),
 });
 
 keys!(Role {
@@ -248,6 +255,12 @@ keys!(Role {
         "no",
         "yes",
         "It may create roles. Before PostgreSQL 16, such a role can make itself as powerful as a superuser."
+    ),
+    replication: optional(
+        Kind::Bool,
+        "no",
+        "yes",
+        "The role has the `REPLICATION` attribute, which the client of a replication slot needs. It can then read all changes in every database that it can connect to.",
     ),
     parameters: optional(
         Kind::Parameters,

@@ -12,6 +12,7 @@ mod reference;
 mod repository;
 mod secrets;
 mod shape;
+mod slots;
 mod words;
 
 pub(super) use fields::INVENTORY;

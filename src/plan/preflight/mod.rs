@@ -2,6 +2,7 @@
 
 mod changes;
 mod data;
+mod slots;
 mod system;
 
 pub(super) use changes::no_leader;
@@ -93,6 +94,7 @@ impl Preflight<'_> {
         findings.extend(self.moment());
         findings.extend(self.taken_out());
         findings.extend(self.moved());
+        findings.extend(self.slots());
         if let Some(desired) = self.desired {
             findings.extend(super::bad_versions_wanted(self.cluster, desired, self.cluster_state));
         }

@@ -387,7 +387,7 @@ fn unit(block: &str, booted: f64) -> Option<(String, UnitState)> {
         additions: value("DropInPaths")
             .split(' ')
             .filter(|path| path.starts_with(&format!("/etc/systemd/system/{}.d/", value("Id"))))
-            .filter(|path| !path.ends_with(MEMBER_ONLY))
+            .filter(|path| !path.ends_with(MEMBER_ONLY) && *path != crate::component::patroni::RUNTIME)
             .map(str::to_owned)
             .collect(),
     };

@@ -89,6 +89,7 @@ impl Survey {
             foreign_vrrp: sections.get("vrrp").and_then(vrrp),
             systemd: text("systemd") == "yes",
             timekeeper: Some(text("timekeeper").to_owned()).filter(|service| !service.is_empty()),
+            volatile_journal: text("journal") == "volatile",
             no_watchdog: text("watchdog") == "none",
             others: text("others").split(' ').filter(|path| !path.is_empty()).map(str::to_owned).collect(),
             removed_ipc: text("ipc").parse().ok(),

@@ -150,6 +150,11 @@ if [ "$watchdog" != off ]; then
     say watchdog "$watchdog"
 fi
 say systemd "$running"
+# journald writes to /run unless its storage is persistent. It removes that file when it moves to /var.
+journal=volatile
+for path in /var/log/journal/*/system.journal; do [ ! -e "$path" ] || journal=persistent; done
+for path in /run/log/journal/*/system.journal; do [ ! -e "$path" ] || journal=volatile; done
+say journal "$journal"
 say others "${others# }"
 say ipc "$ipc"
 section firewall firewall

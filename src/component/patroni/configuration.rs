@@ -1,0 +1,139 @@
+//! Renders `patroni.yml`.
+
+use serde::Serialize;
+
+use super::{
+    CLIENT_CERTIFICATE, CONFIGURATION, DCS_USER, RESTAPI_USER, check, dcs, passfile, restore_command, scripts, settings,
+};
+use crate::cluster::{
+    ComponentName, Endpoint, NodeName, POSTGRESQL_SOCKET_FOLDER, REPLICATION_ROLE, REWIND_ROLE, SUPERUSER, SecretName,
+    Tls, Watchdog,
+};
+use crate::component::desired::{Activation, File};
+use crate::component::inputs::{Inputs, NodeInputs, RenderError};
+use crate::component::templates::Templates;
+use crate::component::{etcd, parts, postgresql};
+
+#[derive(Serialize)]
+#[expect(clippy::struct_excessive_bools, reason = "Patroni's tags are switches")]
+struct Configuration<'a> {
+    cluster: &'a str,
+    namespace: String,
+    node: &'a NodeName,
+    restapi_address: String,
+    restapi_encrypted: bool,
+    restapi_threads: u16,
+    patroni_certified: bool,
+    restapi_username: &'a str,
+    restapi_password: &'a str,
+    allowlist: Vec<String>,
+    certificates: bool,
+    checks_leader: bool,
+    sslmode: &'a str,
+    own_certificate: Option<&'static str>,
+    etcd_protocol: &'a str,
+    etcd_username: &'a str,
+    etcd_password: Option<&'a str>,
+    etcd_hosts: Vec<String>,
+    postgresql_listen: String,
+    postgresql_address: String,
+    data_dir: String,
+    bin_dir: String,
+    pgpass: String,
+    hba: Vec<String>,
+    superuser: &'a str,
+    superuser_password: &'a str,
+    replication: &'a str,
+    replication_password: &'a str,
+    rewind: &'a str,
+    rewind_password: &'a str,
+    socket_dir: &'a str,
+    handover: &'static str,
+    copy: &'static str,
+    restore_command: Option<String>,
+    parameters: Vec<settings::Setting<'a>>,
+    watchdog: Watchdog,
+    nofailover: bool,
+    noloadbalance: bool,
+    clonefrom: bool,
+    nosync: bool,
+}
+
+#[derive(Serialize)]
+struct Bootstrap {
+    dcs: serde_json::Value,
+}
+
+/// The file of the node that creates the cluster: [`CONFIGURATION`] with the section `bootstrap`. To be there only while the
+/// cluster does not exist yet, and on that node only.
+///
+/// # Errors
+/// [`RenderError`].
+pub fn bootstrap_file(inputs: Inputs, templates: &Templates, node: &NodeName) -> Result<File, RenderError> {
+    let section = templates.render("patroni/bootstrap.yml", &Bootstrap { dcs: dcs(inputs)? })?;
+    configuration(&inputs.node(node)?, templates, &section)
+}
+
+pub(super) fn configuration(node: &NodeInputs, templates: &Templates, section: &str) -> Result<File, RenderError> {
+    let inputs = node.inputs;
+    let cluster = inputs.cluster;
+    let at = |endpoint| cluster.address(endpoint, node.node);
+    let tags = node.node.tags;
+    let context = Configuration {
+        cluster: cluster.name.as_str(),
+        namespace: format!("/{}", cluster.patroni.namespace),
+        node: &node.node.name,
+        restapi_address: at(Endpoint::Patroni),
+        patroni_certified: cluster.patroni_is_certified(),
+        restapi_encrypted: cluster.url(Endpoint::Patroni, node.node).starts_with("https:"),
+        restapi_threads: scripts::API_THREADS,
+        restapi_username: RESTAPI_USER,
+        restapi_password: inputs.secret(&SecretName::RestApi)?,
+        allowlist: std::iter::once("127.0.0.1".to_owned())
+            .chain(cluster.nodes.iter().map(|node| node.address.to_string()))
+            .collect(),
+        certificates: cluster.tls != Tls::Off,
+        checks_leader: cluster.postgresql_is_certified(),
+        // Members know each other by address, which libpq finds in a certificate from 15 on.
+        sslmode: if node.postgresql >= 15 { "verify-full" } else { "verify-ca" },
+        // A replica takes over another value, but not that there is none any more. So there is a name, if of no file.
+        own_certificate: if cluster.own_roles_show_certificates() {
+            Some(CLIENT_CERTIFICATE)
+        } else {
+            (cluster.tls != Tls::Off).then_some("/etc/patroni/tls/none")
+        },
+        etcd_protocol: if cluster.tls == Tls::Off { "http" } else { "https" },
+        etcd_username: DCS_USER,
+        etcd_password: etcd::has_users(node).then(|| inputs.secret(&SecretName::Dcs)).transpose()?,
+        etcd_hosts: cluster.nodes.iter().map(|node| cluster.address(Endpoint::EtcdClient, node)).collect(),
+        postgresql_listen: at(Endpoint::Postgresql),
+        postgresql_address: at(Endpoint::Postgresql),
+        data_dir: node.postgresql_data_dir(),
+        bin_dir: node.postgresql_bin_dir(),
+        pgpass: passfile(node.platform),
+        hba: postgresql::hba(cluster),
+        superuser: SUPERUSER,
+        superuser_password: inputs.secret(&SecretName::Superuser)?,
+        replication: REPLICATION_ROLE,
+        replication_password: inputs.secret(&SecretName::Replication)?,
+        rewind: REWIND_ROLE,
+        rewind_password: inputs.secret(&SecretName::Rewind)?,
+        // Both families' packages make this folder at boot.
+        socket_dir: POSTGRESQL_SOCKET_FOLDER,
+        handover: scripts::HANDOVER,
+        copy: scripts::COPY,
+        restore_command: restore_command(cluster),
+        parameters: settings::own_parameters(node),
+        watchdog: cluster.patroni.watchdog,
+        nofailover: tags.nofailover,
+        noloadbalance: tags.noloadbalance,
+        clonefrom: tags.clonefrom,
+        nosync: tags.nosync,
+    };
+    let text = templates.render("patroni/patroni.yml", &context)? + section;
+    Ok(File {
+        owner: "postgres".to_owned(),
+        group: "postgres".to_owned(),
+        ..parts::file(ComponentName::Patroni, CONFIGURATION, text, check::of(node), Activation::Reload)
+    })
+}

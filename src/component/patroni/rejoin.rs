@@ -1,0 +1,76 @@
+//! Findings about replicas that are behind the leader or cannot follow it.
+
+use super::own::{self, Own};
+use crate::cluster::{Cluster, NodeName};
+use crate::health::{Answers, Evidence, Finding, Probe, RejoinFailure, Role};
+
+/// The id of the finding about replicas that lag.
+pub const LAG: &str = "patroni.lag";
+/// The id of the finding about replicas that cannot rejoin.
+pub const REJOIN: &str = "patroni.rejoin";
+
+/// Returns the streaming replicas that exceed `haproxy.replica_max_lag`, each with its lag in bytes.
+pub fn lagging(cluster: &Cluster, answers: &Answers<'_>) -> Vec<(NodeName, u64)> {
+    let streams = |name: &NodeName| answers.get(name).and_then(|probe| own::own(probe)).is_some_and(|own| own.works());
+    let lag = own::lag(answers, |own| own.replayed).into_iter();
+    lag.filter(|(name, lag)| *lag > cluster.haproxy.replica_max_lag && streams(name)).collect()
+}
+
+/// Reports the replicas that get no reads because of their lag.
+pub(super) fn lag(cluster: &Cluster, answers: &Answers<'_>) -> Option<Finding> {
+    let lagging = lagging(cluster, answers);
+    let describe = |(name, lag): &(NodeName, u64)| {
+        format!("{name} is {} MiB behind the leader, which exceeds haproxy.replica_max_lag", lag.div_ceil(1 << 20))
+    };
+    let texts: Vec<String> = lagging.iter().map(describe).collect();
+    (!texts.is_empty()).then(|| {
+        Finding::degraded(LAG, "cluster", texts.join("; "))
+            .naming(lagging.iter().map(|(name, _)| name))
+            .remedy("HAProxy sends no reads to the replica until it has caught up. If the lag stays, check the replica's network and disk")
+    })
+}
+
+/// Reports each replica that will not stream again without an operator, with the reason.
+pub(super) fn stuck(evidence: &Evidence<'_>) -> Vec<Finding> {
+    let leader = evidence.leader.and_then(|leader| evidence.answers.get(leader));
+    let oldest_wal = leader.and_then(|probe| probe.postgresql.as_ref()?.ok()?.replication.oldest_wal);
+    let judge = |(name, probe): (&&NodeName, &&Probe)| {
+        let own = own::own(probe).filter(|own| own.role != Role::Leader && !own.works())?;
+        let reinit = format!("`quorate reinit {name}` replaces its data with a full copy from the leader");
+        let (text, remedy) = match probe.rejoin.ok().and_then(|rejoin| rejoin.failure.as_ref()) {
+            Some(RejoinFailure::Copy(error)) => (
+                format!("the last attempt to copy the leader's data to {name} failed: {error}"),
+                "correct the cause; Patroni repeats the copy automatically".to_owned(),
+            ),
+            _ if own.state == "creating replica" => return None,
+            Some(RejoinFailure::Rewind(error)) => {
+                (format!("{name} needs a full copy to rejoin, because pg_rewind failed: {error}"), reinit)
+            }
+            None if !lacks_wal(evidence.cluster, probe, &own, oldest_wal?) => return None,
+            None if evidence.cluster.backup.is_some() => (
+                format!(
+                    "{name} needs a full copy to rejoin, because the leader has removed the WAL that it needs and the backup archive does not provide it"
+                ),
+                format!(
+                    "if `quorate backup check` reports a problem with the repository, correct that first; {reinit}"
+                ),
+            ),
+            None => (
+                format!(
+                    "{name} needs a full copy to rejoin, because the leader has removed the WAL that it needs and no backup archive is configured"
+                ),
+                reinit,
+            ),
+        };
+        Some(Finding::degraded(REJOIN, name, text).naming([name]).remedy(remedy))
+    };
+    evidence.answers.iter().filter_map(judge).collect()
+}
+
+/// Returns whether a replica has replayed all WAL that it can get, and needs a segment that the leader has removed.
+fn lacks_wal(cluster: &Cluster, probe: &Probe, own: &Own, oldest_wal: u64) -> bool {
+    let Some(database) = probe.postgresql.as_ref().and_then(|told| told.ok()) else { return false };
+    let replication = &database.replication;
+    let waits = if cluster.backup.is_some() { replication.archive_lacks_wal } else { replication.waits_for_wal };
+    waits && own.received.max(own.replayed).is_some_and(|position| position < oldest_wal)
+}

@@ -1,0 +1,61 @@
+//! The state of replication on one node: slots, WAL, and attempts to rejoin the cluster.
+
+use std::collections::BTreeMap;
+
+use serde::Deserialize;
+
+/// The `replication` row of `database.sql`. WAL positions and sizes are in bytes.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
+pub struct Replication {
+    /// The slots that are not temporary, by name.
+    pub slots: BTreeMap<String, SlotState>,
+    /// The start of the oldest segment in `pg_wal`. Only a primary with an inactive physical slot reports it.
+    pub oldest_wal: Option<u64>,
+    /// Whether the WAL receiver passes `wal_sender_timeout` to the primary. `None` if the server does not stream.
+    pub sets_sender_timeout: Option<bool>,
+    /// Whether recovery has replayed all local WAL and waits for more.
+    pub waits_for_wal: bool,
+    /// Whether `restore_command` has failed for the segment that recovery waits for.
+    pub archive_lacks_wal: bool,
+}
+
+/// A row of `pg_replication_slots`.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
+pub struct SlotState {
+    /// The database of a logical slot.
+    pub database: Option<String>,
+    /// The output plugin of a logical slot.
+    pub plugin: Option<String>,
+    /// Whether a client is connected.
+    pub active: bool,
+    /// Whether PostgreSQL has invalidated the slot.
+    pub lost: bool,
+    /// Whether it is a failover slot (PostgreSQL 17 and later).
+    pub failover: bool,
+    /// `confirmed_flush_lsn`. `None` for a physical slot, and while a logical slot is being created.
+    pub confirmed: Option<u64>,
+    /// How much WAL the slot retains.
+    pub retained: u64,
+    /// `safe_wal_size`: how much more WAL can be written before the slot is invalidated. `None` if there is no limit.
+    pub headroom: Option<i64>,
+}
+
+/// What a node that does not stream is doing to rejoin the cluster.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
+pub struct Rejoin {
+    /// Whether `pg_rewind`, or the crash recovery before it, is running.
+    pub rewinding: bool,
+    /// The result of the last attempt, if it failed.
+    #[serde(default)]
+    pub failure: Option<RejoinFailure>,
+}
+
+/// A failed attempt to rejoin, with the program's error message.
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum RejoinFailure {
+    /// `pg_rewind` failed. Patroni does not try again.
+    Rewind(String),
+    /// `pg_basebackup` failed. Patroni tries again.
+    Copy(String),
+}

@@ -1,0 +1,82 @@
+//! Rejects changes that would drop a replication slot, or that cannot work with the slots that exist.
+
+use serde_json::Value;
+
+use crate::cluster::{Decoding, MIRROR_PREFIX, NodeName, member_slot};
+use crate::health::{Database, Finding, SlotState, plain};
+use crate::plan::Preflight;
+
+const ID: &str = "change.slots";
+
+impl Preflight<'_> {
+    pub(super) fn slots(&self) -> Vec<Finding> {
+        let databases = self.cluster_state.iter().flat_map(|state| &state.databases);
+        let of_nodes = databases.flat_map(|(node, database)| {
+            self.redefined(node, database).into_iter().chain(self.needs_logical_wal(node, database))
+        });
+        of_nodes.chain(self.unknown_databases()).collect()
+    }
+
+    /// Patroni drops a slot that has the name of a permanent slot but another type, database or plugin.
+    fn redefined(&self, node: &NodeName, database: &Database) -> Vec<Finding> {
+        let members = self.cluster.nodes.iter().map(|node| (member_slot(&node.name), None));
+        let declared = self.cluster.postgresql.slots.iter().flat_map(|slot| {
+            [slot.name.to_string(), format!("{MIRROR_PREFIX}{}", slot.name)].map(|name| (name, slot.decoding.as_ref()))
+        });
+        let matches = |state: &SlotState, wanted: Option<&Decoding>| {
+            state.database.as_deref().zip(state.plugin.as_deref())
+                == wanted.map(|wanted| (wanted.database.as_str(), wanted.plugin.as_str()))
+        };
+        members
+            .chain(declared)
+            .filter(|(name, wanted)| database.replication.slots.get(name).is_some_and(|state| !matches(state, *wanted)))
+            .map(|(name, _)| {
+                let text = format!("the replication slot {name} exists on {node} with another type, database or plugin");
+                Finding::down(ID, node, text).remedy(
+                    "declare the slot as it exists, or choose another name. To replace a slot, remove it from the inventory, apply, and drop it first",
+                )
+            })
+            .collect()
+    }
+
+    /// PostgreSQL does not start with a logical slot and a lower `wal_level`.
+    fn needs_logical_wal(&self, node: &NodeName, database: &Database) -> Option<Finding> {
+        let wanted: &Value = self.desired?.dcs.pointer("/postgresql/parameters/wal_level")?;
+        let logical = database.replication.slots.iter().filter(|(_, slot)| slot.database.is_some());
+        let names: Vec<&str> = logical.map(|(name, _)| name.as_str()).collect();
+        (!names.is_empty() && !plain(wanted).eq_ignore_ascii_case("logical")).then(|| {
+            let text = format!(
+                "PostgreSQL on {node} would not start without `wal_level: logical`, because it has logical slots: {}",
+                names.join(", ")
+            );
+            Finding::down(ID, node, text)
+                .remedy("keep `wal_level: logical` in the inventory until these slots are dropped")
+        })
+    }
+
+    /// A logical slot needs a database that exists or that the inventory creates.
+    fn unknown_databases(&self) -> Vec<Finding> {
+        let leader = self.cluster_state.and_then(|state| state.databases.get(state.leader.as_ref()?));
+        if leader.is_none() && self.plan.is_none_or(|plan| plan.bootstrap.is_none()) {
+            return Vec::new();
+        }
+        let postgresql = &self.cluster.postgresql;
+        let exists = |name: &str| {
+            name == "postgres"
+                || postgresql.databases.iter().any(|database| database.name.as_str() == name)
+                || leader.is_some_and(|leader| leader.databases.contains_key(name))
+        };
+        let logical = postgresql.slots.iter().filter_map(|slot| Some((&slot.name, &slot.decoding.as_ref()?.database)));
+        logical
+            .filter(|(_, database)| !exists(database.as_str()))
+            .map(|(name, database)| {
+                Finding::down(
+                    ID,
+                    "cluster",
+                    format!("the database {database} of the replication slot {name} does not exist"),
+                )
+                .remedy("correct the name, or add the database to `postgresql.databases`")
+            })
+            .collect()
+    }
+}

@@ -1,0 +1,382 @@
+# Managed by quorate. Do not edit: `quorate apply` overwrites this file.
+"""Maintains the replication slots of one node. quorate-slots.service runs it beside Patroni.
+
+Usage: slots.py DATA_DIRECTORY SOCKET_PATH
+
+quorate tells Patroni to ignore all unknown slots, so that it never drops a slot of a user. This program does the
+cleanup that is still needed, and protects the primary from the slots of absent members. On PostgreSQL 17 and later it
+also keeps logical consumers from getting ahead of the standbys. docs/design/replication-slots.md explains each task.
+
+The program reads the `slots` section from Patroni's local copy of the dynamic configuration. It does not contact other
+nodes. It needs only Python 3.9 and the standard library.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+import socket
+import struct
+import sys
+import time
+from collections.abc import Callable
+from contextlib import closing
+from dataclasses import dataclass
+from enum import Enum
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+# A member counts as absent when its slot has been inactive for this many seconds.
+ABSENT_SECONDS = 60
+# Below this fraction of free space, absent members no longer retain WAL. `quorate verify` warns at 10 %.
+MINIMUM_FREE = 0.08
+# Patroni may recreate the slot of a removed member until member_slots_ttl (30 minutes) has passed.
+RETIRED_SECONDS = 3600
+# Names are written into SQL, so only the characters that PostgreSQL allows in a slot name are accepted.
+SLOT_NAME = re.compile(r"[a-z0-9_]{1,63}")
+# Limits that the inventory sets for applications must not apply to this program.
+SESSION_OPTIONS = "-c search_path=pg_catalog -c statement_timeout=0 -c lock_timeout=0 -c log_statement=none"
+
+STATE_QUERY = """
+SELECT json_build_object(
+    'standby', pg_is_in_recovery(),
+    'position', CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_flush_lsn() END - '0/0',
+    'wal_keep_size', pg_size_bytes(current_setting('wal_keep_size')),
+    'next_xid', pg_snapshot_xmax(pg_current_snapshot())::text::numeric,
+    'synchronous', current_setting('synchronous_standby_names'),
+    'awaited', current_setting('synchronized_standby_slots', true),
+    'slots', (SELECT coalesce(json_agg(json_build_object(
+        'name', s.slot_name, 'database', s.database, 'pid', s.active_pid,
+        'streaming', coalesce(r.state = 'streaming', false),
+        'lost', coalesce(s.wal_status = 'lost', false),
+        'failover', coalesce((to_jsonb(s) ->> 'failover')::bool, false),
+        'xmin', coalesce(s.xmin::text::bigint, 0), 'catalog_xmin', coalesce(s.catalog_xmin::text::bigint, 0),
+        'position', coalesce(coalesce(s.confirmed_flush_lsn, s.restart_lsn) - '0/0', 0)
+    )), '[]') FROM pg_replication_slots s LEFT JOIN pg_stat_replication r ON r.pid = s.active_pid
+        WHERE NOT s.temporary AND (s.slot_type = 'physical' OR s.confirmed_flush_lsn IS NOT NULL)))
+"""
+
+
+class ServerError(Exception):
+    """PostgreSQL rejected a connection or a statement."""
+
+
+class Connection:
+    """A superuser connection through the Unix socket, with peer authentication.
+
+    It speaks the wire protocol itself because psycopg2, which Patroni's packages use, cannot send standby feedback.
+    """
+
+    def __init__(self, path: str, database: str, *, replication: bool = False) -> None:
+        self.socket = socket.socket(socket.AF_UNIX)
+        self.reader = self.socket.makefile("rb")
+        options = {"user": "postgres", "database": database, "application_name": "quorate slots"}
+        options["options"] = SESSION_OPTIONS
+        if replication:
+            options["replication"] = "database"
+            # A replication command waits without a limit for a slot that is in use.
+            self.socket.settimeout(10)
+        try:
+            self.socket.connect(path)
+            pairs = "".join(f"{name}\0{value}\0" for name, value in options.items())
+            self.send(b"", struct.pack("!I", 3 << 16) + pairs.encode() + b"\0")
+            self.read_until(b"Z")
+        except (OSError, ServerError):
+            self.reader.close()
+            self.socket.close()
+            raise
+
+    def send(self, kind: bytes, body: bytes) -> None:
+        """Sends one message."""
+        self.socket.sendall(kind + struct.pack("!I", len(body) + 4) + body)
+
+    def read_until(self, last: bytes) -> str:
+        """Reads messages up to one of the given type. Returns the first column of the last row."""
+        value = ""
+        while True:
+            header = self.reader.read(5)
+            if len(header) < 5:
+                raise ServerError("the server closed the connection")
+            kind, body = header[:1], self.reader.read(int.from_bytes(header[1:], "big") - 4)
+            if kind == b"E":
+                fields = {field[:1]: field[1:] for field in body.split(b"\0")}
+                raise ServerError(fields.get(b"M", b"").decode(errors="replace"))
+            if kind == b"R" and any(body[:4]):
+                raise ServerError("the server asked for a password; pg_hba.conf must allow peer authentication")
+            if kind == b"D":
+                value = body[6 : 6 + max(0, int.from_bytes(body[2:6], "big", signed=True))].decode(errors="replace")
+            if kind == last:
+                return value
+
+    def query(self, statement: str, until: bytes = b"Z") -> str:
+        """Runs a statement and returns its value. After an error the connection must be closed."""
+        self.send(b"Q", statement.encode() + b"\0")
+        return self.read_until(until)
+
+    def close(self) -> None:
+        """Ends the session."""
+        try:
+            self.send(b"X", b"")
+        except OSError:
+            pass  # The server has closed it already.
+        self.reader.close()
+        self.socket.close()
+
+
+class Kind(Enum):
+    """Why Patroni maintains a permanent slot."""
+
+    MEMBER = "member"
+    # A copy of a user's failover slot. Patroni does not see failover slots, so it replicates this copy instead.
+    MIRROR = "mirror"
+    USER = "user"
+
+
+@dataclass(frozen=True)
+class Slot:
+    """A row of pg_replication_slots. `position` is confirmed_flush_lsn, or restart_lsn for a physical slot."""
+
+    name: str
+    database: str | None
+    pid: int | None
+    streaming: bool
+    lost: bool
+    failover: bool
+    xmin: int
+    catalog_xmin: int
+    position: int
+
+
+@dataclass(frozen=True)
+class Server:
+    """The result of STATE_QUERY."""
+
+    standby: bool
+    position: int
+    wal_keep_size: int
+    next_xid: int
+    synchronous: str
+    awaited: str | None
+    slots: dict[str, Slot]
+
+    @classmethod
+    def parse(cls, text: str) -> Server:
+        """Reads the JSON value that the query returns."""
+        fields = json.loads(text)
+        fields["slots"] = {row["name"]: Slot(**row) for row in fields["slots"]}
+        return cls(**fields)
+
+
+@dataclass(frozen=True)
+class Configuration:
+    """The permanent slots in Patroni's dynamic configuration."""
+
+    kinds: dict[str, Kind]
+    # The name of each user's failover slot, mapped to the name of its mirror.
+    mirrors: dict[str, str]
+    # Whether synchronized_standby_slots is set in the inventory. This program then does not change it.
+    awaited_is_fixed: bool
+
+    @classmethod
+    def parse(cls, dynamic: dict[str, Any]) -> Configuration:
+        """Reads the content of patroni.dynamic.json."""
+        kinds: dict[str, Kind] = {}
+        mirrors: dict[str, str] = {}
+        for name, value in (dynamic.get("slots") or {}).items():
+            if not SLOT_NAME.fullmatch(name):
+                continue
+            entry = value if isinstance(value, dict) else {}
+            original = str(entry.get("mirror_of", ""))
+            if SLOT_NAME.fullmatch(original):
+                kinds.update({name: Kind.MIRROR, original: Kind.USER})
+                mirrors[original] = name
+            else:
+                kinds[name] = Kind.MEMBER if entry.get("member") else Kind.USER
+        parameters = (dynamic.get("postgresql") or {}).get("parameters") or {}
+        return cls(kinds, mirrors, "synchronized_standby_slots" in parameters)
+
+    def members(self, server: Server) -> list[Slot]:
+        """Returns the member slots that exist on a server."""
+        return [slot for name, slot in sorted(server.slots.items()) if self.kinds.get(name) is Kind.MEMBER]
+
+
+def lsn(position: int) -> str:
+    """Formats a WAL position."""
+    return f"{position >> 32:X}/{position & 0xFFFFFFFF:X}"
+
+
+def log(message: str) -> None:
+    """Writes one line to the journal."""
+    print(message, flush=True)
+
+
+def awaited_slots(server: Server, configuration: Configuration) -> str:
+    """Returns the value for synchronized_standby_slots: the slots of the standbys that Patroni may promote."""
+    if server.standby or not configuration.mirrors:
+        return ""
+    members = [slot for slot in configuration.members(server) if not slot.lost]
+    names = re.findall(r"[\w-]+", server.synchronous.replace("-", "_"))
+    synchronous = [slot for slot in members if slot.name in names]
+    return ",".join(slot.name for slot in synchronous or [slot for slot in members if slot.streaming])
+
+
+def feedback_without_xmin(catalog_xmin: int, next_xid: int) -> bytes:
+    """Returns a hot standby feedback message that clears a slot's xmin and keeps its catalog_xmin."""
+    epoch = (next_xid >> 32) - (catalog_xmin > next_xid & 0xFFFFFFFF)
+    return struct.pack("!cqIIII", b"h", 0, 0, 0, catalog_xmin, epoch if catalog_xmin else 0)
+
+
+class Maintainer:
+    """Runs the tasks and keeps their state between rounds."""
+
+    def __init__(self, data: Path, socket_path: str) -> None:
+        self.data = data
+        self.socket_path = socket_path
+        self.inactive_since: dict[str, float] = {}
+        self.was_standby = False
+        self.errors: set[str] = set()
+
+    def execute(self, statement: str, database: str | None = None, *, replication: bool = False) -> None:
+        """Runs a statement in a new session. An open session would block DROP DATABASE."""
+        with closing(Connection(self.socket_path, database or "postgres", replication=replication)) as connection:
+            connection.query(statement)
+
+    def drop(self, slot: Slot, reason: str) -> None:
+        """Drops a slot."""
+        self.execute(f"SELECT pg_drop_replication_slot('{slot.name}')", slot.database)
+        log(f"Dropped replication slot {slot.name}: {reason}")
+
+    def advance(self, slot: Slot, position: int) -> None:
+        """Moves an inactive slot forward."""
+        if slot.pid is None and not slot.lost and slot.position < position:
+            self.execute(f"SELECT pg_replication_slot_advance('{slot.name}', '{lsn(position)}')", slot.database)
+
+    def await_standbys(self, server: Server, configuration: Configuration) -> None:
+        """Makes failover slots wait for the standbys. A consumer that is ahead of the promoted standby skips changes."""
+        wanted = awaited_slots(server, configuration)
+        if server.awaited in (None, wanted) or configuration.awaited_is_fixed:
+            return
+        # Without mirrors, only a value that this program has set is removed.
+        if configuration.mirrors or any(kind is Kind.MIRROR for kind, _ in self.read_history().values()):
+            change = f"SET synchronized_standby_slots = '{wanted}'" if wanted else "RESET synchronized_standby_slots"
+            self.execute(f"ALTER SYSTEM {change}")
+            self.execute("SELECT pg_reload_conf()")
+
+    def follow_mirror(self, server: Server, name: str, mirror: Slot) -> None:
+        """Keeps a user's slot and its mirror at the same position. The user's slot leads on the primary."""
+        slot = server.slots.get(name)
+        if mirror.lost:
+            if not server.standby and (slot is None or not slot.lost):
+                self.drop(mirror, "it is invalid; Patroni creates a new one")
+        elif slot is None:
+            self.execute(f"SELECT pg_copy_logical_replication_slot('{mirror.name}', '{name}')", mirror.database)
+            log(f"Created replication slot {name} from {mirror.name}")
+        elif slot.database != mirror.database:
+            raise ServerError(f"replication slot {name} does not belong to the database {mirror.database}")
+        elif slot.lost:
+            if server.standby:
+                self.drop(slot, "this copy is invalid and will be created again")
+        elif server.standby:
+            self.advance(slot, mirror.position)
+        elif not slot.failover:
+            if self.was_standby:
+                self.advance(slot, mirror.position)
+            if slot.pid is not None:
+                # An active slot cannot be altered. The consumer reconnects.
+                self.execute(f"SELECT pg_terminate_backend({slot.pid})")
+            self.execute(f'ALTER_REPLICATION_SLOT "{name}" (FAILOVER true)', slot.database, replication=True)
+            log(f"Replication slot {name} now waits for the standbys")
+        else:
+            self.advance(mirror, slot.position)
+
+    def limit_member(self, server: Server, slot: Slot) -> None:
+        """Keeps the slot of an absent member from blocking VACUUM or filling the disk."""
+        if slot.pid is not None:
+            self.inactive_since.pop(slot.name, None)
+            return
+        if slot.lost:
+            self.drop(slot, "it exceeded max_slot_wal_keep_size; Patroni creates a new one")
+            return
+        if time.monotonic() - self.inactive_since.setdefault(slot.name, time.monotonic()) < ABSENT_SECONDS:
+            return
+        if slot.xmin and not server.standby:
+            # SQL cannot clear xmin without dropping the slot, which would release its WAL too.
+            with closing(Connection(self.socket_path, "postgres", replication=True)) as connection:
+                connection.query(f'START_REPLICATION SLOT "{slot.name}" PHYSICAL {lsn(server.position)}', until=b"W")
+                connection.send(b"d", feedback_without_xmin(slot.catalog_xmin, server.next_xid))
+                connection.send(b"c", b"")
+                connection.read_until(b"Z")
+            log(f"Cleared xmin of replication slot {slot.name}: its member is absent")
+        disk = os.statvfs(self.data / "pg_wal")
+        kept_anyway = server.position - server.wal_keep_size
+        if disk.f_bavail < disk.f_blocks * MINIMUM_FREE and slot.position < kept_anyway:
+            self.advance(slot, kept_anyway)
+            log(f"Released the WAL of replication slot {slot.name}: the disk is almost full")
+
+    def read_history(self) -> dict[str, tuple[Kind, float | None]]:
+        """Returns the slots that were permanent recently, each with the time at which it left the configuration."""
+        try:
+            stored = json.loads((self.data / "quorate-slots.json").read_text())
+            return {name: (Kind(kind), removed) for name, (kind, removed) in stored.items()}
+        except (FileNotFoundError, ValueError):
+            return {}
+
+    def drop_retired(self, server: Server, configuration: Configuration) -> None:
+        """Drops the slots that the cluster created and no longer needs. A user's slot stays on the primary."""
+        before = self.read_history()
+        history: dict[str, tuple[Kind, float | None]] = {}
+        for name, (kind, removed) in before.items():
+            if name in configuration.kinds:
+                continue
+            slot = server.slots.get(name)
+            if slot is not None and slot.pid is None and (kind is not Kind.USER or server.standby):
+                self.drop(slot, "it is no longer in the inventory")
+            removed = removed or time.time()
+            if kind is not Kind.USER and time.time() - removed < RETIRED_SECONDS:
+                history[name] = (kind, removed)
+        history.update({name: (kind, None) for name, kind in configuration.kinds.items()})
+        if history != before:
+            path = self.data / "quorate-slots.json.new"
+            path.write_text(json.dumps({name: [kind.value, removed] for name, (kind, removed) in history.items()}))
+            path.replace(path.with_suffix(""))
+
+    def run_round(self, server: Server, configuration: Configuration) -> None:
+        """Runs all tasks once. A task that fails does not stop the others, and is repeated in the next round."""
+        tasks: list[Callable[[], None]] = [partial(self.await_standbys, server, configuration)]
+        for name, mirror in configuration.mirrors.items():
+            if mirror in server.slots:
+                tasks.append(partial(self.follow_mirror, server, name, server.slots[mirror]))
+        tasks.extend(partial(self.limit_member, server, slot) for slot in configuration.members(server))
+        tasks.append(partial(self.drop_retired, server, configuration))
+        errors: set[str] = set()
+        for task in tasks:
+            try:
+                task()
+            except (OSError, ServerError) as error:
+                errors.add(str(error))
+        for message in sorted(errors - self.errors):
+            log(f"Will retry after an error: {message}")
+        self.errors = errors
+        self.was_standby = server.standby
+
+    def run(self) -> None:
+        """Runs until systemd stops the service. PostgreSQL may be down for any length of time."""
+        while True:
+            try:
+                with closing(Connection(self.socket_path, "postgres")) as connection:
+                    while True:
+                        dynamic = json.loads((self.data / "patroni.dynamic.json").read_text())
+                        configuration = Configuration.parse(dynamic)
+                        self.run_round(Server.parse(connection.query(STATE_QUERY)), configuration)
+                        time.sleep(1 if configuration.mirrors else 5)
+            except (OSError, ServerError, ValueError) as error:
+                if str(error) not in self.errors:
+                    log(f"Waiting for PostgreSQL: {error}")
+                self.errors = {str(error)}
+                time.sleep(2)
+
+
+if __name__ == "__main__":
+    Maintainer(Path(sys.argv[1]), sys.argv[2]).run()
