@@ -19,14 +19,19 @@ mod logins;
 mod nodes;
 mod operations;
 mod pools;
+pub(crate) mod previous;
 mod processes;
+mod production;
 mod races;
 mod rare;
+mod rejoin;
 mod reloads;
 mod repositories;
 mod restores;
 mod rows;
+mod sessions;
 mod settings;
+mod slots;
 mod stage;
 mod store;
 mod strangers;
@@ -35,6 +40,7 @@ mod truth;
 mod ufw;
 mod values;
 mod vanished;
+mod workload;
 pub(crate) mod writer;
 
 use std::time::{Duration, Instant};
@@ -434,6 +440,81 @@ pub(crate) fn long_nobody_comes_back() {
     );
 }
 
+/// The production scenario, once.
+pub(crate) fn production() {
+    on_a_copy(
+        "production",
+        &[("scenario", |stage| production::scenario(stage, "sync", 60)), ("manual slots", slots::manual_slots_survive)],
+    );
+}
+
+/// The production scenario with larger loads and in the other synchronous modes.
+pub(crate) fn long_production() {
+    on_a_copy("production-quorum", &[("quorum", |stage| production::scenario(stage, "quorum", 150))]);
+    on_a_copy("production-strict", &[("sync-strict", |stage| production::scenario(stage, "sync-strict", 150))]);
+}
+
+/// Healthy sessions continue, and queries can be cancelled.
+pub(crate) fn sessions() {
+    on_a_copy(
+        "sessions",
+        &[
+            ("stalled transfers", sessions::stalled_transfers),
+            ("VIP move", sessions::vip_move),
+            ("cancel on a replica", sessions::cancel_on_replica),
+            ("full servers", sessions::full_servers),
+            ("idle API connections", sessions::idle_api_connections),
+        ],
+    );
+}
+
+/// Users' replication slots and replication clients.
+pub(crate) fn long_slots() {
+    on_a_copy(
+        "slots",
+        &[
+            ("manual slots", slots::logical_wal_and_manual_slots),
+            ("permanent slots", slots::permanent_slots),
+            ("paused clients", slots::paused_clients),
+        ],
+    );
+}
+
+/// Permanent slots on a PostgreSQL version without failover slots.
+pub(crate) fn long_slots_before_17() {
+    let stage = Stage::on(Lab::fresh("slots15", &["--suite", "bookworm"]), Stage::short_loop);
+    on(stage, &[("permanent slots", slots::permanent_slots), ("paused clients", slots::paused_clients)]);
+}
+
+/// Failovers with the default inventory, and dead peers.
+pub(crate) fn long_failovers() {
+    on_a_copy(
+        "failovers",
+        &[
+            ("failover with lag", production::failover_with_lag),
+            ("former leader", rejoin::former_leader),
+            ("vanished proxy", sessions::vanished_proxy),
+            ("killed backend", sessions::killed_backend),
+            ("host settings", production::host_settings),
+            ("status with lag", production::status_with_lag),
+        ],
+    );
+}
+
+/// Replicas that were away, and copies that break off.
+pub(crate) fn long_rejoin() {
+    on_a_copy(
+        "rejoin",
+        &[
+            ("broken copy", rejoin::broken_copy),
+            ("absent replica", rejoin::absent_replica),
+            ("almost full disk", rejoin::almost_full_disk),
+            ("failed rewind", rejoin::failed_rewind),
+            ("beyond the limit", rejoin::beyond_the_limit),
+        ],
+    );
+}
+
 /// A part of a test, and what it is called.
 type Part = (&'static str, fn(&mut Stage));
 
@@ -442,9 +523,10 @@ fn on_a_copy(name: &str, parts: &[Part]) {
     on(Stage::copy(name), parts);
 }
 
-/// Runs parts one after the other on a cluster, and says how long each took.
+/// Runs parts one after the other on a cluster, and says how long each took. `QUORATE_LAB_PART` selects parts by their names.
 fn on(mut stage: Stage, parts: &[Part]) {
-    for (part, run) in parts {
+    let only = std::env::var("QUORATE_LAB_PART").unwrap_or_default();
+    for (part, run) in parts.iter().filter(|(part, _)| part.contains(&only)) {
         let began = Instant::now();
         run(&mut stage);
         eprintln!("change: {part} took {:.1} s", began.elapsed().as_secs_f64());
@@ -517,7 +599,7 @@ pub(crate) fn a_restart_of_the_leader_is_seen() {
     let (status, answer) = stage.patroni(leader, "POST", "/restart", Some(&json!({})));
     assert_eq!(status, 200, "{answer}");
     let figures = Figures::of(&writer.since(mark));
-    assert!(figures.outages == 1 && figures.gap_ms < 10_000, "{figures:?}");
+    crate::stalls::assert_timely(figures.outages == 1 && figures.gap_ms < 10_000, &figures);
     assert!(figures.failed + figures.unknown > 0, "{figures:?}");
     assert_eq!(figures.lost(&stage), Vec::<u64>::new());
     let restarted = Processes::of(&stage).restarted(&before);

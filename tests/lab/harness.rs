@@ -18,6 +18,11 @@ pub(crate) const INVENTORY_FILES: [&str; 2] = ["inventory.yml", "inventory.secre
 /// What the names of the suite's labs begin with; `scripts/labs.sh` removes all of these.
 const PREFIX: &str = "suite-";
 
+/// Returns the program under test. `QUORATE_LAB_BINARY` names another one, to confirm that a test fails without a fix.
+pub(crate) fn binary() -> PathBuf {
+    std::env::var_os("QUORATE_LAB_BINARY").map_or_else(|| env!("CARGO_BIN_EXE_quorate").into(), PathBuf::from)
+}
+
 /// A lab of its own name; it is removed when the test passed, and shut down but left for looking at when it failed.
 pub(crate) struct Lab {
     name: String,
@@ -182,7 +187,7 @@ impl Lab {
     /// The binary, with any arguments.
     #[allow(clippy::unused_self, reason = "reads as what it is: this lab's tool")]
     pub(crate) fn quorate(&self, args: &[&str]) -> Run {
-        Run::of(Command::new(env!("CARGO_BIN_EXE_quorate")).args(args))
+        Run::of(Command::new(binary()).args(args))
     }
 
     /// A verb on the lab's own inventory.

@@ -26,6 +26,7 @@ mod packages;
 mod rhel;
 mod runner;
 mod smoke;
+mod stalls;
 mod status;
 mod variants;
 
@@ -52,6 +53,8 @@ const TESTS: &[Test] = &[
     test!(Timed status::a_colleague_without_secrets_sees_what_is_wrong),
     test!(Timed change::reloads_and_a_full_port),
     test!(Timed change::a_restart_of_the_leader_is_seen),
+    test!(Timed change::sessions),
+    test!(Beside change::production),
     test!(Beside rhel::rhel9),
     test!(Beside change::truth),
     test!(Beside change::backups),
@@ -66,6 +69,12 @@ const TESTS: &[Test] = &[
 const FULL: &[Test] = &[
     test!(Timed change::long_encryption),
     test!(Timed change::long_members),
+    test!(Beside change::long_slots),
+    test!(Timed change::long_slots_before_17),
+    test!(Timed change::previous::gets_the_new_defaults),
+    test!(Beside change::long_production),
+    test!(Beside change::long_failovers),
+    test!(Beside change::long_rejoin),
     test!(Beside change::long_truth),
     test!(Beside change::long_mistake),
     test!(Beside change::long_ports),

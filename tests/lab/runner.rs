@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use libtest_mimic::{Arguments, Trial};
 use quorate::cluster::sha256;
 
-use crate::cores;
+use crate::{cores, stalls};
 
 /// The machine's room: three labs, since more stall a machine of two cores.
 const ROOM: usize = 3;
@@ -103,6 +103,7 @@ pub(crate) fn run(tests: &[Test], full: &[Test]) -> ExitCode {
     let mut all: Vec<(Test, bool)> =
         tests.iter().map(|test| (*test, false)).chain(full.iter().map(|test| (*test, true))).collect();
     let group = cores::Group::join();
+    stalls::watch();
     for (test, _) in all.iter_mut().filter(|(test, _)| group.is_none() && test.how == How::Timed) {
         test.how = How::Alone;
     }
@@ -127,7 +128,13 @@ fn trial(test: Test, full: bool) -> Trial {
         let began = Instant::now();
         cores::set(test.how);
         eprintln!("begun: {}", test.name);
-        let outcome = std::panic::catch_unwind(test.run);
+        let mut outcome = std::panic::catch_unwind(test.run);
+        for _ in 1..stalls::ATTEMPTS {
+            if outcome.as_ref().is_err_and(|panic| panic.is::<stalls::Disturbed>()) {
+                eprintln!("repeated: {}", test.name);
+                outcome = std::panic::catch_unwind(test.run);
+            }
+        }
         drop(room);
         let took = began.elapsed();
         TIMES.lock().expect("no panic before").push((took, test.name));

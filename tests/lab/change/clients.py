@@ -1,6 +1,6 @@
 """Clients of a cluster that is being changed.
 
-    clients.py write      inserts a number every 20 ms through the VIP:  MS N acked SERVER STOOD, or
+    clients.py write      inserts a number every 20 ms through the VIP:  MS N acked SERVER, or
                           MS N failed|unknown REASON
     clients.py probe      asks every PostgreSQL itself each 100 ms who takes writes:  MS WRITABLE,… UNANSWERED,…
     clients.py login      logs in through the VIP again and again and asks who answers:  MS ok|replica|failed SERVER|REASON
@@ -10,8 +10,7 @@
     clients.py held       threads that each hold one session and ask a question a second in it, until it is cut:  MS WORKER ok|cut REASON
 
 The first line of standard input is a JSON object (ASKED); the end of standard input ends the program. Each try is one line
-of standard output, told at once; MS is the machine's monotonic clock without the time in which the machine itself stood
-still (`pulse`; STOOD is that time), and so are the limits. Runs under the interpreter of Patroni's environment.
+of standard output, told at once; MS is the machine's monotonic clock. Runs under the interpreter of Patroni's environment.
 libpq is asked without blocking, so that each try has a time limit of its own, whatever the server or the way to it does.
 """
 import itertools
@@ -20,7 +19,6 @@ import os
 import select
 import socket
 import sys
-import tempfile
 import threading
 import time
 
@@ -37,35 +35,10 @@ ENDED = threading.Event()
 TELLING = threading.Lock()
 
 
-# For how long the machine has stood still, and when the beat began that it is at.
-STOOD = (0.0, time.monotonic())
-# What a beat takes, and what it may take before the machine counts as standing still.
-BEAT, LATE = 0.05, 0.1
-
-
-def clock():
-    """Returns the seconds in which the machine worked: it halts while a beat is late."""
-    stood, began = STOOD
-    now = time.monotonic()
-    return now - stood - max(0.0, now - began - LATE)
-
-
-def pulse():
-    """Writes two blocks to the disk, one after the other, again and again: a commit waits for the leader's block and then for the
-    standby's. Three hosts, the clients and whatever else the machine does share one disk and two cores, and when those have no time
-    for two blocks, no cluster is to blame that a commit waits too."""
-    global STOOD
-    with tempfile.TemporaryFile(dir="/var/tmp") as file:
-        while not ENDED.wait(BEAT):
-            for _ in range(2):
-                os.pwrite(file.fileno(), b"beat" * 1024, 0)
-                os.fdatasync(file.fileno())
-            stood, began = STOOD
-            now = time.monotonic()
-            STOOD = stood + max(0.0, now - began - LATE), now
-            if MODE == "pool":
-                # Its workers may all wait, and its clock is read from its lines.
-                tell("tick")
+def tick():
+    """Prints the time while all workers of a pool wait, because the tests read the clock from the output."""
+    while MODE == "pool" and not ENDED.wait(0.05):
+        tell("tick")
 
 
 class Failed(Exception):
@@ -80,7 +53,7 @@ def tell(*words):
     """Prints one line, at once and whole, with the time before it."""
     text = " ".join(str(word).replace(" ", "_") or "-" for word in words)
     with TELLING:
-        os.write(1, b"%d %s\n" % (clock() * 1000, text.encode()))
+        os.write(1, b"%d %s\n" % (time.monotonic() * 1000, text.encode()))
 
 
 def every(seconds):
@@ -120,7 +93,7 @@ class Session:
             raise self.ended(kind, "lost")
         sockets = [self.line.socket]
         while True:
-            left = deadline - clock()
+            left = deadline - time.monotonic()
             if left <= 0:
                 raise self.ended(kind, "timeout")
             if any(select.select([] if writing else sockets, sockets if writing else [], [], left)):
@@ -154,7 +127,7 @@ class Session:
 
 def once(session, host, port, statement):
     """Runs a statement in a session that is there, or in a new one; returns the session and the value."""
-    deadline = clock() + LIMIT
+    deadline = time.monotonic() + LIMIT
     session = session or Session(host, port, deadline)
     return session, session.ask(statement, deadline)
 
@@ -177,7 +150,7 @@ def write():
             session, server = once(
                 session, host, port, "INSERT INTO written VALUES (%d) RETURNING host(inet_server_addr())" % number
             )
-            tell(number, "acked", server, int(STOOD[0] * 1000))
+            tell(number, "acked", server)
         except Failed as why:
             session = None
             tell(number, "failed", why)
@@ -230,7 +203,6 @@ def login():
 def connect():
     """A connection and PostgreSQL's one-byte answer to "do you speak TLS?"."""
     while not ENDED.is_set():
-        began = clock()
         try:
             with socket.create_connection((ASKED["host"], ASKED["port"]), timeout=LIMIT) as line:
                 line.sendall(b"\x00\x00\x00\x08\x04\xd2\x16\x2f")
@@ -240,9 +212,7 @@ def connect():
             else:
                 tell("failed", "closed" if not answer else answer)
         except OSError as why:
-            # Nobody is to blame for a second in which the machine stood still.
-            if not isinstance(why, socket.timeout) or clock() - began >= LIMIT:
-                tell("failed", why)
+            tell("failed", why)
             ENDED.wait(0.01)
 
 
@@ -292,7 +262,7 @@ def held():
 def main():
     """Runs until standard input ends."""
     work = {"write": write, "probe": probe, "login": login, "secure": login, "connect": connect, "pool": pool, "held": held}[MODE]
-    threads = [threading.Thread(target=work, daemon=True) for work in [pulse] + THREADS * [work]]
+    threads = [threading.Thread(target=work, daemon=True) for work in [tick] + THREADS * [work]]
     for thread in threads:
         thread.start()
     while os.read(0, 4096):

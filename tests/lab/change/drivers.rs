@@ -94,8 +94,7 @@ impl Applications {
             std::thread::sleep(Duration::from_millis(100));
         }
         let figures = Figures::of(&self.writer.since(begin));
-        // The pools' clocks go on while the machine itself stands still.
-        let gap = figures.gap_ms + figures.stood_ms;
+        let gap = figures.gap_ms;
         let event = format!("{}, {event}", self.settings);
         eprintln!("drivers: {event}: the cluster's own gap is {gap} ms");
         for (((name, pool), from), hang) in all().zip(hang()) {

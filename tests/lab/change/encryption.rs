@@ -164,7 +164,7 @@ pub(super) fn lost(stage: &mut Stage) {
     let figures = Figures::of(&writer.since(mark));
     eprintln!("etcd without certificates: {figures:?}");
     assert_eq!(figures.lost(stage), Vec::<u64>::new());
-    assert!(figures.outages == 0, "{figures:?}");
+    figures.paused_at_most(0, u64::MAX);
 }
 
 /// A serving cluster gets certificates of another secret, and no client waits that has both authorities.

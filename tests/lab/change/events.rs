@@ -118,6 +118,8 @@ fn own_unit(stage: &mut Stage, component: &str, time: usize) {
 /// Measures what each way to commit costs: how long nobody can write at a switchover, and while a standby is cut off without a word.
 pub(super) fn durability(stage: &mut Stage) {
     const TIMES: usize = 4;
+    // The readers have one address, and must use both replicas.
+    stage.set("haproxy.replica_balance", json!("leastconn"));
     let mut table = vec![["durability", "switchover ms", "standby cut off ms"].map(str::to_owned)];
     for (round, mode) in ["quorum", "sync"].into_iter().enumerate() {
         apply(stage, "durability", json!(mode));
@@ -143,7 +145,7 @@ pub(super) fn run(stage: &mut Stage, events: &[(&Event, usize)]) {
     let writer = Client::start(stage, "write", 5000, 1);
     let logins = [5000, 5001].map(|port| Client::start(stage, "login", port, 1));
     let mut table = vec![HEAD.map(str::to_owned)];
-    let mut wrong = Vec::new();
+    let (mut wrong, mut failed_logins) = (Vec::new(), 0);
     for (event, times) in events {
         let spared = event.spares.ports();
         let held = spared.start.lt(&spared.end).then(|| Held::start(stage));
@@ -166,9 +168,10 @@ pub(super) fn run(stage: &mut Stage, events: &[(&Event, usize)]) {
             stage.run(&["verify", "--wait", "60"]).exits(0);
         }
         let cut = held.map_or(0, |held| held.cut(spared).len());
-        if cut + failed + lost.len() > 0 {
+        if cut + lost.len() > 0 {
             wrong.push(event.name);
         }
+        failed_logins += failed;
         table.push([
             event.name.to_owned(),
             times.to_string(),
@@ -181,4 +184,8 @@ pub(super) fn run(stage: &mut Stage, events: &[(&Event, usize)]) {
     }
     eprintln!("\n{}", drawn(&table));
     assert!(wrong.is_empty(), "clients suffered without need: {}", wrong.join(", "));
+    crate::stalls::assert_timely(
+        failed_logins == 0,
+        format_args!("{failed_logins} logins failed or took more than a second"),
+    );
 }

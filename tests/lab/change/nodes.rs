@@ -99,6 +99,8 @@ fn leave(stage: &mut Stage, five: &Value) {
     stage.run(&["verify"]).exits(0);
     let figures = Figures::of(&writer.since(mark));
     eprintln!("two nodes left: {figures:?}");
+    let slots = "SELECT count(*) FROM pg_replication_slots WHERE slot_name IN ('db04', 'db05')";
+    until("the end of their slots", Duration::from_secs(60), || (stage.everywhere(slots) == ["0"; 3]).then_some(()));
     assert_eq!((figures.failed, figures.unknown, figures.lost(stage)), (0, 0, Vec::new()), "{figures:?}");
 }
 

@@ -38,7 +38,7 @@ pub(super) fn switchovers(stage: &mut Stage) {
         assert_eq!(figures.lost(stage), Vec::<u64>::new());
         // Its own clients and these do not write at the same instants.
         let told = moved["gap_ms"].as_u64().expect("a gap that was measured");
-        let seen = figures.gap_ms.saturating_sub(400)..figures.gap_ms + figures.stood_ms + 400;
+        let seen = figures.gap_ms.saturating_sub(400)..figures.gap_ms + 400;
         assert!(seen.contains(&told), "{told} ms was told: {figures:?}");
     }
     assert_eq!(two_writable(&probe.lines(rounds)), 0);

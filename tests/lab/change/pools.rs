@@ -8,6 +8,7 @@ use super::stage::Stage;
 use super::table::APPLY;
 use super::writer::{Client, written};
 use crate::harness::until;
+use crate::stalls::assert_timely;
 
 /// Who has no answer for so long hangs.
 const HANGS: Duration = Duration::from_secs(40);
@@ -30,7 +31,7 @@ impl Pool {
     }
 
     /// Demands that every worker writes within a limit from now on, and returns after how many seconds the last one did; says of those that
-    /// do not whether they are late or hang. The time is the client's own: none in which the machine itself stood still.
+    /// do not whether they are late or hang.
     #[track_caller]
     pub(super) fn back(&self, limit: Duration) -> f64 {
         let (from, began) = (self.0.now(), Instant::now());
@@ -45,7 +46,10 @@ impl Pool {
         let took = |times: &Vec<u64>| Duration::from_millis(times[0].saturating_sub(clock));
         let last = rows.values().map(took).max().unwrap_or_default().as_secs_f64();
         let late: Vec<u8> = rows.iter().filter(|(_, times)| took(times) > limit).map(|(worker, _)| *worker).collect();
-        assert!(late.is_empty(), "{} connections are back after {last:.1} s only: {late:?}", late.len());
+        assert_timely(
+            late.is_empty(),
+            format_args!("{} connections are back after {last:.1} s only: {late:?}", late.len()),
+        );
         last
     }
 }

@@ -35,7 +35,7 @@ pub(super) fn run(stage: &mut Stage, reloads: u32, connects: usize) {
         bad.1.len()
     );
     let some: Vec<&String> = good.1.iter().chain(&bad.1).take(8).collect();
-    assert!(some.is_empty(), "{some:#?}");
+    crate::stalls::assert_timely(some.is_empty(), some);
     held.none_was_cut();
     let told = stage.run(&["verify"]).exits(0);
     assert!(told.out.contains("from before a reload"), "{}", told.out);

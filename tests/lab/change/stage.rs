@@ -58,6 +58,14 @@ impl Stage {
 
     /// Applies to a lab's hosts the lab's inventory, with what clients need and what `change` makes of it.
     pub(super) fn on(lab: Lab, change: impl FnOnce(&mut Self)) -> Self {
+        let mut stage = Self::for_clients(lab);
+        change(&mut stage);
+        stage.run(&["apply", "--yes"]).exits(0);
+        stage
+    }
+
+    /// Adds the clients' roles and databases to a lab's inventory, without applying it.
+    pub(super) fn for_clients(lab: Lab) -> Self {
         let mut stage = Self::of(lab);
         // `lab` is the clients' role; the probe among them asks each PostgreSQL itself, from the lab's own bridge.
         stage.set("postgresql.roles", json!([{"name": "lab"}, {"name": "app"}]));
@@ -65,8 +73,6 @@ impl Stage {
         stage.set("postgresql.hba", json!(["host lab lab 192.168.13.1/32 scram-sha-256"]));
         stage.secret("role_lab", r#"the-lab's:"own"pass\word"#);
         stage.secret("role_app", r#"an-app's:"first"pass\word"#);
-        change(&mut stage);
-        stage.run(&["apply", "--yes"]).exits(0);
         stage
     }
 
@@ -120,6 +126,12 @@ impl Stage {
     /// What a key of the inventory says.
     pub(super) fn get(&self, pointer: &str) -> Value {
         self.inventory.pointer(&format!("/{}", pointer.replace('.', "/"))).cloned().unwrap_or_default()
+    }
+
+    /// The address of one of [`NODES`].
+    pub(super) fn address(&self, node: &str) -> String {
+        let index = NODES.iter().position(|name| *name == node).expect("a node");
+        self.get(&format!("nodes.{index}.address")).as_str().expect("an address").to_owned()
     }
 
     /// Sets a secret.
@@ -185,7 +197,7 @@ impl Stage {
 
     /// The same on another inventory.
     pub(super) fn command_on(&self, inventory: &Path, verb: &[&str]) -> Command {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_quorate"));
+        let mut command = Command::new(crate::harness::binary());
         // Before the verb: what follows a `--` is not quorate's own.
         command.arg("-i").arg(inventory).arg("--templates").arg(self.templates()).args(verb);
         command
@@ -221,6 +233,13 @@ impl Stage {
         let mut command = Command::new("nsenter");
         command.args(["-t", &self.pids[node], "-m", &format!("--net=/run/netns/ql-{}", self.name())]);
         command.args(["env", "-i", "LC_ALL=C", "PATH=/usr/bin:/bin"]).args(arguments);
+        command
+    }
+
+    /// A program of this machine in the network namespace of a host.
+    pub(super) fn in_network_of(&self, node: &str, arguments: &[&str]) -> Command {
+        let mut command = Command::new("nsenter");
+        command.args(["-t", &self.pids[node], "-n"]).args(arguments);
         command
     }
 

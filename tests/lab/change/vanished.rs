@@ -21,7 +21,7 @@ const PROMOTED: u64 = 8;
 /// Sessions that are held on the replicas' port.
 const READERS: u8 = 10;
 
-/// The VIP moves while a large pool is connected: it connects anew by the new holder, though the former one still has all its sessions.
+/// The VIP moves while a large pool is connected: it reconnects through the new holder, and its former sessions end.
 pub(super) fn former_holder(stage: &mut Stage) {
     let pool = Pool::start(stage);
     let holder = stage.holder();
@@ -31,21 +31,20 @@ pub(super) fn former_holder(stage: &mut Stage) {
     let leader = stage.leader();
     let count = "SELECT count(*) FROM pg_stat_activity WHERE application_name = 'pool'";
     let began = Instant::now();
-    until("the former holder's sessions end", NOTICED, || {
+    until("the former holder's sessions end", Duration::from_secs(5), || {
         let sessions: usize = stage.sql(leader, count)?.parse().ok()?;
         (sessions <= usize::from(Pool::WORKERS)).then_some(())
     });
     eprintln!("vanished: the former holder's sessions ended after {:.0} s", began.elapsed().as_secs_f64());
 }
 
-/// The VIP moves while a client waits for an answer: it gets that, or learns that its connection has ended where HAProxy restarts too. Nobody
-/// else would ever tell it.
+/// The VIP moves while a client waits for an answer. The client gets an error instead of waiting for ever, also if HAProxy restarts.
 pub(super) fn awaited_answer(stage: &mut Stage) {
     let password = format!("PGPASSWORD={}", stage.secret_of("role_lab"));
     let login = format!("host={VIP} port=5000 user=lab dbname=lab");
     let psql = "exec timeout 15 /usr/lib/postgresql/*/bin/psql -XAtd \"$1\" -c \"$2\"";
     let asked = "SELECT count(*) FROM pg_stat_activity WHERE state = 'active' AND query LIKE 'SELECT pg_sleep%'";
-    for (seconds, then, answer) in [(5, "true", "|answered"), (20, "systemctl restart haproxy", "")] {
+    for (seconds, then) in [(20, "true"), (21, "systemctl restart haproxy")] {
         let (leader, holder) = (stage.leader(), stage.holder());
         let question = format!("SELECT pg_sleep({seconds}), 'answered'");
         let mut client = stage.beside(holder, &["env", &password, "sh", "-c", psql, "sh", &login, &question]);
@@ -57,7 +56,8 @@ pub(super) fn awaited_answer(stage: &mut Stage) {
         let told = client.wait_with_output().expect("the client's end");
         stage.root(holder, "systemctl start keepalived");
         assert_ne!(told.status.code(), Some(124), "the client hangs: {then}");
-        assert_eq!(String::from_utf8_lossy(&told.stdout).trim(), answer, "{}", told.status);
+        assert_eq!(told.status.code(), Some(2), "psql must report a lost connection: {then}");
+        until("the end of the query", Duration::from_secs(10), || (stage.sql(leader, asked)? == "0").then_some(()));
     }
 }
 
@@ -85,6 +85,8 @@ pub(super) fn replicas(stage: &mut Stage) {
 
 /// A standby that is cut off stalls writes for seconds, not for a minute. Members of etcd find each other late after that.
 pub(super) fn standby(stage: &mut Stage) {
+    // The readers have one address, and must use both replicas.
+    stage.set("haproxy.replica_balance", json!("leastconn"));
     // With the timings that everybody has.
     stage.set("timings.loop_wait", Value::Null);
     stage.run(APPLY).exits(0);

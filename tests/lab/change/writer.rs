@@ -11,6 +11,7 @@ use serde_json::{Map, Value, json};
 
 use super::stage::{Stage, VIP};
 use crate::harness::until;
+use crate::stalls::assert_timely;
 
 /// Silence between two acknowledged writes from which on it counts as an outage.
 const OUTAGE_MS: u64 = 500;
@@ -155,8 +156,6 @@ pub(super) struct Figures {
     pub(super) outages: usize,
     /// The longest silence, in milliseconds.
     pub(super) gap_ms: u64,
-    /// For how long the machine itself stood still, in milliseconds: no part of the silences.
-    pub(super) stood_ms: u64,
     /// The numbers that were acknowledged.
     pub(super) acked: BTreeSet<u64>,
 }
@@ -164,12 +163,11 @@ pub(super) struct Figures {
 /// Without the numbers themselves: they are thousands.
 impl std::fmt::Debug for Figures {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let Self { tries, failed, unknown, outages, gap_ms, stood_ms, acked } = self;
+        let Self { tries, failed, unknown, outages, gap_ms, acked } = self;
         let acked = acked.len();
         write!(
             formatter,
-            "{tries} tries: {acked} acknowledged, {failed} failed, {unknown} unknown; {outages} outages, silent for {gap_ms} ms; \
-             the machine stood still for {stood_ms} ms"
+            "{tries} tries: {acked} acknowledged, {failed} failed, {unknown} unknown; {outages} outages, silent for {gap_ms} ms"
         )
     }
 }
@@ -178,7 +176,7 @@ impl Figures {
     /// Reads the writer's lines; they begin and end with an acknowledged write.
     pub(super) fn of(lines: &[String]) -> Self {
         let mut figures = Self::default();
-        let (mut last, mut stood) = (None, None);
+        let mut last = None;
         for line in lines {
             let words: Vec<&str> = line.split(' ').collect();
             let [at, number, verdict, ..] = words[..] else { continue };
@@ -192,8 +190,6 @@ impl Figures {
                     figures.gap_ms = figures.gap_ms.max(gap);
                     figures.outages += usize::from(gap > OUTAGE_MS);
                     figures.acked.insert(number);
-                    let total: u64 = words.get(4).and_then(|word| word.parse().ok()).unwrap_or_default();
-                    figures.stood_ms = total - *stood.get_or_insert(total);
                 }
             }
         }
@@ -203,13 +199,13 @@ impl Figures {
     /// Fails the test if writes paused more often, or for longer.
     #[track_caller]
     pub(super) fn paused_at_most(&self, outages: usize, gap_ms: u64) {
-        assert!(self.outages <= outages && self.gap_ms <= gap_ms, "{self:?}");
+        assert_timely(self.outages <= outages && self.gap_ms <= gap_ms, self);
     }
 
     /// Fails the test if a client noticed anything.
     #[track_caller]
     pub(super) fn unnoticed(&self) {
-        assert_eq!(self.failed + self.unknown, 0, "{self:?}");
+        assert_timely(self.failed + self.unknown == 0, self);
         self.paused_at_most(0, u64::MAX);
     }
 
@@ -250,23 +246,16 @@ pub(super) fn connects(lines: &[String]) -> (usize, Vec<String>) {
 
 pub(crate) fn silences_are_measured_between_acknowledged_writes() {
     let lines = [
-        "100 1 acked s 40",
-        "120 2 acked s 40",
+        "100 1 acked s",
+        "120 2 acked s",
         "150 3 unknown lost",
         "160 4 failed 25006",
-        "900 5 acked t 40",
-        "1400 6 acked t 65",
+        "900 5 acked t",
+        "1400 6 acked t",
     ];
     let figures = Figures::of(&lines.map(str::to_owned));
-    let wanted = Figures {
-        tries: 6,
-        failed: 1,
-        unknown: 1,
-        outages: 1,
-        gap_ms: 780,
-        stood_ms: 25,
-        acked: [1, 2, 5, 6].into_iter().collect(),
-    };
+    let wanted =
+        Figures { tries: 6, failed: 1, unknown: 1, outages: 1, gap_ms: 780, acked: [1, 2, 5, 6].into_iter().collect() };
     assert_eq!(figures, wanted);
     assert_eq!(two_writable(&["1 db01 -".to_owned(), "2 db01,db02 -".to_owned(), "3 - db01,db03".to_owned()]), 1);
 }

@@ -17,7 +17,7 @@ WORKERS = 20
 INSERT = "INSERT INTO pooled (worker) VALUES "
 ADVISED = sys.argv[2] == "advised"
 # What libpq does about a server that vanished without a word: part of the connection string.
-LIBPQ = "?connect_timeout=5&keepalives_idle=10&keepalives_interval=5&keepalives_count=3&tcp_user_timeout=10000"
+LIBPQ = "?connect_timeout=5&keepalives_idle=5&keepalives_interval=2&keepalives_count=3"
 
 
 def tell(worker, outcome):
