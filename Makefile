@@ -9,7 +9,7 @@ help:
 	@echo 'make test       everything, the lab included (root on Debian): setup, lint, unit, the lab suite'
 	@echo 'make test-full  that, more of it, bundles, destroy, package archives, other Debian releases, RHEL 8, five nodes, the pools of applications, and the lab itself'
 	@echo 'make demo       from nothing to a verified cluster of three hosts on this machine (root on Debian)'
-	@echo 'make lint       format, clippy, documentation, shell scripts, dependencies'
+	@echo 'make lint       format, clippy, documentation, shell scripts, Python, dependencies'
 	@echo 'make unit       the tests that need neither root nor hosts'
 	@echo 'make bench      how long installs, checks and changes take, how large the program is (root on Debian)'
 	@echo 'make setup      what building and testing needs; installs what is missing (Debian)'

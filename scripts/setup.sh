@@ -2,7 +2,8 @@
 # Looks for what building and testing quorate needs, and installs what is missing on a Debian machine, saying what.
 #
 #   scripts/setup.sh build    to build and run it
-#   scripts/setup.sh test     to lint and test it too
+#   scripts/setup.sh lint     to lint it too
+#   scripts/setup.sh test     to test it too
 #   scripts/setup.sh full     for `make test-full`: applications in Go, Node, Java and Python too
 #
 # What only the lab needs, `quorate lab up` installs itself.
@@ -38,6 +39,10 @@ need ssh openssh-client
 [ -s /etc/ssl/certs/ca-certificates.crt ] || packages="$packages ca-certificates"
 if [ "$for_what" != build ]; then
     need shellcheck shellcheck
+    # ruff and mypy are installed in a virtual environment.
+    python3 -c 'import ensurepip' 2>/dev/null || packages="$packages python3 python3-venv"
+fi
+if [ "$for_what" = test ] || [ "$for_what" = full ]; then
     need ps procps
     # Servers with a certificate of their own, and a client as a host has it.
     need openssl openssl

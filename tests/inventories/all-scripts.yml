@@ -1,0 +1,9 @@
+# scripts/lint-templates.sh renders this inventory. It turns on everything that adds a script or a part of one.
+cluster: lint
+nodes:
+  - {name: db-1, address: 192.168.13.45}
+  - {name: db-2, address: 192.168.13.46}
+  - {name: db-3, address: 192.168.13.47}
+vip: 192.168.13.48
+patroni: {copy_rate: 100MB}
+backup: {repository: /mnt/backup}
