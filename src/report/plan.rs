@@ -75,10 +75,12 @@ pub fn plan(context: &RunContext<'_>, observation: &Observation, style: Style) -
             _ => style.bad(impact),
         };
         let _ = writeln!(text, "  {:<whats$}  {:<places$}  {impact}", row.what, row.places.join(", "));
-        for change in row.changes.iter().take(CHANGES) {
+        // Every changed setting is shown, because a new release can change many defaults at once.
+        let limit = if row.verb == Verb::Patch { usize::MAX } else { CHANGES };
+        for change in row.changes.iter().take(limit) {
             paragraph(&mut text, INDENT, change, style, |line| line);
         }
-        if let Some(more) = row.changes.len().checked_sub(CHANGES).filter(|more| *more > 0) {
+        if let Some(more) = row.changes.len().checked_sub(limit).filter(|more| *more > 0) {
             // That compares with the inventory's file, which a rollback leaves as it is.
             let all = if context.operator.command.starts_with("rollback") { "" } else { ": `quorate diff` shows all" };
             let more = format!("and {more} more{all}");

@@ -108,13 +108,7 @@ postgresql:
   pg_ident:
     - '# no account is mapped to a role'
   callbacks: {}
-{%- if restore_command %}
-  recovery_conf:
-    # Standbys and pg_rewind read WAL from the backup archive when it is no longer available elsewhere.
-    restore_command: {{ restore_command }}
-{%- else %}
   recovery_conf: {}
-{%- endif %}
   bin_name: {}
   pre_promote: ''
   # Lets a planned switchover stop PostgreSQL without waiting for Patroni's next look.

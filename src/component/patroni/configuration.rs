@@ -2,9 +2,7 @@
 
 use serde::Serialize;
 
-use super::{
-    CLIENT_CERTIFICATE, CONFIGURATION, DCS_USER, RESTAPI_USER, check, dcs, passfile, restore_command, scripts, settings,
-};
+use super::{CLIENT_CERTIFICATE, CONFIGURATION, DCS_USER, RESTAPI_USER, check, dcs, passfile, scripts, settings};
 use crate::cluster::{
     ComponentName, Endpoint, NodeName, POSTGRESQL_SOCKET_FOLDER, REPLICATION_ROLE, REWIND_ROLE, SUPERUSER, SecretName,
     Tls, Watchdog,
@@ -50,7 +48,6 @@ struct Configuration<'a> {
     socket_dir: &'a str,
     handover: &'static str,
     copy: &'static str,
-    restore_command: Option<String>,
     parameters: Vec<settings::Setting<'a>>,
     watchdog: Watchdog,
     nofailover: bool,
@@ -122,7 +119,6 @@ pub(super) fn configuration(node: &NodeInputs, templates: &Templates, section: &
         socket_dir: POSTGRESQL_SOCKET_FOLDER,
         handover: scripts::HANDOVER,
         copy: scripts::COPY,
-        restore_command: restore_command(cluster),
         parameters: settings::own_parameters(node),
         watchdog: cluster.patroni.watchdog,
         nofailover: tags.nofailover,

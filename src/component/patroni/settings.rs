@@ -124,6 +124,8 @@ pub(super) fn own_parameters<'a>(node: &NodeInputs<'a>) -> Vec<Setting<'a>> {
         COMMAND_PARAMETERS.into_iter().map(|name| (name, "".into())).collect();
     let archive = pgbackrest::archive_command(node.inputs.cluster);
     parameters.extend(archive.map(|command| ("archive_command", command.into())));
+    // Patroni moves recovery parameters from here to `recovery_conf`, and replaces that section with them.
+    parameters.extend(super::restore_command(node.inputs.cluster).map(|command| ("restore_command", command.into())));
     let shared = node.inputs.cluster.postgresql.parameters.iter();
     let shared = shared.filter(|(name, _)| postgresql::is_in_nodes_files(name.as_str()));
     let given = shared.chain(&node.node.parameters);

@@ -75,13 +75,11 @@ pub(super) fn wanted(cluster: &Cluster, node: Option<&NodeName>, dcs: &Value) ->
 /// standby's memory.
 pub(super) fn fits(guc: &Guc, name: &str, value: &str, wanted: &str) -> bool {
     let waits = name == "synchronous_commit" && wanted == "on" && value == "remote_apply";
-    // Patroni sets it on standbys only.
-    let is_unset = name == "restore_command" && value.is_empty();
     // An encoding has more than one name: `utf8`, `UTF-8`.
     let encoding = |text: &str| text.replace(|letter: char| !letter.is_alphanumeric(), "").to_lowercase();
     let encodes = name == "client_encoding" && encoding(value) == encoding(wanted);
     let runs = *value == guc.setting && guc.is_as(wanted);
-    waits || is_unset || encodes || runs || guc.same(value, wanted)
+    waits || encodes || runs || guc.same(value, wanted)
 }
 
 /// With what a node's server runs otherwise than wanted, though the settings that the members share are right. `waits`: a restart is due
@@ -99,6 +97,10 @@ pub fn deviations(
     let mut found = Vec::new();
     for (name, value) in wanted(cluster, Some(node), dcs) {
         let Some(guc) = database.parameters.get(&name) else { continue };
+        // Patroni sets it on standbys only.
+        if name == "restore_command" && !database.in_recovery && !database.system.contains_key(&name) {
+            continue;
+        }
         // A value that is on its way from the inventory to the members is no deviation.
         let asked = dcs.pointer("/postgresql/parameters").is_some_and(|all| all.get(&name).is_some());
         let there = shared(&name).map_or(!asked, |live| patroni::same(&value, live));

@@ -34,20 +34,17 @@ pub(crate) fn gets_the_new_defaults() {
     stage.sql_in("lab", leader, "SELECT pg_create_logical_replication_slot('existing', 'pgoutput')").expect("a slot");
 
     let plan = stage.run(&["plan"]).out;
-    eprintln!("{plan}");
-    let diff = stage.run(&["diff"]).out;
-    for change in [
+    let settings = [
         "maximum_lag_on_failover",
         "ignore_slots",
         "slots.db01",
         "wal_keep_size",
         "hot_standby_feedback",
-        "OOMPolicy",
-        "thread_pool_size",
-    ] {
-        assert!(diff.contains(change), "`diff` does not show {change}:\n{diff}");
+        "wal_sender_timeout",
+    ];
+    for change in settings.into_iter().chain(["OOMPolicy", "thread_pool_size", "quorate-release"]) {
+        assert!(plan.contains(change), "the plan does not show {change}:\n{plan}");
     }
-    assert!(plan.contains("ignore_slots") && plan.contains("wal_sender_timeout"), "{plan}");
 
     let writer = Client::start(&stage, "write", 5000, 1);
     let mark = writer.good();

@@ -21,13 +21,23 @@ const PROMOTED: u64 = 8;
 /// Sessions that are held on the replicas' port.
 const READERS: u8 = 10;
 
-/// The VIP moves while a large pool is connected: it reconnects through the new holder, and its former sessions end.
+/// The VIP moves away and back while a large pool is connected. If the first holder kept the dead sessions, they would use up its connection
+/// limit, and the pool would wait in HAProxy's queue.
 pub(super) fn former_holder(stage: &mut Stage) {
     let pool = Pool::start(stage);
-    let holder = stage.holder();
-    stage.root(holder, "systemctl restart keepalived");
-    until("another holder", Duration::from_secs(15), || (stage.holder() != holder).then_some(()));
-    pool.back(Duration::from_secs(5));
+    for _ in 0..2 {
+        let holder = stage.holder();
+        stage.root(holder, "systemctl restart keepalived");
+        until("another holder", Duration::from_secs(15), || (stage.holder() != holder).then_some(()));
+        pool.back(Duration::from_secs(5));
+        // The restarted keepalived must be ready to take the VIP back.
+        until("keepalived", Duration::from_secs(15), || {
+            stage
+                .root(holder, "journalctl -u keepalived -o cat | grep Entering | tail -n 1")
+                .contains("BACKUP")
+                .then_some(())
+        });
+    }
     let leader = stage.leader();
     let count = "SELECT count(*) FROM pg_stat_activity WHERE application_name = 'pool'";
     let began = Instant::now();
