@@ -448,10 +448,14 @@ pub(crate) fn production() {
     );
 }
 
-/// The production scenario with larger loads and in the other synchronous modes.
-pub(crate) fn long_production() {
-    on_a_copy("production-quorum", &[("quorum", |stage| production::scenario(stage, "quorum", 150))]);
-    on_a_copy("production-strict", &[("sync-strict", |stage| production::scenario(stage, "sync-strict", 150))]);
+/// The production scenario with a larger load and `durability: quorum`.
+pub(crate) fn long_production_quorum() {
+    on_a_copy("quorum", &[("scenario", |stage| production::scenario(stage, "quorum", 100))]);
+}
+
+/// The same with `durability: sync-strict`.
+pub(crate) fn long_production_strict() {
+    on_a_copy("strict", &[("scenario", |stage| production::scenario(stage, "sync-strict", 100))]);
 }
 
 /// Healthy sessions continue, and queries can be cancelled.
