@@ -316,7 +316,11 @@ fn f32_a_hung_leader_is_fenced_where_that_is_asked() {
 
 #[test]
 fn f42_a_server_is_down_until_checked() {
-    let down = |node: &Node| node.section("defaults").contains(&"default-server init-state down");
+    let down = |node: &Node| {
+        ["listen primary", "listen replicas"]
+            .iter()
+            .all(|title| node.section(title).contains(&"default-server init-state down"))
+    };
     assert!(!down(&article()));
     let mut cluster = common::cluster(3);
     // The directive exists from 3.1 on; the versions built by default are older, and there the first check decides.
@@ -326,6 +330,9 @@ fn f42_a_server_is_down_until_checked() {
     cluster.haproxy.version = Some(Version::new(3, 2, 0));
     for node in nodes(&cluster) {
         assert!(down(&node));
+        // HAProxy 3.4 rejects init-state on a tracking server, and never starts a server that has no checks.
+        assert!(node.section("defaults").iter().all(|line| !line.contains("init-state")));
+        assert!(node.section("backend replicas_cancel").iter().all(|line| !line.contains(" track ")));
     }
 }
 
