@@ -121,6 +121,11 @@ impl Look {
             databases: (cluster.nodes.iter())
                 .map(|node| {
                     let mut database = postgres::database(&desired, node, node.name.as_str() != LEADER);
+                    if let Some(command) =
+                        quorate::component::patroni::restore_command(&cluster).filter(|_| database.in_recovery)
+                    {
+                        database.parameters.get_mut("restore_command").unwrap().setting = command;
+                    }
                     if let Some(command) = pgbackrest::archive_command(&cluster) {
                         database.parameters.get_mut("archive_command").unwrap().setting = command;
                     }
