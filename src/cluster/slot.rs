@@ -25,7 +25,7 @@ pub struct Slot {
     pub decoding: Option<Decoding>,
 }
 
-/// What a logical slot decodes.
+/// The database and the output plugin of a logical slot.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Decoding {
     /// The database.

@@ -59,7 +59,7 @@ pub struct Probe {
     pub patroni_cluster: Told<Http>,
     /// Patroni's settings in the DCS.
     pub patroni_config: Told<Http>,
-    /// What the node does to rejoin the cluster, if it does not stream.
+    /// The state of the rewind or copy. Only a node that does not stream reports it.
     #[serde(default = "not_asked")]
     pub rejoin: Told<Rejoin>,
     /// The helper services of Patroni that do not run.

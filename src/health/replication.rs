@@ -40,7 +40,7 @@ pub struct SlotState {
     pub headroom: Option<i64>,
 }
 
-/// What a node that does not stream is doing to rejoin the cluster.
+/// The state of the rewind or copy on a node that does not stream.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 pub struct Rejoin {
     /// Whether `pg_rewind`, or the crash recovery before it, is running.

@@ -8,7 +8,7 @@ use crate::cluster::MAX_REPLICATION_SLOTS;
 const MB: u64 = 1 << 20;
 const GB: u64 = 1 << 30;
 
-/// What the defaults depend on. Sizes are in bytes, and are those of the smallest node.
+/// The inputs for the defaults. Sizes are in bytes, and are those of the smallest node.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Sizing {
     pub(super) memory: u64,
