@@ -11,6 +11,7 @@ mod digest;
 mod endpoint;
 pub mod exit;
 mod facts;
+mod hba;
 mod name;
 mod network;
 mod postgresql;
@@ -28,11 +29,12 @@ pub use component::{ComponentName, Daemon};
 pub use digest::{hex, read_sha256sum, sha256};
 pub use endpoint::{Endpoint, OwnRoles, POSTGRESQL_SOCKET_FOLDER};
 pub use facts::{Arch, Facts, Os, OsFamily};
+pub use hba::HbaRule;
 pub use name::{ClusterName, Identifier, Interface, InvalidName, Namespace, NodeName};
 pub use network::{Firewall, FirewallMode, Renewal, SERVER_CERTIFICATE, Tls, Vip, netmask};
 pub use postgresql::{
-    COMMAND_PARAMETERS, Database, HbaRule, MAX_REPLICATION_SLOTS, PROBE_ROLE, PackageSource, ParameterValue,
-    Postgresql, REPLICATION_ROLE, REWIND_ROLE, Role, SUPERUSER, elements,
+    COMMAND_PARAMETERS, Database, MAX_REPLICATION_SLOTS, PROBE_ROLE, PackageSource, ParameterValue, Postgresql,
+    REPLICATION_ROLE, REWIND_ROLE, Role, SUPERUSER, elements,
 };
 pub use secret::{Secret, SecretName, SecretSource, Secrets, without_private_keys};
 pub use settings::{Cluster, Durability, InstallMethod, Node, ReplicaBalance, Ssh, Sudo, Tags, Watchdog};

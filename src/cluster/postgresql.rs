@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use super::{Identifier, SecretSource, Slot, words};
+use super::{HbaRule, Identifier, SecretSource, Slot, words};
 
 /// PostgreSQL's settings; all of them reach it through Patroni.
 #[derive(Debug, Clone, PartialEq)]
@@ -118,21 +118,6 @@ impl From<ParameterValue> for serde_json::Value {
             ParameterValue::Text(value) => Self::from(value),
         }
     }
-}
-
-/// One line of `pg_hba.conf`.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct HbaRule {
-    /// `host`, `hostssl`, `hostnossl` or `local`.
-    pub kind: String,
-    /// The database, or `all`.
-    pub database: String,
-    /// The role, or `all`.
-    pub user: String,
-    /// The network (`192.168.13.0/24`); none for `local`.
-    pub address: Option<String>,
-    /// The method: `scram-sha-256`, `cert`, `peer`, `reject` …; never `trust`.
-    pub method: String,
 }
 
 /// A role of PostgreSQL.

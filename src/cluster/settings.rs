@@ -324,6 +324,8 @@ pub struct Haproxy {
     pub replica_port: u16,
     /// Port of the statistics page, on 127.0.0.1.
     pub stats_port: u16,
+    /// The client addresses and networks that may connect. An empty list allows all clients.
+    pub allow_from: Vec<String>,
     /// Client connections in all; by default enough for both ports.
     pub max_connections: Option<u32>,
     /// Connections to one PostgreSQL by both ports together; by default what `max_connections` leaves to clients.

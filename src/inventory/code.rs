@@ -113,6 +113,7 @@ codes! {
     SERVER_WIDE = 622, "A parameter that no role or database has of its own", "PostgreSQL lets sessions begin only with values that a session can have; all others are the server's.";
     HBA_REJECT = 623, "A line that shuts all clients out", "Clients come through HAProxy, so with a node's address, and the lines that let them in stand behind those of the inventory. Write lines for those who may come in before it.";
     SLOT = 624, "An invalid replication slot", "A logical slot needs a database and `wal_level: logical`. A physical slot has no database and no plugin. The names of the nodes and names that begin with `quorate_` are reserved. All slots must fit into `max_replication_slots`.";
+    HBA_CLIENT_ADDRESS = 625, "A pg_hba.conf rule that does not apply to clients of HAProxy", "For a connection through HAProxy, PostgreSQL sees the address of a node and not that of the client. A rule for a client address therefore applies to direct connections only. Use `haproxy.allow_from` to restrict clients by address.";
 
     SECRET_SOURCE = 701, "A secret with no or several sources", "A secret is read from one place: `file`, `env_file` or `command`.";
     SECRET_COMMAND = 702, "Not a command", "A command is a list of words, run without a shell: `[pass, show, pg/superuser]`.";

@@ -5,9 +5,17 @@ use std::sync::LazyLock;
 
 use super::Style;
 
+/// All English texts, each followed by its Japanese.
+const SOURCE: &str = concat!(
+    include_str!("texts.ja.txt"),
+    include_str!("texts.ja/backup.txt"),
+    include_str!("texts.ja/commands.txt"),
+    include_str!("texts.ja/plans.txt"),
+);
+
 /// The texts, those with the most fixed letters first.
 static TEXTS: LazyLock<Vec<Text>> = LazyLock::new(|| {
-    let lines = include_str!("texts.ja.txt").lines().filter(|line| !line.is_empty() && !line.starts_with('#'));
+    let lines = SOURCE.lines().filter(|line| !line.is_empty() && !line.starts_with('#'));
     let lines: Vec<&'static str> = lines.collect();
     let pairs = lines.chunks_exact(2).filter_map(|pair| Some((pair.first()?, pair.last()?)));
     let mut texts: Vec<Text> = pairs.map(|(english, japanese)| Text::new(english, japanese.trim_start())).collect();
@@ -233,8 +241,7 @@ mod tests {
 
     #[test]
     fn each_japanese_has_what_changes_in_its_text() {
-        let lines =
-            include_str!("texts.ja.txt").lines().filter(|line| !line.is_empty() && !line.starts_with(['#', ' ']));
+        let lines = SOURCE.lines().filter(|line| !line.is_empty() && !line.starts_with(['#', ' ']));
         let mut once = std::collections::BTreeSet::new();
         lines.for_each(|line| assert!(once.insert(line), "it stands there twice: {line}"));
         for text in TEXTS.iter() {

@@ -96,6 +96,12 @@ keys!(Haproxy {
     primary_port: optional(PORT, "5000", "15000", "The port that leads to the leader."),
     replica_port: optional(PORT, "5001", "15001", "The port that leads to the replicas."),
     stats_port: optional(PORT, "7000", "17000", "The port of the statistics page, on 127.0.0.1."),
+    allow_from: optional(
+        Kind::List(&Kind::Text(Word::Network)),
+        "[]",
+        "[192.168.13.10, 10.1.0.0/16]",
+        "The client addresses and networks that may connect to HAProxy. The nodes are always allowed. An empty list allows all clients.",
+    ),
     max_connections: optional(
         Kind::Integer(10, 1_000_000),
         "(enough for both ports)",

@@ -1,0 +1,1 @@
+//! `pg_hba.conf` rules and the client allowlist.

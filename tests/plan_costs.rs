@@ -1,0 +1,1 @@
+//! A plan states its costs.

@@ -1,0 +1,1 @@
+//! Every printed remedy can be pasted.
