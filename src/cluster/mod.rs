@@ -30,7 +30,7 @@ pub use digest::{hex, read_sha256sum, sha256};
 pub use endpoint::{Endpoint, OwnRoles, POSTGRESQL_SOCKET_FOLDER};
 pub use facts::{Arch, Facts, Os, OsFamily};
 pub use hba::HbaRule;
-pub use name::{ClusterName, Identifier, Interface, InvalidName, Namespace, NodeName};
+pub use name::{ClusterName, Identifier, Interface, InvalidName, Namespace, NodeName, ObjectName};
 pub use network::{Firewall, FirewallMode, Renewal, SERVER_CERTIFICATE, Tls, Vip, netmask};
 pub use postgresql::{
     COMMAND_PARAMETERS, Database, MAX_REPLICATION_SLOTS, PROBE_ROLE, PackageSource, ParameterValue, Postgresql,

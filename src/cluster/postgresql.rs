@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use super::{HbaRule, Identifier, SecretSource, Slot, words};
+use super::{HbaRule, Identifier, ObjectName, SecretSource, Slot, words};
 
 /// PostgreSQL's settings; all of them reach it through Patroni.
 #[derive(Debug, Clone, PartialEq)]
@@ -124,7 +124,7 @@ impl From<ParameterValue> for serde_json::Value {
 #[derive(Debug, Clone, PartialEq)]
 pub struct Role {
     /// Its name.
-    pub name: Identifier,
+    pub name: ObjectName,
     /// May create databases.
     pub createdb: bool,
     /// May create roles.
@@ -141,9 +141,9 @@ pub struct Role {
 #[derive(Debug, Clone, PartialEq)]
 pub struct Database {
     /// Its name.
-    pub name: Identifier,
+    pub name: ObjectName,
     /// The role that owns it.
-    pub owner: Identifier,
+    pub owner: ObjectName,
     /// What sessions in it begin with in place of the server's own values; a role's win over them.
     pub parameters: BTreeMap<Identifier, ParameterValue>,
 }

@@ -1,6 +1,6 @@
 //! Permanent replication slots, as the inventory declares them.
 
-use super::{Identifier, NodeName, words};
+use super::{Identifier, NodeName, ObjectName, words};
 
 /// The name of a mirror slot is this prefix followed by the name of the slot that it mirrors.
 pub const MIRROR_PREFIX: &str = "quorate_";
@@ -29,7 +29,7 @@ pub struct Slot {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Decoding {
     /// The database.
-    pub database: Identifier,
+    pub database: ObjectName,
     /// The output plugin.
     pub plugin: Identifier,
 }

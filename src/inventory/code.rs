@@ -117,6 +117,7 @@ codes! {
 
     SECRET_SOURCE = 701, "A secret with no or several sources", "A secret is read from one place: `file`, `env_file` or `command`.";
     SECRET_COMMAND = 702, "Not a command", "A command is a list of words, run without a shell: `[pass, show, pg/superuser]`.";
+    UNUSED_SECRET = 703, "An unused key in the secrets file", "The inventory uses no secret with this key, so the line has no effect. The key may be misspelt, or its role may have been removed. The password of a role has the key `role_NAME`. This is a warning.";
 
     SUM = 801, "Not a sha256 sum", "A sum has 64 hexadecimal digits, as `sha256sum FILE` prints them. It is what a download is judged by, so take it from the publisher, not from the download itself.";
     PIN = 802, "A pin that can't be used", "`source` is for HAProxy and keepalived, `release` (with its architecture) for etcd, `requirements` for Patroni. A download has a plain file name and a sum; a file of requirements has its own sums in it.";

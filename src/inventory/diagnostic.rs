@@ -23,6 +23,8 @@ pub(super) struct Diagnostic {
     pub(super) help: Option<String>,
     /// A place that must not be shown.
     pub(super) hidden: Option<Span>,
+    /// A warning is reported, but does not stop the command.
+    pub(super) is_warning: bool,
 }
 
 /// A place with a word on it.
@@ -38,7 +40,22 @@ impl Diagnostic {
     /// A finding with nothing but its title.
     pub(super) fn new(code: Code, span: Span, title: impl Into<String>) -> Self {
         let primary = Label { span, text: String::new() };
-        Self { code, title: title.into(), primary, others: Vec::new(), why: None, help: None, hidden: None }
+        Self {
+            code,
+            title: title.into(),
+            primary,
+            others: Vec::new(),
+            why: None,
+            help: None,
+            hidden: None,
+            is_warning: false,
+        }
+    }
+
+    /// Turns the error into a warning.
+    pub(super) fn warning(mut self) -> Self {
+        self.is_warning = true;
+        self
     }
 
     /// A word under the caret.
@@ -88,6 +105,10 @@ impl Diagnostic {
 pub struct Finding<'a> {
     /// Its stable code.
     pub code: Code,
+    /// Whether it is a warning, which does not stop the command.
+    pub is_warning: bool,
+    /// The file, as the user named it.
+    pub file: &'a Path,
     /// The line, from 1.
     pub line: usize,
     /// The column in characters, from 1.
@@ -124,7 +145,7 @@ impl Diagnostics {
         Self::new(file, "", vec![problem])
     }
 
-    /// How many findings there are; at least one.
+    /// Returns the number of findings. A list of errors has at least one; a list of warnings may be empty.
     pub fn count(&self) -> usize {
         self.items.len()
     }
@@ -133,6 +154,8 @@ impl Diagnostics {
     pub fn findings(&self) -> impl Iterator<Item = Finding<'_>> {
         self.items.iter().map(|item| Finding {
             code: item.code,
+            is_warning: item.is_warning,
+            file: &self.file,
             line: item.primary.span.line,
             column: item.primary.span.column + 1,
             title: &item.title,

@@ -8,6 +8,8 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use super::diagnostic::{Code, Diagnostic, Diagnostics};
+use super::encoding::decode;
+use super::secrets_edit::{self, quoted_secret_key};
 use super::secrets_file::{self, Lookup};
 use super::text::LONGEST;
 use super::tree::Span;
@@ -26,6 +28,14 @@ pub fn load(path: &Path) -> Result<Cluster, Diagnostics> {
 /// # Errors
 /// [`Diagnostics`]: all that is wrong with it.
 pub fn load_text(text: &str, path: &Path) -> Result<Cluster, Diagnostics> {
+    load_with_warnings(text, path).map(|(cluster, _)| cluster)
+}
+
+/// Like [`load_text`], and also returns the warnings.
+///
+/// # Errors
+/// [`Diagnostics`]: all errors in the inventory.
+pub fn load_with_warnings(text: &str, path: &Path) -> Result<(Cluster, Diagnostics), Diagnostics> {
     // Paths in the inventory start at its folder, whatever the current folder is later.
     let file = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
     super::parse_at(text, path, &file, look)
@@ -37,7 +47,7 @@ pub fn load_text(text: &str, path: &Path) -> Result<Cluster, Diagnostics> {
 /// # Errors
 /// [`Diagnostics`]: all that is wrong with it.
 pub fn load_former(text: &str, shown: &Path, own: &Cluster) -> Result<Cluster, Diagnostics> {
-    super::parse_at(text, shown, shown, |_| Ok(None)).map(|former| former.on_the_side_of(own))
+    super::parse_at(text, shown, shown, |_| Ok(None)).map(|(former, _)| former.on_the_side_of(own))
 }
 
 /// The text of a file that the inventory names; certificates and requirements are far below a megabyte.
@@ -49,7 +59,7 @@ fn look(path: &Path) -> Result<Option<String>, String> {
 /// Reads an inventory's text from a file.
 ///
 /// # Errors
-/// [`Diagnostics`]: that it can't be read, or is no text.
+/// [`Diagnostics`]: the file cannot be read, or is too large.
 pub fn read_text(path: &Path) -> Result<String, Diagnostics> {
     let unreadable = |code, title: String, help: &str| {
         Diagnostics::unreadable(path, Diagnostic::new(code, Span::START, title).help(help))
@@ -62,12 +72,7 @@ pub fn read_text(path: &Path) -> Result<String, Diagnostics> {
         let title = format!("the inventory has more than {LONGEST} bytes");
         return Err(unreadable(Code::TOO_BIG, title, "is this the right file?"));
     }
-    String::from_utf8(bytes).map_err(|error| {
-        let valid = error.utf8_error().valid_up_to();
-        let line = error.as_bytes().iter().take(valid).filter(|&&byte| byte == b'\n').count() + 1;
-        let title = format!("the inventory is not UTF-8: byte {} (line {line}) is the first that is not", valid + 1);
-        unreadable(Code::NOT_UTF8, title, "convert it, for example with `iconv -f SHIFT_JIS -t UTF-8`")
-    })
+    Ok(decode(&bytes))
 }
 
 /// Reads a file, but no more than `most` bytes of it: what is no regular file may have no end.
@@ -114,7 +119,7 @@ pub enum SecretError {
         problem: String,
     },
     /// The secrets file lacks secrets.
-    #[error("{} has no {}", file.display(), keys.join(", "))]
+    #[error("{} has no {}", file.display(), keys.iter().map(|key| quoted_secret_key(key)).collect::<Vec<_>>().join(", "))]
     Missing {
         /// The file.
         file: PathBuf,
@@ -178,6 +183,14 @@ impl SecretError {
 /// # Errors
 /// [`SecretError`] says which secret, where, and what to do; it never holds a value.
 pub fn read_secrets(cluster: &Cluster) -> Result<Secrets, SecretError> {
+    read_secrets_with_warnings(cluster).map(|(secrets, _)| secrets)
+}
+
+/// Like [`read_secrets`], and also returns warnings about unused keys in the secrets file.
+///
+/// # Errors
+/// [`SecretError`]; it never contains a value.
+pub fn read_secrets_with_warnings(cluster: &Cluster) -> Result<(Secrets, Diagnostics), SecretError> {
     let mut secrets = Secrets::default();
     let mut from_file = Vec::new();
     for (name, source) in secrets_file::sources(cluster) {
@@ -194,7 +207,7 @@ pub fn read_secrets(cluster: &Cluster) -> Result<Secrets, SecretError> {
         secrets.insert(name, fit(&key, &origin, value)?);
     }
     if from_file.is_empty() {
-        return Ok(secrets);
+        return Ok((secrets, Diagnostics::new(&cluster.secrets_file, "", Vec::new())));
     }
     let (lookup, file) = all_secrets(cluster)?;
     // Without certificates it is needed only by a cluster that still has some.
@@ -212,7 +225,26 @@ pub fn read_secrets(cluster: &Cluster) -> Result<Secrets, SecretError> {
         let value = lookup.get(&key).unwrap_or_default().to_owned();
         secrets.insert(name, fit(&key, &file.display().to_string(), value)?);
     }
-    Ok(secrets)
+    Ok((secrets, Diagnostics::new(&file, "", lookup.unused_keys(cluster))))
+}
+
+/// Returns the content that a secrets file has after new random values are added or replaced for the given keys. The encoding, the line
+/// ends and all other lines are kept. A replaced `certificates` secret is kept as `certificates_former`. The file is not written.
+///
+/// # Errors
+/// [`SecretError`]: the file cannot be read, or does not have one secret per line.
+pub fn with_new_secrets(path: &Path, keys: &[String]) -> Result<Vec<u8>, SecretError> {
+    let bytes = read_bytes("secrets", path, 0o077)?;
+    let format = |(line, problem)| SecretError::Format { file: path.to_owned(), line, problem };
+    let before = Lookup::parse(&decode(&bytes)).map_err(format)?;
+    let values = keys.iter().map(|key| Ok((key.clone(), secrets_file::random()?))).collect::<Result<Vec<_>, _>>()?;
+    secrets_edit::with_values(&bytes, &before, &values).ok_or_else(|| {
+        let line = keys.iter().find_map(|key| before.line_of(key)).unwrap_or(1);
+        format((
+            line,
+            "the file cannot be updated, because it does not have each secret on a line of its own".to_owned(),
+        ))
+    })
 }
 
 /// Reads the operator's own password for sudo; none where the inventory names no source of it and the secrets file has none.
@@ -252,6 +284,11 @@ fn subject(key: &str) -> String {
 
 /// Reads a file of secrets, unless somebody else may read it too (`others`: the mode bits that must not be set).
 fn read_file(key: &str, path: &Path, others: u32) -> Result<String, SecretError> {
+    let text = decode(&read_bytes(key, path, others)?);
+    Ok(text.strip_prefix('\u{feff}').unwrap_or(&text).to_owned())
+}
+
+fn read_bytes(key: &str, path: &Path, others: u32) -> Result<Vec<u8>, SecretError> {
     let wrong = |source: std::io::Error| {
         let help = how_to_read(key, path, source.kind());
         SecretError::File { key: key.to_owned(), file: path.to_owned(), source, help }
@@ -261,9 +298,12 @@ fn read_file(key: &str, path: &Path, others: u32) -> Result<String, SecretError>
     if metadata.is_file() && mode & others != 0 {
         return Err(SecretError::Permissions { file: path.to_owned(), mode });
     }
-    let bytes = read_at_most(path, LONGEST as u64).map_err(wrong)?;
-    String::from_utf8(bytes)
-        .map_err(|_| wrong(std::io::Error::new(std::io::ErrorKind::InvalidData, "it is not UTF-8 text")))
+    let bytes = read_at_most(path, LONGEST as u64 + 1).map_err(wrong)?;
+    if bytes.len() > LONGEST {
+        let message = format!("it is larger than the limit of {} MiB", LONGEST >> 20);
+        return Err(wrong(std::io::Error::new(std::io::ErrorKind::FileTooLarge, message)));
+    }
+    Ok(bytes)
 }
 
 /// Says what to do about a file of secrets that can't be read. Only where there is none may a new one be made: all passwords may be in it.
@@ -272,9 +312,7 @@ fn how_to_read(key: &str, path: &Path, why: std::io::ErrorKind) -> String {
         std::io::ErrorKind::PermissionDenied => {
             "run quorate as the user who owns the file, or ask them for a copy of your own (mode 0600)".to_owned()
         }
-        std::io::ErrorKind::InvalidData => {
-            "save it as UTF-8, in your editor or by `iconv -t UTF-8`; keep a copy first".to_owned()
-        }
+        std::io::ErrorKind::FileTooLarge => "check that the inventory names the right file".to_owned(),
         std::io::ErrorKind::NotFound if key == "secrets" => format!(
             "if this cluster runs already, get this file from who installed it: another one would change all its passwords. For a new cluster, make an \
              empty one (`install -m 600 /dev/null {}`) and type `quorate secrets add`. `secrets: {{file: PATH}}` names one elsewhere",

@@ -11,6 +11,7 @@
 mod build;
 mod code;
 mod diagnostic;
+mod encoding;
 mod hba;
 mod loader;
 mod parameter;
@@ -19,6 +20,7 @@ mod render;
 mod rules;
 mod schema;
 mod secret_words;
+mod secrets_edit;
 mod secrets_file;
 mod starter;
 mod text;
@@ -29,8 +31,12 @@ use std::path::Path;
 
 pub use code::Code;
 pub use diagnostic::{Diagnostics, Finding};
-pub use loader::{SecretError, load, load_former, load_text, read_secrets, read_sudo_password, read_text};
+pub use loader::{
+    SecretError, load, load_former, load_text, load_with_warnings, read_secrets, read_secrets_with_warnings,
+    read_sudo_password, read_text, with_new_secrets,
+};
 pub use schema::{json_schema, reference};
+pub use secrets_edit::quoted_secret_key;
 pub use secrets_file::{keys_of_secrets_file, new_secrets, new_secrets_file, placeholder_secrets};
 pub use starter::{Login, starter};
 
@@ -42,12 +48,12 @@ use schema::{INVENTORY, Kind, Shaper};
 /// # Errors
 /// [`Diagnostics`] holds everything that is wrong with it, in the order of its lines.
 pub fn parse(text: &str, file: &Path) -> Result<Cluster, Diagnostics> {
-    parse_at(text, file, file, |_| Ok(None))
+    parse_at(text, file, file, |_| Ok(None)).map(|(cluster, _)| cluster)
 }
 
 /// Like [`parse`], with the name to show apart from the path to start relative paths at, and a way to look at files that it
-/// names.
-fn parse_at(text: &str, shown: &Path, file: &Path, look: rules::Look) -> Result<Cluster, Diagnostics> {
+/// names. Returns the warnings too.
+fn parse_at(text: &str, shown: &Path, file: &Path, look: rules::Look) -> Result<(Cluster, Diagnostics), Diagnostics> {
     let mut problems = Vec::new();
     text::check(text, &mut problems);
     if text.len() > text::LONGEST {
@@ -62,10 +68,12 @@ fn parse_at(text: &str, shown: &Path, file: &Path, look: rules::Look) -> Result<
     if let (Some(root), Some(cluster)) = (&root, &cluster) {
         problems.extend(rules::check(root, cluster, &refused, look));
     }
+    let (warnings, errors): (Vec<_>, Vec<_>) = problems.into_iter().partition(|problem| problem.is_warning);
     match cluster {
-        Some(cluster) if problems.is_empty() => {
-            Ok(cluster.showing(root.and_then(|root| rules::chain(&root, look).ok()?)))
+        Some(cluster) if errors.is_empty() => {
+            let cluster = cluster.showing(root.and_then(|root| rules::chain(&root, look).ok()?));
+            Ok((cluster, Diagnostics::new(shown, text, warnings)))
         }
-        _ => Err(Diagnostics::new(shown, text, problems)),
+        _ => Err(Diagnostics::new(shown, text, errors)),
     }
 }

@@ -29,9 +29,10 @@ pub(super) fn render(file: &Path, text: &str, items: &[Diagnostic]) -> String {
         one(&mut out, &file, &lines, item);
         out.push('\n');
     }
-    let count = items.len();
+    let errors = items.iter().filter(|item| !item.is_warning).count();
+    let (count, what) = if errors == 0 { (items.len(), "warning") } else { (errors, "error") };
     // Writing to a String can't fail.
-    let _ = writeln!(out, "{file}: {count} {}", if count == 1 { "error" } else { "errors" });
+    let _ = writeln!(out, "{file}: {count} {what}{}", if count == 1 { "" } else { "s" });
     out
 }
 
@@ -61,7 +62,8 @@ fn hide(lines: &mut BTreeMap<usize, String>, span: Span) {
 
 fn one(out: &mut String, file: &str, lines: &BTreeMap<usize, String>, item: &Diagnostic) {
     let span = item.primary.span;
-    let _ = writeln!(out, "error[{}]: {}", item.code, clean(&item.title));
+    let severity = if item.is_warning { "warning" } else { "error" };
+    let _ = writeln!(out, "{severity}[{}]: {}", item.code, clean(&item.title));
     let mut labels: Vec<(&Label, char)> = vec![(&item.primary, '^')];
     labels.extend(item.others.iter().map(|label| (label, '-')));
     labels.sort_by_key(|(label, _)| (label.span.line, label.span.column));

@@ -1,12 +1,15 @@
 //! The secrets file: flat, one secret in a line, made of random bytes.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 
+use super::diagnostic::{Code, Diagnostic};
 use super::loader::SecretError;
-use super::tree::{self, Node};
+use super::schema::closest;
+use super::secrets_edit::quoted_secret_key;
+use super::tree::{self, Node, Span, show};
 use crate::cluster::{Cluster, Repository, Secret, SecretName, SecretSource, Secrets};
 
 /// The text of a new secrets file with 256 random bits for each name. Write it with mode 0600.
@@ -25,7 +28,7 @@ pub fn new_secrets_file(names: &[SecretName]) -> Result<String, SecretError> {
 /// # Errors
 /// [`SecretError::Random`] if the operating system has no random bytes.
 pub fn new_secrets(keys: &[String]) -> Result<String, SecretError> {
-    keys.iter().map(|key| Ok(format!("{key}: \"{}\"\n", random()?))).collect()
+    keys.iter().map(|key| Ok(format!("{}: \"{}\"\n", quoted_secret_key(key), random()?))).collect()
 }
 
 /// Returns random values in place of a cluster's secrets, for files that are only looked at.
@@ -41,7 +44,7 @@ pub fn placeholder_secrets(cluster: &Cluster) -> Result<Secrets, SecretError> {
 }
 
 /// 32 random bytes as 43 characters, of which the first is a letter or digit: none is taken for an option.
-fn random() -> Result<String, SecretError> {
+pub(super) fn random() -> Result<String, SecretError> {
     loop {
         let mut bytes = [0_u8; 32];
         getrandom::fill(&mut bytes).map_err(SecretError::Random)?;
@@ -101,7 +104,7 @@ pub(super) fn unfit(key: &str, value: &str) -> Option<&'static str> {
 }
 
 /// A secrets file, read.
-pub(super) struct Lookup(BTreeMap<String, String>);
+pub(super) struct Lookup(BTreeMap<String, (String, Span)>);
 
 impl Lookup {
     /// Reads the text. The error is a line and a problem; neither holds a value.
@@ -123,14 +126,49 @@ impl Lookup {
             let Node::Scalar { text, .. } = entry.value.node else {
                 return Err((entry.key_span.line, "a secret is one value, not a list or a mapping".to_owned()));
             };
-            values.insert(entry.key, text);
+            values.insert(entry.key, (text, entry.key_span));
         }
         Ok(Self(values))
     }
 
     /// The value under a key.
     pub(super) fn get(&self, key: &str) -> Option<&str> {
-        self.0.get(key).map(String::as_str)
+        self.0.get(key).map(|(value, _)| value.as_str())
+    }
+
+    /// Returns all keys and values, sorted by key.
+    pub(super) fn iter(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.0.iter().map(|(key, (value, _))| (key.as_str(), value.as_str()))
+    }
+
+    /// Returns the line of a key.
+    pub(super) fn line_of(&self, key: &str) -> Option<usize> {
+        self.0.get(key).map(|(_, span)| span.line)
+    }
+
+    /// Returns the indentation of the keys.
+    pub(super) fn indent(&self) -> usize {
+        self.0.values().map(|(_, span)| span.column).min().unwrap_or(0)
+    }
+
+    /// Returns a warning for each key that the inventory does not use. The key itself is not shown, because it may be a password.
+    pub(super) fn unused_keys(&self, cluster: &Cluster) -> Vec<Diagnostic> {
+        /// Each suggestion compares the key with all known keys.
+        const MOST_SUGGESTIONS: usize = 5;
+        let names = sources(cluster).into_iter().map(|(name, _)| name);
+        let names = names.chain(SecretName::of_section()).chain([SecretName::FormerCertificates]);
+        let keys: BTreeSet<String> = names.map(|name| name.key()).collect();
+        let known: Vec<&str> = keys.iter().map(String::as_str).collect();
+        let unused = self.0.iter().filter(|(key, _)| !keys.contains(*key));
+        let warning = |(index, (key, (_, span))): (usize, (&String, &(String, Span)))| {
+            let help = match (index < MOST_SUGGESTIONS).then(|| closest(key, &known)).flatten() {
+                Some(close) => format!("did you mean `{}`? If not, delete the line", show(close)),
+                None => "correct the key or delete the line; the password of a role has the key `role_NAME`".to_owned(),
+            };
+            let title = format!("the inventory does not use the key in line {} of the secrets file", span.line);
+            Diagnostic::new(Code::UNUSED_SECRET, *span, title).help(help).warning()
+        };
+        unused.enumerate().map(warning).collect()
     }
 }
 

@@ -202,6 +202,13 @@ impl Reader<'_> {
                 }
             }
             Event::Scalar(text, style, _, _) => {
+                if text.contains(super::encoding::UNDECODED) {
+                    return self.refuse(
+                        Diagnostic::new(Code::NOT_UTF8, span, "this text is in an unknown character encoding")
+                            .why("the file is not clearly UTF-8, UTF-16, Shift_JIS or EUC-JP, or it mixes encodings")
+                            .help("save the file as UTF-8, in your editor or with `iconv -f ENCODING -t UTF-8`"),
+                    );
+                }
                 let node = Node::Scalar { text: text.into_owned(), plain: style == ScalarStyle::Plain };
                 self.value(Tree { node, span });
             }

@@ -248,7 +248,11 @@ keys!(Postgresql {
 });
 
 keys!(Role {
-    name: required(Kind::Text(Word::Identifier), "app", "The role's name."),
+    name: required(
+        Kind::Text(Word::Object),
+        "app",
+        "The role's name, exactly as PostgreSQL stores it: upper and lower case differ."
+    ),
     createdb: optional(Kind::Bool, "no", "yes", "It may create databases."),
     createrole: optional(
         Kind::Bool,
@@ -277,13 +281,12 @@ keys!(Role {
 });
 
 keys!(Database {
-    name: required(Kind::Text(Word::Identifier), "app", "The database's name."),
-    owner: optional(
-        Kind::Text(Word::Identifier),
-        "postgres",
+    name: required(
+        Kind::Text(Word::Object),
         "app",
-        "The role that owns it: one of `postgresql.roles`.",
+        "The database's name, exactly as PostgreSQL stores it: upper and lower case differ."
     ),
+    owner: optional(Kind::Text(Word::Object), "postgres", "app", "The role that owns it: one of `postgresql.roles`.",),
     parameters: optional(
         Kind::Parameters,
         "{}",

@@ -54,6 +54,7 @@ fn of(kind: &Kind) -> Value {
         Kind::Text(Word::Version) => json!({
             "anyOf": [{ "type": "string", "pattern": Word::Version.pattern() }, { "type": "number", "minimum": 0 }]
         }),
+        Kind::Text(Word::Object) => json!({ "type": ["string", "number"], "pattern": Word::Object.pattern() }),
         Kind::Text(word) => match word.pattern() {
             Some(pattern) => json!({ "type": "string", "pattern": pattern }),
             None => json!({ "type": "string" }),

@@ -15,7 +15,7 @@ pub(super) const SLOT: &[Field] = &[
         "logical",
         "The slot's type. A logical slot requires `wal_level: logical` in `postgresql.parameters`.",
     ),
-    optional("database", Kind::Text(Word::Identifier), "(none)", "app", "The database of a logical slot."),
+    optional("database", Kind::Text(Word::Object), "(none)", "app", "The database of a logical slot."),
     optional(
         "plugin",
         Kind::Text(Word::Identifier),

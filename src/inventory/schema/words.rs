@@ -9,7 +9,7 @@ use base64::engine::general_purpose::STANDARD;
 use super::network::{address, domain, network};
 use super::protection::protection;
 use super::repository::repository;
-use crate::cluster::{ClusterName, Identifier, Interface, InvalidName, Namespace, NodeName, Version};
+use crate::cluster::{ClusterName, Identifier, Interface, InvalidName, Namespace, NodeName, ObjectName, Version};
 use crate::inventory::diagnostic::Code;
 use crate::inventory::hba;
 use crate::inventory::text::is_forbidden;
@@ -22,8 +22,10 @@ pub(in crate::inventory) enum Word {
     Cluster,
     /// A node's name.
     Node,
-    /// A role or database.
+    /// A replication slot or an output plugin.
     Identifier,
+    /// A role or a database.
+    Object,
     /// A network interface.
     Interface,
     /// The DCS prefix.
@@ -84,7 +86,8 @@ impl Word {
         match self {
             Self::Cluster => "a cluster's name",
             Self::Node => "a node's name",
-            Self::Identifier => "a name in PostgreSQL",
+            Self::Identifier => "a lower-case identifier",
+            Self::Object => "a role or database name",
             Self::Interface => "a network interface",
             Self::Namespace => "a DCS prefix",
             Self::Address => "an IPv4 address",
@@ -114,6 +117,7 @@ impl Word {
             Self::Cluster => "^[a-z0-9][a-z0-9_-]{0,62}$",
             Self::Node => "^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$",
             Self::Identifier => "^[a-z_][a-z0-9_$]{0,62}$",
+            Self::Object => "^.{1,63}$",
             Self::Interface => "^[A-Za-z0-9][A-Za-z0-9_.@-]{0,14}$",
             Self::Namespace => "^[A-Za-z0-9][A-Za-z0-9_-]{0,62}$",
             Self::Address => "^[0-9]{1,3}(\\.[0-9]{1,3}){3}$",
@@ -145,9 +149,8 @@ impl Word {
                 name(ClusterName::new(text), "use lower-case letters, digits, '-' and '_', such as pg-prod")
             }
             Self::Node => name(NodeName::new(text), "use lower-case letters, digits and '-', such as db01"),
-            Self::Identifier => {
-                name(Identifier::new(text), "use lower-case letters, digits and '_', such as app_owner")
-            }
+            Self::Identifier => name(Identifier::plain(text), "use lower-case letters, digits and '_'"),
+            Self::Object => name(ObjectName::new(text), "write 1 to 63 bytes; a Japanese character takes 3 bytes"),
             Self::Interface => name(
                 Interface::new(text),
                 "write it as `ip link` shows it, such as ens192, or leave it out: it is found by its route",
