@@ -45,12 +45,13 @@ macro_rules! name {
 }
 
 name!(
-    /// A node's name: it becomes the etcd member, the Patroni member and the HAProxy server (a DNS label in lower case).
+    /// A node's name: it becomes the etcd member, the Patroni member and the HAProxy server. It is a host name, with or without a domain.
+    /// PostgreSQL truncates `application_name` and slot names after 63 characters.
     NodeName,
     |text| {
-        checked(text, 63, "a lower-case letter or digit", |c| c.is_ascii_lowercase() || c.is_ascii_digit(), |c| c == '-')?;
-        if text.ends_with('-') {
-            return Err(InvalidName("it must not end with '-'".to_owned()));
+        checked(text, 63, "a letter or digit", |c| c.is_ascii_alphanumeric(), |c| matches!(c, '-' | '_' | '.'))?;
+        if text.split('.').any(|label| label.is_empty() || label.starts_with('-') || label.ends_with('-')) {
+            return Err(InvalidName("it must not end with '-' or '.', or have one of them next to a '.'".to_owned()));
         }
         Ok(())
     }
@@ -59,9 +60,7 @@ name!(
 name!(
     /// The cluster's name: Patroni's scope and etcd's cluster token.
     ClusterName,
-    |text| checked(text, 63, "a lower-case letter or digit", |c| c.is_ascii_lowercase() || c.is_ascii_digit(), |c| {
-        c == '-' || c == '_'
-    })
+    |text| checked(text, 63, "a letter or digit", |c| c.is_ascii_alphanumeric(), |c| c == '-' || c == '_')
 );
 
 name!(
@@ -146,10 +145,12 @@ mod tests {
 
     #[test]
     fn names_refuse_what_a_shell_or_a_path_would_misread() {
-        for bad in ["", "-oProxyCommand=id", "../etc", "a b", "a\n", "a;b", "$(id)", "Ａ", "a\u{3000}", "DB01", "a-"] {
+        for bad in
+            ["", "-oProxyCommand=id", "../etc", "a b", "a\n", "a;b", "$(id)", "Ａ", "a\u{3000}", "a..b", "a.", "a-"]
+        {
             assert!(NodeName::new(bad).is_err(), "{bad:?} was accepted");
         }
-        for good in ["db01", "pg-1", "a", "1"] {
+        for good in ["db01", "pg-1", "a", "1", "DB01", "db_1.Example.com"] {
             assert!(NodeName::new(good).is_ok(), "{good:?} was refused");
         }
     }

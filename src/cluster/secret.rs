@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 use std::path::PathBuf;
+use std::sync::OnceLock;
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use secrecy::{ExposeSecret, SecretString};
@@ -132,8 +133,18 @@ pub enum SecretSource {
 }
 
 /// The values of a cluster's secrets, read.
-#[derive(Debug, Clone, Default)]
-pub struct Secrets(BTreeMap<SecretName, Secret>);
+#[derive(Clone, Default)]
+pub struct Secrets(BTreeMap<SecretName, Secret>, OnceLock<Index>);
+
+/// The written forms of all secrets by their first bytes, so that one pass over a text finds any of thousands. A shorter value would
+/// match ordinary words; such secrets are refused when they are read.
+type Index = std::collections::HashMap<[u8; 8], Vec<Secret>>;
+
+impl fmt::Debug for Secrets {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.debug_tuple("Secrets").field(&self.0).finish()
+    }
+}
 
 impl Secrets {
     /// Adds or replaces one, and what follows from it.
@@ -143,6 +154,7 @@ impl Secrets {
             self.0.insert(SecretName::Dcs, Secret::new(password));
         }
         self.0.insert(name, secret);
+        self.1.take();
     }
 
     /// One of them, if it was read.
@@ -166,20 +178,38 @@ impl Secrets {
                 redacted = redacted.replace(form, "(secret)");
             }
         }
-        for secret in self.0.values() {
-            // A very short value would blot out ordinary words; such secrets are refused when they are read.
-            if secret.expose().len() < 8 {
-                continue;
+        let (mut result, mut copied) = (String::new(), 0);
+        for (start, end) in self.find(&redacted) {
+            if start >= copied {
+                result.extend([redacted.get(copied..start).unwrap_or_default(), "(secret)"]);
             }
-            // As it is, and as YAML and SQL write it between single quotes.
-            let quoted = secret.expose().contains('\'').then(|| secret.expose().replace('\'', "''"));
-            for form in [Some(secret.expose()), quoted.as_deref()].into_iter().flatten() {
-                if redacted.contains(form) {
-                    redacted = redacted.replace(form, "(secret)");
+            copied = copied.max(end);
+        }
+        result + redacted.get(copied..).unwrap_or_default()
+    }
+
+    /// Returns the start and end offsets of every secret in a text, ordered by start. The ranges may overlap.
+    pub fn find(&self, text: &str) -> Vec<(usize, usize)> {
+        let index = self.1.get_or_init(|| {
+            let mut index = Index::new();
+            // Each value as it is, and as YAML and SQL write it between single quotes.
+            let values = self.0.values().map(Secret::expose).filter(|value| value.len() >= 8);
+            let forms: std::collections::BTreeSet<String> =
+                values.flat_map(|value| [value.to_owned(), value.replace('\'', "''")]).collect();
+            for form in forms {
+                if let Some(first) = form.as_bytes().first_chunk().copied() {
+                    index.entry(first).or_default().push(Secret::new(form));
                 }
             }
-        }
-        redacted
+            index
+        });
+        let longest_at = |start: usize| {
+            let rest = text.as_bytes().get(start..)?;
+            let forms = index.get(rest.first_chunk::<8>()?)?.iter().map(Secret::expose);
+            let length = forms.filter(|form| rest.starts_with(form.as_bytes())).map(str::len).max()?;
+            Some((start, start + length))
+        };
+        (0..text.len()).filter_map(longest_at).collect()
     }
 }
 

@@ -80,9 +80,9 @@ impl Cluster {
                 node.ssh = same.ssh.clone();
             }
         }
+        let sources: BTreeMap<_, _> = own.postgresql.roles.iter().map(|role| (&role.name, &role.password)).collect();
         for role in &mut self.postgresql.roles {
-            let same = own.postgresql.roles.iter().find(|one| one.name == role.name);
-            role.password = same.map_or(SecretSource::SecretsFile, |one| one.password.clone());
+            role.password = sources.get(&role.name).map_or(SecretSource::SecretsFile, |source| (*source).clone());
         }
         self.artifacts = own.artifacts.clone();
         self.secrets_file.clone_from(&own.secrets_file);

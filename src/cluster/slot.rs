@@ -36,5 +36,5 @@ pub struct Decoding {
 
 /// Returns the name that Patroni gives to a member's physical slot.
 pub fn member_slot(node: &NodeName) -> String {
-    node.as_str().replace('-', "_")
+    node.as_str().to_ascii_lowercase().replace(['-', '.'], "_")
 }

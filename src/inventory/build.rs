@@ -23,9 +23,15 @@ pub(super) fn cluster(root: &Value, file: &Path) -> Option<Cluster> {
         0 => 51,
         byte => i64::from(byte),
     };
-    let keepalived = Keepalived::take(Some(&joined([get(root, "keepalived"), Some(&one("router_id", router_id))])))?;
+    let mut keepalived =
+        Keepalived::take(Some(&joined([get(root, "keepalived"), Some(&one("router_id", router_id))])))?;
     let mut nodes: Vec<Node> =
         list(root, "nodes").iter().filter_map(|value| node(Some(value), get(root, "ssh"))).collect();
+    for name in &mut keepalived.order {
+        if let Some(node) = nodes.iter().find(|node| node.name.as_str().eq_ignore_ascii_case(name.as_str())) {
+            name.clone_from(&node.name);
+        }
+    }
     // A stable sort: nodes that the order does not name keep their places behind those that it does.
     let order = &keepalived.order;
     nodes.sort_by_key(|node| order.iter().position(|name| *name == node.name).unwrap_or(order.len()));

@@ -41,15 +41,15 @@ macro_rules! codes {
 
 codes! {
     UNREADABLE = 101, "The inventory can't be read", "The file is missing, is a folder, or may not be read by you. `-i FILE` names another one; `quorate init` writes a starter.";
-    TOO_BIG = 102, "The inventory is too big", "An inventory has at most 1 MiB. A larger file is most likely not an inventory at all.";
-    NOT_UTF8 = 103, "The inventory is not UTF-8", "YAML is read as UTF-8. Convert the file, for example with `iconv -f SHIFT_JIS -t UTF-8`.";
+    TOO_BIG = 102, "The inventory is too big", "An inventory has at most 4 MiB. That is enough for 5,000 roles and 5,000 databases.";
+    NOT_UTF8 = 103, "Text in an unknown character encoding", "quorate reads UTF-8, UTF-16, Shift_JIS (CP932), and EUC-JP that contains kana. A key or value of this file has bytes whose encoding is not certain. Save the file as UTF-8.";
     CHARACTER = 104, "A character that must not stand in an inventory", "Control characters, invisible characters and those that turn the direction of text make a file read otherwise than it looks. Delete them.";
     SYNTAX = 105, "The inventory is not valid YAML", "Most often the indentation is wrong, a colon or a blank behind it is missing, a quote is open, or a tab stands where blanks must. The place is where the reader noticed; the cause may stand some lines above.";
     EMPTY = 106, "The inventory is empty", "The smallest inventory names the cluster, three nodes with addresses, and the VIP.";
     DOCUMENTS = 107, "More than one YAML document", "One inventory describes one cluster. What stands behind a second `---` would be ignored.";
-    ALIAS = 108, "Anchors, aliases and merge keys are not allowed", "An inventory is read line by line by people. What all nodes share is written at the top level (`ssh:`, `vip:`); nodes override it.";
-    TAG = 109, "YAML tags are not allowed", "Each key has one type, which the schema knows; a tag could only contradict it.";
-    TOO_DEEP = 110, "Nested too deep", "No key of an inventory lies deeper than six levels.";
+    ALIAS = 108, "An alias or merge key that cannot be expanded", "An alias (`*name`) needs an anchor (`&name`) earlier in the file, and a merge key (`<<`) takes a mapping or a list of mappings. Top-level keys that begin with `x-` can hold anchors. Quote text that begins with `*` or `&`.";
+    TAG = 109, "An unsupported YAML tag", "YAML reads a value that begins with `!` as a tag. Only the standard tags, such as `!!str`, are supported. Quote text that begins with `!`.";
+    TOO_DEEP = 110, "Too many values or levels of nesting", "A file has at most 24 levels of nesting, 250000 keys and values, and 16 MiB of text after its aliases are expanded.";
     DUPLICATE_KEY = 111, "A key is written twice", "YAML leaves open which of the two counts, and readers differ. Keep one.";
     KEY = 112, "This can't be a key", "Keys are plain words. Braces and brackets at the beginning of a value open a mapping or list in YAML; templates are not replaced in an inventory.";
 
@@ -58,9 +58,9 @@ codes! {
     WRONG_TYPE = 203, "A value of the wrong type", "The key takes another kind of value: a list where a single value stands, a number where text stands, or the like.";
     OUT_OF_RANGE = 204, "A value outside its range", "The limits are those of the program that uses the value, or those below which a cluster can't be kept safe.";
     CHOICE = 205, "Not one of the choices", "The key takes one word of a fixed list.";
-    NAME = 206, "Not a valid name", "Names go into file names, units, URLs and SQL; each kind has an alphabet that is safe in all of these.";
+    NAME = 206, "Not a valid name", "A role or database name has 1 to 63 bytes and no control characters. A node name is a host name of at most 63 characters. Other names are used in file names, units and URLs, and allow fewer characters.";
     ADDRESS = 207, "Not an address", "Write four numbers, such as 192.168.13.45. Names are not resolved: the systems need addresses that don't depend on a resolver.";
-    VERSION = 208, "Not a version", "Write up to three numbers, such as 3.5.16: no `v`, no pre-release.";
+    VERSION = 208, "Not a version", "Write up to three numbers, such as 3.5.16. Pre-releases are not supported.";
     QUANTITY = 209, "Not a size or duration", "Sizes: `512kB`, `16MB`, `2GB` (1024 each) or plain bytes. Durations: `30s`, `15min`, `8h`, `1d` or plain seconds.";
     LITERAL_SECRET = 210, "A secret stands in the inventory", "Inventories are shared and committed, so secrets live elsewhere: in the secrets file, in a file, in the file that an environment variable names, or in what a command prints. A secret that stood in a committed file must be changed.";
     TEXT = 211, "Text that could be misread", "Newlines, leading dashes and the like would be read as something else by a program further down.";
@@ -68,7 +68,7 @@ codes! {
     PATH = 213, "A dangerous path", "Data folders are absolute, without `..`, and folders of their own.";
 
     VOTERS = 301, "The number of nodes is not three or five", "A majority must be able to agree. Two nodes survive no loss, four survive no more than three do, and beyond five each commit of the DCS waits for more machines.";
-    DUPLICATE_NAME = 302, "Two nodes have the same name", "Every component knows its member by that name.";
+    DUPLICATE_NAME = 302, "Two nodes have the same name", "Node names must differ in more than case, `-`, `_` and `.`, because Patroni derives the name of a replication slot from each.";
     DUPLICATE_ADDRESS = 303, "Two nodes have the same address", "Each node is a host of its own.";
     VIP_IS_NODE = 305, "The VIP is a node's own address", "The VIP moves between nodes, so it must be an address that nobody has.";
     SUBNET = 306, "An address lies outside the VIP's subnet", "A VIP moves by ARP, which works within one subnet only.";
@@ -98,12 +98,12 @@ codes! {
     HBA_TRUST = 607, "`trust` lets anyone in", "Whoever reaches the port would be whoever they say they are, the superuser included.";
     HBA_METHOD = 608, "An authentication method that is not offered", "`md5` and `password` are broken or clear text; PostgreSQL 18 warns of md5. Passwords are stored as scram-sha-256.";
     HBA_REPLICATION = 609, "A replication rule for a role that cannot replicate", "quorate writes the replication rules for the nodes. A rule for another client must name roles of `postgresql.roles` that have `replication: yes`.";
-    HBA_LINE = 610, "Not a line of `pg_hba.conf`", "Write `host DATABASE USER ADDRESS METHOD`, or `local DATABASE USER METHOD`.";
+    HBA_LINE = 610, "An invalid pg_hba.conf rule", "Write `host DATABASE USER ADDRESS METHOD [OPTION=VALUE ...]`, or `local DATABASE USER METHOD`. Put a name or value that contains a space or a comma in double quotes. Each option must belong to the rule's method.";
     BUILT_IN_ROLE = 611, "A role that every cluster has", "postgres, replicator, rewind_user and quorate_probe are made by quorate; names with `pg_` belong to PostgreSQL.";
     BUILT_IN_DATABASE = 612, "A database that every cluster has", "postgres, template0 and template1 exist from the start.";
     UNKNOWN_OWNER = 613, "A database's owner is not among the roles", "The owner must exist before the database is created.";
     DUPLICATE_ENTRY = 614, "Written twice", "A role, database or line of the list stands there more than once.";
-    PARAMETER_NAME = 615, "Not the name of a parameter", "Names of parameters are lower-case words; those of extensions have one dot: `pg_stat_statements.max`.";
+    PARAMETER_NAME = 615, "Not the name of a parameter", "A parameter name consists of letters, digits and `_`, in any case. The name of an extension's parameter has one dot: `pg_stat_statements.max`.";
     PARAMETER_VALUE = 616, "Not a value of a parameter", "Each parameter takes one value: on or off, a number within its limits, one of its words, or text without a line break; the table of them is from PostgreSQL itself. Units are written exactly so: B, kB, MB, GB, TB; us, ms, s, min, h, d. Without `postgresql.version` only what no supported version takes is refused.";
     CLUSTER_WIDE = 617, "A parameter that must be equal on all nodes", "Patroni takes it from the cluster's settings alone; a value for one node would have no effect.";
     DURABILITY = 618, "A parameter that gives up what was promised", "Commits that were confirmed could be lost, or a replica could be damaged, whatever `durability` says.";
@@ -111,9 +111,11 @@ codes! {
     ARCHIVE = 620, "Archiving that can't work", "With `archive_mode` on, PostgreSQL keeps every WAL segment until it is archived: without a command the disk fills and the database stops. A command and a library together are refused by PostgreSQL.";
     ARCHIVE_LOCAL = 621, "An archive that does not outlive its host", "An archive is for the day on which the host's disk is lost. A command that copies to a folder of the same host, or does nothing, leaves none on that day. pgBackRest and WAL-G send WAL to other machines. A network share is fine if the command makes sure that it is mounted: `mountpoint -q /mnt/archive && cp %p /mnt/archive/%f`.";
     SERVER_WIDE = 622, "A parameter that no role or database has of its own", "PostgreSQL lets sessions begin only with values that a session can have; all others are the server's.";
-    HBA_REJECT = 623, "A line that shuts all clients out", "Clients come through HAProxy, so with a node's address, and the lines that let them in stand behind those of the inventory. Write lines for those who may come in before it.";
+    HBA_REJECT = 623, "A pg_hba.conf rule that locks out clients of HAProxy", "For a connection through HAProxy, PostgreSQL sees the address of a node. A `reject` rule that covers the nodes therefore applies to all clients of the VIP, even if another rule accepts their own address. Accept them with the address `samenet` before that rule, and restrict client addresses with `haproxy.allow_from`.";
     SLOT = 624, "An invalid replication slot", "A logical slot needs a database and `wal_level: logical`. A physical slot has no database and no plugin. The names of the nodes and names that begin with `quorate_` are reserved. All slots must fit into `max_replication_slots`.";
     HBA_CLIENT_ADDRESS = 625, "A pg_hba.conf rule that does not apply to clients of HAProxy", "For a connection through HAProxy, PostgreSQL sees the address of a node and not that of the client. A rule for a client address therefore applies to direct connections only. Use `haproxy.allow_from` to restrict clients by address.";
+    HBA_UNUSED = 626, "A pg_hba.conf rule that has no effect", "PostgreSQL uses the first rule that matches a connection, and quorate's rules for its own roles come first. A rule also has no effect if it needs something that the cluster does not have, such as TLS, IPv6 or a user name map. This is a warning.";
+    LOCKOUT = 630, "A parameter that would lock out the cluster's own connections", "Patroni, the replicas and quorate connect to the same server as the applications. A very short timeout for the whole server makes their logins and queries fail, and then Patroni cannot apply a corrected value either. A timeout without a unit is in milliseconds. Set a short limit for one role in `postgresql.roles[].parameters`. A value that is short but can work gets a warning.";
 
     SECRET_SOURCE = 701, "A secret with no or several sources", "A secret is read from one place: `file`, `env_file` or `command`.";
     SECRET_COMMAND = 702, "Not a command", "A command is a list of words, run without a shell: `[pass, show, pg/superuser]`.";

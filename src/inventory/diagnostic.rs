@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 pub(super) use super::code::Code;
+use super::secret_lines::SecretLines;
 use super::tree::Span;
 
 /// One finding.
@@ -127,6 +128,7 @@ pub struct Diagnostics {
     file: PathBuf,
     text: String,
     items: Vec<Diagnostic>,
+    secrets: SecretLines,
 }
 
 impl Diagnostics {
@@ -137,7 +139,11 @@ impl Diagnostics {
         let spoilt: BTreeSet<usize> =
             items.iter().filter(|item| item.code == Code::CHARACTER).map(|item| item.primary.span.line).collect();
         items.retain(|item| item.code == Code::CHARACTER || !spoilt.contains(&item.primary.span.line));
-        Self { file: file.to_owned(), text: text.to_owned(), items }
+        let secrets = if items.is_empty() { SecretLines::default() } else { SecretLines::of(text) };
+        for item in &mut items {
+            secrets.censor(item);
+        }
+        Self { file: file.to_owned(), text: text.to_owned(), items, secrets }
     }
 
     /// A finding about the file as a whole, which could not be read.
@@ -148,6 +154,11 @@ impl Diagnostics {
     /// Returns the number of findings. A list of errors has at least one; a list of warnings may be empty.
     pub fn count(&self) -> usize {
         self.items.len()
+    }
+
+    /// Returns the file, as the user named it.
+    pub fn file(&self) -> &Path {
+        &self.file
     }
 
     /// The findings one by one, for machines.
@@ -166,7 +177,7 @@ impl Diagnostics {
 
     /// The text to show: every finding with its lines and carets, then the count. Holds no colour and no control byte.
     pub fn render(&self) -> String {
-        super::render::render(&self.file, &self.text, &self.items)
+        super::render::render(&self.file, &self.text, &self.items, &self.secrets)
     }
 }
 

@@ -8,12 +8,13 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use super::diagnostic::{Code, Diagnostic, Diagnostics};
-use super::encoding::decode;
-use super::secrets_edit::{self, quoted_secret_key};
-use super::secrets_file::{self, Lookup};
-use super::text::LONGEST;
+use super::encoding::{UNDECODED, decode};
+use super::limits::FILE_BYTES;
+use super::secret_error::SecretError;
+use super::secrets_edit;
+use super::secrets_file::{self, Lookup, Malformed};
 use super::tree::Span;
-use crate::cluster::{Cluster, Secret, SecretName, SecretSource, Secrets, Tls};
+use crate::cluster::{Cluster, Secret, SecretName, SecretSource, Secrets, Tls, shell_path};
 
 /// Reads an inventory from a file.
 ///
@@ -52,7 +53,7 @@ pub fn load_former(text: &str, shown: &Path, own: &Cluster) -> Result<Cluster, D
 
 /// The text of a file that the inventory names; certificates and requirements are far below a megabyte.
 fn look(path: &Path) -> Result<Option<String>, String> {
-    let bytes = read_at_most(path, LONGEST as u64).map_err(|error| error.to_string())?;
+    let bytes = read_at_most(path, FILE_BYTES as u64).map_err(|error| error.to_string())?;
     String::from_utf8(bytes).map(Some).map_err(|_| "it is no text".to_owned())
 }
 
@@ -64,13 +65,12 @@ pub fn read_text(path: &Path) -> Result<String, Diagnostics> {
     let unreadable = |code, title: String, help: &str| {
         Diagnostics::unreadable(path, Diagnostic::new(code, Span::START, title).help(help))
     };
-    let bytes = read_at_most(path, LONGEST as u64 + 1).map_err(|error| {
+    let bytes = read_at_most(path, FILE_BYTES as u64 + 1).map_err(|error| {
         let title = format!("the inventory can't be read: {error}");
         unreadable(Code::UNREADABLE, title, "name another file with `-i FILE`, or write a starter with `quorate init`")
     })?;
-    if bytes.len() > LONGEST {
-        let title = format!("the inventory has more than {LONGEST} bytes");
-        return Err(unreadable(Code::TOO_BIG, title, "is this the right file?"));
+    if bytes.len() > FILE_BYTES {
+        return Err(Diagnostics::unreadable(path, super::text::too_large()));
     }
     Ok(decode(&bytes))
 }
@@ -80,102 +80,6 @@ fn read_at_most(path: &Path, most: u64) -> std::io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
     fs::File::open(path)?.take(most).read_to_end(&mut bytes)?;
     Ok(bytes)
-}
-
-/// Why a secret could not be read. No variant holds a secret's value.
-#[derive(Debug, thiserror::Error)]
-pub enum SecretError {
-    /// The operating system gave no random bytes.
-    #[error("the operating system gave no random bytes: {0}")]
-    Random(getrandom::Error),
-    /// A file can't be read.
-    #[error("{} can't be read: {}: {source}", subject(key), file.display())]
-    File {
-        /// The secret's key.
-        key: String,
-        /// The file.
-        file: PathBuf,
-        /// What the operating system said.
-        source: std::io::Error,
-        /// What to do.
-        help: String,
-    },
-    /// Others may read a file that holds secrets.
-    #[error("{} holds secrets and may be read by others (mode {mode:04o})", file.display())]
-    Permissions {
-        /// The file.
-        file: PathBuf,
-        /// Its mode.
-        mode: u32,
-    },
-    /// The secrets file is not a flat list of `key: "value"`.
-    #[error("{}:{line}: {problem}", file.display())]
-    Format {
-        /// The file.
-        file: PathBuf,
-        /// The line.
-        line: usize,
-        /// What is wrong with it, without its text.
-        problem: String,
-    },
-    /// The secrets file lacks secrets.
-    #[error("{} has no {}", file.display(), keys.iter().map(|key| quoted_secret_key(key)).collect::<Vec<_>>().join(", "))]
-    Missing {
-        /// The file.
-        file: PathBuf,
-        /// The keys that it lacks.
-        keys: Vec<String>,
-    },
-    /// An environment variable is not set.
-    #[error("the secret `{key}` is read from the file that ${variable} names, and ${variable} is not set")]
-    Variable {
-        /// The secret's key.
-        key: String,
-        /// The variable.
-        variable: String,
-    },
-    /// A command did not end well.
-    #[error("the command for {} failed: {program}: {problem}", subject(key))]
-    Command {
-        /// The secret's key.
-        key: String,
-        /// The program, without its arguments.
-        program: String,
-        /// How it ended.
-        problem: String,
-    },
-    /// A value is not fit to be a secret.
-    #[error("the secret `{key}` from {origin} {problem}")]
-    Unfit {
-        /// The secret's key.
-        key: String,
-        /// Where it was read from.
-        origin: String,
-        /// Why it is not fit, without its text.
-        problem: &'static str,
-    },
-}
-
-impl SecretError {
-    /// Says what to do next; nobody can where the operating system itself fails.
-    pub fn hint(&self) -> Option<String> {
-        Some(match self {
-            Self::Random(_) => return None,
-            Self::File { help, .. } => help.clone(),
-            Self::Permissions { file, .. } => {
-                format!("`chmod 600 {}`; if others may have read it, make new secrets", file.display())
-            }
-            Self::Format { .. } => "write one secret in a line: `superuser: \"…\"`".to_owned(),
-            Self::Missing { .. } => {
-                "`quorate secrets add` writes random ones; or add them by hand, each as `KEY: \"…\"`".to_owned()
-            }
-            Self::Variable { variable, .. } => format!("export {variable}=PATH"),
-            Self::Command { .. } => "run it by hand and see what it says".to_owned(),
-            Self::Unfit { .. } => {
-                "use printable ASCII characters without blanks; or take it out, and `quorate secrets add` writes a random one".to_owned()
-            }
-        })
-    }
 }
 
 /// Reads every secret that the cluster needs, from where the inventory says.
@@ -215,7 +119,8 @@ pub fn read_secrets_with_warnings(cluster: &Cluster) -> Result<(Secrets, Diagnos
     from_file.retain(|name| lookup.get(&name.key()).is_some() || !unneeded(name));
     let missing: Vec<String> = from_file.iter().map(SecretName::key).filter(|key| lookup.get(key).is_none()).collect();
     if !missing.is_empty() {
-        return Err(SecretError::Missing { file: file.clone(), keys: missing });
+        let unused_line = lookup.unused_keys(cluster).iter().map(|warning| warning.primary.span.line).min();
+        return Err(SecretError::Missing { file, keys: missing, unused_line });
     }
     // It is there only while certificates are replaced.
     let former = SecretName::FormerCertificates;
@@ -235,15 +140,13 @@ pub fn read_secrets_with_warnings(cluster: &Cluster) -> Result<(Secrets, Diagnos
 /// [`SecretError`]: the file cannot be read, or does not have one secret per line.
 pub fn with_new_secrets(path: &Path, keys: &[String]) -> Result<Vec<u8>, SecretError> {
     let bytes = read_bytes("secrets", path, 0o077)?;
-    let format = |(line, problem)| SecretError::Format { file: path.to_owned(), line, problem };
-    let before = Lookup::parse(&decode(&bytes)).map_err(format)?;
+    let before = Lookup::parse(&decode(&bytes)).map_err(|malformed| malformed.in_file(path))?;
     let values = keys.iter().map(|key| Ok((key.clone(), secrets_file::random()?))).collect::<Result<Vec<_>, _>>()?;
     secrets_edit::with_values(&bytes, &before, &values).ok_or_else(|| {
         let line = keys.iter().find_map(|key| before.line_of(key)).unwrap_or(1);
-        format((
-            line,
-            "the file cannot be updated, because it does not have each secret on a line of its own".to_owned(),
-        ))
+        let problem =
+            "the file cannot be updated, because it does not have each secret on a line of its own".to_owned();
+        Malformed { span: Span::point(line, 0), code: Code::SYNTAX, problem }.in_file(path)
     })
 }
 
@@ -261,6 +164,9 @@ pub fn read_sudo_password(cluster: &Cluster) -> Result<Option<Secret>, SecretErr
         _ if cluster.secrets_command.is_empty() && !cluster.secrets_file.exists() => None,
         _ => all_secrets(cluster)?.0.get(&key).map(str::to_owned),
     };
+    if value.as_ref().is_some_and(|value| value.contains(UNDECODED)) {
+        return Err(SecretError::Unfit { key, origin: "its source".to_owned(), problem: "is in an unknown encoding" });
+    }
     // It was chosen for people, and reaches nothing but sudo: one line of anything.
     Ok(value.map(|value| Secret::new(value.lines().next().unwrap_or_default().to_owned())))
 }
@@ -273,13 +179,8 @@ fn all_secrets(cluster: &Cluster) -> Result<(Lookup, PathBuf), SecretError> {
     };
     match Lookup::parse(&text) {
         Ok(lookup) => Ok((lookup, file)),
-        Err((line, problem)) => Err(SecretError::Format { file, line, problem }),
+        Err(malformed) => Err(malformed.in_file(&file)),
     }
-}
-
-/// What a file of secrets holds, in a sentence: one secret, or (key `secrets`) those of the secrets file.
-fn subject(key: &str) -> String {
-    if key == "secrets" { "the secrets file".to_owned() } else { format!("the secret `{key}`") }
 }
 
 /// Reads a file of secrets, unless somebody else may read it too (`others`: the mode bits that must not be set).
@@ -298,9 +199,9 @@ fn read_bytes(key: &str, path: &Path, others: u32) -> Result<Vec<u8>, SecretErro
     if metadata.is_file() && mode & others != 0 {
         return Err(SecretError::Permissions { file: path.to_owned(), mode });
     }
-    let bytes = read_at_most(path, LONGEST as u64 + 1).map_err(wrong)?;
-    if bytes.len() > LONGEST {
-        let message = format!("it is larger than the limit of {} MiB", LONGEST >> 20);
+    let bytes = read_at_most(path, FILE_BYTES as u64 + 1).map_err(wrong)?;
+    if bytes.len() > FILE_BYTES {
+        let message = format!("it is larger than the limit of {} MiB", FILE_BYTES >> 20);
         return Err(wrong(std::io::Error::new(std::io::ErrorKind::FileTooLarge, message)));
     }
     Ok(bytes)
@@ -316,7 +217,7 @@ fn how_to_read(key: &str, path: &Path, why: std::io::ErrorKind) -> String {
         std::io::ErrorKind::NotFound if key == "secrets" => format!(
             "if this cluster runs already, get this file from who installed it: another one would change all its passwords. For a new cluster, make an \
              empty one (`install -m 600 /dev/null {}`) and type `quorate secrets add`. `secrets: {{file: PATH}}` names one elsewhere",
-            path.display()
+            shell_path(path)
         ),
         _ => "the path is relative to the inventory's folder, and leads to a file that can be read".to_owned(),
     }
@@ -342,7 +243,7 @@ fn run(key: &str, words: &[String]) -> Result<String, SecretError> {
     if !output.status.success() {
         return Err(failed(output.status.to_string()));
     }
-    String::from_utf8(output.stdout).map_err(|_| failed("it printed something that is not UTF-8".to_owned()))
+    Ok(decode(&output.stdout).trim_start_matches('\u{feff}').to_owned())
 }
 
 /// Takes a value over, without the one line break at its end that editors and commands leave there.

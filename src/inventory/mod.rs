@@ -13,16 +13,20 @@ mod code;
 mod diagnostic;
 mod encoding;
 mod hba;
+mod limits;
 mod loader;
 mod parameter;
 mod quantity;
 mod render;
 mod rules;
 mod schema;
+mod secret_error;
+mod secret_lines;
 mod secret_words;
 mod secrets_edit;
 mod secrets_file;
 mod starter;
+mod syntax;
 mod text;
 mod tree;
 mod value;
@@ -32,10 +36,11 @@ use std::path::Path;
 pub use code::Code;
 pub use diagnostic::{Diagnostics, Finding};
 pub use loader::{
-    SecretError, load, load_former, load_text, load_with_warnings, read_secrets, read_secrets_with_warnings,
-    read_sudo_password, read_text, with_new_secrets,
+    load, load_former, load_text, load_with_warnings, read_secrets, read_secrets_with_warnings, read_sudo_password,
+    read_text, with_new_secrets,
 };
 pub use schema::{json_schema, reference};
+pub use secret_error::SecretError;
 pub use secrets_edit::quoted_secret_key;
 pub use secrets_file::{keys_of_secrets_file, new_secrets, new_secrets_file, placeholder_secrets};
 pub use starter::{Login, starter};
@@ -54,15 +59,19 @@ pub fn parse(text: &str, file: &Path) -> Result<Cluster, Diagnostics> {
 /// Like [`parse`], with the name to show apart from the path to start relative paths at, and a way to look at files that it
 /// names. Returns the warnings too.
 fn parse_at(text: &str, shown: &Path, file: &Path, look: rules::Look) -> Result<(Cluster, Diagnostics), Diagnostics> {
+    if text.len() > limits::FILE_BYTES {
+        return Err(Diagnostics::unreadable(shown, text::too_large()));
+    }
     let mut problems = Vec::new();
     text::check(text, &mut problems);
-    if text.len() > text::LONGEST {
-        return Err(Diagnostics::new(shown, "", problems));
-    }
     let folder = file.parent().unwrap_or(Path::new("")).to_owned();
     let mut shaper = Shaper { problems, folder, ..Shaper::default() };
-    let root =
-        tree::read(text, &mut shaper.problems).and_then(|tree| shaper.value(&tree, &Kind::Section(INVENTORY), ""));
+    let root = tree::read(text, tree::Anchors::Expand, &mut shaper.problems).and_then(|mut tree| {
+        schema::normalize(&mut tree, &mut shaper.problems);
+        shaper.value(&tree, &Kind::Section(INVENTORY), "")
+    });
+    // After too many errors the rest of the file was skipped, so the rules would report missing values.
+    let root = root.filter(|_| shaper.problems.len() < limits::ERRORS);
     let cluster = root.as_ref().and_then(|root| build::cluster(root, file));
     let Shaper { mut problems, refused, .. } = shaper;
     if let (Some(root), Some(cluster)) = (&root, &cluster) {

@@ -2,7 +2,8 @@
 
 use super::diagnostic::{Code, Diagnostic};
 use super::secret_words::{holds_password, is_secret_parameter};
-use super::text::is_forbidden;
+use super::syntax;
+use super::text::{forbidden_in_value, swallowed_separator};
 use super::tree::{Entry, Node, Span, show};
 use crate::cluster::{Identifier, ParameterValue};
 
@@ -22,16 +23,15 @@ pub(super) fn read(entry: &Entry, path: &str) -> Result<Parameter, Box<Diagnosti
 
 #[expect(clippy::result_large_err, reason = "boxed by the only caller")]
 fn check(entry: &Entry, path: &str) -> Result<Parameter, Diagnostic> {
-    let name = &entry.key;
-    let identifier = Identifier::parameter(name).map_err(|error| {
-        let lower = name.to_ascii_lowercase();
-        let help = if lower != *name && Identifier::parameter(&lower).is_ok() {
-            format!("write {lower}: names of parameters are in lower case here")
-        } else {
-            "write the name as `SHOW ALL` lists it, such as work_mem or pg_stat_statements.max".to_owned()
-        };
-        let title = format!("`{}` is not the name of a parameter: {error}", show(name));
-        Diagnostic::new(Code::PARAMETER_NAME, entry.key_span, title).help(help)
+    // PostgreSQL ignores case in the names of parameters.
+    let name = &entry.key.to_ascii_lowercase();
+    let identifier = Identifier::parameter(name).map_err(|error| match syntax::as_yaml(name) {
+        Some(yaml) => syntax::assignment(entry.key_span, yaml),
+        None => {
+            let title = format!("`{}` is not the name of a parameter: {error}", show(&entry.key));
+            Diagnostic::new(Code::PARAMETER_NAME, entry.key_span, title)
+                .help("write the name as `SHOW ALL` lists it, such as work_mem or pg_stat_statements.max")
+        }
     })?;
     let span = entry.value.span;
     if entry.value.is_empty() {
@@ -42,7 +42,9 @@ fn check(entry: &Entry, path: &str) -> Result<Parameter, Diagnostic> {
         let title = format!("`{path}` takes one value, not {}", entry.value.kind());
         return Err(Diagnostic::new(Code::PARAMETER_VALUE, span, title)
             .why("a parameter that takes several takes them as one text, with commas")
-            .help("write them in one line: 'pg_stat_statements, auto_explain'"));
+            .help(
+                "write them in one line: 'pg_stat_statements, auto_explain'; quote a value that begins with `[` or `{`",
+            ));
     };
     if is_secret_parameter(name) || holds_password(text) {
         return Err(Diagnostic::new(
@@ -54,10 +56,15 @@ fn check(entry: &Entry, path: &str) -> Result<Parameter, Diagnostic> {
         .why("inventories are shared and committed, and every login role can read parameters")
         .help("keep it in a file that only postgres may read, such as a pgpass or service file, and name that file"));
     }
-    if let Some(bad) = text.chars().find(|&c| c == '\n' || c == '\r' || is_forbidden(c)) {
+    if let Some(bad) = forbidden_in_value(text) {
         return Err(Diagnostic::new(Code::PARAMETER_VALUE, span, format!("the value of `{path}` holds {bad:?}"))
             .why("postgresql.conf keeps one parameter in one line; what follows would be read as another one")
             .help("write it in one line; a long command goes into a script on the hosts"));
+    }
+    if let Some(why) = swallowed_separator(text).filter(|_| *plain) {
+        return Err(Diagnostic::new(Code::PARAMETER_VALUE, span, format!("the value of `{path}` is `{}`", show(text)))
+            .why(why)
+            .help("write an ASCII space and `#`; if the character belongs to the value, quote the value"));
     }
     let value = super::rules::plain(name, text).unwrap_or_else(|| value(text, *plain));
     Ok(Parameter { name: identifier, name_span: entry.key_span, value, span })

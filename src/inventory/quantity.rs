@@ -18,13 +18,24 @@ const SECOND: i64 = 1_000_000;
 pub(super) fn bytes(text: &str) -> Result<i64, Wrong> {
     let (number, unit) = split(text)?;
     let lower = unit.to_ascii_lowercase().replace("ib", "b");
-    let factor = SIZES.iter().find(|(name, _)| name.to_ascii_lowercase() == lower).map(|(_, factor)| *factor);
+    let is_unit = |name: &str| [lower.clone(), format!("{lower}b")].contains(&name.to_ascii_lowercase());
+    let factor = SIZES.iter().find(|(name, _)| is_unit(name)).map(|(_, factor)| *factor);
     scaled(text, number, unit, factor, "sizes end in kB, MB, GB or TB")
 }
 
 /// A duration in seconds.
 pub(super) fn seconds(text: &str) -> Result<i64, Wrong> {
     let (number, unit) = split(text)?;
+    let lower = unit.to_ascii_lowercase();
+    let unit = match lower.as_str() {
+        "sec" | "secs" | "second" | "seconds" => "s",
+        "mins" | "minute" | "minutes" => "min",
+        "hr" | "hrs" | "hour" | "hours" => "h",
+        "day" | "days" => "d",
+        "w" | "week" | "weeks" => return scaled(text, number, unit, Some(7 * 86_400), ""),
+        "ms" if number % 1000 == 0 => return Ok(number / 1000),
+        other => other,
+    };
     if unit == "ms" {
         let help = "write whole seconds".to_owned();
         return Err(Wrong { reason: "milliseconds are too fine for it".to_owned(), help });
@@ -37,8 +48,8 @@ pub(super) fn seconds(text: &str) -> Result<i64, Wrong> {
     scaled(text, number, unit, factor, "durations end in s, min, h or d")
 }
 
-/// A whole number, written without quotes.
-pub(super) fn integer(text: &str, plain: bool) -> Result<i64, Wrong> {
+/// A whole number.
+pub(super) fn integer(text: &str) -> Result<i64, Wrong> {
     let digits = text.strip_prefix('-').unwrap_or(text);
     let wrong = |reason: &str| Err(Wrong { reason: reason.to_owned(), help: String::new() });
     if digits.is_empty() || !digits.bytes().all(|byte| byte.is_ascii_digit()) {
@@ -46,9 +57,6 @@ pub(super) fn integer(text: &str, plain: bool) -> Result<i64, Wrong> {
     }
     if digits.len() > 1 && digits.starts_with('0') {
         return wrong("it begins with 0, which some readers of YAML take for octal");
-    }
-    if !plain {
-        return wrong("it stands in quotes");
     }
     text.parse().or_else(|_| wrong("it has too many digits"))
 }
@@ -124,11 +132,10 @@ mod tests {
 
     #[test]
     fn integers_are_plain_digits() {
-        assert_eq!(integer("5432", true), Ok(5432));
-        assert_eq!(integer("-1", true), Ok(-1));
+        assert_eq!(integer("5432"), Ok(5432));
+        assert_eq!(integer("-1"), Ok(-1));
         for bad in ["0755", "1_000", "0x1f", "1e3", "", "-", "99999999999999999999"] {
-            assert!(integer(bad, true).is_err(), "{bad:?} was accepted");
+            assert!(integer(bad).is_err(), "{bad:?} was accepted");
         }
-        assert!(integer("5432", false).is_err());
     }
 }

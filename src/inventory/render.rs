@@ -8,6 +8,7 @@ use std::path::Path;
 use unicode_width::UnicodeWidthChar;
 
 use super::diagnostic::{Diagnostic, Label};
+use super::secret_lines::SecretLines;
 use super::tree::Span;
 
 /// Columns of a source line that are shown.
@@ -18,8 +19,8 @@ const LONGEST: usize = 2000;
 const MOST: usize = 200;
 
 /// Renders all findings.
-pub(super) fn render(file: &Path, text: &str, items: &[Diagnostic]) -> String {
-    let mut lines = lines_of(text, items);
+pub(super) fn render(file: &Path, text: &str, items: &[Diagnostic], secrets: &SecretLines) -> String {
+    let mut lines = lines_of(text, items, secrets);
     for span in items.iter().filter_map(|item| item.hidden) {
         hide(&mut lines, span);
     }
@@ -37,7 +38,7 @@ pub(super) fn render(file: &Path, text: &str, items: &[Diagnostic]) -> String {
 }
 
 /// The lines that findings point to, by number, as YAML counts them; without what seems to be a password.
-fn lines_of(text: &str, items: &[Diagnostic]) -> BTreeMap<usize, String> {
+fn lines_of(text: &str, items: &[Diagnostic], secrets: &SecretLines) -> BTreeMap<usize, String> {
     let labels = items.iter().take(MOST).flat_map(|item| item.others.iter().chain([&item.primary]));
     let wanted: BTreeSet<usize> = labels.map(|label| label.span.line).collect();
     if text.is_empty() {
@@ -47,7 +48,7 @@ fn lines_of(text: &str, items: &[Diagnostic]) -> BTreeMap<usize, String> {
     text.split('\n')
         .zip(1..)
         .filter(|(_, number)| wanted.contains(number))
-        .map(|(line, number)| (number, super::secret_words::mask(&line.chars().take(LONGEST).collect::<String>())))
+        .map(|(line, number)| (number, secrets.mask(number, &line.chars().take(LONGEST).collect::<String>())))
         .collect()
 }
 

@@ -6,10 +6,10 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 
 use super::diagnostic::{Code, Diagnostic};
-use super::loader::SecretError;
 use super::schema::closest;
+use super::secret_error::SecretError;
 use super::secrets_edit::quoted_secret_key;
-use super::tree::{self, Node, Span, show};
+use super::tree::{self, Anchors, Node, Span, show};
 use crate::cluster::{Cluster, Repository, Secret, SecretName, SecretSource, Secrets};
 
 /// The text of a new secrets file with 256 random bits for each name. Write it with mode 0600.
@@ -103,30 +103,64 @@ pub(super) fn unfit(key: &str, value: &str) -> Option<&'static str> {
         .then_some("holds a blank, a control character or a letter outside ASCII")
 }
 
+/// Why a secrets file cannot be read. It contains no text from the file: an unquoted password can end up in any key, tag or anchor.
+#[derive(Debug)]
+pub(super) struct Malformed {
+    pub(super) span: Span,
+    pub(super) code: Code,
+    pub(super) problem: String,
+}
+
+impl Malformed {
+    fn of(found: &Diagnostic) -> Self {
+        let problem = match found.code {
+            Code::TAG => "YAML reads a value that begins with `!` as a tag".to_owned(),
+            Code::ALIAS => "YAML reads a value that begins with `&` or `*` as an anchor or alias".to_owned(),
+            Code::DUPLICATE_KEY => {
+                format!("this key is already in line {}", found.others.first().map_or(1, |first| first.span.line))
+            }
+            // These titles are fixed texts.
+            Code::NOT_UTF8 | Code::TOO_DEEP | Code::DOCUMENTS => found.title.clone(),
+            _ => "this line is not valid YAML of the form `key: value`".to_owned(),
+        };
+        Self { span: found.primary.span, code: found.code, problem }
+    }
+}
+
 /// A secrets file, read.
 pub(super) struct Lookup(BTreeMap<String, (String, Span)>);
 
 impl Lookup {
-    /// Reads the text. The error is a line and a problem; neither holds a value.
-    pub(super) fn parse(text: &str) -> Result<Self, (usize, String)> {
-        if text.trim().is_empty() {
-            return Ok(Self(BTreeMap::new()));
-        }
+    /// Reads the text of a secrets file. It may be empty.
+    pub(super) fn parse(text: &str) -> Result<Self, Malformed> {
         let mut problems = Vec::new();
-        let tree = tree::read(text, &mut problems);
-        if let Some(problem) = problems.first() {
-            // The title of a finding may quote a key, never a value; a key of this file is no secret.
-            return Err((problem.primary.span.line, problem.title.replace("inventory", "secrets file")));
+        let tree = tree::read(text, Anchors::Refuse, &mut problems);
+        if let Some(problem) = problems.iter().find(|problem| problem.code != Code::EMPTY) {
+            return Err(Malformed::of(problem));
         }
-        let Some(tree::Tree { node: Node::Map(entries), .. }) = tree else {
-            return Err((1, "this is not a list of secrets".to_owned()));
+        let malformed = |span, code, problem: &str| Err(Malformed { span, code, problem: problem.to_owned() });
+        let entries = match tree {
+            None => Vec::new(),
+            Some(tree::Tree { node: Node::Map(entries), .. }) => entries,
+            Some(other) => {
+                return malformed(other.span, Code::WRONG_TYPE, "this line does not have the form `key: value`");
+            }
         };
+        let lines: Vec<&str> = text.lines().collect();
         let mut values = BTreeMap::new();
         for entry in entries {
-            let Node::Scalar { text, .. } = entry.value.node else {
-                return Err((entry.key_span.line, "a secret is one value, not a list or a mapping".to_owned()));
+            let (span, is_empty) = (entry.key_span, entry.value.text() == Some(""));
+            let Node::Scalar { text, plain } = entry.value.node else {
+                return malformed(span, Code::WRONG_TYPE, "YAML reads this value as a list or a mapping");
             };
-            values.insert(entry.key, (text, entry.key_span));
+            let line = lines.get(span.line.saturating_sub(1)).copied().unwrap_or_default();
+            if is_empty && line.split_once(": #").is_some_and(|(_, rest)| rest.starts_with(|c| c != ' ')) {
+                return malformed(span, Code::NO_VALUE, "YAML reads a value that begins with `#` as a comment");
+            }
+            if let Some(problem) = super::text::swallowed_separator(&text).filter(|_| plain) {
+                return malformed(span, Code::TEXT, &problem);
+            }
+            values.insert(entry.key, (text, span));
         }
         Ok(Self(values))
     }

@@ -27,13 +27,17 @@ tls: require
 #   version: 17
 #   parameters:
 #     work_mem: 16MB
-#   hba:
-#     - host app app 10.0.0.0/8 scram-sha-256
+#   hba:                   # through the VIP, PostgreSQL sees a node's address (samenet), not the client's
+#     - host app app samenet scram-sha-256
+#     - host app all all reject
 #   roles:
 #     - name: app          # its password: role_app in the secrets file
 #   databases:
 #     - name: app
 #       owner: app
+
+# haproxy:
+#   allow_from: [10.0.0.0/8]   # client addresses that may connect; all if left out
 
 # keepalived:
 #   router_id: 51          # unique on the network; the VIP's last byte if left out

@@ -1,10 +1,9 @@
 //! Characters that may not stand in an inventory at all, and the check of a whole text before YAML sees it.
 
 use super::diagnostic::{Code, Diagnostic};
+use super::limits::FILE_BYTES;
 use super::tree::Span;
 
-/// The longest inventory, in bytes.
-pub(super) const LONGEST: usize = 1 << 20;
 /// Characters that are reported one by one.
 const MOST: usize = 20;
 
@@ -16,26 +15,72 @@ pub(super) fn is_forbidden(c: char) -> bool {
             | '\u{2060}'..='\u{206f}' | '\u{feff}' | '\u{fff9}'..='\u{fffb}' | '\u{e0000}'..='\u{e007f}')
 }
 
+/// Returns each character of a text, and whether it is forbidden there. The invisible characters inside an emoji are allowed.
+fn characters(text: &str) -> impl Iterator<Item = (char, bool)> {
+    let is_emoji = |c: char| matches!(c, '\u{2190}'..='\u{2bff}' | '\u{fe0f}' | '\u{1f000}'..='\u{1faff}');
+    let (mut before, mut in_flag) = (' ', false);
+    text.chars().zip(text.chars().skip(1).chain([' '])).map(move |(c, after)| {
+        // A regional flag is a black flag followed by tag characters.
+        in_flag = (in_flag || before == '\u{1f3f4}') && matches!(c, '\u{e0020}'..='\u{e007f}');
+        let joins = c == '\u{200d}' && is_emoji(before) && is_emoji(after);
+        before = c;
+        (c, is_forbidden(c) && !joins && !in_flag)
+    })
+}
+
+/// Returns the first character of a value that is a line break or is forbidden.
+pub(super) fn forbidden_in_value(text: &str) -> Option<char> {
+    characters(text).find(|&(c, forbidden)| forbidden || c == '\n' || c == '\r').map(|(c, _)| c)
+}
+
+/// Returns the ASCII form of a full-width character or of a space outside ASCII.
+pub(super) fn narrow(c: char) -> Option<char> {
+    match c {
+        '\u{ff01}'..='\u{ff5e}' => char::from_u32(u32::from(c) - 0xfee0),
+        '−' => Some('-'),
+        _ => (c.is_whitespace() && !c.is_ascii()).then_some(' '),
+    }
+}
+
+/// Explains a character that looks like a separator to a reader, but that YAML has made part of an unquoted value.
+pub(super) fn swallowed_separator(text: &str) -> Option<String> {
+    let is_wide_space = |c: &char| narrow(*c) == Some(' ');
+    let mut pairs = text.chars().zip(text.chars().skip(1));
+    if pairs.clone().any(|pair| pair == (' ', '＃')) {
+        return Some("a full-width `＃` (U+FF03) does not begin a comment in YAML".to_owned());
+    }
+    let before_comment = pairs.find(|(c, next)| is_wide_space(c) && matches!(next, '#' | '＃')).map(|(c, _)| c);
+    let space =
+        [before_comment, text.chars().next(), text.chars().next_back()].into_iter().flatten().find(is_wide_space)?;
+    let name = if space == '\u{3000}' { "a full-width space" } else { "a non-ASCII space" };
+    Some(format!(
+        "{name} (U+{:04X}) is not a space in YAML: it belongs to the value, and so does a `#` after it",
+        u32::from(space)
+    ))
+}
+
+/// Returns the error for a file that is too large.
+pub(super) fn too_large() -> Diagnostic {
+    Diagnostic::new(
+        Code::TOO_BIG,
+        Span::START,
+        format!("the inventory is larger than the limit of {} MiB", FILE_BYTES >> 20),
+    )
+    .help("check that this is the right file; docs/reference/inventory.md lists the limits")
+}
+
 /// Reports every forbidden character; a byte order mark at the very beginning is allowed.
 pub(super) fn check(text: &str, problems: &mut Vec<Diagnostic>) {
-    if text.len() > LONGEST {
-        problems.push(
-            Diagnostic::new(Code::TOO_BIG, Span::START, format!("the inventory has {} bytes", text.len()))
-                .why(format!("an inventory has at most {LONGEST} bytes; a cluster of five nodes needs about 4000"))
-                .help("is this the right file?"),
-        );
-        return;
-    }
     let text = text.strip_prefix('\u{feff}').unwrap_or(text);
     let (mut line, mut column) = (1, 0);
     let mut before = ' ';
     let mut found = 0;
-    for c in text.chars() {
+    for (c, forbidden) in characters(text) {
         if c == '\n' && before == '\r' {
             before = c;
             continue;
         }
-        if is_forbidden(c) && found < MOST {
+        if forbidden && found < MOST {
             found += 1;
             problems.push(
                 Diagnostic::new(

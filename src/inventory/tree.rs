@@ -1,18 +1,14 @@
 //! YAML text to a tree in which every value knows its place. The only file that knows the YAML parser.
 //!
-//! An inventory holds plain values: mappings, lists and scalars. What YAML has beyond them (anchors, aliases, merge keys,
-//! tags, several documents) is refused here, so that no text can grow beyond its own size and a line means what it shows.
+//! Aliases and merge keys are expanded here, within [`limits`]. An error in an aliased list or mapping points at its anchor.
 
 use std::collections::BTreeMap;
 
-use saphyr_parser::{Event, Marker, Parser, ScalarStyle, Span as YamlSpan};
+use saphyr_parser::{Event, Parser, ScalarStyle, Span as YamlSpan, Tag};
 
 use super::diagnostic::{Code, Diagnostic};
-
-/// Levels of nesting that an inventory may have; the deepest key of the schema is at 6.
-const MAX_DEPTH: usize = 24;
-/// Values that an inventory may have.
-const MAX_VALUES: usize = 10_000;
+use super::encoding::UNDECODED;
+use super::limits;
 
 /// A place in the text. Lines count from 1, columns (in characters) from 0.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
@@ -88,6 +84,28 @@ impl Tree {
         matches!(&self.node, Node::Scalar { text, plain: true } if matches!(text.as_str(), "" | "~" | "null" | "Null" | "NULL"))
     }
 
+    /// Returns the text of a scalar.
+    pub(super) fn text(&self) -> Option<&str> {
+        match &self.node {
+            Node::Scalar { text, .. } => Some(text),
+            _ => None,
+        }
+    }
+
+    /// Returns the number of values in it, the bytes of their text, and its depth.
+    fn size(&self) -> (usize, usize, usize) {
+        let add = |sum: (usize, usize, usize), one: (usize, usize, usize)| {
+            (sum.0 + one.0, sum.1 + one.1, sum.2.max(one.2 + 1))
+        };
+        match &self.node {
+            Node::Scalar { text, .. } => (1, text.len(), 0),
+            Node::List(items) => items.iter().map(Self::size).fold((1, 0, 1), add),
+            Node::Map(entries) => {
+                entries.iter().flat_map(|entry| [(1, entry.key.len(), 0), entry.value.size()]).fold((1, 0, 1), add)
+            }
+        }
+    }
+
     /// From its beginning to the end of the last value in it.
     pub(super) fn extent(&self) -> Span {
         let last = match &self.node {
@@ -110,6 +128,15 @@ impl Tree {
     }
 }
 
+/// Whether a file may use anchors and aliases.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Anchors {
+    /// They are expanded.
+    Expand,
+    /// They are errors. In a secrets file, a value that begins with `&` or `*` is an unquoted password.
+    Refuse,
+}
+
 /// An open mapping or list while events come in.
 enum Frame {
     List(Vec<Tree>, Span),
@@ -117,150 +144,214 @@ enum Frame {
 }
 
 /// A mapping whose end has not come yet.
+#[derive(Default)]
 struct OpenMap {
     entries: Vec<Entry>,
     span: Span,
     /// A key that waits for its value.
-    key: Option<(String, Span)>,
+    key: Option<Key>,
     /// Where each key stood first.
     seen: BTreeMap<String, Span>,
+    /// The entries of its merge keys, in order of precedence.
+    merged: Vec<Entry>,
 }
 
-/// Reads `text`. The tree is there unless the text is no YAML at all or is refused as a whole.
-pub(super) fn read(text: &str, problems: &mut Vec<Diagnostic>) -> Option<Tree> {
-    let mut reader = Reader { stack: Vec::new(), root: None, documents: 0, values: 0, problems };
-    let mut parser = Parser::new_from_str(text.strip_prefix('\u{feff}').unwrap_or(text));
+enum Key {
+    Named(String, Span),
+    Merge,
+}
+
+/// Reads `text`. Returns `None` if it is empty, is not YAML, or exceeds a limit.
+pub(super) fn read(text: &str, anchors: Anchors, problems: &mut Vec<Diagnostic>) -> Option<Tree> {
+    let text = text.strip_prefix('\u{feff}').unwrap_or(text);
+    let anchored = (anchors == Anchors::Expand).then(BTreeMap::new);
+    let mut reader =
+        Reader { stack: Vec::new(), root: None, document: Span::START, anchored, values: 0, bytes: 0, problems };
+    let mut parser = Parser::new_from_str(text);
     while let Some(event) = parser.next_event() {
-        match event {
-            Ok((event, span)) => reader.event(event, Span::from_yaml(span))?,
+        let result = match event {
+            Ok((event, span)) => reader.event(event, Span::from_yaml(span)),
             Err(error) => {
-                problems.push(syntax(text, *error.marker(), error.info()));
-                return None;
+                let span = Span::point(error.marker().line().max(1), error.marker().col());
+                Err(Box::new(super::syntax::explain(text, span, error.info())))
             }
+        };
+        if let Err(problem) = result {
+            problems.push(*problem);
+            return None;
+        }
+        if reader.problems.len() >= limits::ERRORS {
+            return None;
         }
     }
-    let Reader { root, .. } = reader;
-    if let Some(root) = root.filter(|root| !root.is_empty()) {
-        return Some(root);
+    if reader.root.is_none() {
+        reader.problems.push(
+            Diagnostic::new(Code::EMPTY, Span::START, "the inventory is empty")
+                .help("write at least `cluster`, `nodes` and `vip`; `quorate init` makes a starter"),
+        );
     }
-    problems.push(
-        Diagnostic::new(Code::EMPTY, Span::START, "the inventory is empty")
-            .help("write at least `cluster`, `nodes` and `vip`; `quorate init` makes a starter"),
-    );
-    None
+    reader.root
 }
 
 struct Reader<'a> {
-    stack: Vec<Frame>,
+    /// The open lists and mappings, each with the id of its anchor. The id 0 means that it has none.
+    stack: Vec<(Frame, usize)>,
     root: Option<Tree>,
-    documents: usize,
+    /// Where the current document begins.
+    document: Span,
+    /// The values of the anchors by id. `None` if anchors are refused.
+    anchored: Option<BTreeMap<usize, Tree>>,
     values: usize,
+    bytes: usize,
     problems: &'a mut Vec<Diagnostic>,
 }
 
+/// An error after which the rest of the file is not read.
+type Fatal = Box<Diagnostic>;
+
 impl Reader<'_> {
-    /// Takes one event; `None` ends the reading after a refusal.
-    fn event(&mut self, event: Event<'_>, span: Span) -> Option<()> {
-        let (anchor, tag) = match &event {
-            Event::Scalar(_, _, anchor, tag) | Event::SequenceStart(anchor, tag) | Event::MappingStart(anchor, tag) => {
-                (*anchor != 0, tag.as_ref().map(ToString::to_string))
-            }
-            Event::Alias(_) => (true, None),
-            _ => (false, None),
-        };
-        if anchor {
-            return self.refuse(
-                Diagnostic::new(Code::ALIAS, span, "anchors and aliases are not allowed in an inventory")
-                    .why("a value that is written elsewhere can't be judged by reading this line, and aliases can grow without bound")
-                    .help("write the value out; what all nodes share goes to the top level, such as `ssh:`"),
-            );
-        }
-        if let Some(tag) = tag {
-            self.problems.push(
-                Diagnostic::new(Code::TAG, span, format!("the YAML tag {tag:?} is not allowed in an inventory"))
-                    .why("each key has one type, which the schema knows")
-                    .help("remove the tag"),
-            );
-        }
-        self.values += 1;
-        if self.values > MAX_VALUES || self.stack.len() > MAX_DEPTH {
-            return self.refuse(
-                Diagnostic::new(Code::TOO_DEEP, span, "this is nested too deep, or holds too many values")
-                    .why(format!("an inventory has at most {MAX_DEPTH} levels and {MAX_VALUES} values"))
-                    .help("is this file an inventory? `quorate init` shows what one looks like"),
-            );
-        }
+    fn event(&mut self, event: Event<'_>, span: Span) -> Result<(), Fatal> {
         match event {
-            Event::DocumentStart(_) => {
-                self.documents += 1;
-                if self.documents > 1 {
-                    return self.refuse(
-                        Diagnostic::new(Code::DOCUMENTS, span, "a second YAML document begins here")
-                            .why("one inventory describes one cluster; what stands behind `---` would be ignored")
-                            .help("move it to a file of its own"),
-                    );
-                }
-            }
-            Event::Scalar(text, style, _, _) => {
-                if text.contains(super::encoding::UNDECODED) {
-                    return self.refuse(
+            Event::DocumentStart(_) => self.document = span,
+            Event::Alias(anchor) => self.alias(anchor, span)?,
+            Event::Scalar(text, style, anchor, tag) => {
+                if text.contains(UNDECODED) {
+                    return Err(Box::new(
                         Diagnostic::new(Code::NOT_UTF8, span, "this text is in an unknown character encoding")
                             .why("the file is not clearly UTF-8, UTF-16, Shift_JIS or EUC-JP, or it mixes encodings")
                             .help("save the file as UTF-8, in your editor or with `iconv -f ENCODING -t UTF-8`"),
-                    );
+                    ));
                 }
-                let node = Node::Scalar { text: text.into_owned(), plain: style == ScalarStyle::Plain };
-                self.value(Tree { node, span });
+                self.begin(anchor, tag.as_deref(), text.len(), span)?;
+                let plain = style == ScalarStyle::Plain && tag.is_none_or(|tag| tag.suffix != "str");
+                self.finish(Tree { node: Node::Scalar { text: text.into_owned(), plain }, span }, anchor)?;
             }
-            Event::SequenceStart(..) => self.stack.push(Frame::List(Vec::new(), span)),
-            Event::MappingStart(..) => {
-                self.stack.push(Frame::Map(OpenMap { entries: Vec::new(), span, key: None, seen: BTreeMap::new() }));
+            Event::SequenceStart(anchor, tag) => {
+                self.begin(anchor, tag.as_deref(), 0, span)?;
+                self.stack.push((Frame::List(Vec::new(), span), anchor));
+            }
+            Event::MappingStart(anchor, tag) => {
+                self.begin(anchor, tag.as_deref(), 0, span)?;
+                self.stack.push((Frame::Map(OpenMap { span, ..OpenMap::default() }), anchor));
             }
             Event::SequenceEnd | Event::MappingEnd => match self.stack.pop() {
-                Some(Frame::List(items, span)) => self.value(Tree { node: Node::List(items), span }),
-                Some(Frame::Map(map)) => self.value(Tree { node: Node::Map(map.entries), span: map.span }),
+                Some((Frame::List(items, span), anchor)) => {
+                    self.finish(Tree { node: Node::List(items), span }, anchor)?
+                }
+                Some((Frame::Map(OpenMap { mut entries, span, mut seen, merged, .. }), anchor)) => {
+                    entries
+                        .extend(merged.into_iter().filter(|one| seen.insert(one.key.clone(), one.key_span).is_none()));
+                    self.finish(Tree { node: Node::Map(entries), span }, anchor)?;
+                }
                 None => {}
             },
             _ => {}
         }
-        Some(())
+        Ok(())
     }
 
-    fn refuse(&mut self, problem: Diagnostic) -> Option<()> {
-        self.problems.push(problem);
-        None
+    /// Checks the anchor and the tag of a new value, and counts it.
+    fn begin(&mut self, anchor: usize, tag: Option<&Tag>, bytes: usize, span: Span) -> Result<(), Fatal> {
+        if anchor != 0 && self.anchored.is_none() {
+            return Err(Box::new(Diagnostic::new(Code::ALIAS, span, "anchors are not allowed in this file")));
+        }
+        let is_standard = |tag: &Tag| {
+            tag.handle == "tag:yaml.org,2002:" && ["str", "int", "float", "bool", "seq", "map"].contains(&&*tag.suffix)
+        };
+        // The tag is not shown: it may be an unquoted password.
+        if tag.is_some_and(|tag| !is_standard(tag)) {
+            return Err(Box::new(
+                Diagnostic::new(Code::TAG, span, "this YAML tag is not supported")
+                    .why("YAML reads a value that begins with `!` as a tag")
+                    .help("remove the tag; if the `!` is part of the text, quote the value"),
+            ));
+        }
+        self.count((1, bytes, 0), span)
     }
 
-    /// Puts a finished value where it belongs.
-    fn value(&mut self, value: Tree) {
+    fn count(&mut self, (values, bytes, depth): (usize, usize, usize), span: Span) -> Result<(), Fatal> {
+        self.values += values;
+        self.bytes += bytes;
+        let title = if self.stack.len() + depth > limits::DEPTH {
+            format!("the file has more than {} levels of nesting", limits::DEPTH)
+        } else if self.values > limits::VALUES {
+            format!("the file has more than {} keys and values", limits::VALUES)
+        } else if self.bytes > limits::EXPANDED_BYTES {
+            format!("the aliases expand to more than {} MiB of text", limits::EXPANDED_BYTES >> 20)
+        } else {
+            return Ok(());
+        };
+        Err(Box::new(
+            Diagnostic::new(Code::TOO_DEEP, span, title)
+                .why("an alias counts as a copy of its anchor's value")
+                .help("make the file smaller; docs/reference/inventory.md lists the limits"),
+        ))
+    }
+
+    fn alias(&mut self, anchor: usize, span: Span) -> Result<(), Fatal> {
+        let Some(value) = self.anchored.as_ref().and_then(|anchored| anchored.get(&anchor)) else {
+            let title = "this alias is inside the value that it refers to";
+            return Err(Box::new(Diagnostic::new(Code::ALIAS, span, title).help("move the alias out of that value")));
+        };
+        let node = value.node.clone();
+        self.count(value.size(), span)?;
+        self.finish(Tree { node, span }, 0)
+    }
+
+    /// Adds a complete value to its parent.
+    fn finish(&mut self, value: Tree, anchor: usize) -> Result<(), Fatal> {
+        if let Some(anchored) = self.anchored.as_mut().filter(|_| anchor != 0) {
+            anchored.insert(anchor, value.clone());
+        }
         match self.stack.last_mut() {
-            None => self.root = Some(value),
-            Some(Frame::List(items, _)) => items.push(value),
-            Some(Frame::Map(map)) => match map.key.take() {
+            None if value.is_empty() => {}
+            None if self.root.is_none() => self.root = Some(value),
+            None => {
+                return Err(Box::new(
+                    Diagnostic::new(Code::DOCUMENTS, self.document, "a second YAML document begins here")
+                        .why("one inventory describes one cluster; what stands behind `---` would be ignored")
+                        .help("move it to a file of its own"),
+                ));
+            }
+            Some((Frame::List(items, _), _)) => items.push(value),
+            Some((Frame::Map(map), _)) => match map.key.take() {
                 None => map.key = Some(key(value, self.problems)),
-                Some((key, key_span)) => entry(map, Entry { key, key_span, value }, self.problems),
+                Some(Key::Merge) => merge(map, value, self.problems),
+                Some(Key::Named(key, key_span)) => entry(map, Entry { key, key_span, value }, self.problems),
             },
         }
+        Ok(())
     }
 }
 
 /// A mapping's key, which must be one plain word.
-fn key(value: Tree, problems: &mut Vec<Diagnostic>) -> (String, Span) {
-    let span = value.span;
+fn key(value: Tree, problems: &mut Vec<Diagnostic>) -> Key {
     match value.node {
-        Node::Scalar { text, .. } if text == "<<" => problems.push(
-            Diagnostic::new(Code::ALIAS, span, "merge keys are not allowed in an inventory")
-                .why("a value that is written elsewhere can't be judged by reading this line")
-                .help("write the values out; what all nodes share goes to the top level, such as `ssh:`"),
-        ),
-        Node::Scalar { text, .. } => return (text, span),
-        Node::List(_) | Node::Map(_) => problems.push(
-            Diagnostic::new(Code::KEY, span, "a key must be a word, not a list or a mapping")
-                .why("braces open a mapping in YAML: `{{ name }}` is no template here, nothing is replaced in an inventory")
-                .help("write the value itself, in quotes if it begins with a brace"),
-        ),
+        Node::Scalar { text, plain: true } if text == "<<" => Key::Merge,
+        Node::Scalar { text, .. } => Key::Named(text, value.span),
+        Node::List(_) | Node::Map(_) => {
+            problems.push(
+                Diagnostic::new(Code::KEY, value.span, "a key must be a word, not a list or a mapping")
+                    .why("braces open a mapping in YAML: `{{ name }}` is no template here, nothing is replaced in an inventory")
+                    .help("write the value itself, in quotes if it begins with a brace"),
+            );
+            Key::Named(String::new(), value.span)
+        }
     }
-    (String::new(), span)
+}
+
+/// Collects the entries of a merge key, whose value is a mapping or a list of mappings.
+fn merge(map: &mut OpenMap, value: Tree, problems: &mut Vec<Diagnostic>) {
+    for source in if let Node::List(items) = value.node { items } else { vec![value] } {
+        let kind = source.kind();
+        match source.node {
+            Node::Map(entries) => map.merged.extend(entries),
+            _ => problems.push(
+                Diagnostic::new(Code::ALIAS, source.span, format!("the merge key `<<` takes a mapping, not {kind}"))
+                    .help("write `<<: *name` with the anchor of a mapping, or `<<: [*first, *second]`"),
+            ),
+        }
+    }
 }
 
 /// Adds an entry unless its key stands there already.
@@ -291,68 +382,6 @@ fn entry(map: &mut OpenMap, entry: Entry, problems: &mut Vec<Diagnostic>) {
     }
     map.seen.insert(entry.key.clone(), entry.key_span);
     map.entries.push(entry);
-}
-
-/// A diagnostic for text that is no YAML.
-fn syntax(text: &str, marker: Marker, info: &str) -> Diagnostic {
-    let line_at = |number: usize| number.checked_sub(1).and_then(|index| text.lines().nth(index)).unwrap_or_default();
-    let indented_by_tab = |line: &str| line.chars().take_while(|c| c.is_whitespace()).any(|c| c == '\t');
-    let mut span = Span::point(marker.line().max(1), marker.col());
-    // A plain value may go on in the next line: the reader stops at the value and means the tab behind it.
-    if info.contains("tab") && !indented_by_tab(line_at(span.line)) && indented_by_tab(line_at(span.line + 1)) {
-        span = Span::point(span.line + 1, 0);
-    }
-    let line = line_at(span.line);
-    // What breaks a line is often told of the next one that has anything in it.
-    let empty = |line: &str| matches!(line.trim_start().chars().next(), None | Some('#'));
-    let before = (1..span.line).zip(text.lines());
-    let above = before.filter(|(_, line)| !empty(line)).last().map_or(0, |(number, _)| number);
-    let lines = [span.line, above];
-    if let Some((line, (column, wide, narrow))) =
-        lines.iter().find_map(|line| Some((*line, full_width(line_at(*line))?)))
-    {
-        let title = format!("this is not valid YAML: `{wide}` (U+{:04X}) is a full-width character", u32::from(wide));
-        return Diagnostic::new(Code::SYNTAX, Span::point(line, column), title)
-            .why("YAML knows only the ASCII characters as its signs")
-            .help(match narrow {
-                ' ' => "write an ASCII blank".to_owned(),
-                ':' => "write `:` and a blank".to_owned(),
-                _ => format!("write `{narrow}`"),
-            });
-    }
-    let problem = Diagnostic::new(Code::SYNTAX, span, format!("this is not valid YAML: {info}"));
-    if indented_by_tab(line) {
-        return problem
-            .why("YAML does not allow tabs as indentation")
-            .help("replace the tabs in front of the line with spaces");
-    }
-    if line.contains("{{") || line.contains("{%") {
-        return problem
-            .why("braces open a mapping in YAML")
-            .help("nothing is replaced in an inventory; write the value itself");
-    }
-    for number in lines {
-        if let Some((key, value)) = line_at(number).trim_start().split_once(':')
-            && key.chars().all(|c| c.is_ascii_alphanumeric() || c == '_')
-            && value.starts_with(|c: char| !c.is_whitespace() && c != ':')
-        {
-            return problem.help(format!("write a blank behind the colon in line {number}: `{key}: …`"));
-        }
-    }
-    problem.help("look at this line and the one above: indentation, a missing `:` or an open quote")
-}
-
-/// Finds the first full-width sign in a line, comments aside: its column, it, and the ASCII character that it looks like.
-fn full_width(line: &str) -> Option<(usize, char, char)> {
-    let narrow = |c: char| match c {
-        '\u{3000}' => Some(' '),
-        '“' | '”' => Some('"'),
-        '‘' | '’' => Some('\''),
-        '\u{ff01}'..='\u{ff5e}' => char::from_u32(u32::from(c) - 0xfee0).filter(char::is_ascii_punctuation),
-        _ => None,
-    };
-    let before = line.chars().take_while(|c| *c != '#').enumerate();
-    before.into_iter().find_map(|(column, c)| Some((column, c, narrow(c)?)))
 }
 
 /// Text from the inventory as it may stand in a message: short, and without anything a terminal would obey.

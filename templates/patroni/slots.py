@@ -217,7 +217,8 @@ def awaited_slots(server: Server, configuration: Configuration) -> str:
     if server.standby or not configuration.mirrors:
         return ""
     members = [slot for slot in configuration.members(server) if not slot.lost]
-    names = re.findall(r"[\w-]+", server.synchronous.replace("-", "_"))
+    # Patroni derives a slot name from a member name in the same way.
+    names = re.findall(r"\w+", re.sub(r"[-.]", "_", server.synchronous.lower()))
     synchronous = [slot for slot in members if slot.name in names]
     return ",".join(slot.name for slot in synchronous or [slot for slot in members if slot.streaming])
 

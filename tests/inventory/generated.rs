@@ -232,10 +232,9 @@ fn the_starter_is_a_valid_inventory_that_points_to_the_schema() {
         .map(|line| match line.strip_prefix("# ") {
             Some(rest)
                 if rest.starts_with(' ')
-                    || rest
-                        .split(':')
-                        .next()
-                        .is_some_and(|key| matches!(key, "ssh" | "durability" | "postgresql" | "keepalived")) =>
+                    || rest.split(':').next().is_some_and(|key| {
+                        matches!(key, "ssh" | "durability" | "postgresql" | "haproxy" | "keepalived")
+                    }) =>
             {
                 rest
             }

@@ -9,6 +9,7 @@ mod certificate;
 mod components;
 mod databases;
 mod hba;
+mod lockout;
 mod network;
 mod nodes;
 mod parameter_table;
@@ -17,6 +18,7 @@ mod parameters;
 mod ports;
 mod secrets;
 mod slots;
+mod units;
 mod versions;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -55,6 +57,7 @@ pub(super) fn check(root: &Value, cluster: &Cluster, refused: &BTreeSet<String>,
         network::check,
         ports::check,
         components::check,
+        units::check,
         versions::check,
         parameters::check,
         archive::check,
@@ -78,13 +81,14 @@ impl Context<'_> {
 
     /// Whether none of these paths, nor anything below them, was refused.
     fn known(&self, paths: &[&str]) -> bool {
-        !self.refused.iter().any(|refused| {
-            paths.iter().any(|path| {
-                // A group that was refused takes its keys along.
-                refused == path
-                    || refused.strip_prefix(path).is_some_and(|rest| rest.starts_with(['.', '[']))
-                    || path.strip_prefix(refused.as_str()).is_some_and(|rest| rest.starts_with('.'))
-            })
+        !paths.iter().any(|path| {
+            let below = |separator: char| {
+                let prefix = format!("{path}{separator}");
+                self.refused.range(prefix.clone()..).next().is_some_and(|refused| refused.starts_with(&prefix))
+            };
+            // A group that was refused takes its keys along.
+            let mut groups = path.match_indices('.').filter_map(|(end, _)| path.get(..end));
+            self.refused.contains(*path) || below('.') || below('[') || groups.any(|group| self.refused.contains(group))
         })
     }
 

@@ -1,12 +1,11 @@
 //! The nodes among each other: how many, their names, and which of them may take over.
 
 use super::Context;
-use crate::cluster::Durability;
+use crate::cluster::{Durability, NodeName, member_slot};
 use crate::inventory::diagnostic::{Code, Diagnostic};
 use crate::inventory::tree::Span;
 use crate::inventory::value::{get, list, text};
 
-// Names can't collide as replication slots (where Patroni writes `_` for `-`): a node's name has no `_` of its own.
 pub(super) fn check(context: &mut Context<'_>) {
     let nodes = list(Some(context.root), "nodes");
     let field = |key: &str| -> Vec<(String, Span)> {
@@ -14,13 +13,7 @@ pub(super) fn check(context: &mut Context<'_>) {
     };
     let (names, addresses) = (field("name"), field("address"));
     voters(context, nodes.len());
-    context.twice(
-        &names,
-        Code::DUPLICATE_NAME,
-        |name| format!("two nodes are named `{name}`"),
-        "every component knows its member by that name",
-        "give one of them another name",
-    );
+    distinct_names(context, &names);
     context.twice(
         &addresses,
         Code::DUPLICATE_ADDRESS,
@@ -31,6 +24,34 @@ pub(super) fn check(context: &mut Context<'_>) {
     hosts(context);
     order(context, &names);
     candidates(context);
+}
+
+/// Patroni and PostgreSQL ignore case in member names, and Patroni derives a slot name from each.
+fn distinct_names(context: &mut Context<'_>, names: &[(String, Span)]) {
+    let mut seen = std::collections::BTreeMap::new();
+    for (name, span) in names {
+        let Ok(slot) = NodeName::new(name).map(|name| member_slot(&name)) else { continue };
+        let Some(&(first, first_span)) = seen.get(&slot) else {
+            seen.insert(slot, (name, *span));
+            continue;
+        };
+        let (title, why) = if first == name {
+            (format!("two nodes are named `{name}`"), "every component knows its member by that name".to_owned())
+        } else if first.eq_ignore_ascii_case(name) {
+            let why = "Patroni and `synchronous_standby_names` ignore case".to_owned();
+            (format!("the node names `{first}` and `{name}` differ only in case"), why)
+        } else {
+            let why = "Patroni names a member's slot in lower case, with `_` in place of `-` and `.`".to_owned();
+            (format!("the nodes `{first}` and `{name}` would share the replication slot `{slot}`"), why)
+        };
+        context.report(
+            Diagnostic::new(Code::DUPLICATE_NAME, *span, title)
+                .label("again here")
+                .also(first_span, "first here")
+                .why(why)
+                .help("give one of them another name"),
+        );
+    }
 }
 
 fn voters(context: &mut Context<'_>, count: usize) {
@@ -59,7 +80,7 @@ fn hosts(context: &mut Context<'_>) {
         .iter()
         .filter_map(|node| {
             let ssh = get(Some(node), "ssh");
-            let host = text(ssh, "host")?;
+            let host = text(ssh, "host")?.to_ascii_lowercase();
             // The same name on different ports is a host behind a forwarder.
             let port = text(ssh, "port").unwrap_or_default();
             Some((format!("{host} {port}"), get(ssh, "host")?.span))
@@ -80,9 +101,11 @@ fn order(context: &mut Context<'_>, names: &[(String, Span)]) {
         return;
     }
     let keepalived = get(Some(context.root), "keepalived");
-    let order: Vec<(String, Span)> =
-        list(keepalived, "order").iter().filter_map(|name| Some((name.text()?.to_owned(), name.span))).collect();
     let known: Vec<&str> = names.iter().map(|(name, _)| name.as_str()).collect();
+    let spelling =
+        |name: &str| known.iter().find(|known| known.eq_ignore_ascii_case(name)).map_or(name, |known| known).to_owned();
+    let order: Vec<(String, Span)> =
+        list(keepalived, "order").iter().filter_map(|name| Some((spelling(name.text()?), name.span))).collect();
     let all = known.join(", ");
     for (name, span) in order.iter().filter(|(name, _)| !known.contains(&name.as_str())) {
         context.report(

@@ -2,12 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use super::Context;
 use super::parameter_table::{CLUSTER_WIDE, Kind, MINIMUM, OWNED, REPLACED, UNITS, names, rows};
 use super::parameter_value::judge;
+use super::{Context, lockout};
 use crate::cluster::{Durability, ParameterValue, Tls};
 use crate::inventory::diagnostic::{Code, Diagnostic};
 use crate::inventory::parameter::Parameter;
+use crate::inventory::text::narrow;
 use crate::inventory::tree::show;
 use crate::inventory::value::{get, list, parameters};
 
@@ -47,12 +48,16 @@ pub(super) fn check(context: &mut Context<'_>) {
             .or_else(|| by_version(context, parameter, whose, version))
             .or_else(|| for_one_node(parameter).filter(|_| whose == Whose::Node))
             .or_else(|| without_its_other_half(context, parameter))
-            .or_else(|| unit(parameter))
+            .or_else(|| unit(parameter, whose))
+            .or_else(|| full_width(parameter))
             .or_else(|| refused(context, parameter, whose, version))
             .or_else(|| minimum(context, parameter))
             // That one role need not wait for a standby is its own matter.
             .or_else(|| promise(context, parameter).filter(|_| !of_session))
-            .or_else(|| misspelt(parameter, whose, &names, &mut guesses));
+            .or_else(|| misspelt(parameter, whose, &names, &mut guesses))
+            .or_else(
+                || if of_session { lockout::of_session(parameter) } else { lockout::of_server(context, parameter) },
+            );
         if let Some(problem) = found {
             context.report(problem);
         }
@@ -221,7 +226,26 @@ fn minimum(context: &Context<'_>, parameter: &Parameter) -> Option<Diagnostic> {
     })
 }
 
-fn unit(parameter: &Parameter) -> Option<Diagnostic> {
+/// Full-width digits and letters, which PostgreSQL does not read as a number, a unit or a keyword.
+fn full_width(parameter: &Parameter) -> Option<Diagnostic> {
+    let (name, value) = (parameter.name.as_str(), parameter.value.to_string());
+    let ascii: String = value.chars().map(|c| narrow(c).unwrap_or(c)).collect();
+    let is_wide = |c: char| narrow(c).is_some_and(|ascii| ascii.is_ascii_alphanumeric());
+    let is_number = crate::cluster::quantity::split(&ascii, false).is_some() && ascii.is_ascii();
+    if !(value.contains(is_wide) || is_number && ascii != value) {
+        return None;
+    }
+    let is_switch = ["on", "off", "true", "false", "yes", "no"].contains(&ascii.to_ascii_lowercase().as_str());
+    // The type of an extension's parameter is unknown. Free text may contain full-width characters on purpose.
+    let is_wrong = rows(name).next().map_or(is_number || is_switch, |row| row.kind != Kind::Text);
+    let title = format!("the value of `{name}` has full-width characters: `{}`", show(&value));
+    let problem = Diagnostic::new(Code::PARAMETER_VALUE, parameter.span, title)
+        .why("PostgreSQL reads only ASCII characters as numbers, units and keywords")
+        .help(format!("write `{}`", show(&ascii)));
+    if is_wrong { Some(problem) } else { ascii.is_ascii().then(|| problem.warning()) }
+}
+
+fn unit(parameter: &Parameter, whose: Whose) -> Option<Diagnostic> {
     let name = parameter.name.as_str();
     let (_, believed, meant) = UNITS.iter().find(|(known, ..)| *known == name)?;
     let number = parameter.value.whole().filter(|number| *number > 0 && number < believed)?;
@@ -231,9 +255,11 @@ fn unit(parameter: &Parameter) -> Option<Diagnostic> {
         "8kB" => ("pages of 8 kB", format!("{}kB", number.checked_mul(8)?)),
         unit => (unit, format!("{number}{unit}")),
     };
-    let help = match judge(&row, &literal) {
-        Ok(()) => format!("write {literal} if you mean it, {number}{meant} otherwise"),
-        Err(_) => format!("write {number}{meant}"),
+    let locks_out = whose != Whose::Session && lockout::is_too_short(name, &literal);
+    let help = if judge(&row, &literal).is_ok() && !locks_out {
+        format!("write {literal} if you mean it, {number}{meant} otherwise")
+    } else {
+        format!("write {number}{meant}")
     };
     Some(
         Diagnostic::new(Code::UNIT, parameter.span, format!("`{name}: {number}` means {number} {what}"))

@@ -28,8 +28,11 @@ pub(super) fn check(context: &mut Context<'_>) {
             context.report(Diagnostic::new(Code::SLOT, *span, title).why(why).help("choose another name"));
         }
     }
+    let mut parameters = context.cluster.postgresql.parameters.iter();
+    let decodes = parameters
+        .any(|(name, value)| name.as_str() == "wal_level" && value.to_string().eq_ignore_ascii_case("logical"));
     for entry in entries {
-        if let Some(problem) = invalid_type(context, entry) {
+        if let Some(problem) = invalid_type(entry, decodes) {
             context.report(problem);
         }
     }
@@ -61,12 +64,10 @@ fn invalid_name(context: &Context<'_>, name: &str) -> Option<String> {
     }
 }
 
-fn invalid_type(context: &Context<'_>, entry: &Value) -> Option<Diagnostic> {
+/// `decodes` is whether `wal_level` is `logical`.
+fn invalid_type(entry: &Value, decodes: bool) -> Option<Diagnostic> {
     let key = |name| get(Some(entry), name);
     let problem = |value: &Value, title: &str| Diagnostic::new(Code::SLOT, value.span, title);
-    let mut parameters = context.cluster.postgresql.parameters.iter();
-    let decodes = parameters
-        .any(|(name, value)| name.as_str() == "wal_level" && value.to_string().eq_ignore_ascii_case("logical"));
     match (read(Some(entry), "type"), key("database")) {
         (Some(SlotType::Physical), database) => database.or(key("plugin")).map(|value| {
             problem(value, "a physical slot has no database and no plugin")

@@ -14,6 +14,8 @@ use crate::cluster::{
 };
 
 pub(super) const PORT: Kind = Kind::Integer(1, 65_535);
+/// The supported major versions of PostgreSQL.
+pub(super) const MAJOR_VERSIONS: std::ops::RangeInclusive<i64> = 13..=18;
 pub(super) const DAY: i64 = 86_400;
 
 /// The whole inventory.
@@ -88,7 +90,7 @@ keys!(Node {
     name: required(
         Kind::Text(Word::Node),
         "db01",
-        "The node's name: its etcd member, Patroni member and HAProxy server.",
+        "The node's name: its etcd member, Patroni member and HAProxy server. It may have capitals and dots, and at most 63 characters.",
     ),
     address: required(
         Kind::Text(Word::Address),
@@ -122,7 +124,7 @@ keys!(Ssh {
         Kind::Text(Word::User),
         "(ssh's own choice)",
         "deploy",
-        "The login name. Anyone but root needs sudo.",
+        "The login name, which may include a domain (`first.last@corp.example`). Anyone but root needs sudo.",
     ),
     sudo: optional(
         choice!(Sudo),
@@ -200,7 +202,12 @@ keys!(Timings {
 });
 
 keys!(Postgresql {
-    version: optional(Kind::Integer(13, 18), "(the operating system's own)", "16", "The major version."),
+    version: optional(
+        Kind::Integer(*MAJOR_VERSIONS.start(), *MAJOR_VERSIONS.end()),
+        "(the operating system's own)",
+        "16",
+        "The major version."
+    ),
     packages: optional(
         choice!(PackageSource),
         "distribution",
@@ -229,10 +236,15 @@ keys!(Postgresql {
     hba: optional(
         Kind::List(&Kind::Text(Word::Hba)),
         "[]",
-        "[host app app 10.0.0.0/8 scram-sha-256]",
-        "Lines of pg_hba.conf: `host DATABASE USER ADDRESS METHOD`. Those that the cluster needs for itself stand before them, the one that lets clients of HAProxy in behind them.",
+        "[host app app samenet scram-sha-256]",
+        "Rules for pg_hba.conf: `host DATABASE USER ADDRESS METHOD [OPTION=VALUE ...]`. They come after the rules for the cluster's own roles, and before the default that accepts every role through HAProxy with its password. For clients of HAProxy, PostgreSQL sees a node's address: write `samenet`, and restrict client addresses with `haproxy.allow_from`.",
     ),
-    roles: optional(Kind::List(&Kind::Section(Role::KEYS)), "[]", "[{name: app}]", "Roles to create, with login."),
+    roles: optional(
+        Kind::List(&Kind::Short("name", Role::KEYS)),
+        "[]",
+        "[{name: app}]",
+        "Roles to create, with login."
+    ),
     databases: optional(
         Kind::List(&Kind::Short("name", Database::KEYS)),
         "[]",

@@ -36,6 +36,18 @@ const KEYS: &[(&[&str], &str)] = &[
         &["dcs", "bootstrap"],
         "write what Patroni has under `bootstrap.dcs` as `timings`, `durability` and `postgresql: {parameters: …}`",
     ),
+    (
+        &["extensions", "extension"],
+        "the inventory does not manage extensions; run `CREATE EXTENSION` in `quorate psql`",
+    ),
+    (
+        &["locale", "encoding", "lc_collate", "lc_ctype", "icu_locale", "locale_provider", "template"],
+        "the inventory has no key for this option of `CREATE DATABASE`; create the database in `quorate psql`, then list it here",
+    ),
+    (
+        &["member_of", "in_role", "in_roles", "grants", "privileges"],
+        "the inventory does not manage memberships or privileges; run `GRANT` in `quorate psql`",
+    ),
     (&["synchronous_mode", "synchronous_mode_strict"], "write `durability: sync`, or `sync-strict`"),
 ];
 

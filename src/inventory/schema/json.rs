@@ -10,6 +10,7 @@ pub fn json_schema() -> Value {
     if let Value::Object(map) = &mut schema {
         map.insert("$schema".to_owned(), json!("https://json-schema.org/draft/2020-12/schema"));
         map.insert("title".to_owned(), json!("quorate inventory"));
+        map.insert("patternProperties".to_owned(), json!({ "^x-": {} }));
     }
     schema
 }
@@ -39,16 +40,21 @@ fn of(kind: &Kind) -> Value {
             let scalar = fields.iter().find(|field| field.key == *key).map_or(json!({}), |field| of(&field.kind));
             json!({ "oneOf": [scalar, object(fields)] })
         }
+        Kind::List(item @ Kind::Text(Word::Network | Word::Protection)) => {
+            json!({ "anyOf": [{ "type": "array", "items": of(item) }, of(item)] })
+        }
         Kind::List(item) => json!({ "type": "array", "items": of(item) }),
         Kind::Parameters => json!({
             "type": "object",
-            "propertyNames": { "pattern": "^[a-z_][a-z0-9_$]*(\\.[a-z_][a-z0-9_$]*)?$" },
+            "propertyNames": { "pattern": "^[A-Za-z_][A-Za-z0-9_$]*(\\.[A-Za-z_][A-Za-z0-9_$]*)?$" },
             "additionalProperties": { "type": ["string", "number", "boolean"] },
         }),
-        Kind::Bool => json!({ "enum": [true, false, "on", "off", "yes", "no"] }),
-        Kind::Integer(min, max) => json!({ "type": "integer", "minimum": min, "maximum": max }),
-        Kind::Seconds(min, max) => quantity(*min, *max, "^[0-9]+ ?(s|min|h|d)$"),
-        Kind::Bytes(min, max) => quantity(*min, *max, "^[0-9]+ ?([kKMGT]i?)?B$"),
+        Kind::Bool => json!({ "enum": [true, false, "on", "off", "yes", "no", "true", "false"] }),
+        Kind::Integer(min, max) => quantity(*min, *max, "^[0-9]+$"),
+        Kind::Seconds(min, max) => {
+            quantity(*min, *max, "^[0-9]+ ?(ms|s|secs?|seconds?|mins?|minutes?|h|hrs?|hours?|d|days?|w|weeks?)?$")
+        }
+        Kind::Bytes(min, max) => quantity(*min, *max, "^[0-9]+ ?([kKMGT]i?)?B?$"),
         Kind::Choice(choices, _) => json!({ "enum": choices }),
         // YAML reads 3.5 as a number; the inventory reads the text that stands there.
         Kind::Text(Word::Version) => json!({

@@ -4,10 +4,12 @@ use std::ops::RangeInclusive;
 use std::path::Path;
 use std::rc::Rc;
 
+use super::fields::{DAY, MAJOR_VERSIONS};
 use super::words::Refusal;
 use super::{Word, closest};
 use crate::inventory::diagnostic::Code;
 use crate::inventory::quantity::{self, Wrong};
+use crate::inventory::text::narrow;
 use crate::inventory::tree::{Span, show};
 use crate::inventory::value::{Data, Take, Typed, Value, get};
 
@@ -91,7 +93,7 @@ impl Field {
     /// Reads the default; `None` if it depends on the hosts or on other keys, or is an empty group or list.
     fn value(&self) -> Option<Value> {
         let text = Some(self.default).filter(|text| !text.starts_with('('))?;
-        let read = self.kind.read(text, true, Path::new("")).ok()??;
+        let read = self.kind.read(text, Path::new("")).ok()??;
         Some(Value { data: Data::One(text.to_owned(), read), span: Span::START })
     }
 }
@@ -119,14 +121,14 @@ pub(super) const fn section(key: &'static str, fields: &'static [Field], doc: &'
 
 impl Kind {
     /// Reads a single value; `None` if it takes none. Relative paths start at `folder`.
-    pub(super) fn read(&self, text: &str, plain: bool, folder: &Path) -> Result<Option<Typed>, Refusal> {
+    pub(super) fn read(&self, text: &str, folder: &Path) -> Result<Option<Typed>, Refusal> {
         let read: Typed = match self {
             Self::Section(_) | Self::Short(..) | Self::List(_) | Self::Parameters => return Ok(None),
             Self::Bool => Rc::new(switch(text)?),
-            Self::Integer(min, max) => Rc::new(self.within(text, quantity::integer(text, plain), *min..=*max)?),
+            Self::Integer(min, max) => Rc::new(self.within(text, quantity::integer(text), *min..=*max)?),
             Self::Seconds(min, max) => Rc::new(self.within(text, quantity::seconds(text), *min..=*max)?),
             Self::Bytes(min, max) => Rc::new(self.within(text, quantity::bytes(text), *min..=*max)?),
-            Self::Choice(choices, read) => read(text).ok_or_else(|| {
+            Self::Choice(choices, read) => choose(text, *read).ok_or_else(|| {
                 let close = closest(text, choices).map(|close| format!("did you mean `{close}`? ")).unwrap_or_default();
                 let help = format!("{close}write one of {}", choices.join(", "));
                 Refusal { code: Code::CHOICE, reason: format!("does not know `{}`", show(text)), help }
@@ -141,6 +143,7 @@ impl Kind {
 
     /// Holds a number against the limits.
     fn within(&self, text: &str, number: Result<i64, Wrong>, limits: RangeInclusive<i64>) -> Result<i64, Refusal> {
+        let number = number.map_err(|wrong| self.cause(text, &limits).unwrap_or(wrong));
         let number = number.map_err(|wrong| Refusal {
             code: if matches!(self, Self::Integer(..)) { Code::WRONG_TYPE } else { Code::QUANTITY },
             reason: format!("is not {}: {}", self.what(), wrong.reason),
@@ -150,8 +153,40 @@ impl Kind {
             return Ok(number);
         }
         let (min, max) = (self.number(*limits.start()), self.number(*limits.end()));
-        let help = if min == max { format!("only {min} is allowed") } else { format!("{min} to {max} is allowed") };
+        let allowed = if min == max { format!("only {min} is allowed") } else { format!("{min} to {max} is allowed") };
+        let is_bare = text.bytes().all(|byte| byte.is_ascii_digit());
+        let help = match self {
+            Self::Seconds(least, _) if is_bare && *least >= DAY && limits.contains(&number.saturating_mul(DAY)) => {
+                format!("{number} means seconds; write {number}d")
+            }
+            Self::Seconds(..) if is_bare && number % 1000 == 0 && limits.contains(&(number / 1000)) => {
+                format!("{number} means seconds; if you mean milliseconds, write {}s", number / 1000)
+            }
+            Self::Seconds(..) if is_bare => format!("{number} means seconds; {allowed}"),
+            Self::Bytes(..) if is_bare => format!("{number} means bytes; {allowed}"),
+            _ => allowed,
+        };
         Err(Refusal { code: Code::OUT_OF_RANGE, reason: format!("is out of range: `{}`", show(text)), help })
+    }
+
+    /// Recognizes the common reasons why a text is not a number.
+    fn cause(&self, text: &str, limits: &RangeInclusive<i64>) -> Option<Wrong> {
+        if text.chars().any(|c| narrow(c).is_some_and(|ascii| ascii.is_ascii_alphanumeric())) {
+            let ascii: String = text.chars().map(|c| narrow(c).unwrap_or(c)).collect();
+            return Some(Wrong {
+                reason: "it has full-width characters".to_owned(),
+                help: format!("write {}", show(&ascii)),
+            });
+        }
+        let major = text.split_once('.')?.0.parse::<i64>().ok()?;
+        (matches!(self, Self::Integer(..)) && *limits == MAJOR_VERSIONS).then(|| Wrong {
+            reason: "it includes a minor version".to_owned(),
+            help: if limits.contains(&major) {
+                format!("write the major version only: {major}; the package repository determines the minor version")
+            } else {
+                format!("write the major version only: {} to {}", limits.start(), limits.end())
+            },
+        })
     }
 
     /// What it takes, with its article.
@@ -198,7 +233,7 @@ impl Kind {
             }
             Self::List(_) => format!("write `{key}:` and below it one line for each, beginning with `- `"),
             Self::Bool => format!("write `{key}: on` or `{key}: off`"),
-            Self::Integer(..) => "write digits alone, without quotes".to_owned(),
+            Self::Integer(..) => "write digits only".to_owned(),
             Self::Seconds(..) => "write `30s`, `15min`, `8h`, `1d` or plain seconds".to_owned(),
             Self::Bytes(..) => "write `512kB`, `16MB`, `2GB` or plain bytes".to_owned(),
             Self::Choice(choices, _) => format!("write one of {}", choices.join(", ")),
@@ -222,6 +257,13 @@ impl Kind {
             _ => number.to_string(),
         }
     }
+}
+
+/// Reads a word of an enum in any case. Tools that rewrite YAML turn `off` into `false`.
+fn choose(text: &str, read: fn(&str) -> Option<Typed>) -> Option<Typed> {
+    read(text)
+        .or_else(|| read(&text.to_ascii_lowercase()))
+        .or_else(|| read("off").filter(|_| matches!(switch(text), Ok(false))))
 }
 
 fn switch(text: &str) -> Result<bool, Refusal> {

@@ -9,7 +9,11 @@ use crate::cluster::{Firewall, FirewallMode, Vip, netmask};
 use crate::inventory::diagnostic::Code;
 
 keys!(Vip {
-    address: required(Kind::Text(Word::Address), "192.168.13.48", "The address."),
+    address: required(
+        Kind::Text(Word::Address),
+        "192.168.13.48",
+        "The address. It may include the prefix length: `192.168.13.48/24`."
+    ),
     name: optional(
         Kind::Text(Word::Domain),
         "(none)",
@@ -67,7 +71,7 @@ pub(super) fn address(text: &str) -> Result<Ipv4Addr, Refusal> {
     text.parse::<Ipv4Addr>().or_else(|_| {
         let name = text.starts_with(|c: char| c.is_ascii_alphabetic()) && !text.contains(':');
         let help = if text.contains('/') {
-            "write the address alone; a prefix length goes to `vip.prefix`"
+            "write an address with a prefix length of at most 32, such as 192.168.13.48/24"
         } else if text.contains(':') {
             "IPv6 is not supported; write an IPv4 address, such as 192.168.13.45"
         } else if name {
@@ -75,7 +79,14 @@ pub(super) fn address(text: &str) -> Result<Ipv4Addr, Refusal> {
         } else {
             "write four numbers from 0 to 255, such as 192.168.13.45"
         };
-        refuse(Code::ADDRESS, "it is not four numbers from 0 to 255".to_owned(), help)
+        let reason = if name {
+            "host names are not supported here"
+        } else if text.is_ascii() {
+            "it is not four numbers from 0 to 255"
+        } else {
+            "it has full-width or other non-ASCII characters"
+        };
+        refuse(Code::ADDRESS, reason.to_owned(), help)
     })
 }
 

@@ -3,6 +3,7 @@
 use std::fmt::Write as _;
 
 use super::{Field, INVENTORY, Kind};
+use crate::inventory::limits;
 
 /// The longest line of prose, in characters.
 const LINE: usize = 100;
@@ -31,11 +32,42 @@ vip: 192.168.13.48
 
 Relative paths start at the inventory's folder. Switches are `on` or `off` (`yes`, `no`, `true` and
 `false` do too). Sizes: `512kB`, `16MB`, `2GB` (1024 each) or plain bytes. Durations: `30s`,
-`15min`, `8h`, `1d` or plain seconds. Anchors, aliases, tags and templates are not read. Unknown
-keys are errors.
+`15min`, `8h`, `1d` or plain seconds. Numbers and switches may be quoted. Unknown keys are errors,
+and templates are not expanded.
+
+## Names
+
+A role or database may have any name that PostgreSQL accepts: 1 to 63 bytes of UTF-8, without
+control characters. The name is used exactly as written, so `Sales` and `sales` differ. The password
+of the role `my app` has the key `\"role_my app\"` in the secrets file. Parameter names may be written
+in any case.
+
+## Anchors
+
+YAML anchors, aliases and merge keys are expanded. Top-level keys that begin with `x-` are ignored,
+so they can hold shared values:
+
+```yaml
+x-web: &web
+  parameters: {statement_timeout: 30s}
+postgresql:
+  roles:
+    - {name: shop, <<: *web}
+    - {name: blog, <<: *web}
+```
+
+The secrets file has no anchors. Quote each password there, because YAML gives `&`, `*`, `!` and `#` a
+meaning at the beginning of a value.
+
+## Encodings
+
+The inventory and the secrets file may be in UTF-8, UTF-16, Shift_JIS (CP932) or EUC-JP. EUC-JP is
+recognized only if the file contains kana. In any other encoding, only comments may contain
+characters outside ASCII. `quorate secrets add` and `quorate secrets rotate` keep the encoding.
 
 ",
     );
+    size_limits(&mut out);
     // Writing to a String can't fail.
     let _ = writeln!(out, "## The top level\n");
     table(&mut out, INVENTORY);
@@ -43,6 +75,28 @@ keys are errors.
         groups(&mut out, field, field.key);
     }
     out
+}
+
+fn size_limits(out: &mut String) {
+    let _ = writeln!(
+        out,
+        "## Limits
+
+These limits apply to the inventory and to the secrets file. They allow 5,000 roles and 5,000
+databases, each with several parameters.
+
+| What | Limit |
+|---|---|
+| File size | {} MiB |
+| Keys, values, lists and mappings, with aliases expanded | {} |
+| Text, with aliases expanded | {} MiB |
+| Levels of nesting | {} |
+",
+        limits::FILE_BYTES >> 20,
+        limits::VALUES,
+        limits::EXPANDED_BYTES >> 20,
+        limits::DEPTH,
+    );
 }
 
 /// A table for every group below a key.

@@ -1,19 +1,20 @@
 //! Checks the parsed YAML against the schema: reports unknown keys, wrong types and values out of range, and converts the rest into typed
 //! values that know their lines.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use similar::get_close_matches;
 
 use super::words::Refusal;
-use super::{Field, Kind, foreign};
+use super::{Field, Kind, Word, foreign};
 use crate::cluster::SecretName;
 use crate::inventory::diagnostic::{Code, Diagnostic};
-use crate::inventory::parameter;
-use crate::inventory::secret_words::is_secret_key;
+use crate::inventory::secret_words::{is_secret_key, is_secret_parameter};
+use crate::inventory::text::swallowed_separator;
 use crate::inventory::tree::{Entry, Node, Span, Tree, show};
 use crate::inventory::value::{Data, Value};
+use crate::inventory::{limits, parameter, syntax};
 
 /// After this many errors "did you mean …?" is offered no more: comparing words takes time.
 const MOST_GUESSES: usize = 50;
@@ -41,7 +42,7 @@ impl Shaper {
     }
 
     fn data(&mut self, tree: &Tree, kind: &Kind, path: &str) -> Option<Data> {
-        if is_open_braces(tree, &self.problems) {
+        if self.problems.len() >= limits::ERRORS || is_open_braces(tree, &self.problems) {
             return None;
         }
         if is_template(tree) {
@@ -60,7 +61,7 @@ impl Shaper {
             (_, _) if tree.is_empty() && !matches!(kind, Kind::Section(_) | Kind::Parameters) => {
                 self.problems.push(
                     Diagnostic::new(Code::NO_VALUE, tree.span, format!("`{path}` has no value"))
-                        .help("write one behind the colon, or delete the key to get the default"),
+                        .help("write one behind the colon (quote `null`, `~` and text that begins with `#`), or delete the key to get the default"),
                 );
                 None
             }
@@ -77,6 +78,16 @@ impl Shaper {
                 let value = self.value(tree, &field.kind, &format!("{path}.{key}"))?;
                 Some(Data::Section(vec![(field.key, tree.span, value)]))
             }
+            (Kind::List(_), Node::List(items))
+                if items.len() > limits::NODE_ENTRIES && matches!(path, "nodes" | "keepalived.order") =>
+            {
+                let title = format!("`{path}` has {} entries; a cluster has 3 or 5 nodes", items.len());
+                self.problems.push(Diagnostic::new(Code::VOTERS, tree.span, title).help("keep five"));
+                None
+            }
+            (Kind::List(item @ Kind::Text(Word::Network | Word::Protection)), Node::Scalar { .. }) => {
+                Some(Data::List(vec![self.value(tree, item, &format!("{path}[0]"))?]))
+            }
             (Kind::List(item), Node::List(items)) => Some(Data::List(
                 items
                     .iter()
@@ -85,11 +96,29 @@ impl Shaper {
                     .collect(),
             )),
             (Kind::Parameters, Node::Map(entries)) => Some(self.parameters(entries, path)),
-            (_, Node::Scalar { text, plain }) => match kind.read(text, *plain, &self.folder) {
-                Ok(Some(read)) => Some(Data::One(text.clone(), read)),
-                Ok(None) => self.wrong_type(tree, kind, path),
-                Err(refusal) => self.refuse(tree.span, text, kind, path, refusal),
-            },
+            (_, Node::Scalar { text, plain }) => {
+                let swallowed = swallowed_separator(text).filter(|_| *plain);
+                let refusal = |reason: String| Refusal {
+                    code: Code::TEXT,
+                    reason,
+                    help: "quote the value if it is right".to_owned(),
+                };
+                let refusal = match kind.read(text, &self.folder) {
+                    Ok(None) => return self.wrong_type(tree, kind, path),
+                    Err(refusal) => refusal,
+                    Ok(Some(_)) if swallowed.is_some() => refusal(format!("is `{}`", show(text))),
+                    // YAML joins a line that is indented too deeply to the value above it.
+                    Ok(Some(_))
+                        if *plain
+                            && matches!(kind, Kind::Text(Word::Object | Word::User))
+                            && tree.span.end_line > tree.span.line =>
+                    {
+                        refusal("continues on the next line, which is indented too deeply".to_owned())
+                    }
+                    Ok(Some(read)) => return Some(Data::One(text.clone(), read)),
+                };
+                self.refuse(tree.span, swallowed, kind, path, refusal)
+            }
             _ => self.wrong_type(tree, kind, path),
         }
     }
@@ -101,6 +130,13 @@ impl Shaper {
         let literal = matches!(kind, Kind::Section(fields) if is_secret_key(key) || source(fields));
         if literal {
             self.literal_secret(tree.extent(), path);
+            return None;
+        }
+        let first = if let Node::List(items) = &tree.node { items.first().unwrap_or(tree) } else { tree };
+        if let Some(yaml) =
+            first.text().and_then(syntax::as_yaml).filter(|_| matches!(kind, Kind::Section(_) | Kind::Parameters))
+        {
+            self.problems.push(syntax::assignment(first.span, yaml));
             return None;
         }
         self.problems.push(
@@ -156,6 +192,10 @@ impl Shaper {
     fn section(&mut self, span: Span, entries: &[Entry], fields: &'static [Field], path: &str) -> Data {
         let mut values = Vec::new();
         for entry in entries {
+            if path.is_empty() && entry.key.starts_with("x-") {
+                self.secrets_in_extension(entry, &show(&entry.key));
+                continue;
+            }
             let path = join(path, &entry.key);
             match fields.iter().find(|field| field.key == entry.key) {
                 Some(field) => {
@@ -180,7 +220,31 @@ impl Shaper {
         Data::Section(values)
     }
 
+    /// Reports passwords below an `x-` key. The schema ignores these keys, but the hosts keep a copy of the whole inventory.
+    fn secrets_in_extension(&mut self, entry: &Entry, path: &str) {
+        let children = match &entry.value.node {
+            Node::List(items) => items.as_slice(),
+            Node::Map(_) => std::slice::from_ref(&entry.value),
+            Node::Scalar { .. } => {
+                let is_secret = is_secret_parameter(&entry.key.to_ascii_lowercase());
+                if is_secret && !entry.value.is_empty() && self.problems.len() < limits::ERRORS {
+                    self.literal_secret(entry.value.span, path);
+                }
+                return;
+            }
+        };
+        for child in children {
+            let Node::Map(entries) = &child.node else { continue };
+            for entry in entries {
+                self.secrets_in_extension(entry, &join(path, &entry.key));
+            }
+        }
+    }
+
     fn unknown_key(&mut self, entry: &Entry, fields: &[Field], path: &str) {
+        if self.problems.len() >= limits::ERRORS {
+            return;
+        }
         self.refused.insert(path.to_owned());
         let known: Vec<&str> = fields.iter().map(|field| field.key).collect();
         let close = (self.problems.len() < MOST_GUESSES).then(|| closest(&entry.key, &known)).flatten();
@@ -200,6 +264,8 @@ impl Shaper {
             place
         } else if let Some(place) = elsewhere(&entry.key) {
             format!("`{}` belongs to {place}", entry.key)
+        } else if !path.contains('.') {
+            format!("known here: {}; a key that only holds anchors must begin with `x-`", known.join(", "))
         } else {
             format!("known here: {}", known.join(", "))
         };
@@ -210,16 +276,20 @@ impl Shaper {
         self.problems.push(if among_secrets { problem.hide_at(entry.value.extent()) } else { problem });
     }
 
-    fn refuse(&mut self, span: Span, text: &str, kind: &Kind, path: &str, refusal: Refusal) -> Option<Data> {
+    fn refuse(
+        &mut self,
+        span: Span,
+        swallowed: Option<String>,
+        kind: &Kind,
+        path: &str,
+        refusal: Refusal,
+    ) -> Option<Data> {
         let key = path.rsplit('.').next().unwrap_or(path);
         let help = if refusal.help.is_empty() { kind.how_to_write(key) } else { refusal.help };
         let mut problem = Diagnostic::new(refusal.code, span, format!("`{path}` {}", refusal.reason));
-        problem = if matches!(kind, Kind::Text(_)) && text.contains('\u{3000}') {
-            problem
-                .why("a full-width blank (U+3000) is no blank to YAML: it and what follows it, even `#`, belong to the value")
-                .help(format!("delete it or write an ASCII blank; {help}"))
-        } else {
-            problem.help(help)
+        problem = match swallowed {
+            Some(why) => problem.why(why).help(format!("delete that character or write it in ASCII; {help}")),
+            None => problem.help(help),
         };
         self.problems.push(if refusal.code == Code::LITERAL_SECRET { problem.hide() } else { problem });
         None
@@ -227,8 +297,22 @@ impl Shaper {
 
     fn parameters(&mut self, entries: &[Entry], path: &str) -> Data {
         let mut parameters = Vec::new();
+        let mut seen = BTreeMap::new();
         for entry in entries {
-            let path = join(path, &entry.key);
+            if self.problems.len() >= limits::ERRORS {
+                break;
+            }
+            let name = entry.key.to_ascii_lowercase();
+            let path = join(path, &name);
+            if let Some(first) = seen.insert(name, entry.key_span) {
+                self.problems.push(
+                    Diagnostic::new(Code::DUPLICATE_KEY, entry.key_span, format!("`{path}` is set twice"))
+                        .also(first, "first written here")
+                        .why("PostgreSQL ignores case in the names of parameters")
+                        .help("keep one of the two"),
+                );
+                continue;
+            }
             match parameter::read(entry, &path) {
                 Ok(parameter) => parameters.push(parameter),
                 Err(problem) => {
@@ -249,7 +333,7 @@ fn is_open_braces(tree: &Tree, problems: &[Diagnostic]) -> bool {
 
 /// Whether `{{ name }}` stands in a text.
 fn is_template(tree: &Tree) -> bool {
-    matches!(&tree.node, Node::Scalar { text, .. } if text.contains("{{") || text.contains("{%"))
+    matches!(&tree.node, Node::Scalar { text, .. } if [("{{", "}}"), ("{%", "%}")].iter().any(|(open, close)| text.contains(open) && text.contains(close)))
 }
 
 /// The group at a path, as a sentence names it.

@@ -3,16 +3,14 @@
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
-
+use super::login::{host, host_key, user};
 use super::network::{address, domain, network};
 use super::protection::protection;
 use super::repository::repository;
 use crate::cluster::{ClusterName, Identifier, Interface, InvalidName, Namespace, NodeName, ObjectName, Version};
 use crate::inventory::diagnostic::Code;
 use crate::inventory::hba;
-use crate::inventory::text::is_forbidden;
+use crate::inventory::text::forbidden_in_value;
 use crate::inventory::value::Typed;
 
 /// A kind of text.
@@ -114,25 +112,25 @@ impl Word {
     /// The regular expression for editors; the reader itself is stricter in places.
     pub(super) fn pattern(self) -> Option<&'static str> {
         Some(match self {
-            Self::Cluster => "^[a-z0-9][a-z0-9_-]{0,62}$",
-            Self::Node => "^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$",
+            Self::Cluster => "^[A-Za-z0-9][A-Za-z0-9_-]{0,62}$",
+            Self::Node => "^[A-Za-z0-9][A-Za-z0-9_.-]{0,62}$",
             Self::Identifier => "^[a-z_][a-z0-9_$]{0,62}$",
             Self::Object => "^.{1,63}$",
             Self::Interface => "^[A-Za-z0-9][A-Za-z0-9_.@-]{0,14}$",
             Self::Namespace => "^[A-Za-z0-9][A-Za-z0-9_-]{0,62}$",
-            Self::Address => "^[0-9]{1,3}(\\.[0-9]{1,3}){3}$",
+            Self::Address => "^[0-9]{1,3}(\\.[0-9]{1,3}){3}(/[0-9]{1,2})?$",
             Self::Network => "^[0-9]{1,3}(\\.[0-9]{1,3}){3}(/[0-9]{1,2})?$",
             Self::Domain => "^[A-Za-z0-9][A-Za-z0-9.-]{0,252}$",
-            Self::Version => "^[0-9]+(\\.[0-9]+){0,2}$",
+            Self::Version => "^[vV]?[0-9]+(\\.[0-9]+){0,2}$",
             Self::Host => "^[A-Za-z0-9_][A-Za-z0-9_.:-]{0,252}$",
-            Self::User => "^[A-Za-z_][A-Za-z0-9_.-]{0,31}$",
-            Self::HostKey => "^(ssh|ecdsa|sk)-[A-Za-z0-9@.-]+ [A-Za-z0-9+/=]+$",
+            Self::User => "^[A-Za-z0-9_.][A-Za-z0-9_.@+ \\\\-]{0,254}$",
+            Self::HostKey => "^(ssh|ecdsa|sk)-[A-Za-z0-9@.-]+ [A-Za-z0-9+/=]+( .*)?$",
             Self::DataDir => "^/[A-Za-z0-9_./-]+$",
             Self::Repository => "^((s3|sftp):/)?/[A-Za-z0-9_./:@-]+$",
-            Self::TimeOfDay => "^([01][0-9]|2[0-3]):[0-5][0-9]$",
+            Self::TimeOfDay => "^([01]?[0-9]|2[0-3]):[0-5][0-9](:00)?$",
             Self::Url => "^https?://[^\\s]+$",
             Self::Proxy => "^https?://[^\\s/@]+/?$",
-            Self::Sha256 => "^[0-9a-f]{64}$",
+            Self::Sha256 => "^[0-9A-Fa-f]{64}$",
             Self::Variable => "^[A-Za-z_][A-Za-z0-9_]*$",
             Self::Protection => "^[A-Z][A-Za-z]+=[ -~]*$",
             Self::Path | Self::SshPath | Self::Argument | Self::Hba => return None,
@@ -141,14 +139,16 @@ impl Word {
 
     /// Reads a text. Relative paths start at `folder`.
     pub(super) fn read(self, text: &str, folder: &Path) -> Result<Typed, Refusal> {
-        if let Some(bad) = text.chars().find(|&c| c == '\n' || c == '\r' || is_forbidden(c)) {
-            return refuse(Code::TEXT, format!("it holds {bad:?}"), "write it in one line, without control characters");
+        if let Some(bad) = forbidden_in_value(text) {
+            let help =
+                "write it in one line, without control characters; a backslash needs single quotes, not double quotes";
+            return refuse(Code::TEXT, format!("it holds {bad:?}"), help);
         }
         match self {
-            Self::Cluster => {
-                name(ClusterName::new(text), "use lower-case letters, digits, '-' and '_', such as pg-prod")
+            Self::Cluster => name(ClusterName::new(text), "use letters, digits, '-' and '_', such as pg-prod"),
+            Self::Node => {
+                name(NodeName::new(text), "use a host name of at most 63 characters, such as db01 or db01.example.com")
             }
-            Self::Node => name(NodeName::new(text), "use lower-case letters, digits and '-', such as db01"),
             Self::Identifier => name(Identifier::plain(text), "use lower-case letters, digits and '_'"),
             Self::Object => name(ObjectName::new(text), "write 1 to 63 bytes; a Japanese character takes 3 bytes"),
             Self::Interface => name(
@@ -159,7 +159,11 @@ impl Word {
             Self::Address => Ok(Rc::new(address(text)?)),
             Self::Version => Ok(Rc::new(version(text)?)),
             Self::Hba => Ok(Rc::new(hba::parse(text))),
+            Self::TimeOfDay => Ok(Rc::new(time_of_day(text)?)),
+            Self::HostKey => Ok(Rc::new(host_key(text)?)),
+            Self::Sha256 => Ok(Rc::new(sum(text)?)),
             Self::DataDir => {
+                let text = text.strip_suffix('/').filter(|rest| !rest.is_empty()).unwrap_or(text);
                 own_folder(text, "write an absolute path to a folder of its own, such as /var/lib/pgsql/17/data")?;
                 Ok(Rc::new(PathBuf::from(text)))
             }
@@ -184,13 +188,10 @@ impl Word {
     fn check(self, text: &str) -> Result<(), Refusal> {
         match self {
             Self::Host => host(text),
-            Self::User => alphabet(text, 32, "_.-", "a login name, such as deploy"),
-            Self::HostKey => host_key(text),
-            Self::TimeOfDay => time_of_day(text),
+            Self::User => user(text),
             Self::Url => url(text),
             Self::Network => network(text),
             Self::Domain => domain(text),
-            Self::Sha256 => sum(text),
             Self::Variable => variable(text),
             Self::Protection => protection(text),
             _ => Ok(()),
@@ -210,11 +211,7 @@ fn name<T: 'static>(name: Result<T, InvalidName>, help: &str) -> Result<Typed, R
 }
 
 fn version(text: &str) -> Result<Version, Refusal> {
-    Version::parse(text).or_else(|_| {
-        let bare = text.trim_start_matches(['v', 'V']);
-        if bare != text && Version::parse(bare).is_ok() {
-            return refuse(Code::VERSION, "the `v` does not belong to it".to_owned(), &format!("write {bare}"));
-        }
+    Version::parse(text.strip_prefix(['v', 'V']).unwrap_or(text)).or_else(|_| {
         let help = "write it as released, such as 3.5.16; pre-releases are not supported";
         refuse(Code::VERSION, "it is not up to three numbers".to_owned(), help)
     })
@@ -246,16 +243,15 @@ fn url(text: &str) -> Result<(), Refusal> {
     Ok(())
 }
 
-fn time_of_day(text: &str) -> Result<(), Refusal> {
-    let number = |part: &str| part.parse::<u8>().ok().filter(|_| part.len() == 2 && !part.starts_with('+'));
-    match text.split_once(':').map(|(hour, minute)| (number(hour), number(minute))) {
-        Some((Some(0..=23), Some(0..=59))) => Ok(()),
-        _ => refuse(
-            Code::TEXT,
-            "it is not an hour and a minute".to_owned(),
-            "write it with two digits each, such as 01:30",
-        ),
+/// Returns `HH:MM`.
+fn time_of_day(text: &str) -> Result<String, Refusal> {
+    let number = |part: &str| part.parse::<u8>().ok().filter(|_| part.len() <= 2 && !part.starts_with('+'));
+    if let [hour, minute] | [hour, minute, "00"] = text.split(':').collect::<Vec<_>>()[..]
+        && let (Some(hour @ 0..=23), Some(0..=59), 2) = (number(hour), number(minute), minute.len())
+    {
+        return Ok(format!("{hour:02}:{minute}"));
     }
+    refuse(Code::TEXT, "it is not an hour and a minute".to_owned(), "write 00:00 to 23:59, such as 01:30")
 }
 
 fn variable(text: &str) -> Result<(), Refusal> {
@@ -265,25 +261,6 @@ fn variable(text: &str) -> Result<(), Refusal> {
     }
     let help = "write the name alone, without `$`: the variable holds the path of a file";
     refuse(Code::NAME, "it is not the name of a variable".to_owned(), help)
-}
-
-/// A word that begins with a letter or `_`.
-fn alphabet(text: &str, longest: usize, more: &str, help: &str) -> Result<(), Refusal> {
-    if text.starts_with('-') {
-        return refuse(Code::TEXT, "ssh would read it as an option".to_owned(), &format!("write {help}"));
-    }
-    let bad = text.chars().find(|&c| !(c.is_ascii_alphanumeric() || more.contains(c)));
-    if let Some(bad) = bad {
-        return refuse(Code::NAME, format!("the character {bad:?} is not allowed in it"), &format!("write {help}"));
-    }
-    if text.is_empty() || text.len() > longest {
-        return refuse(
-            Code::NAME,
-            format!("it has {} characters, 1 to {longest} are allowed", text.len()),
-            &format!("write {help}"),
-        );
-    }
-    Ok(())
 }
 
 /// A proxy's address. Its login is a secret and stands elsewhere.
@@ -307,54 +284,15 @@ fn proxy(text: &str) -> Result<(), Refusal> {
 }
 
 /// A sum as `sha256sum` prints it.
-fn sum(text: &str) -> Result<(), Refusal> {
-    if text.len() == 64 && text.bytes().all(|byte| byte.is_ascii_digit() || matches!(byte, b'a'..=b'f')) {
-        return Ok(());
+fn sum(text: &str) -> Result<String, Refusal> {
+    if text.len() == 64 && text.bytes().all(|byte| byte.is_ascii_hexdigit()) {
+        return Ok(text.to_ascii_lowercase());
     }
     let reason = match text.chars().find(|c| !c.is_ascii_hexdigit()) {
         Some(bad) => format!("the character {bad:?} is no hexadecimal digit"),
-        None if text.len() == 64 => "it has upper-case letters".to_owned(),
         None => format!("it has {} digits, 64 are needed", text.len()),
     };
-    refuse(Code::SUM, reason, "write the 64 digits that `sha256sum FILE` prints, in lower case")
-}
-
-/// An address, a DNS name, or an alias of the user's own ssh configuration.
-fn host(text: &str) -> Result<(), Refusal> {
-    if let Some((user, host)) = text.split_once('@') {
-        return refuse(
-            Code::TEXT,
-            "it holds a login name".to_owned(),
-            &format!("write `ssh: {{host: {host}, user: {user}}}`"),
-        );
-    }
-    alphabet(text, 253, "_.-:", "an address, a DNS name or an alias of your ssh configuration, such as db01.example")
-}
-
-fn host_key(text: &str) -> Result<(), Refusal> {
-    let mut words = text.split(' ');
-    let kind = words.next().unwrap_or_default();
-    let key = words.next().unwrap_or_default();
-    let known = [
-        "ssh-ed25519",
-        "ssh-rsa",
-        "ecdsa-sha2-nistp256",
-        "ecdsa-sha2-nistp384",
-        "ecdsa-sha2-nistp521",
-        "sk-ssh-ed25519@openssh.com",
-        "sk-ecdsa-sha2-nistp256@openssh.com",
-    ];
-    // The type stands in the key too, behind its length.
-    let key = STANDARD.decode(key).ok();
-    let whole = key.is_some_and(|key| key.get(4..).is_some_and(|key| key.starts_with(kind.as_bytes())));
-    if known.contains(&kind) && whole && words.next().is_none() {
-        return Ok(());
-    }
-    refuse(
-        Code::TEXT,
-        "it is not `TYPE KEY`".to_owned(),
-        "write the type and the key as `ssh-keyscan HOST` prints them behind the host's name: ssh-ed25519 AAAA…",
-    )
+    refuse(Code::SUM, reason, "write the 64 digits that `sha256sum FILE` prints")
 }
 
 pub(super) fn own_folder(text: &str, help: &str) -> Result<(), Refusal> {

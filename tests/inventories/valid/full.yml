@@ -54,8 +54,8 @@ postgresql:
     archive_command: 'pgbackrest --stanza=main archive-push "%p"'
     random_page_cost: 1.10
   hba:
-    - host app app 10.0.0.0/8 scram-sha-256
-    - hostssl all all 0.0.0.0/0 cert map=people
+    - host app app samenet scram-sha-256
+    - hostssl all all 0.0.0.0/0 cert
     - local app app peer
   roles:
     - name: app

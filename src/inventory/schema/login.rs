@@ -1,0 +1,76 @@
+//! The values that ssh receives: hosts, login names and host keys.
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+
+use super::words::{Refusal, refuse};
+use crate::inventory::diagnostic::Code;
+
+/// Checks a login name. A directory login has a domain: `user@corp.example`, `CORP\user` or `CORP+user`.
+pub(super) fn user(text: &str) -> Result<(), Refusal> {
+    const SEPARATORS: [char; 4] = ['@', '\\', '+', ' '];
+    let help = "a login name, such as deploy, first.last@corp.example or 'CORP\\deploy'";
+    alphabet(text, 255, "_.-@\\+ ", help)?;
+    if text.split(SEPARATORS).any(|part| part.is_empty() || part.starts_with('-')) {
+        return refuse(Code::NAME, "a part of it is empty or begins with '-'".to_owned(), &format!("write {help}"));
+    }
+    Ok(())
+}
+
+/// An address, a DNS name, or an alias of the user's own ssh configuration.
+pub(super) fn host(text: &str) -> Result<(), Refusal> {
+    if let Some((user, host)) = text.rsplit_once('@') {
+        return refuse(
+            Code::TEXT,
+            "it holds a login name".to_owned(),
+            &format!("write `ssh: {{host: {host}, user: {user}}}`"),
+        );
+    }
+    alphabet(text, 253, "_.-:", "an address, a DNS name or an alias of your ssh configuration, such as db01.example")
+}
+
+/// Returns `TYPE KEY`, without the comment that follows them in a `.pub` file.
+pub(super) fn host_key(text: &str) -> Result<String, Refusal> {
+    let mut words = text.split_ascii_whitespace();
+    let kind = words.next().unwrap_or_default();
+    let encoded = words.next().unwrap_or_default();
+    let known = [
+        "ssh-ed25519",
+        "ssh-rsa",
+        "ecdsa-sha2-nistp256",
+        "ecdsa-sha2-nistp384",
+        "ecdsa-sha2-nistp521",
+        "sk-ssh-ed25519@openssh.com",
+        "sk-ecdsa-sha2-nistp256@openssh.com",
+    ];
+    // The type stands in the key too, behind its length.
+    let key = STANDARD.decode(encoded).ok();
+    let whole = key.is_some_and(|key| key.get(4..).is_some_and(|key| key.starts_with(kind.as_bytes())));
+    if known.contains(&kind) && whole {
+        return Ok(format!("{kind} {encoded}"));
+    }
+    refuse(
+        Code::TEXT,
+        "it is not `TYPE KEY`".to_owned(),
+        "write the type and the key as `ssh-keyscan HOST` prints them behind the host's name: ssh-ed25519 AAAA…",
+    )
+}
+
+/// A word that begins with a letter or `_`.
+fn alphabet(text: &str, longest: usize, more: &str, help: &str) -> Result<(), Refusal> {
+    if text.starts_with('-') {
+        return refuse(Code::TEXT, "ssh would read it as an option".to_owned(), &format!("write {help}"));
+    }
+    let bad = text.chars().find(|&c| !(c.is_ascii_alphanumeric() || more.contains(c)));
+    if let Some(bad) = bad {
+        return refuse(Code::NAME, format!("the character {bad:?} is not allowed in it"), &format!("write {help}"));
+    }
+    if text.is_empty() || text.len() > longest {
+        return refuse(
+            Code::NAME,
+            format!("it has {} characters, 1 to {longest} are allowed", text.len()),
+            &format!("write {help}"),
+        );
+    }
+    Ok(())
+}

@@ -1,0 +1,53 @@
+//! Rewrites alternative notations in the parsed YAML into the form that the schema describes.
+
+use std::net::Ipv4Addr;
+
+use crate::inventory::diagnostic::{Code, Diagnostic};
+use crate::inventory::tree::{Entry, Node, Span, Tree};
+
+/// Moves the prefix length of `vip: ADDRESS/PREFIX` to `vip.prefix`, and drops that of a node's address.
+pub(in crate::inventory) fn normalize(root: &mut Tree, problems: &mut Vec<Diagnostic>) {
+    if let Some(vip) = child(root, "vip") {
+        split_vip(vip, problems);
+    }
+    if let Some(Tree { node: Node::List(nodes), .. }) = child(root, "nodes") {
+        for address in nodes.iter_mut().filter_map(|node| child(node, "address")) {
+            take_prefix(address);
+        }
+    }
+}
+
+fn split_vip(vip: &mut Tree, problems: &mut Vec<Diagnostic>) {
+    let entry = |key: &str, value: Tree| Entry { key: key.to_owned(), key_span: value.span, value };
+    if let Some(prefix) = take_prefix(vip) {
+        vip.node = Node::Map(vec![entry("address", vip.clone()), entry("prefix", prefix)]);
+        return;
+    }
+    let Some(prefix) = child(vip, "address").and_then(take_prefix) else { return };
+    if let Some(other) = child(vip, "prefix") {
+        if other.text() != prefix.text() {
+            problems.push(
+                Diagnostic::new(Code::SUBNET, prefix.span, "the VIP has two different prefix lengths")
+                    .also(other.span, "the other one")
+                    .help("delete one of them"),
+            );
+        }
+    } else if let Node::Map(entries) = &mut vip.node {
+        entries.push(entry("prefix", prefix));
+    }
+}
+
+/// Removes `/PREFIX` from an IPv4 address and returns the prefix length as a value of its own.
+fn take_prefix(value: &mut Tree) -> Option<Tree> {
+    let (address, prefix) = value.text()?.split_once('/')?;
+    address.parse::<Ipv4Addr>().ok()?;
+    let prefix = prefix.parse::<u8>().ok().filter(|prefix| *prefix <= 32)?;
+    let span: Span = value.span;
+    value.node = Node::Scalar { text: address.to_owned(), plain: true };
+    Some(Tree { node: Node::Scalar { text: prefix.to_string(), plain: true }, span })
+}
+
+fn child<'a>(tree: &'a mut Tree, key: &str) -> Option<&'a mut Tree> {
+    let Node::Map(entries) = &mut tree.node else { return None };
+    entries.iter_mut().find(|entry| entry.key == key).map(|entry| &mut entry.value)
+}
