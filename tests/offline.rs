@@ -5,6 +5,7 @@
 mod common;
 mod fake;
 
+mod applications;
 mod apply_fake;
 mod artifacts_fake;
 mod backup_health;

@@ -225,7 +225,7 @@ fn sessions_of_a_role_begin_with_what_the_inventory_gives_it() {
     let own = "server|false\nrole|app|true|true|false|false|false|false|false\nown||app|work_mem=3MB\nown||app|search_path=app, public\nown||app|of_no_server=7\n";
     let mut lab = Lab::healthy().says(LEADER, "server|false\n", own);
     let mut app = Role {
-        name: Identifier::new("app").unwrap(),
+        name: quorate::cluster::ObjectName::new("app").unwrap(),
         createdb: false,
         createrole: false,
         replication: false,

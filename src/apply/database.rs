@@ -12,7 +12,7 @@ use crate::health::{ClusterState, Finding, Scope};
 use crate::host::Command;
 use crate::observe::probe::{self, Depth};
 use crate::observe::{Event, millis};
-use crate::plan::{Action, Impact};
+use crate::plan::{Action, Impact, Verb};
 use crate::verify;
 
 /// How long the leader's PostgreSQL may take to stop and start again.
@@ -40,7 +40,7 @@ cp -p "$kept" "$new" && sync "$new" && touch "$new" && mv -fT "$new" "$1" && syn
 /// Arguments: PostgreSQL's program folder and port. Standard input: SQL, run as the account postgres. It finds no functions but the
 /// system's own: others might be traps for a superuser.
 const PSQL: &str = r#"
-PGOPTIONS='-c search_path=pg_catalog' exec setpriv --reuid=postgres --regid=postgres --init-groups "$1/psql" -XAtq -v ON_ERROR_STOP=1 -h /var/run/postgresql -p "$2" -d postgres"#;
+PGCLIENTENCODING=UTF8 PGOPTIONS='-c search_path=pg_catalog' exec setpriv --reuid=postgres --regid=postgres --init-groups "$1/psql" -XAtq -v ON_ERROR_STOP=1 -h /var/run/postgresql -p "$2" -d postgres"#;
 
 impl Run<'_> {
     /// How the cluster stands now.
@@ -87,7 +87,7 @@ impl Run<'_> {
     pub(super) async fn restart_database(&self, action: &Action) -> Result<(), ApplyError> {
         let Some(node) = &action.node else { return Ok(()) };
         self.all_well(60).await?;
-        if action.impact < Impact::Switchover && self.leader().await? == *node {
+        if action.impact != Impact::RestartLeader && self.leader().await? == *node {
             return self.restart_a_new_leader(action, node).await;
         }
         // Where no setting is the reason, there is none that Patroni has to learn of before, nor one to take back.
@@ -141,7 +141,7 @@ impl Run<'_> {
     /// A replica has become the leader since the plan was made. To restart it in place was not approved; to hand its lead over is no more than
     /// what the plan does to the former leader, if it does that.
     async fn restart_a_new_leader(&self, action: &Action, node: &NodeName) -> Result<(), ApplyError> {
-        if !self.observation.plan.actions.iter().any(|action| action.impact >= Impact::Switchover) {
+        if !self.observation.plan.actions.iter().any(|action| action.verb == Verb::Switchover) {
             let text = format!("{node} leads by now: to restart it would end its sessions, which nobody approved");
             return Err(ApplyError::Moved(text));
         }

@@ -131,8 +131,12 @@ impl Wait<'_> {
     /// Whether it was so before. What is said of a replica changes its words with its state.
     fn knows(&self, finding: &Finding) -> bool {
         let replicas = patroni::OF_REPLICAS.contains(&finding.id) && !finding.nodes.is_empty();
-        let same = |one: &Finding| one.id == finding.id && one.nodes == finding.nodes && one.level == finding.level;
-        self.known.iter().any(|one| one == finding || (replicas && same(one)))
+        // Replicas that wait for a new password recover one at a time, as each gets its file.
+        let same =
+            |one: &Finding| one.id == finding.id && one.nodes.is_superset(&finding.nodes) && one.level == finding.level;
+        // The remedy changes once the cause is repaired.
+        let equal = |one: &Finding| *one == Finding { remedy: one.remedy.clone(), ..finding.clone() };
+        self.known.iter().any(|one| equal(one) || (replicas && same(one)))
     }
 
     fn asks(&self, finding: &Finding) -> bool {
@@ -218,7 +222,8 @@ pub(super) async fn fixed(context: &RunContext<'_>, fleet: &Fleet, observation: 
 
 /// Returns what was not well before the run, if that only reloads: it may have nothing to do with it, and go on for hours.
 pub(super) fn known(observation: &Observation) -> &[Finding] {
-    let reloads = observation.plan.actions.iter().all(|action| matches!(action.verb, Verb::Write | Verb::Reload));
+    let reloads =
+        observation.plan.actions.iter().all(|action| matches!(action.verb, Verb::Sql | Verb::Write | Verb::Reload));
     if reloads { &observation.health } else { &[] }
 }
 
@@ -240,6 +245,8 @@ pub(super) async fn settled(
     let of_copies = |one: &&Finding| (!one.nodes.is_empty() && one.nodes.iter().all(copies)) || of_routes(one);
     let mut known = known(observation).to_vec();
     known.extend(observation.health.iter().filter(of_copies).cloned());
+    // No run can repair a network that does not deliver the VIP's packets.
+    known.extend(observation.health.iter().filter(|one| one.id == component::keepalived::REACHABLE).cloned());
     Wait { gate, excused: &[], known: &known, unit: ComponentName::Patroni.as_str(), nudge: true, node: None }
         .wait(context, fleet, observation, events)
         .await

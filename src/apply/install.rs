@@ -36,7 +36,7 @@ pub(super) const UNFIT: i32 = 93;
 
 impl Run<'_> {
     /// Brings packages, accounts, folders and programs, then stages every file that can be judged already: all of them, and
-    /// PostgreSQL's parameters too, where the cluster serves. Packages come while programs are still being built.
+    /// PostgreSQL's parameters too. Packages come while programs are still being built.
     pub(super) async fn install(&self, order: Order<'_>) -> Result<(), ApplyError> {
         let workshop = self.workshop();
         let lacking: Vec<&Host> = self.fleet.hosts().filter(|host| self.preparation(host).is_some()).collect();
@@ -51,7 +51,7 @@ impl Run<'_> {
         let staged = on_all(self.fleet, |host| async {
             self.stage_files(host, &self.missing(host).files).await?;
             self.judge_certificates(host).await?;
-            if self.serves() { self.judge_parameters(host).await } else { Ok(()) }
+            self.judge_parameters(host).await
         })
         .await;
         if staged.is_err() {

@@ -2,7 +2,7 @@
 all about TLS as it was.
 
 Arguments: PostgreSQL's account, its data folder, then `name=value` for each parameter that names a file. With `unchanged` behind them, a certificate
-may have expired: the server starts with it, and no repair must wait for a new one.
+may have expired: the server starts with it, and no repair must wait for a new one. With `new`, the parameters name another certificate than before.
 """
 import os
 import pwd
@@ -11,7 +11,7 @@ import sys
 import time
 
 account, data = pwd.getpwnam(sys.argv[1]), sys.argv[2]
-FILES = dict(one.split("=", 1) for one in sys.argv[3:] if one != "unchanged")
+FILES = dict(one.split("=", 1) for one in sys.argv[3:] if "=" in one)
 if os.geteuid() == 0:
     os.initgroups(account.pw_name, account.pw_gid)
     os.setgid(account.pw_gid)
@@ -51,6 +51,8 @@ if not locked:
     except ssl.SSLError as error:
         if FILES["ssl_key_file"] == "/etc/patroni/tls/server.pem":
             sys.exit("server_certificate is missing, or is for another key: have your CA sign what `quorate certs request` prints now")
+        if any(matches_key(other, key) for other in read_chain(certificate)[1:]):
+            refuse("ssl_cert_file", "the certificates are in the wrong order: put the server's certificate first, followed by those of the CAs")
         if error.reason == "KEY_VALUES_MISMATCH":
             refuse("ssl_cert_file", "the key in %s belongs to another certificate" % FILES["ssl_key_file"])
         refuse("ssl_cert_file", "no certificate and key that can be read: %s" % (error.reason or error))
@@ -63,3 +65,15 @@ if "ssl_ca_file" in FILES:
 ends = ssl._ssl._test_decode_cert(certificate)["notAfter"]
 if ssl.cert_time_to_seconds(ends) < time.time() and "unchanged" not in sys.argv[3:]:
     refuse("ssl_cert_file", "the certificate has expired: it was valid until %s" % ends)
+live = os.path.join(data, FILES["ssl_cert_file"])
+if certificate != live or "new" in sys.argv[3:]:
+    chain = read_chain(certificate)
+    lost = certificate != live and os.path.exists(live) and lost_issuer(chain, read_chain(live))
+    if lost:
+        sys.exit(
+            "the new certificate file lacks the certificate of the CA %s. The current file includes its intermediate CAs, so clients "
+            "may have only the root CA. Append that certificate to the file, even if it is a root CA" % lost
+        )
+    why = not locked and handshake_error(context, chain)
+    if why:
+        refuse("ssl_cert_file", "clients would reject the certificate chain: %s" % why)

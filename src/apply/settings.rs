@@ -6,8 +6,8 @@ use super::{ApplyError, Run};
 use crate::cluster::{ComponentName, NodeName};
 use crate::component::{Gate, patroni, postgresql, rules};
 use crate::health::{Finding, Scope};
-use crate::host::generations;
 use crate::host::journal::ActionState;
+use crate::host::{Command, Host, generations};
 use crate::observe::probe::{self, Depth};
 use crate::plan::{Action, Begun, Verb};
 use crate::verify;
@@ -84,14 +84,40 @@ impl Run<'_> {
         missing
     }
 
+    /// Removes parameters from `postgresql.conf` on the hosts whose server rejects new sessions, and returns those hosts. A failure is
+    /// ignored, because the rest of the rollback may still succeed.
+    pub(super) async fn unlock_logins<'h>(
+        &self,
+        hosts: impl Iterator<Item = &'h Host>,
+        names: &[&str],
+    ) -> Vec<&'h Host> {
+        let unlock = |host: &'h Host| async move {
+            let seen = self.observation.hosts.get(&host.name).filter(|_| !names.is_empty())?;
+            let port = self.context.cluster.postgresql.port.to_string();
+            let title = "checking that PostgreSQL accepts new sessions";
+            let command = Command::new("unlock-logins", title, include_str!("unlock-logins.sh"))
+                .args([seen.programs.as_str(), &port, seen.folder(ComponentName::Postgresql)])
+                .args(names.iter().copied());
+            let output = super::step(self.events, host, command).await.ok()?;
+            (output.text().trim() == "removed").then_some(host)
+        };
+        super::all(hosts.map(unlock)).await.into_iter().flatten().collect()
+    }
+
     /// Takes the settings back, and restarts what had taken them over already.
     pub(super) async fn patch_back(&self, action: &str, cause: ApplyError) -> ApplyError {
         let undo = self.observation.plan.settings.undo.clone();
         let result = async {
             if undo.as_object().is_some_and(|undo| !undo.is_empty()) {
+                let names: Vec<&str> = self.observation.plan.settings.parameters().map(|(name, _)| name).collect();
+                let unlocked = self.unlock_logins(self.fleet.hosts(), &names).await;
                 let leader = self.leader().await?;
                 let title = "taking the settings back";
                 self.patroni(&leader, title, "PATCH", "/config", Some(undo), Duration::from_secs(10)).await?;
+                // Patroni rewrites postgresql.conf on a reload even if it missed the change that is rolled back.
+                for host in unlocked {
+                    super::step(self.events, host, super::change::reload(&ComponentName::Patroni.unit())).await?;
+                }
             }
             self.all_well(120).await?;
             // Those that this run had restarted have the new value still; all others never took it over.

@@ -141,20 +141,24 @@ pub fn request(cluster: &Cluster, secrets: &Secrets) -> Result<String, RenderErr
     make().map_err(|error| RenderError::Certificate(error.to_string()))
 }
 
-/// Returns the answer to a [`request`] with its key behind it. While the secret is replaced, it may still be the answer to the former one's. The
-/// hosts refuse one of any other key before it goes live.
+/// Returns the chain that a CA issued for a [`request`], with the server's certificate first and the key last. While the secret is being
+/// replaced, the certificate may still be for the former key. The hosts refuse a certificate for any other key before it goes live.
 ///
 /// # Errors
 /// [`RenderError::SecretMissing`].
 pub fn with_key(chain: &str, secrets: &Secrets) -> Result<String, RenderError> {
-    let first: String = chain.lines().skip(1).take_while(|line| !line.starts_with('-')).collect();
-    let first = STANDARD.decode(first).unwrap_or_default();
+    let mut certificates: Vec<&str> = chain.split_inclusive("-----END CERTIFICATE-----\n").collect();
+    let certifies = |certificate: &str, key: &Key| {
+        let body: String = certificate.lines().filter(|line| !line.starts_with('-')).collect();
+        STANDARD.decode(body).unwrap_or_default().windows(key.point.len()).any(|bytes| bytes == key.point)
+    };
     let former = secrets.get(&SecretName::FormerCertificates).map(|secret| Key::of(secret.expose(), REQUESTED));
     let key = match former {
-        Some(key) if first.windows(key.point.len()).any(|bytes| bytes == key.point) => key,
+        Some(key) if certificates.iter().any(|certificate| certifies(certificate, &key)) => key,
         _ => Key::of(secret(secrets, &SecretName::Certificates)?, REQUESTED),
     };
-    key.pem().map(|key| format!("{chain}{key}")).map_err(|error| RenderError::Certificate(error.to_string()))
+    certificates.sort_by_key(|certificate| !certifies(certificate, &key));
+    key.pem().map(|key| certificates.concat() + &key).map_err(|error| RenderError::Certificate(error.to_string()))
 }
 
 fn alternative_names(names: &[&str], addresses: &[Ipv4Addr]) -> Result<Vec<SanType>, rcgen::Error> {

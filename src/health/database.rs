@@ -1,11 +1,14 @@
 //! What a PostgreSQL says of itself: the typed answer to `database.sql`.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::{Guc, Replication, plain};
+use super::{Available, Contents, Guc, Objects, Prepared, Replication, Verifier, plain};
+
+/// The number of unlogged tables that are kept by name.
+const NAMED_TABLES: usize = 20;
 
 /// All that one PostgreSQL says of itself: the answer to `database.sql`.
 #[derive(Debug, Clone, Default, PartialEq, Deserialize)]
@@ -25,6 +28,28 @@ pub struct Database {
     pub roles: BTreeMap<String, Vec<bool>>,
     /// Of the databases asked for, their owners.
     pub databases: BTreeMap<String, String>,
+    /// The password verifiers of those roles, on the primary. They are removed once they have been compared with the secrets.
+    pub verifiers: BTreeMap<String, Verifier>,
+    /// The roles whose password differs from their secret.
+    pub wrong_passwords: BTreeSet<String>,
+    /// The cluster's own roles that lack a privilege in the database `postgres`.
+    pub lacks_privileges: BTreeSet<String>,
+    /// The databases that accept no connections.
+    pub closed: BTreeSet<String>,
+    /// The databases whose owner lacks the CONNECT privilege.
+    pub closed_to_owner: BTreeSet<String>,
+    /// The databases that an interrupted `DROP DATABASE` left invalid.
+    pub invalid: BTreeSet<String>,
+    /// The prepared transactions, if there are any.
+    pub prepared: Option<Prepared>,
+    /// The extensions and libraries on the host.
+    pub available: Option<Available>,
+    /// The objects in its databases, on the primary.
+    pub contents: Contents,
+    /// The first unlogged tables that have data, as `database.schema.table`.
+    pub unlogged: Vec<String>,
+    /// The number of all such tables.
+    pub unlogged_count: usize,
     /// The lines of its `pg_hba.conf` that count.
     pub hba: Vec<String>,
     /// Why it does not take that file, and the number of the line.
@@ -107,6 +132,19 @@ impl From<String> for Database {
                     database.roles.insert(name, fields.map(|word| word == "true").collect());
                 }
                 "database" => drop(database.databases.insert(field(), field())),
+                "verifier" => drop(database.verifiers.insert(field(), Verifier::new(field()))),
+                "lacks_privileges" => _ = database.lacks_privileges.insert(field()),
+                "closed" => _ = database.closed.insert(field()),
+                "closed_to_owner" => _ = database.closed_to_owner.insert(field()),
+                "invalid" => _ = database.invalid.insert(field()),
+                "prepared" => {
+                    let mut number = || field().parse().unwrap_or(0);
+                    database.prepared = Some(Prepared { count: number(), oldest: number() });
+                }
+                "available" => database.available = serde_json::from_str(&field()).ok(),
+                "connectable" => database.contents.total = field().split_whitespace().count(),
+                "contents" => database.add_contents(field(), &field()),
+                "scan_failed" => drop(database.contents.failed.insert(field(), field())),
                 "replication" => database.replication = serde_json::from_str(&field()).unwrap_or_default(),
                 "hba" => database.hba.push(field()),
                 "refused" => database.refused = Some((field(), field())),
@@ -142,6 +180,19 @@ fn field_text(value: &Value) -> String {
 }
 
 impl Database {
+    /// Records the result of `contents.sql` in one database.
+    fn add_contents(&mut self, name: String, json: &str) {
+        match serde_json::from_str::<Objects>(json) {
+            Ok(objects) => {
+                let room = NAMED_TABLES.saturating_sub(self.unlogged.len());
+                self.unlogged.extend(objects.unlogged.iter().take(room).map(|table| format!("{name}.{table}")));
+                self.unlogged_count += objects.unlogged_count;
+                self.contents.scanned.insert(name, objects);
+            }
+            Err(error) => drop(self.contents.failed.insert(name, error.to_string())),
+        }
+    }
+
     /// Whether only a start of the server takes a new value of this parameter over.
     pub fn needs_start(&self, parameter: &str) -> bool {
         self.parameters.get(parameter).is_some_and(|guc| guc.postmaster)

@@ -4,6 +4,7 @@
 
 mod certificate;
 mod cluster_state;
+mod contents;
 mod database;
 mod finding;
 mod guc;
@@ -11,11 +12,13 @@ mod probe;
 mod replication;
 mod status;
 mod survey;
+mod verifier;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 pub use certificate::{CERTIFICATES, Certificate};
 pub use cluster_state::{ClusterState, Login, Voters};
+pub use contents::{Available, Contents, Objects, Prepared};
 pub use database::{Archive, Database, Note, Own, Transaction};
 pub use finding::{Finding, Level, Verdict, age};
 pub use guc::{Guc, plain};
@@ -23,6 +26,7 @@ pub use probe::{Claimants, Closed, Http, PROBE, Probe, Server, Sql, Stat, Told, 
 pub use replication::{Rejoin, RejoinFailure, Replication, SlotState};
 pub use status::{Clients, Doing, NodeStatus, Role, Route, Routes, Run, Service, Status};
 pub use survey::{Disk, Firewalls, Kernel, Listener, Survey};
+pub use verifier::Verifier;
 
 use crate::cluster::{Cluster, NodeName};
 
@@ -113,6 +117,8 @@ pub struct Asked<'a> {
     pub units: bool,
     /// What PostgreSQL is asked.
     pub database: OfDatabase,
+    /// Whether the primary's databases are scanned for extensions and unlogged tables.
+    pub contents: bool,
     /// Whether the network is asked too: etcd's peers whether they can be reached, and everybody who answers for the VIP.
     pub network: bool,
     /// Seconds that each single question may take, if that is less than a gate gives.

@@ -216,20 +216,47 @@ def shown():
     return {service: why for service, why in found.items() if why}
 
 
-def local(sql, *words):
+def local(sql, *words, database="postgresql:///postgres", options=""):
     """Returns what this host's PostgreSQL answers to its own account."""
+    server = {
+        "PGHOST": "/var/run/postgresql", "PGPORT": ASKED["port"], "PGUSER": "postgres", "PGCONNECT_TIMEOUT": str(max(2, int(LIMIT))),
+        "PGCLIENTENCODING": "UTF8", "PGOPTIONS": options,
+    }
     return run(
-        "setpriv", "--reuid=postgres", "--regid=postgres", "--init-groups", sys.argv[1] + "/psql", "-XAtq", *words,
-        "-d", "host=/var/run/postgresql port=%s dbname=postgres user=postgres connect_timeout=%d" % (ASKED["port"], max(2, int(LIMIT))),
-        text=sql,
+        "setpriv", "--reuid=postgres", "--regid=postgres", "--init-groups", sys.argv[1] + "/psql", "-XAtq", *words, "-d", database,
+        text=sql, environment=server,
     )
+
+
+def scan(uri: str, script: str) -> str:
+    """Runs a script in a user's database. The owner of the database must not be able to redirect names, or switch the role."""
+    options = "-c search_path=pg_catalog -c role=none -c statement_timeout=%d -c jit=off" % (LIMIT * 1000)
+    return local(script, "-v", "ON_ERROR_STOP=1", database=uri, options=options)
 
 
 def database():
     """Returns what this host's PostgreSQL says of itself."""
-    return local(
-        ASKED["sql"], "-v", "roles=" + ASKED["roles"], "-v", "databases=" + ASKED["databases"], "-v", "parameters=" + ASKED["parameters"],
-    )
+    deadline = time.monotonic() + 3 * LIMIT - 1
+    rows = local(ASKED["sql"], "-v", "parameters=" + ASKED["parameters"], "-v", "scan=" + str("contents" in ASKED))
+    names = rows.partition('\n["connectable", "')[2].partition('"')[0].split()
+    # The rows so far are the answer if a database does not respond in time.
+    answer = ANSWERS["postgresql"] = {"ok": rows}
+    for more, name, error in scan_databases(scan, ASKED.get("contents", ""), names, deadline):
+        answer["ok"] += more or encode(["scan_failed", name, error.rpartition("failed: ")[2]]) + "\n"
+    return answer["ok"]
+
+
+def reaches_vip() -> bool:
+    """Connects to the VIP over the network. Returns False, without a test, if this host holds the VIP."""
+    if vip():
+        return False
+    line = _socket.socket(_socket.AF_INET, _socket.SOCK_STREAM)
+    try:
+        line.settimeout(LIMIT)
+        line.connect((ASKED["vip"], int(ASKED["reach_port"])))
+        return True
+    finally:
+        line.close()
 
 
 def rewinding():
@@ -408,6 +435,8 @@ if "dcs_login" in ASKED:
     QUESTIONS["etcd_login"] = etcd_login
 if "peers" in ASKED:
     QUESTIONS.update(vip_claimants=claimants, etcd_away=peers)
+if "reach_port" in ASKED:
+    QUESTIONS["vip_reached"] = reaches_vip
 if "shown" in ASKED:
     QUESTIONS["shown"] = shown
 if "firewall" in ASKED:
@@ -424,7 +453,7 @@ for name, question in QUESTIONS.items():
     _thread.start_new_thread(ask, (name, question, done))
     WAITING.append(done)
 # A write through the VIP asks one thing after another, and so do members for each other.
-PATIENCE = 3 * LIMIT if "token" in ASKED or "peers" in ASKED else LIMIT + 1
+PATIENCE = 3 * LIMIT if "token" in ASKED or "peers" in ASKED or "contents" in ASKED else LIMIT + 1
 UNTIL = time.monotonic() + PATIENCE
 for done in WAITING:
     done.acquire(timeout=max(0, UNTIL - time.monotonic()))
@@ -432,7 +461,7 @@ for name in QUESTIONS:
     ANSWERS.setdefault(name, {"error": "no answer in %d s" % PATIENCE})
 if PASSFILE:
     posix.unlink(PASSFILE)
-sys.stdout.buffer.write(encode(ANSWERS).encode())
+sys.stdout.buffer.write(encode(dict(ANSWERS)).encode())
 sys.stdout.flush()
 # Threads that still wait for an answer are not waited for.
 posix._exit(0)

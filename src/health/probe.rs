@@ -8,7 +8,7 @@ use serde_json::Value;
 use super::{Database, Disk, Rejoin};
 
 /// The probe itself, run on the host by the interpreter of Patroni's virtual environment.
-pub const PROBE: &str = concat!(include_str!("http.py"), include_str!("probe.py"));
+pub const PROBE: &str = concat!(include_str!("http.py"), include_str!("contents.py"), include_str!("probe.py"));
 
 /// An answer, or why there is none.
 #[derive(Debug, Clone, Deserialize, PartialEq)]
@@ -84,6 +84,9 @@ pub struct Probe {
     /// Who answers for the VIP on its network.
     #[serde(default = "not_asked")]
     pub vip_claimants: Told<Claimants>,
+    /// Whether a connection from this host to the VIP succeeded; `None` if it was not tested.
+    #[serde(default)]
+    pub vip_reached: Option<Told<bool>>,
     /// The peers of etcd that can't be reached from there, by their addresses.
     #[serde(default = "not_asked")]
     pub etcd_away: Told<Vec<String>>,

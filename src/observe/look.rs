@@ -49,7 +49,7 @@ pub async fn observe(
     events: &Events,
     vip_write: VipWrite,
 ) -> Result<Observation, ObserveError> {
-    let depth = if vip_write == VipWrite::Tested { Depth::Everything } else { Depth::Database };
+    let depth = if vip_write == VipWrite::Tested { Depth::Everything } else { Depth::Contents };
     let (mut observation, mut absent) = look(context, fleet, events, depth, Unfit::Refused).await?;
     let unknown = unknown_versions(context, &observation);
     if !unknown.is_empty() {

@@ -5,7 +5,8 @@
 
 use super::RunContext;
 use crate::cluster::{NodeName, Secrets};
-use crate::health::{Asked, OfDatabase, PROBE, Probe, Probes, Silence};
+use crate::component::postgresql;
+use crate::health::{Asked, OfDatabase, PROBE, Probe, Probes, Silence, Told};
 use crate::host::{Command, Fleet, Host, HostError, Output, random_hex};
 use crate::plan::{self, HostView, Hosts};
 use crate::verify;
@@ -17,6 +18,8 @@ pub(crate) enum Depth {
     Health,
     /// What each PostgreSQL runs with, too.
     Database,
+    /// The extensions and unlogged tables in each database, too.
+    Contents,
     /// All that there is to ask: the first host writes a row through the VIP too.
     Everything,
 }
@@ -40,7 +43,8 @@ impl<'a> Question<'a> {
         let token = self.writer.as_ref().filter(|(name, _)| *name == host.name).map(|(_, token)| token.as_str());
         let database = if self.depth >= Depth::Database { OfDatabase::Everything } else { OfDatabase::Nothing };
         let network = self.depth >= Depth::Everything;
-        input(self.context, host, Asked { units, database, network, token, ..Asked::default() })
+        let contents = self.depth >= Depth::Contents;
+        input(self.context, host, Asked { units, database, contents, network, token, ..Asked::default() })
     }
 }
 
@@ -118,8 +122,12 @@ pub(super) fn silence(error: &HostError) -> Silence {
 /// Reads what the probe said in an answer; where it said nothing, the last word of the errors is the reason.
 pub(super) fn read(secrets: &Secrets, output: &Output) -> Result<Probe, Silence> {
     let redact = |text: &str| secrets.redact(text);
-    match plan::probed(&output.stdout) {
-        Some(text) => Probe::parse(redact(&text).as_bytes()).map_err(|error| error.to_string().into()),
-        None => Err(redact(output.errors().lines().last().unwrap_or("no reason given")).into()),
+    let Some(text) = plan::probed(&output.stdout) else {
+        return Err(redact(output.errors().lines().last().unwrap_or("no reason given")).into());
+    };
+    let mut probe = Probe::parse(redact(&text).as_bytes()).map_err(|error| error.to_string())?;
+    if let Some(Told::Ok(database)) = &mut probe.postgresql {
+        postgresql::compare_passwords(secrets, database);
     }
+    Ok(probe)
 }

@@ -60,6 +60,7 @@ impl Operation {
             Self::Recover(_) | Self::Resume | Self::Failover(_) => Vec::new(),
             Self::Switchover(Some(to)) if to == leader => Vec::new(),
             Self::Switchover(to) => {
+                let to = &to.clone().or_else(|| complete_candidate(cluster, cluster_state, leader));
                 let who = to.as_ref().or_else(|| super::candidate(cluster, cluster_state, leader));
                 vec![Action { to: to.clone(), ..switchover(cluster, cluster_state, leader, who) }]
             }
@@ -154,6 +155,20 @@ impl Operation {
         }
         refusals
     }
+}
+
+/// Chooses the candidate in advance if a replica lacks a library, so that the switchover cannot promote that replica by chance.
+fn complete_candidate(cluster: &Cluster, state: &ClusterState, leader: &NodeName) -> Option<NodeName> {
+    let of_leader = state.databases.get(leader)?;
+    let lacks = |name: &NodeName| {
+        state.databases.get(name).is_some_and(|node| !postgresql::missing_extensions(name, node, of_leader).is_empty())
+    };
+    if !state.streaming.iter().any(lacks) {
+        return None;
+    }
+    let complete = state.streaming.iter().filter(|name| !lacks(name));
+    let mut complete = complete.filter(|name| candidate(cluster, state, leader, name).is_none());
+    complete.next().or_else(|| super::candidate(cluster, state, leader)).cloned()
 }
 
 /// Whether a node is the only one that streams.

@@ -70,6 +70,7 @@ pub fn judge(cluster: &Cluster, wanted: Wanted<'_>, probes: &Probes, scope: Scop
     findings.extend(component::all().flat_map(|component| component.findings(&evidence)));
     if scope >= Scope::Everything {
         findings.extend(units::findings(&answers, &silenced));
+        component::postgresql::explain_symptoms(&evidence, &mut findings);
     }
     findings
 }

@@ -16,6 +16,9 @@ pub fn question(cluster: &Cluster, node: &NodeName, secrets: &Secrets, asked: As
         ("folders", folders.collect::<Vec<_>>().join("\n")),
     ];
     questions.extend(component::all().flat_map(|component| component.questions(cluster, node, asked)));
+    if asked.network {
+        questions.push(("reach_port", cluster.port(Endpoint::Primary).to_string()));
+    }
     if asked.units {
         questions.push(("units", super::services().map(ComponentName::unit).collect::<Vec<_>>().join(" ")));
     }

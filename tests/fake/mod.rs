@@ -398,7 +398,11 @@ impl World {
                 at_once(0, String::new())
             }
             "judge-parameters" => {
-                at_once(i32::from(args[2..].iter().any(|one| self.refused.contains(one))), String::new())
+                let rehearsal: serde_json::Value = serde_json::from_slice(&command.stdin).unwrap();
+                let mut parameters = rehearsal["parameters"].as_object().unwrap().iter();
+                let refused = parameters
+                    .any(|(name, value)| self.refused.contains(&format!("{name}={}", value.as_str().unwrap())));
+                at_once(i32::from(refused), String::new())
             }
             "make-roles" => at_once(0, self.sql(name, command)),
             "alone" => {

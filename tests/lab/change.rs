@@ -4,6 +4,7 @@
 //! One lab per test. Those whose names begin with `long_` are for `make test-full`.
 
 mod actions;
+pub(crate) mod applications;
 mod backups;
 mod broken;
 mod canaries;

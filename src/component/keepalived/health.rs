@@ -4,12 +4,16 @@ use std::collections::BTreeSet;
 
 use super::route;
 use crate::cluster::{Cluster, NodeName};
-use crate::component::{Ends, FindingKind, Names};
-use crate::health::{Answers, Claimants, Evidence, Finding, Scope};
+use crate::component::{Ends, FindingKind, Names, parts};
+use crate::health::{Answers, Claimants, Evidence, Finding, Scope, Told};
+
+/// The id of the finding about connections to the VIP from other nodes.
+pub const REACHABLE: &str = "vip.reachable";
 
 pub(super) const KINDS: &[FindingKind] = &[
     FindingKind::new("vip.holder").shows_silence().names(Names::Nobody).ends(Ends::ByItself),
     FindingKind::new("vip.claimants").ends(Ends::Never),
+    FindingKind::new(REACHABLE).ends(Ends::ByItself),
     FindingKind::new("sql.write").ends(Ends::ByItself),
     FindingKind::new("sql.read").ends(Ends::ByItself),
 ];
@@ -21,6 +25,7 @@ pub(super) fn findings(evidence: &Evidence<'_>) -> Vec<Finding> {
     let holder = holder(evidence.cluster, evidence.answers);
     let mut findings: Vec<Finding> =
         std::iter::once(holder).chain(claimants(evidence.cluster, evidence.answers)).collect();
+    findings.extend(reachable(evidence.cluster, evidence.answers));
     findings.extend(route::sql(evidence.cluster, evidence.answers, evidence.leader));
     findings
 }
@@ -78,4 +83,33 @@ fn claimants(cluster: &Cluster, answers: &Answers<'_>) -> Option<Finding> {
         Finding::down(ID, "cluster", format!("{address} is answered by another machine too: {}", strangers.join(", ")))
             .remedy(format!("take {address} off that machine: some clients reach it instead of the cluster"))
     })
+}
+
+/// Checks that the network delivers the VIP's packets. A connection from the holder itself never leaves that host, so it proves nothing.
+fn reachable(cluster: &Cluster, answers: &Answers<'_>) -> Option<Finding> {
+    let mut holders = answers.iter().filter(|(_, probe)| probe.vip.ok() == Some(&true));
+    // Other findings report a missing holder, a second holder, and a stopped HAProxy.
+    let (holder, _) = holders.next().filter(|(_, probe)| probe.haproxy.ok().is_some() && holders.next().is_none())?;
+    let (mut reached, mut failed, mut reason) = (Vec::new(), Vec::new(), "");
+    for (name, probe) in answers {
+        match &probe.vip_reached {
+            Some(Told::Ok(true)) => reached.push(*name),
+            Some(Told::Error(error)) => {
+                failed.push(*name);
+                reason = error;
+            }
+            _ => {}
+        }
+    }
+    let address = format!("{}:{}", cluster.vip.address, cluster.haproxy.primary_port);
+    if failed.is_empty() {
+        let text = format!("{address} on {holder} is reachable from {}", parts::listed(reached.iter().copied()));
+        return (!reached.is_empty()).then(|| Finding::ok(REACHABLE, "cluster", text));
+    }
+    let text =
+        format!("{address} on {holder} is not reachable from {}: {reason}", parts::listed(failed.iter().copied()));
+    let finding = if reached.is_empty() && failed.len() > 1 { Finding::down } else { Finding::degraded };
+    Some(finding(REACHABLE, "cluster", text).naming(failed).remedy(
+        "check the firewalls between these nodes. Most cloud networks deliver packets only to addresses that the provider assigned to the host, so a VIP needs an allowed address pair or a route there",
+    ))
 }

@@ -6,6 +6,8 @@ mod releases;
 mod route;
 mod rules;
 
+pub use health::REACHABLE;
+
 use std::net::Ipv4Addr;
 
 use serde::Serialize;

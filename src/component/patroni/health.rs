@@ -245,7 +245,8 @@ fn timelines(members: &[Member]) -> Finding {
             let text = format!("timeline {timeline}; no word from {}", silent.join(", "));
             Finding::degraded("patroni.timeline", "cluster", text).naming(silent)
         }
-        _ => {
+        None => Finding::degraded("patroni.timeline", "cluster", "no member reports its timeline").naming(silent),
+        Some(_) => {
             let named = told.iter().map(|(member, _)| &member.name);
             let all: Vec<String> = told
                 .iter()

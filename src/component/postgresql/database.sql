@@ -2,12 +2,17 @@
 -- session setting our own: what a role or database was given by ALTER … SET must not change the answer. Where a view only names the columns of
 -- a function, the function is asked: a new session would have to look the view up first.
 -- Each row is JSON: a role may give itself settings, and with a line's end in one it would else say what it likes.
+-- `deviation.rs` prepends the statement that sets the variables `roles` and `databases`.
 SET statement_timeout = 3000;
 -- Operators have no qualified names, and others may have made some with the same signs.
 SET search_path = pg_catalog;
 SELECT pg_catalog.json_build_array('server', pg_catalog.pg_is_in_recovery());
 -- reset_val: what the server has, not what this session has set. What nobody set and nobody asks about is most of the rows.
-SELECT pg_catalog.json_build_array('parameter', name, reset_val, unit, vartype, context, source, boot_val) FROM pg_catalog.pg_show_all_settings()
+-- The superuser is exempt from session timeouts, so their values are read from the configuration file.
+SELECT pg_catalog.json_build_array('parameter', name, coalesce(in_file, reset_val), unit, vartype, context,
+        CASE WHEN in_file IS NULL THEN source ELSE 'configuration file' END, boot_val)
+    FROM pg_catalog.pg_show_all_settings() s LEFT JOIN LATERAL (SELECT f.setting FROM pg_catalog.pg_show_all_file_settings() f
+        WHERE s.source = 'user' AND s.name LIKE '%timeout' AND f.name = s.name ORDER BY f.seqno DESC LIMIT 1) f (in_file) ON true
     WHERE name <> 'primary_conninfo'
         AND (source <> 'default' OR pending_restart OR pg_catalog.lower(name) = ANY (pg_catalog.string_to_array(:'parameters', ',')));
 SELECT pg_catalog.json_build_array('system', name, setting) FROM pg_catalog.pg_show_all_file_settings()
@@ -18,9 +23,35 @@ SELECT pg_catalog.json_build_array('own', d.datname, r.rolname, one)
     pg_catalog.unnest(s.setconfig) one;
 SELECT pg_catalog.json_build_array('role', rolname, rolcanlogin AND rolconnlimit <> 0 AND coalesce(rolvaliduntil > pg_catalog.now(), true),
         rolpassword IS NOT NULL, rolsuper, rolreplication, rolbypassrls, rolcreatedb, rolcreaterole)
-    FROM pg_catalog.pg_authid WHERE rolname = ANY (pg_catalog.string_to_array(:'roles', ','));
-SELECT pg_catalog.json_build_array('database', datname, pg_catalog.pg_get_userbyid(datdba))
-    FROM pg_catalog.pg_database WHERE datname = ANY (pg_catalog.string_to_array(:'databases', ','));
+    FROM pg_catalog.pg_authid WHERE rolname = ANY (:'roles');
+SELECT pg_catalog.json_build_array('database', datname, pg_catalog.pg_get_userbyid(datdba)) FROM pg_catalog.pg_database WHERE datname = ANY (:'databases');
+-- The extensions and libraries on this host: `health/contents.rs`.
+\if :scan
+SELECT json_build_array('available', json_build_object(
+    'extensions', (SELECT json_object_agg(name, default_version) FROM pg_available_extensions()),
+    'libraries', ARRAY(SELECT pg_ls_dir(replace(directory, '$libdir', setting), true, false)
+        FROM pg_config(), unnest(string_to_array('$libdir:' || current_setting('dynamic_library_path'), ':')) directory
+        WHERE name = 'PKGLIBDIR' AND directory <> '' GROUP BY 1)));
+\endif
+SELECT NOT pg_is_in_recovery() AS primary \gset
+\if :primary
+SELECT json_build_array('verifier', rolname, rolpassword) FROM pg_authid WHERE rolname = ANY (:'roles') AND rolpassword IS NOT NULL;
+SELECT json_build_array('lacks_privileges', rolname) FROM pg_authid WHERE rolname IN ('replicator', 'rewind_user', 'quorate_probe') AND NOT (
+    has_database_privilege(oid, 'postgres', 'CONNECT') AND CASE rolname
+        WHEN 'rewind_user' THEN (SELECT bool_and(has_function_privilege(pg_authid.oid, name, 'EXECUTE')) FROM unnest(ARRAY[
+            'pg_ls_dir(text,boolean,boolean)', 'pg_stat_file(text,boolean)', 'pg_read_binary_file(text)', 'pg_read_binary_file(text,bigint,bigint,boolean)']) name)
+        WHEN 'quorate_probe' THEN coalesce(has_schema_privilege(oid, to_regnamespace('quorate'), 'USAGE') AND (
+            SELECT bool_and(has_table_privilege(pg_authid.oid, to_regclass('quorate.probe'), name)) FROM unnest(ARRAY['SELECT', 'INSERT', 'UPDATE']) name), false)
+        ELSE true END);
+SELECT json_build_array(CASE WHEN datconnlimit = -2 THEN 'invalid' WHEN datconnlimit = 0 OR NOT datallowconn THEN 'closed' ELSE 'closed_to_owner' END, datname)
+    FROM pg_database WHERE datconnlimit IN (-2, 0) OR NOT datallowconn OR NOT has_database_privilege(datdba, oid, 'CONNECT');
+SELECT json_build_array('prepared', count(*), date_part('epoch', now() - min(prepared))::bigint) FROM pg_prepared_xact() HAVING count(*) > 0;
+-- The databases that `health/contents.py` scans, the busiest first. A session in a template would make CREATE DATABASE wait.
+\if :scan
+SELECT json_build_array('connectable', string_agg(encode(textsend(datname), 'hex'), ' ' ORDER BY pg_stat_get_db_numbackends(oid) DESC, oid))
+    FROM pg_database WHERE datallowconn AND NOT datistemplate AND datconnlimit <> -2;
+\endif
+\endif
 SELECT pg_catalog.json_build_array('hba', line)
     FROM pg_catalog.regexp_split_to_table(pg_catalog.pg_read_file(pg_catalog.current_setting('hba_file')), E'\n') line
     WHERE line !~ '^\s*(#|$)';

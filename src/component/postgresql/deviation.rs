@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
-use super::{clients_authority, own_parameters, sessions};
+use super::{clients_authority, logins, own_parameters, sessions, sql};
 use crate::cluster::{
-    COMMAND_PARAMETERS, Cluster, Durability, NodeName, PROBE_ROLE, REPLICATION_ROLE, REWIND_ROLE, SUPERUSER,
+    COMMAND_PARAMETERS, Cluster, Durability, NodeName, ObjectName, PROBE_ROLE, REPLICATION_ROLE, REWIND_ROLE, SUPERUSER,
 };
 use crate::component::{masking, patroni, pgbackrest};
 use crate::health::{Database, Guc, plain};
@@ -142,7 +142,7 @@ pub fn roles(cluster: &Cluster, database: &Database) -> BTreeMap<String, String>
         };
         wrong.insert(format!("database {}", wanted.name), text);
     }
-    for (name, text) in sessions::deviations(cluster, database) {
+    for (name, text) in logins::failures(cluster, database).into_iter().chain(sessions::deviations(cluster, database)) {
         wrong.entry(name).or_insert(text);
     }
     wrong
@@ -163,8 +163,20 @@ fn expected(cluster: &Cluster) -> Vec<(&str, [Option<bool>; 7])> {
     roles
 }
 
-/// The names that `database.sql` is asked about, by their kind. Of parameters it tells more than these: each that somebody has set.
-pub(super) fn names(cluster: &Cluster) -> [(&'static str, Vec<String>); 3] {
+/// Returns the SQL that tells `database.sql` which roles and databases to report. The lists can be too long for a command line.
+pub(super) fn objects(cluster: &Cluster) -> String {
+    let postgresql = &cluster.postgresql;
+    let of_slots = postgresql.slots.iter().filter_map(|slot| Some(&slot.decoding.as_ref()?.database));
+    let databases = postgresql.databases.iter().map(|database| &database.name).chain(of_slots);
+    format!(
+        "SET standard_conforming_strings = on;\nSELECT {} AS roles, {} AS databases \\gset\n",
+        sql::array(expected(cluster).into_iter().map(|(name, _)| name)),
+        sql::array(databases.map(ObjectName::as_str))
+    )
+}
+
+/// Returns the parameters that `database.sql` reports even if they have their default value, separated by commas.
+pub(super) fn parameter_names(cluster: &Cluster) -> String {
     let postgresql = &cluster.postgresql;
     let given = postgresql.roles.iter().map(|role| &role.parameters);
     let given = given.chain(postgresql.databases.iter().map(|database| &database.parameters));
@@ -173,21 +185,7 @@ pub(super) fn names(cluster: &Cluster) -> [(&'static str, Vec<String>); 3] {
     let parameters = parameters.chain(implied(cluster).map(|(name, _)| name.to_owned()));
     // The release: `plan/versions.rs`.
     let parameters: BTreeSet<String> = parameters.chain(["server_version_num".to_owned()]).collect();
-    let of_slots = postgresql.slots.iter().filter_map(|slot| Some(&slot.decoding.as_ref()?.database));
-    [
-        ("roles", expected(cluster).into_iter().map(|(name, _)| name.to_owned()).collect()),
-        (
-            "databases",
-            postgresql
-                .databases
-                .iter()
-                .map(|database| &database.name)
-                .chain(of_slots)
-                .map(ToString::to_string)
-                .collect(),
-        ),
-        ("parameters", parameters.into_iter().collect()),
-    ]
+    parameters.into_iter().collect::<Vec<_>>().join(",")
 }
 
 /// What is shown of the server's lines and of the inventory's where only their order differs.

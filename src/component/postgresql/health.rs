@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 
 use super::deviation::{ORDER, deviations, login_lines, roles};
-use super::{sessions, slots};
+use super::sessions::SESSION_LIMITS;
+use super::{databases, extensions, sessions, slots};
 use crate::cluster::{Cluster, NodeName};
 use crate::component::{Ends, FindingKind, Names, parts, patroni};
 use crate::health::{Answers, Database, Evidence, Finding, Scope, Told, Wanted};
@@ -15,9 +16,15 @@ pub(super) const KINDS: &[FindingKind] = &[
     FindingKind::new("tls.certificates").ends(Ends::Never),
     FindingKind::new(slots::PERMANENT).ends(Ends::ByItself),
     FindingKind::new(slots::RETENTION).ends(Ends::Never),
+    FindingKind::new(extensions::ID).ends(Ends::Never),
+    FindingKind::new(databases::UNUSABLE).ends(Ends::Never),
+    FindingKind::new(databases::PREPARED).ends(Ends::Never),
     FindingKind::new("host.tcp").ends(Ends::Never),
     FindingKind::new("postgresql.program").ends(Ends::Never),
 ];
+
+/// The number of roles and databases that one finding names.
+const NAMED: usize = 10;
 
 /// What each server is asked.
 pub(super) const QUESTION: &str = include_str!("database.sql");
@@ -30,7 +37,7 @@ pub(super) fn findings(evidence: &Evidence<'_>) -> Vec<Finding> {
     }
     let told: BTreeMap<&NodeName, &Database> =
         answers.iter().filter_map(|(name, probe)| Some((*name, probe.postgresql.as_ref()?.ok()?))).collect();
-    let silent = open(answers, leader);
+    let silent = open(cluster, answers, leader);
     let Some(best) = leader.and_then(|leader| told.get(leader)).or_else(|| told.values().next()) else {
         return silent.into_iter().collect();
     };
@@ -42,7 +49,15 @@ pub(super) fn findings(evidence: &Evidence<'_>) -> Vec<Finding> {
         role_findings(cluster, best),
     ];
     let of_slots = slots::permanent(cluster, &told, leader).into_iter().chain(slots::retention(cluster, &told));
-    silent.into_iter().chain(judged).chain(program(&told)).chain(of_slots).chain(dead_peers(answers)).collect()
+    let of_contents = extensions::findings(&told, best).into_iter().chain(databases::findings(best));
+    silent
+        .into_iter()
+        .chain(judged)
+        .chain(of_contents)
+        .chain(program(&told))
+        .chain(of_slots)
+        .chain(dead_peers(answers))
+        .collect()
 }
 
 /// Reports the hosts on which the kernel needs more than about two minutes to detect a dead peer.
@@ -62,7 +77,7 @@ fn dead_peers(answers: &Answers<'_>) -> Option<Finding> {
 
 /// Sessions that are open say nothing of new ones: a server may let nobody in any more while its manager is content. A look that asks nothing of
 /// the database asks it of its backups.
-fn open(answers: &Answers<'_>, leader: Option<&NodeName>) -> Option<Finding> {
+fn open(cluster: &Cluster, answers: &Answers<'_>, leader: Option<&NodeName>) -> Option<Finding> {
     const ID: &str = "postgresql.sessions";
     let asked: BTreeMap<&NodeName, &Told<Database>> = answers
         .iter()
@@ -86,12 +101,27 @@ fn open(answers: &Answers<'_>, leader: Option<&NodeName>) -> Option<Finding> {
             if leader.is_some_and(|leader| named.contains(&leader)) { Finding::down } else { Finding::degraded };
         // "sorry, too many clients already", "remaining connection slots are reserved …".
         let full = shut.iter().any(|said| ["clients", "slots"].iter().any(|word| said.contains(word)));
+        let timeout =
+            SESSION_LIMITS.into_iter().find(|name| shut.iter().any(|said| said.contains(&name.replace('_', " "))));
         finding(ID, "cluster", shut.join("; ")).naming(named).remedy(if full {
-            "`quorate psql -- -c 'SELECT usename, state, count(*) FROM pg_stat_activity GROUP BY 1, 2'` shows whose they are; a restart would cut off all"
+            "`quorate psql -- -c 'SELECT usename, state, count(*) FROM pg_stat_activity GROUP BY 1, 2'` shows whose they are; a restart would cut off all".to_owned()
+        } else if let Some(name) = timeout {
+            remove_timeout(cluster, name)
         } else {
-            "on that node: `journalctl -u patroni -n 50 --no-pager` has PostgreSQL's log too"
+            "on that node: `journalctl -u patroni -n 50 --no-pager` has PostgreSQL's log too".to_owned()
         })
     })
+}
+
+/// The remedy for a timeout that ends every session during its login. The lock file of the socket names the process and its data directory.
+fn remove_timeout(cluster: &Cluster, name: &str) -> String {
+    let port = cluster.postgresql.port;
+    let command = format!(
+        r#"{{ read -r pid; read -r data; }} </var/run/postgresql/.s.PGSQL.{port}.lock && sed -i '/^{name}/d' "$data"/postgresql*.conf && kill -HUP "$pid""#
+    );
+    format!(
+        "{name} is too short for a login. Remove it on each of these nodes with `{command}`, and from the DCS if `patronictl show-config` lists it"
+    )
 }
 
 /// A manager that hangs leaves its database as it was: only the servers themselves know who takes writes.
@@ -187,13 +217,14 @@ fn hba(wanted: Wanted<'_>, told: &BTreeMap<&NodeName, &Database>) -> Finding {
 
 fn role_findings(cluster: &Cluster, database: &Database) -> Finding {
     const ID: &str = "postgresql.roles";
-    let wrong: Vec<String> =
-        roles(cluster, database).into_iter().map(|(name, text)| format!("{name} {text}")).collect();
+    let all = roles(cluster, database);
+    let mut wrong: Vec<String> = all.iter().take(NAMED).map(|(name, text)| format!("{name} {text}")).collect();
+    wrong.extend((all.len() > NAMED).then(|| format!("{} more roles and databases differ", all.len() - NAMED)));
     if wrong.is_empty() {
         return Finding::ok(
             ID,
             "cluster",
-            "roles and databases of the inventory are there, with the rights it gives them",
+            "the roles and databases match the inventory, and the passwords match the secrets",
         );
     }
     Finding::degraded(ID, "cluster", wrong.join("; ")).remedy("`quorate apply` makes them as the inventory says")

@@ -1,19 +1,27 @@
 //! PostgreSQL: its parameters and host rules (both reach it through Patroni), its packages and masked units, its roles.
 
+mod databases;
 mod defaults;
 mod deviation;
+mod extensions;
 mod health;
+mod logins;
 mod preflight;
+mod rehearsal;
 mod releases;
 mod roles;
 mod rules;
 mod sessions;
 mod shown;
 mod slots;
+mod sql;
 
 use std::collections::BTreeMap;
 
 pub use deviation::{Deviation, deviations, login_rules, roles as wrong_roles};
+pub use extensions::{INSTALL as INSTALL_EXTENSION, missing as missing_extensions};
+pub use logins::{compare_passwords, explain_symptoms, failures as login_failures, replication_failure};
+pub use rehearsal::{Changes, Rehearsal};
 pub use roles::{PROBE_TABLE, is_own_role, roles, roles_sql};
 pub use rules::ORDERED;
 pub use shown::{certificates, foreign_certificate};
@@ -84,11 +92,12 @@ impl Component for Postgresql {
             return Vec::new();
         }
         let port = cluster.port(Endpoint::Postgresql).to_string();
-        let names = deviation::names(cluster).map(|(kind, names)| (kind, names.join(",")));
+        let sql = deviation::objects(cluster) + health::QUESTION + pgbackrest::question(cluster);
+        let contents = asked.contents.then(|| ("contents", extensions::QUERY.to_owned()));
         let shown = (asked.network && cluster.tls != Tls::Off).then(|| ("shown", shown::question(cluster, node)));
-        [("port", port), ("sql", health::QUESTION.to_owned() + pgbackrest::question(cluster))]
+        [("port", port), ("sql", sql), ("parameters", deviation::parameter_names(cluster))]
             .into_iter()
-            .chain(names)
+            .chain(contents)
             .chain(shown)
             .collect()
     }

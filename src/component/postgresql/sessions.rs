@@ -1,8 +1,47 @@
 //! What sessions of one role or database begin with in place of the server's values, as `ALTER ROLE … SET` and `ALTER DATABASE … SET` give it.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use super::deviation::{fits, wanted};
-use crate::cluster::{Cluster, NodeName, ParameterValue, elements};
+use super::roles::OWN_ROLES;
+use super::sql::pasted_identifier;
+use crate::cluster::{Cluster, NodeName, ParameterValue, elements, quantity};
 use crate::health::{Database, Finding, Own, Wanted, plain};
+
+/// The timeouts that cancel a statement or terminate a session.
+pub(super) const SESSION_LIMITS: [&str; 5] = [
+    "idle_in_transaction_session_timeout",
+    "idle_session_timeout",
+    "lock_timeout",
+    "statement_timeout",
+    "transaction_timeout",
+];
+
+/// A login takes about this many milliseconds on an idle server.
+const LOGIN_MILLISECONDS: f64 = 10.0;
+
+/// Returns the timeouts that the inventory enables. The cluster's own roles are exempt from them, so that they cannot interrupt Patroni,
+/// replication, a backup or quorate.
+pub(super) fn exemptions(cluster: &Cluster) -> impl Iterator<Item = &'static str> {
+    SESSION_LIMITS.into_iter().filter(|limit| {
+        let of_nodes = cluster.nodes.iter().flat_map(|node| &node.parameters);
+        let mut all = of_nodes.chain(&cluster.postgresql.parameters);
+        all.any(|(name, value)| name.as_str() == *limit && *value != ParameterValue::Integer(0))
+    })
+}
+
+/// Returns whether a setting is a timeout that a session cannot meet.
+fn prevents_login(own: &Own) -> bool {
+    ["statement_timeout", "transaction_timeout"].contains(&own.name.as_str())
+        && quantity::number(&own.value, true, "ms").is_some_and(|limit| limit > 0.0 && limit < LOGIN_MILLISECONDS)
+}
+
+/// The role, the database and the parameter of a setting.
+type Key<'a> = (&'a str, &'a str, &'a str);
+
+fn key(own: &Own) -> Key<'_> {
+    (&own.role, &own.database, &own.name)
+}
 
 /// A value that the inventory gives the sessions of a role, or of a database.
 struct Given<'a> {
@@ -12,15 +51,15 @@ struct Given<'a> {
     value: &'a ParameterValue,
 }
 
-impl Given<'_> {
-    fn is(&self, own: &Own) -> bool {
-        (self.role, self.database, self.name) == (&own.role, &own.database, &own.name)
+impl<'a> Given<'a> {
+    fn key(&self) -> Key<'a> {
+        (self.role, self.database, self.name)
     }
 
-    /// What a database says of it that is not so.
-    fn wrong(&self, database: &Database) -> Option<String> {
+    /// Compares the value with the server's setting.
+    fn wrong(&self, own: Option<&Own>, database: &Database) -> Option<String> {
         let (name, wanted) = (self.name, self.value.to_string());
-        let Some(own) = database.own.iter().find(|own| self.is(own)) else {
+        let Some(own) = own else {
             return Some(format!("has no {name} = {wanted} of its own"));
         };
         let same = match elements(name, &wanted) {
@@ -35,17 +74,20 @@ fn given(cluster: &Cluster) -> impl Iterator<Item = Given<'_>> {
     let (roles, databases) = (&cluster.postgresql.roles, &cluster.postgresql.databases);
     let of_roles = roles.iter().map(|one| (one.name.as_str(), "", &one.parameters));
     let of_databases = databases.iter().map(|one| ("", one.name.as_str(), &one.parameters));
-    of_roles.chain(of_databases).flat_map(|(role, database, parameters)| {
+    let declared = of_roles.chain(of_databases).flat_map(|(role, database, parameters)| {
         parameters.iter().map(move |(name, value)| Given { role, database, name: name.as_str(), value })
-    })
+    });
+    let exempt = |name| OWN_ROLES.map(|role| Given { role, database: "", name, value: &ParameterValue::Integer(0) });
+    declared.chain(exemptions(cluster).flat_map(exempt))
 }
 
 /// The roles and databases whose sessions don't begin with what the inventory gives them, each with what is wrong.
 pub(super) fn deviations(cluster: &Cluster, database: &Database) -> impl Iterator<Item = (String, String)> {
-    given(cluster).filter_map(|one| {
+    let settings: BTreeMap<Key<'_>, &Own> = database.own.iter().map(|own| (key(own), own)).collect();
+    given(cluster).filter_map(move |one| {
         let name =
             if one.role.is_empty() { format!("database {}", one.database) } else { format!("role {}", one.role) };
-        Some((name, one.wrong(database)?))
+        Some((name, one.wrong(settings.get(&one.key()).copied(), database)?))
     })
 }
 
@@ -54,27 +96,27 @@ pub(super) fn judge(cluster: &Cluster, asked: Wanted<'_>, database: &Database, l
     const ID: &str = "postgresql.overrides";
     let wanted = wanted(cluster, None, asked.dcs);
     // What the inventory gives them is judged with the roles and databases themselves.
+    let given: BTreeSet<Key<'_>> = given(cluster).map(|given| given.key()).collect();
     let other = |own: &&Own| {
-        if given(cluster).any(|given| given.is(own)) {
-            return false;
-        }
         let pair = database.parameters.get(&own.name).zip(wanted.get(&own.name));
-        pair.is_some_and(|(guc, value)| !fits(guc, &own.name, &own.value, &plain(value)))
+        let differs = pair.is_some_and(|(guc, value)| !fits(guc, &own.name, &own.value, &plain(value)));
+        !given.contains(&key(own)) && (differs || prevents_login(own))
     };
-    let (mut wrong, mut back, mut names_are_usual) = (Vec::new(), Vec::new(), true);
+    let (mut wrong, mut back) = (Vec::new(), Vec::new());
     for own in database.own.iter().filter(other) {
-        let names = [&own.role, &own.database, &own.name].into_iter().flat_map(|name| name.chars());
-        names_are_usual &= names.into_iter().all(|letter| letter.is_ascii_alphanumeric() || "_.-".contains(letter));
+        let (role, in_database) = (pasted_identifier(&own.role), pasted_identifier(&own.database));
         let (who, statement) = match (own.role.as_str(), own.database.as_str()) {
-            ("", database) => (format!("database {database}"), format!("ALTER DATABASE \"{database}\"")),
-            (role, "") => (format!("role {role}"), format!("ALTER ROLE \"{role}\"")),
-            (role, database) => (
-                format!("role {role} in database {database}"),
-                format!("ALTER ROLE \"{role}\" IN DATABASE \"{database}\""),
-            ),
+            ("", "") => ("role ALL".to_owned(), "ALTER ROLE ALL".to_owned()),
+            ("", database) => (format!("database {database}"), format!("ALTER DATABASE {in_database}")),
+            (name, "") => (format!("role {name}"), format!("ALTER ROLE {role}")),
+            (name, database) => {
+                (format!("role {name} in database {database}"), format!("ALTER ROLE {role} IN DATABASE {in_database}"))
+            }
         };
-        let value = wanted.get(&own.name).map(plain).unwrap_or_default();
-        wrong.push(format!("{who} begins with {} = {}, the inventory says {value}", own.name, own.value));
+        wrong.push(match wanted.get(&own.name).map(plain) {
+            Some(value) => format!("{who} begins with {} = {}, the inventory says {value}", own.name, own.value),
+            None => format!("{who} has {} = {}, which is too short for a login", own.name, own.value),
+        });
         back.push(format!("{statement} RESET {};", own.name));
     }
     if wrong.is_empty() {
@@ -82,12 +124,9 @@ pub(super) fn judge(cluster: &Cluster, asked: Wanted<'_>, database: &Database, l
     }
     // Where the statements have to be run.
     let place = leader.map_or("cluster", NodeName::as_str);
-    // A superuser pastes them into a shell, and whoever may create roles chooses their names.
-    let remedy = if names_are_usual {
-        format!("`quorate psql -- -c '{}'`", back.join(" "))
-    } else {
-        r"`quorate psql -- -c '\drds'` lists them, and ALTER ROLE … RESET or ALTER DATABASE … RESET takes them back"
-            .to_owned()
-    };
+    // The superuser's own session may be read-only because of one of these settings.
+    let read_only = database.parameters.get("default_transaction_read_only").is_some_and(|guc| guc.setting == "on");
+    let writable = if read_only { "SET TRANSACTION READ WRITE; " } else { "" };
+    let remedy = format!("`quorate psql -- -c '{writable}{}'`", back.join(" "));
     Finding::degraded(ID, place, wrong.join("; ")).remedy(remedy)
 }

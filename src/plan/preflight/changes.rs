@@ -1,5 +1,7 @@
 //! Changes of the inventory that no re-deploy makes, and moments at which none should. Part of the preflight.
 
+mod readiness;
+
 use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
 
@@ -77,7 +79,7 @@ impl Preflight<'_> {
         if plan.serving().all(of_silent) {
             return Vec::new();
         }
-        let mut findings = Vec::new();
+        let mut findings = readiness::refusals(self.cluster, plan, cluster_state);
         let resumes = plan.actions.iter().any(|action| action.verb == Verb::Resume);
         if cluster_state.paused && !resumes {
             let text = format!(

@@ -65,6 +65,15 @@ pub(super) fn certificate(stage: &mut Stage) {
         assert_eq!((status.lines().filter(is_it).count(), status.lines().count()), (3, 16), "{status}");
     }
 
+    // The order of the chain does not matter. A chain that loses its intermediate CA is refused.
+    let shell = |script| Run::of(Command::new("sh").args(["-ec", script]).current_dir(stage.work())).exits(0);
+    shell("openssl x509 -in server.crt -out leaf.crt; cat sub.crt leaf.crt >server.crt");
+    assert!(stage.run(APPLY).exits(0).err.contains("nothing to do"));
+    shell("cp leaf.crt server.crt");
+    assert!(stage.run(APPLY).exits(8).err.contains("lacks the certificate of the CA commonName=Issuing"));
+    gets_in(stage, &root);
+    shell("cat sub.crt >>server.crt");
+
     // The cluster's own certificates are replaced before the company has signed the new request.
     let former = stage.secret_of("certificates").to_owned();
     stage.secret("certificates_former", &former);

@@ -180,7 +180,7 @@ impl Stage {
         let path = self.work().join(format!("{name}.yml"));
         fs::write(&path, self.inventory.to_string()).expect("a file of ours");
         let secrets = self.secrets.iter().fold(String::new(), |mut text, (name, value)| {
-            let _ = writeln!(text, "{name}: {}", json!(value));
+            let _ = writeln!(text, "{}: {}", json!(name), json!(value));
             text
         });
         let mut options = fs::OpenOptions::new();

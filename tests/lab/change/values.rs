@@ -67,35 +67,45 @@ pub(super) fn refused_files(stage: &mut Stage) {
     eprintln!("refused files: {} writes and {good} connects, none failed", figures.tries);
 }
 
-/// What only PostgreSQL itself refuses reaches no node, or one replica alone, and is taken back there: it would run on, and not start again.
+/// Values that only a running PostgreSQL rejects reach no node.
 pub(super) fn refused_by_postgresql(stage: &mut Stage) {
     let (before, was) = (Processes::of(stage), live(stage));
     let leader = NODES.iter().position(|node| *node == stage.leader()).expect("a node");
     let library = format!("nodes.{leader}.parameters.session_preload_libraries");
-    let line = "hostssl app app 10.0.0.0/8 scram-sha-256 clientcert=1";
-    for (key, value, code, said) in [
-        ("postgresql.hba", json!([line]), 10, "an option or its value is wrong"),
-        ("postgresql.parameters.ssl_ca_file", json!("/nowhere.pem"), 8, "/nowhere.pem: postgres can not read it"),
-        (&*library, json!("auto_explainn"), 8, "has no auto_explainn.so"),
+    let line = "host app app all ldap ldapurl=nonsense";
+    let statements = json!({"shared_preload_libraries": "pg_stat_statements", "pg_stat_statements.max": 5});
+    for (key, value, said) in [
+        ("postgresql.hba", json!([line]), "could not parse LDAP URL"),
+        ("postgresql.parameters.ssl_ca_file", json!("/nowhere.pem"), "/nowhere.pem: postgres can not read it"),
+        (&*library, json!("auto_explainn"), "could not access file \"auto_explainn\""),
+        ("postgresql.parameters.shared_preload_libraries", json!("/nowhere/library"), "/nowhere/library"),
+        ("postgresql.parameters", statements, "5 is outside the valid range for parameter \"pg_stat_statements.max\""),
+        ("postgresql.parameters", json!({"auto_explain.log_format": "jsn"}), "rejects auto_explain.log_format = 'jsn'"),
+        ("postgresql.roles.1.parameters", json!({"timezone": "Asia/Tokio"}), "\"Asia/Tokio\""),
     ] {
         let remembered = stage.remembered();
         stage.set(key, value);
-        let run = stage.run(APPLY).exits(code);
+        let run = stage.run(APPLY).exits(8);
         assert!(run.err.contains(said), "{key}: {said:?} is not said:\n{}", run.err);
         stage.restore(remembered);
         assert_eq!(live(stage), was, "{key}: something went live");
         assert_eq!(Processes::of(stage), before, "{key}: a process is another");
-        stage.run(&["verify"]).exits(0);
     }
+    stage.run(&["verify"]).exits(0);
+    assert_eq!(stage.root("db01", "ls /var/tmp | grep rehearsal || true"), "", "the temporary instance is left");
 }
 
 /// A parameter with which PostgreSQL does not start is tried on one replica, and taken back.
 pub(super) fn cannot_start(stage: &mut Stage) {
     let (writer, probe) = (Client::start(stage, "write", 5000, 1), Client::start(stage, "probe", 5000, 1));
+    // The temporary instance can load this library. Patroni's unit has a private /dev, so the real server cannot.
+    for node in NODES {
+        stage.root(node, "ln -sf /usr/lib/postgresql/*/lib/auto_explain.so /dev/library.so");
+    }
     // PostgreSQL takes a parameter that goes from its file for one that waits for a restart, even if it runs with the default.
     for (name, parameters, after, fixed) in [
         ("more memory than there is", json!({"shared_buffers": "900GB"}), 0, "190MB"),
-        ("a library that there is not", json!({"shared_preload_libraries": "/nowhere/library"}), 11, "191MB"),
+        ("a library that the server cannot read", json!({"shared_preload_libraries": "/dev/library"}), 11, "191MB"),
     ] {
         let remembered = stage.remembered();
         let (before, was, leader) = (Processes::of(stage), live(stage), stage.leader());

@@ -1,0 +1,96 @@
+//! Checks that every node has the libraries and extensions that the databases use. Replication copies the catalog, but not these files.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::cluster::{NodeName, elements};
+use crate::health::{Available, Database, Finding};
+
+pub(super) const ID: &str = "postgresql.extensions";
+/// The query that runs in each database.
+pub(super) const QUERY: &str = include_str!("contents.sql");
+/// The remedy for a missing file.
+pub const INSTALL: &str =
+    "install the package that provides it on that node, in the same version as on the other nodes";
+
+/// Describes each extension and library that the leader's data needs and `node` lacks.
+pub fn missing(name: &NodeName, node: &Database, leader: &Database) -> Vec<String> {
+    let Some(available) = &node.available else { return Vec::new() };
+    let mut found: BTreeMap<&str, String> = BTreeMap::new();
+    for (database, objects) in &leader.contents.scanned {
+        for (extension, version) in &objects.extensions {
+            // An extension without a control file, such as one of pg_tle, is stored in the database.
+            let has_files = leader.available.as_ref().is_some_and(|own| own.extensions.contains_key(extension));
+            let text = match available.extensions.get(extension) {
+                None if has_files => format!("{name} lacks the extension {extension}, which database {database} uses"),
+                Some(Some(offered)) if is_older(offered, version) => {
+                    format!(
+                        "{name} has version {offered} of the extension {extension}, but database {database} uses {version}"
+                    )
+                }
+                _ => continue,
+            };
+            found.entry(extension).or_insert(text);
+        }
+        for library in objects.libraries.iter().filter_map(|library| lacked(available, library)) {
+            let text = || format!("{name} lacks the library {library}, which database {database} uses");
+            found.entry(library).or_insert_with(text);
+        }
+    }
+    let preloaded = preloaded(node, leader);
+    for (library, parameter) in preloaded.iter().filter_map(|(library, by)| Some((lacked(available, library)?, by))) {
+        found.entry(library).or_insert_with(|| format!("{name} lacks the library {library}, which {parameter} loads"));
+    }
+    for (slot, state) in &leader.replication.slots {
+        if let Some(library) = state.plugin.as_ref().and_then(|plugin| lacked(available, plugin)) {
+            found
+                .entry(library)
+                .or_insert_with(|| format!("{name} lacks the library {library}, which the slot {slot} uses"));
+        }
+    }
+    found.into_values().collect()
+}
+
+/// Returns the libraries that are loaded at the start of the server or of a session, each with its parameter.
+fn preloaded<'a>(node: &'a Database, leader: &'a Database) -> BTreeSet<(String, &'a str)> {
+    const PARAMETERS: [&str; 2] = ["shared_preload_libraries", "session_preload_libraries"];
+    let of_server = PARAMETERS.into_iter().filter_map(|name| Some((name, &node.parameters.get(name)?.setting)));
+    let of_sessions = leader.own.iter().map(|own| (own.name.as_str(), &own.value));
+    let lists = of_server.chain(of_sessions.filter(|(name, _)| PARAMETERS.contains(name)));
+    // Both parameters have the same syntax.
+    let split = |(name, list): (&'a str, &String)| {
+        elements("session_preload_libraries", list).into_iter().flatten().map(move |library| (library, name))
+    };
+    lists.flat_map(split).collect()
+}
+
+/// Returns the name of a library if the host does not have it. A path outside the library directories is not checked.
+fn lacked<'a>(available: &Available, library: &'a str) -> Option<&'a str> {
+    let name = library.strip_prefix("$libdir/").unwrap_or(library);
+    let exists = available.libraries.contains(name) || available.libraries.contains(&format!("{name}.so"));
+    (!exists && !name.contains('/')).then_some(name)
+}
+
+/// Compares two numeric versions. Other version names have no order.
+fn is_older(offered: &str, installed: &str) -> bool {
+    let numbers = |version: &str| version.split(['.', '-']).map(str::parse).collect::<Result<Vec<u64>, _>>().ok();
+    numbers(offered).zip(numbers(installed)).is_some_and(|(offered, installed)| offered < installed)
+}
+
+/// Returns a finding for each node that lacks a file, or one finding that all nodes are complete.
+pub(super) fn findings(servers: &BTreeMap<&NodeName, &Database>, leader: &Database) -> Vec<Finding> {
+    let (scanned, total) = (leader.contents.scanned.len(), leader.contents.total);
+    if total == 0 {
+        return Vec::new();
+    }
+    let of_node = |(name, node): (&&NodeName, &&Database)| {
+        let missing = missing(name, node, leader);
+        (!missing.is_empty()).then(|| Finding::degraded(ID, name, missing.join("; ")).naming([name]).remedy(INSTALL))
+    };
+    let found: Vec<Finding> = servers.iter().filter_map(of_node).collect();
+    if !found.is_empty() {
+        return found;
+    }
+    let text =
+        format!("the nodes have the libraries of all installed extensions ({scanned} of {total} databases checked)");
+    vec![Finding::ok(ID, "cluster", text)]
+}

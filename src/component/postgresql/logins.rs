@@ -1,0 +1,82 @@
+//! Checks that the roles of the inventory and the cluster's own roles can log in to their databases.
+
+use std::collections::BTreeMap;
+
+use crate::cluster::{Cluster, NodeName, PROBE_ROLE, REPLICATION_ROLE, REWIND_ROLE, SUPERUSER, SecretName, Secrets};
+use crate::health::{Database, Evidence, Finding, Level};
+
+/// The cluster's own roles and their secrets.
+const OWN_ROLES: [(&str, SecretName); 4] = [
+    (SUPERUSER, SecretName::Superuser),
+    (REPLICATION_ROLE, SecretName::Replication),
+    (REWIND_ROLE, SecretName::Rewind),
+    (PROBE_ROLE, SecretName::Probe),
+];
+
+/// Compares the verifiers that a server reported with the secrets, and keeps only the result.
+pub fn compare_passwords(secrets: &Secrets, database: &mut Database) {
+    for (role, verifier) in std::mem::take(&mut database.verifiers) {
+        let own = OWN_ROLES.into_iter().find(|(name, _)| *name == role).map(|(_, secret)| secret);
+        let secret = secrets.get(&own.unwrap_or_else(|| SecretName::Role(role.clone())));
+        if secret.is_some_and(|secret| !verifier.accepts(secret.expose())) {
+            database.wrong_passwords.insert(role);
+        }
+    }
+}
+
+/// Returns why a login fails, by `role NAME` or `database NAME`. `quorate apply` repairs all of these.
+pub fn failures(cluster: &Cluster, database: &Database) -> BTreeMap<String, String> {
+    let mut found = BTreeMap::new();
+    let declared = cluster.postgresql.roles.iter().map(|role| role.name.as_str());
+    for role in OWN_ROLES.map(|(name, _)| name).into_iter().chain(declared) {
+        found.extend(role_failure(cluster, database, role).map(|text| (format!("role {role}"), text.to_owned())));
+    }
+    for wanted in &cluster.postgresql.databases {
+        let name = wanted.name.as_str();
+        if database.closed.contains(name) {
+            found.insert(format!("database {name}"), "does not accept connections".to_owned());
+        } else if database.closed_to_owner.contains(name) {
+            found.insert(format!("database {name}"), "does not grant CONNECT to its owner".to_owned());
+        }
+    }
+    found
+}
+
+fn role_failure(cluster: &Cluster, database: &Database, role: &str) -> Option<&'static str> {
+    // The replication role connects to a database only to synchronize logical slots.
+    let needs_database =
+        role != REPLICATION_ROLE || cluster.postgresql.slots.iter().any(|slot| slot.decoding.is_some());
+    match database.roles.get(role).map(Vec::as_slice) {
+        Some([false, ..]) => Some("can't log in"),
+        Some([_, false, ..]) => Some("can't have a password"),
+        _ if database.wrong_passwords.contains(role) => Some("has a password that differs from its secret"),
+        _ if needs_database && database.lacks_privileges.contains(role) => {
+            Some("lacks a privilege that it needs in database postgres")
+        }
+        _ => None,
+    }
+}
+
+/// Returns why a replica cannot connect to the leader, if the cause is one of its roles.
+pub fn replication_failure(cluster: &Cluster, leader: &Database) -> Option<String> {
+    let failure = |role: &str| Some(format!("role {role} {}", role_failure(cluster, leader, role)?));
+    failure(REPLICATION_ROLE).or_else(|| failure(REWIND_ROLE))
+}
+
+/// Corrects the findings that are symptoms of a broken role. Their usual remedies, such as a new copy of a replica, would not help.
+pub fn explain_symptoms(evidence: &Evidence<'_>, findings: &mut [Finding]) {
+    const OF_REPLICATION: [&str; 4] = ["patroni.replicas", "patroni.timeline", "patroni.sync", "patroni.rejoin"];
+    let leader = evidence.leader.and_then(|leader: &NodeName| evidence.answers.get(leader));
+    let Some(leader) = leader.and_then(|probe| probe.postgresql.as_ref()?.ok()) else { return };
+    let replication = replication_failure(evidence.cluster, leader);
+    let probe = role_failure(evidence.cluster, leader, PROBE_ROLE);
+    for finding in findings.iter_mut().filter(|finding| finding.level != Level::Ok) {
+        if let Some(cause) = replication.as_ref().filter(|_| OF_REPLICATION.contains(&finding.id)) {
+            finding.remedy = format!("{cause}; `quorate apply` repairs the role");
+        } else if let Some(cause) = probe.filter(|_| finding.id == "sql.write") {
+            // Applications have other roles, so this does not show that they are down.
+            let text = format!("writes through the VIP were not tested; role {PROBE_ROLE} {cause}");
+            *finding = Finding::degraded("sql.write", "cluster", text).remedy("`quorate apply` repairs the role");
+        }
+    }
+}

@@ -1,0 +1,40 @@
+//! Refuses a restart or a switchover that would expose a fault which open sessions hide.
+
+use crate::cluster::{Cluster, NodeName};
+use crate::component::postgresql;
+use crate::health::{ClusterState, Finding};
+use crate::plan::{Action, Plan, Verb};
+
+/// Returns the refusals for a plan.
+pub(super) fn refusals(cluster: &Cluster, plan: &Plan, state: &ClusterState) -> Vec<Finding> {
+    let Some(leader) = state.leader.as_ref().and_then(|leader| state.databases.get(leader)) else { return Vec::new() };
+    let has = |verb| plan.actions.iter().any(|action| action.verb == verb);
+    let failures: Vec<String> = if has(Verb::Sql) {
+        // The plan repairs the roles first.
+        Vec::new()
+    } else if has(Verb::Switchover) {
+        let failures = postgresql::login_failures(cluster, leader).into_iter().take(10);
+        failures.map(|(name, text)| format!("{name} {text}")).collect()
+    } else if has(Verb::RestartDatabase) || has(Verb::Reinit) {
+        postgresql::replication_failure(cluster, leader).into_iter().collect()
+    } else {
+        Vec::new()
+    };
+    let roles = (!failures.is_empty()).then(|| {
+        let text = format!("sessions could not reconnect after this operation; {}", failures.join("; "));
+        Finding::down("change.roles", "cluster", text).remedy("`quorate apply` repairs the role")
+    });
+    let switchovers = plan.actions.iter().filter(|action| action.verb == Verb::Switchover);
+    let extensions = switchovers.flat_map(|action| candidates(cluster, action)).filter_map(|name| {
+        let missing = postgresql::missing_extensions(name, state.databases.get(name)?, leader);
+        let finding = || Finding::down("change.extensions", name, missing.join("; "));
+        (!missing.is_empty()).then(|| finding().remedy(postgresql::INSTALL_EXTENSION))
+    });
+    roles.into_iter().chain(extensions).collect()
+}
+
+/// Returns the nodes that a switchover may promote. If it names none, the choice is made when it starts.
+fn candidates<'a>(cluster: &'a Cluster, action: &'a Action) -> impl Iterator<Item = &'a NodeName> {
+    let eligible = cluster.nodes.iter().filter(|node| !node.tags.nofailover).map(|node| &node.name);
+    eligible.filter(|name| action.node.as_ref() != Some(name) && action.to.as_ref().is_none_or(|to| to == *name))
+}
