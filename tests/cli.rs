@@ -148,7 +148,6 @@ fn wrong_use_ends_with_2_and_says_so_on_standard_error() {
         &["verify"],
         &["status"],
         &["status", "--format", "xml"],
-        &["status", "--format", "nagios", "--json"],
         &["apply", "-i", "/nowhere/at/all.yml"],
         &["render", "-o", "x", "-i", "missing.yml"],
         &["diff"],
@@ -543,11 +542,15 @@ fn an_empty_secrets_file_is_offered_only_where_there_is_none() {
     let folder = folder();
     let secrets = folder.path().join("quorate.secrets.yml");
     let said = || exits(&run(folder.path(), &["certs", "ca"]), 2).1;
-    std::fs::write(&secrets, b"# \x83e\x83X\x83g\n").unwrap();
+    std::fs::write(&secrets, "superuser: [a]\n").unwrap();
     let wrong = said();
-    assert!(wrong.contains("is not UTF-8") && !wrong.contains("/dev/null"), "{wrong}");
+    assert!(wrong.contains("quorate.secrets.yml:1") && !wrong.contains("/dev/null"), "{wrong}");
     std::fs::remove_file(&secrets).unwrap();
     assert!(said().contains("/dev/null"));
+    // The hint's two steps create a complete file.
+    assert!(Command::new("install").args(["-m", "600", "/dev/null"]).arg(&secrets).status().unwrap().success());
+    exits(&run(folder.path(), &["secrets", "add"]), 0);
+    exits(&run(folder.path(), &["certs", "ca"]), 0);
 }
 
 #[test]
@@ -640,4 +643,52 @@ fn pinned_modules_must_be_whole_and_of_their_version() {
         }
         assert_eq!(render(code).contains("pins another version"), code == 2);
     }
+}
+
+#[test]
+fn a_tip_fits_the_command() {
+    let folder = tempfile::tempdir().unwrap();
+    for (args, right, wrong) in [
+        (&["secrets", "show"][..], "`quorate secrets edit`", "quorate status"),
+        (&["logs", "-f"], "logs cannot be followed", "skips"),
+        (&["logs", "-n", "20"], "`quorate logs --since 2m`", "dry run"),
+        (&["logs", "--node", "db01"], "`quorate logs NODE patroni`", "no list"),
+        (&["logs", "-x"], "unexpected argument", "-- -x"),
+        (&["backup", "delete"], "unrecognized subcommand", "destroy"),
+        (&["secrets", "remove"], "unrecognized subcommand", "destroy"),
+        (&["restart", "--dry-run"], "unexpected argument", "quorate plan"),
+        (&["psql", "-l"], "-- -l", "no list"),
+    ] {
+        let (_, err) = exits(&run(folder.path(), args), 2);
+        assert!(err.contains(right) && !err.contains(wrong), "{args:?}: {err}");
+    }
+}
+
+#[test]
+fn secrets_of_roles_with_any_name_are_added_and_rotated() {
+    let folder = folder();
+    let names = ["it's", "a \"b\"", "a: b", "a=b", "販売 管理", "#x", "a`b"];
+    let roles: Vec<_> = names.iter().map(|name| serde_json::json!({"name": name})).collect();
+    append(folder.path(), &format!("postgresql: {}\n", serde_json::json!({"roles": roles})));
+    let read = || -> BTreeMap<String, String> {
+        serde_yaml::from_slice(&std::fs::read(folder.path().join("quorate.secrets.yml")).unwrap()).unwrap()
+    };
+    exits(&run(folder.path(), &["secrets", "add", "role_a: b"]), 0);
+    exits(&run(folder.path(), &["secrets", "add"]), 0);
+    for name in names {
+        let (key, before) = (format!("role_{name}"), read());
+        exits(&run(folder.path(), &["secrets", "rotate", &key]), 0);
+        let changed: Vec<String> =
+            read().into_iter().filter(|(key, new)| before[key] != *new).map(|(key, _)| key).collect();
+        assert_eq!(changed, [key]);
+    }
+}
+
+#[test]
+fn a_warning_about_the_secrets_file_is_shown_once() {
+    let folder = folder();
+    let mut file = std::fs::File::options().append(true).open(folder.path().join("quorate.secrets.yml")).unwrap();
+    file.write_all(b"superusr: \"0123456789abcdef\"\n").unwrap();
+    let (_, err) = exits(&run(folder.path(), &["render", "-o", "out"]), 0);
+    assert_eq!(err.matches("warning[Q0703]").count(), 1, "{err}");
 }

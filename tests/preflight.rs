@@ -98,6 +98,15 @@ fn room_is_needed_where_data_will_lie() {
     said(&survey, "disk.space", Level::Down, &["/srv has 100 MiB free, 512 are needed"]);
 }
 
+#[test]
+fn a_full_state_directory_is_named() {
+    let mut survey = host();
+    let mut disk = survey.disks["/opt"];
+    disk.free = 0;
+    survey.disks.insert("/var/lib/quorate".to_owned(), disk);
+    said(&survey, "disk.space", Level::Down, &["/var/lib/quorate has 0 MiB free, 16 are needed"]);
+}
+
 /// A disk that is slow now and then makes elections, however fast it is on average.
 #[test]
 fn a_disk_is_judged_by_its_slow_writes() {

@@ -357,3 +357,13 @@ fn a_page_holds_all_that_the_screen_says_and_runs_nothing() {
     assert!(!page.contains("<script") && page.contains("&lt;script&gt;"), "{page}");
     assert!(!["http://", "https://", "src=", "url("].iter().any(|outside| page.contains(outside)), "{page}");
 }
+
+#[test]
+fn a_cluster_that_is_down_has_at_least_one_failure() {
+    for (name, lab, silent) in cases() {
+        let look = look(&lab, &silent);
+        let metrics = prometheus(&look);
+        let failures = metrics.lines().find(|line| line.starts_with("quorate_failures")).unwrap();
+        assert_eq!(failures.ends_with(" 0"), look.level != Level::Down, "{name}: {failures}");
+    }
+}

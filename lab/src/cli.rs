@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use anyhow::Result;
 use clap::{Args, Subcommand, ValueEnum};
+use quorate::report::JsonLines;
 use quorate_lab::{self as lab, Event, LabName, Like, Suite, UpRequest};
 
 /// A command of the lab.
@@ -83,6 +84,13 @@ pub(crate) enum LabCommand {
     },
 }
 
+impl LabCommand {
+    /// Returns whether the command's output comes from another program, so that `--json` has no meaning.
+    pub(crate) const fn relays_output(&self) -> bool {
+        matches!(self, Self::Ssh { .. } | Self::Relay { .. } | Self::Serve { .. } | Self::Supervise { .. })
+    }
+}
+
 /// Which lab.
 #[derive(Debug, Args)]
 pub(crate) struct Name {
@@ -155,27 +163,34 @@ impl From<SuiteArgument> for Suite {
     }
 }
 
-/// Runs a command to its end.
-pub(crate) fn run(command: LabCommand) -> Result<()> {
-    match command {
+/// Runs a command to its end. With `json`, it prints a `result` record that names the lab.
+pub(crate) fn run(command: LabCommand, json: bool) -> Result<()> {
+    let (command, name) = match command {
         LabCommand::Up(Up { lab, suite, like, nodes, archive, only, volatile }) => {
             let (suite, like) = (suite.map(Suite::from), like.map(Like::from));
-            lab::up(&UpRequest { name: lab.name, suite, like, nodes, archive, only, volatile }, &progress)?;
+            lab::up(&UpRequest { name: lab.name.clone(), suite, like, nodes, archive, only, volatile }, &progress)?;
+            ("lab up", lab.name)
         }
-        LabCommand::Stop { lab } => lab::stop(&lab.name, &progress)?,
-        LabCommand::Copy { lab, to } => lab::copy(&lab.name, &to, &progress)?,
-        LabCommand::Down { lab, purge } => lab::down(&lab.name, purge, &progress)?,
+        LabCommand::Stop { lab } => lab::stop(&lab.name, &progress).map(|()| ("lab stop", lab.name))?,
+        LabCommand::Copy { lab, to } => lab::copy(&lab.name, &to, &progress).map(|()| ("lab copy", to))?,
+        LabCommand::Down { lab, purge } => lab::down(&lab.name, purge, &progress).map(|()| ("lab down", lab.name))?,
+        LabCommand::Path { lab } if json => ("lab path", lab.name),
+        LabCommand::Path { lab } => return Ok(print(&format!("{}\n", lab.name.folder().display()))?),
         LabCommand::Ps { lab, json } => {
             let hosts = lab::ps(&lab.name)?;
-            print(&if json { json_lines(&hosts) } else { table(&hosts) })?;
+            return Ok(print(&if json { json_lines(&hosts) } else { table(&hosts) })?);
         }
-        LabCommand::Ssh { lab, node, command } => {
-            lab::ssh(&lab.name, &node, &command)?;
-        }
-        LabCommand::Path { lab } => print(&format!("{}\n", lab.name.folder().display()))?,
-        LabCommand::Relay { lab, host, port } => lab::relay(&lab.name, host, port)?,
-        LabCommand::Serve { lab } => lab::serve(&lab.name)?,
-        LabCommand::Supervise { lab, node } => lab::supervise(&lab.name, &node)?,
+        LabCommand::Ssh { lab, node, command } => return Ok(lab::ssh(&lab.name, &node, &command).map(drop)?),
+        LabCommand::Relay { lab, host, port } => return Ok(lab::relay(&lab.name, host, port)?),
+        LabCommand::Serve { lab } => return Ok(lab::serve(&lab.name)?),
+        LabCommand::Supervise { lab, node } => return Ok(lab::supervise(&lab.name, &node)?),
+    };
+    if json {
+        let result =
+            serde_json::json!({"exit": 0, "lab": name.to_string(), "directory": name.folder().to_string_lossy()});
+        let mut text = Vec::new();
+        JsonLines::begin(&mut text, command)?.record("result", &result)?;
+        print(&String::from_utf8_lossy(&text))?;
     }
     Ok(())
 }

@@ -38,6 +38,9 @@ struct Global {
     json: bool,
 }
 
+/// The exit code of a wrong command line.
+const USAGE: u8 = 2;
+
 fn main() -> ExitCode {
     // As in `quorate`: no core dump holds the secrets, and nobody else may write to what is made here.
     let _ = setrlimit(Resource::Core, Rlimit { current: Some(0), ..getrlimit(Resource::Core) });
@@ -46,21 +49,29 @@ fn main() -> ExitCode {
         Ok(cli) => cli,
         Err(error) => {
             let _ = error.print();
+            if error.use_stderr() && std::env::args_os().take_while(|word| word != "--").any(|word| word == "--json") {
+                let text = error.to_string();
+                print_error(USAGE, text.lines().next().unwrap_or_default().trim_start_matches("error: "));
+            }
             // Help is an answer; everything else is a usage error.
-            return ExitCode::from(if error.use_stderr() { 2 } else { 0 });
+            return ExitCode::from(if error.use_stderr() { USAGE } else { 0 });
         }
     };
-    match cli::run(command) {
+    if global.json && command.relays_output() {
+        fail(&global, USAGE, "--json cannot be used with this command: its output comes from another program");
+        return ExitCode::from(USAGE);
+    }
+    match cli::run(command, global.json) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            fail(&global, &format!("{error:#}"));
+            fail(&global, 1, &format!("{error:#}"));
             ExitCode::FAILURE
         }
     }
 }
 
 /// Shows why a command failed, in the form that every `quorate …` has for it.
-fn fail(global: &Global, message: &str) {
+fn fail(global: &Global, exit: u8, message: &str) {
     let choice = match global.color.as_str() {
         "always" => ColorChoice::Always,
         "never" => ColorChoice::Never,
@@ -71,7 +82,12 @@ fn fail(global: &Global, message: &str) {
         let _ = writeln!(io::stderr(), "{} {line}", style.bad("error:"));
     }
     if global.json {
-        let record = serde_json::json!({"exit": 1, "message": message, "hints": [], "findings": []});
-        let _ = JsonLines::begin(io::stdout(), "error").and_then(|mut lines| lines.record("error", &record));
+        print_error(exit, message);
     }
+}
+
+/// Prints the `error` record of `--json`.
+fn print_error(exit: u8, message: &str) {
+    let record = serde_json::json!({"exit": exit, "message": message, "detail": null, "hints": [], "findings": [], "diagnostics": []});
+    let _ = JsonLines::begin(io::stdout(), "error").and_then(|mut lines| lines.record("error", &record));
 }

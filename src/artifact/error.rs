@@ -161,7 +161,7 @@ impl ArtifactError {
                 "the file was damaged or altered on its way: copy it again, and compare the id that `quorate bundle create` printed with that of `quorate bundle verify`".to_owned()
             }
             Self::Signature { .. } => {
-                "`quorate bundle create --sign KEY` signs; `--allowed-signers FILE --signer NAME` says who may: see ssh-keygen(1), ALLOWED SIGNERS".to_owned()
+                "`quorate bundle create -o FILE --sign KEY` signs; `--allowed-signers FILE --signer NAME` says who may: see ssh-keygen(1), ALLOWED SIGNERS".to_owned()
             }
             Self::Unfit { .. } => {
                 "make one from this very inventory, with this version of quorate, on a host of the same system: `quorate bundle create -o FILE`".to_owned()

@@ -12,7 +12,7 @@ use quorate::component::Sensitive;
 use quorate::health::{Level, Verdict};
 use quorate::observe::{Event, Events, Observation};
 use quorate::plan::{self, Impact, Plan, SavedPlan, Summary};
-use quorate::report::{self, Progress, table};
+use quorate::report::{Progress, table};
 
 use super::context::Context;
 use super::failure::Failure;
@@ -68,8 +68,16 @@ pub(crate) struct Approval {
 }
 
 /// Checks that judge whether something is wise. None that protects data, addresses or the quorum is among them.
-const IGNORABLE: [&str; 6] =
-    ["memory.shared_buffers", "disk.space", "clock.offset", "data.others", "change.lag", "change.slot_sync"];
+const IGNORABLE: [&str; 8] = [
+    "memory.shared_buffers",
+    "disk.space",
+    "clock.offset",
+    "data.others",
+    "change.lag",
+    "change.slot_sync",
+    "change.roles",
+    "change.extensions",
+];
 
 impl Limits {
     pub(crate) fn ignored(&self) -> BTreeSet<String> {
@@ -240,9 +248,7 @@ impl Job<'_> {
                 for note in input.replaced() {
                     Context::note(&note);
                 }
-                if !context.json {
-                    Context::note(report::plan(&run, observation, context.err).trim_end());
-                }
+                super::plan::show_before_approval(context, &run, observation)?;
                 approval.ask(context, observation, saved.is_some()).await
             };
             let outcome = loop {

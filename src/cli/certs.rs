@@ -44,18 +44,17 @@ fn authority(context: &Context, cluster: Cluster) -> Result<ExitCode, Failure> {
     if cluster.gives("ssl_cert_file") {
         context.remark("the inventory gives PostgreSQL a certificate of yours (ssl_cert_file): clients check it by that one's authority, not by this one");
     }
-    Context::print(&text);
-    Ok(ExitCode::SUCCESS)
+    context.text_result(&text)
 }
 
 /// Prints what another authority signs.
 fn request(context: &Context, cluster: &Cluster) -> Result<ExitCode, Failure> {
     let text = certificates::request(cluster, &Context::secrets(cluster)?);
-    Context::print(&text.map_err(|error| Failure::bug(error.to_string()))?);
+    let code = context.text_result(&text.map_err(|error| Failure::bug(error.to_string()))?)?;
     context.remark(
         "next: have your CA sign it, write `server_certificate: FILE` into the inventory, then `quorate apply`",
     );
-    Ok(ExitCode::SUCCESS)
+    Ok(code)
 }
 
 /// Shows what lies on the hosts, and ends as `verify` would for it.

@@ -1,6 +1,6 @@
 //! What every verb works with: global settings, the two streams, the files named on the command line.
 
-use std::cell::{RefCell, RefMut};
+use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::io::{IsTerminal as _, Write as _};
 use std::path::{Path, PathBuf};
@@ -8,14 +8,14 @@ use std::sync::OnceLock;
 
 use quorate::apply::ApplyError;
 use quorate::artifact::{Catalogue, Store};
-use quorate::cluster::{Cluster, NodeName, Secrets, exit};
+use quorate::cluster::{Cluster, NodeName, exit};
 use quorate::component::{TemplateError, Templates};
 use quorate::host::{Fleet, HostError};
-use quorate::inventory;
 use quorate::observe::{Event, ObserveError, Operator, StopSwitch};
-use quorate::report::{JsonLines, Progress, Style, columns};
+use quorate::report::{Invocation, JsonLines, Progress, Style, columns};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
+use super::diagnostics::Warnings;
 use super::failure::Failure;
 use super::{Global, terminal};
 
@@ -35,20 +35,21 @@ pub(crate) struct Context {
     pub(crate) out: Style,
     pub(crate) err: Style,
     pub(crate) live: bool,
-    lines: RefCell<Option<JsonLines<Patient>>>,
+    pub(super) invocation: &'static Invocation,
+    pub(super) lines: RefCell<Option<JsonLines<Patient>>>,
+    pub(super) warnings: RefCell<Warnings>,
 }
 
 impl Context {
     /// Resolves the global options against the environment.
-    pub(crate) fn new(global: Global) -> Self {
+    pub(crate) fn new(global: Global, invocation: Invocation) -> Self {
         let var = |name: &str| std::env::var(name).ok();
         let terminal = std::io::stderr().is_terminal();
         let err = Style::decide(global.color.into(), columns(std::io::stderr()), var);
         let out = Style::decide(global.color.into(), columns(std::io::stdout()), var);
-        let file = global.inventory.display().to_string();
         // Once, for as long as the program runs.
-        let inventory = (file != super::INVENTORY).then(|| &*Box::leak(file.into_boxed_str()));
-        let [out, err] = [out, err].map(|style| Style { inventory, ..style });
+        let invocation = &*Box::leak(Box::new(invocation));
+        let [out, err] = [out, err].map(|style| Style { invocation: Some(invocation), ..style });
         let _ = STREAMS.set((out, err));
         Self {
             inventory: global.inventory,
@@ -58,13 +59,10 @@ impl Context {
             err,
             // Live lines move the cursor: a terminal that can't be coloured is not asked to.
             live: terminal && var("TERM").is_some_and(|term| term != "dumb") && var("CI").is_none(),
+            invocation,
             lines: RefCell::new(None),
+            warnings: RefCell::default(),
         }
-    }
-
-    /// Reads and checks the inventory.
-    pub(crate) fn cluster(&self) -> Result<Cluster, Failure> {
-        Ok(inventory::load(&self.inventory)?)
     }
 
     /// Reads and checks the inventory, for a command that connects to its hosts.
@@ -82,15 +80,15 @@ impl Context {
     /// Returns the node of that name, if the cluster has it.
     pub(crate) fn node_of(cluster: &Cluster, name: &str) -> Result<NodeName, Failure> {
         let names: Vec<&str> = cluster.nodes.iter().map(|node| node.name.as_str()).collect();
-        cluster.nodes.iter().find(|node| node.name.as_str() == name).map(|node| node.name.clone()).ok_or_else(|| {
+        let found = cluster.nodes.iter().find(|node| node.name.as_str().eq_ignore_ascii_case(name));
+        found.map(|node| node.name.clone()).ok_or_else(|| {
             Failure::usage(format!("the inventory has no node {name:?}"), format!("its nodes are {}", names.join(", ")))
         })
     }
 
-    /// A command of ours as one would type it here: with the inventory, if that is not the default one.
+    /// Returns a `quorate` command with the inventory and the other options of this run that it needs.
     pub(crate) fn command(&self, words: &str) -> String {
-        let file = self.inventory.display().to_string();
-        if file == super::INVENTORY { format!("quorate {words}") } else { format!("quorate {words} -i {file}") }
+        self.invocation.command_line(&format!("quorate {words}"))
     }
 
     /// Who runs this, on which machine; with the inventory's text, which each generation keeps.
@@ -139,11 +137,6 @@ impl Context {
             .and_then(|()| err.flush());
         drop(err);
         terminal::answer().await
-    }
-
-    /// Reads the secrets of a cluster.
-    pub(crate) fn secrets(cluster: &Cluster) -> Result<Secrets, Failure> {
-        Ok(inventory::read_secrets(cluster)?)
     }
 
     /// The built-in templates, with those of `--templates` in place of theirs.
@@ -258,14 +251,6 @@ impl Context {
                 None => writeln!(err, "{line}"),
             };
         }
-    }
-
-    /// The JSON lines on standard output; the first call begins them.
-    pub(crate) fn json_lines(&self, command: &str) -> Result<RefMut<'_, JsonLines<Patient>>, Failure> {
-        if self.lines.borrow().is_none() {
-            *self.lines.borrow_mut() = Some(JsonLines::begin(Patient::new(), command)?);
-        }
-        RefMut::filter_map(self.lines.borrow_mut(), Option::as_mut).map_err(|_| Failure::bug("no JSON lines"))
     }
 }
 

@@ -91,5 +91,5 @@ fn records(context: &Context, difference: &Difference) -> Result<(), Failure> {
     let files: usize = difference.files.iter().map(|file| file.nodes.len()).sum();
     let settings = difference.settings.len() + difference.running.len();
     let summary = json!({"files": files, "settings": settings, "objects": difference.objects.len(), "by_hand": difference.by_hand()});
-    Ok(lines.record("summary", &summary)?)
+    Ok(lines.closing("summary", &summary)?)
 }

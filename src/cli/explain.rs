@@ -3,7 +3,7 @@
 use std::process::ExitCode;
 
 use quorate::inventory::Code;
-use quorate::report::{exit_codes, explained};
+use quorate::report::{Style, exit_codes, explained};
 
 use super::context::Context;
 use super::failure::Failure;
@@ -17,16 +17,20 @@ pub(crate) struct Explain {
 
 /// Explains a code or an id.
 pub(crate) fn run(context: &Context, verb: &Explain) -> Result<ExitCode, Failure> {
-    let japanese = context.out.japanese;
+    // JSON is always in English, and is not wrapped.
+    let style =
+        if context.json { Style { invocation: context.out.invocation, ..Style::default() } } else { context.out };
     if verb.code == "exit-codes" {
-        Context::print(&exit_codes(context.out));
-        return Ok(ExitCode::SUCCESS);
+        return context.text_result(&exit_codes(style));
     }
     let code = Code::parse(&verb.code);
     let id = code.map_or_else(|| verb.code.clone(), |code| code.to_string());
-    if let Some(text) = explained(&id, japanese) {
-        Context::print(&text);
-        return Ok(ExitCode::SUCCESS);
+    if let Some(text) = explained(&id, style.japanese) {
+        let lines = text.lines().map(|line| {
+            // Commands on a line of their own are indented by four spaces.
+            (if line.starts_with("    ") { style.completed_line(line) } else { style.completed(line) }) + "\n"
+        });
+        return context.text_result(&lines.collect::<String>());
     }
     let Some((title, text)) = code.and_then(Code::explain) else {
         return Err(Failure::usage(
@@ -34,6 +38,5 @@ pub(crate) fn run(context: &Context, verb: &Explain) -> Result<ExitCode, Failure
             "codes look like Q0101, ids like patroni.timeline; `quorate explain exit-codes` explains exit codes",
         ));
     };
-    Context::print(&format!("{id}: {title}\n\n{text}\n"));
-    Ok(ExitCode::SUCCESS)
+    context.text_result(&style.completed(&format!("{id}: {title}\n\n{text}\n")))
 }

@@ -15,15 +15,15 @@ impl Context {
         if !failure.findings.is_empty() {
             Self::note(table(&failure.findings, false, style).trim_end());
         }
-        if failure.codes.is_empty() {
+        if failure.codes().is_empty() {
             for line in plain(&failure.message).lines() {
                 Self::wrapped(style, &format!("{} {}", style.bad("error:"), style.said(line)));
             }
         } else {
-            failure.message.trim_end().lines().for_each(|line| Self::diagnostic(style, line));
+            self.show_diagnostics(&failure.message);
         }
         if let Some(detail) = &failure.detail {
-            for line in plain(detail).lines() {
+            for line in plain(&style.completed(detail)).lines() {
                 Self::note(&format!("  {} {line}", style.faint("|")));
             }
         }
@@ -37,8 +37,11 @@ impl Context {
         if self.json
             && let Ok(mut lines) = self.json_lines("error")
         {
-            let record = serde_json::json!({"exit": failure.code, "message": failure.message, "hints": failure.hints, "findings": failure.findings});
-            let _ = lines.record("error", &record);
+            let message = match failure.codes() {
+                [] => style.completed(&failure.message),
+                _ => self.complete_diagnostics(&failure.message),
+            };
+            let _ = lines.record("error", &failure.record(&message));
         }
         ExitCode::from(failure.code)
     }
@@ -54,34 +57,20 @@ impl Context {
     }
 
     /// Writes a line to people, as several where the terminal is narrow.
-    fn wrapped(style: Style, text: &str) {
+    pub(super) fn wrapped(style: Style, text: &str) {
         Self::note(&style.lines(0, text).join("\n"));
-    }
-
-    /// Writes a line of an inventory's errors: its words are wrapped, the lines of the file are not.
-    fn diagnostic(style: Style, line: &str) {
-        let words = line.trim_start().strip_prefix("= ").and_then(|rest| rest.split_once(": "));
-        let words = words.map(|(_, words)| words.trim_start());
-        match words {
-            Some(words) => {
-                let (head, words) = line.split_at(line.len() - words.len());
-                Self::note(&format!("{head}{}", style.lines(head.len(), words).join("\n").trim_start()));
-            }
-            None if line.starts_with("error") => Self::wrapped(style, line),
-            None => Self::note(line),
-        }
     }
 
     /// Says what a failure means and what to do: by the inventory's errors, by the message, or else by the exit code.
     fn fail_in_japanese(style: Style, failure: &Failure) {
-        let errors = failure.codes.iter().filter_map(|code| explained(&code.to_string(), true));
+        let errors = failure.codes().iter().filter_map(|code| explained(&code.to_string(), true));
         for text in errors {
             for line in text.lines().filter(|line| !line.is_empty()) {
                 // Commands are indented, and stay as they are.
-                if line.starts_with(' ') { Self::note(line) } else { Self::wrapped(style, line) }
+                if line.starts_with(' ') { Self::note(&style.completed_line(line)) } else { Self::wrapped(style, line) }
             }
         }
-        if !failure.codes.is_empty() {
+        if !failure.codes().is_empty() {
             return;
         }
         // Why a host could not be asked is said in one place, whatever asked it.

@@ -8,6 +8,8 @@ use quorate::health::Finding;
 use quorate::inventory::{Code, Diagnostics, SecretError};
 use quorate::observe::ObserveError;
 
+use super::diagnostics::FileProblem;
+
 /// A failed command.
 #[derive(Debug)]
 pub(crate) struct Failure {
@@ -21,8 +23,16 @@ pub(crate) struct Failure {
     pub(crate) findings: Vec<Finding>,
     /// What to do next.
     pub(crate) hints: Vec<String>,
-    /// The codes of an inventory's errors. The message has them already, and is shown as it is.
-    pub(crate) codes: Box<[Code]>,
+    /// Set if the cause is in the inventory or the secrets file.
+    pub(crate) in_file: Option<Box<InFile>>,
+}
+
+/// The errors in an inventory or a secrets file.
+#[derive(Debug)]
+pub(crate) struct InFile {
+    /// The codes of an inventory's errors. If there are any, the failure's message is the rendered diagnostics.
+    codes: Vec<Code>,
+    problems: Vec<FileProblem>,
 }
 
 impl Failure {
@@ -51,6 +61,24 @@ impl Failure {
         (self.code >= exit::SIGNALS && self.code != exit::HANGUP) || self.message == ApplyError::Declined.to_string()
     }
 
+    /// Returns the codes of the inventory's errors.
+    pub(super) fn codes(&self) -> &[Code] {
+        self.in_file.as_ref().map_or(&[], |in_file| &in_file.codes)
+    }
+
+    /// Returns the fields of the `error` record. `message` is the failure's message with its commands completed.
+    pub(super) fn record(&self, message: &str) -> serde_json::Value {
+        let diagnostics = self.in_file.as_ref().map_or(&[][..], |in_file| &in_file.problems);
+        serde_json::json!({
+            "exit": self.code,
+            "message": message,
+            "detail": self.detail,
+            "hints": self.hints,
+            "findings": self.findings,
+            "diagnostics": diagnostics,
+        })
+    }
+
     /// Our own fault.
     pub(crate) fn bug(message: impl Into<String>) -> Self {
         Self {
@@ -59,7 +87,7 @@ impl Failure {
             detail: None,
             findings: Vec::new(),
             hints: Vec::new(),
-            codes: Box::default(),
+            in_file: None,
         }
     }
 }
@@ -73,7 +101,7 @@ impl From<ApplyError> for Failure {
             detail: error.detail().filter(|detail| !detail.is_empty()),
             findings,
             hints: error.hints(),
-            codes: Box::default(),
+            in_file: None,
         }
     }
 }
@@ -88,14 +116,17 @@ impl From<Diagnostics> for Failure {
     fn from(diagnostics: Diagnostics) -> Self {
         let codes: BTreeSet<Code> = diagnostics.findings().map(|finding| finding.code).collect();
         let codes = codes.into_iter().collect();
-        Self { code: exit::USAGE, codes, ..Self::bug(diagnostics.render()) }
+        let in_file = Some(Box::new(InFile { codes, problems: FileProblem::all(&diagnostics) }));
+        Self { code: exit::USAGE, in_file, ..Self::bug(diagnostics.render()) }
     }
 }
 
 impl From<SecretError> for Failure {
     fn from(error: SecretError) -> Self {
+        let in_file = FileProblem::of_secrets(&error);
+        let in_file = in_file.map(|problem| Box::new(InFile { codes: Vec::new(), problems: vec![problem] }));
         match error.hint() {
-            Some(hint) => Self::usage(error.to_string(), hint),
+            Some(hint) => Self { in_file, ..Self::usage(error.to_string(), hint) },
             None => Self::bug(error.to_string()),
         }
     }

@@ -23,9 +23,9 @@ pub(crate) struct Man {
     output: PathBuf,
 }
 
-/// Prints the inventory's JSON Schema.
-pub(crate) fn schema() -> Result<ExitCode, Failure> {
-    Context::print(&schema_text()?);
+/// Prints the inventory's JSON Schema; with `--json`, on one line.
+pub(crate) fn schema(context: &Context) -> Result<ExitCode, Failure> {
+    Context::print(&if context.json { format!("{}\n", quorate::inventory::json_schema()) } else { schema_text()? });
     Ok(ExitCode::SUCCESS)
 }
 
@@ -36,19 +36,18 @@ pub(crate) fn schema_text() -> Result<String, Failure> {
 }
 
 /// Prints shell completions.
-pub(crate) fn completions(verb: &Completions) -> ExitCode {
+pub(crate) fn completions(context: &Context, verb: &Completions) -> Result<ExitCode, Failure> {
     let mut text = Vec::new();
     clap_complete::generate(verb.shell, &mut super::Cli::command(), "quorate", &mut text);
-    Context::print(&String::from_utf8_lossy(&text));
-    ExitCode::SUCCESS
+    context.text_result(&String::from_utf8_lossy(&text))
 }
 
 /// Writes a manual page per verb.
-pub(crate) fn man(verb: &Man) -> Result<ExitCode, Failure> {
+pub(crate) fn man(context: &Context, verb: &Man) -> Result<ExitCode, Failure> {
     std::fs::create_dir_all(&verb.output)
         .and_then(|()| clap_mangen::generate_to(super::Cli::command(), &verb.output))
         .map_err(|error| {
             Failure::usage(format!("{}: {error}", verb.output.display()), "-o takes a folder that can be written")
         })?;
-    Ok(ExitCode::SUCCESS)
+    context.result(&serde_json::json!({"directory": verb.output.to_string_lossy()}))
 }

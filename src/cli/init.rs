@@ -173,7 +173,7 @@ pub(crate) fn run(context: &Context, verb: &Init) -> Result<ExitCode, Failure> {
     let (shown, secrets) = (context.inventory.display(), secrets_path.display());
     Context::note(&format!("wrote {shown} and {secrets} (0600, ignored by git: keep a copy in a safe place)"));
     context.next("check");
-    Ok(ExitCode::SUCCESS)
+    context.result(&serde_json::json!({"inventory": shown.to_string(), "secrets_file": secrets.to_string()}))
 }
 
 fn create(path: &Path, text: &str, mode: u32) -> Result<(), Failure> {

@@ -46,6 +46,8 @@ pub(crate) fn run(context: &Context, verb: &Logs) -> Result<ExitCode, Failure> {
     let services: Vec<ComponentName> =
         component::all().filter(|component| component.is_service()).map(Component::name).collect();
     for word in &verb.of {
+        // PostgreSQL's messages are in Patroni's journal.
+        let word = if word == ComponentName::Postgresql.as_str() { ComponentName::Patroni.as_str() } else { word };
         match services.iter().find(|service| service.as_str() == word) {
             Some(service) => units.push(service.unit()),
             None => nodes.push(context.node(word)?),

@@ -7,6 +7,7 @@ mod certs;
 mod check;
 mod context;
 mod destroy;
+mod diagnostics;
 mod diff;
 mod explain;
 mod fail;
@@ -16,6 +17,8 @@ mod generate;
 mod habit;
 mod history;
 mod init;
+mod invocation;
+mod json;
 mod lab;
 mod logs;
 mod node;
@@ -41,15 +44,16 @@ mod switchover;
 mod terminal;
 mod unlock;
 mod upgrade;
+mod usage;
 mod verify;
 
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-use clap::{Parser, Subcommand, ValueEnum};
+use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand, ValueEnum};
 
 use context::Context;
-use quorate::report::{ColorChoice, Style, columns};
+use quorate::report::ColorChoice;
 use rustix::fs::Mode;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit, umask};
 
@@ -80,7 +84,7 @@ const INVENTORY: &str = "quorate.yml";
 #[derive(Debug, clap::Args)]
 struct Global {
     /// The inventory file
-    #[arg(short, long, global = true, env = "QUORATE_INVENTORY", default_value = INVENTORY, value_name = "FILE")]
+    #[arg(short, long, global = true, env = invocation::VARIABLE, default_value = INVENTORY, value_name = "FILE")]
     inventory: PathBuf,
     /// A folder of templates that replace the built-in ones of the same name
     #[arg(long, global = true, value_name = "DIR")]
@@ -196,28 +200,23 @@ pub(crate) fn main() -> ExitCode {
     let _ = setrlimit(Resource::Core, Rlimit { current: Some(0), ..getrlimit(Resource::Core) });
     // Nobody else may write to what it makes: inventories, archives that hosts install, ssh's settings.
     umask(umask(Mode::from_bits_truncate(0o077)) | Mode::from_bits_truncate(0o022));
-    let cli = match Cli::try_parse() {
-        Ok(cli) => cli,
-        Err(mut error) => {
-            let style = Style::decide(ColorChoice::Auto, columns(std::io::stderr()), |name| std::env::var(name).ok());
-            habit::answer(&mut error, style);
-            // Help and version are answers; everything else is a usage error.
-            let code = if error.use_stderr() { 2 } else { 0 };
-            let _ = error.print();
-            if let Some(text) = habit::in_japanese(&error).filter(|_| style.japanese && code == 2) {
-                Context::note(&style.lines(0, &text).join("\n"));
-            }
-            return ExitCode::from(code);
-        }
+    let arguments: Vec<_> = std::env::args_os().collect();
+    let parsed = Cli::command().try_get_matches_from(&arguments);
+    let (cli, matches) = match parsed.and_then(|matches| Ok((Cli::from_arg_matches(&matches)?, matches))) {
+        Ok(parsed) => parsed,
+        Err(error) => return usage::report(error, &arguments),
     };
     let color = cli.global.color;
-    let context = Context::new(cli.global);
+    let invocation = invocation::parsed(&matches, &cli.global.inventory);
+    let context = Context::new(cli.global, invocation);
+    // The schema is one JSON document, without records around it.
+    let has_records = !matches!(cli.command, Command::Schema);
     let result = match cli.command {
         Command::Init(verb) => init::run(&context, &verb),
         Command::Secrets(verb) => secrets::run(&context, &verb),
         Command::Certs(verb) => certs::run(&context, &verb),
         Command::Sudoers => sudo::sudoers(&context),
-        Command::Schema => generate::schema(),
+        Command::Schema => generate::schema(&context),
         Command::Render(verb) => render::run(&context, &verb),
         Command::Check(verb) => check::run(&context, &verb),
         Command::Diff(verb) => diff::run(&context, &verb),
@@ -245,10 +244,11 @@ pub(crate) fn main() -> ExitCode {
         Command::Destroy(verb) => destroy::run(&context, &verb),
         Command::Unlock(verb) => unlock::run(&context, &verb),
         Command::Explain(verb) => explain::run(&context, &verb),
-        Command::Completions(verb) => Ok(generate::completions(&verb)),
-        Command::Man(verb) => generate::man(&verb),
+        Command::Completions(verb) => generate::completions(&context, &verb),
+        Command::Man(verb) => generate::man(&context, &verb),
         Command::Lab(verb) => Err(lab::run(&context, &verb, color)),
     };
+    let result = result.and_then(|code| if has_records { context.finish_json(code) } else { Ok(code) });
     match result.and_then(|code| Context::unwritten().map_or(Ok(code), Err)) {
         Ok(code) => code,
         Err(failure) => context.fail(&failure),

@@ -42,14 +42,14 @@ Examples:
 /// Changes which nodes belong to the cluster.
 pub(crate) fn run(context: &Context, verb: &Node) -> Result<ExitCode, Failure> {
     let Node::Remove(verb) = verb;
+    let cluster = context.cluster()?;
     let name = |name: &String| {
         let wrong = |error| Failure::usage(format!("{name:?} is no node's name: {error}"), "a name is like db02");
-        NodeName::new(name).map_err(wrong)
+        Context::node_of(&cluster, name).or_else(|_| NodeName::new(name).map_err(wrong))
     };
     let nodes: BTreeSet<NodeName> = verb.nodes.iter().map(name).collect::<Result<_, _>>()?;
     let names = nodes.iter().map(NodeName::as_str).collect::<Vec<_>>().join(" ");
     let words = format!("node remove {names}");
-    let cluster = context.cluster()?;
     let listed = nodes.iter().any(|name| cluster.node(name).is_some());
     let (operation, ignored, skip) = (Operation::Remove(nodes), BTreeSet::new(), &verb.skip);
     let code = operate::run(context, &Request { words: &words, operation, yes: verb.yes, ignored, skip })?;

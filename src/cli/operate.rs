@@ -33,7 +33,8 @@ pub(crate) struct NodeByNode {
 }
 
 /// What makes a switchover dear, and not unsafe.
-pub(crate) const IGNORABLE: [&str; 3] = ["change.transaction", "change.lag", "change.slot_sync"];
+pub(crate) const IGNORABLE: [&str; 5] =
+    ["change.transaction", "change.lag", "change.slot_sync", "change.roles", "change.extensions"];
 
 impl NodeByNode {
     /// Does on the named nodes, or on all, what an operator asks; nobody named is an empty set.
@@ -150,9 +151,7 @@ async fn ask(
     observation: &Observation,
 ) -> Result<(), ApplyError> {
     super::apply::shown_so_far().await;
-    if !context.json {
-        Context::note(report::plan(run, observation, context.err).trim_end());
-    }
+    super::plan::show_before_approval(context, run, observation)?;
     if request.yes {
         return Ok(());
     }

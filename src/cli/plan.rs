@@ -5,10 +5,10 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use quorate::apply::ApplyError;
-use quorate::cluster::exit;
+use quorate::cluster::{exit, shell_path};
 use quorate::component::Sensitive;
 use quorate::host::random_hex;
-use quorate::observe::{Observation, ObserveError};
+use quorate::observe::{Observation, ObserveError, RunContext};
 use quorate::plan::{self, SavedPlan, SavedPlanError, Summary};
 use quorate::report;
 
@@ -52,7 +52,7 @@ pub(crate) fn run(context: &Context, verb: &Plan) -> Result<ExitCode, Failure> {
     show(context, &input, &observation)?;
     if let Some(file) = &verb.output {
         write(file, &taken_down(&input, &observation, &random_hex::<16>().map_err(ObserveError::from)?).text())?;
-        let apply = context.command(&format!("apply {}", file.display()));
+        let apply = context.command(&format!("apply {}", shell_path(file)));
         Context::note(&format!("wrote {}; next: {apply}", file.display()));
     }
     if let Some(above) = verb.limits.above(plan) {
@@ -80,7 +80,7 @@ pub(crate) fn show(context: &Context, input: &RunInput, observation: &Observatio
         for action in &plan.actions {
             lines.record("action", action)?;
         }
-        lines.record("summary", &Summary::of(&plan.actions))?;
+        lines.closing("summary", &Summary::of(&plan.actions))?;
     } else {
         if !bad.is_empty() {
             Context::note(report::table(&bad, false, context.err).trim_end());
@@ -92,6 +92,22 @@ pub(crate) fn show(context: &Context, input: &RunInput, observation: &Observatio
         }
     }
     Ok(())
+}
+
+/// Shows the plan of a command that is about to ask for approval: as text on standard error, or as the records of `plan --json`.
+pub(super) fn show_before_approval(
+    context: &Context,
+    run: &RunContext<'_>,
+    observation: &Observation,
+) -> Result<(), ApplyError> {
+    if !context.json {
+        Context::note(report::plan(run, observation, context.err).trim_end());
+        return Ok(());
+    }
+    let (actions, failed) = (&observation.plan.actions, |error: std::io::Error| ApplyError::Bug(error.to_string()));
+    let mut lines = context.json_lines("plan").map_err(|failure| ApplyError::Bug(failure.message))?;
+    actions.iter().try_for_each(|action| lines.record("action", action)).map_err(failed)?;
+    lines.record("summary", &Summary::of(actions)).map_err(failed)
 }
 
 /// The plan of an observation, as it is kept in a file.

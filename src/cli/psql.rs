@@ -39,13 +39,39 @@ const PSQL: &str = include_str!("psql.sh");
 
 /// Finds the node, and runs psql there.
 pub(crate) fn run(context: &Context, verb: &Psql) -> Result<ExitCode, Failure> {
-    let port = context.cluster()?.postgresql.port.to_string();
+    context.refuse_json()?;
+    let postgresql = context.cluster()?.postgresql;
+    let port = postgresql.port.to_string();
     let node = match &verb.node {
         Some(name) => context.node(name)?,
         None => find(context, &port, verb.replica)?,
     };
-    let args: Vec<String> = std::iter::once(port).chain(verb.args.iter().cloned()).collect();
+    let databases: Vec<&str> = postgresql.databases.iter().map(|database| database.name.as_str()).collect();
+    let args: Vec<String> = std::iter::once(port).chain(with_literal_database(&verb.args, &databases)).collect();
     super::ssh::log_in_to(context, node.as_str(), &as_root(PSQL, &args))
+}
+
+/// psql reads a database name with `=` or a URI prefix as a connection string. If the arguments name such a database of the inventory,
+/// the name is replaced by a connection string that selects it.
+fn with_literal_database(args: &[String], databases: &[&str]) -> Vec<String> {
+    let is_misread = |name: &str| {
+        databases.contains(&name)
+            && (name.contains('=') || name.starts_with("postgres://") || name.starts_with("postgresql://"))
+    };
+    let previous = std::iter::once("").chain(args.iter().map(String::as_str));
+    let rewrite = |(arg, previous): (&String, &str)| {
+        // After any other option, the argument may be that option's value.
+        let is_name = !previous.starts_with('-')
+            || previous == "--dbname"
+            || (!previous.starts_with("--") && previous.ends_with('d'));
+        let prefixes = ["--dbname=", "-d"].into_iter().chain(is_name.then_some(""));
+        let mut names = prefixes.filter_map(|prefix| Some((prefix, arg.strip_prefix(prefix)?)));
+        match names.find(|(_, name)| is_misread(name)) {
+            Some((prefix, name)) => format!("{prefix}dbname='{}'", name.replace('\\', r"\\").replace('\'', r"\'")),
+            None => arg.clone(),
+        }
+    };
+    args.iter().zip(previous).map(rewrite).collect()
 }
 
 /// The node that takes writes, or one that does not, by its own word.
@@ -79,4 +105,21 @@ fn find(context: &Context, port: &str, replica: bool) -> Result<NodeName, Failur
         }
     };
     Context::block_on(context.watched("asking who takes writes", ask))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::with_literal_database;
+
+    #[test]
+    fn a_database_name_is_not_read_as_a_connection_string() {
+        let rewritten = |args: &[&str]| {
+            let args: Vec<String> = args.iter().map(|arg| (*arg).to_owned()).collect();
+            with_literal_database(&args, &["a=b", r"it's=\", "販売 管理"]).join(" ")
+        };
+        assert_eq!(rewritten(&["-d", "a=b", "-v", "a=b"]), "-d dbname='a=b' -v a=b");
+        assert_eq!(rewritten(&["--dbname=a=b", "-da=b"]), "--dbname=dbname='a=b' -ddbname='a=b'");
+        assert_eq!(rewritten(&[r"it's=\"]), r"dbname='it\'s=\\'");
+        assert_eq!(rewritten(&["-d", "販売 管理", "-d", "dbname=x"]), "-d 販売 管理 -d dbname=x");
+    }
 }

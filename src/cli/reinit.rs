@@ -22,7 +22,7 @@ pub(crate) struct Reinit {
     #[command(flatten)]
     skip: Skip,
     /// Go on although this check forbids it
-    #[arg(long, value_name = "CHECK", value_parser = ["change.candidate"])]
+    #[arg(long, value_name = "CHECK", value_parser = ["change.candidate", "change.roles", "change.extensions"])]
     ignore: Vec<String>,
 }
 

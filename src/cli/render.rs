@@ -25,7 +25,7 @@ pub(crate) struct Render {
 /// Writes every file of every node.
 pub(crate) fn run(context: &Context, verb: &Render) -> Result<ExitCode, Failure> {
     let cluster = context.cluster()?;
-    let secrets = match Context::secrets(&cluster) {
+    let secrets = match context.checked_secrets(&cluster) {
         Err(failure) if !verb.with_secrets => {
             Context::note(&format!(
                 "{} {}; the files show `(secret)` in their place",
@@ -63,13 +63,14 @@ pub(crate) fn run(context: &Context, verb: &Render) -> Result<ExitCode, Failure>
         .map(|error| error.to_string())
         .collect();
     for problem in programs {
-        Context::note(&format!("{} {problem}", context.err.warning("warning:")));
+        Context::note(&format!("{} {}", context.err.warning("warning:"), context.err.completed(&problem)));
     }
     for note in &assumed.assumptions {
         Context::note(&format!("{} {note}", context.err.warning("assumed:")));
     }
     Context::note(&format!("{} files of {} nodes in {}", count, desired.nodes.len(), verb.output.display()));
-    Ok(ExitCode::SUCCESS)
+    written.insert("dcs.json".to_owned());
+    context.result(&serde_json::json!({"directory": verb.output.to_string_lossy(), "files": written, "assumptions": assumed.assumptions}))
 }
 
 /// Removes what an earlier `render` wrote there and this one did not, and notes what this one wrote: nobody shall review files that no host gets.

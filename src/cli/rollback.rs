@@ -80,11 +80,11 @@ pub(crate) fn run(context: &Context, verb: &Rollback) -> Result<ExitCode, Failur
     }
     let name = context.inventory.display().to_string();
     context.remark(&format!("back to generation {number}, as a new one; passwords and {name} stay as they are now"));
-    let again = context.command(&command);
+    let (again, dry_run) = (context.command(&command), context.command(&format!("{command} --dry-run")));
     let code = super::apply::drive(context, &input, &verb.approval, None).map_err(|mut failure| {
         for hint in &mut failure.hints {
             *hint = hint.replace("`quorate apply`", &format!("`{again}`"));
-            *hint = hint.replace("`quorate plan`", &format!("`{again} --dry-run`"));
+            *hint = hint.replace("`quorate plan`", &format!("`{dry_run}`"));
         }
         failure
     })?;

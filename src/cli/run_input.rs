@@ -31,7 +31,7 @@ impl RunInput {
     /// Reads the inventory and its secrets for a verb.
     pub(crate) fn read(context: &Context, command: &str, ignored: BTreeSet<String>) -> Result<Self, Failure> {
         let text = inventory::read_text(&context.inventory)?;
-        let cluster = inventory::load_text(&text, &context.inventory)?;
+        let cluster = context.cluster_of(&text)?;
         Self::of(context, &text, cluster, command, ignored)
     }
 
@@ -45,7 +45,7 @@ impl RunInput {
     ) -> Result<Self, Failure> {
         super::sudo::ready(&cluster)?;
         Ok(Self {
-            secrets: Context::secrets(&cluster)?,
+            secrets: context.checked_secrets(&cluster)?,
             templates: context.templates()?,
             catalogue: Context::catalogue(&cluster)?,
             store: Context::store()?,

@@ -1,10 +1,13 @@
 //! `quorate secrets`.
 
+use std::collections::BTreeSet;
 use std::io::Write as _;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use quorate::cluster::{Cluster, Secret, SecretName};
 use quorate::inventory::{self, SecretError};
+use serde_json::json;
 
 use super::context::Context;
 use super::failure::Failure;
@@ -92,7 +95,7 @@ fn edit(context: &Context) -> Result<ExitCode, Failure> {
     let before = inventory::read_secrets(&cluster).unwrap_or_default();
     let failed =
         |why: String| Failure::usage(format!("the editor failed: {why}"), "run it by hand and see what it says");
-    let status = editor.status().map_err(|error| failed(error.to_string()))?;
+    let status = editor.stdout(context.child_output()).status().map_err(|error| failed(error.to_string()))?;
     // sops ends with 200 where nothing was changed.
     if !matches!(status.code(), Some(0 | 200)) {
         return Err(failed(status.to_string()));
@@ -105,7 +108,7 @@ fn edit(context: &Context) -> Result<ExitCode, Failure> {
     } else {
         format!("new values of {}: `quorate plan` shows what they change", keys.join(", "))
     });
-    Ok(ExitCode::SUCCESS)
+    result(context, &cluster, &keys)
 }
 
 /// Replaces values in the secrets file; all else in it stays.
@@ -117,58 +120,27 @@ fn rotate(context: &Context, verb: &Rotate) -> Result<ExitCode, Failure> {
     }
     // Whatever is wrong with the file is said before it is written to.
     let before = inventory::read_secrets(&cluster)?;
-    let failed = |error: std::io::Error| {
-        Failure::usage(format!("{}: {error}", cluster.secrets_file.display()), "make it writable for you")
-    };
-    // It may be a link to a safer place, which stays one.
-    let path = &cluster.secrets_file.canonicalize().map_err(failed)?;
-    let text = std::fs::read_to_string(path).map_err(failed)?;
-    let key_of = |line: &str| line.split_once(':').map(|(key, _)| key.trim().trim_matches(['"', '\'']).to_owned());
+    let path = &cluster.secrets_file;
     // The file may have more: a login elsewhere, or secrets of another cluster.
     let there = inventory::keys_of_secrets_file(&cluster);
     let keys: Vec<String> =
         if verb.all { there.iter().filter(|key| is_password(key)).cloned().collect() } else { verb.keys.clone() };
     let (certificates, former) = (SecretName::Certificates.key(), SecretName::FormerCertificates.key());
-    if keys.contains(&certificates) && text.lines().any(|line| key_of(line).as_ref() == Some(&former)) {
+    if keys.contains(&certificates) && before.get(&SecretName::FormerCertificates).is_some() {
         let hint = format!("`quorate apply` ends that; then delete the line `{former}` from {}", path.display());
         return Err(Failure::usage("the certificates are being replaced already", hint));
     }
+    let known: BTreeSet<&String> = there.iter().collect();
     for key in &keys {
         if let Some(why) = stays(key) {
             return Err(Failure::usage(format!("`{key}` can't be replaced like this"), why));
         }
-        if !there.contains(key) {
+        if !known.contains(key) {
             let hint = format!("its secrets there are {}", there.join(", "));
             return Err(Failure::usage(format!("this inventory has no secret `{key}` in {}", path.display()), hint));
         }
     }
-    let mut new = String::new();
-    for line in text.lines() {
-        match key_of(line).filter(|key| keys.contains(key)) {
-            Some(key) => {
-                // The cluster goes from the one to the other, and needs both on its way.
-                if key == certificates {
-                    new.extend([&former, line.get(line.find(':').unwrap_or(0)..).unwrap_or_default(), "\n"]);
-                }
-                new.push_str(&inventory::new_secrets(&[key])?);
-            }
-            None => new.extend([line, "\n"]),
-        }
-    }
-    // Whole or not at all: a half-written file would have lost the others.
-    let mut file = tempfile::NamedTempFile::new_in(super::plan::folder(path)).map_err(failed)?;
-    file.write_all(new.as_bytes()).and_then(|()| file.as_file().sync_all()).map_err(failed)?;
-    // YAML has more ways to write a value than this knows.
-    let after = inventory::read_secrets(&Cluster { secrets_file: file.path().to_owned(), ..cluster.clone() }).ok();
-    let replaced = |name, old: &Secret| {
-        let new = after.as_ref().and_then(|after| after.get(name));
-        new.is_some_and(|new| (new.expose() != old.expose()) == keys.contains(&name.key()))
-    };
-    if !before.iter().all(|(name, old)| *name == SecretName::Dcs || replaced(name, old)) {
-        let why = format!("{} is not written as this command can change it", path.display());
-        return Err(Failure::usage(why, "write each secret on a line of its own, as `KEY: \"…\"`"));
-    }
-    file.persist(path).map_err(|error| failed(error.error))?;
+    write_new_values(path, &keys)?;
     Context::note(&format!("new values in {}: {}", path.display(), keys.join(", ")));
     tell_key(context, &keys);
     let apply = context.command(if verb.all { "apply --rotate-secrets" } else { "apply" });
@@ -179,12 +151,30 @@ fn rotate(context: &Context, verb: &Rotate) -> Result<ExitCode, Failure> {
             context.remark("the key of `server_certificate` changes too: keep `certificates_former` until your CA has signed what `quorate certs request` prints now");
         }
         Context::note(&format!("next: `{apply}`; then delete the line `{former}` from {}", path.display()));
-        return Ok(ExitCode::SUCCESS);
+        return result(context, &cluster, &keys);
     }
     Context::note(&format!(
         "next: `{apply}` gives them to the cluster; then whoever logs in with one needs the new one"
     ));
-    Ok(ExitCode::SUCCESS)
+    result(context, &cluster, &keys)
+}
+
+/// Writes random values for the keys. The file is replaced atomically, so that a failed write loses no secret.
+fn write_new_values(path: &Path, keys: &[String]) -> Result<(), Failure> {
+    let failed =
+        |error: std::io::Error| Failure::usage(format!("{}: {error}", path.display()), "make it writable for you");
+    // If the file is a symbolic link, its target is replaced.
+    let target: PathBuf = path.canonicalize().map_err(failed)?;
+    let content = inventory::with_new_secrets(&target, keys)?;
+    let mut file = tempfile::NamedTempFile::new_in(super::plan::folder(&target)).map_err(failed)?;
+    file.write_all(&content).and_then(|()| file.as_file().sync_all()).map_err(failed)?;
+    file.persist(&target).map_err(|error| failed(error.error))?;
+    Ok(())
+}
+
+/// Ends a `secrets` command. The result names the keys that have a new value, and never a value.
+fn result(context: &Context, cluster: &Cluster, keys: &[String]) -> Result<ExitCode, Failure> {
+    context.result(&json!({"secrets_file": cluster.secrets_file.to_string_lossy(), "keys": keys}))
 }
 
 /// Adds to the secrets file; what stands there stays as it is.
@@ -218,20 +208,15 @@ fn add(context: &Context, verb: &Add) -> Result<ExitCode, Failure> {
     }
     if keys.is_empty() {
         Context::note("nothing to add: every secret of the inventory is there");
-        return Ok(ExitCode::SUCCESS);
+        return result(context, &cluster, &keys);
     }
     if !cluster.secrets_command.is_empty() {
         let hint = "add them where that command reads them from, each as `KEY: \"…\"`";
         return Err(Failure::usage(format!("a command gives the secrets, and it lacks {}", keys.join(", ")), hint));
     }
     let path = &cluster.secrets_file;
-    let failed =
-        |error: std::io::Error| Failure::usage(format!("{}: {error}", path.display()), "make it writable for you");
-    let text = std::fs::read_to_string(path).map_err(failed)?;
-    let gap = if text.is_empty() || text.ends_with('\n') { "" } else { "\n" };
-    let mut file = std::fs::OpenOptions::new().append(true).open(path).map_err(failed)?;
-    file.write_all(format!("{gap}{}", inventory::new_secrets(&keys)?).as_bytes()).map_err(failed)?;
+    write_new_values(path, &keys)?;
     Context::note(&format!("added to {}: {}", path.display(), keys.join(", ")));
     tell_key(context, &keys);
-    Ok(ExitCode::SUCCESS)
+    result(context, &cluster, &keys)
 }

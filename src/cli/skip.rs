@@ -36,7 +36,7 @@ pub(crate) async fn all(cluster: &Cluster) -> Result<Fleet, Failure> {
 impl Skip {
     /// Whether it names that node.
     pub(crate) fn leaves_out(&self, node: &str) -> bool {
-        self.skip_unreachable.iter().any(|name| name == node)
+        self.skip_unreachable.iter().any(|name| name.eq_ignore_ascii_case(node))
     }
 
     /// Whether it names nobody.
@@ -61,7 +61,7 @@ impl Skip {
             Context::node_of(cluster, name)?;
         }
         let (mut fleet, mut failures) = Context::reachable(cluster).await?;
-        let named = |name: &NodeName| self.skip_unreachable.iter().any(|one| one == name.as_str());
+        let named = |name: &NodeName| self.leaves_out(name.as_str());
         // sshd may live on where nothing can be written any more, or nothing ends.
         let tries = |host: &Host| {
             named(&host.name).then(|| Command::new("try", "trying the host's disk", TRY).timeout(PATIENCE))

@@ -30,6 +30,7 @@ Examples:
 
 /// Logs in, or runs one command.
 pub(crate) fn run(context: &Context, verb: &Ssh) -> Result<ExitCode, Failure> {
+    context.refuse_json()?;
     let name = context.node(&verb.node)?;
     log_in_to(context, name.as_str(), &verb.command.join(" "))
 }

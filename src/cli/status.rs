@@ -33,7 +33,7 @@ pub(crate) struct Status {
     /// Print it for a monitoring system, or for a browser
     #[arg(long, value_enum, value_name = "FORMAT", conflicts_with = "json")]
     format: Option<Format>,
-    /// How many seconds a host may take to let us in
+    /// How many seconds a host may take to accept the login, and again to answer (at least 4)
     #[arg(long, value_name = "SECONDS", default_value_t = 2, value_parser = clap::value_parser!(u64).range(1..=60))]
     timeout: u64,
 }
@@ -51,6 +51,10 @@ enum Format {
 
 /// Asks every host and shows how the cluster is.
 pub(crate) fn run(context: &Context, verb: &Status) -> Result<ExitCode, Failure> {
+    // The parser finds this conflict only if `--json` follows the command's name.
+    if context.json && (verb.watch || verb.format.is_some()) {
+        return Err(Failure::usage("--json cannot be used with --format or --watch", "use only one of these options"));
+    }
     if verb.watch {
         return live(context, &context.cluster_to_ask()?, Duration::from_secs(verb.timeout));
     }
@@ -129,7 +133,7 @@ fn show(context: &Context, look: &Look) -> Result<(), Failure> {
     for finding in &look.findings {
         lines.record("finding", finding)?;
     }
-    Ok(lines.record("status", look)?)
+    Ok(lines.closing("status", look)?)
 }
 
 /// What `verify` would end with; 4 if no host could be asked.

@@ -67,7 +67,10 @@ fn pin(context: &Context, version: Version) -> Result<ExitCode, Failure> {
         let mut script = std::process::Command::new("sh");
         // Ctrl-C ends us before the folder is dropped.
         let tidy = r#"new=$2; trap 'rm -rf "$new"; exit 1' HUP INT TERM; "#;
-        script.args(["-c", &[tidy, PIN].concat(), "pin", &version.to_string()]).arg(new.path());
+        script
+            .args(["-c", &[tidy, PIN].concat(), "pin", &version.to_string()])
+            .arg(new.path())
+            .stdout(context.child_output());
         if !script.status().map_err(failed)?.success() {
             let hint = "it needs curl, Go 1.24 or later, and a module proxy (GOPROXY) that has this version";
             return Err(Failure::new(exit::ARTIFACT, format!("{VERB} {version} can't be pinned"), hint));
@@ -76,8 +79,7 @@ fn pin(context: &Context, version: Version) -> Result<ExitCode, Failure> {
     }
     context.remark(&format!("pinned in {}: keep it with the inventory, and add these lines there", folder.display()));
     let pin = format!("{{component: {VERB}, version: {version}, kind: modules, file: {name}}}");
-    Context::print(&format!("{VERB}:\n  version: {version}\nartifacts:\n  pins:\n    - {pin}\n"));
-    Ok(ExitCode::SUCCESS)
+    context.text_result(&format!("{VERB}:\n  version: {version}\nartifacts:\n  pins:\n    - {pin}\n"))
 }
 
 /// Brings etcd back.

@@ -24,11 +24,9 @@ pub(crate) fn sudoers(context: &Context) -> Result<ExitCode, Failure> {
     }
     if rules.is_empty() {
         context.remark("all logins are root: no sudo is needed");
-    } else {
-        Context::print(include_str!("sudoers"));
-        Context::print(&rules.into_iter().collect::<String>());
+        return context.text_result("");
     }
-    Ok(ExitCode::SUCCESS)
+    context.text_result(&(include_str!("sudoers").to_owned() + &rules.into_iter().collect::<String>()))
 }
 
 /// Has the password ready before the first connection, if any node needs it.

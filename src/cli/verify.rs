@@ -54,7 +54,7 @@ pub(crate) fn run(context: &Context, verb: &Verify) -> Result<ExitCode, Failure>
         }
         let verdict = Verdict::of(&findings);
         let result = serde_json::json!({"level": verdict.level(), "ok": verdict.ok, "degraded": verdict.degraded, "down": verdict.down});
-        lines.record("result", &result)?;
+        lines.closing("result", &result)?;
     } else {
         Context::print(&table(&findings, true, context.out));
     }

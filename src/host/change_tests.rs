@@ -318,3 +318,27 @@ fn killed_at_any_step_an_undo_is_finished_by_the_next() {
         assert_eq!(code, 137, "step {number}");
     }
 }
+
+#[test]
+fn staging_names_the_directory_that_is_full() {
+    for shell in shells() {
+        let machine = machine(shell);
+        machine.write("/var/lib/quorate/cluster", "pg");
+        symlink("/dev/full", machine.path("/var/lib/quorate/staged")).unwrap();
+        let file = super::StagedFile {
+            path: NEW.to_owned(),
+            owner: "root".to_owned(),
+            group: "root".to_owned(),
+            mode: 0o644,
+            bytes: Vec::new(),
+            sha256: crate::cluster::sha256(b""),
+            check: None,
+            check_user: None,
+            keep_name: false,
+        };
+        let output = machine.run(&super::stage(&[file]));
+        let errors = output.errors();
+        assert_eq!(output.code, 81, "{errors}");
+        assert!(errors.contains("/var/lib/quorate: cannot write") && !errors.contains(NEW), "{errors}");
+    }
+}

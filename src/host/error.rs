@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use crate::cluster::shell_word;
+
 /// A host that could not be asked.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
@@ -53,6 +55,8 @@ pub enum HostError {
     Privilege {
         /// The node.
         host: String,
+        /// The login's user name on the host.
+        login: String,
         /// What sudo said.
         reason: String,
     },
@@ -142,11 +146,14 @@ impl HostError {
             Self::Shell { .. } => {
                 "the login needs a shell (the last field of its line in /etc/passwd), and no forced command in authorized_keys or sshd_config".to_owned()
             }
-            Self::Privilege { reason, .. } if reason.contains(TTY) => {
-                "write 'Defaults:LOGIN !requiretty' into /etc/sudoers.d/quorate".to_owned()
+            // The last matching `Defaults` line wins, and /etc/sudoers includes /etc/sudoers.d before its end.
+            Self::Privilege { login, reason, .. } if reason.contains(TTY) => {
+                let append = append_to_sudoers(&format!("Defaults:\"{login}\" !requiretty"));
+                format!("sudo requires a terminal (requiretty); as root on the host, exempt the login in the last line of /etc/sudoers: `{append}`")
             }
-            Self::Privilege { .. } => {
-                "the login needs sudo: without a password by the line 'LOGIN ALL=(root) NOPASSWD: /usr/bin/timeout, /bin/sh' in /etc/sudoers.d/quorate; with one by ssh: { sudo: password } in the inventory".to_owned()
+            Self::Privilege { login, .. } => {
+                let append = append_to_sudoers(&format!("\"{login}\" ALL=(root) NOPASSWD: /usr/bin/timeout, /bin/sh"));
+                format!("the login needs sudo; if sudo asks for a password, set ssh: {{ sudo: password }} in the inventory; to allow it without a password, run as root on the host: `{append}`")
             }
             Self::Sessions { .. } => {
                 "write 'MaxSessions 4' into that host's /etc/ssh/sshd_config and reload sshd".to_owned()
@@ -164,6 +171,11 @@ impl HostError {
             Self::Local { .. } => "install the OpenSSH client; `ssh -V` must work".to_owned(),
         }
     }
+}
+
+/// Returns a command that appends a line to /etc/sudoers. visudo rejects the change if the result is invalid.
+fn append_to_sudoers(line: &str) -> String {
+    format!(r"printf '%s\n' {} | SUDO_EDITOR='tee -a' visudo", shell_word(line))
 }
 
 /// Reads what ssh said when it could not connect to `address`.

@@ -56,7 +56,7 @@ pub async fn connect(node: &Node, folder: &Path, limit: Duration) -> Result<Box<
     };
     let session = master.session();
     let root = Root::of(&node.ssh, &session, &host).await?;
-    Ok(Box::new(SshTransport { host, root, session: Arc::new(session), master }))
+    Ok(Box::new(SshTransport { host, user: node.ssh.user.clone(), root, session: Arc::new(session), master }))
 }
 
 /// An error with its causes, in one line.
@@ -96,6 +96,8 @@ type Started = (Remote, ChildStdin, ChildStdout, ChildStderr);
 
 struct SshTransport {
     host: String,
+    /// The login, if the inventory names it.
+    user: Option<String>,
     root: Root,
     session: Arc<Session>,
     // Last, so that it outlives the session.
@@ -171,7 +173,7 @@ impl SshTransport {
                 return Ok(Output { began, ..output });
             }
         } else if let Some(error) =
-            kept_out(&self.host, status.as_ref().ok().and_then(ExitStatus::code), &stdout, &stderr)
+            kept_out(self, status.as_ref().ok().and_then(ExitStatus::code), &stdout, &stderr).await
         {
             return Err(error);
         }
@@ -225,7 +227,8 @@ impl SshTransport {
             None => {
                 drop(heart);
                 let code = child.wait().await.ok().and_then(|status| status.code());
-                Err(kept_out(&self.host, code, &stdout, &stderr)
+                Err(kept_out(self, code, &stdout, &stderr)
+                    .await
                     .filter(|_| !framed.began(&stdout))
                     .unwrap_or_else(lost))
             }
@@ -259,12 +262,13 @@ impl Held for SshHeld {
 
 /// Why a command did not even begin, if the host said so: sudo refused, or the login has no shell that would run it.
 /// `None` when the connection broke (255 is ssh's own code) or time ran out.
-fn kept_out(host: &str, code: Option<i32>, stdout: &[u8], stderr: &[u8]) -> Option<HostError> {
+async fn kept_out(transport: &SshTransport, code: Option<i32>, stdout: &[u8], stderr: &[u8]) -> Option<HostError> {
     let said = String::from_utf8_lossy(stderr);
-    let host = host.to_owned();
+    let host = transport.host.clone();
     if let Some(line) = said.lines().rev().find(|line| line.contains("sudo")) {
         let reason = if line.ends_with("not found") { "sudo is not installed" } else { line };
-        return Some(HostError::Privilege { host, reason: reason.to_owned() });
+        let login = super::sudo::login(transport.user.as_deref(), &transport.session).await;
+        return Some(HostError::Privilege { host, login, reason: reason.to_owned() });
     }
     let code = code.filter(|code| !matches!(code, 124 | 255))?;
     let all = format!("{}\n{said}", String::from_utf8_lossy(stdout));

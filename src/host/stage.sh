@@ -16,8 +16,8 @@ while [ $# -ge 9 ]; do
     # By the other list it is found again if the run fails and the inventory does not ask for it any more (generation.sh ends it).
     [ ! -d /var/lib/quorate ] || {
         printf '%s\n' "$new" >>/var/lib/quorate/staged && printf '%s\n' "$1" >>/var/lib/quorate/written
-    } || give_up "$1: disk full?" 81
-    (umask 077; head -c "$5" >"$new") || give_up "$1: could not be written (disk full?)" 81
+    } || give_up "/var/lib/quorate: cannot write to this directory; is its file system full?" 81
+    (umask 077; head -c "$5" >"$new") || give_up "$1: could not be written; is the file system of ${1%/*} full?" 81
     [ "$(sha256sum <"$new")" = "$6  -" ] || give_up "$1: did not arrive whole" 81
     chown "$2:$3" "$new" && chmod "$4" "$new" || give_up "$1: owner $2:$3 or mode $4 could not be set" 81
     sync "$new" || give_up "$1: could not be synced to disk" 81
@@ -32,7 +32,7 @@ done
 while read -r path && read -r keep && read -r user && read -r check; do
     candidate=$(staged "$path")
     if [ "$keep" = yes ]; then
-        folder=$(mktemp -d -p /run) || give_up "$path: no temporary folder for its check (disk full?)" 81
+        folder=$(mktemp -d -p /run) || give_up "$path: cannot create a temporary directory for its check; is /run full?" 81
         cp -p "$candidate" "$folder/${path##*/}" && chmod 755 "$folder"
         candidate="$folder/${path##*/}"
     fi

@@ -63,16 +63,21 @@ impl Root {
     pub(super) async fn of(ssh: &Ssh, session: &Session, host: &str) -> Result<Self, HostError> {
         let free = Self { script: FREE, password: None };
         let Some(password) = PASSWORD.get().filter(|_| ssh.sudo == Sudo::Password) else { return Ok(free) };
-        let refused = |reason: &str| HostError::Privilege { host: host.to_owned(), reason: reason.to_owned() };
+        let refused = async |reason: &str| HostError::Privilege {
+            host: host.to_owned(),
+            login: login(ssh.user.as_deref(), session).await,
+            reason: reason.to_owned(),
+        };
         let tried = TRIED.lock().await;
         if *tried == Some(false) {
-            return Err(refused("sudo was not given the password again that it refused before"));
+            return Err(refused("sudo was not given the password again that it refused before").await);
         }
         // As soon as one host has taken it, none waits for another.
         let first = tried.is_none().then_some(tried);
-        let answer = timeout(LIMIT, answer(session, password)).await;
+        let Ok(answer) = timeout(LIMIT, answer(session, password)).await else {
+            return Err(refused("sudo did not answer to the password in time").await);
+        };
         let (code, told, said) = answer
-            .map_err(|_| refused("sudo did not answer to the password in time"))?
             .ok_or_else(|| HostError::Lost { host: host.to_owned(), step: "trying the password of sudo".to_owned() })?;
         let told = told.lines().rfind(|line| line.starts_with('=')).filter(|_| code == Some(0));
         let wrong = told.is_none() && WRONG.iter().any(|word| said.contains(word));
@@ -83,7 +88,8 @@ impl Root {
             Some("=taken") => Ok(Self { script: BY_PASSWORD, password: Some(password) }),
             Some("=free") => Ok(free),
             _ => {
-                Err(refused(said.lines().rfind(|line| !line.trim().is_empty()).unwrap_or("sudo refused the password")))
+                Err(refused(said.lines().rfind(|line| !line.trim().is_empty()).unwrap_or("sudo refused the password"))
+                    .await)
             }
         }
     }
@@ -92,6 +98,18 @@ impl Root {
     pub(super) fn line(self) -> String {
         self.password.map(|password| format!("{}\n", password.expose())).unwrap_or_default()
     }
+}
+
+/// Returns the login's user name. If the inventory names none, ssh's configuration chose it, and the host is asked.
+pub(super) async fn login(user: Option<&str>, session: &Session) -> String {
+    if let Some(user) = user {
+        return user.to_owned();
+    }
+    let output = timeout(Duration::from_secs(5), session.command("id").arg("-un").output()).await;
+    let output = output.ok().and_then(Result::ok).filter(|output| output.status.success());
+    // The login shell may print a greeting first.
+    let name = output.and_then(|output| String::from_utf8_lossy(&output.stdout).lines().next_back().map(str::to_owned));
+    name.unwrap_or_else(|| "YOUR_LOGIN".to_owned())
 }
 
 /// What became of a try: exit code, output, errors. `None` if the connection broke.

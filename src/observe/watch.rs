@@ -11,14 +11,11 @@ use tokio::time::{sleep, timeout};
 use super::probe::{command, read, silence};
 use crate::cluster::{Cluster, Node, NodeName, Secrets};
 use crate::health::{Asked, OfDatabase, Probe, Probes, Silence};
-use crate::host::{Command, Host};
+use crate::host::{Command, Host, Output};
 use crate::verify;
 
-/// Seconds that a single question may take: somebody waits at a screen.
-const QUESTION_SECONDS: u32 = 2;
-
-/// How long a host that is connected may take to answer. Its own questions give up before that.
-const PATIENCE: Duration = Duration::from_secs(4);
+/// The shortest time that a connected host gets to answer. A single query on the host gets half of that time.
+const SHORTEST_ANSWER_TIMEOUT: Duration = Duration::from_secs(4);
 
 type Answer = (NodeName, Result<Probe, Silence>);
 
@@ -31,15 +28,17 @@ pub struct Watch {
 }
 
 impl Watch {
-    /// Begins to ask all hosts. Each may take `patience` to let us in, and is asked again `every` so often.
+    /// Begins to ask all hosts. Each may take `patience` to accept the login and again to answer, and is asked again `every` so often.
     pub fn start(cluster: &Cluster, patience: Duration, every: Duration) -> Self {
         let (told, answers) = channel(cluster.nodes.len().max(1));
         let mut tasks = JoinSet::new();
+        let limit = u32::try_from(patience.max(SHORTEST_ANSWER_TIMEOUT).as_secs() / 2).ok();
         for node in &cluster.nodes {
-            let asked =
-                Asked { units: true, database: OfDatabase::Backups, limit: Some(QUESTION_SECONDS), ..Asked::default() };
+            let asked = Asked { units: true, database: OfDatabase::Backups, limit, ..Asked::default() };
             let question = verify::question(cluster, &node.name, &Secrets::default(), asked).unwrap_or_default();
-            tasks.spawn(follow(node.clone(), command(None, question), patience, every, told.clone()));
+            // `query` enforces the timeout; the command's own limit must not be shorter.
+            let question = command(None, question).timeout(patience + SHORTEST_ANSWER_TIMEOUT * 2);
+            tasks.spawn(follow(node.clone(), question, patience, every, told.clone()));
         }
         Self { answers, probes: Probes::new(), nodes: cluster.nodes.len(), _tasks: tasks }
     }
@@ -74,10 +73,52 @@ async fn ask(node: &Node, question: &Command, patience: Duration, host: &mut Opt
         Some(connected) => connected,
         None => Host::connect(node, patience).await.map_err(|error| silence(&error))?,
     };
-    let Ok(answer) = timeout(PATIENCE, connected.run(question)).await else {
-        return Err(format!("no answer within {} s", PATIENCE.as_secs()).into());
-    };
-    let output = answer.map_err(|error| silence(&error))?;
+    let output = query(&connected, question, patience).await?;
     *host = Some(connected);
     read(&Secrets::default(), &output)
+}
+
+/// Runs the probe on a connected host.
+async fn query(host: &Host, question: &Command, patience: Duration) -> Result<Output, Silence> {
+    let limit = patience.max(SHORTEST_ANSWER_TIMEOUT);
+    let Ok(answer) = timeout(limit, host.run(question)).await else {
+        return Err(format!("no answer within {} s", limit.as_secs()).into());
+    };
+    answer.map_err(|error| silence(&error))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::pin::Pin;
+
+    use super::*;
+    use crate::host::{Hold, Transport};
+
+    /// A host that accepts the login and never answers.
+    struct Stalled;
+
+    impl Transport for Stalled {
+        fn run<'a>(&'a self, _: &'a Command) -> crate::host::Answer<'a> {
+            Box::pin(std::future::pending())
+        }
+
+        fn hold<'a>(&'a self, _: &'a Command) -> Hold<'a> {
+            Box::pin(std::future::pending())
+        }
+
+        fn close(self: Box<Self>) -> Pin<Box<dyn Future<Output = ()> + Send>> {
+            Box::pin(async {})
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn the_timeout_covers_the_answer() {
+        let name = NodeName::new("db01").unwrap();
+        for (option, waited) in [(2, 4), (15, 15), (60, 60)] {
+            let (host, began) = (Host::new(name.clone(), Box::new(Stalled)), tokio::time::Instant::now());
+            let silence = query(&host, &command(None, Vec::new()), Duration::from_secs(option)).await.unwrap_err();
+            assert_eq!(silence.reason, format!("no answer within {waited} s"));
+            assert_eq!(began.elapsed().as_secs(), waited);
+        }
+    }
 }

@@ -66,7 +66,7 @@ pub fn table(findings: &[Finding], all: bool, style: Style) -> String {
                     Piece::Text(words) => {
                         style.lines(INDENT, &words).iter().for_each(|line| text.extend([line.as_str(), "\n"]));
                     }
-                    Piece::Command(line) => text.extend(["          ", line.as_str(), "\n"]),
+                    Piece::Command(line) => text.extend(["          ", &style.completed_line(&line), "\n"]),
                 }
             }
         }

@@ -5,6 +5,7 @@
 mod backups;
 mod certificates;
 mod change;
+mod commands;
 mod diff;
 mod findings;
 mod history;
@@ -24,6 +25,7 @@ mod texts;
 pub use backups::{BackupSet, backups};
 pub use certificates::certificates;
 pub use change::KeyChanges;
+pub use commands::Invocation;
 pub use diff::{SETTINGS, diff, painted, stat, text_diff, unified};
 pub use findings::table;
 pub use history::history;

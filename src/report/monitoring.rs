@@ -23,7 +23,9 @@ pub fn prometheus(status: &Status) -> String {
         Some(level(status.level).into()),
     );
     whole("warnings", "Findings at level WARN.", Some(count(Level::Degraded)));
-    whole("failures", "Findings at level FAIL.", Some(count(Level::Down)));
+    // A cluster can be down without any FAIL finding, for example when no host is reachable.
+    let failures = count(Level::Down).max(usize::from(status.level == Level::Down));
+    whole("failures", "Findings at level FAIL; at least 1 while the cluster is down.", Some(failures));
     whole("takes_writes", "Whether clients that write are led to a leader.", status.takes_writes().map(usize::from));
     whole(
         "can_lose_hosts",

@@ -11,9 +11,9 @@ use crate::health::{Level, Status};
 const STYLE: &str = include_str!("page.css");
 
 /// Returns the page. `at` is when the hosts were asked; a browser that shows it from a server asks for it anew every 30 seconds. Of the
-/// style only the inventory counts, which commands have to name.
+/// style, only the invocation is used, to complete commands.
 pub fn page(status: &Status, at: &str, style: Style) -> String {
-    let style = Style { inventory: style.inventory, ..Style::default() };
+    let style = Style { invocation: style.invocation, ..Style::default() };
     let (title, word) = (escaped(&format!("{} {}", status.cluster, summary(status))), word(status.level));
     let mut text = format!(
         "<!doctype html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n\

@@ -4,6 +4,12 @@ use std::fmt::Display;
 use std::io::IsTerminal;
 use std::os::fd::AsFd;
 
+use textwrap::WordSeparator;
+use textwrap::core::Word;
+use unicode_width::UnicodeWidthStr as _;
+
+use super::commands::{Invocation, code_spans};
+
 /// Returns the columns of a stream's terminal, if it is one.
 pub fn columns(stream: impl IsTerminal + AsFd) -> Option<usize> {
     // One that does not say is as wide as they once were.
@@ -31,8 +37,8 @@ pub struct Style {
     pub width: Option<usize>,
     /// Whether texts are shown in Japanese: at a terminal, where that is the locale.
     pub japanese: bool,
-    /// The inventory that commands in texts have to name; none where it is the usual one.
-    pub inventory: Option<&'static str>,
+    /// The current run. The commands in texts are completed with its inventory and options.
+    pub invocation: Option<&'static Invocation>,
 }
 
 /// The codes of our colours, and the end of each.
@@ -55,7 +61,7 @@ impl Style {
         // The first that is set counts, as in the C library.
         let locale = ["LC_ALL", "LC_MESSAGES", "LANG"].into_iter().filter_map(var).find(|locale| !locale.is_empty());
         let japanese = width.is_some() && locale.is_some_and(|locale| locale.starts_with("ja"));
-        Self { color, width, japanese, inventory: None }
+        Self { color, width, japanese, invocation: None }
     }
 
     fn paint(self, code: &str, text: impl Display) -> String {
@@ -74,6 +80,16 @@ impl Style {
         shown
     }
 
+    /// Completes the `quorate …` commands in a text, so that they can be pasted.
+    pub fn completed(self, text: &str) -> String {
+        self.invocation.map_or_else(|| text.to_owned(), |invocation| invocation.complete(text))
+    }
+
+    /// Completes a line that consists of one command.
+    pub fn completed_line(self, line: &str) -> String {
+        self.invocation.map_or_else(|| line.to_owned(), |invocation| invocation.command_line(line))
+    }
+
     /// Returns a text of several words as lines that fit, all of them indented. Only a terminal gets more than one.
     pub fn lines(self, indent: usize, text: &str) -> Vec<String> {
         self.wrapped(indent, indent, text)
@@ -82,21 +98,19 @@ impl Style {
     /// Wraps a text whose first line has another indentation than the others.
     fn wrapped(self, first: usize, indent: usize, text: &str) -> Vec<String> {
         let [first, blanks] = [first, indent].map(|width| " ".repeat(width));
+        let text = self.completed(text);
         let Some(width) = self.width else { return vec![format!("{first}{text}").replace(NO_BREAK, " ")] };
-        // Japanese has no blanks to break at. In other texts a path or an address stays whole.
-        let separator = if text.contains(|c| matches!(c, '\u{3040}'..='\u{30ff}')) {
-            textwrap::WordSeparator::UnicodeBreakProperties
-        } else {
-            textwrap::WordSeparator::AsciiSpace
-        };
         // A terminal that is narrower than this wraps by itself as well.
-        let options = textwrap::Options::new(width.max(indent + 20))
-            .word_separator(separator)
+        let width = width.max(indent + 20);
+        // A line break inside a command would be pasted too. A long command overflows instead, and the terminal wraps it.
+        let has_long_code = code_spans(&text).into_iter().any(|span| indent + text[span].width() + 2 > width);
+        let options = textwrap::Options::new(width)
+            .word_separator(WordSeparator::Custom(words))
             // An option or a file's name stays whole.
             .word_splitter(textwrap::WordSplitter::NoHyphenation)
+            .break_words(!has_long_code)
             .initial_indent(&first)
             .subsequent_indent(&blanks);
-        let text = with_whole_commands(text, width.saturating_sub(indent));
         textwrap::wrap(&text, options).into_iter().map(|line| line.replace(NO_BREAK, " ")).collect()
     }
 
@@ -135,13 +149,17 @@ impl Style {
 /// A blank at which no line ends.
 pub(super) const NO_BREAK: char = '\u{a0}';
 
-/// A command between backticks is copied from the screen: it stays in one line if it fits there.
-fn with_whole_commands(text: &str, room: usize) -> String {
-    let parts = text.split('`').enumerate().map(|(number, part)| {
-        let whole = number % 2 == 1 && part.len() + 2 <= room;
-        if whole { part.replace(' ', &NO_BREAK.to_string()) } else { part.to_owned() }
-    });
-    parts.collect::<Vec<_>>().join("`")
+/// Splits a line where it may be wrapped, which is never between a pair of backticks.
+fn words(line: &str) -> Box<dyn Iterator<Item = Word<'_>> + '_> {
+    // Japanese has no blanks to break at. In other texts a path or an address stays whole.
+    let is_japanese = line.contains(|c| matches!(c, '\u{3040}'..='\u{30ff}'));
+    let separator = if is_japanese { WordSeparator::UnicodeBreakProperties } else { WordSeparator::AsciiSpace };
+    let (spans, mut start, mut end) = (code_spans(line), 0, 0);
+    Box::new(separator.find_words(line).filter_map(move |word| {
+        end += word.word.len() + word.whitespace.len();
+        let is_in_code = spans.iter().any(|span| span.start < end && end < span.end);
+        (!is_in_code).then(|| Word::from(&line[std::mem::replace(&mut start, end)..end]))
+    }))
 }
 
 /// Text from a host without anything that could steer a terminal or turn its direction.
@@ -199,12 +217,12 @@ mod tests {
     }
 
     #[test]
-    fn a_command_is_not_broken_where_it_fits() {
+    fn a_command_is_never_broken() {
         let style = Style { width: Some(30), ..Style::default() };
         let lines = style.lines(0, "first look, then type `quorate verify --wait`, and wait");
         assert_eq!(lines, ["first look, then type", "`quorate verify --wait`, and", "wait"]);
         let long = style.lines(0, "`install -m 600 /dev/null inventory.secrets.yml`");
-        assert_eq!(long, ["`install -m 600 /dev/null", "inventory.secrets.yml`"]);
+        assert_eq!(long, ["`install -m 600 /dev/null inventory.secrets.yml`"]);
     }
 
     #[test]

@@ -163,21 +163,8 @@ impl Style {
     /// Returns a text as it is said there: in Japanese if that is the locale and the text is known, with commands that name the inventory.
     pub fn said(self, english: &str) -> String {
         let japanese = if self.japanese { translated(english) } else { None };
-        let text = japanese.unwrap_or_else(|| english.to_owned());
-        self.inventory.map_or_else(|| text.clone(), |file| with_inventory(&text, file))
+        self.completed(japanese.as_deref().unwrap_or(english))
     }
-}
-
-/// Names the inventory in the commands of a text: without it they would take another one.
-fn with_inventory(text: &str, file: &str) -> String {
-    let named = |part: &str| {
-        let takes_one =
-            part.strip_prefix("quorate ").is_some_and(|words| !words.starts_with("explain") && !words.starts_with('-'));
-        if takes_one && !part.contains(" -i ") { format!("{part} -i {file}") } else { part.to_owned() }
-    };
-    let parts = text.split('`').enumerate();
-    let parts = parts.map(|(number, part)| if number % 2 == 1 { named(part) } else { part.to_owned() });
-    parts.collect::<Vec<_>>().join("`")
 }
 
 #[cfg(test)]
@@ -227,16 +214,6 @@ mod tests {
         let told = format!("db01 could not be asked: {}", "a: b (c); d: e (f), ".repeat(60));
         assert!(translated(&told).is_some_and(|text| text.starts_with("db01 に問い合わせ")));
         assert!(began.elapsed() < std::time::Duration::from_secs(5), "{:?}", began.elapsed());
-    }
-
-    #[test]
-    fn commands_name_an_inventory_that_is_not_the_usual_one() {
-        let style = Style { inventory: Some("b.yml"), ..Style::default() };
-        assert_eq!(
-            style.said("`quorate reinit db02` or `quorate plan -i b.yml`; `patronictl list`, `quorate explain units`"),
-            "`quorate reinit db02 -i b.yml` or `quorate plan -i b.yml`; `patronictl list`, `quorate explain units`"
-        );
-        assert_eq!(Style::default().said("`quorate plan`"), "`quorate plan`");
     }
 
     #[test]

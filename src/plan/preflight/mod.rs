@@ -20,8 +20,9 @@ use crate::platform;
 const CLOCK_WARNING: f64 = 0.5;
 /// Clocks may differ by this before the install is refused: leases and VRRP timestamps break.
 const CLOCK_LIMIT: f64 = 2.0;
-/// Free bytes that packages, programs and a build need.
-const NEEDED: [(&str, u64); 3] = [("/var/lib", 2 << 30), ("/opt", 512 << 20), ("/var/tmp", 1 << 30)];
+/// Free bytes that packages, programs, a build and the state of quorate need.
+const NEEDED: [(&str, u64); 4] =
+    [("/var/lib", 2 << 30), ("/var/lib/quorate", 16 << 20), ("/opt", 512 << 20), ("/var/tmp", 1 << 30)];
 /// Free bytes that an empty database needs, and etcd's.
 const DATABASE_NEEDED: u64 = 2 << 30;
 const STORE_NEEDED: u64 = 512 << 20;

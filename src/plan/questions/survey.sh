@@ -139,7 +139,9 @@ say machine "$machine"
 section addresses ip -o -4 addr show
 # By state: `-l` means closed sockets too, for which some kernels go through a table of 64,000 rows.
 section listeners ss "-Htn$owners" state listening
-section disks stat -f -c '%a %b %S %n' /var/lib /opt /var/tmp "$store" "$database"
+# The state directory may be a separate file system.
+there /var/lib/quorate
+section disks stat -f -c '%a %b %S %n' /var/lib /opt /var/tmp "$there" "$store" "$database"
 say store "$store"
 say database "$database"
 timekeeper

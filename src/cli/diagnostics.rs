@@ -1,0 +1,123 @@
+//! Reads the inventory and the secrets file, and reports their errors and warnings with file, line and column.
+
+use quorate::cluster::{Cluster, Secrets};
+use quorate::inventory::{self, Diagnostics, SecretError};
+use serde::Serialize;
+
+use super::context::Context;
+use super::failure::Failure;
+
+/// An error or a warning about one position in a file, as `--json` prints it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub(crate) struct FileProblem {
+    code: String,
+    file: String,
+    line: usize,
+    column: usize,
+    message: String,
+    why: Option<String>,
+    help: Option<String>,
+}
+
+impl FileProblem {
+    pub(super) fn all(diagnostics: &Diagnostics) -> Vec<Self> {
+        let problem = |finding: inventory::Finding<'_>| Self {
+            code: finding.code.to_string(),
+            file: finding.file.display().to_string(),
+            line: finding.line,
+            column: finding.column,
+            message: finding.title.to_owned(),
+            why: finding.why.map(str::to_owned),
+            help: finding.help.map(str::to_owned),
+        };
+        diagnostics.findings().map(problem).collect()
+    }
+
+    /// Returns the position of a syntax error in the secrets file.
+    pub(super) fn of_secrets(error: &SecretError) -> Option<Self> {
+        let SecretError::Format { file, line, column, code, problem } = error else { return None };
+        Some(Self {
+            code: code.to_string(),
+            file: file.display().to_string(),
+            line: *line,
+            column: *column,
+            message: problem.clone(),
+            why: None,
+            help: error.hint(),
+        })
+    }
+}
+
+/// The warnings that were shown. A command may read the inventory several times, and shows each warning once.
+#[derive(Debug, Default)]
+pub(super) struct Warnings {
+    shown: Vec<FileProblem>,
+    /// How many of them were written as JSON records.
+    written: usize,
+}
+
+impl Warnings {
+    /// Returns the warnings that were not yet written as JSON records, and marks them as written.
+    pub(super) fn unwritten(&mut self) -> &[FileProblem] {
+        &self.shown[std::mem::replace(&mut self.written, self.shown.len())..]
+    }
+}
+
+impl Context {
+    /// Reads and validates the inventory.
+    pub(crate) fn cluster(&self) -> Result<Cluster, Failure> {
+        self.cluster_of(&inventory::read_text(&self.inventory)?)
+    }
+
+    /// Validates the text of the inventory, and shows its warnings.
+    pub(crate) fn cluster_of(&self, text: &str) -> Result<Cluster, Failure> {
+        let (cluster, warnings) = inventory::load_with_warnings(text, &self.inventory)?;
+        self.warn(&warnings);
+        Ok(cluster)
+    }
+
+    /// Reads the secrets of a cluster.
+    pub(crate) fn secrets(cluster: &Cluster) -> Result<Secrets, Failure> {
+        Ok(inventory::read_secrets(cluster)?)
+    }
+
+    /// Reads the secrets of a cluster, and shows the warnings about the secrets file.
+    pub(crate) fn checked_secrets(&self, cluster: &Cluster) -> Result<Secrets, Failure> {
+        let (secrets, warnings) = inventory::read_secrets_with_warnings(cluster)?;
+        self.warn(&warnings);
+        Ok(secrets)
+    }
+
+    fn warn(&self, diagnostics: &Diagnostics) {
+        let (problems, mut warnings) = (FileProblem::all(diagnostics), self.warnings.borrow_mut());
+        if problems.first().is_some_and(|first| !warnings.shown.contains(first)) {
+            self.show_diagnostics(&diagnostics.render());
+            warnings.shown.extend(problems);
+        }
+    }
+
+    /// Shows rendered diagnostics. The explanations are wrapped; the lines from the file are not.
+    pub(super) fn show_diagnostics(&self, rendered: &str) {
+        for line in rendered.trim_end().lines() {
+            match explanation(line) {
+                Some((head, words)) => {
+                    Self::note(&format!("{head}{}", self.err.lines(head.len(), words).join("\n").trim_start()));
+                }
+                None if line.starts_with("error") || line.starts_with("warning") => Self::wrapped(self.err, line),
+                None => Self::note(line),
+            }
+        }
+    }
+
+    /// Completes the commands in the explanations of rendered diagnostics.
+    pub(super) fn complete_diagnostics(&self, rendered: &str) -> String {
+        let complete = |line: &str| explanation(line).map_or_else(|| line.to_owned(), |_| self.err.completed(line));
+        rendered.split_inclusive('\n').map(complete).collect()
+    }
+}
+
+/// Splits a line such as `  = help: …` into its label and its text.
+fn explanation(line: &str) -> Option<(&str, &str)> {
+    let (_, words) = line.trim_start().strip_prefix("= ")?.split_once(": ")?;
+    Some(line.split_at(line.len() - words.trim_start().len()))
+}

@@ -1,0 +1,170 @@
+//! Completes the `quorate …` commands in messages, so that they can be pasted into a shell.
+//!
+//! Messages name a command between backticks, without the inventory. [`Invocation`] adds the inventory and the other options of the
+//! current run that the command needs.
+
+use std::ops::Range;
+
+/// Commands that read no inventory.
+const WITHOUT_INVENTORY: [&str; 6] = ["bundle verify", "completions", "explain", "lab", "man", "schema"];
+
+/// Commands that plan or make the same change. They share `--bundle`, `--ignore` and the signer options.
+const CHANGES: [&str; 3] = ["apply", "plan", "rollback"];
+
+/// Commands that take `--skip-unreachable NODE`, besides the `recover` command of the DCS.
+const SKIP_NODES: [&str; 12] = [
+    "apply",
+    "diff",
+    "failover",
+    "node remove",
+    "pause",
+    "plan",
+    "reinit",
+    "restart",
+    "resume",
+    "rollback",
+    "switchover",
+    "upgrade",
+];
+
+/// A command after one of these words is part of a report about another run. It is not a remedy.
+const REPORTED_AFTER: [&str; 4] = [" runs ", " ran ", " was ", "another "];
+
+/// The current command, and the options that the commands in its messages may need.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Invocation {
+    command: String,
+    /// Each option's name, and its shell-quoted value. A flag has an empty value.
+    options: Vec<(String, String)>,
+}
+
+impl Invocation {
+    /// Starts with the name of the current command, such as `node remove`.
+    pub fn new(command: &str) -> Self {
+        Self { command: command.to_owned(), options: Vec::new() }
+    }
+
+    /// Adds an option of the current run. `value` is already quoted for the shell; it is empty for a flag.
+    #[must_use]
+    pub fn with(mut self, option: &str, value: &str) -> Self {
+        self.options.push((option.to_owned(), value.to_owned()));
+        self
+    }
+
+    /// Returns the name of the current command.
+    pub fn command(&self) -> &str {
+        &self.command
+    }
+
+    /// Completes every `quorate …` command between backticks in a text. Completing a text twice adds nothing.
+    pub fn complete(&self, text: &str) -> String {
+        let (mut completed, mut copied) = (String::new(), 0);
+        for span in code_spans(text) {
+            let (before, code) = (&text[copied..span.start], &text[span.start + 1..span.end - 1]);
+            let is_report = REPORTED_AFTER.iter().any(|word| before.ends_with(word));
+            let code = if is_report { code.to_owned() } else { self.command_line(code) };
+            completed.extend([before, "`", &code, "`"]);
+            copied = span.end;
+        }
+        completed + &text[copied..]
+    }
+
+    /// Completes one command line, which may start with a `$ ` prompt. The command lines of other programs are returned unchanged.
+    pub fn command_line(&self, line: &str) -> String {
+        let ranges = words(line);
+        let ranges = &ranges[usize::from(line.trim_start().starts_with("$ "))..];
+        // What follows `--` is for psql or ssh, and what follows an operator is for the shell.
+        let is_own = |word: &&str| *word != "--" && !word.starts_with(['|', '&', ';', '<', '>', '#']);
+        let own: Vec<&str> = ranges.iter().map(|range| &line[range.clone()]).take_while(is_own).collect();
+        let (Some((&"quorate", arguments)), Some(last)) = (own.split_first(), ranges[..own.len()].last()) else {
+            return line.to_owned();
+        };
+        let is_help = arguments.iter().any(|word| ["--help", "--version"].contains(word));
+        if arguments.is_empty() || is_help || is_one_of(arguments, &WITHOUT_INVENTORY) {
+            return line.to_owned();
+        }
+        let mut completed = line[..last.end].to_owned();
+        for (option, value) in &self.options {
+            if self.is_needed(option, value, arguments) && !has_option(arguments, option, value) {
+                completed.extend([" ", option, if value.is_empty() { "" } else { " " }, value]);
+            }
+        }
+        completed + &line[last.end..]
+    }
+
+    /// Returns whether a command with these arguments accepts and needs an option of the current run.
+    fn is_needed(&self, option: &str, value: &str, arguments: &[&str]) -> bool {
+        let current: Vec<&str> = self.command.split(' ').collect();
+        let is_same = is_one_of(arguments, &[&self.command]);
+        match option {
+            "-i" | "--templates" => true,
+            "--skip-unreachable" if !value.is_empty() => {
+                let is_accepted = is_one_of(arguments, &SKIP_NODES) || arguments.get(1) == Some(&"recover");
+                // After `node remove` or a recovery, `apply` runs with another inventory or with repaired hosts.
+                let hosts_change = current.len() > 1 && is_one_of(arguments, &CHANGES);
+                // These options and arguments are refused together with `--skip-unreachable`.
+                let conflicts = arguments.contains(&"--forget-old")
+                    || (is_one_of(arguments, &["restart", "upgrade"]) && arguments.contains(&value));
+                is_accepted && !hosts_change && !conflicts
+            }
+            "--bundle" | "--allowed-signers" | "--signer" | "--ignore" => {
+                is_same || (is_one_of(&current, &CHANGES) && is_one_of(arguments, &CHANGES))
+            }
+            _ => is_same,
+        }
+    }
+}
+
+/// Returns whether the arguments start with the name of one of these commands.
+fn is_one_of(arguments: &[&str], commands: &[&str]) -> bool {
+    commands.iter().any(|command| arguments.starts_with(&command.split(' ').collect::<Vec<_>>()))
+}
+
+/// Returns whether the arguments have the option already. An option that can be repeated must have the same value too.
+fn has_option(arguments: &[&str], option: &str, value: &str) -> bool {
+    if ["--skip-unreachable", "--ignore"].contains(&option) && !value.is_empty() {
+        arguments.windows(2).any(|pair| pair == [option, value])
+    } else {
+        arguments.contains(&option)
+    }
+}
+
+/// Returns the characters that a shell reads as neither quoted nor escaped, with their offsets.
+fn unquoted(text: &str) -> impl Iterator<Item = (usize, char)> {
+    let (mut quote, mut is_escaped) = (None, false);
+    text.char_indices().filter(move |&(_, c)| {
+        match (quote, c) {
+            _ if is_escaped => is_escaped = false,
+            (None | Some('"'), '\\') => is_escaped = true,
+            (None, '\'' | '"') => quote = Some(c),
+            (None, _) => return true,
+            (Some(open), _) => quote = (open != c).then_some(open),
+        }
+        false
+    })
+}
+
+/// Returns the ranges of the words of a command line.
+fn words(line: &str) -> Vec<Range<usize>> {
+    let spaces = unquoted(line).filter(|(_, c)| *c == ' ').map(|(at, _)| at);
+    let mut start = 0;
+    let ranges = spaces.chain([line.len()]).map(|end| std::mem::replace(&mut start, end + 1)..end);
+    ranges.filter(|range| !range.is_empty()).collect()
+}
+
+/// Returns the ranges of the code between backticks, including the backticks. A backtick inside shell quotes does not end the code.
+pub(super) fn code_spans(text: &str) -> Vec<Range<usize>> {
+    const OPENING: &str = "`quorate ";
+    let (mut spans, mut from) = (Vec::new(), 0);
+    while let Some(start) = text[from..].find('`').map(|at| from + at) {
+        from = start + 1;
+        // A single backtick in a name, or an apostrophe, must not swallow the next command.
+        let rest = text[from..].split(OPENING).next().unwrap_or_default();
+        let closing = unquoted(rest).find(|(_, c)| *c == '`').map(|(at, _)| at).or_else(|| rest.find('`'));
+        if let Some(length) = closing {
+            from += length + 1;
+            spans.push(start..from);
+        }
+    }
+    spans
+}
