@@ -6,7 +6,8 @@ use std::time::Duration;
 
 use quorate::cluster::{Cluster, NodeName, Repository, exit};
 use quorate::component::certificates;
-use quorate::component::pgbackrest::PROGRAM;
+use quorate::component::pgbackrest::{self, PROGRAM};
+use quorate::health::{Database, Finding, Level};
 use quorate::host::{Command, Fleet, HostError, Output, split_answers};
 use quorate::report::{self, BackupSet};
 use serde_json::json;
@@ -46,10 +47,16 @@ Example:
 const AS_POSTGRES: &str = include_str!("backup.sh");
 
 /// The same, and ends it with us.
-const WHILE_WE_WAIT: &str = include_str!("restore.sh");
+pub(super) const WHILE_WE_WAIT: &str = include_str!("restore.sh");
+
+/// Runs psql as `postgres`. Arguments: the port, then those of psql.
+const PSQL: &str = include_str!("psql.sh");
+
+/// Prints a line with the label and the corrupt files of each named backup. Arguments: the stanza option, then the labels.
+const CORRUPT_FILES: &str = r#"stanza=$1; shift; for label; do pgbackrest "$stanza" --set="$label" info | sed -n "s/^ *error list:/$label/p"; done"#;
 
 /// A whole backup of a large database takes its time.
-const LONGEST: Duration = Duration::from_secs(7 * 86_400);
+pub(super) const LONGEST: Duration = Duration::from_secs(7 * 86_400);
 
 /// Makes or lists backups.
 pub(crate) fn run(context: &Context, verb: &Backup) -> Result<ExitCode, Failure> {
@@ -58,7 +65,7 @@ pub(crate) fn run(context: &Context, verb: &Backup) -> Result<ExitCode, Failure>
         Backup::Now(now) => make(context, &cluster, if now.full { "full" } else { "incr" }),
         Backup::Check => check(context, &cluster),
         Backup::List => list(context, &cluster),
-        Backup::Key => key(&cluster),
+        Backup::Key => key(context, &cluster),
     }
 }
 
@@ -74,14 +81,19 @@ pub(super) fn with_backups(context: &Context) -> Result<Cluster, Failure> {
 }
 
 /// Prints what the server needs; no host is asked.
-fn key(cluster: &Cluster) -> Result<ExitCode, Failure> {
+fn key(context: &Context, cluster: &Cluster) -> Result<ExitCode, Failure> {
     let repository = cluster.backup.as_ref().map(|backup| &backup.repository);
     if !matches!(repository, Some(Repository::Server(_))) {
         let hint = "only `repository: sftp://USER@HOST/FOLDER` does";
         return Err(Failure::usage("the place of the backups needs no such key", hint));
     }
     let line = certificates::authorized_key(cluster, &Context::secrets(cluster)?);
-    Context::print(&format!("{}\n", line.map_err(|error| Failure::bug(error.to_string()))?));
+    let line = line.map_err(|error| Failure::bug(error.to_string()))?;
+    if context.json {
+        context.json_lines("backup")?.record("result", &json!({"exit": 0, "key": line}))?;
+    } else {
+        Context::print(&format!("{line}\n"));
+    }
     Ok(ExitCode::SUCCESS)
 }
 
@@ -95,10 +107,57 @@ fn make(context: &Context, cluster: &Cluster, kind: &str) -> Result<ExitCode, Fa
         let nobody = || nobody_leads(context, "nobody leads, so nobody made a backup");
         return Err(if silent.is_empty() { nobody() } else { unreachable(silent) });
     };
+    // The archiver may not have recovered yet from a fault that this backup shows to be fixed.
+    let mut findings = warnings(context, cluster)?;
+    findings.retain(|finding| finding.id == pgbackrest::CORRUPT);
     if context.json {
-        context.json_lines("backup")?.record("result", &json!({"exit": 0, "kind": kind, "node": node}))?;
+        let result = json!({"exit": 0, "kind": kind, "node": node, "findings": findings});
+        context.json_lines("backup")?.record("result", &result)?;
     } else {
         Context::print(&format!("{node}: {}\n", output.text().trim()));
+        print_warnings(context, &findings);
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+/// Returns the warnings about backups that `verify` would report. There are none if no leader answers.
+fn warnings(context: &Context, cluster: &Cluster) -> Result<Vec<Finding>, Failure> {
+    let work = async {
+        let (fleet, _) = Context::reachable(cluster).await?;
+        let role = "SELECT pg_catalog.json_build_array('server', pg_catalog.pg_is_in_recovery());";
+        let sql = format!("SET statement_timeout = 5000;\n{role}\n{}", pgbackrest::question(cluster));
+        let port = cluster.postgresql.port.to_string();
+        let query = |_: &quorate::host::Host| {
+            Command::new("backup", "checking the backups", PSQL).args([port.as_str(), "-XAtq"]).stdin(sql.clone())
+        };
+        let answers = fleet.ask_all(query).await;
+        fleet.close().await;
+        Ok(split_answers(answers).0)
+    };
+    let answers: BTreeMap<NodeName, Output> = Context::block_on(context.watched("checking the backups", work))?;
+    let answered = answers.iter().filter(|(_, output)| output.success() && !output.stdout.is_empty());
+    let servers: Vec<(&NodeName, Database)> =
+        answered.map(|(node, output)| (node, Database::from(output.text()))).collect();
+    let Some((leader, _)) = servers.iter().find(|(_, server)| !server.in_recovery) else { return Ok(Vec::new()) };
+    let archives = servers.iter().map(|(node, server)| (*node, &server.archive)).collect();
+    let mut findings = pgbackrest::backup_findings(cluster, leader, &archives);
+    findings.retain(|finding| finding.level != Level::Ok);
+    Ok(findings)
+}
+
+fn print_warnings(context: &Context, findings: &[Finding]) {
+    if !findings.is_empty() {
+        Context::print(&report::table(findings, false, context.out));
+    }
+}
+
+/// Ends the output of `backup list` and `backup check` with the current warnings.
+fn finish(context: &Context, cluster: &Cluster) -> Result<ExitCode, Failure> {
+    let findings = warnings(context, cluster)?;
+    if context.json {
+        context.json_lines("backup")?.record("result", &json!({"exit": 0, "findings": findings}))?;
+    } else {
+        print_warnings(context, &findings);
     }
     Ok(ExitCode::SUCCESS)
 }
@@ -118,7 +177,7 @@ fn check(context: &Context, cluster: &Cluster) -> Result<ExitCode, Failure> {
             Context::print(&format!("{node}: {}\n", said.trim()));
         }
     }
-    Ok(ExitCode::SUCCESS)
+    finish(context, cluster)
 }
 
 /// Fails if any node did.
@@ -151,15 +210,39 @@ fn list(context: &Context, cluster: &Cluster) -> Result<ExitCode, Failure> {
             ..Failure::new(exit::HALF_WAY, "no node can read the repository", hint)
         });
     };
+    let mut sets = sets.clone();
+    add_corrupt_files(context, cluster, &stanza, &mut sets)?;
     if context.json {
         let mut lines = context.json_lines("backup")?;
-        for set in sets {
+        for set in &sets {
             lines.record("backup", set)?;
         }
     } else {
-        Context::print(&report::backups(sets, context.out));
+        Context::print(&report::backups(&sets, context.out));
     }
-    Ok(ExitCode::SUCCESS)
+    finish(context, cluster)
+}
+
+/// Adds the file names to backups that have errors. pgBackRest lists them only for one backup at a time.
+fn add_corrupt_files(
+    context: &Context,
+    cluster: &Cluster,
+    stanza: &str,
+    sets: &mut [BackupSet],
+) -> Result<(), Failure> {
+    let labels: Vec<&str> = sets.iter().filter(|set| set.error).map(|set| set.label.as_str()).collect();
+    if labels.is_empty() {
+        return Ok(());
+    }
+    let words = [&["sh", "-c", CORRUPT_FILES, "sh", stanza], labels.as_slice()].concat();
+    let (answers, _) = ask(context, cluster, "reading the repository", &words)?;
+    let text: String = answers.values().map(Output::text).collect();
+    let lists: BTreeMap<&str, &str> = text.lines().filter_map(|line| line.split_once(' ')).collect();
+    for set in sets {
+        let files = lists.get(set.label.as_str()).into_iter().flat_map(|files| files.split(", "));
+        set.corrupt_files = files.map(str::to_owned).collect();
+    }
+    Ok(())
 }
 
 /// Runs a command as `postgres` on all nodes that can be reached; why the others can't be comes beside their answers.

@@ -1,12 +1,15 @@
 //! `quorate restore`.
 
+mod inspection;
+
 use std::collections::BTreeSet;
 use std::process::ExitCode;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use quorate::cluster::exit;
+use quorate::cluster::{NodeName, exit};
 use quorate::component::pgbackrest::RESTORE;
 use quorate::plan::Operation;
+use serde_json::json;
 
 use super::backup::{ask_everybody, with_backups};
 use super::context::{Context, unreachable};
@@ -20,12 +23,8 @@ use super::skip::Skip;
 pub(crate) struct Restore {
     #[command(flatten)]
     what: What,
-    /// Show what this query finds in the restored state
-    #[arg(long, value_name = "SQL", conflicts_with = "forget")]
-    show: Option<String>,
-    /// The database that the query is for
-    #[arg(long, value_name = "NAME", default_value = "postgres")]
-    database: String,
+    #[command(flatten)]
+    checks: inspection::Checks,
     /// Only prove that it can be restored; the cluster is not touched
     #[arg(long, conflicts_with = "forget")]
     rehearse: bool,
@@ -87,6 +86,9 @@ pub(crate) fn run(context: &Context, verb: &Restore) -> Result<ExitCode, Failure
         }
         Ok(answers.into_iter().find(|(_, output)| !output.stdout.is_empty()))
     };
+    if context.json {
+        drop(context.json_lines("restore")?);
+    }
     let (asked, words) = match &verb.what.time {
         Some(time) => (moment(time)?, format!("restore --time '{time}'")),
         None if verb.what.latest => ("latest".to_owned(), "restore --latest".to_owned()),
@@ -98,9 +100,10 @@ pub(crate) fn run(context: &Context, verb: &Restore) -> Result<ExitCode, Failure
                 typed.map_err(|error| operate::not_approved(context, "restore --forget", error))?;
             }
             run("removing the former data", &["forget"])?;
-            return Ok(ExitCode::SUCCESS);
+            return succeeded(context, true);
         }
     };
+    let words = words + &verb.checks.words();
     let skip = Skip::default();
     let request = |moment: &str| {
         let operation = Operation::Restore(moment.to_owned());
@@ -111,8 +114,8 @@ pub(crate) fn run(context: &Context, verb: &Restore) -> Result<ExitCode, Failure
         run("looking whether the data can be exchanged", &["possible", "quiet"])?;
         operate::possible(context, &request(&asked))?;
     }
-    let show = verb.show.as_deref().unwrap_or_default();
-    let restored = run("restoring beside the running cluster", &["beside", &asked, &verb.database, show]);
+    // The script of an earlier release expects a database and a query.
+    let restored = run("restoring beside the running cluster", &["beside", &asked, "postgres", ""]);
     let begun = |failure: &Failure| failure.code != exit::UNREACHABLE && !busy.get();
     if restored.as_ref().is_err_and(begun) {
         // Where it did work, nobody will ask for it.
@@ -124,32 +127,21 @@ pub(crate) fn run(context: &Context, verb: &Restore) -> Result<ExitCode, Failure
         if !silent.borrow().is_empty() {
             return Err(unreachable(silent.take()));
         }
-        if verb.what.undo {
-            let hint = format!("`{}` goes to any moment that the backups have", context.command("restore --time"));
-            let what = "no node has data from before a restore, so there is nothing to go back to";
-            return Err(Failure::new(exit::REFUSED, what, hint));
-        }
-        let hint = format!("`{}` says how the cluster stands", context.command("verify"));
-        return Err(Failure::new(exit::REFUSED, "nobody leads, so nobody can restore", hint));
+        return Err(nothing_restored(context, verb.what.undo));
     };
     let text = output.text();
     let (moment, shown) = text.split_once('\n').unwrap_or((&text, ""));
     Context::note(&format!("restored beside the data of {node}, as of {moment}\n{}", shown.trim_end()));
-    let done = if verb.rehearse { Ok(ExitCode::SUCCESS) } else { operate::run(context, &request(moment)) };
-    if done.as_ref().is_err_and(|failure| !failure.was_wished()) {
+    if context.json {
+        let record = json!({"node": node, "time": moment, "notes": shown.lines().collect::<Vec<_>>()});
+        context.json_lines("restore")?.record("restored", &record)?;
+    }
+    let done = inspection::run(context, &cluster, &node, &verb.checks)
+        .and_then(|()| if verb.rehearse { Ok(ExitCode::SUCCESS) } else { operate::run(context, &request(moment)) });
+    if !verb.rehearse && done.as_ref().is_err_and(|failure| !failure.was_wished()) {
         // It may have taken hours, and another run may only have been in the way.
         match run("looking what is left", &["keep", moment]) {
-            Ok(Some((node, output))) => {
-                let again = context.command(&words);
-                context.remark(&if output.text().trim() == "follows" {
-                    let first = context.command(&format!("switchover --to {node}"));
-                    format!(
-                        "the restored state is kept on {node}, which leads no more: `{first}`, then `{again}` goes on with it"
-                    )
-                } else {
-                    format!("the restored state is kept on {node}: `{again}` goes on with it")
-                });
-            }
+            Ok(Some((node, output))) => say_kept(context, &node, &words, output.text().trim() == "follows"),
             // Hosts that an earlier version has set up keep nothing.
             Ok(None) if silent.borrow().is_empty() => drop(run("removing what was restored", &["drop", moment])),
             // It may be there all the same, and the same command finds it, some minutes later.
@@ -166,7 +158,37 @@ pub(crate) fn run(context: &Context, verb: &Restore) -> Result<ExitCode, Failure
         // It took the place of the data: there is nothing to remove.
         return done;
     }
-    done.and_then(|code| dropped.map(|_| code))
+    done.and(dropped).and_then(|_| succeeded(context, false))
+}
+
+/// Ends a run that did not replace the data.
+fn succeeded(context: &Context, changed: bool) -> Result<ExitCode, Failure> {
+    if context.json {
+        context.json_lines("restore")?.record("result", &json!({"exit": 0, "changed": changed, "findings": []}))?;
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+/// The failure that every node answered, but none restored anything.
+fn nothing_restored(context: &Context, undo: bool) -> Failure {
+    if undo {
+        let hint = format!("`{}` goes to any moment that the backups have", context.command("restore --time TIME"));
+        let what = "no node has data from before a restore, so there is nothing to go back to";
+        return Failure::new(exit::REFUSED, what, hint);
+    }
+    let hint = format!("`{}` says how the cluster stands", context.command("verify"));
+    Failure::new(exit::REFUSED, "nobody leads, so nobody can restore", hint)
+}
+
+/// Tells the user how to continue with a restored state that was kept on `node`.
+fn say_kept(context: &Context, node: &NodeName, words: &str, is_replica: bool) {
+    let again = context.command(words);
+    context.remark(&if is_replica {
+        let first = context.command(&format!("switchover --to {node}"));
+        format!("the restored state is kept on {node}, which leads no more: `{first}`, then `{again}` goes on with it")
+    } else {
+        format!("the restored state is kept on {node}: `{again}` goes on with it")
+    });
 }
 
 /// Reads a moment; returns it as PostgreSQL takes it, in UTC.

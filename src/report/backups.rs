@@ -24,6 +24,10 @@ pub struct BackupSet {
     pub size: u64,
     /// What it takes in the repository, in bytes, beside those that it builds on.
     pub stored: u64,
+    /// Whether pgBackRest found page checksum errors in it.
+    pub error: bool,
+    /// The files with these errors, relative to the data directory.
+    pub corrupt_files: Vec<String>,
 }
 
 impl BackupSet {
@@ -54,6 +58,8 @@ impl BackupSet {
             size: number("/info/size")?,
             // Bundled backups tell the second one alone.
             stored: number("/info/repository/delta").or_else(|| number("/info/repository/size"))?,
+            error: set.pointer("/error").and_then(Value::as_bool).unwrap_or(false),
+            corrupt_files: Vec::new(),
         })
     }
 }
@@ -61,7 +67,7 @@ impl BackupSet {
 /// Returns the table, with how far back one can go.
 pub fn backups(sets: &[BackupSet], style: Style) -> String {
     let Some(first) = sets.first() else {
-        return "there is no backup yet: `quorate backup now` makes one\n".to_owned();
+        return format!("{}\n", style.said("there is no backup yet: `quorate backup now` makes one"));
     };
     let time = |seconds| {
         let text = humantime::format_rfc3339_seconds(UNIX_EPOCH + Duration::from_secs(seconds)).to_string();
@@ -72,12 +78,19 @@ pub fn backups(sets: &[BackupSet], style: Style) -> String {
     for set in sets {
         let (took, database, stored) = (format!("{} s", set.seconds), size(set.size), size(set.stored));
         let _ = writeln!(text, "{:<20} {:<5} {took:>7} {database:>10} {stored:>10}", time(set.done), set.kind);
+        if set.error {
+            let warning = match set.corrupt_files.as_slice() {
+                [] => "this backup has page checksum errors".to_owned(),
+                files => format!("this backup has page checksum errors in {}", files.join(", ")),
+            };
+            let _ = writeln!(text, "  {}", style.warning(style.said(&warning)));
+        }
     }
-    let _ = writeln!(
-        text,
+    let summary = format!(
         "one can go back to any moment since {} UTC; `quorate backup check` looks for gaps, `quorate restore --latest --rehearse` proves it",
         time(first.done)
     );
+    let _ = writeln!(text, "{}", style.said(&summary));
     text
 }
 

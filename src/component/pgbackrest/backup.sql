@@ -11,5 +11,8 @@ SELECT pg_catalog.json_build_array('left', CASE WHEN taken IS NULL THEN kind ELS
         -- While an undo asks, the former data lies where restored states do.
         (SELECT modification AS taken FROM pg_catalog.pg_stat_file(pg_catalog.current_setting('data_directory') || '.former-taken', true)) former
     WHERE there.modification IS NOT NULL;
+-- The age of this node's copy of the data. A standby gets a new PG_VERSION file only with a new base backup.
+SELECT pg_catalog.json_build_array('backup', 'copied', pg_catalog.date_part('epoch', pg_catalog.now() - modification)::bigint, '')
+    FROM pg_catalog.pg_stat_file('PG_VERSION');
 SELECT pg_catalog.json_build_array('backup', kind, pg_catalog.date_part('epoch', pg_catalog.now() - at)::bigint, said)
     FROM quorate.backup;

@@ -1,12 +1,24 @@
 //! Judges whether the cluster could be restored: by the last backup, and by the WAL since.
 
-use crate::cluster::NodeName;
+use std::collections::BTreeMap;
+
+use crate::cluster::{Cluster, NodeName};
 use crate::component::{Ends, FindingKind};
 use crate::health::{Archive, Evidence, Finding, Level, Probe, Scope, age};
 
+/// The id of the finding about the last backup and the attempts since then.
+pub const LAST: &str = "backup.last";
+
+/// The id of the finding about page checksum errors.
+pub const CORRUPT: &str = "backup.checksums";
+
+/// The number of corrupt files that a finding names.
+const NAMED_FILES: usize = 10;
+
 /// No run waits for a backup: it may take hours.
 pub(super) const KINDS: &[FindingKind] = &[
-    FindingKind::new("backup.last").ends(Ends::Never),
+    FindingKind::new(LAST).ends(Ends::Never),
+    FindingKind::new(CORRUPT).ends(Ends::Never),
     FindingKind::new("backup.archive").ends(Ends::Never),
     FindingKind::new("backup.left").ends(Ends::Never),
 ];
@@ -31,14 +43,19 @@ pub(super) fn findings(evidence: &Evidence<'_>) -> Vec<Finding> {
     if evidence.cluster.backup.is_none() || evidence.scope < Scope::Everything {
         return Vec::new();
     }
-    let Some(of_leader) = evidence.leader.and_then(|leader| told(evidence.answers.get(leader)?)) else {
-        return Vec::new();
-    };
-    let (backup, archive) = (last(of_leader), archive(of_leader));
+    let archives = evidence.answers.iter().filter_map(|(node, probe)| Some((*node, told(probe)?))).collect();
+    evidence.leader.map_or_else(Vec::new, |leader| backup_findings(evidence.cluster, leader, &archives))
+}
+
+/// Returns the findings about backups, from each node's answer to [`question`](super::question). There are none without the leader's answer.
+pub fn backup_findings(cluster: &Cluster, leader: &NodeName, archives: &BTreeMap<&NodeName, &Archive>) -> Vec<Finding> {
+    let Some(of_leader) = archives.get(leader) else { return Vec::new() };
+    let (backup, archive) = (last(of_leader, leader), archive(of_leader));
     // While the first one is being made, nothing could be archived yet.
     let first = good(of_leader).is_none() && backup.level == Level::Ok;
     let mut findings = if first { vec![backup] } else { vec![backup, archive] };
-    findings.extend(left(evidence.answers.iter().filter_map(|(node, probe)| Some((*node, told(probe)?)))));
+    findings.extend(cluster.nodes.iter().filter_map(|node| corrupt(&node.name, leader, archives)));
+    findings.extend(left(archives.iter().map(|(node, archive)| (*node, *archive))));
     findings
 }
 
@@ -74,18 +91,32 @@ fn good(archive: &Archive) -> Option<u64> {
     ["full", "incr"].iter().filter_map(|kind| archive.notes.get(*kind)).map(|note| note.seconds).min()
 }
 
-fn last(archive: &Archive) -> Finding {
-    const ID: &str = "backup.last";
+/// Checks the last successful backup and the attempts since then. A failure is reported until the next success.
+fn last(archive: &Archive, leader: &NodeName) -> Finding {
     let good = good(archive);
-    let newer = |kind| archive.notes.get(kind).filter(|note| good.is_none_or(|good| note.seconds < good));
+    // Ages are whole seconds. `failures` is deleted by each success, so it decides when a failure has the same age as a backup.
+    let is_pending = |seconds: u64| {
+        good.is_none_or(|good| seconds < good || (seconds == good && archive.notes.contains_key("failures")))
+    };
+    let pending = |kind| archive.notes.get(kind).filter(|note| is_pending(note.seconds));
     let made = good.map_or_else(
         || "there is no backup yet".to_owned(),
         |seconds| format!("the last backup is {} old", age(seconds)),
     );
-    let (failed, began) = (newer("failed"), newer("began"));
-    if let Some(failed) = failed.filter(|failed| began.is_none_or(|began| failed.seconds <= began.seconds)) {
-        let text = format!("{made}; the next failed {} ago: {}", age(failed.seconds), failed.said);
-        return Finding::degraded(ID, "cluster", text).remedy("when that is fixed, `quorate backup now` tries again");
+    let (began, running) = (pending("began"), pending("running"));
+    if let Some(former) = running.filter(|running| running.said != leader.as_str()) {
+        let text = format!("{made}; a change of leader interrupted the backup on {}", former.said);
+        return Finding::degraded(LAST, "cluster", text).remedy("`quorate backup now` starts it again");
+    }
+    if let Some(failed) = pending("failed") {
+        let failures = pending("failures").and_then(|note| note.said.parse::<u64>().ok()).unwrap_or(1);
+        let mut history = vec![made];
+        history.extend(began.map(|began| format!("the first attempt began {} ago", age(began.seconds))));
+        history.extend((failures > 1).then(|| format!("{failures} attempts have failed")));
+        history.extend(running.map(|running| format!("a retry has been running for {}", age(running.seconds))));
+        let text =
+            format!("{}; the last attempt failed {} ago: {}", history.join("; "), age(failed.seconds), failed.said);
+        return Finding::degraded(LAST, "cluster", text).remedy("when that is fixed, `quorate backup now` tries again");
     }
     match (good, began) {
         (Some(..OLD), _) => {
@@ -93,13 +124,37 @@ fn last(archive: &Archive) -> Finding {
                 || "no restore has been tried yet".to_owned(),
                 |note| format!("a restore was tried {} ago", age(note.seconds)),
             );
-            Finding::ok(ID, "cluster", format!("{made}; {tried}"))
+            Finding::ok(LAST, "cluster", format!("{made}; {tried}"))
         }
         (_, Some(began)) if began.seconds < LONG => {
-            Finding::ok(ID, "cluster", format!("{made}; one began {} ago", age(began.seconds)))
+            Finding::ok(LAST, "cluster", format!("{made}; one began {} ago", age(began.seconds)))
         }
-        _ => Finding::degraded(ID, "cluster", made).remedy("`quorate backup now` makes one, or says why not"),
+        _ => Finding::degraded(LAST, "cluster", made).remedy("`quorate backup now` makes one, or says why not"),
     }
+}
+
+/// Reports the files of `node` in which a backup found page checksum errors, unless the node has copied its data again since then.
+fn corrupt(node: &NodeName, leader: &NodeName, archives: &BTreeMap<&NodeName, &Archive>) -> Option<Finding> {
+    let record = archives.get(leader)?.notes.get(&format!("corrupt {node}"))?;
+    let copied = archives.get(node).and_then(|archive| archive.notes.get("copied"));
+    if copied.is_some_and(|copied| copied.seconds < record.seconds) {
+        return None;
+    }
+    let files: Vec<&str> = record.said.split(", ").collect();
+    let named = files.iter().take(NAMED_FILES).copied().collect::<Vec<_>>().join(", ");
+    let mut text =
+        vec![format!("a backup {} ago found page checksum errors on {node} in {named}", age(record.seconds))];
+    text.extend((files.len() > NAMED_FILES).then(|| "`quorate backup list` names all the files".to_owned()));
+    let remedy = if node == leader {
+        format!(
+            "check the storage of {node}; the replicas have their own copies, so run `quorate switchover`, then `quorate backup now --full` to check the new leader's copy"
+        )
+    } else {
+        format!(
+            "check the storage of {node}; if `quorate backup now --full` finds no errors on the leader, `quorate reinit {node}` replaces the damaged copy"
+        )
+    };
+    Some(Finding::degraded(CORRUPT, node, text.join("; ")).naming([node]).remedy(remedy))
 }
 
 fn archive(archive: &Archive) -> Finding {
@@ -134,31 +189,6 @@ mod tests {
     fn told(rows: &str) -> Archive {
         let row = |row: &str| serde_json::json!(row.split('|').collect::<Vec<_>>()).to_string();
         Database::from(rows.lines().map(row).collect::<Vec<_>>().join("\n")).archive
-    }
-
-    #[test]
-    fn the_last_backup_counts_and_what_became_of_the_next() {
-        for (rows, level, text) in [
-            ("", Level::Degraded, "there is no backup yet"),
-            ("backup|began|5|full", Level::Ok, "there is no backup yet; one began 5 s ago"),
-            ("backup|began|9|full\nbackup|failed|5|no room", Level::Degraded, "failed 5 s ago: no room"),
-            ("backup|failed|90|no room\nbackup|began|9|full", Level::Ok, "one began 9 s ago"),
-            (
-                "backup|full|700000|a\nbackup|incr|7200|a\nbackup|failed|9000|b",
-                Level::Ok,
-                "the last backup is 2 h old; no restore has been tried yet",
-            ),
-            (
-                "backup|full|9|a\nbackup|tried|90|",
-                Level::Ok,
-                "the last backup is 9 s old; a restore was tried 1 min ago",
-            ),
-            ("backup|incr|200000|a", Level::Degraded, "the last backup is 2 d old"),
-            ("backup|incr|200000|a\nbackup|began|90000|incr", Level::Degraded, "the last backup is 2 d old"),
-        ] {
-            let finding = last(&told(rows));
-            assert!(finding.level == level && finding.text.ends_with(text), "{rows}: {finding:?}");
-        }
     }
 
     #[test]

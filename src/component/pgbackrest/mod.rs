@@ -3,7 +3,7 @@
 mod health;
 mod rules;
 
-pub use health::age_of_last;
+pub use health::{CORRUPT, LAST, age_of_last, backup_findings};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -24,7 +24,7 @@ use crate::health::{Asked, Evidence, Finding, OfDatabase, Scope};
 use crate::platform::Archive;
 
 /// What it reads.
-const CONFIGURATION: &str = "/etc/pgbackrest/pgbackrest.conf";
+pub const CONFIGURATION: &str = "/etc/pgbackrest/pgbackrest.conf";
 /// The key with which it logs in at an SFTP server.
 const KEY: &str = "/etc/pgbackrest/sftp.key";
 /// What makes a backup, if the node leads.
@@ -124,6 +124,7 @@ struct Context<'a> {
     days: u32,
     at: &'a str,
     state: &'static str,
+    configuration: &'static str,
     data_dir: String,
     port: u16,
     socket_dir: &'static str,
@@ -201,6 +202,7 @@ fn desired(node: &NodeInputs, templates: &Templates) -> Result<DesiredNode, Rend
         days: backup.keep / DAY,
         at: &backup.at,
         state: STATE,
+        configuration: CONFIGURATION,
         data_dir: node.postgresql_data_dir(),
         port: cluster.port(Endpoint::Postgresql),
         socket_dir: POSTGRESQL_SOCKET_FOLDER,

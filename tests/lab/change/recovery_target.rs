@@ -1,11 +1,278 @@
-//! A restore to a time gives the state at that time.
+//! A restore to a time gives the state at that time, and refuses a state that it cannot confirm.
+
+mod backup_reports;
+
+use std::process::{Command, Stdio};
+use std::time::Duration;
+
+use serde_json::{Value, json};
+
+use super::backups::with_backups;
+use super::stage::{NODES, Stage};
+use super::writer::{Client, Figures};
+use crate::harness::{Run, binary, until};
 
 /// The scenario of `make test`.
 pub(crate) fn run() {
-    super::on_a_copy("target", &[]);
+    super::on_a_copy("target", &[("dropped database", dropped_database)]);
 }
 
 /// The scenario of `make test-full`.
 pub(crate) fn long() {
-    super::on_a_copy("target-long", &[]);
+    super::on_a_copy(
+        "target-long",
+        &[
+            ("no commit since the backup", no_commit_since_the_backup),
+            ("effects before the commit", effects_before_the_commit),
+            ("tablespace", dropped_tablespace),
+            ("invalid database", invalid_database),
+            ("failing queries", failing_queries),
+            ("long archive", long_archive),
+            ("failed backups", backup_reports::failed_backups),
+            ("corrupt pages", backup_reports::corrupt_pages),
+        ],
+    );
+}
+
+/// Roles, each with the database that it owns.
+const NAMES: [(&str, &str); 2] =
+    [("o'brien \"the owner\", jr-1", "host=shop's \"db\", 1"), ("経理 担当=a", "受注-データ")];
+
+/// Runs SQL on the leader. Each statement is a transaction of its own.
+#[track_caller]
+fn sql(stage: &Stage, database: &str, statement: &str) -> String {
+    let conninfo = format!("dbname='{}'", database.replace('\'', r"\'"));
+    stage.sql_in(&conninfo, stage.leader(), statement).unwrap_or_else(|| panic!("failed: {statement}"))
+}
+
+fn identifier(name: &str) -> String {
+    format!("\"{}\"", name.replace('"', "\"\""))
+}
+
+fn now(stage: &Stage) -> String {
+    stage.root(stage.leader(), "date -u +%FT%T.%6NZ")
+}
+
+/// Enables backups and prepared transactions, and makes a backup.
+fn set_up(stage: &mut Stage) {
+    stage.set("postgresql.parameters.max_prepared_transactions", json!(10));
+    with_backups(stage);
+    stage.run(&["backup", "now"]).exits(0);
+}
+
+/// Parses the standard output of a run with `--json`.
+#[track_caller]
+fn records(run: &Run) -> Vec<Value> {
+    run.out.lines().map(|line| serde_json::from_str(line).unwrap_or_else(|_| panic!("not JSON: {line}"))).collect()
+}
+
+fn of_type<'a>(records: &'a [Value], kind: &str) -> Vec<&'a Value> {
+    records.iter().filter(|record| record["type"] == kind).collect()
+}
+
+fn rehearse(stage: &Stage, time: &str, database: &str, query: &str, options: &[&str]) -> Run {
+    stage.run(&[&["restore", "--rehearse", "--time", time, "--database", database, "--show", query], options].concat())
+}
+
+/// Returns the one line that a query prints in the state at `time`.
+#[track_caller]
+fn value_at(stage: &Stage, time: &str, database: &str, query: &str) -> String {
+    rehearse(stage, time, database, query, &[]).exits(0).err.lines().last().expect("a line").to_owned()
+}
+
+/// A database with an unusual name comes back with every row, although DROP DATABASE is the first commit after the time. A prepared
+/// transaction is listed, blocks a query, and is finished by the printed command.
+fn dropped_database(stage: &mut Stage) {
+    let (mut roles, mut databases) = (stage.get("postgresql.roles"), stage.get("postgresql.databases"));
+    for (role, database) in NAMES {
+        roles.as_array_mut().expect("a list").push(json!({"name": role}));
+        databases.as_array_mut().expect("a list").push(json!({"name": database, "owner": role}));
+        stage.secret(&format!("role_{role}"), "the-password-of-an-unusual-role");
+    }
+    stage.set("postgresql.roles", roles);
+    stage.set("postgresql.databases", databases);
+    set_up(stage);
+    stage.run(&["verify", "--wait", "30"]).exits(0);
+    let [(shop_owner, shop), (_, orders)] = NAMES;
+
+    let writer = Client::start(stage, "write", 5000, 1);
+    let mark = writer.good();
+    sql(stage, orders, &format!("SET ROLE {}; CREATE TABLE o (n int)", identifier(NAMES[1].0)));
+    sql(stage, orders, "DO $$BEGIN FOR n IN 1..500 LOOP INSERT INTO o VALUES (n); COMMIT; END LOOP; END$$");
+    sql(stage, shop, &format!("SET ROLE {}; CREATE TABLE held (n int)", identifier(shop_owner)));
+    sql(stage, shop, "BEGIN; LOCK held; INSERT INTO held VALUES (1); PREPARE TRANSACTION 'it''s open'");
+    let written = Figures::of(&writer.since(mark));
+    drop(writer);
+    sql(stage, orders, "INSERT INTO o VALUES (501)");
+    let time = now(stage);
+    sql(stage, "postgres", &format!("DROP DATABASE {}", identifier(orders)));
+    sql(stage, shop, "ROLLBACK PREPARED 'it''s open'");
+
+    let restore = |database, query, options: &[&str]| {
+        stage.run(&[&["restore", "--yes", "--time", &time, "--database", database, "--show", query], options].concat())
+    };
+    let blocked = restore(shop, "TABLE held", &[]).exits(5);
+    assert!(blocked.err.contains("is blocked by a lock") && blocked.err.contains("'it''s open'"), "{}", blocked.err);
+    assert_eq!(sql(stage, shop, "SELECT count(*) FROM pg_prepared_xacts"), "0", "nothing was replaced");
+
+    let restored = records(&restore(orders, "SELECT count(*) FROM o", &["--json"]).exits(0));
+    assert_eq!(of_type(&restored, "query")[0]["output"], "501\n");
+    assert_eq!(restored.last().expect("a record")["type"], "result");
+    assert_eq!(sql(stage, orders, "SELECT count(*) FROM o"), "501");
+    assert_eq!(written.lost(stage), Vec::<u64>::new());
+
+    let [prepared] = of_type(&restored, "prepared_transaction")[..] else { panic!("{restored:?}") };
+    assert_eq!((&prepared["gid"], &prepared["database"]), (&json!("it's open"), &json!(shop)));
+    let pasted = format!("quorate() {{ \"$0\" \"$@\"; }}; {}", prepared["commit"].as_str().expect("a command"));
+    Run::of(Command::new("bash").args(["-c", &pasted]).arg(binary())).exits(0);
+    assert_eq!(sql(stage, shop, "TABLE held"), "1");
+    stage.run(&["verify", "--wait", "60"]).exits(0);
+    let forgotten = records(&stage.run(&["restore", "--forget", "--yes", "--json"]).exits(0));
+    assert_eq!(forgotten.last().expect("a record")["type"], "result");
+}
+
+/// The target is the end of the backup if nothing was committed since then.
+fn no_commit_since_the_backup(stage: &mut Stage) {
+    set_up(stage);
+    sql(stage, "postgres", "CREATE DATABASE quiet OWNER app");
+    sql(stage, "quiet", "SET ROLE app; CREATE TABLE o AS SELECT generate_series(1, 501)");
+    // `quorate backup now` would commit its own record after the backup.
+    stage.root(stage.leader(), "runuser -u postgres -- pgbackrest --stanza=lab backup");
+    let time = now(stage);
+    sql(stage, "postgres", "DROP DATABASE quiet");
+    assert_eq!(value_at(stage, &time, "quiet", "SELECT count(*) FROM o"), "501");
+}
+
+/// Each statement changes something, or takes a lock, before its commit record.
+fn effects_before_the_commit(stage: &mut Stage) {
+    set_up(stage);
+    let tables = "SET ROLE app; CREATE SEQUENCE counter; SELECT setval('counter', 7);
+        CREATE TABLE truncated AS SELECT generate_series(1, 501);
+        CREATE TABLE vacuumed WITH (autovacuum_enabled = off) AS SELECT generate_series(1, 5000); DELETE FROM vacuumed";
+    sql(stage, "app", tables);
+    for (statement, query, expected) in [
+        ("SELECT setval('counter', 1000)", "SELECT last_value FROM counter", "7"),
+        ("VACUUM vacuumed", "SELECT pg_relation_size('vacuumed') > 0", "t"),
+        ("CREATE DATABASE later", "SELECT count(*) FROM pg_database WHERE datname = 'later'", "0"),
+        ("TRUNCATE truncated", "SELECT count(*) FROM truncated", "501"),
+    ] {
+        let time = now(stage);
+        sql(stage, "app", statement);
+        assert_eq!(value_at(stage, &time, "app", query), expected, "{statement}");
+    }
+    sql(stage, "app", "DROP TABLE truncated, vacuumed; DROP SEQUENCE counter");
+    sql(stage, "app", "DROP DATABASE later");
+}
+
+/// A tablespace that was created after the backup and dropped after the time is there, with its database.
+fn dropped_tablespace(stage: &mut Stage) {
+    const LOCATION: &str = "/var/lib/postgresql/space";
+    set_up(stage);
+    for node in NODES {
+        stage.root(node, &format!("install -d -o postgres -g postgres -m 700 {LOCATION}"));
+    }
+    sql(stage, "postgres", &format!("CREATE TABLESPACE space LOCATION '{LOCATION}'"));
+    sql(stage, "postgres", "CREATE DATABASE moved OWNER app TABLESPACE space");
+    sql(stage, "moved", "SET ROLE app; CREATE TABLE o AS SELECT generate_series(1, 501)");
+    let before_the_move = now(stage);
+    sql(stage, "postgres", "ALTER DATABASE moved SET TABLESPACE pg_default");
+    let before_the_drop = now(stage);
+    sql(stage, "postgres", "DROP TABLESPACE space");
+    let query =
+        "SELECT count(*), (SELECT pg_tablespace_location(oid) FROM pg_tablespace WHERE spcname = 'space') FROM o";
+    for time in [before_the_move, before_the_drop] {
+        assert_eq!(value_at(stage, &time, "moved", query), format!("501|{LOCATION}"));
+        assert_eq!(stage.root(stage.leader(), &format!("ls {LOCATION}")), "", "a rehearsal leaves no files");
+    }
+    sql(stage, "postgres", "DROP DATABASE moved");
+}
+
+/// A state in which DROP DATABASE had already begun is refused, unless the user accepts it.
+fn invalid_database(stage: &mut Stage) {
+    set_up(stage);
+    sql(stage, "postgres", "CREATE DATABASE half");
+    // This is the first thing that DROP DATABASE does.
+    sql(stage, "postgres", "UPDATE pg_database SET datconnlimit = -2 WHERE datname = 'half'");
+    let time = now(stage);
+    sql(stage, "postgres", "DROP DATABASE half");
+    for option in ["--rehearse", "--yes"] {
+        let refused = stage.run(&["restore", "--time", &time, option]).exits(5);
+        assert!(refused.err.contains("database \"half\" is invalid"), "{}", refused.err);
+    }
+    assert_eq!(sql(stage, "postgres", "SELECT count(*) FROM pg_database WHERE datname = 'half'"), "0");
+    stage.run(&["restore", "--time", &time, "--rehearse", "--allow-invalid-databases"]).exits(0);
+}
+
+/// A query that fails, runs too long or waits for an open transaction stops the restore.
+fn failing_queries(stage: &mut Stage) {
+    set_up(stage);
+    let leader = stage.leader();
+    sql(stage, "app", "SET ROLE app; CREATE TABLE busy ()");
+    let holder =
+        ["runuser", "-u", "postgres", "--", "psql", "-d", "app", "-c", "BEGIN; LOCK busy; SELECT pg_sleep(60)"];
+    let mut holder = stage.inside(leader, &holder).stdout(Stdio::null()).stderr(Stdio::null()).spawn().expect("psql");
+    let sleeping = "FROM pg_stat_activity WHERE wait_event = 'PgSleep' AND datname = 'app'";
+    until("the lock is held", Duration::from_secs(30), || {
+        (sql(stage, "app", &format!("SELECT count(*) {sleeping}")) == "1").then_some(())
+    });
+    sql(stage, "app", "CREATE TABLE committed_meanwhile ()");
+    let time = now(stage);
+    sql(stage, "app", &format!("SELECT pg_terminate_backend(pid) {sleeping}"));
+    holder.wait().expect("psql exits");
+    sql(stage, "app", "DROP TABLE busy, committed_meanwhile");
+
+    for (database, query, reason) in [
+        ("app", "TABLE absent", "relation \"absent\" does not exist"),
+        ("absent", "SELECT 1", "database \"absent\" does not exist"),
+        ("app", "TABLE busy", "is blocked by a lock"),
+    ] {
+        let refused =
+            stage.run(&["restore", "--time", &time, "--yes", "--database", database, "--show", query]).exits(5);
+        assert!(refused.err.contains(reason), "{}", refused.err);
+    }
+    assert_eq!(sql(stage, "app", "SELECT to_regclass('busy') IS NULL"), "t", "nothing was replaced");
+    let slow = rehearse(stage, &time, "app", "SELECT pg_sleep(60)", &["--show-timeout", "1s", "--json"]).exits(5);
+    assert!(slow.err.contains("did not finish within 1s"), "{}", slow.err);
+    assert_eq!(of_type(&records(&slow), "error")[0]["exit"], 5);
+    let data = sql(stage, "postgres", "SHOW data_directory");
+    assert_eq!(stage.root(leader, &format!("ls -d {data}*")), data, "a failed rehearsal leaves nothing");
+    assert_eq!(value_at(stage, &time, "postgres", "SELECT 6 * 7"), "42");
+}
+
+/// The target is found among many segments and two timelines. Prepared transactions from before and after the backup are listed.
+fn long_archive(stage: &mut Stage) {
+    set_up(stage);
+    sql(stage, "app", "SET ROLE app; CREATE TABLE steps (n int)");
+    let prepare =
+        |gid: &str| sql(stage, "app", &format!("BEGIN; INSERT INTO steps VALUES (0); PREPARE TRANSACTION '{gid}'"));
+    // This name looks like the rest of pg_waldump's line.
+    let (old, new) = ("before the backup", "x: 2999-01-01 00:00:00.000000 UTC\ny");
+    prepare(old);
+    stage.run(&["backup", "now"]).exits(0);
+    prepare(new);
+    prepare("finished");
+    sql(stage, "app", "ROLLBACK PREPARED 'finished'");
+    let mut times = Vec::new();
+    for step in 1..=12 {
+        // The message spans three segments, and one of them has no other record.
+        let filler = if step == 3 { "pg_logical_emit_message(false, 'lab', repeat('x', 40000000))" } else { "1" };
+        sql(stage, "app", &format!("INSERT INTO steps VALUES ({step}); SELECT {filler}"));
+        times.push(now(stage));
+        sql(stage, "app", "SELECT pg_switch_wal(), pg_create_restore_point('no commit'), pg_switch_wal()");
+        if step == 6 {
+            stage.run(&["switchover", "--yes", "--ignore", "change.transaction"]).exits(0);
+        }
+    }
+    for gid in [old, new] {
+        sql(stage, "app", &format!("ROLLBACK PREPARED '{gid}'"));
+    }
+    sql(stage, "app", "DROP TABLE steps");
+    for step in [3, 6, 7, 12] {
+        let run = rehearse(stage, &times[step - 1], "app", "SELECT count(*) FROM steps", &["--json"]).exits(0);
+        let records = records(&run);
+        assert_eq!(of_type(&records, "query")[0]["output"], format!("{step}\n"));
+        let gids: Vec<&Value> = of_type(&records, "prepared_transaction").iter().map(|record| &record["gid"]).collect();
+        assert_eq!(gids, [old, new], "{}", run.err);
+        assert_eq!(records.last().expect("a record")["type"], "result");
+    }
 }
