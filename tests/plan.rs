@@ -153,7 +153,9 @@ fn each_missing_thing_is_named_alone() {
         let plan = after(change);
         let action = only(&plan);
         assert_eq!((action.id.as_str(), action.impact), ("db01/host/prepare", Impact::None));
-        assert!(action.why.len() == 1 && action.why[0].text.contains(why), "{why}: {:?}", action.why);
+        // A program may have to be built.
+        let reasons = if why.starts_with("etcd") { 2 } else { 1 };
+        assert!(action.why.len() == reasons && action.why[0].text.contains(why), "{why}: {:?}", action.why);
     };
     prepares("1 package", |node, host| assert!(host.packages.remove(&node.packages[0])));
     prepares("1 account", |node, host| assert!(host.accounts.remove(&node.accounts[0].name)));
@@ -550,6 +552,7 @@ fn every_field_of_an_action_is_told() {
             to: None,
             moment: None,
             release: None,
+            unlogged: None,
             rules: vec!["etcd.runtime"],
             parts: BTreeMap::from([(
                 name("db01"),

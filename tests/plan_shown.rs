@@ -50,7 +50,7 @@ fn what_is_hard_to_take_back_is_named_by_itself() {
     let text = bench.shown(&world, None);
     let notes: Vec<&str> = text.lines().filter(|line| line.starts_with("  note: ")).collect();
     assert!(notes[0].contains("synchronous_mode true → false"), "{text}");
-    assert!(notes[1].contains(" one ") && notes[1].ends_with("are shut out"), "{text}");
+    assert!(notes[1].contains(" one ") && notes[1].contains("direct connections"), "{text}");
     assert_eq!(notes.iter().filter(|note| note.ends_with("gets another password")).count(), 3, "{text}");
     assert!(!text.contains("another-password"));
 }

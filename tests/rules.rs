@@ -360,6 +360,10 @@ fn case(id: &str) -> Option<(Look, Promise)> {
         "haproxy.ports" => {
             (wants(|look| look.cluster.haproxy.primary_port = 6000), Does(one("cluster/haproxy/reload"), Outage))
         }
+        "haproxy.allow_from" => {
+            let allow = |look: &mut Look| look.cluster.haproxy.allow_from = vec!["10.0.0.0/8".to_owned()];
+            (wants(allow), Does(each("haproxy", "reload"), Reload))
+        }
         "haproxy.configuration" => {
             (wants(|look| look.cluster.haproxy.timeout_client += 60), Does(each("haproxy", "reload"), Reload))
         }

@@ -35,7 +35,7 @@ impl Run<'_> {
         self.events
             .action(&action.id, async {
                 match action.verb {
-                    Verb::Prepare => Ok(()),
+                    Verb::Prepare | Verb::Unmanage => Ok(()),
                     Verb::Start => self.start(action).await,
                     Verb::Join => self.join(action).await,
                     Verb::Bootstrap => self.bootstrap(action).await,
@@ -75,14 +75,13 @@ impl Run<'_> {
         if !started {
             return Ok(());
         }
-        if let Some(gate) = component.started() {
+        // A failed backup stops only the run that sets backups up, and not one that adds a node or restarts a timer.
+        let had_backups = done.component == ComponentName::Pgbackrest
+            && self.observation.states().any(|state| state.sums.contains_key(component::pgbackrest::PROGRAM));
+        if let Some(gate) = component.started().filter(|_| !had_backups) {
             self.wait(gate, done.component.as_str()).await?;
         }
-        self.confirm_started(done.component).await?;
-        match &done.node {
-            Some(node) if component.votes().is_some() => self.compact_if_full(node).await,
-            _ => Ok(()),
-        }
+        self.confirm_started(done.component).await
     }
 
     /// Settles what a dead run had changed of services that this one has started.

@@ -9,7 +9,7 @@ use crate::component::{self, Aside, Component, Duty, Gate, Moment, patroni};
 use crate::health::{ClusterState, Finding, Scope};
 use crate::host::{self, Command, FileDate, Host, Mode, UnitChange};
 use crate::observe::probe;
-use crate::plan::{Action, Verb};
+use crate::plan::{Action, Impact, Verb};
 
 /// How much longer than its gate a host waits before it takes a change back by itself.
 const GRACE: Duration = Duration::from_secs(15);
@@ -280,6 +280,12 @@ impl Run<'_> {
         match duty {
             Duty::StoreLeader => self.move_store_leader(node).await.map(|()| None),
             Duty::Vip(holder) => {
+                let moves_vip =
+                    |one: &Action| one.impact >= Impact::Switchover && component::of(one.component).holds_the_vip();
+                if !self.observation.plan.actions.iter().any(moves_vip) {
+                    let text = format!("{node} now holds the VIP, and the plan does not include moving it");
+                    return Err(ApplyError::Moved(text));
+                }
                 let stop = Command::new("stop", format!("stopping {holder}"), STAND_BACK).arg(holder.unit());
                 step(self.events, self.on(node)?, stop).await?;
                 let left = Gate::new("another node holds the VIP", Scope::Everything, &["vip.holder"], 20);

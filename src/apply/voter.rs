@@ -221,11 +221,14 @@ impl Run<'_> {
         step(self.events, host, self.aside(host, aside).timeout(LIMIT)).await.map(drop)
     }
 
-    /// Makes etcd's database as small as its live data, member by member, and ends the alarm that it is full.
+    /// If etcd's database is full, compacts it, defragments each member and clears the alarm.
     pub(super) async fn compact(&self) -> Result<(), ApplyError> {
         // All of them run by now, and one that was away has a full database too.
         let members: Vec<&NodeName> = self.fleet.hosts().map(|host| &host.name).collect();
         let Some(first) = members.first().copied() else { return Ok(()) };
+        if self.full(first).await?.is_empty() {
+            return Ok(());
+        }
         let status = self.maintain(first, "asking for etcd's revision", "status", &json!({})).await?;
         let revision = status.pointer("/header/revision").cloned().unwrap_or_default();
         let body = json!({"revision": revision, "physical": true});
@@ -256,12 +259,6 @@ impl Run<'_> {
         // Numbers of 64 bits are texts there.
         let size = status.get("dbSizeInUse").and_then(Value::as_str).and_then(|size| size.parse().ok());
         Ok(size.unwrap_or_default())
-    }
-
-    /// Makes room if etcd is full. Without a majority nobody could know it, so no plan says so.
-    pub(super) async fn compact_if_full(&self, node: &NodeName) -> Result<(), ApplyError> {
-        let planned = self.observation.plan.actions.iter().any(|action| action.verb == Verb::Compact);
-        if planned || self.full(node).await?.is_empty() { Ok(()) } else { self.compact().await }
     }
 
     /// Returns the members, by their ids, that have raised the alarm that their database is full.

@@ -127,6 +127,11 @@ impl Cluster {
         self.tls != Tls::Off && !self.tls_turns && self.own_roles == OwnRoles::Settled && !self.gives("ssl_ca_file")
     }
 
+    /// Returns the addresses and networks that may connect to the client ports. An empty list allows all.
+    pub fn allowed_clients(&self) -> &[String] {
+        &self.haproxy.allow_from
+    }
+
     /// Returns whether the cluster's own roles show PostgreSQL a certificate: one that knows another authority would refuse them for it.
     pub fn own_roles_show_certificates(&self) -> bool {
         let shown = match self.own_roles {

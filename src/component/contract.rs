@@ -95,6 +95,11 @@ pub trait Component: Sync {
         Vec::new()
     }
 
+    /// Returns the keys of its files whose values quorate computes, because the inventory does not set them.
+    fn derived_keys(&self, _: &Cluster) -> Vec<&'static str> {
+        Vec::new()
+    }
+
     /// Returns why it can't go from one version to the other in one step, if it can't.
     fn no_step(&self, _from: Version, _to: Version) -> Option<&'static str> {
         None

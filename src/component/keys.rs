@@ -160,11 +160,8 @@ fn sections(text: &str) -> Vec<(String, String)> {
     for line in lines(text) {
         if line.starts_with(char::is_whitespace) {
             let line = line.trim();
-            let words = if line.starts_with("option ") || line.starts_with("timeout ") || line.starts_with("server ") {
-                2
-            } else {
-                1
-            };
+            let named = ["option ", "timeout ", "server ", "acl ", "tcp-request "];
+            let words = if named.iter().any(|start| line.starts_with(start)) { 2 } else { 1 };
             let key: Vec<&str> = line.split_whitespace().take(words).collect();
             pairs.push((format!("{section} {}", key.join(" ")), line.to_owned()));
         } else {

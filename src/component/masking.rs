@@ -15,6 +15,8 @@ const CHANGED: &str = "(secret changed)";
 /// Words behind which a secret stands.
 const WORDS: [&str; 9] =
     ["password", "passwd", "passphrase", "auth", "secret", "token", "pass", "api_key", "private_key"];
+/// The same in a rule of `pg_hba.conf`, where a role may be named `author`.
+const HBA_WORDS: [&str; 2] = ["ldapbindpasswd", "radiussecret"];
 /// Words that only look like them.
 const HARMLESS: [&str; 7] =
     ["etcd_auth_token", "_encryption", "_cert_auth", "_cluster_token", "authentication_timeout", "pgpass", "passfile"];
@@ -182,12 +184,7 @@ fn comment(line: &str) -> bool {
 
 /// From the first to the last of the cluster's secrets in a line.
 fn known(line: &str, secrets: &Secrets) -> Option<(usize, usize)> {
-    let forms =
-        secrets.iter().flat_map(|(_, secret)| [secret.expose().to_owned(), secret.expose().replace('\'', "''")]);
-    let found = forms
-        .filter(|form| form.len() >= SHORTEST)
-        .flat_map(|form| line.match_indices(&form).map(|(at, part)| (at, at + part.len())).collect::<Vec<_>>());
-    found.reduce(|(from, to), (first, last)| (from.min(first), to.max(last)))
+    secrets.find(line).into_iter().reduce(|(from, to), (first, last)| (from.min(first), to.max(last)))
 }
 
 /// The value behind a word that announces a secret: to the end of the line, without the quotes around it.
@@ -210,6 +207,14 @@ fn announces(line: &str) -> bool {
     announced(line).next().is_some()
 }
 
+/// Returns whether a line is a rule of `pg_hba.conf` without a comment, either after a key or as an item of a YAML list.
+fn is_hba_rule(line: &str) -> bool {
+    let value = line.split_once(": ").filter(|(key, _)| key.contains("pg_hba")).map_or(line, |(_, value)| value);
+    let rule = value.trim_start_matches([' ', '-', '\'', '"']);
+    let words: Vec<&str> = rule.split_whitespace().collect();
+    matches!(words[..], ["local" | "host" | "hostssl" | "hostnossl", _, _, _, ..]) && !line.contains('#')
+}
+
 /// Where each key ends that has such a word in it.
 fn announced(line: &str) -> impl Iterator<Item = usize> {
     // The variable has a password, the file of the similar name only its path.
@@ -217,7 +222,8 @@ fn announced(line: &str) -> impl Iterator<Item = usize> {
     for harmless in HARMLESS {
         lower = lower.replace(harmless, &"-".repeat(harmless.len()));
     }
-    let ends: Vec<usize> = WORDS
+    let words: &[&str] = if is_hba_rule(line) { &HBA_WORDS } else { &WORDS };
+    let ends: Vec<usize> = words
         .iter()
         .flat_map(|word| lower.match_indices(word).map(|(at, word)| at + word.len()).collect::<Vec<_>>())
         .map(|end| {

@@ -3,13 +3,21 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
+use crate::cluster::hba::AccessLoss;
+
 /// Such a change.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Sensitive {
     /// Commits wait for less than before: the setting, what it was and what it becomes.
     Durability(String),
-    /// A line that lets clients in goes.
-    ShutOut(String),
+    /// A change of `pg_hba.conf` affects clients that can connect now.
+    Access(AccessLoss),
+    /// HAProxy starts to restrict clients by address.
+    Allowlist,
+    /// These networks are removed from HAProxy's allowlist.
+    NoLongerAllowed(String),
+    /// A switchover empties this many unlogged tables.
+    UnloggedTables(usize),
     /// The cluster itself logs in with another password: the role.
     Password(&'static str),
     /// Clients may log in with another password: the role.
@@ -30,7 +38,18 @@ impl fmt::Display for Sensitive {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Durability(what) => write!(formatter, "commits wait for less ({what}): a crash may lose them"),
-            Self::ShutOut(line) => write!(formatter, "clients that `{line}` lets in are shut out"),
+            Self::Access(loss) => loss.fmt(formatter),
+            Self::Allowlist => {
+                formatter.write_str("HAProxy will refuse new connections from clients outside `haproxy.allow_from`")
+            }
+            Self::NoLongerAllowed(networks) => write!(
+                formatter,
+                "HAProxy will refuse new connections from {networks}, except from addresses that `haproxy.allow_from` still lists"
+            ),
+            Self::UnloggedTables(1) => formatter.write_str("the switchover deletes all rows of 1 unlogged table"),
+            Self::UnloggedTables(count) => {
+                write!(formatter, "the switchover deletes all rows of {count} unlogged tables")
+            }
             Self::Password(role) => write!(formatter, "the cluster's own role `{role}` gets another password"),
             Self::Login(role) => {
                 write!(formatter, "the role `{role}` changes: if its password does, new logins need the new one")

@@ -66,6 +66,18 @@ pub enum TemplateError {
         /// The names there are.
         given: Vec<String>,
     },
+    /// A custom template does not use a setting that restricts access.
+    #[error(
+        "templates/{name} ignores `{key}`, so it would not be enforced; copy the lines that use `{variable}` from the built-in template"
+    )]
+    Ignores {
+        /// The template.
+        name: &'static str,
+        /// The key of the inventory.
+        key: &'static str,
+        /// The template variable that holds its value.
+        variable: &'static str,
+    },
     /// What came out has a character that the daemon would misread.
     #[error(
         "templates/{name} renders the character {character:?} in line {line}, which its daemon would misread; remove it"

@@ -1,73 +1,86 @@
-//! A line of `pg_hba.conf`, taken apart.
+//! Reads a rule of `postgresql.hba` and validates its syntax. `rules::hba` checks its method, its options and its effect.
 
-use std::net::Ipv4Addr;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
-use crate::cluster::{HbaRule, netmask};
+use crate::cluster::HbaRule;
+use crate::cluster::hba::{Field, Network, fields};
 
-/// Reads a line. The error says what is wrong with it; rules about methods are `rules::hba`'s.
+/// Reads a rule. The error says what is wrong with it.
 pub(super) fn parse(line: &str) -> Result<HbaRule, String> {
-    if let Some(bad) = line.chars().find(|&c| !(c.is_ascii_graphic() || c == ' ' || c == '\t')) {
-        return Err(format!("the character {bad:?} is not allowed in it"));
+    let fields = fields(line)?;
+    for field in &fields {
+        check_field(field)?;
     }
-    if let Some(bad) = line.chars().find(|&c| matches!(c, '"' | '#' | '\\' | '@')) {
-        return Err(format!(
-            "the character {bad:?} is not allowed in it: quotes, comments and files of names are not offered"
-        ));
+    let rule = HbaRule::parse(line)?;
+    if rule.method.ends_with('\\') {
+        return Err("it ends with a backslash, which would join it to the next rule".to_owned());
     }
-    let mut fields = line.split_ascii_whitespace();
-    let mut next = |what: &str| fields.next().map(str::to_owned).ok_or_else(|| format!("its {what} is missing"));
-    let kind = next("type")?;
-    if !matches!(kind.as_str(), "local" | "host" | "hostssl" | "hostnossl") {
-        return Err(format!("it begins with `{kind}`, not with host, hostssl, hostnossl or local"));
-    }
-    let database = next("database")?;
-    let user = next("role")?;
-    let address = if kind == "local" { None } else { Some(next("address")?) };
-    let method = next("method");
-    if method.as_ref().is_ok_and(|method| method.parse::<Ipv4Addr>().is_ok()) {
-        return Err("a netmask of its own is not offered; write the prefix length, such as 10.0.0.0/8".to_owned());
-    }
-    if let Some(address) = &address {
-        // Five words are needed; with four, the last one stands in the address's place.
-        if method.is_err() && !address.contains('/') {
-            return Err("its address is missing".to_owned());
-        }
+    if let Some(address) = &rule.address {
         check_address(address)?;
     }
-    let mut method = method?;
-    for option in fields {
-        if !option.contains('=') {
-            return Err(format!("`{option}` stands behind the method and is no option (`name=value`)"));
-        }
-        method.push(' ');
-        method.push_str(option);
-    }
-    Ok(HbaRule { kind, database, user, address, method })
+    Ok(rule)
 }
 
-fn check_address(address: &str) -> Result<(), String> {
-    if matches!(address, "all" | "samehost" | "samenet") {
-        return Ok(());
+fn check_field(field: &Field<'_>) -> Result<(), String> {
+    let mut unquoted = field.written.split('"').step_by(2).flat_map(str::chars);
+    if let Some(bad) = unquoted.find(|c| !c.is_ascii() && (c.is_whitespace() || "“”，".contains(*c))) {
+        return Err(format!("PostgreSQL reads {bad:?} as part of a name; use an ASCII space, comma or double quote"));
     }
-    let (network, prefix) = match address.split_once('/') {
-        Some((network, prefix)) => (network, prefix.parse::<u8>().ok()),
-        None => return Err(format!("`{address}` has no prefix length; one address alone is written {address}/32")),
+    for token in &field.tokens {
+        if token.text.is_empty() {
+            return Err("it contains an empty name".to_owned());
+        }
+        if !token.quoted && token.text.len() > 1 && token.text.starts_with('@') {
+            let name = &token.text;
+            return Err(format!(
+                "`{name}` includes a file, which is not supported; list the names, or write \"{name}\""
+            ));
+        }
+    }
+    Ok(())
+}
+
+fn check_address(written: &str) -> Result<(), String> {
+    if written.contains(',') {
+        return Err(format!("`{written}` is a list; write one rule for each address"));
+    }
+    let address = written.replace('"', "");
+    let (first, mask) =
+        address.split_once(['/', ' ']).map_or((address.as_str(), None), |(first, mask)| (first, Some(mask)));
+    match (first.parse::<IpAddr>(), mask) {
+        (Ok(ip), None) => {
+            let prefix = if ip.is_ipv4() { 32 } else { 128 };
+            Err(format!("`{ip}` has no prefix length; write {ip}/{prefix} for a single address"))
+        }
+        (Ok(IpAddr::V4(ip)), Some(_)) => check_network(&address, ip),
+        (Ok(IpAddr::V6(_)), Some(mask)) => {
+            let is_prefix = mask.parse::<u8>().is_ok_and(|prefix| prefix <= 128);
+            let is_valid = if address.contains('/') { is_prefix } else { mask.parse::<Ipv6Addr>().is_ok() };
+            if is_valid { Ok(()) } else { Err(format!("`{address}` is not an IPv6 network, such as 2001:db8::/32")) }
+        }
+        (Err(_), None) if is_host_name(first) => Ok(()),
+        (Err(_), _) => match first.strip_prefix('*').filter(|domain| domain.starts_with('.') && is_host_name(domain)) {
+            Some(domain) => Err(format!("`{address}` is not a host name; write {domain} for all hosts of the domain")),
+            None => Err(format!("`{address}` is not a network or a host name")),
+        },
+    }
+}
+
+fn check_network(address: &str, ip: Ipv4Addr) -> Result<(), String> {
+    match Network::parse(address) {
+        None => Err(format!("`{address}` is not a network, such as 10.0.0.0/8 or 10.0.0.0 255.0.0.0")),
+        Some(network) if network.start() != ip => {
+            Err(format!("`{address}` has host bits set; write {network} for the network, or {ip}/32 for the host"))
+        }
+        Some(_) => Ok(()),
+    }
+}
+
+/// Returns whether a text is a host name, or a domain with a leading dot. A last label of digits is a mistyped address.
+fn is_host_name(text: &str) -> bool {
+    let name = text.strip_prefix('.').unwrap_or(text);
+    let is_label = |label: &str| {
+        (1..64).contains(&label.len()) && label.chars().all(|c| c.is_ascii_alphanumeric() || matches!(c, '-' | '_'))
     };
-    if network.contains(':') {
-        // IPv6 networks pass as they are; PostgreSQL reads them.
-        return match (network.parse::<std::net::Ipv6Addr>(), prefix) {
-            (Ok(_), Some(0..=128)) => Ok(()),
-            _ => Err(format!("`{address}` is not a network")),
-        };
-    }
-    let Some((network, prefix @ 0..=32)) = network.parse::<Ipv4Addr>().ok().zip(prefix) else {
-        return Err(format!("`{address}` is not a network, such as 192.168.13.0/24"));
-    };
-    let mask = netmask(prefix);
-    let masked = Ipv4Addr::from(u32::from(network) & mask);
-    if masked == network {
-        Ok(())
-    } else {
-        Err(format!("`{address}` has bits behind its prefix; write {masked}/{prefix}"))
-    }
+    name.split('.').all(is_label) && name.rsplit('.').next().is_some_and(|last| last.contains(char::is_alphabetic))
 }

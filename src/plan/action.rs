@@ -46,6 +46,8 @@ words! {
         Bootstrap = "bootstrap",
         /// Roles and databases are made or changed, on the leader.
         Sql = "sql",
+        /// Roles and databases that left the inventory are no longer managed. They are not dropped.
+        Unmanage = "unmanage",
         /// etcd's database is made smaller, and its alarm ended.
         Compact = "compact",
         /// etcd's users are made, and it demands a login from then on.
@@ -124,9 +126,21 @@ pub struct Action {
     /// Which release of packages an upgrade brings, if that is not to be the newest.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub release: Option<String>,
+    /// The unlogged tables that a switchover empties.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub unlogged: Option<UnloggedTables>,
     /// What goes live with it, by node.
     #[serde(skip)]
     pub parts: BTreeMap<NodeName, Part>,
+}
+
+/// Unlogged tables that contain data.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct UnloggedTables {
+    /// How many there are.
+    pub count: usize,
+    /// The first of them, as `database.schema.table`.
+    pub tables: Vec<String>,
 }
 
 /// What goes live on one node with an action.
@@ -161,6 +175,7 @@ impl Action {
             to: None,
             moment: None,
             release: None,
+            unlogged: None,
             parts: BTreeMap::new(),
         }
     }

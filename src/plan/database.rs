@@ -6,7 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::Value;
 
 use super::missing::Parts;
-use super::{Action, Impact, Reason, SettingsChange, Situation, Verb};
+use super::running::Running;
+use super::{Action, Impact, Reason, SettingsChange, Situation, UnloggedTables, Verb};
 use crate::cluster::{Cluster, ComponentName, Durability, Node, NodeName};
 use crate::component::patroni;
 use crate::component::postgresql::{self, ORDERED};
@@ -26,6 +27,7 @@ pub(super) fn restarts(
     situation: Situation<'_>,
     change: &SettingsChange,
     parts: &BTreeMap<NodeName, Parts>,
+    running: &Running,
 ) -> Vec<Action> {
     let cluster_state = situation.cluster_state;
     let Some(leader) = &cluster_state.leader else { return Vec::new() };
@@ -37,14 +39,24 @@ pub(super) fn restarts(
         let database = cluster_state.databases.get(&node.name).filter(|_| changes);
         let mut one = database.map(|database| waiting(node, database, &wanted, change)).unwrap_or_default();
         let local = parts.get(&node.name).and_then(|parts| parts.get(&ComponentName::Patroni));
-        one.now.extend(local.into_iter().flat_map(|need| need.restart_database.iter().cloned()));
+        let local = local.into_iter().flat_map(|need| &need.restart_database);
+        let server = cluster_state.databases.get(&node.name);
+        let is_running = |name: &str| server.is_some_and(|server| runs_wanted_value(node, server, &wanted, name));
+        one.now.extend(local.clone().filter(|name| !is_running(name)).cloned());
         // The WAL receiver reads this option from the server's environment.
         let streams_with = cluster_state.databases.get(&node.name).and_then(|one| one.replication.sets_sender_timeout);
         if streams_with.is_some_and(|short| short != patroni::has_short_replication_timeout(situation.cluster)) {
             one.now.insert(patroni::SENDER_TIMEOUT.to_owned());
         }
         if cluster_state.pending.contains(&node.name) && one.now.is_empty() && one.shrinking.is_empty() {
-            one.now.insert("a restart that Patroni waits for".to_owned());
+            let reset = running.get(&node.name).into_iter().flatten().filter(|one| one.by_system);
+            let reset: BTreeSet<&str> = reset.map(|one| one.name.as_str()).collect();
+            let patched = change.parameters().map(|(name, _)| name).filter(|name| !node.has_own(name));
+            let mut rewritten = patched.chain(local.map(String::as_str)).chain(reset.iter().copied());
+            // The flag is cleared when the plan sets the parameter that raised it back to its running value.
+            if !rewritten.any(is_running) || server.is_some_and(|server| stays_pending(server, change, &reset)) {
+                one.now.insert("a restart that Patroni waits for".to_owned());
+            }
         }
         if !one.now.is_empty() || !one.shrinking.is_empty() {
             waits.insert(&node.name, one);
@@ -112,7 +124,7 @@ pub(super) fn of_replica(cluster: &Cluster, cluster_state: &ClusterState, name: 
     Action::new(Some(name), ComponentName::Postgresql, Verb::RestartDatabase, impact).effect(effect)
 }
 
-/// Adds to the effect of a switchover which slots stay on the former leader.
+/// Adds the losses of a switchover to its effect: slots stay on the former leader, and unlogged tables are empty afterwards.
 pub(super) fn with_local_slots(
     mut action: Action,
     cluster: &Cluster,
@@ -125,7 +137,32 @@ pub(super) fn with_local_slots(
             format!("these replication slots are not in `postgresql.slots` and stay on {leader}: {}", slots.join(", "));
         action.effect = format!("{}; {note}", action.effect);
     }
+    if let Some(database) = state.databases.get(leader).filter(|database| !database.unlogged.is_empty()) {
+        let tables = database.unlogged.clone();
+        let count = database.unlogged_count.max(tables.len());
+        let more = if count > tables.len() { format!(" (and {} more)", count - tables.len()) } else { String::new() };
+        let note = format!("these unlogged tables are not replicated and lose all their rows: {}", tables.join(", "));
+        action.effect = format!("{}; {note}{more}", action.effect);
+        action.unlogged = Some(UnloggedTables { count, tables });
+    }
     action
+}
+
+/// Returns whether a parameter requires a restart to change, and the server already runs with the value that it will be given.
+fn runs_wanted_value(node: &Node, database: &Database, wanted: &Value, name: &str) -> bool {
+    let own = node.parameters.iter().find(|(key, _)| key.as_str() == name).map(|(_, value)| value.clone().into());
+    let value = own.or_else(|| wanted.pointer("/postgresql/parameters")?.get(name).cloned());
+    database.parameters.get(name).zip(value).is_some_and(|(guc, value)| guc.postmaster && guc.runs_with(&value))
+}
+
+/// Returns whether a server needs a restart in any case. PostgreSQL keeps `pending_restart` for a parameter that is removed from its
+/// files, and a value from `ALTER SYSTEM` that the plan does not `reset` is still waiting.
+fn stays_pending(database: &Database, change: &SettingsChange, reset: &BTreeSet<&str>) -> bool {
+    let waits = |(name, value): (&String, &String)| {
+        let guc = database.parameters.get(name).filter(|_| !reset.contains(name.as_str()));
+        guc.is_some_and(|guc| guc.postmaster && !guc.is_as(value))
+    };
+    change.parameters_that_go().any(|name| database.needs_start(name)) || database.system.iter().any(waits)
 }
 
 fn texts<'a>(texts: impl IntoIterator<Item = &'a String>) -> Vec<Reason> {

@@ -1,12 +1,12 @@
 //! What differs between the hosts and the inventory, for people: per file, old and new text without any secret.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 use serde_json::Value;
 use similar::{ChangeTag, TextDiff};
 
-use super::{Entry, HostView, Hosts, ObservedNode, Plan, Verb, host};
+use super::{Entry, HBA_FILE, HBA_KEY, HostView, Hosts, ObservedNode, Plan, Verb, host};
 use crate::cluster::{NodeName, Secrets};
 use crate::component::{File, changes, masking};
 
@@ -105,6 +105,10 @@ pub struct Difference {
     pub running: Vec<RunningDifference>,
     /// Roles and databases, by name.
     pub objects: Vec<ObjectDifference>,
+    /// The old and new rules of `pg_hba.conf`, by node; masked.
+    pub hba: BTreeMap<NodeName, [Vec<String>; 2]>,
+    /// The settings whose new values quorate chose.
+    pub derived: BTreeSet<String>,
 }
 
 impl Difference {
@@ -132,7 +136,13 @@ impl Difference {
         }
         files.sort_by(|a, b| (&a.path, &a.nodes).cmp(&(&b.path, &b.nodes)));
         let known = host::states(hosts).any(|(_, node)| node.applied.is_some());
-        let shown = |path: &str, value: &Value| (!value.is_null()).then(|| masking::value(path, value, secrets));
+        let rule = |line: &String| secrets.redact(&masking::text(HBA_FILE, line));
+        let shown = |path: &str, value: &Value| match serde_json::from_value::<Vec<String>>(value.clone()) {
+            Ok(lines) if path == HBA_KEY => Some(lines.iter().map(rule).collect::<Value>().to_string()),
+            _ => (!value.is_null()).then(|| masking::value(path, value, secrets)),
+        };
+        let masked = |lines: &Vec<String>| lines.iter().map(rule).collect();
+        let hba = plan.hba.iter().map(|(node, lists)| (node.clone(), lists.each_ref().map(masked))).collect();
         let settings = plan.settings.changes.iter().map(|change| SettingDifference {
             from: shown(&change.path, &change.from),
             to: shown(&change.path, &change.to),
@@ -154,7 +164,8 @@ impl Difference {
         });
         let made = |name: &String| host::applied(hosts).is_some_and(|last| last.roles.contains_key(name));
         let objects = plan.roles.iter().map(|name| ObjectDifference { name: name.clone(), new: !made(name) });
-        Self { settings: settings.collect(), files, running: running.collect(), objects: objects.collect() }
+        let (settings, running, objects) = (settings.collect(), running.collect(), objects.collect());
+        Self { files, settings, running, objects, hba, derived: plan.derived.clone() }
     }
 
     /// Whether nothing differs.

@@ -70,6 +70,8 @@ impl NodePlan {
                 let names = self.programs.iter().map(|program| format!("{} {}", program.component, program.version));
                 names.collect::<Vec<_>>().join(", ")
             }),
+            (!self.programs.is_empty())
+                .then(|| "build tools and a build account if this host has to build a program".to_owned()),
             count(self.links.len(), "link", "links"),
             (!self.booleans.is_empty()).then(|| format!("SELinux: {} on", self.booleans.join(", "))),
             count(self.labels.len(), "label of SELinux", "labels of SELinux"),

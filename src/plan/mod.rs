@@ -11,6 +11,7 @@ mod difference;
 mod host;
 mod missing;
 mod operation;
+mod patch;
 mod preflight;
 mod proof;
 mod questions;
@@ -26,12 +27,13 @@ mod services;
 mod settings;
 mod step;
 mod upgrade;
+mod values;
 mod versions;
 mod voters;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-pub use action::{Action, Impact, LiveFile, Part, Summary, Verb};
+pub use action::{Action, Impact, LiveFile, Part, Summary, UnloggedTables, Verb};
 pub use database::candidate;
 pub use difference::{Cause, Difference, FileDifference, ObjectDifference, RunningDifference, SettingDifference};
 pub use host::{HostView, Hosts, applied, left_out};
@@ -54,11 +56,12 @@ pub use saved::{SavedPlan, SavedPlanError};
 pub use sensitive::sensitive;
 pub use settings::{SettingChange, SettingsChange};
 pub use upgrade::{Offer, Upgrade};
+pub use values::{HBA_FILE, HBA_KEY, ItemChange, ValueChange, item_changes, key_value};
 pub use versions::{bad_versions_running, bad_versions_wanted};
 
 use crate::cluster::{Cluster, ComponentName, NodeName};
 use crate::component::postgresql::Deviation;
-use crate::component::rules::{self, ClientEffect, NOTHING, Rule};
+use crate::component::rules;
 use crate::component::{self, Desired, patroni};
 use crate::health::ClusterState;
 
@@ -88,6 +91,10 @@ pub struct Plan {
     pub roles: BTreeSet<String>,
     /// What each PostgreSQL runs with otherwise than its files and settings say.
     pub running: BTreeMap<NodeName, Vec<Deviation>>,
+    /// The current and the new rules of `pg_hba.conf`, for each node on which they differ. They may contain secrets.
+    pub hba: BTreeMap<NodeName, [Vec<String>; 2]>,
+    /// The settings whose values quorate chooses, because the inventory does not set them.
+    pub derived: BTreeSet<String>,
     /// All that is done, in order.
     pub actions: Vec<Action>,
     /// Changes that are no re-deploy; a plan with any is not carried out.
@@ -141,8 +148,10 @@ impl Plan {
             bootstrap: situation.bootstrap(),
             settings: situation.settings(),
             roles: situation.roles(),
+            hba: running::hba(situation),
             ..Self::default()
         };
+        plan.derived = values::derived(situation.cluster, &plan.settings);
         let mut parts = BTreeMap::new();
         for (name, wanted) in &situation.desired.nodes {
             let Some((host, node)) = situation.host(name) else { continue };
@@ -191,8 +200,7 @@ impl Plan {
             }
             plan.actions.append(&mut actions);
             // After its own restarts: they may bring it a larger quota.
-            let full = component.votes().filter(|_| situation.cluster_state.voters.full).map(|votes| votes.full);
-            plan.actions.extend(full.map(|why| Action::new(None, name, Verb::Compact, Impact::None).because(why)));
+            plan.actions.extend(voters::compaction(situation, component, starts));
             if name == ComponentName::Patroni {
                 plan.patroni(situation, &parts, std::mem::take(&mut of_members));
             }
@@ -235,41 +243,12 @@ impl Plan {
             action.why = self.roles.iter().cloned().map(Reason::from).collect();
             self.actions.push(action);
         }
+        self.actions.extend(situation.unmanaged());
         self.actions.extend(running::resets(&self.running));
         self.actions.extend(of_members);
-        if !self.settings.changes.is_empty() {
-            let rules: Vec<&'static Rule> =
-                self.settings.changes.iter().filter_map(|one| situation.rule(one)).collect();
-            // Sessions that a new limit ends are cut as if their server had restarted.
-            let ends = rules.iter().any(|rule| rule.clients == ClientEffect::SessionsEnd);
-            let copies_slot = self.settings.adds_logical_slot();
-            let impact = if ends || copies_slot { Impact::RestartReplica } else { Impact::None };
-            let mut action = Action::new(None, ComponentName::Patroni, Verb::Patch, impact);
-            // What clients notice of any of them counts, not that they notice nothing of the others.
-            let mut effects: Vec<&str> = rules.iter().map(|rule| rule.effect).filter(|one| *one != NOTHING).collect();
-            effects.dedup();
-            action.effect = if effects.is_empty() { NOTHING.to_owned() } else { effects.join("; ") };
-            if rules.iter().any(|rule| rule.cost > rules::Cost::Patch) {
-                let noticed = if ends {
-                    "sessions and statements that a new limit does not allow end"
-                } else {
-                    "no client notices; PostgreSQL takes some of it over at its restart below"
-                };
-                noticed.clone_into(&mut action.effect);
-            }
-            if copies_slot {
-                let restart = "Patroni restarts the replicas to copy the new logical slot, so their sessions end and commits may wait for a few seconds";
-                action.effect = if ends { format!("{}; {restart}", action.effect) } else { restart.to_owned() };
-            }
-            for rule in rules {
-                if !action.rules.contains(&rule.id) {
-                    action.rules.push(rule.id);
-                }
-            }
-            action.why = self.settings.changes.iter().map(|one| one.path.clone().into()).collect();
-            self.actions.push(action);
-        }
-        self.actions.extend(database::restarts(situation, &self.settings, parts));
+        let restarts = database::restarts(situation, &self.settings, parts, &self.running);
+        self.actions.extend(patch::action(situation, &self.settings, !restarts.is_empty()));
+        self.actions.extend(restarts);
     }
 }
 
@@ -355,12 +334,12 @@ impl<'a> Situation<'a> {
             .collect()
     }
 
-    /// The row of the table for a setting that changes.
-    fn rule(self, change: &SettingChange) -> Option<&'static Rule> {
-        let parameter = change.path.strip_prefix("postgresql.parameters.");
-        // Any node's PostgreSQL knows; where none answers, only a start of the server is sure to take it over.
-        let told = self.cluster_state.databases.values().next();
-        let postmaster = parameter.is_some_and(|name| told.is_none_or(|database| database.needs_start(name)));
-        rules::of_setting(&change.path, postmaster)
+    /// Returns the action for roles and databases that the last generation managed and the inventory no longer lists.
+    fn unmanaged(self) -> Option<Action> {
+        let last = applied(self.hosts).filter(|_| !self.desired.roles.is_empty() && self.bootstrap().is_none())?;
+        let removed = last.roles.keys().filter(|name| !self.desired.roles.contains_key(*name));
+        let mut action = Action::new(None, ComponentName::Postgresql, Verb::Unmanage, Impact::None);
+        action.why = removed.map(|name| format!("{name} is no longer managed and is not dropped").into()).collect();
+        (!action.why.is_empty()).then_some(action)
     }
 }

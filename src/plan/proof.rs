@@ -1,7 +1,7 @@
 //! What a look at the hosts adds to the proof of a cluster: whether they are as the inventory says, and whether their disks last.
 
-use super::{Hosts, Plan, host};
-use crate::cluster::NodeName;
+use super::{Hosts, Plan, Verb, host};
+use crate::cluster::{NodeName, shell_path};
 use crate::component::parts;
 use crate::health::Finding;
 
@@ -22,15 +22,17 @@ fn additions(hosts: &Hosts) -> Option<Finding> {
     let (node, unit, path) = changed.first()?;
     let texts: Vec<String> =
         changed.iter().map(|(name, unit, path)| format!("{unit} on {name} is changed by {path}")).collect();
+    let (file, disabled) = (shell_path(path), shell_path(format!("{path}.disabled")));
     // The unit's own file, newer than its process, makes the next run restart it in the right order.
     Some(Finding::degraded("host.units", node, texts.join("; ")).remedy(format!(
-        "if all nodes need this change, put it into a template (`quorate render --help`); if not, on that node: `rm {path} && touch /etc/systemd/system/{unit}`, then `quorate apply` restarts it in the right order"
+        "if all nodes need this change, put it into a template (`quorate render --help`); if not, on that node: `mv {file} {disabled} && touch /etc/systemd/system/{unit}`, then `quorate apply` restarts it in the right order"
     )))
 }
 
 fn configuration(plan: &Plan, hosts: &Hosts) -> Finding {
     const ID: &str = "host.configuration";
-    if plan.is_empty() && plan.refused.is_empty() {
+    // A role or database that is no longer managed is no difference on any host.
+    if plan.actions.iter().all(|action| action.verb == Verb::Unmanage) && plan.refused.is_empty() {
         return Finding::ok(
             ID,
             "cluster",

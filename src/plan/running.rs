@@ -4,11 +4,12 @@
 use std::collections::BTreeMap;
 
 use super::missing::Parts;
-use super::{Action, Impact, Situation, Verb};
+use super::{Action, HBA_KEY, Impact, Situation, Verb};
+use crate::cluster::hba::normalized;
 use crate::cluster::{ComponentName, NodeName};
-use crate::component::patroni;
 use crate::component::postgresql::{Deviation, deviations, login_rules};
 use crate::component::rules::Cost;
+use crate::component::{changes, patroni};
 
 /// By node, all of it.
 pub(super) type Running = BTreeMap<NodeName, Vec<Deviation>>;
@@ -40,11 +41,36 @@ pub(super) fn of(situation: Situation<'_>, parts: &mut BTreeMap<NodeName, Parts>
         for one in found.iter().filter(|one| !one.by_system && !said.contains(&one.name)) {
             need.takes(Cost::Reload, None, format!("PostgreSQL has {} = {}", one.name, one.running));
         }
+        // Patroni updates its `pending_restart` flag only when it reloads.
+        if waits && found.iter().any(|one| one.by_system && database.needs_start(&one.name)) {
+            need.takes(Cost::Reload, None, "Patroni reports a pending restart");
+        }
         if !found.is_empty() {
             all.insert(name.clone(), found);
         }
     }
     all
+}
+
+/// Returns the current and the new rules of `pg_hba.conf` for each node on which they differ. If PostgreSQL does not answer, the current
+/// rules are those in Patroni's file.
+pub(super) fn hba(situation: Situation<'_>) -> BTreeMap<NodeName, [Vec<String>; 2]> {
+    let wanted = &situation.desired.hba;
+    let in_file = |name: &NodeName| {
+        let live = situation.hosts.get(name)?.live.get(patroni::CONFIGURATION)?;
+        let file = situation.desired.nodes.get(name)?.files.iter().find(|file| file.path == patroni::CONFIGURATION)?;
+        let [from, _] = changes(&file.path, live, file.content.expose()).remove(HBA_KEY)?;
+        serde_json::from_str::<Vec<String>>(from.first()?).ok()
+    };
+    let change = |name: &NodeName| {
+        let running = situation.cluster_state.databases.get(name).map(|database| database.hba.clone());
+        let current =
+            running.filter(|rules| !rules.is_empty()).or_else(|| in_file(name)).filter(|rules| rules != wanted)?;
+        let [from, to]: [Vec<String>; 2] =
+            [&current, wanted].map(|rules| rules.iter().map(|rule| normalized(rule)).collect());
+        (from != to).then(|| (name.clone(), [from, to]))
+    };
+    situation.desired.nodes.keys().filter_map(change).collect()
 }
 
 /// The actions that take back what `ALTER SYSTEM` has set.

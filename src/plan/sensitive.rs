@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::{Hosts, Plan, applied};
+use crate::cluster::hba::access_losses;
 use crate::component::{self, Sensitive, changes, postgresql};
 
 /// Returns such changes of a running cluster, each once however many nodes it is on.
@@ -15,13 +16,17 @@ pub fn sensitive(plan: &Plan, hosts: &Hosts) -> BTreeSet<Sensitive> {
         for file in &node.files {
             let Some(live) = hosts.get(name).and_then(|host| host.live.get(&file.path)) else { continue };
             for (key, [from, to]) in changes(&file.path, live, file.content.expose()) {
-                judge(&key, &from.concat(), &to.concat());
+                judge(&key, &from.join("\n"), &to.join("\n"));
             }
         }
     }
     for change in &plan.settings.changes {
         judge(&change.path, &change.from.to_string(), &change.to.to_string());
     }
+    let rules: BTreeSet<&[Vec<String>; 2]> = plan.hba.values().collect();
+    found.extend(rules.into_iter().flat_map(|[from, to]| access_losses(from, to)).map(Sensitive::Access));
+    let emptied = plan.actions.iter().filter_map(|action| action.unlogged.as_ref());
+    found.extend(emptied.map(|tables| Sensitive::UnloggedTables(tables.count)));
     // Of a role only a mark is kept: which part of it changes, nobody knows.
     let applied = |name: &&String| applied(hosts).is_some_and(|last| last.roles.contains_key(*name));
     let roles = plan.roles.iter().filter(applied).filter_map(|name| name.strip_prefix("role "));

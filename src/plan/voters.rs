@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Hosts, Situation};
+use super::{Action, Hosts, Impact, Situation, Verb};
 use crate::cluster::{Cluster, ComponentName, NodeName};
 use crate::component::Component;
 
@@ -16,6 +16,22 @@ pub(super) fn gone(situation: Situation<'_>, component: &dyn Component) -> BTree
     let why = |name: &NodeName| if removed.contains(name) { "a new voter" } else { "this voter has lost its data" };
     let lost = lost(situation.cluster, situation.hosts, component.name()).into_iter();
     taken_out.chain(lost.map(|name| (name.clone(), why(&name)))).collect()
+}
+
+/// Returns the action that compacts a full database. Without a quorum no member reports that alarm, so a plan that `starts` members
+/// includes the action with a condition.
+pub(super) fn compaction(situation: Situation<'_>, component: &dyn Component, starts: bool) -> Option<Action> {
+    let (votes, voters) = (component.votes()?, &situation.cluster_state.voters);
+    let has_data = || situation.hosts.values().any(|host| host.has_data(component.name()) == Some(true));
+    let condition = if voters.full {
+        votes.full
+    } else if starts && voters.serving.is_empty() && has_data() {
+        "only if etcd reports that its database is full once it has a quorum"
+    } else {
+        return None;
+    };
+    let action = Action::new(None, component.name(), Verb::Compact, Impact::None);
+    Some(action.because(condition).because("discards old revisions and defragments each member"))
 }
 
 /// Those whose folder is empty although the cluster exists. A host that was installed anew has lost our mark too, so the mark is asked of a

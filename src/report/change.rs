@@ -2,15 +2,39 @@
 
 use std::collections::BTreeMap;
 
+use serde_json::Value;
+
+use crate::plan::{ItemChange, item_changes, key_value};
+
 /// How many characters of a value are shown.
 const VALUE: usize = 60;
 
 /// The keys of a text that change, each with what it was and what it becomes.
 pub type KeyChanges = BTreeMap<String, [Vec<String>; 2]>;
 
-/// Returns a text for each key of a file that changes: `defaults timeout client 30m → 22m`.
-pub(super) fn keys(changes: &KeyChanges) -> impl Iterator<Item = String> {
-    changes.iter().map(|(key, [from, to])| format!("{key} {}", arrow(&without(key, from), &without(key, to))))
+/// Returns the lines for one key of a file: `defaults timeout client 30m → 22m`, or one line for each changed item of a list.
+pub(super) fn key(key: &str, [from, to]: &[Vec<String>; 2]) -> Vec<String> {
+    items(key, &key_value(key, from), &key_value(key, to))
+        .unwrap_or_else(|| vec![format!("{key} {}", arrow(&without(key, from), &without(key, to)))])
+}
+
+/// Returns `KEY: + ITEM` or `KEY: - ITEM` for each changed item, or `None` if the values are not lists.
+pub(super) fn items(key: &str, from: &Value, to: &Value) -> Option<Vec<String>> {
+    let line = |change: &ItemChange| format!("{key}: {} {}", sign(change), item(change));
+    Some(item_changes(key, from, to)?.iter().map(line).collect())
+}
+
+pub(super) const fn sign(change: &ItemChange) -> char {
+    if change.added { '+' } else { '-' }
+}
+
+pub(super) fn item(change: &ItemChange) -> String {
+    format!("{}{}", change.item, if change.moved { " (moved)" } else { "" })
+}
+
+/// Returns whether a key controls who may connect. Its changes are never abbreviated.
+pub(super) fn controls_access(key: &str) -> bool {
+    ["hba", "allow_from", "allowed_client"].iter().any(|end| key.ends_with(end))
 }
 
 /// Values that are longer than this are shown without most of the words that they share.
@@ -64,13 +88,13 @@ fn without(key: &str, values: &[String]) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
+    use super::key as key_lines;
 
     #[test]
     fn a_change_shows_its_key_once_and_both_values_short() {
         let shown = |key: &str, from: &[&str], to: &[&str]| {
             let owned = |values: &[&str]| values.iter().map(|value| (*value).to_owned()).collect();
-            keys(&BTreeMap::from([(key.to_owned(), [owned(from), owned(to)])])).next().unwrap()
+            key_lines(key, &[owned(from), owned(to)]).join("\n")
         };
         assert_eq!(
             shown("defaults timeout client", &["timeout client 30m"], &["timeout client 22m"]),

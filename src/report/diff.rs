@@ -2,10 +2,12 @@
 
 use std::fmt::Write as _;
 
+use serde_json::Value;
 use similar::TextDiff;
 
+use super::change::{item, sign};
 use super::{Style, plain};
-use crate::plan::{Cause, Difference, FileDifference, SettingDifference};
+use crate::plan::{Cause, Difference, FileDifference, HBA_FILE, SettingDifference, item_changes};
 
 /// What the settings in the DCS are called among the files.
 pub const SETTINGS: &str = "settings in the DCS (patronictl show-config)";
@@ -29,7 +31,7 @@ pub fn diff(difference: &Difference, style: Style) -> String {
     if !difference.settings.is_empty() {
         let _ = writeln!(text, "{}", style.strong(SETTINGS));
         for setting in &difference.settings {
-            for line in setting_lines(setting) {
+            for line in setting_lines(setting, difference.derived.contains(&setting.path)) {
                 let _ = writeln!(text, "{}", painted(&line, style));
             }
         }
@@ -40,9 +42,11 @@ pub fn diff(difference: &Difference, style: Style) -> String {
         let _ = writeln!(text, "{}", style.strong(format!("{RUNNING} on {}", first.node)));
         for one in node {
             let by = if one.by_system { "    (by ALTER SYSTEM)" } else { "    (changed by hand)" };
-            for line in
-                [format!("-{} = {}{by}", one.name, plain(&one.from)), format!("+{} = {}", one.name, plain(&one.to))]
-            {
+            let rules = difference.hba.get(&one.node).filter(|_| one.name == HBA_FILE);
+            let rules = rules.and_then(|[from, to]| list_lines(HBA_FILE, &from.clone().into(), &to.clone().into(), by));
+            let values =
+                [format!("-{} = {}{by}", one.name, plain(&one.from)), format!("+{} = {}", one.name, plain(&one.to))];
+            for line in rules.unwrap_or_else(|| values.into()) {
                 let _ = writeln!(text, "{}", painted(&line, style));
             }
         }
@@ -56,7 +60,7 @@ pub fn diff(difference: &Difference, style: Style) -> String {
         }
         text.push('\n');
     }
-    let _ = writeln!(text, "{}", style.strong(sum(difference)));
+    let _ = writeln!(text, "{}", style.strong(style.lines(0, &sum(difference)).join("\n")));
     text
 }
 
@@ -95,7 +99,7 @@ pub fn stat(difference: &Difference, style: Style) -> String {
         let line = format!("{path:<paths$}  {nodes:<names$}  {added} {removed}  {remark}");
         let _ = writeln!(text, "{}", line.trim_end());
     }
-    let _ = writeln!(text, "{}", style.strong(sum(difference)));
+    let _ = writeln!(text, "{}", style.strong(style.lines(0, &sum(difference)).join("\n")));
     text
 }
 
@@ -162,8 +166,24 @@ fn remarks(file: &FileDifference) -> Vec<String> {
     remarks
 }
 
-fn setting_lines(setting: &SettingDifference) -> Vec<String> {
-    let remark = if setting.cause == Cause::Hand { "    (changed by hand)" } else { "" };
+/// Returns one line for each changed item, or `None` if the values are not lists.
+fn list_lines(key: &str, from: &Value, to: &Value, remark: &str) -> Option<Vec<String>> {
+    let changes = item_changes(key, from, to)?;
+    Some(changes.iter().map(|change| format!("{}{key}: {}{remark}", sign(change), plain(&item(change)))).collect())
+}
+
+fn setting_lines(setting: &SettingDifference, derived: bool) -> Vec<String> {
+    let remark = match setting.cause {
+        Cause::Hand => "    (changed by hand)",
+        _ if derived => "    (derived)",
+        _ => "",
+    };
+    let json =
+        |text: &Option<String>| text.as_deref().map_or(Some(Value::Null), |text| serde_json::from_str(text).ok());
+    let lists = json(&setting.from).zip(json(&setting.to));
+    if let Some(lines) = lists.and_then(|(from, to)| list_lines(&setting.path, &from, &to, remark)) {
+        return lines;
+    }
     let line = |sign: char, value: &Option<String>, remark: &str| {
         value.as_ref().map(|value| format!("{sign}{}: {}{remark}", setting.path, plain(value)))
     };

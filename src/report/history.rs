@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
-use super::change::{KeyChanges, keys};
+use super::change::{KeyChanges, controls_access, key};
 use super::{Style, plain};
 use crate::host::{Ending, PastRun};
 
@@ -49,7 +49,7 @@ pub fn history(
         };
         let _ = writeln!(text, "{}", line(cells, &widths, painted));
         let changed = run.generation.filter(|_| run.result == Ending::Ok).and_then(|number| changed.get(&number));
-        for more in details(run).into_iter().chain(changed.into_iter().flat_map(keys).take(CHANGES)) {
+        for more in details(run).into_iter().chain(changed.into_iter().flat_map(|changed| changes(changed, style))) {
             for line in style.lines(widths.first().copied().unwrap_or(0) + 2, &plain(&more)) {
                 let _ = writeln!(text, "{}", style.faint(line));
             }
@@ -59,6 +59,17 @@ pub fn history(
         let _ = writeln!(text, "{}", style.strong(line));
     }
     text
+}
+
+/// Returns the lines for the changes of an inventory. Access rules are always listed in full.
+fn changes(changed: &KeyChanges, style: Style) -> Vec<String> {
+    let lines = |access: bool| {
+        let keys = changed.iter().filter(move |(name, _)| controls_access(name) == access);
+        keys.flat_map(|(name, values)| key(name, values))
+    };
+    let others: Vec<String> = lines(false).collect();
+    let more = (others.len() > CHANGES).then(|| style.said(&format!("and {} more", others.len() - CHANGES)));
+    lines(true).chain(others.into_iter().take(CHANGES)).chain(more).collect()
 }
 
 fn row(run: &PastRun, current: Option<u32>, kept: &[u32]) -> [String; 7] {
@@ -138,7 +149,10 @@ fn last(current: Option<u32>, kept: &[u32]) -> String {
     let earlier: Vec<String> = kept.iter().filter(|number| **number != current).map(u32::to_string).collect();
     match earlier.as_slice() {
         [] => format!("generation {current} is current; none is kept that one could go back to"),
-        some => format!("generation {current} is current; `quorate rollback N` goes back to {}", some.join(", ")),
+        [.., newest] => format!(
+            "generation {current} is current; earlier generations: {}; to return to one, run for example `quorate rollback {newest}`",
+            earlier.join(", ")
+        ),
     }
 }
 
@@ -193,7 +207,7 @@ mod tests {
              8a   2026-11-22 14:02  aki@ws1  apply    1→2 (current)  ok                1m12s\n\
              \x20    the role `app` changes: if its password does, new logins need the new one\n\
              79   2026-11-22 14:02  aki@ws1  apply    1 (kept)       ok                1m12s\n\
-             generation 2 is current; `quorate rollback N` goes back to 1\n"
+             generation 2 is current; earlier generations: 1; to return to one, run for example `quorate rollback 1`\n"
         );
         assert!(
             history(&runs, Some(2), &[1, 2], &BTreeMap::new(), Style { color: true, ..Style::default() })

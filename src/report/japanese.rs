@@ -13,6 +13,7 @@ pub(super) const fn verb(verb: Verb) -> &'static str {
         Verb::Join => "クラスタのメンバーとして追加します",
         Verb::Bootstrap => "データベースを作成します",
         Verb::Sql => "ロールとデータベースを作成、変更します",
+        Verb::Unmanage => "ロールとデータベースを管理対象から外します。削除はしません",
         Verb::EnableAuth => "ユーザーを作成し、ログインを必須にします",
         Verb::DisableAuth => "ログインを不要にします（証明書は引き続き必要です）",
         Verb::Compact => "そのデータベースを小さくし、アラームを解除します",

@@ -3,10 +3,12 @@
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
-use super::change::{arrow, keys};
+use super::change::{arrow, controls_access, items, key};
 use super::{Style, japanese, plain};
 use crate::observe::{Observation, RunContext};
-use crate::plan::{Action, Detour, Difference, FileDifference, HostView, Impact, Reason, Summary, Verb, sensitive};
+use crate::plan::{
+    Action, Detour, Difference, FileDifference, HBA_FILE, HBA_KEY, HostView, Impact, Reason, Summary, Verb, sensitive,
+};
 
 /// How many changes of an action are shown.
 const CHANGES: usize = 12;
@@ -76,8 +78,8 @@ pub fn plan(context: &RunContext<'_>, observation: &Observation, style: Style) -
         };
         let _ = writeln!(text, "  {:<whats$}  {:<places$}  {impact}", row.what, row.places.join(", "));
         // Every changed setting is shown, because a new release can change many defaults at once.
-        let limit = if row.verb == Verb::Patch { usize::MAX } else { CHANGES };
-        for change in row.changes.iter().take(limit) {
+        let limit = if matches!(row.verb, Verb::Patch | Verb::Unmanage) { usize::MAX } else { CHANGES };
+        for change in row.access.iter().chain(row.changes.iter().take(limit)) {
             paragraph(&mut text, INDENT, change, style, |line| line);
         }
         if let Some(more) = row.changes.len().checked_sub(limit).filter(|more| *more > 0) {
@@ -140,6 +142,8 @@ struct Row<'a> {
     impact: Impact,
     effect: &'a str,
     noticed: bool,
+    /// Changes of who may connect. These are never abbreviated.
+    access: Vec<String>,
     changes: Vec<String>,
 }
 
@@ -153,36 +157,50 @@ impl<'a> Row<'a> {
             impact: action.impact,
             effect: &action.effect,
             noticed: action.is_noticed(),
+            access: access(action, difference),
             changes: changes(action, difference, style),
         }
     }
 
     fn is_like(&self, other: &Self) -> bool {
         (self.what, self.impact, self.effect) == (other.what, other.impact, other.effect)
-            && self.changes == other.changes
+            && (&self.access, &self.changes) == (&other.access, &other.changes)
     }
+}
+
+/// Returns the rules of `pg_hba.conf` and the entries of HAProxy's allowlist that an action adds or removes.
+fn access(action: &Action, difference: &Difference) -> Vec<String> {
+    let rules = difference.hba_of(action);
+    let mut lines: Vec<String> = rules.iter().filter_map(|one| items(HBA_FILE, &one.from, &one.to)).flatten().collect();
+    for file in difference.files_of(action) {
+        let keys = file.keys.iter().filter(|(name, _)| controls_access(name) && (rules.is_empty() || *name != HBA_KEY));
+        let changes = keys.flat_map(|(name, values)| key(name, values));
+        lines.extend(changes.map(|change| format!("{}: {change}", name(file))));
+    }
+    lines
+}
+
+/// Returns the lines for the settings in the DCS.
+fn settings(action: &Action, difference: &Difference, style: Style) -> Vec<String> {
+    let mut lines = Vec::new();
+    for (setting, value) in difference.settings.iter().zip(difference.values(action)) {
+        let name = setting.path.strip_prefix("postgresql.parameters.").unwrap_or(&setting.path);
+        let change = arrow(setting.from.as_deref().unwrap_or_default(), setting.to.as_deref().unwrap_or_default());
+        let line = || vec![format!("{name} {change}{}", derived(value.derived, style))];
+        lines.extend(items(name, &value.from, &value.to).unwrap_or_else(line));
+        if setting.path == HBA_KEY {
+            lines.push(style.said("these rules in the DCS have no effect, because patroni.yml overrides them"));
+        }
+    }
+    lines
 }
 
 /// What an action is about, a line each: what is wrong with a service, and what changes in files and settings.
 fn changes(action: &Action, difference: &Difference, style: Style) -> Vec<String> {
     if action.verb == Verb::Patch {
-        let parameter = |path: &str| path.strip_prefix("postgresql.parameters.").unwrap_or(path).to_owned();
-        let change = |from: &Option<String>, to: &Option<String>| {
-            arrow(from.as_deref().unwrap_or_default(), to.as_deref().unwrap_or_default())
-        };
-        return difference
-            .settings
-            .iter()
-            .map(|one| format!("{} {}", parameter(&one.path), change(&one.from, &one.to)))
-            .collect();
+        return settings(action, difference, style);
     }
-    let concerned = |file: &&FileDifference| {
-        action
-            .parts
-            .iter()
-            .any(|(node, part)| file.nodes.contains(node) && part.files.iter().any(|live| live.path == file.path))
-    };
-    let files: Vec<&FileDifference> = difference.files.iter().filter(concerned).collect();
+    let files: Vec<&FileDifference> = difference.files_of(action).collect();
     let shown: BTreeSet<&str> =
         files.iter().filter(|file| file.created || !file.keys.is_empty()).map(|file| name(file)).collect();
     let others = action.why.iter().filter(|why| why.file.as_deref().is_none_or(|file| !shown.contains(file)));
@@ -190,7 +208,8 @@ fn changes(action: &Action, difference: &Difference, style: Style) -> Vec<String
     let others: Vec<String> =
         others.map(|why| Reason { text: style.said(&why.text), ..why.clone() }.to_string()).collect();
     if !others.is_empty() {
-        lines.push(others.join(if style.japanese { "、" } else { ", " }));
+        let joint = if style.japanese { "、" } else { ", " };
+        lines.extend(if action.verb == Verb::Unmanage { others } else { vec![others.join(joint)] });
     }
     let new: BTreeSet<&str> = files.iter().filter(|file| file.created).map(|file| name(file)).collect();
     if !new.is_empty() {
@@ -198,9 +217,20 @@ fn changes(action: &Action, difference: &Difference, style: Style) -> Vec<String
         lines.push(format!("{word}: {}", new.into_iter().collect::<Vec<_>>().join(", ")));
     }
     for file in files.into_iter().filter(|file| !file.created) {
-        lines.extend(keys(&file.keys).map(|change| format!("{}: {change}", name(file))));
+        for (changed, values) in file.keys.iter().filter(|(changed, _)| !controls_access(changed)) {
+            let mark = derived(difference.is_derived(changed, values), style);
+            lines.extend(key(changed, values).into_iter().map(|change| format!("{}: {change}{mark}", name(file))));
+        }
     }
     lines
+}
+
+fn derived(is_derived: bool, style: Style) -> &'static str {
+    match (is_derived, style.japanese) {
+        (false, _) => "",
+        (true, false) => " (derived)",
+        (true, true) => "（自動算出）",
+    }
 }
 
 fn name(file: &FileDifference) -> &str {

@@ -1,5 +1,6 @@
 //! HAProxy: the routes to the leader and to the replicas, its unit, its program.
 
+mod allowlist;
 mod health;
 mod releases;
 mod routes;
@@ -21,8 +22,8 @@ use crate::component::releases::Fault;
 use crate::component::rules::Rule;
 use crate::component::templates::{Template, Templates, embedded};
 use crate::component::{
-    Aside, Build, Candidate, Component, Duty, FindingKind, Gate, KernelFault, LeaderUpdates, Moment, Source, patroni,
-    postgresql,
+    Aside, Build, Candidate, Component, Duty, FindingKind, Gate, KernelFault, LeaderUpdates, Moment, Sensitive, Source,
+    patroni, postgresql,
 };
 use crate::health::{Asked, ClusterState, Doing, Evidence, Finding, Probe, Routes, Scope};
 
@@ -64,6 +65,15 @@ impl Component for Haproxy {
 
     fn rules(&self) -> &'static [Rule] {
         rules::RULES
+    }
+
+    fn sensitive(&self, key: &str, from: &str, to: &str) -> Vec<Sensitive> {
+        allowlist::sensitive(key, from, to)
+    }
+
+    fn derived_keys(&self, cluster: &Cluster) -> Vec<&'static str> {
+        let total = cluster.haproxy.max_connections.is_none().then_some("global maxconn");
+        ["listen primary maxconn", "listen replicas maxconn"].into_iter().chain(total).collect()
     }
 
     fn faults(&self) -> &'static [Fault] {
@@ -169,6 +179,8 @@ struct Configuration<'a> {
     cluster: &'a str,
     node: &'a NodeName,
     address: Ipv4Addr,
+    vip: Ipv4Addr,
+    allow_from: &'a [String],
     connections: Connections,
     timeout_connect: u32,
     timeout_queue: u32,
@@ -272,6 +284,8 @@ fn desired(node: &NodeInputs, templates: &Templates) -> Result<DesiredNode, Rend
         cluster: cluster.name.as_str(),
         node: &node.node.name,
         address: node.node.address,
+        vip: cluster.vip.address,
+        allow_from: &haproxy.allow_from,
         connections,
         timeout_connect: haproxy.timeout_connect,
         timeout_queue: haproxy.timeout_queue,
@@ -324,7 +338,7 @@ fn desired(node: &NodeInputs, templates: &Templates) -> Result<DesiredNode, Rend
             ..parts::file(
                 ComponentName::Haproxy,
                 CONFIGURATION,
-                templates.render("haproxy/haproxy.cfg", &configuration)?,
+                allowlist::enforced(templates.render("haproxy/haproxy.cfg", &configuration)?, &haproxy.allow_from)?,
                 Some(parts::check(&[&node.judge(Daemon::Haproxy), "-c", "-f", "{}"])),
                 Activation::Reload,
             )

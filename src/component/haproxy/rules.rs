@@ -1,6 +1,6 @@
 //! What a change of HAProxy costs: a reload keeps sessions, a restart ends those through its node.
 
-use super::{AUTHORITY, CONFIGURATION};
+use super::{AUTHORITY, CONFIGURATION, allowlist};
 use crate::cluster::ComponentName;
 use crate::component::rules::Cost::{Reload, ReloadTogether, Restart, Write};
 use crate::component::rules::Place::{File, Program};
@@ -21,6 +21,14 @@ pub(super) const RULES: &[Rule] = &[
         "clients must come by the new port",
     )
     .clients(ClientEffect::MustChange),
+    rule(
+        "haproxy.allow_from",
+        HAPROXY,
+        File(CONFIGURATION),
+        &allowlist::KEYS,
+        Reload,
+        "the new `haproxy.allow_from` applies to new connections only; open sessions continue, even from an address that is no longer allowed",
+    ),
     rule(
         "haproxy.configuration",
         HAPROXY,

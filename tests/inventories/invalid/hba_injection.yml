@@ -7,4 +7,4 @@ vip: 192.168.13.48
 postgresql:
   hba:
     - "host app app 10.0.0.0/8 scram-sha-256\nhost all all 0.0.0.0/0 trust"
-    - 'host app "a b" 10.0.0.0/8 scram-sha-256'
+    - 'host app "a b 10.0.0.0/8 scram-sha-256'

@@ -8,7 +8,7 @@ postgresql:
   hba:
     - host all all scram-sha-256
     - hots all all 10.0.0.0/8 scram-sha-256
-    - host all all 10.0.0.0 255.0.0.0 scram-sha-256
+    - host all all 10.0.0.0 255.0.255.0 scram-sha-256
     - host all all 10.1.0.0/8 scram-sha-256
     - host all all 10.0.0.0/8 scram
     - host all all 10.0.0.0/8 peer

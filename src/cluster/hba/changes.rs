@@ -1,0 +1,98 @@
+//! Compares two versions of `pg_hba.conf` by their effect on clients.
+
+use std::collections::BTreeSet;
+use std::fmt;
+
+use super::matching::{Client, Source, Table, node_clients, sample_logins};
+use super::{HbaRule, Name, OWN_ROLES};
+use crate::cluster::REPLICATION_ROLE;
+
+/// A way in which a change of the rules affects clients that can connect now.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub enum AccessLoss {
+    /// This `reject` rule starts to match them.
+    RejectedBy(String),
+    /// This rule is removed, and no other rule accepts its clients.
+    Removed(String),
+    /// The same, but its clients can still connect through HAProxy, or never could.
+    RemovedDirect(String),
+    /// They must use TLS.
+    NeedsTls,
+    /// They must use another authentication method: the old one and the new one.
+    Method(String, String),
+}
+
+impl fmt::Display for AccessLoss {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::RejectedBy(rule) => write!(formatter, "`{rule}` will reject clients that can connect now"),
+            Self::Removed(rule) => write!(formatter, "clients that `{rule}` accepts now will be rejected"),
+            Self::RemovedDirect(rule) => write!(
+                formatter,
+                "direct connections that `{rule}` accepts now will be rejected (this does not affect clients of the VIP)"
+            ),
+            Self::NeedsTls => formatter.write_str("clients that connect without TLS will be rejected"),
+            Self::Method(from, to) => write!(formatter, "clients that authenticate with `{from}` will need `{to}`"),
+        }
+    }
+}
+
+/// Returns how clients are affected when the lines `from` are replaced by the lines `to`. The cluster's own connections are ignored.
+/// Rules are quoted without their options, which may contain a password.
+pub fn access_losses(from: &[String], to: &[String]) -> BTreeSet<AccessLoss> {
+    let [old, new] = [from, to].map(|lines| Table::new(lines.iter().flat_map(|line| HbaRule::parse(line)).collect()));
+    let kept: BTreeSet<String> = new.rules.iter().map(ToString::to_string).collect();
+    let is_kept: Vec<bool> = old.rules.iter().map(|rule| kept.contains(&rule.to_string())).collect();
+    let (old_nodes, new_nodes) = (nodes(&old), nodes(&new));
+    let staying: Vec<u32> = old_nodes.iter().copied().filter(|node| new_nodes.contains(node)).collect();
+    let is_node = |client: &&Client| matches!(client, Client::Address(address) if old_nodes.contains(address));
+    let mut logins = sample_logins(old.rules.iter().chain(&new.rules));
+    logins.retain(|(_, role)| !matches!(role, Name::Exact(name) if OWN_ROLES.contains(&name.as_str())));
+    let mut losses = BTreeSet::new();
+    for login in &logins {
+        let (before, after) = (old.candidates(login), new.candidates(login));
+        let others = before.clients(logins.len()).chain(after.clients(logins.len())).filter(|client| !is_node(client));
+        let clients: BTreeSet<Client> = others.cloned().chain(node_clients(&staying)).chain([Client::Socket]).collect();
+        for (client, tls) in clients.iter().flat_map(|client| [(client, false), (client, true)]) {
+            let Some(index) = before.first_match(client, tls).filter(|index| !old.rules[*index].rejects()) else {
+                continue;
+            };
+            let rule = |tls| after.first_match(client, tls).map(|index| &new.rules[index]);
+            let (was, is) = (&old.rules[index], rule(tls));
+            losses.extend(match is {
+                Some(is) if !is.rejects() => {
+                    (method(was) != method(is)).then(|| AccessLoss::Method(method(was), method(is)))
+                }
+                Some(is) if is_kept[index] => Some(AccessLoss::RejectedBy(shown(is))),
+                _ if !tls && rule(true).is_some_and(|rule| !rule.rejects()) => Some(AccessLoss::NeedsTls),
+                _ if matches!(client, Client::Node { .. } | Client::Socket) => Some(AccessLoss::Removed(shown(was))),
+                _ => Some(AccessLoss::RemovedDirect(shown(was))),
+            });
+        }
+    }
+    let is_redundant = |loss: &AccessLoss| match loss {
+        AccessLoss::RemovedDirect(rule) => losses.contains(&AccessLoss::Removed(rule.clone())),
+        _ => false,
+    };
+    losses.iter().filter(|loss| !is_redundant(loss)).cloned().collect()
+}
+
+/// Returns the addresses of the nodes. Each node has a rule for the replication role.
+fn nodes(table: &Table) -> Vec<u32> {
+    let rules = table.rules.iter().zip(&table.sources).filter(|(rule, _)| rule.user == REPLICATION_ROLE);
+    let address = |(_, source): (_, &Source)| match source {
+        Source::Network(network) => Some(network.start().into()),
+        _ => None,
+    };
+    rules.filter_map(address).collect()
+}
+
+/// Returns the method of a rule, with the option that makes clients present a certificate.
+fn method(rule: &HbaRule) -> String {
+    let certificate = rule.method.split(' ').skip(1).find(|option| option.starts_with("clientcert="));
+    certificate.map_or_else(|| rule.method_name().to_owned(), |option| format!("{} {option}", rule.method_name()))
+}
+
+fn shown(rule: &HbaRule) -> String {
+    HbaRule { method: rule.method_name().to_owned(), ..rule.clone() }.to_string()
+}

@@ -1,0 +1,155 @@
+//! Rules of `pg_hba.conf`: their syntax, the cluster's complete list, and what a list means for a connection.
+
+mod changes;
+mod matching;
+mod review;
+mod tokens;
+
+use std::fmt;
+use std::net::IpAddr;
+
+pub use changes::{AccessLoss, access_losses};
+pub use matching::{Name, Network};
+pub use review::{Fault, Problem, review};
+pub use tokens::{Field, Token, fields, normalized};
+
+use super::{Cluster, PROBE_ROLE, REPLICATION_ROLE, REWIND_ROLE, SUPERUSER, Tls};
+
+/// The roles that the nodes use to connect to each other.
+const OWN_ROLES: [&str; 3] = [REPLICATION_ROLE, REWIND_ROLE, PROBE_ROLE];
+
+/// One rule of `pg_hba.conf`. Each field is kept as it is written, with its quotes.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct HbaRule {
+    /// `host`, `hostssl`, `hostnossl` or `local`.
+    pub kind: String,
+    /// The databases, or `all`.
+    pub database: String,
+    /// The roles, or `all`.
+    pub user: String,
+    /// A network (`192.168.13.0/24`, or an address and a netmask), a host name or a keyword. `local` rules have none.
+    pub address: Option<String>,
+    /// The authentication method, followed by its options.
+    pub method: String,
+}
+
+impl HbaRule {
+    /// Splits a line into the fields of a rule, and drops its comment. The values are not validated.
+    ///
+    /// # Errors
+    /// The reason why the line is not a rule.
+    pub fn parse(line: &str) -> Result<Self, String> {
+        let mut fields = fields(line)?.into_iter().map(|field| field.written).peekable();
+        let missing = |what: &str| format!("the {what} is missing");
+        let kind = fields.next().ok_or_else(|| missing("connection type"))?;
+        if !matches!(kind, "local" | "host" | "hostssl" | "hostnossl") {
+            return Err(format!("the connection type is `{kind}`, not host, hostssl, hostnossl or local"));
+        }
+        let database = fields.next().ok_or_else(|| missing("database"))?;
+        let user = fields.next().ok_or_else(|| missing("role"))?;
+        let mut address = None;
+        if kind != "local" {
+            let first = fields.next().ok_or_else(|| missing("address"))?;
+            let mask = fields.next_if(|next| next.parse::<IpAddr>().is_ok());
+            address = Some(mask.map_or_else(|| first.to_owned(), |mask| format!("{first} {mask}")));
+        }
+        let method = fields.collect::<Vec<_>>().join(" ");
+        if method.is_empty() {
+            let is_network = address.as_ref().is_none_or(|address| address.contains(['/', '.', ':']));
+            return Err(missing(if is_network { "method" } else { "address or the method" }));
+        }
+        Ok(Self { kind: kind.to_owned(), database: database.to_owned(), user: user.to_owned(), address, method })
+    }
+
+    /// Returns the authentication method without its options.
+    pub fn method_name(&self) -> &str {
+        self.method.split(' ').next().unwrap_or_default().trim_matches('"')
+    }
+
+    /// Returns whether the rule rejects the connections that it matches.
+    pub fn rejects(&self) -> bool {
+        self.method_name() == "reject"
+    }
+
+    /// Returns the options after the method. An unquoted comma separates two options.
+    pub fn options(&self) -> Vec<String> {
+        let options = fields(&self.method).unwrap_or_default().into_iter().skip(1);
+        options.flat_map(|field| field.tokens).map(|token| token.text).collect()
+    }
+
+    /// Returns the entries of the database field.
+    pub fn databases(&self) -> Vec<Name> {
+        tokens::of_field(&self.database).into_iter().map(Name::database).collect()
+    }
+
+    /// Returns the entries of the user field.
+    pub fn roles(&self) -> Vec<Name> {
+        tokens::of_field(&self.user).into_iter().map(Name::role).collect()
+    }
+
+    /// Returns the rule as a line of the file, with aligned columns.
+    pub fn line(&self) -> String {
+        let Self { kind, database, user, address, method } = self;
+        format!("{kind:<7} {database:<11} {user:<13} {:<18} {method}", address.as_deref().unwrap_or_default())
+    }
+}
+
+impl fmt::Display for HbaRule {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str(&normalized(&self.line()))
+    }
+}
+
+impl Cluster {
+    /// Returns all rules of `pg_hba.conf` in order. The rules for Patroni, replication and `verify` come first, so that the inventory
+    /// cannot lock the cluster out. The defaults come last, so that the inventory can override them.
+    pub fn hba_rules(&self) -> Vec<HbaRule> {
+        let mut rules = self.own_hba_rules();
+        rules.extend(self.postgresql.hba.iter().cloned());
+        // The superuser connects through the socket, unless a rule of the inventory opens the network to it.
+        rules.push(rule("host", "all", SUPERUSER, Some("0.0.0.0/0"), "reject"));
+        rules.push(rule("local", "all", "all", None, "scram-sha-256"));
+        // Clients of HAProxy have the address of a node.
+        rules.extend(self.node_networks().map(|node| rule("host", "all", "all", Some(&node), "scram-sha-256")));
+        // PostgreSQL does not encrypt yet while a cluster is being converted to TLS.
+        if self.tls == Tls::Require && !self.tls_turns {
+            for rule in rules.iter_mut().filter(|rule| rule.kind == "host" && !rule.rejects()) {
+                "hostssl".clone_into(&mut rule.kind);
+            }
+        }
+        rules
+    }
+
+    /// Returns the rules that come before those of the inventory.
+    fn own_hba_rules(&self) -> Vec<HbaRule> {
+        let mut rules = vec![
+            rule("local", "all", SUPERUSER, None, "peer"),
+            rule("local", "replication", REPLICATION_ROLE, None, "scram-sha-256"),
+        ];
+        // A client of HAProxy has the address of a node, but not the certificate of one.
+        let certified = self.own_roles_are_certified();
+        let (kind, method) =
+            if certified { ("hostssl", "scram-sha-256 clientcert=verify-ca") } else { ("host", "scram-sha-256") };
+        // Standbys connect to the database `postgres` to synchronize logical slots.
+        let replicated = if certified { "replication,postgres" } else { "replication" };
+        for node in self.node_networks() {
+            rules.push(rule(kind, replicated, REPLICATION_ROLE, Some(&node), method));
+            rules.push(rule(kind, "postgres", REWIND_ROLE, Some(&node), method));
+            rules.push(rule(kind, "postgres", PROBE_ROLE, Some(&node), method));
+        }
+        if certified {
+            // No later rule may accept these roles without a certificate.
+            rules.push(rule("host", "all,replication", &OWN_ROLES.join(","), Some("all"), "reject"));
+        }
+        rules
+    }
+
+    fn node_networks(&self) -> impl Iterator<Item = String> {
+        self.nodes.iter().map(|node| format!("{}/32", node.address))
+    }
+}
+
+fn rule(kind: &str, database: &str, user: &str, address: Option<&str>, method: &str) -> HbaRule {
+    let [kind, database, user, method] = [kind, database, user, method].map(str::to_owned);
+    HbaRule { kind, database, user, address: address.map(str::to_owned), method }
+}

@@ -1,0 +1,181 @@
+//! Validates the options of a pg_hba.conf rule as PostgreSQL does when it loads the file.
+
+use std::collections::BTreeMap;
+
+use crate::cluster::HbaRule;
+use crate::inventory::diagnostic::{Code, Diagnostic};
+use crate::inventory::tree::Span;
+
+/// Each option, with the methods that accept it. Options without methods are valid in every `hostssl` rule.
+const OPTIONS: [(&str, &[&str]); 18] = [
+    ("clientcert", &[]),
+    ("clientname", &[]),
+    ("map", &["cert", "gss", "peer"]),
+    ("include_realm", &["gss"]),
+    ("krb_realm", &["gss"]),
+    ("pamservice", &["pam"]),
+    ("pam_use_hostname", &["pam"]),
+    ("ldapserver", &["ldap"]),
+    ("ldapport", &["ldap"]),
+    ("ldapscheme", &["ldap"]),
+    ("ldaptls", &["ldap"]),
+    ("ldapurl", &["ldap"]),
+    ("ldapprefix", &["ldap"]),
+    ("ldapsuffix", &["ldap"]),
+    ("ldapbasedn", &["ldap"]),
+    ("ldapbinddn", &["ldap"]),
+    ("ldapsearchattribute", &["ldap"]),
+    ("ldapsearchfilter", &["ldap"]),
+];
+/// The options of LDAP's search+bind mode.
+const SEARCH: [&str; 4] = ["ldapbasedn", "ldapbinddn", "ldapsearchattribute", "ldapsearchfilter"];
+/// The options whose values may contain commas or spaces.
+const FREE_TEXT: [&str; 7] =
+    ["ldapserver", "ldapurl", "ldapprefix", "ldapsuffix", "ldapbasedn", "ldapbinddn", "ldapsearchfilter"];
+
+/// What is wrong, and what to write instead.
+type Mistake = (String, String);
+
+/// Returns the first problem of a rule's options. `major` is PostgreSQL's version, if the inventory states it.
+pub(super) fn check(rule: &HbaRule, span: Span, major: Option<u16>) -> Option<Diagnostic> {
+    let written = rule.options();
+    match validate(rule, &written, major) {
+        Err((reason, help)) => {
+            Some(Diagnostic::new(Code::HBA_LINE, span, format!("invalid pg_hba.conf rule: {reason}")).help(help))
+        }
+        Ok(options) => options.get("map").map(|map| {
+            Diagnostic::new(Code::HBA_UNUSED, span, format!("the user name map `{map}` is not defined"))
+                .why("quorate writes an empty pg_ident.conf, so every login through this rule fails")
+                .help("remove the option, or define the map under `pg_ident` in your own template patroni/patroni.yml")
+                .warning()
+        }),
+    }
+}
+
+fn validate<'a>(
+    rule: &HbaRule,
+    written: &'a [String],
+    major: Option<u16>,
+) -> Result<BTreeMap<&'a str, &'a str>, Mistake> {
+    let method = rule.method_name();
+    let mut options = BTreeMap::new();
+    for (index, option) in written.iter().enumerate() {
+        let Some((name, value, methods)) = known(option) else { return Err(unknown(rule, written, index)) };
+        if methods.is_empty() && rule.kind != "hostssl" {
+            return Err((format!("`{name}` works in `hostssl` rules only"), "begin the rule with hostssl".to_owned()));
+        }
+        if !methods.is_empty() && !methods.contains(&method) {
+            let help = format!("remove the option; it belongs to {}", methods.join(", "));
+            return Err((format!("`{name}` is not an option of the method `{method}`"), help));
+        }
+        if let Some(expected) = expected_value(name, value, method, major) {
+            return Err((format!("`{value}` is not a valid value for `{name}`"), expected.to_owned()));
+        }
+        if options.insert(name, value).is_some() {
+            return Err((format!("`{name}` is given twice"), "remove one of them".to_owned()));
+        }
+    }
+    if method == "ldap" {
+        ldap(&options)?;
+    }
+    Ok(options)
+}
+
+/// Returns the name and value of a known option, and the methods that accept it.
+fn known(option: &str) -> Option<(&str, &str, &'static [&'static str])> {
+    let (name, value) = option.split_once('=')?;
+    OPTIONS.iter().find(|(known, _)| *known == name).map(|(_, methods)| (name, value, *methods))
+}
+
+/// Explains a token that is not a known option. Usually it is the rest of the previous value, which lacks quotes.
+fn unknown(rule: &HbaRule, written: &[String], index: usize) -> Mistake {
+    let (before, rest) = written.split_at(index);
+    let token = rest.first().map_or("", String::as_str);
+    let name = token.split('=').next().unwrap_or_default();
+    let previous = before.last().and_then(|option| known(option)).filter(|(name, ..)| FREE_TEXT.contains(name));
+    let is_misspelt = token.contains('=') && name.to_ascii_lowercase().starts_with("ldap");
+    if let Some((option, value, _)) = previous.filter(|_| !is_misspelt) {
+        let mut whole = value.to_owned();
+        for part in rest.iter().take_while(|part| known(part).is_none()) {
+            let after_comma = [",", ", "].iter().any(|comma| rule.method.contains(&format!("{comma}{part}")));
+            whole.extend([if after_comma { "," } else { " " }, part]);
+        }
+        let reason = format!("the value of `{option}` ends at a comma or space, and `{name}` is not an option");
+        return (reason, format!("quote the value: {option}=\"{whole}\""));
+    }
+    let method = rule.method_name();
+    let applies = |methods: &[&str]| methods.contains(&method) || (methods.is_empty() && rule.kind == "hostssl");
+    let valid: Vec<&str> = OPTIONS.iter().filter(|(_, methods)| applies(methods)).map(|(name, _)| *name).collect();
+    let help = if valid.is_empty() {
+        format!("remove it: `{method}` has no options in a `{}` rule", rule.kind)
+    } else {
+        format!("write NAME=VALUE without spaces; the options of this rule are {}", valid.join(", "))
+    };
+    (format!("`{name}` after the method is not an option"), help)
+}
+
+/// Returns what to write if a value is not valid.
+fn expected_value(name: &str, value: &str, method: &str, major: Option<u16>) -> Option<&'static str> {
+    let is_13 = major == Some(13);
+    let (is_valid, expected) = match name {
+        "clientcert" if is_13 && value == "1" => (true, ""),
+        "clientcert" if method == "cert" && !is_13 => {
+            (value == "verify-full", "write verify-full, or remove the option")
+        }
+        "clientcert" => (matches!(value, "verify-ca" | "verify-full"), "write verify-ca or verify-full"),
+        "clientname" if is_13 => (false, "remove the option: it requires PostgreSQL 14"),
+        "clientname" => (matches!(value, "CN" | "DN"), "write CN or DN"),
+        // PostgreSQL reads every other value, including `on`, as 0.
+        "ldaptls" | "include_realm" | "pam_use_hostname" => (matches!(value, "0" | "1"), "write 1 or 0"),
+        "ldapscheme" => (matches!(value, "ldap" | "ldaps"), "write ldap or ldaps"),
+        "ldapport" => (value.parse::<u16>().is_ok_and(|port| port > 0), "write a port number, such as 389"),
+        "ldapserver" => (!value.is_empty() && !value.contains("://"), "write a host name, or use ldapurl for a URL"),
+        "ldapurl" => {
+            (url_options(value).is_some(), "write \"ldap[s]://HOST[:PORT]/BASEDN[?ATTRIBUTE[?SCOPE[?FILTER]]]\"")
+        }
+        "ldapprefix" | "ldapsuffix" | "ldapbasedn" => (true, ""),
+        _ => (!value.is_empty(), "write a value, or remove the option"),
+    };
+    (!is_valid).then_some(expected)
+}
+
+/// Returns the options that an LDAP URL sets, or `None` if it is not valid.
+fn url_options(url: &str) -> Option<Vec<&'static str>> {
+    let rest = url.strip_prefix("ldap://").or_else(|| url.strip_prefix("ldaps://"))?;
+    let (server, path) = rest.split_once('/').map_or((rest, None), |(server, path)| (server, Some(path)));
+    let port = server.rsplit(']').next().and_then(|end| end.split_once(':')).map(|(_, port)| port);
+    let parts: Vec<&str> = path.into_iter().flat_map(|path| path.split('?')).collect();
+    let part = |index: usize| parts.get(index).copied().filter(|part| !part.is_empty());
+    let is_scope = |scope: &str| ["base", "one", "onelevel", "sub", "subtree"].contains(&&*scope.to_ascii_lowercase());
+    if parts.len() > 5 || port.is_some_and(|port| port.parse::<u16>().is_err()) || !part(2).is_none_or(is_scope) {
+        return None;
+    }
+    let set = [
+        ("ldapserver", !server.is_empty()),
+        ("ldapbasedn", path.is_some()),
+        ("ldapsearchattribute", part(1).is_some()),
+        ("ldapsearchfilter", part(3).is_some()),
+    ];
+    Some(set.into_iter().filter(|(_, is_set)| *is_set).map(|(name, _)| name).collect())
+}
+
+/// Checks that the options select either simple bind or search+bind.
+fn ldap(options: &BTreeMap<&str, &str>) -> Result<(), Mistake> {
+    const MODES: &str = "write ldapprefix and ldapsuffix for a simple bind, or ldapbasedn for search+bind";
+    let from_url = options.get("ldapurl").and_then(|url| url_options(url)).unwrap_or_default();
+    let has = |name: &str| options.contains_key(name) || from_url.contains(&name);
+    let is_simple = has("ldapprefix") || has("ldapsuffix");
+    let (reason, help) = match SEARCH.into_iter().find(|name| has(name)) {
+        Some(name) if is_simple => (format!("`{name}` cannot be combined with ldapprefix or ldapsuffix"), MODES),
+        _ if !is_simple && !has("ldapbasedn") => {
+            ("ldap requires ldapbasedn, ldapprefix or ldapsuffix".to_owned(), MODES)
+        }
+        _ if has("ldapsearchattribute") && has("ldapsearchfilter") => {
+            ("`ldapsearchattribute` cannot be combined with ldapsearchfilter".to_owned(), "remove one of them")
+        }
+        // With a base DN, PostgreSQL looks the server up in DNS.
+        _ if is_simple && !has("ldapserver") => ("a simple bind requires ldapserver".to_owned(), "add ldapserver=HOST"),
+        _ => return Ok(()),
+    };
+    Err((reason, help.to_owned()))
+}
