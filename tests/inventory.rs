@@ -5,7 +5,11 @@
 
 #![expect(clippy::expect_used, reason = "a test fails by panicking")]
 
+mod causes;
 mod corpus;
+mod encodings;
 mod generated;
 mod hostile;
+mod leaks;
+mod notation;
 mod secrets;

@@ -2,7 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "a fixture that does not fit has failed")]
 
-use quorate::cluster::{Decoding, Identifier, Slot};
+use quorate::cluster::{Decoding, Identifier, ObjectName, Slot};
 use quorate::health::Level::Degraded;
 use quorate::plan::Operation;
 use serde_json::{Value, json};
@@ -24,7 +24,7 @@ fn logical(confirmed: u64) -> Value {
 fn with_permanent_slot(nodes: &[&str], mirror: u64) -> Lab {
     let name = |text| Identifier::new(text).unwrap();
     let mut lab = Lab::healthy();
-    let decoding = Some(Decoding { database: name("app"), plugin: name("pgoutput") });
+    let decoding = Some(Decoding { database: ObjectName::new("app").unwrap(), plugin: name("pgoutput") });
     lab.cluster.postgresql.slots = vec![Slot { name: name("cdc"), decoding }];
     nodes
         .iter()

@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 
 use proptest::prelude::*;
 use quorate::cluster::{
-    Cluster, Database, Durability, HbaRule, Identifier, InstallMethod, ParameterValue, Role, Secret, SecretName,
-    SecretSource, Secrets, Version,
+    Cluster, Database, Durability, HbaRule, Identifier, InstallMethod, ObjectName, ParameterValue, Role, Secret,
+    SecretName, SecretSource, Secrets, Version,
 };
 use quorate::component::{Desired, Inputs, RenderError, TemplateError, Templates, assumed_facts, desired, postgresql};
 use saphyr_parser::{Event, Parser, ScalarStyle};
@@ -135,7 +135,7 @@ fn own(values: &[(&str, &str)]) -> BTreeMap<Identifier, ParameterValue> {
 fn rich() -> Cluster {
     let mut cluster = common::cluster(3);
     cluster.postgresql.roles = vec![Role {
-        name: Identifier::new("admin").unwrap(),
+        name: ObjectName::new("admin").unwrap(),
         createdb: true,
         createrole: true,
         replication: false,
@@ -144,13 +144,13 @@ fn rich() -> Cluster {
     }];
     cluster.postgresql.databases = vec![
         Database {
-            name: Identifier::new("app").unwrap(),
-            owner: Identifier::new("admin").unwrap(),
+            name: ObjectName::new("app").unwrap(),
+            owner: ObjectName::new("admin").unwrap(),
             parameters: own(&[("plpgsql.variable_conflict", "o'clock")]),
         },
         Database {
-            name: Identifier::new("spare").unwrap(),
-            owner: Identifier::new("postgres").unwrap(),
+            name: ObjectName::new("spare").unwrap(),
+            owner: ObjectName::new("postgres").unwrap(),
             parameters: BTreeMap::new(),
         },
     ];

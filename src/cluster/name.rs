@@ -64,8 +64,16 @@ name!(
 );
 
 name!(
-    /// The name of a parameter, a replication slot or an output plugin.
+    /// A PostgreSQL identifier that needs no quoting: a parameter, a replication slot or an output plugin.
     Identifier,
+    |text| {
+        checked(text, 63, "a lower-case letter or '_'", |c| c.is_ascii_lowercase() || c == '_', |c| c.is_ascii_digit() || c == '$')
+    }
+);
+
+name!(
+    /// The name of a role or a database: any 1 to 63 bytes of UTF-8 without control characters. It must be quoted wherever it is used.
+    ObjectName,
     |text| match (text.len(), text.chars().find(|c| c.is_control())) {
         (0, _) => Err(InvalidName("it is empty".to_owned())),
         (_, Some(bad)) => Err(InvalidName(format!("it contains the control character {bad:?}"))),
@@ -73,9 +81,6 @@ name!(
         _ => Ok(()),
     }
 );
-
-/// The name of a role or a database: any 1 to 63 bytes of UTF-8 without control characters. It must be quoted wherever it is used.
-pub type ObjectName = Identifier;
 
 name!(
     /// A network interface as the kernel names it (at most 15 bytes).
@@ -90,16 +95,6 @@ name!(
 );
 
 impl Identifier {
-    /// Checks a name that needs no quoting.
-    ///
-    /// # Errors
-    /// [`InvalidName`] says which character or length is not allowed.
-    pub fn plain(text: &str) -> Result<Self, InvalidName> {
-        let first = |c: char| c.is_ascii_lowercase() || c == '_';
-        checked(text, 63, "a lower-case letter or '_'", first, |c| c.is_ascii_digit() || c == '$')?;
-        Self::new(text)
-    }
-
     /// Checks the name of a parameter: an identifier, or one of an extension with a dot (`pg_stat_statements.max`).
     ///
     /// # Errors
@@ -110,7 +105,7 @@ impl Identifier {
             None => [Some(text), None],
         };
         for part in parts.into_iter().flatten() {
-            Self::plain(part)?;
+            Self::new(part)?;
         }
         Ok(Self(text.to_owned()))
     }
@@ -163,7 +158,7 @@ mod tests {
         for bad in ["", ".", "a.", ".a", "a.b.c", "Work_mem", "a b", "a'"] {
             assert!(Identifier::parameter(bad).is_err(), "{bad:?} was accepted");
         }
-        assert!(Identifier::plain("a.b").is_err());
+        assert!(Identifier::new("a.b").is_err());
     }
 
     #[test]

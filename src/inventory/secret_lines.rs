@@ -49,8 +49,13 @@ impl SecretLines {
     /// Replaces the texts of a diagnostic that points at a possible secret, because they may quote it.
     pub(super) fn censor(&self, problem: &mut Diagnostic) {
         let span = problem.primary.span;
-        let overlaps =
-            |(line, from): &(&usize, &usize)| **line < span.end_line || **from < span.end_column.max(span.column + 1);
+        // The advice for a syntax error may quote any part of the line.
+        let end = if [Code::SYNTAX, Code::ALIAS].contains(&problem.code) {
+            usize::MAX
+        } else {
+            span.end_column.max(span.column + 1)
+        };
+        let overlaps = |(line, from): &(&usize, &usize)| **line < span.end_line || **from < end;
         let Some((line, from)) = self.0.range(span.line..=span.end_line.max(span.line)).find(overlaps) else { return };
         // These quote only the keys that lead to the value, and those are before the hidden part.
         let names_keys_only = [Code::LITERAL_SECRET, Code::WRONG_TYPE, Code::SECRET_SOURCE, Code::SECRET_COMMAND];

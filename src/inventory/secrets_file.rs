@@ -6,8 +6,8 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 
 use super::diagnostic::{Code, Diagnostic};
+use super::loader::SecretError;
 use super::schema::closest;
-use super::secret_error::SecretError;
 use super::secrets_edit::quoted_secret_key;
 use super::tree::{self, Anchors, Node, Span, show};
 use crate::cluster::{Cluster, Repository, Secret, SecretName, SecretSource, Secrets};

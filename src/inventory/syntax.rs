@@ -18,7 +18,13 @@ pub(super) fn explain(text: &str, mut span: Span, info: &str) -> Diagnostic {
     let before = (1..span.line).zip(text.lines());
     let above = before.filter(|(_, line)| !empty(line)).last().unwrap_or_default();
     let lines = [above, (span.line, line)];
-    if let Some((number, line, help)) = lines.iter().find_map(|(number, line)| Some((number, line, as_yaml(line)?))) {
+    if line.starts_with("```") {
+        let title = "this is not valid YAML: the line is a Markdown code fence";
+        return Diagnostic::new(Code::SYNTAX, span, title).help("delete the lines that begin with three backticks");
+    }
+    // An item of a list, such as a line of a systemd unit, may contain `=`.
+    let mut not_items = lines.iter().filter(|(_, line)| !line.trim_start().starts_with("- "));
+    if let Some((number, line, help)) = not_items.find_map(|(number, line)| Some((number, line, as_yaml(line)?))) {
         return assignment(content_of(*number, line), help);
     }
     if let Some(problem) = needs_quotes(line, span, info) {
@@ -27,7 +33,8 @@ pub(super) fn explain(text: &str, mut span: Span, info: &str) -> Diagnostic {
     if let Some((number, (column, wide, ascii))) =
         lines.iter().rev().find_map(|(number, line)| Some((*number, full_width(line)?)))
     {
-        let title = format!("this is not valid YAML: `{wide}` (U+{:04X}) is a full-width character", u32::from(wide));
+        let what = if ascii == ' ' && wide != '\u{3000}' { "not an ASCII space" } else { "a full-width character" };
+        let title = format!("this is not valid YAML: `{wide}` (U+{:04X}) is {what}", u32::from(wide));
         return Diagnostic::new(Code::SYNTAX, Span::point(number, column), title)
             .why("YAML knows only the ASCII characters as its signs")
             .help(match ascii {

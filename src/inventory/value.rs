@@ -10,8 +10,8 @@ use super::parameter::Parameter;
 use super::tree::Span;
 use crate::cluster::{
     Arch, ClusterName, Daemon, Durability, FirewallMode, HbaRule, Identifier, InstallMethod, Interface, Namespace,
-    NodeName, PackageSource, ParameterValue, PinKind, Preset, ReplicaBalance, Repository, SlotType, Sudo, Tls, Version,
-    Via, Watchdog,
+    NodeName, ObjectName, PackageSource, ParameterValue, PinKind, Preset, ReplicaBalance, Repository, SlotType, Sudo,
+    Tls, Version, Via, Watchdog,
 };
 
 /// A value with its place.
@@ -113,7 +113,7 @@ macro_rules! single {
 }
 
 single!(bool, i64, String, PathBuf, Repository, Ipv4Addr, Version, Result<HbaRule, String>);
-single!(ClusterName, Identifier, Interface, Namespace, NodeName);
+single!(ClusterName, Identifier, Interface, Namespace, NodeName, ObjectName);
 single!(
     Arch,
     Daemon,

@@ -52,6 +52,20 @@ fn broken_inventories_are_refused_as_recorded() {
 }
 
 #[test]
+fn doubtful_inventories_get_the_recorded_warnings() {
+    for path in files("warned") {
+        let warnings = warnings(&path);
+        assert!(warnings.count() > 0, "{} has no warning", path.display());
+        recorded(&path.with_extension("err"), &warnings.render()).unwrap_or_else(|difference| panic!("{difference}"));
+    }
+}
+
+fn warnings(path: &Path) -> inventory::Diagnostics {
+    let loaded = inventory::read_text(path).and_then(|text| inventory::load_with_warnings(&text, path));
+    loaded.unwrap_or_else(|errors| panic!("{errors}")).1
+}
+
+#[test]
 fn every_recorded_text_has_its_inventory() {
     if std::env::var_os("UPDATE").is_some() {
         return;
@@ -74,8 +88,11 @@ fn every_code_is_reached_by_a_broken_inventory() {
             reached.extend(diagnostics.findings().map(|finding| finding.code.to_string()));
         }
     }
-    // A missing file and one of more than 1 MiB are no files of the corpus; `hostile` has them.
-    reached.extend(["Q0101".to_owned(), "Q0102".to_owned()]);
+    for path in files("warned") {
+        reached.extend(warnings(&path).findings().map(|finding| finding.code.to_string()));
+    }
+    // `hostile` tests a missing and an oversized file, and `secrets` tests the warning about a secrets file.
+    reached.extend(["Q0101", "Q0102", "Q0703"].map(str::to_owned));
     let missing: Vec<String> =
         inventory::Code::ALL.iter().map(ToString::to_string).filter(|code| !reached.contains(code)).collect();
     assert!(missing.is_empty(), "no broken inventory reaches {missing:?}");

@@ -98,6 +98,11 @@ fn big_texts_are_refused_or_read_within_a_second() {
         fill("{{ x }} "),
         fill("password: hunter2\n"),
         keys,
+        format!("{MINIMAL}postgresql:\n  databases:\n{}", many(|n| format!("  - {{name: d{n}, owner: o{n}}}\n"), 5000)),
+        format!(
+            "{MINIMAL}postgresql:\n  roles:\n{}",
+            many(|n| format!("  - {{name: r{n}, password: {{}}, x: 1}}\n"), 5000)
+        ),
         format!("{MINIMAL}postgresql: {{parameters: {{a: \"{}\"}}}}", fill("x")),
         format!("{MINIMAL}postgresql: {{hba: [{}]}}", fill("x, ")),
         format!("{MINIMAL}{}: 1", fill("x")),
@@ -179,7 +184,7 @@ const HOSTILE: &[&str] = &[
 #[test]
 fn names_and_addresses_let_no_hostile_text_through() {
     let quoted = |text: &str| serde_json::to_string(text).expect("JSON");
-    let places: [fn(&str) -> String; 10] = [
+    let places: [fn(&str) -> String; 9] = [
         |text| MINIMAL.replace("pg-prod", text),
         |text| MINIMAL.replace("db01", text),
         |text| MINIMAL.replace("192.168.13.45", text),
@@ -188,13 +193,14 @@ fn names_and_addresses_let_no_hostile_text_through() {
         |text| format!("{MINIMAL}ssh: {{user: {text}}}\n"),
         |text| format!("{MINIMAL}etcd: {{data_dir: {text}}}\n"),
         |text| format!("{MINIMAL}patroni: {{namespace: {text}}}\n"),
-        |text| format!("{MINIMAL}postgresql: {{roles: [{{name: {text}}}]}}\n"),
         |text| format!("{MINIMAL}postgresql: {{hba: [{text}]}}\n"),
     ];
     for hostile in HOSTILE {
         for (index, place) in places.iter().enumerate() {
             let text = place(&quoted(hostile));
-            assert!(refusal(&text).is_some(), "{hostile:?} was accepted at place {index}:\n{text}");
+            // A directory login may contain these. ssh receives it as one argument, without a shell.
+            let is_login = text.contains("user:") && ["a b", "a\\b"].contains(hostile);
+            assert_eq!(refusal(&text).is_none(), is_login, "{hostile:?} at place {index}:\n{text}");
         }
     }
 }

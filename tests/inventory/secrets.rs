@@ -10,7 +10,7 @@ use quorate::inventory::{self, SecretError};
 const MINIMAL: &str = include_str!("../inventories/valid/minimal.yml");
 
 /// A folder with an inventory and its secrets file.
-fn folder(extra: &str, secrets: &str) -> tempfile::TempDir {
+pub(super) fn folder(extra: &str, secrets: &str) -> tempfile::TempDir {
     let folder = tempfile::tempdir().expect("a folder");
     fs::write(folder.path().join("prod.yml"), format!("{MINIMAL}{extra}")).expect("the inventory");
     write(&folder.path().join("prod.secrets.yml"), secrets, 0o600);
@@ -27,7 +27,7 @@ fn read(folder: &Path) -> Result<Secrets, SecretError> {
     inventory::read_secrets(&cluster)
 }
 
-fn all() -> String {
+pub(super) fn all() -> String {
     inventory::new_secrets_file(&SecretName::BUILT_IN).expect("random bytes")
 }
 
@@ -108,4 +108,32 @@ fn a_broken_secrets_file_is_refused_without_being_shown() {
         let error = read(folder.path()).expect_err("broken").to_string();
         assert!(error.contains("prod.secrets.yml") && !error.contains("canary"), "{bad:?}: {error}");
     }
+}
+
+#[test]
+fn a_misspelt_key_gets_a_warning() {
+    let role = "postgresql: {roles: [{name: app}]}\n";
+    let line = all().lines().count() + 1;
+    let both = folder(role, &format!("{}role_ap: a-password\nrole_app: a-password\nsudo_password: a\n", all()));
+    let cluster = inventory::load(&both.path().join("prod.yml")).expect("a cluster");
+    let (_, warnings) = inventory::read_secrets_with_warnings(&cluster).expect("secrets");
+    let found: Vec<_> = warnings.findings().map(|one| (one.code.to_string(), one.line, one.is_warning)).collect();
+    assert_eq!(found, [("Q0703".to_owned(), line, true)]);
+    assert!(warnings.render().contains("did you mean `role_app`"), "{warnings}");
+
+    let misspelt = folder(role, &format!("{}role_ap: a-password\n", all()));
+    let hint = read(misspelt.path()).expect_err("role_app is missing").hint().expect("a hint");
+    assert!(hint.contains(&format!("line {line}")), "{hint}");
+}
+
+#[test]
+fn the_secrets_of_five_thousand_roles_are_written_read_and_redacted() {
+    let folder = folder("", "# no secrets yet\n");
+    fs::write(folder.path().join("prod.yml"), super::notation::many(5000)).expect("the inventory");
+    let cluster = inventory::load(&folder.path().join("prod.yml")).expect("a cluster");
+    let content = inventory::with_new_secrets(&cluster.secrets_file, &inventory::keys_of_secrets_file(&cluster));
+    let content = String::from_utf8(content.expect("new content")).expect("UTF-8");
+    write(&cluster.secrets_file, &content, 0o600);
+    let secrets = inventory::read_secrets(&cluster).expect("secrets");
+    assert_eq!(secrets.redact(&content).matches(": \"(secret)\"\n").count(), 5000 + SecretName::BUILT_IN.len());
 }

@@ -18,7 +18,6 @@ mod parameters;
 mod ports;
 mod secrets;
 mod slots;
-mod units;
 mod versions;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -57,7 +56,6 @@ pub(super) fn check(root: &Value, cluster: &Cluster, refused: &BTreeSet<String>,
         network::check,
         ports::check,
         components::check,
-        units::check,
         versions::check,
         parameters::check,
         archive::check,

@@ -140,8 +140,10 @@ impl Word {
     /// Reads a text. Relative paths start at `folder`.
     pub(super) fn read(self, text: &str, folder: &Path) -> Result<Typed, Refusal> {
         if let Some(bad) = forbidden_in_value(text) {
-            let help =
-                "write it in one line, without control characters; a backslash needs single quotes, not double quotes";
+            let help = match self {
+                Self::User | Self::Object => "remove that character; a name with a backslash needs single quotes",
+                _ => "write it in one line, without control characters",
+            };
             return refuse(Code::TEXT, format!("it holds {bad:?}"), help);
         }
         match self {
@@ -149,7 +151,7 @@ impl Word {
             Self::Node => {
                 name(NodeName::new(text), "use a host name of at most 63 characters, such as db01 or db01.example.com")
             }
-            Self::Identifier => name(Identifier::plain(text), "use lower-case letters, digits and '_'"),
+            Self::Identifier => name(Identifier::new(text), "use lower-case letters, digits and '_'"),
             Self::Object => name(ObjectName::new(text), "write 1 to 63 bytes; a Japanese character takes 3 bytes"),
             Self::Interface => name(
                 Interface::new(text),

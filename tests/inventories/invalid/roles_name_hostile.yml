@@ -6,5 +6,5 @@ nodes:
 vip: 192.168.13.48
 postgresql:
   roles:
-    - name: 'app"; DROP ROLE postgres; --'
-    - name: App
+    - name: "app\tx"
+    - name: ""

@@ -4,4 +4,4 @@ nodes:
   - {name: db02, address: 192.168.13.46}
   - {name: db03, address: 192.168.13.47}
 vip: 192.168.13.48
-artifacts: {mirror: *name}
+patroni: {namespace: *nmae}

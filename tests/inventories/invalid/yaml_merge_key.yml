@@ -5,5 +5,5 @@ nodes:
   - {name: db03, address: 192.168.13.47}
 vip: 192.168.13.48
 timings:
-  <<: {ttl: 40s}
+  <<: 40s
   loop_wait: 10s
