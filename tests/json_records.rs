@@ -53,7 +53,7 @@ const TYPES: [(&str, &str); 15] = [
     ("node", "NodeStatus"),
     ("status", "Status"),
     ("certificate", "Certificate"),
-    ("action", "Action"),
+    ("action", "ActionRecord"),
     ("summary", "Summary"),
     ("running", "RunningDifference"),
     ("object", "ObjectDifference"),
@@ -228,10 +228,16 @@ fn sources(directory: &str) -> String {
 
 /// Returns the serialized fields of a struct, and of the structs in its fields. Other types have none.
 fn fields_of(sources: &str, name: &str) -> BTreeSet<String> {
-    let start = format!(" struct {name} {{\n");
-    let is_serialized = |at: &usize| sources[..*at].rsplit("\n\n").next().unwrap().contains("Serialize");
-    let Some(at) = sources.match_indices(&start).map(|(at, _)| at).find(is_serialized) else { return BTreeSet::new() };
-    let body = sources[at + start.len()..].split("\n}").next().unwrap();
+    let declaration = format!("struct {name}");
+    let is_whole_name = |at: &usize| sources[at + declaration.len()..].starts_with([' ', '<']);
+    let has_fields = |at: &usize| sources[*at..].lines().next().unwrap().ends_with('{');
+    let is_serialized =
+        |at: &usize| has_fields(at) && sources[..*at].rsplit("\n\n").next().unwrap().contains("Serialize");
+    let Some(at) = sources.match_indices(&declaration).map(|(at, _)| at).filter(is_whole_name).find(is_serialized)
+    else {
+        return BTreeSet::new();
+    };
+    let body = sources[at..].split_once('\n').unwrap().1.split("\n}").next().unwrap();
     let (mut fields, mut attribute) = (BTreeSet::new(), "");
     for line in body.lines().map(str::trim).filter(|line| !line.starts_with("//")) {
         if line.starts_with('#') {

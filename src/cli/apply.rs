@@ -248,7 +248,7 @@ impl Job<'_> {
                 for note in input.replaced() {
                     Context::note(&note);
                 }
-                super::plan::show_before_approval(context, &run, observation)?;
+                super::plan::show_before_approval(context, &run, observation);
                 approval.ask(context, observation, saved.is_some()).await
             };
             let outcome = loop {

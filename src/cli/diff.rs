@@ -79,7 +79,8 @@ fn records(context: &Context, difference: &Difference) -> Result<(), Failure> {
         lines.record("file", &record)?;
     }
     for setting in &difference.settings {
-        let record = json!({"path": setting.path, "from": setting.from, "to": setting.to, "cause": setting.cause});
+        let derived = difference.derived.contains(&setting.path);
+        let record = json!({"path": setting.path, "from": setting.from, "to": setting.to, "cause": setting.cause, "derived": derived});
         lines.record("setting", &record)?;
     }
     for one in &difference.running {

@@ -151,7 +151,7 @@ async fn ask(
     observation: &Observation,
 ) -> Result<(), ApplyError> {
     super::apply::shown_so_far().await;
-    super::plan::show_before_approval(context, run, observation)?;
+    super::plan::show_before_approval(context, run, observation);
     if request.yes {
         return Ok(());
     }

@@ -5,15 +5,16 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use quorate::apply::ApplyError;
-use quorate::cluster::{exit, shell_path};
+use quorate::cluster::{Secrets, exit, shell_path};
 use quorate::component::Sensitive;
 use quorate::host::random_hex;
 use quorate::observe::{Observation, ObserveError, RunContext};
-use quorate::plan::{self, SavedPlan, SavedPlanError, Summary};
-use quorate::report;
+use quorate::plan::{self, Action, Difference, SavedPlan, SavedPlanError, Summary, ValueChange};
+use quorate::report::{self, JsonLines};
+use serde::Serialize;
 
 use super::apply::Limits;
-use super::context::Context;
+use super::context::{Context, Patient};
 use super::failure::Failure;
 use super::run_input::RunInput;
 
@@ -77,9 +78,7 @@ pub(crate) fn show(context: &Context, input: &RunInput, observation: &Observatio
         for finding in &bad {
             lines.record("finding", finding)?;
         }
-        for action in &plan.actions {
-            lines.record("action", action)?;
-        }
+        write_actions(&mut lines, observation, &input.secrets)?;
         lines.closing("summary", &Summary::of(&plan.actions))?;
     } else {
         if !bad.is_empty() {
@@ -95,19 +94,28 @@ pub(crate) fn show(context: &Context, input: &RunInput, observation: &Observatio
 }
 
 /// Shows the plan of a command that is about to ask for approval: as text on standard error, or as the records of `plan --json`.
-pub(super) fn show_before_approval(
-    context: &Context,
-    run: &RunContext<'_>,
-    observation: &Observation,
-) -> Result<(), ApplyError> {
+pub(super) fn show_before_approval(context: &Context, run: &RunContext<'_>, observation: &Observation) {
     if !context.json {
         Context::note(report::plan(run, observation, context.err).trim_end());
-        return Ok(());
+    } else if let Ok(mut lines) = context.json_lines("plan") {
+        // As with progress records, a write error does not stop the run. Writing the last record reports it.
+        let summary = Summary::of(&observation.plan.actions);
+        let _ = write_actions(&mut lines, observation, run.secrets).and_then(|()| lines.record("summary", &summary));
     }
-    let (actions, failed) = (&observation.plan.actions, |error: std::io::Error| ApplyError::Bug(error.to_string()));
-    let mut lines = context.json_lines("plan").map_err(|failure| ApplyError::Bug(failure.message))?;
-    actions.iter().try_for_each(|action| lines.record("action", action)).map_err(failed)?;
-    lines.record("summary", &Summary::of(actions)).map_err(failed)
+}
+
+/// An action with the old and new values of the settings that it changes.
+#[derive(Serialize)]
+struct ActionRecord<'a> {
+    #[serde(flatten)]
+    action: &'a Action,
+    changes: Vec<ValueChange>,
+}
+
+fn write_actions(lines: &mut JsonLines<Patient>, observation: &Observation, secrets: &Secrets) -> std::io::Result<()> {
+    let difference = Difference::of(&observation.plan, &observation.hosts, secrets);
+    let mut actions = observation.plan.actions.iter();
+    actions.try_for_each(|action| lines.record("action", &ActionRecord { action, changes: difference.values(action) }))
 }
 
 /// The plan of an observation, as it is kept in a file.

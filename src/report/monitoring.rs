@@ -34,6 +34,12 @@ pub fn prometheus(status: &Status) -> String {
     );
     let backup = status.backup_seconds.and_then(|seconds| usize::try_from(seconds).ok());
     whole("backup_age_seconds", "How old the last backup is.", backup);
+    let reports = |id: &str| status.findings.iter().any(|finding| finding.id == id);
+    let has_backups = backup.is_some() || reports("backup.last");
+    let failing = has_backups.then(|| reports("backup.last").into());
+    whole("backup_failing", "Whether a backup has failed since the last successful one, or is overdue.", failing);
+    let corrupt = has_backups.then(|| reports("backup.checksums").into());
+    whole("backup_checksum_errors", "Whether a backup has found corrupt pages that are not repaired yet.", corrupt);
     let mut each = |name: &str, help: &str, value: &dyn Fn(&NodeStatus) -> Option<u64>| {
         let _ = writeln!(text, "# HELP quorate_node_{name} {help}\n# TYPE quorate_node_{name} gauge");
         for (node, value) in status.nodes.iter().filter_map(|node| Some((&node.node, value(node)?))) {
