@@ -51,7 +51,8 @@ pub(super) fn failed_backups(stage: &mut Stage) {
     switch_over(stage);
     let line = warning(stage, "backup.last");
     assert!(line.contains("2 attempts have failed") && line.contains("was interrupted"), "{line}");
-    assert!(stage.run(&["status"]).exits(11).out.contains("attempts have failed"));
+    let status = stage.run(&["status"]).exits(11).out.split_whitespace().collect::<Vec<_>>().join(" ");
+    assert!(status.contains("2 attempts have failed"), "{status}");
     assert!(stage.run(&["backup", "list"]).exits(0).out.contains("attempts have failed"));
 
     let full_backups = || stage.run(&["backup", "list"]).out.matches(" full ").count();
