@@ -17,7 +17,7 @@ impl fmt::Display for Code {
 macro_rules! codes {
     ($($name:ident = $number:literal, $title:literal, $text:literal;)*) => {
         impl Code {
-            $(#[doc = $title] pub(super) const $name: Self = Self($number);)*
+            $(pub(super) const $name: Self = Self($number);)*
             /// All codes of the inventory, in order.
             pub const ALL: &'static [Self] = &[$(Self::$name),*];
 

@@ -188,7 +188,7 @@ impl SecretError {
             Self::Format { code: Code::DUPLICATE_KEY, .. } => "delete one of the two lines".to_owned(),
             Self::Format { code: Code::TOO_DEEP, .. } => "check that the inventory names the right file".to_owned(),
             Self::Format { .. } => {
-                "write one secret per line, and quote the password: `superuser: '…'`; write a `'` in it twice".to_owned()
+                "write one secret per line, as `superuser: '…'`; write a `'` inside the password twice".to_owned()
             }
             Self::Missing { unused_line: Some(line), .. } => format!(
                 "the inventory does not use the key in line {line}; correct it if it is misspelt. Otherwise, `quorate secrets add` writes random values"

@@ -25,13 +25,13 @@ pub(super) fn read(entry: &Entry, path: &str) -> Result<Parameter, Box<Diagnosti
 fn check(entry: &Entry, path: &str) -> Result<Parameter, Diagnostic> {
     // PostgreSQL ignores case in the names of parameters.
     let name = &entry.key.to_ascii_lowercase();
-    let identifier = Identifier::parameter(name).map_err(|error| match syntax::as_yaml(name) {
-        Some(yaml) => syntax::assignment(entry.key_span, yaml),
-        None => {
-            let title = format!("`{}` is not the name of a parameter: {error}", show(&entry.key));
-            Diagnostic::new(Code::PARAMETER_NAME, entry.key_span, title)
-                .help("write the name as `SHOW ALL` lists it, such as work_mem or pg_stat_statements.max")
+    let identifier = Identifier::parameter(name).map_err(|error| {
+        if let Some(yaml) = syntax::as_yaml(name) {
+            return syntax::assignment(entry.key_span, yaml);
         }
+        let title = format!("`{}` is not the name of a parameter: {error}", show(&entry.key));
+        Diagnostic::new(Code::PARAMETER_NAME, entry.key_span, title)
+            .help("write the name as `SHOW ALL` lists it, such as work_mem or pg_stat_statements.max")
     })?;
     let span = entry.value.span;
     if entry.value.is_empty() {

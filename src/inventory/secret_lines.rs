@@ -18,7 +18,7 @@ const SOURCES: [&str; 4] = ["file", "env_file", "command", "edit"];
 #[derive(Debug, Clone, Default)]
 pub(super) struct SecretLines(BTreeMap<usize, usize>);
 
-/// What the lines that are indented below a key contain.
+/// The kind of content in the lines that are indented below a key.
 #[derive(Clone, Copy, PartialEq)]
 enum Block {
     /// A secret, or the keys of its source.

@@ -114,14 +114,16 @@ pub(super) struct Malformed {
 impl Malformed {
     fn of(found: &Diagnostic) -> Self {
         let problem = match found.code {
-            Code::TAG => "YAML reads a value that begins with `!` as a tag".to_owned(),
-            Code::ALIAS => "YAML reads a value that begins with `&` or `*` as an anchor or alias".to_owned(),
+            Code::TAG => "YAML reads a value that begins with `!` as a tag; quote the password".to_owned(),
+            Code::ALIAS => {
+                "YAML reads a value that begins with `&` or `*` as an anchor or alias; quote the password".to_owned()
+            }
             Code::DUPLICATE_KEY => {
                 format!("this key is already in line {}", found.others.first().map_or(1, |first| first.span.line))
             }
             // These titles are fixed texts.
             Code::NOT_UTF8 | Code::TOO_DEEP | Code::DOCUMENTS => found.title.clone(),
-            _ => "this line is not valid YAML of the form `key: value`".to_owned(),
+            _ => "this line is not valid YAML of the form `key: value`; quote the password".to_owned(),
         };
         Self { span: found.primary.span, code: found.code, problem }
     }
@@ -151,11 +153,19 @@ impl Lookup {
         for entry in entries {
             let (span, is_empty) = (entry.key_span, entry.value.text() == Some(""));
             let Node::Scalar { text, plain } = entry.value.node else {
-                return malformed(span, Code::WRONG_TYPE, "YAML reads this value as a list or a mapping");
+                return malformed(
+                    span,
+                    Code::WRONG_TYPE,
+                    "YAML reads this value as a list or a mapping; quote the password",
+                );
             };
             let line = lines.get(span.line.saturating_sub(1)).copied().unwrap_or_default();
             if is_empty && line.split_once(": #").is_some_and(|(_, rest)| rest.starts_with(|c| c != ' ')) {
-                return malformed(span, Code::NO_VALUE, "YAML reads a value that begins with `#` as a comment");
+                return malformed(
+                    span,
+                    Code::NO_VALUE,
+                    "YAML reads a value that begins with `#` as a comment; quote the password",
+                );
             }
             if let Some(problem) = super::text::swallowed_separator(&text).filter(|_| plain) {
                 return malformed(span, Code::TEXT, &problem);

@@ -236,7 +236,7 @@ impl Reader<'_> {
             }
             Event::SequenceEnd | Event::MappingEnd => match self.stack.pop() {
                 Some((Frame::List(items, span), anchor)) => {
-                    self.finish(Tree { node: Node::List(items), span }, anchor)?
+                    self.finish(Tree { node: Node::List(items), span }, anchor)?;
                 }
                 Some((Frame::Map(OpenMap { mut entries, span, mut seen, merged, .. }), anchor)) => {
                     entries

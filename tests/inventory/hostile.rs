@@ -200,7 +200,9 @@ fn names_and_addresses_let_no_hostile_text_through() {
             let text = place(&quoted(hostile));
             // A directory login may contain these. ssh receives it as one argument, without a shell.
             let is_login = text.contains("user:") && ["a b", "a\\b"].contains(hostile);
-            assert_eq!(refusal(&text).is_none(), is_login, "{hostile:?} at place {index}:\n{text}");
+            // A comment is a valid line of pg_hba.conf.
+            let is_comment = text.contains("hba:") && *hostile == "#a";
+            assert_eq!(refusal(&text).is_none(), is_login || is_comment, "{hostile:?} at place {index}:\n{text}");
         }
     }
 }

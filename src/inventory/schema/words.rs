@@ -112,12 +112,11 @@ impl Word {
     /// The regular expression for editors; the reader itself is stricter in places.
     pub(super) fn pattern(self) -> Option<&'static str> {
         Some(match self {
-            Self::Cluster => "^[A-Za-z0-9][A-Za-z0-9_-]{0,62}$",
+            Self::Cluster | Self::Namespace => "^[A-Za-z0-9][A-Za-z0-9_-]{0,62}$",
             Self::Node => "^[A-Za-z0-9][A-Za-z0-9_.-]{0,62}$",
             Self::Identifier => "^[a-z_][a-z0-9_$]{0,62}$",
             Self::Object => "^.{1,63}$",
             Self::Interface => "^[A-Za-z0-9][A-Za-z0-9_.@-]{0,14}$",
-            Self::Namespace => "^[A-Za-z0-9][A-Za-z0-9_-]{0,62}$",
             Self::Address => "^[0-9]{1,3}(\\.[0-9]{1,3}){3}(/[0-9]{1,2})?$",
             Self::Network => "^[0-9]{1,3}(\\.[0-9]{1,3}){3}(/[0-9]{1,2})?$",
             Self::Domain => "^[A-Za-z0-9][A-Za-z0-9.-]{0,252}$",
