@@ -119,7 +119,8 @@ fn is_translated(text: &str) -> bool {
 }
 
 /// How texts begin that stand beside findings and are none: SQL, parts of errors and of the documentation, and what is looked for in answers.
-const OTHERS: [&str; 13] = [
+const OTHERS: [&str; 14] = [
+    "SET TRANSACTION",
     "ALTER ",
     "Patroni 4.0",
     "SELinux:",

@@ -359,6 +359,38 @@ fn a_page_holds_all_that_the_screen_says_and_runs_nothing() {
 }
 
 #[test]
+fn lost_etcd_data_gets_the_remedy_of_check() {
+    let with_data = |on: &[&str]| {
+        let mut lab = ended(ended(healthy(), SYNC, "etcd", ETCD), ASYNC, "etcd", ETCD).set(
+            LEADER,
+            "/etcd_health/ok",
+            json!({"status": 503, "body": {"health": "false", "reason": "no leader"}}),
+        );
+        for (name, probe) in &mut lab.raw {
+            probe["etcd_data"] = json!({"ok": on.contains(name)});
+        }
+        lab
+    };
+    let recover = format!("`quorate etcd recover --survivor {LEADER}`; then `quorate apply` adds the others anew");
+    let first = |lab: &Lab, silent: &[&str]| look(lab, silent).findings.remove(0).remedy;
+    assert_eq!(first(&with_data(&[LEADER]), &[]), recover);
+    // The unreachable node may still have its data, and then the recovery is not needed.
+    let careful = first(&with_data(&[LEADER]), &[ASYNC]);
+    assert_eq!(careful, format!("bring {ASYNC} back first; if that is lost for good: {recover}"));
+    assert!(quorate::report::translated(&careful).is_some());
+    assert!(first(&with_data(&[LEADER, SYNC]), &[]).starts_with("`quorate apply` starts it"));
+}
+
+#[test]
+fn keepalived_stopped_for_a_reboot_is_not_to_be_started_first() {
+    let stopped = ended(healthy(), ASYNC, "keepalived", &[]);
+    let screen = status(&look(&stopped, &[]), Style::default());
+    assert!(screen.contains(&format!("do: if you stopped it to reboot {ASYNC}, reboot now")), "{screen}");
+    let failed = stopped.set(ASYNC, "/units/ok/keepalived.service/active", json!("failed"));
+    assert!(look(&failed, &[]).findings[0].remedy.starts_with("`quorate apply` starts it"));
+}
+
+#[test]
 fn a_cluster_that_is_down_has_at_least_one_failure() {
     for (name, lab, silent) in cases() {
         let look = look(&lab, &silent);

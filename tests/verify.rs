@@ -798,7 +798,10 @@ fn names_that_are_statements_are_not_to_be_pasted() {
     };
     assert!(remedy("app").contains("ALTER ROLE \"app\" RESET work_mem;"));
     for name in [r#"app\" SUPERUSER; ALTER ROLE \"app"#, "app'; reboot; '", "app$(reboot)"] {
-        assert!(!remedy(name).contains("app"), "{}", remedy(name));
+        let remedy = remedy(name);
+        let escaped = remedy.strip_prefix("`quorate psql -- -c 'ALTER ROLE U&\"").unwrap();
+        let escaped = escaped.strip_suffix("\" RESET work_mem;'`").unwrap();
+        assert!(escaped.chars().all(|letter| letter.is_alphanumeric() || "\\+".contains(letter)), "{remedy}");
     }
 }
 

@@ -245,8 +245,7 @@ pub(super) async fn settled(
     let of_copies = |one: &&Finding| (!one.nodes.is_empty() && one.nodes.iter().all(copies)) || of_routes(one);
     let mut known = known(observation).to_vec();
     known.extend(observation.health.iter().filter(of_copies).cloned());
-    // No run can repair a network that does not deliver the VIP's packets.
-    known.extend(observation.health.iter().filter(|one| one.id == component::keepalived::REACHABLE).cloned());
+    known.extend(observation.health.iter().filter(|one| component::finding_kind(one.id).external).cloned());
     Wait { gate, excused: &[], known: &known, unit: ComponentName::Patroni.as_str(), nudge: true, node: None }
         .wait(context, fleet, observation, events)
         .await

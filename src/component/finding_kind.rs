@@ -37,12 +37,14 @@ pub struct FindingKind {
     pub ends: Ends,
     /// Whether new clients get nowhere where it says that something is down.
     pub shuts_out: bool,
+    /// Whether its cause may lie outside the hosts. A run does not wait for such a fault if it existed before the run.
+    pub external: bool,
 }
 
 impl FindingKind {
     /// Returns a kind of which nothing is known.
     pub const fn new(id: &'static str) -> Self {
-        Self { id, shows_silence: false, names: Names::Concerned, ends: Ends::ByRun, shuts_out: false }
+        Self { id, shows_silence: false, names: Names::Concerned, ends: Ends::ByRun, shuts_out: false, external: false }
     }
 
     /// Makes it one in which a silent host shows.
@@ -61,6 +63,12 @@ impl FindingKind {
     #[must_use]
     pub const fn shuts_out(self) -> Self {
         Self { shuts_out: true, ..self }
+    }
+
+    /// Marks it as a fault whose cause may lie outside the hosts.
+    #[must_use]
+    pub const fn external(self) -> Self {
+        Self { external: true, ..self }
     }
 
     /// Says what ends it.

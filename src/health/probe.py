@@ -404,6 +404,14 @@ def etcd(path, body=None):
     return service(ASKED["etcd"] + path, body, ASKED["etcd_socket"])
 
 
+def etcd_data() -> bool:
+    """Returns whether etcd's data directory has a write-ahead log. Without one, the member cannot start."""
+    try:
+        return any(name.endswith(".wal") for name in posix.listdir(ASKED["etcd_data"] + "/member/wal"))
+    except FileNotFoundError:
+        return False
+
+
 def etcd_login():
     """Returns what this host's etcd says to Patroni's password, which goes by the socket or not at all. The token stays here."""
     posix.stat(ASKED["etcd_socket"])
@@ -431,6 +439,8 @@ if "sql" in ASKED:
 if "backups" in ASKED:
     QUESTIONS["backups"] = lambda: local(ASKED["backups"])
     QUESTIONS["holder"] = holder
+if "etcd_data" in ASKED:
+    QUESTIONS["etcd_data"] = etcd_data
 if "dcs_login" in ASKED:
     QUESTIONS["etcd_login"] = etcd_login
 if "peers" in ASKED:

@@ -75,6 +75,9 @@ pub struct Probe {
     pub haproxy_processes: Told<String>,
     /// Whether the host holds the VIP.
     pub vip: Told<bool>,
+    /// Whether etcd's data directory has a write-ahead log.
+    #[serde(default = "not_asked")]
+    pub etcd_data: Told<bool>,
     /// The disks with data.
     #[serde(default = "not_asked")]
     pub disks: Told<Vec<Disk>>,

@@ -69,7 +69,7 @@ pub fn judge(cluster: &Cluster, wanted: Wanted<'_>, probes: &Probes, scope: Scop
     let mut findings = silent(probes);
     findings.extend(component::all().flat_map(|component| component.findings(&evidence)));
     if scope >= Scope::Everything {
-        findings.extend(units::findings(&answers, &silenced));
+        findings.extend(units::findings(cluster, &answers, &silenced));
         component::postgresql::explain_symptoms(&evidence, &mut findings);
     }
     findings

@@ -77,9 +77,27 @@ fn advise(status: &mut Status, probes: &Probes, paused: bool) {
                     super::without(silent.iter())
                 );
             }
+            "units" if is_stopped_for_reboot(finding, &status.nodes, probes) => {
+                finding.remedy = format!(
+                    "if you stopped it to reboot {}, reboot now: it starts at boot. Otherwise, start it with `quorate apply{}`",
+                    finding.subject,
+                    super::without(silent.iter())
+                );
+            }
             _ => {}
         }
     }
+}
+
+/// Returns whether a finding shows the step of the reboot runbook that moves the VIP: keepalived was stopped, and the node can be rebooted.
+fn is_stopped_for_reboot(finding: &Finding, nodes: &[NodeStatus], probes: &Probes) -> bool {
+    let holds_vip =
+        component::all().find(|component| component.finding_kinds().iter().any(|kind| kind.id == "vip.holder"));
+    let Some(unit) = holds_vip.map(|component| component.name().unit()) else { return false };
+    let node = nodes.iter().find(|node| node.may_reboot && node.node.as_str() == finding.subject);
+    let state = node.and_then(|node| probes.get(&node.node)?.as_ref().ok()?.units.ok()?.get(&unit));
+    finding.unit.as_ref() == Some(&unit)
+        && state.is_some_and(|state| state.active == "inactive" && state.enabled == "enabled")
 }
 
 /// The disks that are about to stop PostgreSQL.

@@ -2,11 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use crate::cluster::NodeName;
+use crate::cluster::{Cluster, NodeName};
+use crate::component::store;
 use crate::health::{Answers, Finding, Told};
 
 /// Judges the services of all nodes that answer; `silent` are those that do not.
-pub(super) fn findings(answers: &Answers<'_>, silent: &BTreeSet<&NodeName>) -> Vec<Finding> {
+pub(super) fn findings(cluster: &Cluster, answers: &Answers<'_>, silent: &BTreeSet<&NodeName>) -> Vec<Finding> {
     const ID: &str = "units";
     let (mut wrong, mut told) = (Vec::new(), Vec::new());
     // `apply` does without a host only where it is told to.
@@ -27,6 +28,7 @@ pub(super) fn findings(answers: &Answers<'_>, silent: &BTreeSet<&NodeName>) -> V
                 let remedy = format!(
                     "`quorate apply{without}` starts it; on the node, `journalctl -u {service} -n 50 --no-pager` says why it ended"
                 );
+                let remedy = store::remedy_for_stopped(unit, cluster, answers).unwrap_or(remedy);
                 let finding = Finding::degraded(ID, name, format!("{unit} is {}", state.active)).remedy(remedy);
                 wrong.push(Finding { unit: Some(unit.clone()), ..finding });
             } else if state.enabled != "enabled" {

@@ -82,6 +82,7 @@ const FULL: &[Test] = &[
     test!(Beside change::recovery_target::long),
     test!(Beside change::client_rules::long),
     test!(Beside change::applications::long),
+    test!(Beside change::applications::long_host_names),
     test!(Beside change::long_truth),
     test!(Beside change::long_mistake),
     test!(Beside change::long_ports),

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
+use super::verb::recovery_needed;
 use crate::cluster::{Cluster, Endpoint, Node, NodeName, Version};
 use crate::component::{Ends, FindingKind, Names};
 use crate::health::{Answers, ClusterState, Evidence, Finding, Http, Probe, Scope, Told, Voters};
@@ -360,7 +361,10 @@ fn margin(cluster: &Cluster, answers: &Answers<'_>) -> Finding {
     }
     match serving.checked_sub(quorum) {
         None => Finding::down("quorum.margin", "cluster", format!("{serving} voters serve, {quorum} are needed"))
-            .remedy("`quorate apply` starts what is only stopped"),
+            .remedy(
+                recovery_needed(cluster, answers)
+                    .unwrap_or_else(|| "`quorate apply` starts what is only stopped".to_owned()),
+            ),
         Some(0) => Finding::degraded(
             "quorum.margin",
             "cluster",

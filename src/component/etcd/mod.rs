@@ -116,6 +116,9 @@ impl Component for Etcd {
     fn questions(&self, cluster: &Cluster, node: &Node, asked: Asked<'_>) -> Vec<(&'static str, String)> {
         let mut questions =
             vec![("etcd", cluster.url(Endpoint::EtcdClient, node)), ("etcd_socket", Endpoint::ETCD_SOCKET.to_owned())];
+        if asked.units {
+            questions.push(("etcd_data", folder(cluster)));
+        }
         if asked.network {
             let others = cluster.nodes.iter().filter(|other| other.name != node.name);
             let peers: Vec<String> = others.map(|other| cluster.address(Endpoint::EtcdPeer, other)).collect();

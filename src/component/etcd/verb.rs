@@ -1,5 +1,8 @@
 //! What the command line says of etcd: the verb of its own, and when to use it.
 
+use crate::cluster::{Cluster, ComponentName, NodeName};
+use crate::health::{Answers, ClusterState};
+
 /// The verb's name.
 pub const VERB: &str = "etcd";
 
@@ -14,3 +17,29 @@ Examples:
 
 /// The script that pins the modules of a version. Arguments: the version, a folder.
 pub const PIN: &str = include_str!("../../../scripts/pin-etcd.sh");
+
+/// Returns the remedy for a stopped unit, if it is etcd's and starting it cannot restore the quorum.
+pub fn remedy_for_stopped(unit: &str, cluster: &Cluster, answers: &Answers<'_>) -> Option<String> {
+    (unit == ComponentName::Etcd.unit()).then(|| recovery_needed(cluster, answers)).flatten()
+}
+
+/// Returns the recovery command if members have lost their data directories and the others are too few to elect a leader.
+pub(super) fn recovery_needed(cluster: &Cluster, answers: &Answers<'_>) -> Option<String> {
+    let with = |has_data: Option<bool>| -> Vec<&NodeName> {
+        let names = cluster.nodes.iter().map(|node| &node.name);
+        names.filter(|name| answers.get(*name).and_then(|probe| probe.etcd_data.ok().copied()) == has_data).collect()
+    };
+    let (intact, lost, unknown) = (with(Some(true)), with(Some(false)), with(None));
+    let mut state = ClusterState::default();
+    super::health::fill_state(cluster, answers, &mut state);
+    if lost.is_empty() || intact.len() >= cluster.quorum() || !state.voters.serving.is_empty() {
+        return None;
+    }
+    let recover = super::recovery(intact.iter().max_by_key(|name| state.voters.logs.get(**name))?.as_str());
+    let unknown: Vec<&str> = unknown.into_iter().map(NodeName::as_str).collect();
+    Some(if intact.len() + unknown.len() >= cluster.quorum() {
+        format!("bring {} back first; if that is lost for good: {recover}", unknown.join(", "))
+    } else {
+        recover
+    })
+}

@@ -8,12 +8,12 @@ use crate::component::{Ends, FindingKind, Names, parts};
 use crate::health::{Answers, Claimants, Evidence, Finding, Scope, Told};
 
 /// The id of the finding about connections to the VIP from other nodes.
-pub const REACHABLE: &str = "vip.reachable";
+const REACHABLE: &str = "vip.reachable";
 
 pub(super) const KINDS: &[FindingKind] = &[
     FindingKind::new("vip.holder").shows_silence().names(Names::Nobody).ends(Ends::ByItself),
     FindingKind::new("vip.claimants").ends(Ends::Never),
-    FindingKind::new(REACHABLE).ends(Ends::ByItself),
+    FindingKind::new(REACHABLE).ends(Ends::ByItself).external(),
     FindingKind::new("sql.write").ends(Ends::ByItself),
     FindingKind::new("sql.read").ends(Ends::ByItself),
 ];

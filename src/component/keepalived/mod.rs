@@ -6,8 +6,6 @@ mod releases;
 mod route;
 mod rules;
 
-pub use health::REACHABLE;
-
 use std::net::Ipv4Addr;
 
 use serde::Serialize;

@@ -23,7 +23,7 @@ impl Preflight<'_> {
             let text = format!("{} changed, which no re-deploy does", refusal.key);
             Finding::down("change.refused", &node.name, text).remedy(if is_older {
                 format!(
-                    "only this host has the former value: `quorate node remove {}`, then `quorate apply`",
+                    "only this host has another value. If the file was edited there, restore the inventory's value. If the host was restored from an older image, run `quorate node remove {}`, then `quorate apply`",
                     node.name
                 )
             } else {

@@ -8,7 +8,7 @@ use super::stage::{NODES, Stage, VIP};
 use super::table::APPLY;
 use super::workload::{Background, client};
 use super::writer::{Client, Figures};
-use crate::harness::{Run, until};
+use crate::harness::{Lab, Run, until};
 
 /// The scenario of `make test`.
 pub(crate) fn run() {
@@ -26,6 +26,39 @@ pub(crate) fn long() {
             ("many", many_roles_and_databases),
         ],
     );
+}
+
+/// A cluster whose name and nodes have capitals and dots is installed, switched over and backed up.
+pub(crate) fn long_host_names() {
+    let name = |node: &str| format!("{}.Example.com", node.to_uppercase());
+    let mut stage = Stage::on(Lab::fresh("names", &[]), |stage| {
+        stage.short_loop();
+        stage.set("cluster", json!("Shop"));
+        for (index, node) in NODES.into_iter().enumerate() {
+            stage.set(&format!("nodes.{index}.name"), json!(name(node)));
+            stage.set(&format!("nodes.{index}.ssh"), json!({"host": node}));
+        }
+        stage.set("postgresql.parameters.wal_level", json!("logical"));
+        super::backups::with_backups(stage);
+    });
+    stage.set(
+        "postgresql.slots",
+        json!([{"name": "changes", "type": "logical", "database": "lab", "plugin": "pgoutput"}]),
+    );
+    stage.run(APPLY).exits(0);
+    let writer = Client::start(&stage, "write", 5000, 1);
+    let (begin, leader) = (writer.good(), stage.leader());
+    let standby = stage.sql(leader, "SELECT application_name FROM pg_stat_replication WHERE sync_state = 'sync'");
+    let standby = standby.expect("a synchronous standby");
+    let waits_for = stage.sql(leader, "SHOW synchronized_standby_slots").expect("a session");
+    assert_eq!(waits_for, standby.to_lowercase().replace('.', "_"));
+    stage.run(&["switchover", "--to", &standby, "--yes"]).exits(0);
+    assert_eq!(name(stage.leader()), standby);
+    stage.run(&["backup", "now"]).exits(0);
+    stage.run(&["verify", "--wait", "60"]).exits(0);
+    assert_eq!(Figures::of(&writer.since(begin)).lost(&stage), Vec::<u64>::new());
+    drop(writer);
+    stage.down();
 }
 
 /// Names that need quoting in SQL, in an array constant, in a shell and in a connection string.
@@ -113,6 +146,13 @@ fn logins(stage: &mut Stage) {
     }
     stage.run(APPLY).exits(0);
     assert!(names().all(|name| logs_in(stage, name, name)));
+    // Without `--yes`, the plan is printed before the refusal.
+    for operation in [&["switchover"][..], &["reinit", replica]] {
+        let out = stage.run(&[operation, &["--json"]].concat()).exits(5).out;
+        let types: Vec<Value> =
+            out.lines().map(|line| serde_json::from_str::<Value>(line).expect("JSON")["type"].clone()).collect();
+        assert!(types.contains(&json!("action")) && types.ends_with(&[json!("summary"), json!("error")]), "{out}");
+    }
     let figures = Figures::of(&writer.since(begin));
     assert_eq!((figures.failed + figures.unknown, figures.lost(stage)), (0, Vec::new()), "{figures:?}");
 }

@@ -93,7 +93,7 @@ fn no_root(bench: &Bench) {
     let said = [
         "db01: the login can't become root: sudo: a password is required",
         "db02: the login can't become root: sudo is not installed",
-        "NOPASSWD",
+        "\"ops\" ALL=(root) NOPASSWD",
         "db03: the login works, but runs no commands: it said \"This account is currently not available.\"",
         "the last field of its line in /etc/passwd",
     ];
