@@ -230,23 +230,21 @@ fn a_change_of_rules_is_described_by_its_effect() {
             cluster.postgresql.hba = rules.iter().map(|rule| HbaRule::parse(rule).unwrap()).collect();
             postgresql::hba(&cluster)
         };
-        access_losses(&lines(from), &lines(to)).iter().map(ToString::to_string).collect::<Vec<_>>().join("; ")
+        access_losses(&lines(from), &lines(to), Some(24)).iter().map(ToString::to_string).collect::<Vec<_>>().join("; ")
     };
     let (accept, reject) = ("host shop shop samenet scram-sha-256", "host shop all all reject");
     assert_eq!(losses(&[accept, reject], &[accept]), "");
-    assert_eq!(losses(&[accept], &[]), "");
+    assert!(losses(&[accept], &[]).starts_with(&format!("direct connections that `{accept}`")));
+    assert_eq!(losses(&["host shop shop 192.168.13.1/32 scram-sha-256"], &[accept]), "");
     assert_eq!(losses(&[], &[accept, reject]), format!("`{reject}` will reject clients that can connect now"));
     assert_eq!(losses(&[accept, reject], &[reject, accept]), losses(&[], &[reject]));
     assert_eq!(losses(&[accept, reject], &[reject]), format!("clients that `{accept}` accepts now will be rejected"));
     assert!(losses(&["host a a 10.0.0.0/8 pam"], &[]).starts_with("direct connections that `host a a 10.0.0.0/8 pam`"));
     assert_eq!(losses(&["host a a 10.0.0.0/16 pam"], &["host a a 10.0.0.0/8 pam"]), "");
-    assert_eq!(
-        losses(&["host a a samenet pam"], &[]),
-        "clients that authenticate with `pam` will need `scram-sha-256`"
-    );
+    assert!(losses(&["host a a samenet pam"], &[]).ends_with("matches will need `scram-sha-256` instead of `pam`"));
     let of = |cluster: Cluster| postgresql::hba(&cluster);
-    assert!(access_losses(&of(cluster(5)), &of(cluster(3))).is_empty());
-    let required = access_losses(&of(cluster(3)), &of(load(&["local a a peer"], "tls: require").unwrap().0));
+    assert!(access_losses(&of(cluster(5)), &of(cluster(3)), Some(24)).is_empty());
+    let required = access_losses(&of(cluster(3)), &of(load(&["local a a peer"], "tls: require").unwrap().0), None);
     assert!(required.iter().any(|loss| loss.to_string().contains("without TLS")), "{required:?}");
 }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use super::matching::{Client, Source, Table, node_clients, sample_logins};
-use super::{HbaRule, Name, OWN_ROLES};
+use super::{HbaRule, Name, Network, OWN_ROLES};
 use crate::cluster::REPLICATION_ROLE;
 
 /// A way in which a change of the rules affects clients that can connect now.
@@ -18,8 +18,8 @@ pub enum AccessLoss {
     RemovedDirect(String),
     /// They must use TLS.
     NeedsTls,
-    /// They must use another authentication method: the old one and the new one.
-    Method(String, String),
+    /// They must use another authentication method: the rule that is added or removed, the old method and the new one.
+    Method(String, String, String),
 }
 
 impl fmt::Display for AccessLoss {
@@ -32,36 +32,53 @@ impl fmt::Display for AccessLoss {
                 "direct connections that `{rule}` accepts now will be rejected (this does not affect clients of the VIP)"
             ),
             Self::NeedsTls => formatter.write_str("clients that connect without TLS will be rejected"),
-            Self::Method(from, to) => write!(formatter, "clients that authenticate with `{from}` will need `{to}`"),
+            Self::Method(rule, from, to) => {
+                write!(formatter, "clients that `{rule}` matches will need `{to}` instead of `{from}`")
+            }
         }
     }
 }
 
 /// Returns how clients are affected when the lines `from` are replaced by the lines `to`. The cluster's own connections are ignored.
-/// Rules are quoted without their options, which may contain a password.
-pub fn access_losses(from: &[String], to: &[String]) -> BTreeSet<AccessLoss> {
+/// Rules are quoted without their options, which may contain a password. `prefix` is the prefix length of the nodes' subnet, if it is known.
+pub fn access_losses(from: &[String], to: &[String], prefix: Option<u8>) -> BTreeSet<AccessLoss> {
     let [old, new] = [from, to].map(|lines| Table::new(lines.iter().flat_map(|line| HbaRule::parse(line)).collect()));
     let kept: BTreeSet<String> = new.rules.iter().map(ToString::to_string).collect();
     let is_kept: Vec<bool> = old.rules.iter().map(|rule| kept.contains(&rule.to_string())).collect();
     let (old_nodes, new_nodes) = (nodes(&old), nodes(&new));
     let staying: Vec<u32> = old_nodes.iter().copied().filter(|node| new_nodes.contains(node)).collect();
     let is_node = |client: &&Client| matches!(client, Client::Address(address) if old_nodes.contains(address));
+    let subnet = staying.first().zip(prefix).map(|(node, prefix)| Network::around(*node, prefix));
+    let neighbor = subnet.map(|subnet| Client::Address(subnet.start().into()));
+    // `samenet` matches other machines in the subnet as it matches the nodes.
+    let seen = |client: &Client| match *client {
+        Client::Address(address) if subnet.is_some_and(|subnet| subnet.contains(address)) => {
+            Client::Node { address, same_host: false }
+        }
+        _ => client.clone(),
+    };
     let mut logins = sample_logins(old.rules.iter().chain(&new.rules));
     logins.retain(|(_, role)| !matches!(role, Name::Exact(name) if OWN_ROLES.contains(&name.as_str())));
     let mut losses = BTreeSet::new();
     for login in &logins {
         let (before, after) = (old.candidates(login), new.candidates(login));
-        let others = before.clients(logins.len()).chain(after.clients(logins.len())).filter(|client| !is_node(client));
+        let others = before
+            .clients(logins.len())
+            .chain(after.clients(logins.len()))
+            .chain(&neighbor)
+            .filter(|client| !is_node(client));
         let clients: BTreeSet<Client> = others.cloned().chain(node_clients(&staying)).chain([Client::Socket]).collect();
         for (client, tls) in clients.iter().flat_map(|client| [(client, false), (client, true)]) {
-            let Some(index) = before.first_match(client, tls).filter(|index| !old.rules[*index].rejects()) else {
+            let Some(index) = before.first_match(&seen(client), tls).filter(|index| !old.rules[*index].rejects())
+            else {
                 continue;
             };
-            let rule = |tls| after.first_match(client, tls).map(|index| &new.rules[index]);
+            let rule = |tls| after.first_match(&seen(client), tls).map(|index| &new.rules[index]);
             let (was, is) = (&old.rules[index], rule(tls));
             losses.extend(match is {
                 Some(is) if !is.rejects() => {
-                    (method(was) != method(is)).then(|| AccessLoss::Method(method(was), method(is)))
+                    let changed = if is_kept[index] { is } else { was };
+                    (method(was) != method(is)).then(|| AccessLoss::Method(shown(changed), method(was), method(is)))
                 }
                 Some(is) if is_kept[index] => Some(AccessLoss::RejectedBy(shown(is))),
                 _ if !tls && rule(true).is_some_and(|rule| !rule.rejects()) => Some(AccessLoss::NeedsTls),

@@ -54,7 +54,7 @@ fn allowlist(stage: &mut Stage) {
     stage.set("haproxy.allow_from", json!(["192.168.13.2", "192.168.13.128/25"]));
     // It ends with `verify`, which connects to the VIP from the nodes.
     let applied = stage.run(&["apply", "--max-impact", "reload"]).exits(0);
-    assert!(applied.out.contains("open sessions continue"), "{}", applied.out);
+    assert!(applied.err.contains("open sessions continue"), "{}", applied.err);
     assert_eq!(connects(stage), [false, false]);
     stage.set("haproxy.allow_from", json!([CLIENT]));
     stage.run(&["apply", "--max-impact", "reload"]).exits(0);
@@ -73,7 +73,7 @@ fn unlogged_tables(stage: &mut Stage) {
     stage.restore(before);
     // Without a terminal and without --yes, the command shows its plan and stops.
     let switchover = stage.run(&["switchover"]).exits(5);
-    for text in [plan.out, switchover.out] {
+    for text in [plan.out, switchover.out + &switchover.err] {
         assert!(text.contains("lose all their rows: lab.public.staging") && !text.contains("unused"), "{text}");
     }
     stage.sql_in("lab", leader, "DROP TABLE staging, unused").expect("the tables");
@@ -87,7 +87,7 @@ fn edited_by_hand(stage: &mut Stage) {
     until_pending(stage, leader);
     assert_eq!(planned(stage), ["cluster/patroni/patch"]);
     let applied = stage.run(&["apply", "--yes"]).exits(0);
-    assert!(applied.out.contains("have no effect") && !applied.out.contains("note:"), "{}", applied.out);
+    assert!(applied.err.contains("have no effect") && !applied.err.contains("note:"), "{}", applied.err);
     assert_eq!(stage.everywhere(STARTED), started);
     assert_eq!(planned(stage), Vec::<String>::new());
 }
