@@ -292,7 +292,8 @@ fn a_stopped_voter_starts_before_another_joins() {
     let ran = bench.run(&world);
     ran.outcome.as_ref().unwrap();
     let etcd: Vec<String> = ran.done().into_iter().filter(|id| id.contains("/etcd/")).collect();
-    assert_eq!(etcd, [format!("{stopped}/etcd/start"), format!("{lost}/etcd/join")]);
+    // Without a quorum, the plan cannot know whether etcd is full.
+    assert_eq!(etcd, [format!("{stopped}/etcd/start"), format!("{lost}/etcd/join"), "cluster/etcd/compact".to_owned()]);
     assert!(bench.plan(&world).unwrap().is_empty());
 }
 

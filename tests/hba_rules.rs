@@ -255,7 +255,9 @@ fn spaces_inside_quotes_count_when_the_live_file_is_compared() {
     let edited = |from: &str, to: &str| {
         let mut look = Look::of(cluster.clone());
         let live = &mut look.cluster_state.databases.get_mut(&name("db02")).unwrap().hba;
-        live.iter_mut().for_each(|line| *line = line.replace(from, to));
+        for line in live {
+            *line = line.replace(from, to);
+        }
         ids(&look.plan()).join(" ")
     };
     assert_eq!(edited(" reject", "\t reject"), "");

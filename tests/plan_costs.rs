@@ -1,6 +1,7 @@
 //! A plan states every cost, and nothing that is not true.
 
 #![allow(clippy::unwrap_used, reason = "a test that can't be set up has failed")]
+#![allow(clippy::result_large_err, reason = "the approval callback returns the error type of a run")]
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -156,7 +157,7 @@ fn diff_and_history_show_each_rule_that_changes() {
 #[test]
 fn the_plan_says_whom_the_allowlist_refuses() {
     let allowing = |look: &mut Look, list: &[&str]| {
-        look.cluster.haproxy.allow_from = list.iter().map(|one| (*one).to_owned()).collect()
+        look.cluster.haproxy.allow_from = list.iter().map(|one| (*one).to_owned()).collect();
     };
     let first = Look::settled().wants(|look| allowing(look, &["10.1.0.0/16", "10.2.0.1"]));
     assert_eq!(ids(&first.plan()), ["db02", "db03", "db01"].map(|node| format!("{node}/haproxy/reload")));

@@ -24,8 +24,8 @@ pub fn sensitive(plan: &Plan, hosts: &Hosts) -> BTreeSet<Sensitive> {
         judge(&change.path, &change.from.to_string(), &change.to.to_string());
     }
     let prefix = hosts.values().find_map(|host| Some(host.facts.as_ref()?.prefix));
-    let rules: BTreeSet<&[Vec<String>; 2]> = plan.hba.values().collect();
-    found.extend(rules.into_iter().flat_map(|[from, to]| access_losses(from, to, prefix)).map(Sensitive::Access));
+    let versions: BTreeSet<&[Vec<String>; 2]> = plan.hba.values().collect();
+    found.extend(versions.into_iter().flat_map(|[from, to]| access_losses(from, to, prefix)).map(Sensitive::Access));
     let emptied = plan.actions.iter().filter_map(|action| action.unlogged.as_ref());
     found.extend(emptied.map(|tables| Sensitive::UnloggedTables(tables.count)));
     // Of a role only a mark is kept: which part of it changes, nobody knows.

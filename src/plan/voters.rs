@@ -21,11 +21,11 @@ pub(super) fn gone(situation: Situation<'_>, component: &dyn Component) -> BTree
 /// Returns the action that compacts a full database. Without a quorum no member reports that alarm, so a plan that `starts` members
 /// includes the action with a condition.
 pub(super) fn compaction(situation: Situation<'_>, component: &dyn Component, starts: bool) -> Option<Action> {
-    let (votes, voters) = (component.votes()?, &situation.cluster_state.voters);
+    let (votes, state) = (component.votes()?, &situation.cluster_state.voters);
     let has_data = || situation.hosts.values().any(|host| host.has_data(component.name()) == Some(true));
-    let condition = if voters.full {
+    let condition = if state.full {
         votes.full
-    } else if starts && voters.serving.is_empty() && has_data() {
+    } else if starts && state.serving.is_empty() && has_data() {
         "only if etcd reports that its database is full once it has a quorum"
     } else {
         return None;

@@ -259,8 +259,8 @@ pub(super) fn sample_logins<'a>(rules: impl Iterator<Item = &'a HbaRule>) -> BTr
     };
     let mut logins: BTreeSet<Login> = rules.flat_map(named_logins).map(concrete).collect();
     let databases: Vec<Name> = logins.iter().filter(|one| one.1 == Name::All).map(|one| one.0.clone()).collect();
-    let roles: Vec<Name> = logins.iter().filter(|one| one.0 == Name::All).map(|one| one.1.clone()).collect();
-    logins.extend(product(&databases, &roles).take(COMBINATIONS / 10).map(concrete));
+    let users: Vec<Name> = logins.iter().filter(|one| one.0 == Name::All).map(|one| one.1.clone()).collect();
+    logins.extend(product(&databases, &users).take(COMBINATIONS / 10).map(concrete));
     logins
 }
 

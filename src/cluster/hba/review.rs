@@ -301,7 +301,7 @@ impl<'a> Review<'a> {
     fn is_certain(&self, stated: usize, actual: usize) -> bool {
         // The address of a host name is not known, so HAProxy may refuse it already.
         let is_name = matches!(self.table.sources[stated], Source::Host(_));
-        self.first_pattern.is_none_or(|pattern| pattern >= actual) && !(is_name && !self.allowed.is_empty())
+        self.first_pattern.is_none_or(|pattern| pattern >= actual) && (!is_name || self.allowed.is_empty())
     }
 
     fn proxy_admits(&self, client: &Client) -> bool {

@@ -1,4 +1,4 @@
-//! Validates the options of a pg_hba.conf rule as PostgreSQL does when it loads the file.
+//! Validates the options of a `pg_hba.conf` rule as PostgreSQL does when it loads the file.
 
 use std::collections::BTreeMap;
 
@@ -143,11 +143,11 @@ fn expected_value(name: &str, value: &str, method: &str, major: Option<u16>) -> 
 fn url_options(url: &str) -> Option<Vec<&'static str>> {
     let rest = url.strip_prefix("ldap://").or_else(|| url.strip_prefix("ldaps://"))?;
     let (server, path) = rest.split_once('/').map_or((rest, None), |(server, path)| (server, Some(path)));
-    let port = server.rsplit(']').next().and_then(|end| end.split_once(':')).map(|(_, port)| port);
+    let number = server.rsplit(']').next().and_then(|end| end.split_once(':')).map(|(_, port)| port);
     let parts: Vec<&str> = path.into_iter().flat_map(|path| path.split('?')).collect();
     let part = |index: usize| parts.get(index).copied().filter(|part| !part.is_empty());
     let is_scope = |scope: &str| ["base", "one", "onelevel", "sub", "subtree"].contains(&&*scope.to_ascii_lowercase());
-    if parts.len() > 5 || port.is_some_and(|port| port.parse::<u16>().is_err()) || !part(2).is_none_or(is_scope) {
+    if parts.len() > 5 || number.is_some_and(|port| port.parse::<u16>().is_err()) || !part(2).is_none_or(is_scope) {
         return None;
     }
     let set = [
