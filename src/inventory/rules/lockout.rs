@@ -28,7 +28,7 @@ const TIMEOUTS: [Timeout; 9] = [
     timeout("statement_timeout", 100, 5000, "cancels every statement that takes longer"),
     timeout("idle_session_timeout", 100, 5000, "terminates every session that waits longer for its next query"),
     timeout("idle_in_transaction_session_timeout", 100, 1000, "terminates every session that pauses in a transaction"),
-    timeout("lock_timeout", 10, 100, "cancels every login and statement that waits longer for a lock"),
+    timeout("lock_timeout", 0, 100, "cancels every login and statement that waits longer for a lock"),
     timeout("wal_sender_timeout", 100, 1000, "disconnects every replica that replies more slowly"),
     timeout("wal_receiver_timeout", 100, 1000, "disconnects from the leader whenever it replies more slowly"),
     timeout("tcp_user_timeout", 0, 1000, "closes every connection on which a packet is lost or delayed"),
