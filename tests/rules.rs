@@ -393,7 +393,8 @@ fn of_settings(id: &str) -> Option<(Look, Promise)> {
         }
         "settings.limits" => (
             wants(|look| set(look, "idle_session_timeout", 60_000)),
-            Does(one("cluster/patroni/patch"), RestartReplica),
+            // The cluster's own roles are exempted first.
+            Does([one("cluster/postgresql/sql"), one("cluster/patroni/patch")].concat(), RestartReplica),
         ),
         "settings.durability" => (
             wants(|look| look.cluster.durability = quorate::cluster::Durability::Async),

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::gate::Wait;
 use super::{ApplyError, Run, step};
-use crate::cluster::{ComponentName, NodeName, Version};
+use crate::cluster::{ComponentName, Identifier, NodeName, Version};
 use crate::component::{self, Aside, Component, Duty, Gate, Moment, patroni};
 use crate::health::{ClusterState, Finding, Scope};
 use crate::host::{self, Command, FileDate, Host, Mode, UnitChange};
@@ -167,6 +167,12 @@ impl Run<'_> {
         if matches!(error, ApplyError::Lost(_)) {
             // The host can't be reached or answers no more; it takes the change back by itself.
             return error;
+        }
+        if action.component == ComponentName::Patroni {
+            // Patroni cannot apply its former file while a parameter of the node locks it out.
+            let nodes = self.context.cluster.nodes.iter().filter(|node| action.parts.contains_key(&node.name));
+            let names: Vec<&str> = nodes.flat_map(|node| node.parameters.keys()).map(Identifier::as_str).collect();
+            self.unlock_logins(hosts.iter().copied(), &names).await;
         }
         let undone: Result<Vec<_>, ApplyError> =
             super::all(hosts.iter().map(|host| async move { step(self.events, host, host::undo_now(unit)).await }))

@@ -222,8 +222,11 @@ pub(super) async fn fixed(context: &RunContext<'_>, fleet: &Fleet, observation: 
 
 /// Returns what was not well before the run, if that only reloads: it may have nothing to do with it, and go on for hours.
 pub(super) fn known(observation: &Observation) -> &[Finding] {
-    let reloads =
-        observation.plan.actions.iter().all(|action| matches!(action.verb, Verb::Sql | Verb::Write | Verb::Reload));
+    let reloads = observation
+        .plan
+        .actions
+        .iter()
+        .all(|action| matches!(action.verb, Verb::Sql | Verb::Write | Verb::Reload | Verb::Unmanage));
     if reloads { &observation.health } else { &[] }
 }
 

@@ -143,7 +143,9 @@ fn parameters_that_lock_out_patroni_are_errors_and_short_ones_are_warnings() {
         assert_one(&parameters(line), line, "Q0630", false, "lock the cluster's own connections out");
     }
     assert_one(&parameters("transaction_timeout: 30"), "transaction", "Q0605", false, "means 30 ms");
-    for line in ["transaction_timeout: 1000", "idle_session_timeout: 10s", "authentication_timeout: 1s", "lock_timeout: 5ms"] {
+    for line in
+        ["transaction_timeout: 1000", "idle_session_timeout: 10s", "authentication_timeout: 1s", "lock_timeout: 5ms"]
+    {
         assert_one(&parameters(line), line, "Q0630", true, "very short");
     }
     let usual = "transaction_timeout: 0\nstatement_timeout: 30s\nlock_timeout: 1s\nunix_socket_permissions: 0770";

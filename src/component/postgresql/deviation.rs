@@ -194,7 +194,7 @@ pub(super) const ORDER: (&str, &str) = ("its lines in another order", "the inven
 /// Compares a server's `pg_hba.conf` with the wanted lines, however they are indented. Returns, if they differ, the first line that only
 /// the server has and the first that only the inventory has; neither is there if only the order differs.
 pub(super) fn login_lines(wanted: &[String], database: &Database) -> Option<(Option<String>, Option<String>)> {
-    let words = |line: &String| line.split_whitespace().collect::<Vec<_>>().join(" ");
+    let words = |line: &String| crate::cluster::hba::normalized(line);
     let (found, right): (Vec<String>, Vec<String>) =
         (database.hba.iter().map(words).collect(), wanted.iter().map(words).collect());
     if found == right {

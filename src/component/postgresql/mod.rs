@@ -30,8 +30,7 @@ pub use slots::{local_slots, unprotected_slots};
 use defaults::{Sizing, derived};
 
 use crate::cluster::{
-    COMMAND_PARAMETERS, Cluster, ComponentName, Endpoint, HbaRule, Node, NodeName, OwnRoles, PROBE_ROLE,
-    REPLICATION_ROLE, REWIND_ROLE, SUPERUSER, Tls, Version,
+    COMMAND_PARAMETERS, Cluster, ComponentName, Endpoint, HbaRule, Node, NodeName, OwnRoles, Tls, Version,
 };
 use crate::component::desired::{DesiredNode, Repository};
 use crate::component::inputs::{Inputs, NodeInputs, RenderError};
@@ -265,49 +264,9 @@ pub fn client_connections(cluster: &Cluster) -> u32 {
     u32::try_from(left.max(1)).unwrap_or(u32::MAX)
 }
 
-/// The lines of `pg_hba.conf`, first match first. What Patroni, replication and the verifier need comes before the
-/// inventory's lines, so that none of those can cut the cluster off; the defaults come after them, so that each can be
-/// overruled.
+/// Returns the lines of `pg_hba.conf`.
 pub fn hba(cluster: &Cluster) -> Vec<String> {
-    let nodes = || cluster.nodes.iter().map(|node| format!("{}/32", node.address));
-    let line = |kind: &str, database: &str, user: &str, address: &str, method: &str| {
-        // Who is refused is refused either way.
-        // While a cluster turns to certificates, PostgreSQL does not encrypt yet.
-        let encrypted = cluster.tls == Tls::Require && !cluster.tls_turns && kind == "host" && method != "reject";
-        let kind = if encrypted { "hostssl" } else { kind };
-        format!("{kind:<7} {database:<11} {user:<13} {address:<18} {method}")
-    };
-    let mut lines = vec![
-        line("local", "all", SUPERUSER, "", "peer"),
-        line("local", "replication", REPLICATION_ROLE, "", "scram-sha-256"),
-    ];
-    // Whoever comes through HAProxy has a node's address too, but no certificate of one.
-    let certified = cluster.own_roles_are_certified();
-    let (kind, method) =
-        if certified { ("hostssl", "scram-sha-256 clientcert=verify-ca") } else { ("host", "scram-sha-256") };
-    // Standbys that keep a leader's logical slots in step ask the database `postgres` for them.
-    let copied = if certified { "replication,postgres" } else { "replication" };
-    for address in nodes() {
-        lines.push(line(kind, copied, REPLICATION_ROLE, &address, method));
-        lines.push(line(kind, "postgres", REWIND_ROLE, &address, method));
-        lines.push(line(kind, "postgres", PROBE_ROLE, &address, method));
-    }
-    if certified {
-        // No later line lets them in without one.
-        let own = [REPLICATION_ROLE, REWIND_ROLE, PROBE_ROLE].join(",");
-        lines.push(line("host", "all,replication", &own, "all", "reject"));
-    }
-    lines.extend(cluster.postgresql.hba.iter().map(|rule| inventory_line(rule, line)));
-    // The superuser comes by the socket; a rule of the inventory can open the network to it.
-    lines.push(line("host", "all", SUPERUSER, "0.0.0.0/0", "reject"));
-    lines.push(line("local", "all", "all", "", "scram-sha-256"));
-    // Clients come through HAProxy, so with a node's address.
-    lines.extend(nodes().map(|address| line("host", "all", "all", &address, "scram-sha-256")));
-    lines
-}
-
-fn inventory_line(rule: &HbaRule, line: impl Fn(&str, &str, &str, &str, &str) -> String) -> String {
-    line(&rule.kind, &rule.database, &rule.user, rule.address.as_deref().unwrap_or_default(), &rule.method)
+    cluster.hba_rules().iter().map(HbaRule::line).collect()
 }
 
 /// What a node shall hold for PostgreSQL itself.

@@ -4,6 +4,17 @@ use super::Context;
 use crate::inventory::diagnostic::{Code, Diagnostic};
 use crate::inventory::value::{get, parameters};
 
+/// The key that restricts clients by address.
+pub(super) const CLIENT_ALLOWLIST: &str = "haproxy.allow_from";
+/// The reason why `pg_hba.conf` cannot do that.
+pub(super) const PROXY_HIDES_CLIENTS: &str =
+    "through HAProxy, PostgreSQL sees the address of a node and not that of the client";
+
+/// Returns the YAML that sets [`CLIENT_ALLOWLIST`] to a list.
+pub(super) fn allowlist_setting(list: &str) -> String {
+    format!("haproxy: {{allow_from: {list}}}")
+}
+
 pub(super) fn check(context: &mut Context<'_>) {
     bare_durations(context);
     folders(context);

@@ -70,7 +70,7 @@ impl Stage {
         // `lab` is the clients' role; the probe among them asks each PostgreSQL itself, from the lab's own bridge.
         stage.set("postgresql.roles", json!([{"name": "lab"}, {"name": "app"}]));
         stage.set("postgresql.databases", json!([{"name": "lab", "owner": "lab"}, {"name": "app", "owner": "app"}]));
-        stage.set("postgresql.hba", json!(["host lab lab 192.168.13.1/32 scram-sha-256"]));
+        stage.set("postgresql.hba", json!(["host lab lab samenet scram-sha-256"]));
         stage.secret("role_lab", r#"the-lab's:"own"pass\word"#);
         stage.secret("role_app", r#"an-app's:"first"pass\word"#);
         stage

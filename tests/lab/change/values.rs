@@ -72,10 +72,10 @@ pub(super) fn refused_by_postgresql(stage: &mut Stage) {
     let (before, was) = (Processes::of(stage), live(stage));
     let leader = NODES.iter().position(|node| *node == stage.leader()).expect("a node");
     let library = format!("nodes.{leader}.parameters.session_preload_libraries");
-    let line = "host app app all ldap ldapurl=nonsense";
+    let line = "host app /[ samenet scram-sha-256";
     let statements = json!({"shared_preload_libraries": "pg_stat_statements", "pg_stat_statements.max": 5});
     for (key, value, said) in [
-        ("postgresql.hba", json!([line]), "could not parse LDAP URL"),
+        ("postgresql.hba", json!([line]), "invalid regular expression"),
         ("postgresql.parameters.ssl_ca_file", json!("/nowhere.pem"), "/nowhere.pem: postgres can not read it"),
         (&*library, json!("auto_explainn"), "could not access file \"auto_explainn\""),
         ("postgresql.parameters.shared_preload_libraries", json!("/nowhere/library"), "/nowhere/library"),

@@ -4,13 +4,12 @@ use crate::cluster::HbaRule;
 use crate::cluster::hba::{Fault, Name, Network, Problem, review};
 use crate::inventory::diagnostic::{Code, Diagnostic};
 use crate::inventory::rules::Context;
+use crate::inventory::rules::components::{CLIENT_ALLOWLIST, PROXY_HIDES_CLIENTS, allowlist_setting};
 use crate::inventory::tree::Span;
-
-const PROXY: &str = "through HAProxy, PostgreSQL sees the address of a node and not that of the client";
 
 /// Reports an error or a warning for each rule that cannot do what it says. `spans` has the place of each rule.
 pub(super) fn check(context: &mut Context<'_>, spans: &[Span]) {
-    if !context.known(&["postgresql.hba", "nodes", "tls", "haproxy.allow_from", "firewall"]) {
+    if !context.known(&["postgresql.hba", "nodes", "tls", CLIENT_ALLOWLIST, "firewall"]) {
         return;
     }
     let cluster = context.cluster;
@@ -68,11 +67,11 @@ fn by_address(rule: &HbaRule, span: Span, problem: &Problem) -> Option<Diagnosti
     // The inventory's rules come before the one that keeps the superuser off the network.
     let guard = if rule.roles().contains(&Name::All) { " after `host all postgres all reject`" } else { "" };
     let restrict =
-        format!("write `{for_nodes}`{guard}, and restrict client addresses with `haproxy: {{allow_from: {list}}}`");
+        format!("write `{for_nodes}`{guard}, and restrict client addresses with `{}`", allowlist_setting(&list));
     let or_direct =
         format!("if these clients connect to a node directly, add `firewall: {{allow_from: {list}}}` instead");
     let accept = if network.is_some() { format!("{restrict}; {or_direct}") } else { restrict.clone() };
-    let exclude = "delete the rule, and list the clients that may connect in `haproxy.allow_from`";
+    let exclude = format!("delete the rule, and list the clients that may connect in `{CLIENT_ALLOWLIST}`");
     let (code, title, help) = match (problem.fault, &problem.other) {
         (Fault::RejectsEverything, _) => (
             Code::HBA_REJECT,
@@ -123,10 +122,10 @@ fn by_address(rule: &HbaRule, span: Span, problem: &Problem) -> Option<Diagnosti
         ),
         (Fault::NotAllowed, _) => (
             Code::HBA_CLIENT_ADDRESS,
-            "this rule does not match clients of the VIP, and `haproxy.allow_from` refuses its addresses".to_owned(),
-            format!("add them to `haproxy.allow_from` and write `{for_nodes}`; {or_direct}"),
+            format!("this rule does not match clients of the VIP, and `{CLIENT_ALLOWLIST}` refuses its addresses"),
+            format!("add them to `{CLIENT_ALLOWLIST}` and write `{for_nodes}`; {or_direct}"),
         ),
         _ => return None,
     };
-    Some(Diagnostic::new(code, span, title).why(PROXY).help(help))
+    Some(Diagnostic::new(code, span, title).why(PROXY_HIDES_CLIENTS).help(help))
 }
