@@ -340,7 +340,8 @@ fn case(id: &str) -> Option<(Look, Promise)> {
             Does(each("patroni", "reload"), Reload),
         ),
         "patroni.limits" => {
-            (wants(|look| local(look, 2, "statement_timeout", 9999)), Does(one("db03/patroni/reload"), RestartReplica))
+            let actions = [one("cluster/postgresql/sql"), one("db03/patroni/reload")].concat();
+            (wants(|look| local(look, 2, "statement_timeout", 9999)), Does(actions, RestartReplica))
         }
         "patroni.parameters" => {
             (wants(|look| local(look, 2, "work_mem", 9999)), Does(one("db03/patroni/reload"), Reload))

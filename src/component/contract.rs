@@ -286,6 +286,8 @@ pub struct LeaderUpdates {
 pub struct Votes {
     /// Why they take no writes when their database is full.
     pub full: &'static str,
+    /// The condition of a compaction that is planned while they have no quorum and cannot report their size.
+    pub if_full: &'static str,
     /// What to do when too few of them have their data; its argument is a node that has it.
     pub recovery: fn(&str) -> String,
     /// Says whether a node's files have a login for everybody there who needs one.

@@ -26,7 +26,7 @@ pub(super) fn compaction(situation: Situation<'_>, component: &dyn Component, st
     let condition = if state.full {
         votes.full
     } else if starts && state.serving.is_empty() && has_data() {
-        "only if etcd reports that its database is full once it has a quorum"
+        votes.if_full
     } else {
         return None;
     };

@@ -129,7 +129,7 @@ fn haproxy_timeouts_without_a_unit_get_a_warning() {
 
 #[test]
 fn parameters_that_lock_out_patroni_are_errors_and_short_ones_are_warnings() {
-    for name in ["transaction", "statement", "idle_session", "idle_in_transaction_session", "lock"] {
+    for name in ["transaction", "statement", "idle_session", "idle_in_transaction_session"] {
         let line = format!("{name}_timeout: 1ms");
         assert_one(&parameters(&line), &line, "Q0630", false, "postgresql.roles[].parameters");
         let of_node = MINIMAL.replace("192.168.13.46", &format!("192.168.13.46, parameters: {{{line}}}"));

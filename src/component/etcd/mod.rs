@@ -179,6 +179,7 @@ impl Component for Etcd {
     fn votes(&self) -> Option<Votes> {
         Some(Votes {
             full: "etcd refuses writes: its database is full",
+            if_full: "only if etcd reports that its database is full once it has a quorum",
             recovery,
             can_log_in: auth::can_log_in,
             enable_auth: auth::ENABLE,
