@@ -11,6 +11,7 @@ use quorate::artifact::{Catalogue, Store};
 use quorate::cluster::{Cluster, NodeName, exit};
 use quorate::component::{TemplateError, Templates};
 use quorate::host::{Fleet, HostError};
+use quorate::inventory::Purpose;
 use quorate::observe::{Event, ObserveError, Operator, StopSwitch};
 use quorate::report::{Invocation, JsonLines, Progress, Style, columns};
 use tokio::signal::unix::{Signal, SignalKind, signal};
@@ -38,11 +39,12 @@ pub(crate) struct Context {
     pub(super) invocation: &'static Invocation,
     pub(super) lines: RefCell<Option<JsonLines<Patient>>>,
     pub(super) warnings: RefCell<Warnings>,
+    pub(super) purpose: Purpose,
 }
 
 impl Context {
     /// Resolves the global options against the environment.
-    pub(crate) fn new(global: Global, invocation: Invocation) -> Self {
+    pub(crate) fn new(global: Global, invocation: Invocation, purpose: Purpose) -> Self {
         let var = |name: &str| std::env::var(name).ok();
         let terminal = std::io::stderr().is_terminal();
         let err = Style::decide(global.color.into(), columns(std::io::stderr()), var);
@@ -62,6 +64,7 @@ impl Context {
             invocation,
             lines: RefCell::new(None),
             warnings: RefCell::default(),
+            purpose,
         }
     }
 

@@ -71,7 +71,7 @@ impl Context {
 
     /// Validates the text of the inventory, and shows its warnings.
     pub(crate) fn cluster_of(&self, text: &str) -> Result<Cluster, Failure> {
-        let (cluster, warnings) = inventory::load_with_warnings(text, &self.inventory)?;
+        let (cluster, warnings) = inventory::load_for(self.purpose, text, &self.inventory)?;
         self.warn(&warnings);
         Ok(cluster)
     }

@@ -53,6 +53,7 @@ use std::process::ExitCode;
 use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand, ValueEnum};
 
 use context::Context;
+use quorate::inventory::Purpose;
 use quorate::report::ColorChoice;
 use rustix::fs::Mode;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit, umask};
@@ -208,7 +209,13 @@ pub(crate) fn main() -> ExitCode {
     };
     let color = cli.global.color;
     let invocation = invocation::parsed(&matches, &cli.global.inventory);
-    let context = Context::new(cli.global, invocation);
+    let purpose = match cli.command {
+        Command::Render(_) | Command::Check(_) | Command::Diff(_) | Command::Plan(_) | Command::Apply(_) => {
+            Purpose::Change
+        }
+        _ => Purpose::Operate,
+    };
+    let context = Context::new(cli.global, invocation, purpose);
     // The schema is one JSON document, without records around it.
     let has_records = !matches!(cli.command, Command::Schema);
     let result = match cli.command {

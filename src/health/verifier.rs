@@ -47,6 +47,10 @@ impl Verifier {
     /// The format is `SCRAM-SHA-256$<iterations>:<salt>$<StoredKey>:<ServerKey>`.
     fn compare(&self, password: &str) -> Option<bool> {
         let (parameters, keys) = self.0.strip_prefix("SCRAM-SHA-256$")?.split_once('$')?;
+        // A secret may itself be a verifier, which PostgreSQL stores unchanged.
+        if self.0 == password {
+            return Some(true);
+        }
         let ((iterations, salt), (stored_key, server_key)) = (parameters.split_once(':')?, keys.split_once(':')?);
         let iterations = iterations.parse::<NonZeroU32>().ok().filter(|count| count.get() <= MAX_ITERATIONS)?;
         // Secrets are printable ASCII, which SASLprep does not change.
@@ -68,6 +72,7 @@ mod tests {
     fn a_verifier_accepts_its_password_only() {
         let ascii = Verifier::new("SCRAM-SHA-256$4096:XiPqnB679myQtbG1yTIxag==$0JsM8D0+A8riU2rXO0TbbjBBLrXrPB4ucGbuv3p81mY=:y+hAM+jA52LAknCzpFtNhhU7cN3kwUL7jDj7oIe9wRQ=".to_owned());
         assert!(ascii.accepts("correct horse") && !ascii.accepts("correct horse "));
+        assert!(ascii.accepts(&ascii.0));
         assert!(!Verifier::new("md5d41d8cd98f00b204e9800998ecf8427e".to_owned()).accepts(""));
         assert!(!Verifier::new("SCRAM-SHA-256$4000000000:AA==$AA==:AA==".to_owned()).accepts("x"));
     }

@@ -49,7 +49,7 @@ codes! {
     DOCUMENTS = 107, "More than one YAML document", "One inventory describes one cluster. What stands behind a second `---` would be ignored.";
     ALIAS = 108, "An alias or merge key that cannot be expanded", "An alias (`*name`) needs an anchor (`&name`) earlier in the file, and a merge key (`<<`) takes a mapping or a list of mappings. Top-level keys that begin with `x-` can hold anchors. Quote text that begins with `*` or `&`.";
     TAG = 109, "An unsupported YAML tag", "YAML reads a value that begins with `!` as a tag. Only the standard tags, such as `!!str`, are supported. Quote text that begins with `!`.";
-    TOO_DEEP = 110, "Too many values or levels of nesting", "A file has at most 24 levels of nesting, 250000 keys and values, and 16 MiB of text after its aliases are expanded.";
+    TOO_DEEP = 110, "Too many values or levels of nesting", "A file has at most 24 levels of nesting, 150000 keys and values, 20000 keys in one mapping, and 16 MiB of text after its aliases are expanded.";
     DUPLICATE_KEY = 111, "A key is written twice", "YAML leaves open which of the two counts, and readers differ. Keep one.";
     KEY = 112, "This can't be a key", "Keys are plain words. Braces and brackets at the beginning of a value open a mapping or list in YAML; templates are not replaced in an inventory.";
 

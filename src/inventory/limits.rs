@@ -3,7 +3,9 @@
 /// The size of a file, in bytes.
 pub(super) const FILE_BYTES: usize = 4 << 20;
 /// The number of keys, values, lists and mappings, after aliases are expanded.
-pub(super) const VALUES: usize = 250_000;
+pub(super) const VALUES: usize = 150_000;
+/// The number of keys in one mapping.
+pub(super) const KEYS: usize = 20_000;
 /// The total size of all keys and values in bytes, after aliases are expanded.
 pub(super) const EXPANDED_BYTES: usize = 16 << 20;
 /// The levels of nesting.

@@ -7,6 +7,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
+use super::Purpose;
 use super::diagnostic::{Code, Diagnostic, Diagnostics};
 use super::encoding::{UNDECODED, decode};
 use super::limits::FILE_BYTES;
@@ -36,9 +37,17 @@ pub fn load_text(text: &str, path: &Path) -> Result<Cluster, Diagnostics> {
 /// # Errors
 /// [`Diagnostics`]: all errors in the inventory.
 pub fn load_with_warnings(text: &str, path: &Path) -> Result<(Cluster, Diagnostics), Diagnostics> {
+    load_for(Purpose::Change, text, path)
+}
+
+/// Like [`load_with_warnings`], for a given purpose.
+///
+/// # Errors
+/// [`Diagnostics`]: all errors in the inventory.
+pub fn load_for(purpose: Purpose, text: &str, path: &Path) -> Result<(Cluster, Diagnostics), Diagnostics> {
     // Paths in the inventory start at its folder, whatever the current folder is later.
     let file = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
-    super::parse_at(text, path, &file, look)
+    super::parse_at(text, path, &file, look, purpose)
 }
 
 /// Reads an earlier inventory of a cluster, which the hosts have kept; `shown` is what messages call it. No file that it names is looked
@@ -47,7 +56,7 @@ pub fn load_with_warnings(text: &str, path: &Path) -> Result<(Cluster, Diagnosti
 /// # Errors
 /// [`Diagnostics`]: all that is wrong with it.
 pub fn load_former(text: &str, shown: &Path, own: &Cluster) -> Result<Cluster, Diagnostics> {
-    super::parse_at(text, shown, shown, |_| Ok(None)).map(|(former, _)| former.on_the_side_of(own))
+    super::parse_at(text, shown, shown, |_| Ok(None), Purpose::Operate).map(|(former, _)| former.on_the_side_of(own))
 }
 
 /// The text of a file that the inventory names; certificates and requirements are far below a megabyte.

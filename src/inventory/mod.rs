@@ -35,7 +35,7 @@ use std::path::Path;
 pub use code::Code;
 pub use diagnostic::{Diagnostics, Finding};
 pub use loader::{
-    SecretError, load, load_former, load_text, load_with_warnings, read_secrets, read_secrets_with_warnings,
+    SecretError, load, load_for, load_former, load_text, load_with_warnings, read_secrets, read_secrets_with_warnings,
     read_sudo_password, read_text, with_new_secrets,
 };
 pub use schema::{json_schema, reference};
@@ -46,17 +46,33 @@ pub use starter::{Login, starter};
 use crate::cluster::Cluster;
 use schema::{INVENTORY, Kind, Shaper};
 
+/// The reason for reading an inventory.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Purpose {
+    /// To preview or activate its configuration.
+    Change,
+    /// To operate a running cluster. An ineffective `pg_hba.conf` rule or a very short timeout is only a warning then: a cluster may
+    /// already run with it, and it must not block `status`, a failover or a restore.
+    Operate,
+}
+
 /// Reads an inventory's text. `file` is where it stands: for messages, and because relative paths start at its folder.
 ///
 /// # Errors
 /// [`Diagnostics`] holds everything that is wrong with it, in the order of its lines.
 pub fn parse(text: &str, file: &Path) -> Result<Cluster, Diagnostics> {
-    parse_at(text, file, file, |_| Ok(None)).map(|(cluster, _)| cluster)
+    parse_at(text, file, file, |_| Ok(None), Purpose::Change).map(|(cluster, _)| cluster)
 }
 
 /// Like [`parse`], with the name to show apart from the path to start relative paths at, and a way to look at files that it
 /// names. Returns the warnings too.
-fn parse_at(text: &str, shown: &Path, file: &Path, look: rules::Look) -> Result<(Cluster, Diagnostics), Diagnostics> {
+fn parse_at(
+    text: &str,
+    shown: &Path,
+    file: &Path,
+    look: rules::Look,
+    purpose: Purpose,
+) -> Result<(Cluster, Diagnostics), Diagnostics> {
     if text.len() > limits::FILE_BYTES {
         return Err(Diagnostics::unreadable(shown, text::too_large()));
     }
@@ -74,6 +90,10 @@ fn parse_at(text: &str, shown: &Path, file: &Path, look: rules::Look) -> Result<
     let Shaper { mut problems, refused, .. } = shaper;
     if let (Some(root), Some(cluster)) = (&root, &cluster) {
         problems.extend(rules::check(root, cluster, &refused, look));
+    }
+    if purpose == Purpose::Operate {
+        let tolerated = [Code::HBA_REJECT, Code::HBA_CLIENT_ADDRESS, Code::LOCKOUT];
+        problems.iter_mut().for_each(|problem| problem.is_warning |= tolerated.contains(&problem.code));
     }
     let (warnings, errors): (Vec<_>, Vec<_>) = problems.into_iter().partition(|problem| problem.is_warning);
     match cluster {

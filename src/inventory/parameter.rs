@@ -14,6 +14,8 @@ pub(super) struct Parameter {
     pub(super) name_span: Span,
     pub(super) value: ParameterValue,
     pub(super) span: Span,
+    /// Whether the value is written in quotes.
+    pub(super) is_quoted: bool,
 }
 
 /// Reads an entry, or says what is wrong with its name or value.
@@ -67,7 +69,7 @@ fn check(entry: &Entry, path: &str) -> Result<Parameter, Diagnostic> {
             .help("write an ASCII space and `#`; if the character belongs to the value, quote the value"));
     }
     let value = super::rules::plain(name, text).unwrap_or_else(|| value(text, *plain));
-    Ok(Parameter { name: identifier, name_span: entry.key_span, value, span })
+    Ok(Parameter { name: identifier, name_span: entry.key_span, value, span, is_quoted: !plain })
 }
 
 /// The value that YAML means, so that text passes byte by byte.

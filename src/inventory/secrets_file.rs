@@ -91,7 +91,7 @@ pub(super) fn unfit(key: &str, value: &str) -> Option<&'static str> {
         9.. if key == SecretName::BackupLogin.key() && !value.contains(':') => {
             return Some("is not a key and its secret with a colon between them");
         }
-        0 => return Some("is empty"),
+        0 => return Some("is empty; if the password begins with `#`, quote the password"),
         1..8 => return Some("is shorter than 8 characters"),
         257.. => return Some("is longer than 256 characters"),
         _ => {}
@@ -148,10 +148,9 @@ impl Lookup {
                 return malformed(other.span, Code::WRONG_TYPE, "this line does not have the form `key: value`");
             }
         };
-        let lines: Vec<&str> = text.lines().collect();
         let mut values = BTreeMap::new();
         for entry in entries {
-            let (span, is_empty) = (entry.key_span, entry.value.text() == Some(""));
+            let span = entry.key_span;
             let Node::Scalar { text, plain } = entry.value.node else {
                 return malformed(
                     span,
@@ -159,14 +158,6 @@ impl Lookup {
                     "YAML reads this value as a list or a mapping; quote the password",
                 );
             };
-            let line = lines.get(span.line.saturating_sub(1)).copied().unwrap_or_default();
-            if is_empty && line.split_once(": #").is_some_and(|(_, rest)| rest.starts_with(|c| c != ' ')) {
-                return malformed(
-                    span,
-                    Code::NO_VALUE,
-                    "YAML reads a value that begins with `#` as a comment; quote the password",
-                );
-            }
             if let Some(problem) = super::text::swallowed_separator(&text).filter(|_| plain) {
                 return malformed(span, Code::TEXT, &problem);
             }

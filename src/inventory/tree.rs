@@ -276,6 +276,8 @@ impl Reader<'_> {
             format!("the file has more than {} levels of nesting", limits::DEPTH)
         } else if self.values > limits::VALUES {
             format!("the file has more than {} keys and values", limits::VALUES)
+        } else if matches!(self.stack.last(), Some((Frame::Map(map), _)) if map.entries.len() >= limits::KEYS) {
+            format!("a mapping has more than {} keys", limits::KEYS)
         } else if self.bytes > limits::EXPANDED_BYTES {
             format!("the aliases expand to more than {} MiB of text", limits::EXPANDED_BYTES >> 20)
         } else {

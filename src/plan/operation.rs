@@ -161,7 +161,7 @@ impl Operation {
 fn complete_candidate(cluster: &Cluster, state: &ClusterState, leader: &NodeName) -> Option<NodeName> {
     let of_leader = state.databases.get(leader)?;
     let lacks = |name: &NodeName| {
-        state.databases.get(name).is_some_and(|node| !postgresql::missing_extensions(name, node, of_leader).is_empty())
+        state.databases.get(name).is_some_and(|node| !postgresql::lost_by_promotion(name, node, of_leader).is_empty())
     };
     if !state.streaming.iter().any(lacks) {
         return None;

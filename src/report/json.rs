@@ -25,7 +25,7 @@ impl<W: Write> JsonLines<W> {
     /// Begins with the version record.
     ///
     /// # Errors
-    /// What the stream says.
+    /// The I/O error of the stream.
     pub fn begin(out: W, command: &str) -> std::io::Result<Self> {
         Self::begin_with_inventory(out, command, None)
     }
@@ -33,7 +33,7 @@ impl<W: Write> JsonLines<W> {
     /// Begins with a version record that names the inventory.
     ///
     /// # Errors
-    /// What the stream says.
+    /// The I/O error of the stream.
     pub fn begin_with_inventory(out: W, command: &str, inventory: Option<&Path>) -> std::io::Result<Self> {
         let mut lines = Self { out, invocation: Invocation::default(), closing: None, is_closed: false };
         let version = json!({
@@ -55,7 +55,7 @@ impl<W: Write> JsonLines<W> {
     /// Writes one record of that type.
     ///
     /// # Errors
-    /// What the stream says.
+    /// The I/O error of the stream.
     pub fn record(&mut self, kind: &str, fields: &impl Serialize) -> std::io::Result<()> {
         self.tagged(&typed(kind, fields)?)
     }
@@ -63,7 +63,7 @@ impl<W: Write> JsonLines<W> {
     /// Writes one record that carries its own type.
     ///
     /// # Errors
-    /// What the stream says.
+    /// The I/O error of the stream.
     pub fn tagged(&mut self, record: &impl Serialize) -> std::io::Result<()> {
         if let Some(closing) = self.closing.take() {
             self.tagged(&closing)?;
@@ -86,7 +86,7 @@ impl<W: Write> JsonLines<W> {
     /// Ends the output with a record that has the exit code.
     ///
     /// # Errors
-    /// What the stream says.
+    /// The I/O error of the stream.
     pub fn finish(&mut self, exit: u8) -> std::io::Result<()> {
         match self.closing.take() {
             Some(mut closing) => {

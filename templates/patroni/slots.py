@@ -37,7 +37,7 @@ RETIRED_SECONDS = 3600
 # Names are written into SQL, so only the characters that PostgreSQL allows in a slot name are accepted.
 SLOT_NAME = re.compile(r"[a-z0-9_]{1,63}")
 # Limits that the inventory sets for applications must not apply to this program.
-SESSION_OPTIONS = "-c search_path=pg_catalog -c statement_timeout=0 -c lock_timeout=0 -c log_statement=none"
+SESSION_OPTIONS = "-c search_path=pg_catalog -c statement_timeout=0 -c lock_timeout=0 -c log_statement=none -c client_encoding=UTF8"
 
 STATE_QUERY = """
 SELECT json_build_object(

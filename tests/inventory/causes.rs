@@ -156,7 +156,7 @@ fn parameters_that_lock_out_patroni_are_errors_and_short_ones_are_warnings() {
 fn exceeded_limits_are_stated() {
     let long = "x".repeat(1 << 20);
     for (text, limit) in [
-        (format!("{MINIMAL}x-a: [{}]\n", "a,".repeat(250_000)), "250000 keys and values"),
+        (format!("{MINIMAL}x-a: [{}]\n", "a,".repeat(150_000)), "150000 keys and values"),
         (format!("{MINIMAL}x-a: &a {long}\nx-b: [{}]\n", "*a,".repeat(16)), "16 MiB"),
         (format!("{MINIMAL}x-a: &a {0}{1}\nx-b: {0}*a{1}\n", "[".repeat(15), "]".repeat(15)), "24 levels"),
         (many(12_000), "4 MiB"),
@@ -164,4 +164,20 @@ fn exceeded_limits_are_stated() {
         let all = diagnostics(&text);
         assert!(all.findings().any(|one| one.title.contains(limit)), "{limit}: {all}");
     }
+}
+
+/// A cluster may already run with such a rule, and its owner must be able to look at it and to restore it.
+#[test]
+fn an_ineffective_rule_blocks_only_a_change() {
+    let text = format!("{MINIMAL}postgresql: {{hba: [host all all 10.9.0.0/16 reject]}}\n");
+    let load = |purpose| inventory::load_for(purpose, &text, Path::new("prod.yml"));
+    assert!(load(inventory::Purpose::Change).is_err());
+    let (cluster, warnings) = load(inventory::Purpose::Operate).expect("valid for an operation");
+    assert_eq!(warnings.count(), 1);
+    assert!(inventory::load_former(&text, Path::new("generation 1"), &cluster).is_ok());
+}
+
+#[test]
+fn a_quoted_value_of_a_custom_parameter_may_have_full_width_digits() {
+    assert_one(&parameters("app.floor: \"１２\""), "app.floor", "Q0616", true, "full-width");
 }

@@ -54,6 +54,7 @@ def psql(statement: str, database: str = "postgres", role: str = "postgres", opt
         # Unlike `-d`, this variable is never read as a connection string.
         "PGDATABASE": database,
         "PGUSER": role,
+        "PGCLIENTENCODING": "UTF8",
         "PGCONNECT_TIMEOUT": "30",
         "PGOPTIONS": f"-c lock_timeout=2s {options}",
     }
@@ -75,7 +76,7 @@ def run_query() -> dict[str, str]:
         role = select(QUERY_ROLE, DATABASE)
         if not role:
             return {"outcome": "no_role"}
-        output = psql(QUERY, DATABASE, role, f"-c statement_timeout={TIMEOUT_MS} -c client_encoding=UTF8")
+        output = psql(QUERY, DATABASE, role, f"-c statement_timeout={TIMEOUT_MS}")
         return {"outcome": "done", "role": role, "output": output}
     except QueryError as error:
         sqlstate = re.search(r"^\w+:  ([0-9A-Z]{5}): ", str(error), re.MULTILINE)

@@ -10,7 +10,7 @@ use super::matching::{Candidates, Client, Login, Source, Table, named_logins, no
 use super::{HbaRule, Name, Network};
 use crate::cluster::{Cluster, Tls};
 
-/// What is wrong with a rule, from the least to the most serious.
+/// The faults of a rule, from the least to the most serious.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Fault {
     /// It accepts clients that neither `haproxy.allow_from` nor `firewall.allow_from` lists.
@@ -42,7 +42,7 @@ pub enum Fault {
 /// A fault of one rule.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Problem {
-    /// What is wrong.
+    /// The kind of fault.
     pub fault: Fault,
     /// Whether the result is certain to be the opposite of what the rule says.
     pub is_error: bool,

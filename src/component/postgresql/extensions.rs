@@ -12,9 +12,9 @@ pub(super) const QUERY: &str = include_str!("contents.sql");
 pub const INSTALL: &str =
     "install the package that provides it on that node, in the same version as on the other nodes";
 
-/// Describes each extension and library that the leader's data needs and `node` lacks.
-pub fn missing(name: &NodeName, node: &Database, leader: &Database) -> Vec<String> {
-    let Some(available) = &node.available else { return Vec::new() };
+/// Describes each extension and library that the leader's data needs and `node` lacks, by its name.
+fn missing(name: &NodeName, node: &Database, leader: &Database) -> BTreeMap<String, String> {
+    let Some(available) = &node.available else { return BTreeMap::new() };
     let mut found: BTreeMap<&str, String> = BTreeMap::new();
     for (database, objects) in &leader.contents.scanned {
         for (extension, version) in &objects.extensions {
@@ -47,7 +47,17 @@ pub fn missing(name: &NodeName, node: &Database, leader: &Database) -> Vec<Strin
                 .or_insert_with(|| format!("{name} lacks the library {library}, which the slot {slot} uses"));
         }
     }
-    found.into_values().collect()
+    found.into_iter().map(|(file, text)| (file.to_owned(), text)).collect()
+}
+
+/// Describes each extension and library that works on the leader and would not work after the promotion of `node`.
+pub fn lost_by_promotion(name: &NodeName, node: &Database, leader: &Database) -> Vec<String> {
+    let already = missing(name, leader, leader);
+    missing(name, node, leader)
+        .into_iter()
+        .filter(|(file, _)| !already.contains_key(file))
+        .map(|(_, text)| text)
+        .collect()
 }
 
 /// Returns the libraries that are loaded at the start of the server or of a session, each with its parameter.
@@ -83,7 +93,7 @@ pub(super) fn findings(servers: &BTreeMap<&NodeName, &Database>, leader: &Databa
         return Vec::new();
     }
     let of_node = |(name, node): (&&NodeName, &&Database)| {
-        let missing = missing(name, node, leader);
+        let missing: Vec<String> = missing(name, node, leader).into_values().collect();
         (!missing.is_empty()).then(|| Finding::degraded(ID, name, missing.join("; ")).naming([name]).remedy(INSTALL))
     };
     let found: Vec<Finding> = servers.iter().filter_map(of_node).collect();

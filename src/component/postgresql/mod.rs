@@ -19,7 +19,7 @@ mod sql;
 use std::collections::BTreeMap;
 
 pub use deviation::{Deviation, deviations, login_rules, roles as wrong_roles};
-pub use extensions::{INSTALL as INSTALL_EXTENSION, missing as missing_extensions};
+pub use extensions::{INSTALL as INSTALL_EXTENSION, lost_by_promotion};
 pub use logins::{compare_passwords, explain_symptoms, failures as login_failures, replication_failure};
 pub use rehearsal::{Changes, Rehearsal};
 pub use roles::{PROBE_TABLE, is_own_role, roles, roles_sql};

@@ -83,17 +83,19 @@ fn size_limits(out: &mut String) {
         "## Limits
 
 These limits apply to the inventory and to the secrets file. They allow 5,000 roles and 5,000
-databases, each with several parameters.
+databases, each with up to three parameters.
 
 | What | Limit |
 |---|---|
 | File size | {} MiB |
 | Keys, values, lists and mappings, with aliases expanded | {} |
+| Keys in one mapping | {} |
 | Text, with aliases expanded | {} MiB |
 | Levels of nesting | {} |
 ",
         limits::FILE_BYTES >> 20,
         limits::VALUES,
+        limits::KEYS,
         limits::EXPANDED_BYTES >> 20,
         limits::DEPTH,
     );

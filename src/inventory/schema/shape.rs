@@ -254,10 +254,7 @@ impl Shaper {
             self.literal_secret(entry.value.extent(), path);
             return;
         }
-        let help = if self.problems.len() >= MOST_GUESSES {
-            // The searches below are too slow for a file with thousands of unknown keys.
-            "`quorate schema` lists all keys".to_owned()
-        } else if entry.key.chars().any(|c| c.is_whitespace() && !c.is_ascii()) {
+        let help = if entry.key.chars().any(|c| c.is_whitespace() && !c.is_ascii()) {
             "a full-width blank (U+3000) stands in front of it or in it; write ASCII blanks".to_owned()
         } else if let Some(instead) = foreign::instead_of(&entry.key) {
             instead.to_owned()

@@ -33,7 +33,7 @@ const SEARCH: [&str; 4] = ["ldapbasedn", "ldapbinddn", "ldapsearchattribute", "l
 const FREE_TEXT: [&str; 7] =
     ["ldapserver", "ldapurl", "ldapprefix", "ldapsuffix", "ldapbasedn", "ldapbinddn", "ldapsearchfilter"];
 
-/// What is wrong, and what to write instead.
+/// An error message and its hint.
 type Mistake = (String, String);
 
 /// Returns the first problem of a rule's options. `major` is PostgreSQL's version, if the inventory states it.

@@ -26,7 +26,7 @@ pub(super) fn refusals(cluster: &Cluster, plan: &Plan, state: &ClusterState) -> 
     });
     let switchovers = plan.actions.iter().filter(|action| action.verb == Verb::Switchover);
     let extensions = switchovers.flat_map(|action| candidates(cluster, action)).filter_map(|name| {
-        let missing = postgresql::missing_extensions(name, state.databases.get(name)?, leader);
+        let missing = postgresql::lost_by_promotion(name, state.databases.get(name)?, leader);
         let finding = || Finding::down("change.extensions", name, missing.join("; "));
         (!missing.is_empty()).then(|| finding().remedy(postgresql::INSTALL_EXTENSION))
     });
