@@ -264,7 +264,7 @@ pub fn read_secrets_with_warnings(cluster: &Cluster) -> Result<(Secrets, Diagnos
     from_file.extend(lookup.get(&former.key()).is_some().then_some(former));
     for name in from_file {
         let key = name.key();
-        let value = lookup.get(&key).unwrap_or_default().to_owned();
+        let value = lookup.required(&key).map_err(|malformed| malformed.in_file(&file))?.to_owned();
         secrets.insert(name, fit(&key, &file.display().to_string(), value)?);
     }
     Ok((secrets, Diagnostics::new(&file, "", lookup.unused_keys(cluster))))

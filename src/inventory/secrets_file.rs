@@ -91,7 +91,7 @@ pub(super) fn unfit(key: &str, value: &str) -> Option<&'static str> {
         9.. if key == SecretName::BackupLogin.key() && !value.contains(':') => {
             return Some("is not a key and its secret with a colon between them");
         }
-        0 => return Some("is empty; if the password begins with `#`, quote the password"),
+        0 => return Some("is empty"),
         1..8 => return Some("is shorter than 8 characters"),
         257.. => return Some("is longer than 256 characters"),
         _ => {}
@@ -169,6 +169,17 @@ impl Lookup {
     /// The value under a key.
     pub(super) fn get(&self, key: &str) -> Option<&str> {
         self.0.get(key).map(|(value, _)| value.as_str())
+    }
+
+    /// Returns the value of a key that the inventory uses.
+    pub(super) fn required(&self, key: &str) -> Result<&str, Malformed> {
+        match self.0.get(key) {
+            Some((value, span)) if value.is_empty() => {
+                let problem = "this secret is empty; if the password begins with `#`, quote the password".to_owned();
+                Err(Malformed { span: *span, code: Code::NO_VALUE, problem })
+            }
+            found => Ok(found.map_or("", |(value, _)| value)),
+        }
     }
 
     /// Returns all keys and values, sorted by key.
