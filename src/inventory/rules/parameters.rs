@@ -237,8 +237,8 @@ fn full_width(parameter: &Parameter) -> Option<Diagnostic> {
     }
     let is_switch = ["on", "off", "true", "false", "yes", "no"].contains(&ascii.to_ascii_lowercase().as_str());
     // The type of an extension's parameter is unknown. Free text may contain full-width characters on purpose.
-    let is_wrong =
-        rows(name).next().map_or(!parameter.is_quoted && (is_number || is_switch), |row| row.kind != Kind::Text);
+    let may_be_text = parameter.is_quoted && !name.starts_with("pg_") && !name.starts_with("auto_explain.");
+    let is_wrong = rows(name).next().map_or(!may_be_text && (is_number || is_switch), |row| row.kind != Kind::Text);
     let title = format!("the value of `{name}` has full-width characters: `{}`", show(&value));
     let problem = Diagnostic::new(Code::PARAMETER_VALUE, parameter.span, title)
         .why("PostgreSQL reads only ASCII characters as numbers, units and keywords")
