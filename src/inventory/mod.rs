@@ -93,7 +93,9 @@ fn parse_at(
     }
     if purpose == Purpose::Operate {
         let tolerated = [Code::HBA_REJECT, Code::HBA_CLIENT_ADDRESS, Code::LOCKOUT];
-        problems.iter_mut().for_each(|problem| problem.is_warning |= tolerated.contains(&problem.code));
+        for problem in &mut problems {
+            problem.is_warning |= tolerated.contains(&problem.code);
+        }
     }
     let (warnings, errors): (Vec<_>, Vec<_>) = problems.into_iter().partition(|problem| problem.is_warning);
     match cluster {
