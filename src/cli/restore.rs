@@ -177,7 +177,7 @@ fn nothing_restored(context: &Context, undo: bool) -> Failure {
         return Failure::new(exit::REFUSED, what, hint);
     }
     let hint = format!("`{}` says how the cluster stands", context.command("verify"));
-    Failure::new(exit::REFUSED, "nobody leads, so nobody can restore", hint)
+    Failure::new(exit::REFUSED, "cannot restore, because the cluster has no leader", hint)
 }
 
 /// Tells the user how to continue with a restored state that was kept on `node`.
@@ -185,9 +185,9 @@ fn say_kept(context: &Context, node: &NodeName, words: &str, is_replica: bool) {
     let again = context.command(words);
     context.remark(&if is_replica {
         let first = context.command(&format!("switchover --to {node}"));
-        format!("the restored state is kept on {node}, which leads no more: `{first}`, then `{again}` goes on with it")
+        format!("the restored state is kept on {node}, which is no longer the leader: `{first}`, then `{again}` resumes the restore")
     } else {
-        format!("the restored state is kept on {node}: `{again}` goes on with it")
+        format!("the restored state is kept on {node}: `{again}` resumes the restore")
     });
 }
 

@@ -214,7 +214,7 @@ impl SecretError {
     }
 }
 
-/// What a file of secrets holds, in a sentence: one secret, or (key `secrets`) those of the secrets file.
+/// Names a secret in a message. The key `secrets` stands for the whole secrets file.
 fn subject(key: &str) -> String {
     if key == "secrets" { "the secrets file".to_owned() } else { format!("the secret `{key}`") }
 }

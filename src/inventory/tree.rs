@@ -311,7 +311,7 @@ impl Reader<'_> {
             None => {
                 return Err(Box::new(
                     Diagnostic::new(Code::DOCUMENTS, self.document, "a second YAML document begins here")
-                        .why("one inventory describes one cluster; what stands behind `---` would be ignored")
+                        .why("one inventory describes one cluster; the text after `---` would be ignored")
                         .help("move it to a file of its own"),
                 ));
             }

@@ -128,7 +128,10 @@ pub(super) fn a_mistake(stage: &mut Stage) {
     let refused = reading.wait_with_output().expect("it ends");
     let said = String::from_utf8_lossy(&refused.stdout);
     assert_eq!(refused.status.code(), Some(5), "{said}");
-    assert!(said.contains("what was typed is not the cluster's name") && said.contains("goes on with it"), "{said}");
+    assert!(
+        said.contains("what was typed is not the cluster's name") && said.contains("resumes the restore"),
+        "{said}"
+    );
     mistake.restore(stage);
     assert!(stage.run(&asked).exits(5).err.contains("restore --forget"));
     // What the cluster has left behind by that is no less a moment than others.
