@@ -164,7 +164,7 @@ fn a_refused_file_changes_nothing_that_serves() {
         let error = bench.run(&world).outcome.unwrap_err();
         assert!(matches!(error, ApplyError::Check(_)) && error.exit_code() == 8, "{error:?}");
         let detail = error.detail().unwrap();
-        assert!(detail.starts_with("staging ") && detail.ends_with("\nthe fake said so"), "{detail}");
+        assert!(error.to_string().contains("failed validation") && detail == "the fake said so", "{error}: {detail}");
         for (name, machine) in machines(&world) {
             assert!(machine.staged.is_empty(), "{name} keeps staged files");
             assert!(machine.live.values().all(fake::Live::is_folder), "{name} has a live file");

@@ -231,7 +231,7 @@ fn what_is_not_approved_is_not_done() {
     let bench = bench(|cluster| cluster.etcd.heartbeat_ms += 50);
     let world = Bench::installed();
     let before = world.machines();
-    let ran = bench.run_if(&world, |_| Err(ApplyError::NotApproved("no".to_owned())));
+    let ran = bench.run_if(&world, |_| Err(ApplyError::NotApproved(quorate::message::Message::verbatim("no"))));
     assert_eq!((ran.code(), ran.planned.len()), (5, 3));
     assert_eq!(world.machines(), before);
 }
@@ -257,5 +257,5 @@ fn what_came_since_the_look_is_no_other_plan() {
     let one_setting = bench(|cluster| cluster.haproxy.timeout_client += 60);
     let went =
         after(&one_setting, &Bench::installed(), |machine| machine.packages.retain(|package| package != "python3"));
-    assert!(went.as_ref().is_err_and(|error| error.starts_with("the plan is stale")), "{went:?}");
+    assert!(went.as_ref().is_err_and(|error| error.starts_with("the plan is out of date")), "{went:?}");
 }

@@ -139,7 +139,7 @@ fn kept_data_stays_with_its_mark_and_is_taken_up_again() {
     let world = Bench::installed();
     let done = bench.destroy(&world, DataFate::Stays).unwrap();
     assert!(done.changed);
-    let kept: Vec<&str> = done.removal_view.removal.stays.iter().map(|(_, what)| what.as_str()).collect();
+    let kept: Vec<&str> = done.removal_view.removal.stays.iter().map(|(_, what)| what.english()).collect();
     assert_eq!(kept.len(), 6, "{kept:?}");
     for (name, machine) in world.machines() {
         assert!(machine.links.is_empty() && machine.programs.is_empty(), "{name}");
@@ -213,7 +213,7 @@ fn files_of_others_stay_and_hand_changed_ones_are_named() {
     assert_eq!(names, [("db01", "/etc/haproxy")]);
     let things = done.removal_view.removal.steps.iter().flat_map(|step| &step.things);
     let noted: Vec<&str> =
-        things.filter(|thing| thing.note.contains("by hand")).map(|thing| thing.name.as_str()).collect();
+        things.filter(|thing| thing.note.english().contains("changed manually")).map(|thing| thing.name.as_str()).collect();
     assert_eq!(noted, ["/etc/etcd/etcd.env"]);
     let live = world.with(|world| world.machines.values().next().unwrap().live.clone());
     assert_eq!(live.keys().map(String::as_str).collect::<Vec<_>>(), ["/etc/haproxy", "/etc/haproxy/errors.http"]);
@@ -230,7 +230,7 @@ fn a_file_that_was_there_first_stays() {
         machine.generations.clear();
     });
     let done = bench.destroy(&world, DataFate::Goes).unwrap();
-    let stays: Vec<&str> = done.removal_view.removal.stays.iter().map(|(_, what)| what.as_str()).collect();
+    let stays: Vec<&str> = done.removal_view.removal.stays.iter().map(|(_, what)| what.english()).collect();
     assert_eq!(stays, ["/etc/haproxy/haproxy.cfg is not quorate's"]);
     assert!(world.with(|world| world.machines.values().next().unwrap().live.contains_key("/etc/haproxy/haproxy.cfg")));
 }
@@ -240,7 +240,10 @@ fn what_is_not_approved_is_not_done() {
     let bench = Bench::new();
     let world = Bench::installed();
     let before = world.machines();
-    let error = bench.destroy_if(&world, Err(ApplyError::NotApproved("no".to_owned()))).err().unwrap();
+    let error = bench
+        .destroy_if(&world, Err(ApplyError::NotApproved(quorate::message::Message::verbatim("no"))))
+        .err()
+        .unwrap();
     assert_eq!(error.exit_code(), 5);
     assert_eq!(world.machines(), before);
 }

@@ -118,7 +118,7 @@ fn the_sign_of_data_goes_last() {
     // What can't be removed stops it: the folder is still known as what it is.
     let script = DATA.replace("-exec rm -rf", "-exec false");
     let real = root.join("real/data");
-    refused(&shell(&script, &["postgresql", &me(), path(&real), path(&data)]), "can't be emptied");
+    refused(&shell(&script, &["postgresql", &me(), path(&real), path(&data)]), "could not delete the contents of");
     assert!(real.join("PG_VERSION").exists());
     assert_eq!(look(&data, Path::new("/nowhere/at/all")).last().unwrap().mark, DataMark::Known);
 }
@@ -138,7 +138,7 @@ fn folders_of_the_system_and_links_that_moved_are_refused() {
     fs::create_dir(root.join("other")).unwrap();
     symlink(root.join("other"), &data).unwrap();
     let real = root.join("real/data");
-    refused(&shell(DATA, &["postgresql", &me(), path(&real), path(&data)]), "does not lead to");
+    refused(&shell(DATA, &["postgresql", &me(), path(&real), path(&data)]), "no longer resolves to");
     assert!(real.join("base/1/1259").exists());
 }
 
@@ -155,7 +155,7 @@ fn a_database_that_runs_keeps_its_folder() {
         Leftovers::parse(&output.stdout).unwrap().serving
     };
     assert!(serving());
-    refused(&shell(DATA, &["postgresql", &me(), path(&real), path(&data)]), "PostgreSQL runs still");
+    refused(&shell(DATA, &["postgresql", &me(), path(&real), path(&data)]), "PostgreSQL is still running");
     assert!(real.join("base/1/1259").exists());
     server.kill().unwrap();
     server.wait().unwrap();
@@ -193,7 +193,7 @@ fn only_links_into_our_own_folder_and_what_runs_leave_behind_goes() {
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     assert_eq!(String::from_utf8_lossy(&output.stdout).trim(), path(&full));
     assert!(ours.symlink_metadata().is_err() && theirs.symlink_metadata().is_ok() && !staged.exists());
-    refused(&shell(REST, &["leftover", path(&full)]), "is not what a run leaves behind");
-    refused(&shell(REST, &["program", path(&full)]), "can't be removed");
+    refused(&shell(REST, &["leftover", path(&full)]), "is not one of quorate's temporary files");
+    refused(&shell(REST, &["program", path(&full)]), "is not quorate's program directory");
     assert!(full.join("mine").exists());
 }

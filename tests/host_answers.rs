@@ -328,5 +328,5 @@ except OSError as error:
     let program = concat!(include_str!("../src/health/http.py"), "\n").to_owned() + ASKS;
     let output = std::process::Command::new("python3").args(["-c", &program]).output().unwrap();
     let said = String::from_utf8_lossy(&output.stdout);
-    assert!(said.contains("is taken by the account"), "{said} {}", String::from_utf8_lossy(&output.stderr));
+    assert!(said.contains("is in use by a process of the user"), "{said} {}", String::from_utf8_lossy(&output.stderr));
 }

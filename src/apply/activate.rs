@@ -8,6 +8,7 @@ use crate::cluster::{ComponentName, NodeName};
 use crate::component::{self, File, Gate, Inputs, patroni, postgresql};
 use crate::health::Scope;
 use crate::host::{Command, Host, commit, confirm};
+use crate::message::{Message, msg, phrase};
 use crate::plan::{Action, Begun, Verb};
 
 const START: &str = include_str!("start.sh");
@@ -33,7 +34,7 @@ impl Run<'_> {
     /// One action between its two events.
     async fn action(&self, action: &Action) -> Result<(), ApplyError> {
         self.events
-            .action(&action.id, async {
+            .action(&action.id, label(action), async {
                 match action.verb {
                     Verb::Prepare | Verb::Unmanage => Ok(()),
                     Verb::Start => self.start(action).await,
@@ -48,7 +49,7 @@ impl Run<'_> {
                     Verb::Patch => self.patch().await,
                     Verb::PauseRestart => self.pause_restart(action).await,
                     // An operator may have paused it for what is not well yet.
-                    Verb::Resume if action.why.is_empty() => self.resume_for_an_operator().await,
+                    Verb::Resume if action.requested => self.resume_for_an_operator().await,
                     Verb::Resume => self.resume().await,
                     Verb::Pause => self.pause_for_an_operator().await,
                     Verb::Reinit => self.reinit(action).await,
@@ -137,7 +138,7 @@ impl Run<'_> {
     /// A service's files go live, and it starts.
     pub(super) async fn start_now(&self, host: &Host, action: &Action) -> Result<(), ApplyError> {
         self.go_live(host, action).await?;
-        let title = format!("starting {}", action.component);
+        let title = msg!("starting {service}", service = action.component);
         let unit = action.component.unit();
         step(self.events, host, Command::new("start", title, START).arg(unit)).await.map(drop)
     }
@@ -165,8 +166,19 @@ impl Run<'_> {
         self.stage_files(host, &bootstrap).await.map_err(half_way)?;
         self.go_live(host, action).await?;
         let unit = ComponentName::Patroni.unit();
-        step(self.events, host, Command::new("start", "starting patroni", START).arg(unit.clone())).await?;
-        let leads = Gate::new("the first node leads", Scope::Leader, &["patroni.leader", "patroni.settings"], 120);
+        step(
+            self.events,
+            host,
+            Command::new("start", msg!("starting {service}", service = ComponentName::Patroni), START)
+                .arg(unit.clone()),
+        )
+        .await?;
+        let leads = Gate::new(
+            phrase!("the first node to become the leader"),
+            Scope::Leader,
+            &["patroni.leader", "patroni.settings"],
+            120,
+        );
         self.wait(leads, action.component.as_str()).await?;
         // From now on no file can create a second database.
         let wanted = self.observation.desired.nodes.get(first);
@@ -200,7 +212,7 @@ impl Run<'_> {
             // The lead was on its way from one to another.
             self.somebody_leads().await?;
         }
-        Err(ApplyError::Moved("no node leads for long enough to make roles and databases".to_owned()))
+        Err(ApplyError::Moved(msg!("could not create the roles and databases because the leader kept changing")))
     }
 
     /// The same on one host, for the roles and databases that are named; returns whether it leads, so that they are made.
@@ -208,11 +220,12 @@ impl Run<'_> {
         let Some(seen) = self.observation.hosts.get(&host.name) else { return Ok(false) };
         let sql = postgresql::roles_sql(&self.observation.desired.roles, named);
         let port = self.context.cluster.postgresql.port.to_string();
-        let command = Command::new("make-roles", "making roles and databases", include_str!("roles.sh"))
-            .args([seen.programs.clone(), port])
-            .stdin(sql.expose().to_owned())
-            // Before PostgreSQL 15, each CREATE DATABASE waits for two checkpoints.
-            .timeout(super::switchover::CHECKPOINT_LIMIT);
+        let command =
+            Command::new("make-roles", msg!("creating or updating roles and databases"), include_str!("roles.sh"))
+                .args([seen.programs.clone(), port])
+                .stdin(sql.expose().to_owned())
+                // Before PostgreSQL 15, each CREATE DATABASE waits for two checkpoints.
+                .timeout(super::switchover::CHECKPOINT_LIMIT);
         step(self.events, host, command).await.map(|output| output.text().trim() == "made")
     }
 
@@ -220,6 +233,12 @@ impl Run<'_> {
     pub(super) fn serves(&self) -> bool {
         self.observation.cluster_state.leader.is_some()
     }
+}
+
+/// Describes an action for the progress display.
+pub(super) fn label(action: &Action) -> Message {
+    let description = action.description();
+    action.node.as_ref().map_or_else(|| description.clone(), |node| msg!("{node}: {description}"))
 }
 
 /// What may be done at the same time as the one before it: starts of one component, and files that no process reads.

@@ -7,7 +7,7 @@
 # Python is the host's own. Says what is wrong, naming the entry, and ends with 1.
 judge_archive() {
     tar --list --verbose --absolute-names --numeric-owner --full-time --quoting-style=escape --file "$1" 2>/dev/null | LC_ALL=C awk -v strictness="$2" '
-        function wrong(why) { print "unsafe archive: its entry " name " " why; failed = 1; exit 1 }
+        function wrong(why) { print "unsafe archive: entry " name " " why; failed = 1; exit 1 }
         # Whether a path leads above where it starts.
         function leaves(path,    parts, count, depth, i) {
             count = split(path, parts, "/")
@@ -28,37 +28,37 @@ judge_archive() {
             if (kind == "l" || kind == "h") {
                 at = index(name, arrow)
                 # Two of them: nobody can tell where the name ends.
-                if (index(substr(name, at + 1), arrow)) wrong("has a name that reads like a link")
+                if (index(substr(name, at + 1), arrow)) wrong("has a name that cannot be told apart from its link target")
                 target = substr(name, at + length(arrow))
                 name = substr(name, 1, at - 1)
             }
-            if (name ~ /^\// || ("/" name "/") ~ /\/\.\.\//) wrong("leaves its folder")
-            if (kind !~ /^[-dlh]$/ || (kind == "h" && strictness == "built")) wrong("is of a kind that no program needs: " $1)
-            if ($1 ~ /[sS]/ && kind == "-" || $1 ~ /[sStT]/ && strictness == "built") wrong("is setuid, setgid or sticky")
+            if (name ~ /^\// || ("/" name "/") ~ /\/\.\.\//) wrong("has a path outside the target directory")
+            if (kind !~ /^[-dlh]$/ || (kind == "h" && strictness == "built")) wrong("has an unsupported file type: " $1)
+            if ($1 ~ /[sS]/ && kind == "-" || $1 ~ /[sStT]/ && strictness == "built") wrong("has the setuid, setgid or sticky bit")
             path = name
             while (sub(/^\.\//, "", path)) { }
             sub(/\/$/, "", path)
             parent = path
             while (match(parent, /\/[^\/]*$/)) {
                 parent = substr(parent, 1, RSTART - 1)
-                if (parent in links) wrong("lies below a link")
+                if (parent in links) wrong("has a symbolic link in its path")
             }
             if (kind == "l") {
                 folder = path
                 if (!sub(/\/[^\/]*$/, "", folder)) folder = ""
                 if (strictness == "built") {
                     if (!(path ~ /^bin\/python/ && target ~ /^\/usr\/bin\/python3[0-9.]*$/) &&
-                        (target ~ /^\// || ("/" target "/") ~ /\/\.\.\//)) wrong("is a link out of its folder: " target)
+                        (target ~ /^\// || ("/" target "/") ~ /\/\.\.\//)) wrong("links to a path outside the target directory: " target)
                 } else {
                     # The top folder is taken away when it is unpacked.
                     if (!sub(/^[^\/]*\/?/, "", folder)) folder = ""
-                    if (target ~ /^\// || leaves(folder "/" target)) wrong("is a link out of its folder: " target)
+                    if (target ~ /^\// || leaves(folder "/" target)) wrong("links to a path outside the target directory: " target)
                 }
                 links[path] = 1
             }
-            if (kind == "h" && (target ~ /^\// || ("/" target "/") ~ /\/\.\.\//)) wrong("is a link out of its folder: " target)
+            if (kind == "h" && (target ~ /^\// || ("/" target "/") ~ /\/\.\.\//)) wrong("links to a path outside the target directory: " target)
         }
         END {
-            if (!failed && NR == 0) { print "it is no archive, or an empty one"; exit 1 }
+            if (!failed && NR == 0) { print "the file is not a tar archive, or the archive is empty"; exit 1 }
         }' >&2
 }

@@ -48,21 +48,42 @@ fn a_host_refuses_what_leaves_its_folder_and_names_it() {
     let pax = format!("{} path=../evil\n", " path=../evil\n".len() + 2);
     let top = || entry("top/", b'5', "0000755", "", b"");
     let cases: Vec<(Vec<Vec<u8>>, &str)> = vec![
-        (vec![file("../evil")], "../evil leaves its folder"),
-        (vec![file("top/../../evil")], "top/../../evil leaves its folder"),
-        (vec![file("/etc/cron.d/evil")], "/etc/cron.d/evil leaves its folder"),
-        (vec![entry("././@LongLink", b'L', "0000644", "", long.as_bytes()), file("short")], "leaves its folder"),
-        (vec![entry("pax", b'x', "0000644", "", pax.as_bytes()), file("short")], "../evil leaves its folder"),
-        (vec![entry("top/out", b'2', "0000777", "/etc", b"")], "top/out is a link out of its folder: /etc"),
-        (vec![entry("top/out", b'2', "0000777", "../etc", b"")], "top/out is a link out of its folder: ../etc"),
-        (vec![entry("top/a/b", b'2', "0000777", "../../../etc", b"")], "top/a/b is a link out of its folder"),
-        (vec![entry("top/l", b'2', "0000777", "sub", b""), file("top/l/evil")], "top/l/evil lies below a link"),
-        (vec![entry("top/x -> y", b'2', "0000777", "/etc", b"")], "has a name that reads like a link"),
-        (vec![entry("top/passwd", b'1', "0000644", "/etc/passwd", b"")], "top/passwd is a link out of its folder"),
-        (vec![entry("top/su", b'0', "0004755", "", b"x")], "top/su is setuid"),
-        (vec![entry("top/sda", b'4', "0000644", "", b"")], "top/sda is of a kind that no program needs"),
-        (vec![entry("top/null", b'3', "0000644", "", b"")], "top/null is of a kind that no program needs"),
-        (vec![entry("top/pipe", b'6', "0000644", "", b"")], "top/pipe is of a kind that no program needs"),
+        (vec![file("../evil")], "../evil has a path outside the target directory"),
+        (vec![file("top/../../evil")], "top/../../evil has a path outside the target directory"),
+        (vec![file("/etc/cron.d/evil")], "/etc/cron.d/evil has a path outside the target directory"),
+        (
+            vec![entry("././@LongLink", b'L', "0000644", "", long.as_bytes()), file("short")],
+            "has a path outside the target directory",
+        ),
+        (
+            vec![entry("pax", b'x', "0000644", "", pax.as_bytes()), file("short")],
+            "../evil has a path outside the target directory",
+        ),
+        (
+            vec![entry("top/out", b'2', "0000777", "/etc", b"")],
+            "top/out links to a path outside the target directory: /etc",
+        ),
+        (
+            vec![entry("top/out", b'2', "0000777", "../etc", b"")],
+            "top/out links to a path outside the target directory: ../etc",
+        ),
+        (
+            vec![entry("top/a/b", b'2', "0000777", "../../../etc", b"")],
+            "top/a/b links to a path outside the target directory",
+        ),
+        (
+            vec![entry("top/l", b'2', "0000777", "sub", b""), file("top/l/evil")],
+            "top/l/evil has a symbolic link in its path",
+        ),
+        (vec![entry("top/x -> y", b'2', "0000777", "/etc", b"")], "cannot be told apart from its link target"),
+        (
+            vec![entry("top/passwd", b'1', "0000644", "/etc/passwd", b"")],
+            "top/passwd links to a path outside the target directory",
+        ),
+        (vec![entry("top/su", b'0', "0004755", "", b"x")], "top/su has the setuid"),
+        (vec![entry("top/sda", b'4', "0000644", "", b"")], "top/sda has an unsupported file type"),
+        (vec![entry("top/null", b'3', "0000644", "", b"")], "top/null has an unsupported file type"),
+        (vec![entry("top/pipe", b'6', "0000644", "", b"")], "top/pipe has an unsupported file type"),
     ];
     for (entries, problem) in cases {
         let mut all = vec![top()];
@@ -70,13 +91,13 @@ fn a_host_refuses_what_leaves_its_folder_and_names_it() {
         let (passed, said) = judge(&archive(&all), "source");
         assert!(!passed && said.contains(problem), "{said:?} instead of {problem:?}");
         let (passed, said) = judge(&archive(&all), "built");
-        assert!(!passed && said.contains("unsafe archive: its entry"), "built: {said:?} instead of {problem:?}");
+        assert!(!passed && said.contains("unsafe archive: entry"), "built: {said:?} instead of {problem:?}");
     }
     for (entry, problem) in [
-        (entry("inner", b'1', "0000644", "bin/etcd", b""), "is of a kind"),
-        (entry("etc", b'2', "0000777", "/usr/bin/python3", b""), "is a link out"),
-        (entry("bin/python3", b'2', "0000777", "/usr/bin/python3/../../etc", b""), "is a link out"),
-        (entry("tmp/", b'5', "0001777", "", b""), "is setuid, setgid or sticky"),
+        (entry("inner", b'1', "0000644", "bin/etcd", b""), "has an unsupported file type"),
+        (entry("etc", b'2', "0000777", "/usr/bin/python3", b""), "links to a path outside"),
+        (entry("bin/python3", b'2', "0000777", "/usr/bin/python3/../../etc", b""), "links to a path outside"),
+        (entry("tmp/", b'5', "0001777", "", b""), "has the setuid, setgid or sticky"),
     ] {
         let (passed, said) = judge(&archive(&[entry]), "built");
         assert!(!passed && said.contains(problem), "{said:?} instead of {problem:?}");
@@ -163,8 +184,8 @@ fn a_host_downloads_by_whatever_it_has_and_keeps_only_the_pinned_bytes() {
         assert_eq!(kept.as_ref(), Some(&good), "{has}");
         for (path, problem) in [
             ("page", "x.tar.gz from http"),
-            ("page", "is not the pinned file, but a web page (HTML): its sha256 is"),
-            ("cut", "but truncated or damaged"),
+            ("page", "(the file is an HTML page): expected SHA-256"),
+            ("cut", "the file is truncated or corrupt"),
             ("none", "/none: "),
         ] {
             let (output, kept) = fetch(&format!("{sum}\nx.tar.gz\n{server}/{path}\n"), without);

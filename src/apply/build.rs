@@ -9,17 +9,16 @@ use futures_util::stream::{self, StreamExt};
 use rustix::fs::{FlockOperation, flock};
 use rustix::io::Errno;
 
-use super::install::{ACCOUNTS, PACKAGES_LIMIT};
 use super::spread::Spread;
 use super::supply::bundled;
-use super::{ApplyError, Run, all, failure, step};
+use super::{ApplyError, Run, all, failure};
 use crate::artifact::{ArtifactError, Downloader, Recipe, judge};
-use crate::cluster::{Daemon, Facts, NodeName, SecretName, Via, sha256};
+use crate::cluster::{Facts, NodeName, SecretName, Via, sha256};
 use crate::component::Program;
 use crate::host::{Command, Fleet, Host};
+use crate::message::msg;
 use crate::observe::{Events, Observation, RunContext};
 use crate::plan::HostView;
-use crate::platform::{self, Platform};
 
 /// A compile on two slow cores takes minutes, not an hour.
 const BUILD_LIMIT: Duration = Duration::from_secs(3600);
@@ -30,20 +29,21 @@ pub(super) const NOT_FETCHED: i32 = 97;
 pub(super) const BUILD: &str = concat!(include_str!("archive.sh"), include_str!("build.sh"));
 pub(super) const FETCH: &str = include_str!("fetch.sh");
 
-/// Ends what an earlier build has left running: it could change what the next ones make.
-const END_BUILDERS: &str = include_str!("end-builders.sh");
-
 /// Two builds on a host would end each other: the second one waits.
 const ALONE: &str = "mkdir -p /run/quorate && exec 9>>/run/quorate/build && flock -w 3600 9 && keep";
 
-/// What a host that downloads needs one of.
-const DOWNLOADERS: &str = "for one in curl wget python3; do command -v $one && exit 0; done; exit 0";
-
 /// A recipe with its inputs, and the hosts that need what it makes.
-struct Work {
-    recipe: Recipe,
+pub(super) struct Work {
+    pub(super) recipe: Recipe,
     inputs: Vec<Ingredient>,
     users: Vec<NodeName>,
+}
+
+impl Work {
+    /// Returns whether the host that builds has to download an input.
+    pub(super) fn downloads_on_host(&self) -> bool {
+        self.inputs.iter().any(|input| matches!(input, Ingredient::Order(_)))
+    }
 }
 
 /// What hosts lack: programs that are at hand, and what each host is to build of the rest.
@@ -194,8 +194,7 @@ impl Workshop<'_> {
     pub(super) async fn make(&self, order: Order<'_>) -> Result<Programs, ApplyError> {
         let Order { mut programs, works, locks } = order;
         let builds = works.into_iter().map(|(builder, (facts, works))| async move {
-            let host =
-                self.fleet.host(builder).ok_or_else(|| ApplyError::Bug(format!("{builder} is not connected")))?;
+            let host = self.fleet.host(builder).ok_or_else(|| ApplyError::not_connected(builder))?;
             self.build_all(host, facts, works).await
         });
         for built in all(builds).await {
@@ -220,8 +219,8 @@ impl Workshop<'_> {
                 }
                 Ok::<_, ApplyError>(())
             };
-            let title = format!("waiting for another run that builds for {system}");
-            self.events.step("", &title, wait).await?;
+            let title = msg!("waiting for another run to finish its builds for {system}");
+            self.events.step("", title, wait).await?;
         }
         Ok(folder)
     }
@@ -233,8 +232,9 @@ impl Workshop<'_> {
         facts: &Facts,
         works: Vec<Work>,
     ) -> Result<Vec<(Archive, Vec<NodeName>)>, ApplyError> {
-        let alone = Command::new("build-lock", "waiting for other builds there", ALONE).timeout(BUILD_LIMIT);
-        let holding = self.events.step(host.name.as_str(), &alone.step, host.hold(&alone));
+        let alone =
+            Command::new("build-lock", msg!("waiting for other builds on this host"), ALONE).timeout(BUILD_LIMIT);
+        let holding = self.events.step(host.name.as_str(), alone.step.clone(), host.hold(&alone));
         let (output, held) = holding.await.map_err(ApplyError::Lost)?;
         if held.is_none() {
             return Err(ApplyError::Step(Box::new(failure(host, &alone, &output))));
@@ -275,10 +275,10 @@ impl Workshop<'_> {
                 continue;
             }
             let (input, downloader, archive) = (input.clone(), downloader.clone(), archive.map(str::to_owned));
-            let name = format!("fetching {}", input.file);
+            let name = msg!("downloading {file}", file = input.file);
             let bytes = self
                 .events
-                .step("", &name, async move {
+                .step("", name, async move {
                     let fetched =
                         tokio::task::spawn_blocking(move || downloader.bytes(&input, archive.as_deref())).await;
                     fetched.map_err(|error| ArtifactError::Store {
@@ -292,51 +292,10 @@ impl Workshop<'_> {
         Ok(inputs)
     }
 
-    async fn build_packages(&self, host: &Host, facts: &Facts, recipes: &[Work]) -> Result<(), ApplyError> {
-        let platform = platform::of(&facts.os).map_err(|error| ApplyError::Bug(error.to_string()))?;
-        let mut packages: Vec<String> = platform.archive_packages().iter().map(|&name| name.to_owned()).collect();
-        for Work { recipe, .. } in recipes {
-            let daemon = Daemon::of(recipe.program.component);
-            packages.extend(
-                daemon.into_iter().flat_map(|daemon| platform.build_packages(daemon)).map(|&name| name.to_owned()),
-            );
-        }
-        let orders = recipes.iter().flat_map(|work| &work.inputs).any(|input| matches!(input, Ingredient::Order(_)));
-        if orders {
-            let look = Command::new("find-downloader", "searching for a downloader", DOWNLOADERS);
-            let found = step(self.events, host, look).await.map_err(as_build("a downloader"))?;
-            if found.text().trim().is_empty() {
-                packages.push("curl".to_owned());
-            }
-        }
-        packages.sort();
-        packages.dedup();
-        if !packages.is_empty() {
-            self.install_for_builds(host, platform, packages).await?;
-        }
-        // Once, before the builds that run at the same time.
-        let account =
-            Command::new("make-accounts", "making the account that builds", format!("{ACCOUNTS}{END_BUILDERS}"))
-                .args(["quorate-build", "/nonexistent"]);
-        step(self.events, host, account).await.map(drop).map_err(as_build("build account"))
-    }
-
-    async fn install_for_builds(
-        &self,
-        host: &Host,
-        platform: &dyn Platform,
-        packages: Vec<String>,
-    ) -> Result<(), ApplyError> {
-        let command = Command::new("install-packages", "installing what the builds need", platform.install_script())
-            .args(packages)
-            .timeout(PACKAGES_LIMIT);
-        step(self.events, host, self.reaching(command)).await.map(drop).map_err(as_build("build packages"))
-    }
-
     /// Builds one program on a host, as an unprivileged user, in a folder that is removed afterwards.
     async fn build(&self, host: &Host, recipe: &Recipe, inputs: Vec<Ingredient>) -> Result<Vec<u8>, ApplyError> {
         let program = &recipe.program;
-        let title = format!("building {} {}", program.component, program.version);
+        let title = msg!("building {program} {version}", program = program.component, version = program.version);
         let mut command = Command::new("build", title.clone(), BUILD).with_files().timeout(BUILD_LIMIT).args([
             program.version.to_string(),
             program.root.clone(),
@@ -354,7 +313,7 @@ impl Workshop<'_> {
         let command = self.reaching(command.stdin(stdin).watched());
         let output = self
             .events
-            .step(host.name.as_str(), &title, async {
+            .step(host.name.as_str(), title, async {
                 let output = host.run(&command).await.map_err(ApplyError::Lost)?;
                 if output.success() {
                     Ok(output)
@@ -362,15 +321,14 @@ impl Workshop<'_> {
                     if output.code == NOT_FETCHED {
                         let file = match recipe.inputs.first() {
                             Some(input) => input.file.clone(),
-                            None => format!("what {} {} is made of", program.component, program.version),
+                            None => format!("{} {}", program.component, program.version),
                         };
                         let said = output.errors().trim().replace('\n', "; ");
                         return Err(ArtifactError::Host { host: host.name.to_string(), file, said }.into());
                     }
-                    let program = format!("{} {}", program.component, program.version);
                     // The archive would stand in the way of the compiler's last words.
                     let told = crate::host::Output { stdout: Vec::new(), ..output };
-                    Err(ApplyError::Build { program, failure: Box::new(failure(host, &command, &told)) })
+                    Err(ApplyError::Build { failure: Box::new(failure(host, &command, &told)) })
                 }
             })
             .await?;
@@ -387,12 +345,4 @@ fn hand_out<'a>(programs: &mut Programs, archive: &Archive, users: impl IntoIter
 pub(super) fn archive(recipe: &Recipe, bytes: Vec<u8>) -> Archive {
     let (program, system) = (recipe.program.clone(), recipe.system.clone());
     Archive { program, system, sha256: sha256(&bytes), bytes: std::sync::Arc::new(bytes) }
-}
-
-/// A failed step of the build phase is a failed build: nothing was activated.
-fn as_build(program: &'static str) -> impl Fn(ApplyError) -> ApplyError {
-    move |error| match error {
-        ApplyError::Step(failure) => ApplyError::Build { program: program.to_owned(), failure },
-        other => other,
-    }
 }

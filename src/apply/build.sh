@@ -8,7 +8,7 @@ shift 6
 place=/var/tmp
 # A build runs what it has made, and some hosts run nothing from there.
 ! findmnt -n -o OPTIONS -T "$place" | grep -qw noexec || place=/opt
-[ "$(df -Pk "$place" | awk 'END { print $4 }')" -gt 1048576 ] || { echo "a build needs 1 GiB free in $place" >&2; exit 1; }
+[ "$(df -Pk "$place" | awk 'END { print $4 }')" -gt 1048576 ] || { echo "a build needs 1 GiB of free space in $place" >&2; exit 1; }
 folder=$(mktemp -d "$place/quorate-build-XXXXXXXX") || exit 1
 # If memory runs out, the compiler goes, and no server.
 echo 1000 >/proc/self/oom_score_adj

@@ -12,6 +12,7 @@ use crate::cluster::{Facts, NodeName, sha256};
 use crate::component::{self, Inputs, Program, Repository};
 use crate::health::Survey;
 use crate::host::{Command, Fleet, Held, Host};
+use crate::message::{ToMessage, msg, plural};
 use crate::observe::{self, Event, Events, ObserveError, RunContext};
 use crate::platform;
 
@@ -48,7 +49,7 @@ pub async fn create_bundle(
     events: &Events,
     order: BundleOrder<'_>,
 ) -> Result<(Manifest, Written), ApplyError> {
-    let host = fleet.host(on).ok_or_else(|| ApplyError::Bug(format!("{on} is not connected")))?;
+    let host = fleet.host(on).ok_or_else(|| ApplyError::not_connected(on))?;
     events.send(Event::Phase { name: "look" });
     let survey = observe::survey(context, host, events).await?;
     let facts = facts(context, host, &survey)?;
@@ -68,7 +69,7 @@ pub async fn create_bundle(
             events.send(Event::Phase { name: "write" });
             let shelf = Shelf { context, host, survey: &survey, facts: &facts, wanted: &wanted, programs: &programs };
             let writing = shelf.write(&repository, files, order);
-            events.step("", "writing the bundle", writing).await
+            events.step("", msg!("writing the bundle"), writing).await
         }
         Err(error) => Err(error),
     };
@@ -82,9 +83,11 @@ fn facts(context: &RunContext<'_>, host: &Host, survey: &Survey) -> Result<Facts
     let arch = crate::cluster::Arch::from_machine(&survey.machine);
     match (like, survey.os.clone(), arch) {
         (Some(like), Some(os), Some(arch)) => Ok(Facts { os, arch, ..like }),
-        _ => Err(ApplyError::Unsuited(format!(
-            "{} is {} on {}, which quorate does not know",
-            host.name, survey.os_name, survey.machine
+        _ => Err(ApplyError::Unsuited(msg!(
+            "{host} runs {system} on {architecture}, which quorate does not support",
+            host = host.name,
+            system = survey.os_name,
+            architecture = survey.machine
         ))),
     }
 }
@@ -105,7 +108,8 @@ fn wanted(context: &RunContext<'_>, facts: &Facts) -> Result<Wanted, ApplyError>
 
 /// A folder on the host that is removed when the guard is dropped, or we are gone.
 async fn folder(host: &Host) -> Result<(String, Box<dyn Held>), ApplyError> {
-    let command = Command::new("bundle-folder", "making a folder", include_str!("bundle-folder.sh"));
+    let command =
+        Command::new("bundle-folder", msg!("creating a temporary directory"), include_str!("bundle-folder.sh"));
     let (output, held) = host.hold(&command).await.map_err(ObserveError::from)?;
     let path = output.text().trim().to_owned();
     match held {
@@ -122,19 +126,28 @@ async fn fetch(
     folder: &str,
     wanted: &Wanted,
 ) -> Result<BTreeMap<String, Sum>, ApplyError> {
-    let platform = platform::of(&facts.os).map_err(|error| ApplyError::Bug(error.to_string()))?;
+    let platform = platform::of(&facts.os).map_err(|error| ApplyError::Bug(error.to_message()))?;
     let events = workshop.events;
     for one in &wanted.repositories {
         workshop.set_up(host, one).await.map_err(as_fetch)?;
     }
     let packages = &wanted.packages;
-    let title = format!("fetching {} packages and all they depend on", packages.len());
+    let title = plural!(
+        packages.len(),
+        "downloading {count} package and its dependencies",
+        "downloading {count} packages and their dependencies"
+    );
     let command = Command::new("fetch-packages", title, platform.fetch_script())
         .arg(folder)
         .args(packages)
         .timeout(PACKAGES_LIMIT);
     step(events, host, workshop.reaching(command)).await.map_err(as_fetch)?;
-    let list = Command::new("list-packages", "reading the sums", include_str!("list-packages.sh")).arg(folder);
+    let list = Command::new(
+        "list-packages",
+        msg!("computing the checksums of the packages"),
+        include_str!("list-packages.sh"),
+    )
+    .arg(folder);
     let output = step(events, host, list.timeout(PACKAGES_LIMIT)).await.map_err(as_fetch)?;
     let read = |line: &str| {
         let mut words = line.splitn(3, ' ');
@@ -143,7 +156,11 @@ async fn fetch(
     };
     let text = output.text();
     text.lines()
-        .map(|line| read(line).ok_or_else(|| ApplyError::Bug(format!("{}: no sum of a file: {line}", host.name))))
+        .map(|line| {
+            read(line).ok_or_else(|| {
+                ApplyError::Bug(msg!("{host}: could not parse the checksum line: {line}", host = host.name))
+            })
+        })
         .collect()
 }
 
@@ -167,7 +184,8 @@ impl Shelf<'_> {
         let (mut entries, mut built, mut programs) = (BTreeMap::new(), BTreeMap::new(), Vec::new());
         for program in &self.wanted.programs {
             let archive = self.programs.get(&(self.host.name.clone(), program.root.clone()));
-            let archive = archive.ok_or_else(|| ApplyError::Bug(format!("{} was not built", program.component)))?;
+            let archive =
+                archive.ok_or_else(|| ApplyError::Bug(msg!("{program} was not built", program = program.component)))?;
             let recipe = Recipe::of(program, &self.facts.os, self.facts.arch, self.context.catalogue)?;
             let entry = program_entry(&recipe.key);
             let sum = Sum { sha256: archive.sha256.clone(), size: archive.bytes.len() as u64 };
@@ -186,7 +204,7 @@ impl Shelf<'_> {
         let mut writer = BundleWriter::begin(order.place, &manifest, entries, order.key)?;
         for batch in batches(packages) {
             let paths = batch.iter().map(|(_, path, _)| path.clone());
-            let command = Command::new("read-packages", "reading packages", READ)
+            let command = Command::new("read-packages", msg!("copying the packages to the control machine"), READ)
                 .with_files()
                 .arg(folder)
                 .args(paths)
@@ -205,7 +223,8 @@ impl Shelf<'_> {
         }
         while let Some((entry, _)) = writer.next() {
             let entry = entry.clone();
-            let bytes = built.get(&entry).ok_or_else(|| ApplyError::Bug(format!("{entry} is from nowhere")))?;
+            let bytes =
+                built.get(&entry).ok_or_else(|| ApplyError::Bug(msg!("the bundle entry {entry} has no content")))?;
             writer.add(&entry, bytes)?;
         }
         Ok((manifest, writer.finish()?))

@@ -5,10 +5,11 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 use super::switchover::LIMIT;
-use super::{ApplyError, Run, step};
+use super::{ApplyError, FailureKind, Run, step};
 use crate::cluster::{Endpoint, NodeName};
 use crate::component::{self, Aside, Component, LeaderUpdates};
 use crate::host::{Command, Host};
+use crate::message::{Message, ToMessage, msg};
 
 /// The program that asks.
 pub(super) const CALL: &str = concat!(
@@ -34,7 +35,7 @@ impl Run<'_> {
     pub(super) async fn patroni(
         &self,
         node: &NodeName,
-        title: &str,
+        title: Message,
         method: &str,
         path: &str,
         body: Option<Value>,
@@ -50,7 +51,7 @@ impl Run<'_> {
     pub(super) async fn call(
         &self,
         host: &Host,
-        title: &str,
+        title: Message,
         asked: &Value,
         limit: Duration,
     ) -> Result<Answer, ApplyError> {
@@ -66,14 +67,14 @@ impl Run<'_> {
         limit: Duration,
     ) -> Result<Answer, ApplyError> {
         let command = program.stdin(asked.to_string()).timeout(limit + Duration::from_secs(5));
-        self.events.step(host.name.as_str(), &command.step, answer(host, &command)).await
+        self.events.step(host.name.as_str(), command.step.clone(), answer(host, &command)).await
     }
 
     /// One request of several that are one step.
     pub(super) async fn tried(
         &self,
         host: &Host,
-        title: &str,
+        title: Message,
         asked: &Value,
         limit: Duration,
     ) -> Result<Answer, ApplyError> {
@@ -82,7 +83,14 @@ impl Run<'_> {
     }
 
     /// A Python program under Patroni's own interpreter.
-    pub(super) fn python(&self, id: &'static str, host: &Host, title: &str, program: &str, args: &[&str]) -> Command {
+    pub(super) fn python(
+        &self,
+        id: &'static str,
+        host: &Host,
+        title: Message,
+        program: &str,
+        args: &[&str],
+    ) -> Command {
         let interpreter = self.observation.python(&host.name);
         Command::new(id, title, r#"interpreter=$1 program=$2; shift 2; exec "$interpreter" -I -c "$program" "$@""#)
             .args([interpreter, program.to_owned()])
@@ -91,7 +99,7 @@ impl Run<'_> {
 
     /// A program of a component beside a step.
     pub(super) fn aside(&self, host: &Host, aside: Aside) -> Command {
-        self.python("aside", host, aside.title, aside.program, &[aside.argument])
+        self.python("aside", host, aside.title.to_message(), aside.program, &[aside.argument])
     }
 
     /// Leads clients to a new leader as soon as its Patroni says that it leads, and away from the former one as soon as that stops.
@@ -135,14 +143,14 @@ impl Run<'_> {
 
     /// A connected host.
     pub(super) fn on(&self, node: &NodeName) -> Result<&Host, ApplyError> {
-        self.fleet.host(node).ok_or_else(|| ApplyError::Bug(format!("{node} is not connected")))
+        self.fleet.host(node).ok_or_else(|| ApplyError::not_connected(node))
     }
 
     /// The URL of a node's service.
     pub(super) fn url(&self, endpoint: Endpoint, node: &NodeName) -> Result<String, ApplyError> {
         let cluster = self.context.cluster;
         let found = cluster.node(node).map(|node| cluster.url(endpoint, node));
-        found.ok_or_else(|| ApplyError::Bug(format!("{node} is not in the inventory")))
+        found.ok_or_else(|| ApplyError::Bug(msg!("{node} is not in the inventory")))
     }
 }
 
@@ -153,12 +161,13 @@ async fn answer(host: &Host, command: &Command) -> Result<Answer, ApplyError> {
     if !output.success() {
         return Err(ApplyError::Step(failed()));
     }
-    let answer: Answer = serde_json::from_slice(&output.stdout)
-        .map_err(|error| ApplyError::Bug(format!("{}: the answer can't be read: {error}", command.step)))?;
+    let answer: Answer = serde_json::from_slice(&output.stdout).map_err(|error| {
+        ApplyError::Bug(msg!("could not parse the response while {step}: {error}", step = command.step))
+    })?;
     if (200..300).contains(&answer.status) {
         return Ok(answer);
     }
     let mut failure = failed();
-    (failure.code, failure.said) = (i32::from(answer.status), answer.body);
+    (failure.kind, failure.code, failure.said) = (FailureKind::Http, i32::from(answer.status), answer.body);
     Err(ApplyError::Step(failure))
 }

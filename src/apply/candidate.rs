@@ -7,6 +7,7 @@ use tokio::time::Instant;
 use super::{ApplyError, Run};
 use crate::cluster::NodeName;
 use crate::health::{ClusterState, Finding};
+use crate::message::msg;
 use crate::observe::probe::{self, Depth};
 use crate::observe::{Event, millis, pause_after};
 use crate::{plan, verify};
@@ -34,7 +35,7 @@ impl Run<'_> {
         loop {
             let asked = Instant::now();
             if state.leader.as_ref().is_some_and(|now| now != leader) {
-                return Err(ApplyError::Moved(format!("{leader} is no longer the leader")));
+                return Err(ApplyError::Moved(msg!("{leader} is no longer the leader")));
             }
             let candidate = requested.or_else(|| plan::candidate(cluster, &state, leader));
             let mut missing: Vec<Finding> = match candidate {
@@ -48,7 +49,7 @@ impl Run<'_> {
             if let Some(lag) = candidate.and_then(|name| state.lag.get(name)).filter(|lag| **lag < least_lag) {
                 (progressed, least_lag) = (asked, *lag);
             }
-            let until = "a replica is ready for the switchover".to_owned();
+            let until = msg!("a replica to be ready for the switchover");
             if progressed.elapsed() > STALLED {
                 return Err(ApplyError::Gate { until, seconds: STALLED.as_secs(), missing, journal: String::new() });
             }

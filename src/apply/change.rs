@@ -8,6 +8,7 @@ use crate::cluster::{ComponentName, Identifier, NodeName, Version};
 use crate::component::{self, Aside, Component, Duty, Gate, Moment, patroni};
 use crate::health::{ClusterState, Finding, Scope};
 use crate::host::{self, Command, FileDate, Host, Mode, UnitChange};
+use crate::message::{Message, msg, phrase};
 use crate::observe::probe;
 use crate::plan::{Action, Impact, Verb};
 
@@ -33,7 +34,7 @@ const STAND_BY: &str =
 
 /// Makes a running unit read its files anew.
 pub(super) fn reload(unit: &str) -> Command {
-    Command::new("reload", format!("reloading {}", unit.trim_end_matches(".service")), RELOAD).arg(unit)
+    Command::new("reload", msg!("reloading {service}", service = unit.trim_end_matches(".service")), RELOAD).arg(unit)
 }
 
 impl Run<'_> {
@@ -128,17 +129,23 @@ impl Run<'_> {
     /// Waits until a Patroni that was told to reload has gone through a whole turn since: only there it reads its file, and gives
     /// a replica's connection a new password. It tells in seconds when it last saw the DCS, which it does in every turn.
     async fn took_over(&self, node: &NodeName) -> Result<(), ApplyError> {
-        let until = "Patroni has read its file";
+        let until = msg!("Patroni to reload its configuration");
         let mut first = None;
-        let turns = self.poll(until, Duration::from_secs(30), Some(node), async || {
+        let turns = self.poll(until.clone(), Duration::from_secs(30), Some(node), async || {
             let probes = probe::ask_one(self.context, self.fleet, &self.observation.hosts, node).await;
             let body = probes.get(node).and_then(|probe| probe.as_ref().ok()?.patroni.ok());
             let seen = body.and_then(|http| http.body.get("dcs_last_seen")).and_then(serde_json::Value::as_i64);
             let turned = seen.is_some_and(|seen| seen > *first.get_or_insert(seen));
-            let missing = || Finding::degraded("patroni.reload", node, "its Patroni does not come to a turn");
+            let missing = || {
+                Finding::degraded(
+                    "patroni.reload",
+                    node,
+                    msg!("Patroni has not completed a cycle of its HA loop since the reload"),
+                )
+            };
             if turned { Ok(()) } else { Err(vec![missing()]) }
         });
-        self.events.step(node.as_str(), &format!("waiting until {until}"), turns).await
+        self.events.step(node.as_str(), super::waiting_for(&until), turns).await
     }
 
     /// An action that all nodes take at the same moment.
@@ -191,8 +198,7 @@ impl Run<'_> {
             Err(lost @ ApplyError::Lost(_)) => return lost,
             Err(error) => Err(error),
         };
-        let place: Vec<String> = hosts.iter().map(|host| host.name.to_string()).collect();
-        let (place, cause) = (place.join(", "), Box::new(error));
+        let (place, cause) = (Message::list(hosts.iter().map(|host| Message::verbatim(&host.name))), Box::new(error));
         match judged {
             Ok(()) => ApplyError::RolledBack { action: action.id.clone(), place, cause },
             Err(again) => {
@@ -270,7 +276,7 @@ impl Run<'_> {
     }
 
     async fn start_again(&self, host: &Host, holder: ComponentName) -> Result<(), ApplyError> {
-        let start = Command::new("start", format!("starting {holder}"), STAND_BY).arg(holder.unit());
+        let start = Command::new("start", msg!("starting {service}", service = holder), STAND_BY).arg(holder.unit());
         step(self.events, host, start).await.map(drop)
     }
 
@@ -289,12 +295,14 @@ impl Run<'_> {
                 let moves_vip =
                     |one: &Action| one.impact >= Impact::Switchover && component::of(one.component).holds_the_vip();
                 if !self.observation.plan.actions.iter().any(moves_vip) {
-                    let text = format!("{node} now holds the VIP, and the plan does not include moving it");
+                    let text = msg!("{node} now holds the VIP, and the approved plan does not include moving the VIP");
                     return Err(ApplyError::Moved(text));
                 }
-                let stop = Command::new("stop", format!("stopping {holder}"), STAND_BACK).arg(holder.unit());
+                let stop =
+                    Command::new("stop", msg!("stopping {service}", service = holder), STAND_BACK).arg(holder.unit());
                 step(self.events, self.on(node)?, stop).await?;
-                let left = Gate::new("another node holds the VIP", Scope::Everything, &["vip.holder"], 20);
+                let left =
+                    Gate::new(phrase!("the VIP to move to another node"), Scope::Everything, &["vip.holder"], 20);
                 if let Err(error) = self.wait_around(left).await {
                     // Nobody else can: better here than nowhere.
                     self.start_again(self.on(node)?, holder).await?;

@@ -11,6 +11,7 @@ use crate::cluster::{NodeName, Via};
 use crate::component::{self, Program, Source};
 use crate::health::Finding;
 use crate::host::{Command, Fleet, Host};
+use crate::message::{Message, Phrase, ToMessage, msg, phrase};
 use crate::observe::{Events, Observation, ObserveError, RunContext, VipWrite, observe};
 use crate::platform;
 
@@ -22,7 +23,9 @@ const HERE: &str = "this machine";
 /// An address that does not answer costs 10 seconds, and all are tried at once.
 const LIMIT: Duration = Duration::from_secs(90);
 
-pub(super) const REMEDY: &str = "name a proxy or mirrors in the inventory (docs/guides/downloads.md), or install from a bundle, which needs no way out (docs/guides/air-gap.md)";
+pub(super) const REMEDY: Phrase = phrase!(
+    "Set a proxy or mirrors in the inventory (see docs/guides/downloads.md), or install from a bundle, which needs no internet access (see docs/guides/air-gap.md)."
+);
 
 /// Returns every host's verdict on whether the cluster may be installed or changed there, and whether hosts and this machine reach what has to
 /// be downloaded for it: packages, and what programs are built from.
@@ -51,7 +54,7 @@ async fn downloads(
     let hosts = fleet.hosts().filter_map(|host| Some((host, needs.hosts.get(&host.name)?)));
     let hosts = all(hosts.map(|(host, scripts)| workshop.tried(host, scripts)));
     let (hosts, here) = tokio::join!(hosts, workshop.tried_here(&needs.here));
-    let wrong = needs.wrong.iter().map(|error| Finding::degraded(ID, HERE, error.to_string()).remedy(error.hint()));
+    let wrong = needs.wrong.iter().map(|error| Finding::degraded(ID, HERE, error.to_message()).remedy(error.hint()));
     hosts.into_iter().chain(here).chain(wrong).collect()
 }
 
@@ -88,13 +91,19 @@ impl Workshop<'_> {
             // A build needs packages too.
             if builds.is_some() || !plan.packages.is_empty() {
                 let new = plan.repositories.iter().filter(|one| plan.new_repositories.contains(&one.name));
-                let command = Command::new("try-archives", "trying its package archives", platform.reach_script());
+                let command = Command::new(
+                    "try-archives",
+                    msg!("checking access to the package repositories"),
+                    platform.reach_script(),
+                );
                 scripts.push(command.args(new.filter_map(|one| one.args.first())));
             }
             let words = builds.unwrap_or_default();
             if !words.is_empty() {
                 let script = [platform.download_function(), include_str!("try-downloads.sh")].concat();
-                scripts.push(Command::new("try-downloads", "trying what it builds from", script).args(words));
+                scripts.push(
+                    Command::new("try-downloads", msg!("checking access to the source downloads"), script).args(words),
+                );
             }
             if !scripts.is_empty() {
                 needs.hosts.insert(node.clone(), scripts);
@@ -129,21 +138,22 @@ impl Workshop<'_> {
         let tries = async { all(tries).await.into_iter().collect::<Result<Vec<_>, _>>() };
         let text = match self.with_certificates(&[host], tries).await {
             Ok(answers) => {
-                let problems: Vec<String> = answers.iter().flat_map(|answer| problems(&answer.text())).collect();
+                let problems: Vec<Message> = answers.iter().flat_map(|answer| problems(&answer.text())).collect();
                 if problems.is_empty() {
-                    return Finding::ok(ID, &host.name, "reaches all that it has to download");
+                    return Finding::ok(ID, &host.name, msg!("all required downloads are reachable"));
                 }
-                format!("can't download {}", problems.join("; "))
+                msg!("could not reach {addresses}", addresses = Message::clauses(problems))
             }
-            Err(ApplyError::Step(failure)) => {
-                format!(
-                    "its downloads could not be tried: {}",
-                    failure.said.lines().last().unwrap_or("it said nothing")
-                )
+            Err(error) => {
+                let last_line = match &error {
+                    ApplyError::Step(failure) => failure.said.lines().last(),
+                    _ => None,
+                };
+                let error = last_line.map_or_else(|| error.to_message(), Message::verbatim);
+                msg!("could not check access to the downloads: {error}")
             }
-            Err(error) => format!("its downloads could not be tried: {error}"),
         };
-        Finding::degraded(ID, &host.name, text).remedy(REMEDY)
+        Finding::degraded(ID, &host.name, text).remedy(REMEDY.to_message())
     }
 
     /// Tries what this machine downloads.
@@ -153,11 +163,11 @@ impl Workshop<'_> {
             tokio::task::spawn_blocking(move || downloader.reach(&input, archive.as_deref()))
         });
         let problems: Vec<ArtifactError> = all(tries).await.into_iter().flatten().filter_map(Result::err).collect();
-        let text = problems.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ");
+        let text = Message::clauses(problems.iter().map(ToMessage::to_message));
         match problems.first() {
             Some(first) => Some(Finding::degraded(ID, HERE, text).remedy(first.hint())),
             None if files.is_empty() => None,
-            None => Some(Finding::ok(ID, HERE, "reaches all that it has to download")),
+            None => Some(Finding::ok(ID, HERE, msg!("all required downloads are reachable"))),
         }
     }
 }
@@ -180,15 +190,15 @@ fn of_index(recipe: &Recipe) -> Option<String> {
 }
 
 /// What a script says of addresses that do not answer; what has the same reason stands once.
-fn problems(told: &str) -> Vec<String> {
+fn problems(told: &str) -> Vec<Message> {
     let mut of_reason: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
     let told = without_logins(told);
     for (address, reason) in told.lines().filter_map(|line| line.split_once('\t')) {
         of_reason.entry(reason).or_default().push(address);
     }
     let text = |(reason, addresses): (&str, Vec<&str>)| match addresses.as_slice() {
-        [first, _, ..] => format!("{first} and {} more ({reason})", addresses.len() - 1),
-        all => format!("{} ({reason})", all.concat()),
+        [first, _, ..] => msg!("{first} and {others} more ({reason})", others = addresses.len() - 1),
+        all => msg!("{address} ({reason})", address = all.concat()),
     };
     of_reason.into_iter().map(text).collect()
 }
@@ -211,6 +221,7 @@ mod tests {
 
     #[test]
     fn addresses_that_fail_alike_stand_once() {
+        let problems = |told| problems(told).iter().map(|problem| problem.english().to_owned()).collect::<Vec<_>>();
         let told = "http://a/x\tno route\nhttp://a/y\tno route\nhttp://b\tHTTP 403\n";
         assert_eq!(problems(told), ["http://b (HTTP 403)", "http://a/x and 1 more (no route)"]);
         assert!(problems("").is_empty());

@@ -5,11 +5,12 @@ use std::time::Duration;
 use serde_json::json;
 
 use super::patience::{LONGEST_START, Patience};
-use super::{ApplyError, Run, step};
+use super::{ApplyError, FailureKind, Run, StepFailure, step};
 use crate::cluster::{ComponentName, NodeName};
 use crate::component::{Gate, patroni, rules};
 use crate::health::{ClusterState, Finding, Scope};
 use crate::host::Command;
+use crate::message::{Message, msg, phrase};
 use crate::observe::probe::{self, Depth};
 use crate::observe::{Event, millis};
 use crate::plan::{Action, Impact, Verb};
@@ -55,12 +56,15 @@ impl Run<'_> {
             return Ok(leader);
         }
         self.somebody_leads().await?;
-        self.cluster_state().await.leader.ok_or_else(|| ApplyError::Bug("the leader is gone again".to_owned()))
+        self.cluster_state()
+            .await
+            .leader
+            .ok_or_else(|| ApplyError::Bug(msg!("the cluster lost its leader again right after an election")))
     }
 
     /// Waits until a member leads.
     pub(super) async fn somebody_leads(&self) -> Result<(), ApplyError> {
-        let leads = Gate::new("a member leads", Scope::Leader, &["patroni.leader"], 60);
+        let leads = Gate::new(phrase!("the cluster to have a leader"), Scope::Leader, &["patroni.leader"], 60);
         self.wait(leads, ComponentName::Patroni.as_str()).await
     }
 
@@ -72,12 +76,17 @@ impl Run<'_> {
         let names = found.filter(|one| one.by_system).map(|one| one.name.replace('.', "\".\""));
         let resets: Vec<String> = names.map(|name| format!("ALTER SYSTEM RESET \"{name}\";\n")).collect();
         let statements = format!("{}SELECT pg_catalog.pg_reload_conf();\n", resets.concat());
-        let command = self.psql(node, "reset-parameters", "taking back what ALTER SYSTEM has set", statements);
+        let command = self.psql(
+            node,
+            "reset-parameters",
+            msg!("resetting parameters that were set with ALTER SYSTEM"),
+            statements,
+        );
         step(self.events, self.on(node)?, command).await.map(drop)
     }
 
     /// Statements as the superuser, on the node itself.
-    pub(super) fn psql(&self, node: &NodeName, id: &'static str, title: &str, statements: String) -> Command {
+    pub(super) fn psql(&self, node: &NodeName, id: &'static str, title: Message, statements: String) -> Command {
         let bin = self.observation.hosts.get(node).map(|host| host.programs.clone()).unwrap_or_default();
         let port = self.context.cluster.postgresql.port.to_string();
         Command::new(id, title, PSQL).args([bin, port]).stdin(statements)
@@ -90,10 +99,9 @@ impl Run<'_> {
         if action.impact != Impact::RestartLeader && self.leader().await? == *node {
             return self.restart_a_new_leader(action, node).await;
         }
-        // Where no setting is the reason, there is none that Patroni has to learn of before, nor one to take back.
-        let asked = action.why.is_empty();
-        // Patroni does not report a pending restart for an option in the environment.
-        if action.why.iter().any(|why| why.text != patroni::SENDER_TIMEOUT) {
+        // A restart that an operator requested has no new parameters to wait for or to roll back.
+        let asked = action.requested;
+        if action.expects_pending_restart() {
             self.waits(node).await?;
         }
         let result = async {
@@ -118,7 +126,7 @@ impl Run<'_> {
             Ok(()) => self.patch_back(&action.id, error).await,
             Err(again) => ApplyError::RollbackFailed {
                 action: action.id.clone(),
-                place: node.to_string(),
+                place: Message::verbatim(node),
                 cause: Box::new(error),
                 again: Box::new(again),
             },
@@ -127,22 +135,26 @@ impl Run<'_> {
 
     /// Ends with an error if a node's PostgreSQL refuses its `pg_hba.conf`: it keeps the former lines then, and would not start again.
     pub(super) async fn takes_login_lines(&self, node: &NodeName) -> Result<(), ApplyError> {
-        let question = "SELECT 'pg_hba.conf, line ' || line_number || ': ' || coalesce(error, 'an option or its value is wrong') FROM pg_hba_file_rules WHERE type IS NULL;\n";
-        let command = self.psql(node, "login-lines", "asking PostgreSQL for its login lines", question.to_owned());
+        let question = "SELECT 'pg_hba.conf, line ' || line_number || ': ' || coalesce(error, 'invalid authentication option or value') FROM pg_hba_file_rules WHERE type IS NULL;\n";
+        let command = self.psql(node, "login-lines", msg!("checking pg_hba.conf for errors"), question.to_owned());
         let host = self.on(node)?;
         let output = host.run(&command).await.map_err(ApplyError::Lost)?;
         // One that does not run reads them when it starts.
         if !output.success() || output.text().trim().is_empty() {
             return Ok(());
         }
-        Err(ApplyError::Step(Box::new(super::failure(host, &command, &output))))
+        Err(ApplyError::Step(Box::new(StepFailure {
+            kind: FailureKind::InvalidHba,
+            ..super::failure(host, &command, &output)
+        })))
     }
 
     /// A replica has become the leader since the plan was made. To restart it in place was not approved; to hand its lead over is no more than
     /// what the plan does to the former leader, if it does that.
     async fn restart_a_new_leader(&self, action: &Action, node: &NodeName) -> Result<(), ApplyError> {
         if !self.observation.plan.actions.iter().any(|action| action.verb == Verb::Switchover) {
-            let text = format!("{node} leads by now: to restart it would end its sessions, which nobody approved");
+            let text =
+                msg!("{node} has become the leader, and the approved plan does not include restarting the leader");
             return Err(ApplyError::Moved(text));
         }
         self.switchover(&Action { node: Some(node.clone()), ..action.clone() }).await
@@ -161,8 +173,8 @@ impl Run<'_> {
         if !brought {
             return Ok(());
         }
-        let command =
-            Command::new("former-parameters", "putting Patroni's former file back", FORMER).arg(patroni::CONFIGURATION);
+        let command = Command::new("former-parameters", msg!("restoring the previous patroni.yml"), FORMER)
+            .arg(patroni::CONFIGURATION);
         step(self.events, self.on(node)?, command).await.map(drop)
     }
 
@@ -171,7 +183,8 @@ impl Run<'_> {
         let ApplyError::Step(mut failure) = error else { return error };
         let script = r"journalctl -u patroni --since '-90s' -o cat --no-pager | grep -E 'FATAL|PANIC|HINT|DETAIL' | grep -v 'terminating connection' | tail -n 4";
         if let Some(host) = self.fleet.host(node)
-            && let Ok(output) = host.run(&Command::new("log", "reading PostgreSQL's last words", script)).await
+            && let Ok(output) =
+                host.run(&Command::new("log", msg!("reading errors from the PostgreSQL log"), script)).await
         {
             failure.said = format!("{}\n{}", failure.said, output.text().trim_end());
         }
@@ -185,7 +198,7 @@ impl Run<'_> {
         let limit = if leads { RESTART_LIMIT } else { LONGEST_START };
         let _ = self.checkpoint(node).await;
         let body = json!({"timeout": limit.as_secs()});
-        let restart = self.patroni(node, "restarting PostgreSQL", "POST", "/restart", Some(body), limit);
+        let restart = self.patroni(node, msg!("restarting PostgreSQL"), "POST", "/restart", Some(body), limit);
         if leads {
             restart.await?;
             // HAProxy's checks need seconds to believe that it is back.
@@ -227,34 +240,35 @@ impl Run<'_> {
     pub(super) async fn reinit(&self, action: &Action) -> Result<(), ApplyError> {
         let Some(node) = &action.node else { return Ok(()) };
         if self.leader().await? == *node {
-            return Err(ApplyError::Moved(format!("{node} leads by now, and keeps its data")));
+            return Err(ApplyError::Moved(msg!("{node} has become the leader, so it was not reinitialized")));
         }
         let host = self.on(node)?;
         // A run that was cut off may have begun it: then this one goes on with that, whether it copies, replays or streams by now.
         let folders = self.observation.hosts.get(node).map(|host| &host.folders);
         let data = folders.and_then(|folders| folders.get(&ComponentName::Postgresql)).cloned().unwrap_or_default();
-        let command = Command::new("copy-begun", "looking for a copy under way", COPY_BEGUN).arg(data);
+        let command =
+            Command::new("copy-begun", msg!("checking for a reinitialization in progress"), COPY_BEGUN).arg(data);
         let is_copying = self.member(node, "state").await.is_some_and(|state| state.starts_with("creating"));
         let begun = is_copying || !step(self.events, host, command).await?.text().trim().is_empty();
         let before = if begun { None } else { self.database_began(node).await };
         step(
             self.events,
             host,
-            Command::new("allow-copy", "allowing the copy to replace tablespace files", ALLOW_COPY),
+            Command::new("allow-copy", msg!("allowing the copy to replace tablespace files"), ALLOW_COPY),
         )
         .await?;
         if !begun {
             let body = Some(json!({"force": true}));
-            let title = "having the leader's data copied";
+            let title = msg!("starting to copy the data from the leader");
             self.patroni(node, title, "POST", "/reinitialize", body, Duration::from_secs(60)).await?;
-            let mark = Command::new("mark-copy", "noting that it copies", MARK_COPY);
+            let mark = Command::new("mark-copy", msg!("recording the start of the reinitialization"), MARK_COPY);
             step(self.events, host, mark).await?;
         }
         let copied = self.copied(node, before.as_deref()).await;
         // Only a run that is cut off leaves the next one something to go on with.
         let unmark = Command::new(
             "unmark-copy",
-            "noting that it copies no more",
+            msg!("recording the end of the reinitialization"),
             "rm -f /run/quorate/copying /run/quorate-reinit",
         );
         copied.and(step(self.events, host, unmark).await.map(drop))
@@ -262,7 +276,7 @@ impl Run<'_> {
 
     /// Waits until a replica streams whose server began at another time than `before`. One that has to copy a second time won't end well.
     async fn copied(&self, node: &NodeName, before: Option<&str>) -> Result<(), ApplyError> {
-        let (until, began) = (format!("{node} streams with its new data"), tokio::time::Instant::now());
+        let (until, began) = (msg!("{node} to copy the data and start streaming"), tokio::time::Instant::now());
         let mut patience = Patience::new(began);
         let mut told = began;
         let wait = async {
@@ -279,7 +293,11 @@ impl Run<'_> {
                 patience.look(&state, |name| name == node);
                 if patience.spent() > COPY_PATIENCE {
                     let mut missing = self.rejoin_failures(node).await;
-                    missing.push(Finding::degraded("patroni.replicas", node, "the copy is not done yet"));
+                    missing.push(Finding::degraded(
+                        "patroni.replicas",
+                        node,
+                        msg!("the copy from the leader has not finished"),
+                    ));
                     let (until, seconds) = (until.clone(), COPY_PATIENCE.as_secs());
                     let journal = super::gate::journal(self.on(node)?, ComponentName::Patroni.as_str()).await;
                     return Err(ApplyError::Gate { until, seconds, missing, journal });
@@ -294,7 +312,7 @@ impl Run<'_> {
                 tokio::time::sleep(Duration::from_millis(500)).await;
             }
         };
-        self.events.step(node.as_str(), &format!("waiting until {until}"), wait).await
+        self.events.step(node.as_str(), super::waiting_for(&until), wait).await
     }
 
     /// Returns why a node's last attempt to rejoin failed, if it did.

@@ -8,6 +8,7 @@ use crate::cluster::{ComponentName, NodeName, sha256};
 use crate::component::KeepsRunning;
 use crate::host::journal::{self, Record};
 use crate::host::{Command, Fleet, Host, HostError};
+use crate::message::{Message, msg};
 use crate::observe::{Event, Events, ObserveError, RemovalView, RunContext, millis, removal_view};
 use crate::plan::{self, DataFate, KEPT, RemovalStage, RemovalStep, Thing, ThingKind};
 
@@ -71,7 +72,7 @@ async fn locked_destroy(
     seen.permitted()?;
     if seen.removal.shape() != approved.removal.shape() {
         let _ = tidy(fleet, &seen).await;
-        return Err(ApplyError::Stale("the hosts changed while they were being looked at".to_owned()));
+        return Err(ApplyError::changed_since_planning());
     }
     let run = Removing { id, context, fleet, events, seen: &seen, data };
     run.begins().await?;
@@ -94,7 +95,7 @@ async fn locked_destroy(
 async fn tidy(fleet: &Fleet, seen: &RemovalView) -> Result<(), ObserveError> {
     let concerned = |host: &Host| seen.removal.steps.iter().any(|step| step.node == host.name);
     let question = |host: &Host| {
-        (!concerned(host)).then(|| Command::new("tidy", "tidying up behind the lock", "rm -rf /run/quorate"))
+        (!concerned(host)).then(|| Command::new("tidy", msg!("removing the lock directory"), "rm -rf /run/quorate"))
     };
     let failed: Vec<HostError> = fleet.ask_some(question).await.into_values().filter_map(Result::err).collect();
     if failed.is_empty() { Ok(()) } else { Err(ObserveError::Hosts(failed)) }
@@ -132,15 +133,12 @@ impl Removing<'_> {
     }
 
     async fn step(&self, planned: &RemovalStep) -> Result<Vec<(NodeName, String)>, ApplyError> {
-        let host = self
-            .fleet
-            .host(&planned.node)
-            .ok_or_else(|| ApplyError::Bug(format!("{} is not connected", planned.node)))?;
+        let host = self.fleet.host(&planned.node).ok_or_else(|| ApplyError::not_connected(&planned.node))?;
+        let command = self.command(planned);
+        let label = msg!("{node}: {description}", node = planned.node, description = command.step);
         let said = self
             .events
-            .action(&planned.id, async {
-                step(self.events, host, self.command(planned)).await.map(|output| output.text())
-            })
+            .action(&planned.id, label, async { step(self.events, host, command).await.map(|output| output.text()) })
             .await?;
         if planned.stage != RemovalStage::Rest {
             return Ok(Vec::new());
@@ -155,11 +153,11 @@ impl Removing<'_> {
     fn command(&self, planned: &RemovalStep) -> Command {
         let stage = planned.stage;
         let title = match stage {
-            RemovalStage::Files => "removing files".to_owned(),
-            RemovalStage::Data => "removing data".to_owned(),
-            RemovalStage::Rest => "removing programs, accounts and folders".to_owned(),
-            RemovalStage::Memory => "forgetting the cluster".to_owned(),
-            RemovalStage::Service(_) => format!("removing {}", stage.as_str()),
+            RemovalStage::Files => msg!("removing files"),
+            RemovalStage::Data => msg!("deleting the data directories"),
+            RemovalStage::Rest => msg!("removing programs, accounts and directories"),
+            RemovalStage::Memory => msg!("removing quorate's records of the cluster"),
+            RemovalStage::Service(_) => msg!("removing {service}", service = stage.as_str()),
         };
         match stage {
             RemovalStage::Data => {
@@ -190,7 +188,7 @@ impl Removing<'_> {
         }
     }
 
-    fn retire(&self, title: String, planned: &RemovalStep) -> Command {
+    fn retire(&self, title: Message, planned: &RemovalStep) -> Command {
         let of = |kind: ThingKind| {
             let things = planned.things.iter().filter(move |thing| thing.kind == kind);
             let mut names: Vec<String> = things.map(|thing: &Thing| thing.name.clone()).collect();

@@ -6,7 +6,7 @@ shift 2
 systemctl stop etcd "$@"
 for log in "$folder"/member/wal/*.wal; do
     [ -e "$log" ] || break
-    [ "$state" = removed ] || { echo "$log is there: this member has data after all" >&2; exit 1; }
+    [ "$state" = removed ] || { echo "refusing to replace this etcd member because it still has data: $log" >&2; exit 1; }
     as etcd rm -rf "$folder/removed" && as etcd mv -T "$folder/member" "$folder/removed"
     break
 done

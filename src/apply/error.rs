@@ -1,10 +1,11 @@
 //! Why a run stopped, and what state it left behind.
 
 use crate::artifact::ArtifactError;
-use crate::cluster::exit;
+use crate::cluster::{NodeName, exit};
 use crate::component::RenderError;
 use crate::health::Finding;
-use crate::host::HostError;
+use crate::host::{HostError, RUN_AGAIN};
+use crate::message::{Message, ToMessage, impl_error, msg};
 use crate::observe::{ObserveError, REPORT};
 
 /// A step that ended badly on a host.
@@ -13,61 +14,73 @@ pub struct StepFailure {
     /// The host.
     pub host: String,
     /// What was tried.
-    pub step: String,
-    /// The exit code.
+    pub step: Message,
+    /// How the step failed.
+    pub kind: FailureKind,
+    /// The exit code, or the HTTP status.
     pub code: i32,
     /// The last lines it said.
     pub said: String,
 }
 
+/// How a step failed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum FailureKind {
+    /// The script exited with an error.
+    Exit,
+    /// Patroni or etcd answered with an HTTP status other than 2xx.
+    Http,
+    /// The query succeeded, and listed errors in `pg_hba.conf`.
+    InvalidHba,
+}
+
+impl ToMessage for StepFailure {
+    fn to_message(&self) -> Message {
+        let Self { host, step, code, .. } = self;
+        match self.kind {
+            FailureKind::Exit => msg!("{host}: {step} failed with exit code {code}"),
+            FailureKind::Http => msg!("{host}: {step} failed with HTTP status {code}"),
+            FailureKind::InvalidHba => msg!("{host}: PostgreSQL rejected the new pg_hba.conf"),
+        }
+    }
+}
+
 /// Why a run stopped.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug)]
 #[non_exhaustive]
 pub enum ApplyError {
     /// The look at the hosts gave nothing to go on with; nothing was changed.
-    #[error(transparent)]
-    Observe(#[from] ObserveError),
+    Observe(ObserveError),
     /// The host that a bundle was to be made on is of no use for it; nothing was changed.
-    #[error("{0}; nothing was changed")]
-    Unsuited(String),
+    Unsuited(Message),
     /// A download or the cache failed; nothing was activated.
-    #[error(transparent)]
-    Artifact(#[from] ArtifactError),
-    /// A build failed; nothing was activated.
-    #[error("building {program} failed on {}: exit code {}", .failure.host, .failure.code)]
+    Artifact(ArtifactError),
+    /// A build, or the installation of its tools, failed; nothing was activated.
     Build {
-        /// What was to be built.
-        program: String,
         /// Where and how it failed.
         failure: Box<StepFailure>,
     },
     /// A program or its archive is not fit for a host; nothing was activated.
-    #[error("{}: {} failed; nothing was activated", .0.host, .0.step)]
     Unfit(Box<StepFailure>),
     /// A built archive must not be unpacked; nothing was activated.
-    #[error("{program}, built on {host}, must not be unpacked: {problem}; nothing was activated")]
     Archive {
         /// What was built.
         program: String,
         /// Where.
         host: String,
         /// What is wrong with it; an entry is named.
-        problem: String,
+        problem: Message,
     },
     /// A file was refused by its own daemon; nothing was activated.
-    #[error("{}: a file was refused by its own daemon's check; nothing was activated", .0.host)]
     Check(Box<StepFailure>),
     /// A step failed after the first change.
-    #[error("{}: {} failed with exit code {}", .0.host, .0.step, .0.code)]
     Step(Box<StepFailure>),
     /// A host was lost after the first change.
-    #[error("{0}")]
     Lost(HostError),
     /// The cluster did not become as wanted in time.
-    #[error("{until} did not come true within {seconds} s")]
     Gate {
-        /// What was waited for.
-        until: String,
+        /// What was waited for; it completes "waiting for".
+        until: Message,
         /// The limit.
         seconds: u64,
         /// What was not so.
@@ -76,51 +89,95 @@ pub enum ApplyError {
         journal: String,
     },
     /// Another run has the lock; nothing was changed.
-    #[error("{0}")]
     Locked(HostError),
     /// The plan that was to be applied is not the plan any more; nothing was changed.
-    #[error("the plan is stale: {0}; nothing was changed")]
-    Stale(String),
+    Stale(Message),
     /// The cluster moved while it was being changed, and what is left to do would do more to clients than was approved.
-    #[error("{0}; what was done before is kept")]
-    Moved(String),
+    Moved(Message),
     /// What would be done was not approved; nothing was changed.
-    #[error("not done: {0}; nothing was changed")]
-    NotApproved(String),
+    NotApproved(Message),
     /// Somebody said no.
-    #[error("not done: you said no; nothing was changed")]
     Declined,
     /// All passwords of the cluster itself would change, and that was not asked for; nothing was changed.
-    #[error("not done: every password that the cluster itself uses would change; nothing was changed")]
     OtherSecrets,
     /// A signal asked the run to stop, and it did between two actions.
-    #[error("stopped by a signal after the action under way; every node is well")]
     Stopped(u8),
     /// A change failed, and what it had changed was put back.
-    #[error("{action} failed; what it had changed was put back ({place}), and nothing after it was touched")]
     RolledBack {
         /// The action that failed.
         action: String,
-        /// What was put back.
-        place: String,
+        /// Where it was rolled back: a list of nodes, or the dynamic configuration.
+        place: Message,
         /// Why it failed.
         cause: Box<ApplyError>,
     },
     /// A change failed, and putting it back did too.
-    #[error("{action} failed, and putting {place} back did not help: {again}")]
     RollbackFailed {
         /// The action that failed.
         action: String,
-        /// What was to be put back.
-        place: String,
+        /// Where it was to be rolled back.
+        place: Message,
         /// Why it failed.
         cause: Box<ApplyError>,
         /// What is wrong now.
         again: Box<ApplyError>,
     },
     /// Our own fault.
-    #[error("unexpected: {0}")]
-    Bug(String),
+    Bug(Message),
+}
+
+impl ToMessage for ApplyError {
+    fn to_message(&self) -> Message {
+        let not_activated = |error: Message| msg!("{error}; no service was started or reconfigured");
+        let unchanged = |error: Message| msg!("{error}; nothing was changed");
+        let because = |error: Message, cause: &Self| Message::lines([error, msg!("cause: {cause}")]);
+        match self {
+            Self::Observe(error) => error.to_message(),
+            Self::Unsuited(reason) => unchanged(reason.clone()),
+            Self::Artifact(error) => error.to_message(),
+            Self::Build { failure } | Self::Unfit(failure) => not_activated(failure.to_message()),
+            Self::Archive { program, host, problem } => {
+                not_activated(msg!("the archive of {program} that was built on {host} is unsafe to unpack: {problem}"))
+            }
+            Self::Check(failure) => {
+                not_activated(msg!("{host}: the new configuration failed validation", host = failure.host))
+            }
+            Self::Step(failure) => failure.to_message(),
+            Self::Lost(error) | Self::Locked(error) => error.to_message(),
+            Self::Gate { until, seconds, .. } => msg!("timed out after {seconds} s waiting for {until}"),
+            Self::Stale(reason) => unchanged(msg!("the plan is out of date: {reason}")),
+            Self::Moved(reason) => msg!("{reason}; the actions completed so far remain in effect"),
+            Self::NotApproved(reason) => unchanged(msg!("not approved: {reason}")),
+            Self::Declined => unchanged(msg!("canceled at the prompt")),
+            Self::OtherSecrets => {
+                unchanged(msg!("refusing to change the passwords of all of the cluster's internal roles at once"))
+            }
+            Self::Stopped(_) => msg!("stopped by a signal; no action was left half done"),
+            Self::RolledBack { action, place, cause } => because(
+                msg!("{action} failed and was rolled back ({place}); the remaining actions were not run"),
+                cause,
+            ),
+            Self::RollbackFailed { action, place, cause, again } => Message::lines([
+                msg!("{action} failed, and the rollback ({place}) also failed: {again}"),
+                msg!("original cause: {cause}"),
+            ]),
+            Self::Bug(reason) => msg!("internal error: {reason}"),
+        }
+    }
+}
+
+impl_error!(ApplyError);
+
+impl From<ObserveError> for ApplyError {
+    fn from(error: ObserveError) -> Self {
+        Self::Observe(error)
+    }
+}
+
+impl From<ArtifactError> for ApplyError {
+    fn from(error: ArtifactError) -> Self {
+        Self::Artifact(error)
+    }
 }
 
 impl From<RenderError> for ApplyError {
@@ -130,6 +187,16 @@ impl From<RenderError> for ApplyError {
 }
 
 impl ApplyError {
+    /// A step was planned for a node that the run has no connection to.
+    pub(super) fn not_connected(node: &NodeName) -> Self {
+        Self::Bug(msg!("there is no SSH connection to {node}"))
+    }
+
+    /// The cluster is no longer in the state for which the plan was approved.
+    pub(super) fn changed_since_planning() -> Self {
+        Self::Stale(msg!("the cluster changed after the plan was made"))
+    }
+
     /// The process's exit code: the table in `docs/reference/exit-codes.md`.
     pub fn exit_code(&self) -> u8 {
         match self {
@@ -147,53 +214,48 @@ impl ApplyError {
     }
 
     /// What to do next, one line each.
-    pub fn hints(&self) -> Vec<String> {
-        match self {
-            Self::Observe(error) => error.hints(),
-            Self::Unsuited(_) => {
-                vec!["`--on DESTINATION` names another host, of the same system as the nodes".to_owned()]
+    pub fn hints(&self) -> Vec<Message> {
+        let hint = match self {
+            Self::Observe(error) => return error.hints(),
+            Self::Declined => return Vec::new(),
+            Self::Unsuited(_) => msg!(
+                "Use `--on DESTINATION` to choose a host with the same operating system and architecture as the nodes."
+            ),
+            Self::Artifact(error) => error.hint(),
+            Self::Build { .. } => msg!("Fix the cause of the build failure, then run `quorate apply` again."),
+            Self::Unfit(_) => msg!(
+                "Either the program does not run on this host, or its archive was modified. Check that all hosts run the same operating system release, then run `quorate apply` again."
+            ),
+            Self::Archive { .. } => msg!(
+                "The build produced content that quorate's build script does not create. Check whether the build host is compromised before you use it again."
+            ),
+            Self::Check(_) => msg!(
+                "The configuration files in use are unchanged. Correct the inventory or the template, then run `quorate apply` again."
+            ),
+            Self::Moved(_) => {
+                msg!("Run `quorate apply` again to plan the remaining actions for the current state of the cluster.")
             }
-            Self::Artifact(error) => vec![error.hint()],
-            Self::Build { .. } => {
-                vec!["nothing was activated on any host; fix the cause and run `quorate apply` again".to_owned()]
-            }
-            Self::Unfit(_) => vec![
-                "the program runs on the host that built it and not here, or its archive was altered: are all hosts of one release? Fix it and run `quorate apply` again"
-                    .to_owned(),
-            ],
-            Self::Archive { .. } => vec![
-                "the host that built it made something else than the recipe does: look at it before it is trusted again".to_owned(),
-            ],
-            Self::Check(_) => vec![
-                "the live files are as before; fix the inventory or template, then run `quorate apply` again"
-                    .to_owned(),
-            ],
-            Self::Moved(_) => vec!["run `quorate apply` again: it shows what is left, as the cluster stands now".to_owned()],
-            Self::Stopped(_) => vec!["run the same command again: it checks the hosts and does what remains".to_owned()],
-            Self::Step(_) | Self::Lost(_) | Self::Gate { .. } => {
-                vec!["fix the cause, then run `quorate apply` again: it checks the hosts and does what remains".to_owned()]
-            }
-            Self::Locked(error) => vec![error.hint()],
-            Self::Stale(_) => vec!["`quorate plan` shows what is to be done now; then apply that".to_owned()],
-            Self::Declined => Vec::new(),
+            Self::Stopped(_) => RUN_AGAIN.to_message(),
+            Self::Step(_) | Self::Lost(_) | Self::Gate { .. } => msg!(
+                "Fix the cause, then run `quorate apply` again. It checks the hosts and performs the remaining actions."
+            ),
+            Self::Locked(error) => error.hint(),
+            Self::Stale(_) => msg!("Run `quorate plan` to review the current plan, then apply that plan."),
             Self::NotApproved(_) => {
-                vec!["`quorate plan` shows what would be done; allow it by --yes, or by --max-impact CLASS".to_owned()]
+                msg!("Review the changes with `quorate plan`, then approve them with `--yes` or `--max-impact CLASS`.")
             }
-            Self::OtherSecrets => vec![
-                "this looks like another secrets file than the one that the cluster was installed with: get that from who has it. To change the \
-                 passwords on purpose, add --rotate-secrets"
-                    .to_owned(),
-            ],
-            Self::RolledBack { .. } => vec![
-                "fix the cause in the inventory, then run `quorate apply` again: what was done before is kept, the rest follows"
-                    .to_owned(),
-            ],
-            Self::RollbackFailed { .. } => vec![
-                "`quorate verify` says what is wrong now; the former files of the change are in /var/lib/quorate/undo on the host"
-                    .to_owned(),
-            ],
-            Self::Bug(_) => vec![REPORT.to_owned()],
-        }
+            Self::OtherSecrets => msg!(
+                "This is probably not the secrets file that the cluster was installed with. Use the original secrets file. To change the passwords intentionally, add `--rotate-secrets`."
+            ),
+            Self::RolledBack { .. } => msg!(
+                "Fix the cause in the inventory, then run `quorate apply` again. Actions that completed before the failure remain in effect."
+            ),
+            Self::RollbackFailed { .. } => msg!(
+                "Run `quorate verify` to see the current problems. Previous versions of files that could not be restored are in /var/lib/quorate/undo on the host."
+            ),
+            Self::Bug(_) => REPORT.to_message(),
+        };
+        vec![hint]
     }
 
     /// What was not as it should be, if that is the reason.
@@ -207,16 +269,15 @@ impl ApplyError {
         }
     }
 
-    /// What was tried and what it said, or what the daemons' journals say.
+    /// Returns the untranslated output of the failed script, or the last lines of the services' logs.
     pub fn detail(&self) -> Option<String> {
         match self {
-            Self::Build { failure, .. } | Self::Unfit(failure) | Self::Check(failure) | Self::Step(failure) => {
-                Some(format!("{}:\n{}", failure.step, failure.said))
+            Self::Build { failure } | Self::Unfit(failure) | Self::Check(failure) | Self::Step(failure) => {
+                Some(failure.said.clone())
             }
             Self::Gate { journal, .. } => Some(journal.clone()),
             Self::RolledBack { cause, .. } | Self::RollbackFailed { cause, .. } => {
-                let detail = cause.detail().unwrap_or_default();
-                Some(format!("{cause}\n{detail}").trim_end().to_owned())
+                cause.detail().map(|detail| detail.trim_end().to_owned())
             }
             _ => None,
         }

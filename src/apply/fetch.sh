@@ -29,14 +29,14 @@ while read -r address <&3; do
     got=$(sha256sum <"$out" | cut -d ' ' -f 1)
     [ "$got" != "$sum" ] || exit 0
     looks=
-    if head -c 64 "$out" | grep -qi -e '<html' -e '<!doctype html'; then looks=', but a web page (HTML)'
-    elif [ "$(head -c 2 "$out" | od -An -tx1 | tr -d ' ')" = 1f8b ] && ! gzip -t "$out" 2>/dev/null; then looks=', but truncated or damaged'
+    if head -c 64 "$out" | grep -qi -e '<html' -e '<!doctype html'; then looks=' (the file is an HTML page)'
+    elif [ "$(head -c 2 "$out" | od -An -tx1 | tr -d ' ')" = 1f8b ] && ! gzip -t "$out" 2>/dev/null; then looks=' (the file is truncated or corrupt)'
     fi
     rm -f "$out"
     # Wrong bytes end the search: somebody serves another file under this name, and that must be looked at.
-    echo "$name from $address is not the pinned file$looks: its sha256 is $got, $sum is pinned; nothing was unpacked" >&2
+    echo "checksum mismatch for $name from $address$looks: expected SHA-256 $sum, got $got; nothing was unpacked" >&2
     exit 97
 done
 rm -f "$out"
-printf '%s' "${said:-no address of $name is known}" >&2
+printf '%s' "${said:-no download URL is known for $name}" >&2
 exit 97

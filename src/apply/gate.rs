@@ -12,6 +12,7 @@ use crate::cluster::{ComponentName, Endpoint, NodeName};
 use crate::component::{self, Ends, Gate, Names, patroni};
 use crate::health::{Finding, Level, Scope};
 use crate::host::{Command, Fleet, Host, HostError};
+use crate::message::{Message, ToMessage, msg, phrase};
 use crate::observe::probe::{self, Depth};
 use crate::observe::{Event, Events, Observation, RunContext, millis, pause_after};
 use crate::plan::{Action, Verb};
@@ -53,8 +54,9 @@ impl Wait<'_> {
         let mut patience = Patience::new(began);
         let mut told = began;
         let mut nudged = None;
+        let until = self.gate.until.to_message();
         events
-            .step("", &format!("waiting until {}", self.gate.until), async {
+            .step("", super::waiting_for(&until), async {
                 loop {
                     let asked = Instant::now();
                     // Only where that is judged, a row is written through the VIP and PostgreSQL asked what it knows of itself. New connections
@@ -71,7 +73,10 @@ impl Wait<'_> {
                     };
                     let outside = outside(context, observation, events);
                     for name in &outside {
-                        probes.insert((*name).clone(), Err("it does not belong to the cluster now".to_owned().into()));
+                        probes.insert(
+                            (*name).clone(),
+                            Err(msg!("the node is not a member of the cluster at this step").into()),
+                        );
                     }
                     if whole && !outside.is_empty() {
                         probe::write_elsewhere(context, fleet, &observation.hosts, &mut probes).await;
@@ -92,7 +97,7 @@ impl Wait<'_> {
                     {
                         return Ok(findings);
                     }
-                    if let Some(lost) = lost(fleet, self.gate.until) {
+                    if let Some(lost) = lost(fleet, &until) {
                         return Err(lost);
                     }
                     // Only who is waited for stops the clock.
@@ -104,18 +109,14 @@ impl Wait<'_> {
                     let moves = !self.gate.hurries && patience.look(&now, waits);
                     let spent = if self.gate.hurries { began.elapsed() } else { patience.spent() };
                     if spent > Duration::from_secs(self.gate.seconds) {
-                        let (until, seconds) = (self.gate.until.to_owned(), self.gate.seconds);
+                        let (until, seconds) = (until.clone(), self.gate.seconds);
                         let journal = journals(fleet, self.unit).await;
                         return Err(ApplyError::Gate { until, seconds, missing, journal });
                     }
                     if told.elapsed() > HEARTBEAT {
                         told = Instant::now();
                         let missing = missing.iter().map(|finding| finding.text.clone()).collect();
-                        events.send(Event::Waiting {
-                            until: self.gate.until.to_owned(),
-                            missing,
-                            ms: millis(began.elapsed()),
-                        });
+                        events.send(Event::Waiting { until: until.clone(), missing, ms: millis(began.elapsed()) });
                     }
                     // A member whose copy has failed is seen stopped only until the next turn.
                     if self.nudge && !moves && nudged.is_none_or(|at: Instant| at.elapsed() >= NUDGE) {
@@ -134,7 +135,8 @@ impl Wait<'_> {
         // Replicas that wait for a new password recover one at a time, as each gets its file.
         let same =
             |one: &Finding| one.id == finding.id && one.nodes.is_superset(&finding.nodes) && one.level == finding.level;
-        // The remedy changes once the cause is repaired.
+        // Two findings of one check on one subject can describe different faults, such as two different parameters. Only an identical
+        // finding is excused, so that a change cannot add a fault unnoticed. The remedy changes once the cause is repaired.
         let equal = |one: &Finding| *one == Finding { remedy: one.remedy.clone(), ..finding.clone() };
         self.known.iter().any(|one| equal(one) || (replicas && same(one)))
     }
@@ -149,9 +151,9 @@ impl Wait<'_> {
 }
 
 /// Says for which host a run waits in vain: neither a line nor a lock that is lost comes back within it.
-pub(super) fn lost(fleet: &Fleet, until: &str) -> Option<ApplyError> {
+pub(super) fn lost(fleet: &Fleet, until: &Message) -> Option<ApplyError> {
     let host = fleet.hosts().find(|host| host.is_fenced() || host.is_gone())?;
-    let (name, step) = (host.name.to_string(), format!("waiting until {until}"));
+    let (name, step) = (host.name.to_string(), super::waiting_for(until));
     Some(ApplyError::Lost(if host.is_fenced() {
         HostError::Fenced { host: name, step }
     } else {
@@ -201,7 +203,7 @@ pub(super) async fn healed(
     observation: &Observation,
     events: &Events,
 ) -> Result<Vec<Finding>, ApplyError> {
-    let gate = Gate::new("the cluster has fixed itself", Scope::Everything, &FIXED_BY_ITSELF, 60);
+    let gate = Gate::new(phrase!("replication and routing to settle"), Scope::Everything, &FIXED_BY_ITSELF, 60);
     Wait { gate, excused: &[], known: &[], unit: "", nudge: true, node: None }
         .wait(context, fleet, observation, events)
         .await
@@ -240,7 +242,7 @@ pub(super) async fn settled(
     observation: &Observation,
     events: &Events,
 ) -> Result<Vec<Finding>, ApplyError> {
-    let gate = Gate::new("the whole cluster is verified", Scope::Everything, &[], 60).patient();
+    let gate = Gate::new(phrase!("the cluster to pass all health checks"), Scope::Everything, &[], 60).patient();
     // A replica may copy for hours, whatever this run was about; and no route leads to it until it has.
     let copying = &observation.cluster_state.copying;
     let copies = |name: &String| copying.iter().any(|one| one.as_str() == name);
@@ -264,7 +266,7 @@ async fn nudge(context: &RunContext<'_>, fleet: &Fleet, observation: &Observatio
         let url = node.map(|node| cluster.url(Endpoint::Patroni, node) + "/config").unwrap_or_default();
         let asked = serde_json::json!({"method": "PATCH", "url": url, "body": {"quorate-wake": null}, "login": true, "timeout": 2});
         let python = observation.python(&host.name);
-        Command::new("wake", "waking Patroni", r#"exec "$1" -I -c "$2""#)
+        Command::new("wake", msg!("triggering Patroni's HA loop"), r#"exec "$1" -I -c "$2""#)
             .args([python, CALL.to_owned()])
             .stdin(asked.to_string())
     };
@@ -280,7 +282,7 @@ impl Run<'_> {
     /// Asks again and again until the answer is that nothing is missing, and has every Patroni, or `only` one, look at its cluster meanwhile.
     pub(super) async fn poll(
         &self,
-        until: &str,
+        until: Message,
         limit: Duration,
         only: Option<&NodeName>,
         mut ask: impl AsyncFnMut() -> Result<(), Vec<Finding>>,
@@ -290,7 +292,7 @@ impl Run<'_> {
             let asked = Instant::now();
             let Err(missing) = ask().await else { return Ok(()) };
             if began.elapsed() > limit {
-                let (until, seconds, journal) = (until.to_owned(), limit.as_secs(), String::new());
+                let (seconds, journal) = (limit.as_secs(), String::new());
                 return Err(ApplyError::Gate { until, seconds, missing, journal });
             }
             self.nudge(only).await;
@@ -320,5 +322,5 @@ pub(super) async fn journal(host: &Host, unit: &str) -> String {
 
 fn last_lines(unit: &str) -> Command {
     let script = r#"journalctl -u "$1" -n 12 --no-pager -o cat 2>/dev/null || systemctl status --no-pager -n 12 "$1""#;
-    Command::new("log", "reading the journal", script).arg(unit)
+    Command::new("log", msg!("reading the service log"), script).arg(unit)
 }

@@ -6,6 +6,7 @@ use super::build::{Order, Programs};
 use super::{ApplyError, Run, all, failure, on_all, step};
 use crate::component::{self, File};
 use crate::host::{CHECK_FAILED, Command, Host, StagedFile, discard, stage};
+use crate::message::{ToMessage, msg, plural};
 use crate::plan::{Action, NodePlan, Verb};
 use crate::platform::{self, Platform};
 
@@ -73,7 +74,9 @@ impl Run<'_> {
 
     async fn prepare(&self, host: &Host, programs: &Programs) -> Result<(), ApplyError> {
         match self.preparation(host) {
-            Some(action) => self.events.action(&action.id, self.bring(host, programs)).await,
+            Some(action) => {
+                self.events.action(&action.id, super::activate::label(action), self.bring(host, programs)).await
+            }
             None => Ok(()),
         }
     }
@@ -81,10 +84,12 @@ impl Run<'_> {
     /// Marks a host as this cluster's, sets up the archives that it lacks, and installs packages from them.
     async fn bring_packages(&self, host: &Host) -> Result<(), ApplyError> {
         let (plan, workshop) = (self.missing(host), self.workshop());
-        let claim = Command::new("claim", "claiming the host", CLAIM).arg(self.context.cluster.name.as_str());
+        let claim = Command::new("claim", msg!("marking the host as a node of this cluster"), CLAIM)
+            .arg(self.context.cluster.name.as_str());
         step(self.events, host, claim).await?;
         if !plan.mask.is_empty() {
-            let mask = Command::new("mask", "masking other starters of PostgreSQL", MASK).args(&plan.mask);
+            let mask =
+                Command::new("mask", msg!("masking the distribution's PostgreSQL services"), MASK).args(&plan.mask);
             step(self.events, host, mask).await?;
         }
         for repository in &plan.repositories {
@@ -94,7 +99,7 @@ impl Run<'_> {
             return Ok(());
         }
         let platform = self.platform(host)?;
-        let title = format!("installing {} packages", plan.packages.len());
+        let title = plural!(plan.packages.len(), "installing {count} package", "installing {count} packages");
         let command = match self.supplies.get(&host.name) {
             Some(supply) => supply.install(title, platform),
             None => workshop.reaching(Command::new("install-packages", title, platform.install_script())),
@@ -104,8 +109,10 @@ impl Run<'_> {
 
     fn platform(&self, host: &Host) -> Result<&'static dyn Platform, ApplyError> {
         let facts = self.observation.facts_of(&host.name);
-        let facts = facts.ok_or_else(|| ApplyError::Bug(format!("nothing is known of {}", host.name)))?;
-        platform::of(&facts.os).map_err(|error| ApplyError::Bug(error.to_string()))
+        let facts = facts.ok_or_else(|| {
+            ApplyError::Bug(msg!("no system information was collected from {host}", host = host.name))
+        })?;
+        platform::of(&facts.os).map_err(|error| ApplyError::Bug(error.to_message()))
     }
 
     /// Brings what does not come as a package.
@@ -113,11 +120,16 @@ impl Run<'_> {
         let plan = self.missing(host);
         if !plan.accounts.is_empty() {
             let args = plan.accounts.into_iter().flat_map(|account| [account.name, account.home]);
-            step(self.events, host, Command::new("make-accounts", "making accounts", ACCOUNTS).args(args)).await?;
+            step(
+                self.events,
+                host,
+                Command::new("make-accounts", msg!("creating system accounts"), ACCOUNTS).args(args),
+            )
+            .await?;
         }
         for program in &plan.programs {
             let Some(archive) = programs.get(&(host.name.clone(), program.root.clone())) else { continue };
-            let title = format!("shipping {} {}", program.component, program.version);
+            let title = msg!("installing {program} {version}", program = program.component, version = program.version);
             let command = Command::new("ship-program", title, PROGRAM)
                 .args([program.root.clone(), archive.sha256.clone(), archive.system.clone()])
                 .args(component::of(program.component).smoke_test().iter().copied())
@@ -133,7 +145,12 @@ impl Run<'_> {
             step(
                 self.events,
                 host,
-                Command::new("link-programs", "linking programs", include_str!("link-programs.sh")).args(args),
+                Command::new(
+                    "link-programs",
+                    msg!("creating symbolic links to the programs"),
+                    include_str!("link-programs.sh"),
+                )
+                .args(args),
             )
             .await?;
         }
@@ -142,14 +159,20 @@ impl Run<'_> {
                 .directories
                 .into_iter()
                 .flat_map(|folder| [folder.path, folder.owner, folder.group, format!("{:04o}", folder.mode)]);
-            step(self.events, host, Command::new("make-folders", "making folders", DIRECTORIES).args(args)).await?;
+            step(self.events, host, Command::new("make-folders", msg!("creating directories"), DIRECTORIES).args(args))
+                .await?;
         }
         // Last: what has just been brought has the label of wherever it was made.
         let booleans = plan.booleans.into_iter().map(|name| ("boolean".to_owned(), name));
         let labels = plan.labels.into_iter().map(|path| ("path".to_owned(), path));
         let args: Vec<String> = booleans.chain(labels).flat_map(|(kind, what)| [kind, what]).collect();
         if !args.is_empty() {
-            let command = Command::new("selinux", "telling SELinux", self.platform(host)?.selinux_script()).args(args);
+            let command = Command::new(
+                "selinux",
+                msg!("setting SELinux booleans and file labels"),
+                self.platform(host)?.selinux_script(),
+            )
+            .args(args);
             step(self.events, host, command.timeout(Duration::from_secs(300))).await?;
         }
         Ok(())
@@ -164,7 +187,7 @@ impl Run<'_> {
         let command = stage(&candidates);
         let title = command.step.clone();
         self.events
-            .step(host.name.as_str(), &title, async {
+            .step(host.name.as_str(), title, async {
                 let output = host.run(&command).await.map_err(ApplyError::Lost)?;
                 match output.code {
                     0 => Ok(()),

@@ -35,13 +35,13 @@ for name in FILES:
         with open(place(name), "rb") as file:
             file.read(1)
     except OSError as error:
-        refuse(name, "postgres can not read it on this host: %s" % error.strerror)
+        refuse(name, "the postgres user could not read the file: %s" % error.strerror)
 
 certificate, key = place("ssl_cert_file"), place("ssl_key_file")
 status = os.stat(key)
 others = 0o077 if status.st_uid == account.pw_uid else 0o027
 if status.st_uid not in (0, account.pw_uid) or status.st_mode & others:
-    refuse("ssl_key_file", "PostgreSQL takes a key of its own account with mode 0600, or of root with 0640")
+    refuse("ssl_key_file", "the private key must be owned by postgres with mode 0600, or by root with mode 0640")
 context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
 with open(key, encoding="latin-1") as file:
     locked = "ENCRYPTED" in file.read()
@@ -50,17 +50,17 @@ if not locked:
         context.load_cert_chain(certificate, key)
     except ssl.SSLError as error:
         if FILES["ssl_key_file"] == "/etc/patroni/tls/server.pem":
-            sys.exit("server_certificate is missing, or is for another key: have your CA sign what `quorate certs request` prints now")
+            sys.exit("server_certificate is missing or does not match the private key; run `quorate certs request` again and have your CA sign the new request")
         if any(matches_key(other, key) for other in read_chain(certificate)[1:]):
             refuse("ssl_cert_file", "the certificates are in the wrong order: put the server's certificate first, followed by those of the CAs")
         if error.reason == "KEY_VALUES_MISMATCH":
-            refuse("ssl_cert_file", "the key in %s belongs to another certificate" % FILES["ssl_key_file"])
-        refuse("ssl_cert_file", "no certificate and key that can be read: %s" % (error.reason or error))
+            refuse("ssl_cert_file", "the key in %s does not match the certificate" % FILES["ssl_key_file"])
+        refuse("ssl_cert_file", "could not load the certificate and private key: %s" % (error.reason or error))
 if "ssl_ca_file" in FILES:
     try:
         context.load_verify_locations(place("ssl_ca_file"))
     except ssl.SSLError as error:
-        refuse("ssl_ca_file", "no certificates that can be read: %s" % (error.reason or error))
+        refuse("ssl_ca_file", "could not load the CA certificates: %s" % (error.reason or error))
 # What a certificate says is told only of those that somebody has shown, but for this function of Python's own tests.
 ends = ssl._ssl._test_decode_cert(certificate)["notAfter"]
 if ssl.cert_time_to_seconds(ends) < time.time() and "unchanged" not in sys.argv[3:]:

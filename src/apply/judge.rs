@@ -7,6 +7,7 @@ use crate::cluster::ComponentName;
 use crate::component::patroni;
 use crate::component::postgresql::{self, Changes, Rehearsal};
 use crate::host::Host;
+use crate::message::{Message, msg};
 
 const CERTIFICATES: &str = concat!(include_str!("certificate_chain.py"), include_str!("judge-certificates.py"));
 /// The time limit for the temporary instance, including `initdb` on a busy host.
@@ -28,9 +29,9 @@ impl Run<'_> {
         let Some(rehearsal) = Rehearsal::of(cluster, node, &observation.desired, changes, server, leader) else {
             return Ok(());
         };
-        let input = serde_json::to_string(&rehearsal).map_err(|error| ApplyError::Bug(error.to_string()))?;
+        let input = serde_json::to_string(&rehearsal).map_err(|error| ApplyError::Bug(Message::verbatim(error)))?;
         let args = [seen.programs.as_str(), seen.folder(ComponentName::Postgresql)];
-        let title = "testing the configuration on a temporary PostgreSQL instance";
+        let title = msg!("testing the configuration on a temporary PostgreSQL instance");
         let command = self.python("judge-parameters", host, title, include_str!("rehearse.py"), &args);
         Self::judged(step(self.events, host, command.stdin(input).timeout(REHEARSAL_LIMIT)).await)
     }
@@ -39,7 +40,7 @@ impl Run<'_> {
     pub(super) async fn judge_certificates(&self, host: &Host) -> Result<(), ApplyError> {
         let files = postgresql::certificates(self.context.cluster, &host.name, &self.observation.desired.dcs);
         let (false, Some(seen)) = (files.is_empty(), self.observation.hosts.get(&host.name)) else { return Ok(()) };
-        let title = "judging PostgreSQL's certificates";
+        let title = msg!("validating PostgreSQL's TLS certificates");
         let folder = seen.folder(ComponentName::Postgresql);
         let changes = self.missing(host).files.iter().any(|file| file.component == ComponentName::Patroni)
             || self.observation.plan.settings.changes.iter().any(|change| change.path.contains(".ssl_"));
@@ -115,7 +116,7 @@ cat chain.crt root.crt >.quorate-new-renewed.crt~";
         assert!(made.status.success(), "{}", String::from_utf8_lossy(&made.stderr));
         for (files, why) in [
             (["a.crt", "a.key"], ""),
-            (["a.crt", "b.key"], "the key in /b.key belongs to another certificate"),
+            (["a.crt", "b.key"], "the key in /b.key does not match the certificate"),
             (["old.crt", "a.key"], "has expired: it was valid until Jan  2 00:00:00 2020"),
             (["chain.crt", "a.key"], ""),
             (["leaf.crt", "a.key"], ""),
@@ -124,8 +125,8 @@ cat chain.crt root.crt >.quorate-new-renewed.crt~";
             (["reversed.crt", "a.key"], "the certificates are in the wrong order"),
             (["mixed.crt", "a.key"], "clients would reject the certificate chain"),
             (["client.crt", "a.key"], "clients would reject the certificate chain"),
-            (["text", "a.key"], "no certificate and key that can be read"),
-            (["gone", "a.key"], "postgres can not read it on this host: No such file"),
+            (["text", "a.key"], "could not load the certificate and private key"),
+            (["gone", "a.key"], "the postgres user could not read the file: No such file"),
         ] {
             let said = judged(folder.path(), files);
             assert!(said.contains(why) && why.is_empty() == said.is_empty(), "{files:?}: {said}");

@@ -4,6 +4,7 @@ use super::destroy::STOP_LIMIT;
 use super::{ApplyError, Run, step};
 use crate::cluster::{ComponentName, NodeName};
 use crate::host::{Command, Host};
+use crate::message::msg;
 use crate::plan::{Action, Verb};
 
 impl Run<'_> {
@@ -13,7 +14,7 @@ impl Run<'_> {
         if let Some(host) = self.fleet.host(node) {
             if self.context.cluster.backup.is_some() {
                 let data = self.data_folder(host);
-                let send = Command::new("send-wal", "sending WAL that the backups lack", include_str!("send-wal.sh"));
+                let send = Command::new("send-wal", msg!("archiving the remaining WAL"), include_str!("send-wal.sh"));
                 step(self.events, host, send.arg(data).timeout(STOP_LIMIT)).await?;
             }
             step(self.events, host, self.stop_for_good(host)).await?;
@@ -23,7 +24,8 @@ impl Run<'_> {
             actions.any(|action| action.verb == Verb::Leave && action.node.as_ref() == Some(name))
         };
         let stays = self.observation.cluster_state.voters.serving.iter().find(|name| !leaves(name));
-        let other = stays.ok_or_else(|| ApplyError::Bug(format!("no other voter serves than {node}")))?;
+        let other =
+            stays.ok_or_else(|| ApplyError::Bug(msg!("no healthy etcd voting member would remain without {node}")))?;
         self.forget(other, node).await
     }
 
@@ -39,7 +41,7 @@ impl Run<'_> {
         let units: Vec<String> = services.map(|service| service.unit.clone()).collect();
         let seen = self.observation.hosts.get(&host.name);
         let programs = seen.map(|seen| seen.programs.clone()).unwrap_or_default();
-        Command::new("retire", "stopping its services for good", include_str!("retire.sh"))
+        Command::new("retire", msg!("stopping and disabling all services"), include_str!("retire.sh"))
             .args([units.len().to_string(), "0".to_owned(), "0".to_owned()])
             .args([self.context.cluster.vip.address.to_string(), programs, self.data_folder(host)])
             .args(units)

@@ -15,7 +15,7 @@ while [ $# -ge 4 ]; do
             ;;
         esac
     elif [ "$(stat -c %U:%G -- "$1")" != "$2:$3" ]; then
-        echo "$1 is not $2:$3's, and lies in a folder of $holder's: if it is a folder, \`chown -h $2:$3 $1\` as root" >&2
+        echo "$1 is not owned by $2:$3, and quorate does not change owners inside a directory that belongs to $holder; check that it is a directory, then run \`chown -h $2:$3 $1\` as root" >&2
         exit 1
     fi
     as "$holder" chmod "$4" "$1" || exit 1

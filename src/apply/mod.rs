@@ -7,6 +7,7 @@ mod activate;
 #[cfg(test)]
 mod archive_tests;
 mod build;
+mod build_tools;
 mod bundle;
 mod call;
 mod candidate;
@@ -41,7 +42,7 @@ mod voter;
 pub use bundle::{BundleOrder, create_bundle};
 pub use check::check;
 pub use destroy::{Destroyed, destroy};
-pub use error::{ApplyError, StepFailure};
+pub use error::{ApplyError, FailureKind, StepFailure};
 pub use operate::operate;
 pub use record::forget_old;
 
@@ -53,6 +54,7 @@ use tokio::time::Instant;
 
 use crate::health::{Finding, Level, Verdict};
 use crate::host::{Command, Fleet, Host, HostError, Output};
+use crate::message::{Message, msg};
 use crate::observe::{Event, Events, Observation, ObserveError, RunContext, VipWrite, millis, observe};
 
 /// What a run ended with.
@@ -171,7 +173,7 @@ async fn keep(
 async fn stay_connected(fleet: &Fleet) {
     loop {
         tokio::time::sleep(std::time::Duration::from_secs(20)).await;
-        fleet.ask_all(|_| Command::new("stay-connected", "staying connected", "true")).await;
+        fleet.ask_all(|_| Command::new("stay-connected", msg!("keeping the SSH connection alive"), "true")).await;
     }
 }
 
@@ -192,7 +194,7 @@ async fn locked_apply(
         again = look(context, fleet, events, false).await?;
         again.permitted(context)?;
         if !again.plan.is_within(&approved.plan) {
-            return Err(ApplyError::Stale("the cluster changed while it was being looked at".to_owned()));
+            return Err(ApplyError::changed_since_planning());
         }
         &again
     };
@@ -242,7 +244,7 @@ impl Run<'_> {
 /// A lock that another run has is a refusal; anything else is a host that could not be asked.
 fn locked(error: HostError) -> ApplyError {
     match error {
-        HostError::Locked { .. } => ApplyError::Locked(error),
+        HostError::Locked { .. } | HostError::LockedByUnknown { .. } => ApplyError::Locked(error),
         other => ObserveError::from(other).into(),
     }
 }
@@ -252,10 +254,15 @@ fn stop_here(events: &Events) -> Result<(), ApplyError> {
     events.wished_end().map_or(Ok(()), |code| Err(ApplyError::Stopped(code)))
 }
 
+/// Returns the step of a wait.
+fn waiting_for(until: &Message) -> Message {
+    msg!("waiting for {until}")
+}
+
 /// Runs one command on a host as a step; an exit code other than 0 is a failure of the step.
 async fn step(events: &Events, host: &Host, command: Command) -> Result<Output, ApplyError> {
     events
-        .step(host.name.as_str(), &command.step, async {
+        .step(host.name.as_str(), command.step.clone(), async {
             let output = host.run(&command).await.map_err(ApplyError::Lost)?;
             if output.success() {
                 Ok(output)
@@ -271,7 +278,13 @@ fn failure(host: &Host, command: &Command, output: &Output) -> StepFailure {
     let text = format!("{}\n{}", output.text(), output.errors());
     let all: Vec<&str> = text.lines().filter(|line| !line.trim().is_empty()).collect();
     let said = all.get(all.len().saturating_sub(20)..).unwrap_or_default().join("\n");
-    StepFailure { host: host.name.to_string(), step: command.step.clone(), code: output.code, said }
+    StepFailure {
+        host: host.name.to_string(),
+        step: command.step.clone(),
+        kind: FailureKind::Exit,
+        code: output.code,
+        said,
+    }
 }
 
 /// Runs the same work on all hosts at once, waits for all, and reports the first failure in the order of names.

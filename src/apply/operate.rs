@@ -8,6 +8,7 @@ use crate::cluster::ComponentName;
 use crate::component::Gate;
 use crate::health::{Finding, Level, Scope};
 use crate::host::Fleet;
+use crate::message::phrase;
 use crate::observe::{Event, Events, Observation, RunContext, VipWrite, millis, observe};
 use crate::plan::{Operation, Verb, not_well};
 use crate::verify;
@@ -89,7 +90,7 @@ async fn look_again(
     let mut now = look(context, fleet, events, operation).await?;
     now.turn_to(context, operation)?;
     if now.plan.is_empty() || !now.plan.is_within(&approved.plan) {
-        return Err(ApplyError::Stale("the cluster changed while it was being looked at".to_owned()));
+        return Err(ApplyError::changed_since_planning());
     }
     *approved = now;
     Ok(())
@@ -111,7 +112,7 @@ impl Run<'_> {
         let healed = async {
             if alone {
                 // The lease of a leader that is lost is among its data, and ends first.
-                let until = "a member leads and takes writes";
+                let until = phrase!("a leader to accept writes");
                 let leads = Gate::new(until, Scope::Everything, &["patroni.leader", "sql.write"], 120);
                 return self.wait(leads, ComponentName::Patroni.as_str()).await.map(|()| Vec::new());
             }

@@ -5,6 +5,7 @@ use std::time::Duration;
 use super::{ApplyError, step};
 use crate::host::journal::Record;
 use crate::host::{self, Command, Fleet, Holder, Host, HostError, journal};
+use crate::message::msg;
 use crate::observe::{Events, Observation, ObserveError};
 
 /// Whoever has the lock now, as the refusal that it would be; `None` if it is free. The first host decides, as for the lock itself.
@@ -30,7 +31,8 @@ pub(super) fn fresh(seen: &Observation) -> bool {
 pub(super) async fn no_other_run(fleet: &Fleet, seen: &Observation) -> Result<(), ApplyError> {
     let script =
         "stat -c %s /var/lib/quorate/journal 2>/dev/null; tail -n 200 /var/lib/quorate/journal 2>/dev/null; true";
-    let answers = fleet.ask_all(|_| Command::new("journal-end", "reading the journal's end", script)).await;
+    let answers =
+        fleet.ask_all(|_| Command::new("journal-end", msg!("checking the run history for other runs"), script)).await;
     for (name, answer) in answers {
         let text = answer.map_err(ObserveError::from)?.text();
         // Without a journal there is no first line either.
@@ -39,11 +41,11 @@ pub(super) async fn no_other_run(fleet: &Fleet, seen: &Observation) -> Result<()
             continue;
         }
         let last = journal::records(rest).into_iter().rev().find_map(|record| match record {
-            Record::Begin { at, who, command, .. } => Some(format!("{who} ran `quorate {command}` since {at}")),
+            Record::Begin { at, who, command, .. } => Some(msg!("{who} started \"quorate {command}\" at {at}")),
             _ => None,
         });
-        let who = last.unwrap_or_else(|| "a host reverted a change that was not confirmed".to_owned());
-        return Err(ApplyError::Stale(format!("the cluster changed while it was being looked at: {who}")));
+        let who = last.unwrap_or_else(|| msg!("a host rolled back an unconfirmed change"));
+        return Err(ApplyError::Stale(msg!("the cluster changed after the plan was made: {cause}", cause = who)));
     }
     Ok(())
 }
@@ -63,7 +65,8 @@ pub(super) async fn hold_undo(fleet: &Fleet, events: &Events, seen: &Observation
             return Ok(());
         }
         let script = include_str!("hold-undo.sh");
-        let command = Command::new("hold-undo", "taking unconfirmed changes over", script).args(units);
+        let command =
+            Command::new("hold-undo", msg!("stopping the rollback timers of an earlier run"), script).args(units);
         step(events, host, command.timeout(Duration::from_secs(60))).await.map(drop)
     })
     .await

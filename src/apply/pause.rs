@@ -10,6 +10,7 @@ use crate::cluster::{ComponentName, Endpoint, NodeName};
 use crate::component::{self, Moment, patroni};
 use crate::health::{Level, Scope};
 use crate::host::{self, Command, Host};
+use crate::message::{Message, msg};
 use crate::observe::probe::{self, Depth};
 use crate::plan::Action;
 
@@ -86,21 +87,27 @@ impl Run<'_> {
             let request = json!({"method": "PATCH", "url": url, "body": {"pause": null}, "login": true, "timeout": 10});
             let program = CALL;
             let interpreter = self.observation.python(&host.name);
-            let command = Command::new("mark-pause", "marking the pause as ours", include_str!("mark-pause.sh"))
-                .args(["300".to_owned(), interpreter, program.len().to_string()])
-                .stdin(format!("{program}{request}"));
+            let command = Command::new(
+                "mark-pause",
+                msg!("setting a timer that ends maintenance mode"),
+                include_str!("mark-pause.sh"),
+            )
+            .args(["300".to_owned(), interpreter, program.len().to_string()])
+            .stdin(format!("{program}{request}"));
             step(self.events, host, command).await.map(drop)
         })
         .await?;
         self.begin_pause(leader).await?;
-        self.everywhere("every member is paused", true, Silent::Waits).await
+        self.everywhere(msg!("all members to enter maintenance mode"), true, Silent::Waits).await
     }
 
     /// Pauses the cluster.
     async fn begin_pause(&self, leader: &NodeName) -> Result<(), ApplyError> {
         // Patroni drops unknown slots when a pause ends. A cluster from an earlier release does not have `ignore_slots` yet.
         let body = Some(json!({"pause": true, "ignore_slots": patroni::ignored_slots()}));
-        self.patroni(leader, "pausing the cluster", "PATCH", "/config", body, Duration::from_secs(10)).await.map(drop)
+        self.patroni(leader, msg!("enabling maintenance mode"), "PATCH", "/config", body, Duration::from_secs(10))
+            .await
+            .map(drop)
     }
 
     /// Ends a pause of ours; all is well then.
@@ -115,7 +122,7 @@ impl Run<'_> {
         let until = tokio::time::Instant::now() + Duration::from_secs(30);
         for host in self.fleet.hosts().cycle() {
             let body = Some(json!({"pause": null}));
-            let title = "resuming the cluster";
+            let title = msg!("disabling maintenance mode");
             match self.patroni(&host.name, title, "PATCH", "/config", body, Duration::from_secs(10)).await {
                 Ok(_) => break,
                 Err(error) if tokio::time::Instant::now() > until => return Err(error),
@@ -124,7 +131,7 @@ impl Run<'_> {
         }
         // A host whose disk takes nothing any more keeps its mark.
         let _ = self.unmark_pause().await;
-        self.everywhere("every member goes on", false, Silent::Passes).await
+        self.everywhere(msg!("all members to leave maintenance mode"), false, Silent::Passes).await
     }
 
     /// Ends a pause that an operator asks to end. A run that died in it may have left changes of Patroni to the hosts' timers: without a pause, those
@@ -141,20 +148,24 @@ impl Run<'_> {
     pub(super) async fn pause_for_an_operator(&self) -> Result<(), ApplyError> {
         self.unmark_pause().await?;
         self.begin_pause(&self.leader().await?).await?;
-        self.everywhere("every member is paused", true, Silent::Passes).await
+        self.everywhere(msg!("all members to enter maintenance mode"), true, Silent::Passes).await
     }
 
     async fn unmark_pause(&self) -> Result<(), ApplyError> {
         super::on_all(self.fleet, |host| async {
-            step(self.events, host, Command::new("unmark-pause", "taking the mark of the pause away", PAUSE_UNMARK))
-                .await
-                .map(drop)
+            step(
+                self.events,
+                host,
+                Command::new("unmark-pause", msg!("removing the timer that ends maintenance mode"), PAUSE_UNMARK),
+            )
+            .await
+            .map(drop)
         })
         .await
     }
 
     /// Waits until every member says whether it is paused.
-    async fn everywhere(&self, until: &str, paused: bool, silent: Silent) -> Result<(), ApplyError> {
+    async fn everywhere(&self, until: Message, paused: bool, silent: Silent) -> Result<(), ApplyError> {
         let says = |probe: &Result<crate::health::Probe, _>| {
             let http = probe.as_ref().ok().and_then(|probe| probe.patroni.ok());
             http.map_or(silent == Silent::Passes, |http| {

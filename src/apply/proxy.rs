@@ -5,6 +5,7 @@ use super::{ApplyError, all, step};
 use crate::artifact::{ArtifactError, no_proxy};
 use crate::cluster::{Secret, SecretName};
 use crate::host::{Command, Host};
+use crate::message::msg;
 
 /// The path on the hosts of a bundle of certificates; its folder is gone with the next boot, and at the end of the installation.
 const BUNDLE: &str = "/run/quorate-ca/bundle.pem";
@@ -66,7 +67,8 @@ impl Workshop<'_> {
         let Some(path) = &self.context.cluster.artifacts.ca else { return Ok(()) };
         let pem = std::fs::read(path).map_err(|source| ArtifactError::Store { path: path.clone(), source })?;
         let script = include_str!("bring-certificates.sh");
-        let command = Command::new("bring-certificates", "bringing the CA's certificates", script).stdin(pem);
+        let command =
+            Command::new("bring-certificates", msg!("uploading the CA certificates for downloads"), script).stdin(pem);
         step(self.events, host, command).await.map(drop)
     }
 
@@ -75,7 +77,11 @@ impl Workshop<'_> {
         step(
             self.events,
             host,
-            Command::new("clear-certificates", "clearing away the CA's certificates", "rm -rf /run/quorate-ca"),
+            Command::new(
+                "clear-certificates",
+                msg!("removing the CA certificates for downloads"),
+                "rm -rf /run/quorate-ca",
+            ),
         )
         .await
         .map(drop)

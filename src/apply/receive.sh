@@ -9,7 +9,7 @@ while [ "$count" -gt 0 ]; do
     */*) mkdir -p "$folder/${1%/*}" || exit 1 ;;
     esac
     head -c "$2" >"$folder/$1" || exit 1
-    [ "$(sha256sum <"$folder/$1")" = "$3  -" ] || { echo "$1 did not arrive whole" >&2; exit 1; }
+    [ "$(sha256sum <"$folder/$1")" = "$3  -" ] || { echo "the upload of $1 is incomplete or corrupt: checksum mismatch" >&2; exit 1; }
     shift 3
     count=$((count - 1))
 done

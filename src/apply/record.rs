@@ -10,6 +10,7 @@ use crate::cluster::sha256;
 use crate::component;
 use crate::host::journal::{ActionState, Record};
 use crate::host::{Command, Fleet, Holder, Host, generations, journal, random_hex};
+use crate::message::{ToMessage, msg};
 use crate::observe::{Events, ObserveError, Operator};
 use crate::plan::{self, Applied, Detour, HostView, PROBING, REMEMBERED, role_mark};
 
@@ -52,7 +53,10 @@ impl Run<'_> {
             inventory: sha256(operator.inventory.as_bytes()),
             generation,
             actions: plan.actions.iter().map(|action| action.id.clone()).collect(),
-            sensitive: plan::sensitive(plan, &self.observation.hosts).iter().map(ToString::to_string).collect(),
+            sensitive: plan::sensitive(plan, &self.observation.hosts)
+                .iter()
+                .map(|change| change.to_message().english().to_owned())
+                .collect(),
         };
         self.write(&[record]).await
     }
@@ -129,7 +133,7 @@ printf '%s' "$2" >"$1.new" && mv -f "$1.new" "$1" && printf '%s %s\n' "$4" "$5" 
         let words = |seen: &HostView| [&seen.question, &seen.python, &seen.programs].map(String::clone);
         let [question, python, programs] = self.observation.hosts.get(&host.name).map(words).unwrap_or_default();
         let args = [REMEMBERED.to_owned(), question, PROBING.to_owned(), python, programs];
-        Command::new("remember", "saving what the next look asks for", REMEMBER).args(args)
+        Command::new("remember", msg!("saving state for the next run"), REMEMBER).args(args)
     }
 }
 
@@ -139,7 +143,7 @@ printf '%s' "$2" >"$1.new" && mv -f "$1.new" "$1" && printf '%s %s\n' "$4" "$5" 
 /// [`ApplyError`]: another run has the lock, or a host fails.
 pub async fn forget_old(operator: &Operator, fleet: &mut Fleet, events: &Events) -> Result<(), ApplyError> {
     fleet.lock(&holder(operator)?).await.map_err(super::locked)?;
-    let command = Command::new("forget-old", "removing former secrets", include_str!("forget-old.sh"));
+    let command = Command::new("forget-old", msg!("removing previous secrets"), include_str!("forget-old.sh"));
     let done = super::on_all(fleet, |host| async { step(events, host, command.clone()).await.map(drop) }).await;
     fleet.unlock().await;
     done

@@ -2,12 +2,12 @@
 # before. Before this stand the functions of account.sh.
 data=$1
 set -- "$data"/member/wal/*.wal
-[ -e "$1" ] || { echo "$data holds no data of a member" >&2; exit 1; }
+[ -e "$1" ] || { echo "$data contains no etcd data" >&2; exit 1; }
 systemctl stop etcd || exit 1
 if ! { as etcd rm -rf "$data/before-recovery" && as etcd cp -a "$data/member" "$data/before-recovery"; }; then
     as etcd rm -rf "$data/before-recovery"
     systemctl start --no-block etcd
-    echo "its data can't be copied beside itself; nothing was changed" >&2
+    echo "could not copy etcd's data to $data/before-recovery; nothing was changed" >&2
     exit 1
 fi
 # Its unit reads this file at the next start. No later one may: it would forget who has joined since.

@@ -7,31 +7,31 @@ while [ $# -ge 4 ]; do
     shift 4
     case $real in
     /*[!/]*) ;;
-    *) fail "$real: not a folder to remove" ;;
+    *) fail "refusing to delete $real: not a valid data directory path" ;;
     esac
     case $real in
-    /bin/* | /boot/* | /dev/* | /etc/* | /lib/* | /lib64/* | /proc/* | /sbin/* | /sys/* | /usr/*) fail "$real: a folder of the system" ;;
+    /bin/* | /boot/* | /dev/* | /etc/* | /lib/* | /lib64/* | /proc/* | /sbin/* | /sys/* | /usr/*) fail "refusing to delete $real: it is a system directory" ;;
     /bin | /boot | /dev | /etc | /home | /lib | /lib64 | /media | /mnt | /opt | /proc | /root | /run | /sbin | /srv | /sys | /tmp | /usr | /var | /var/lib)
-        fail "$real: a folder of the system" ;;
+        fail "refusing to delete $real: it is a system directory" ;;
     esac
     if [ -d "$real" ]; then
-        [ "$(readlink -f -- "$name")" = "$real" ] || [ "$kind" = tablespace ] || fail "$name does not lead to $real any more"
-        ! awk -v folder="$real/" 'index($2, folder) == 1 {found = 1} END {exit !found}' /proc/self/mounts || fail "$real: another file system is mounted in it"
+        [ "$(readlink -f -- "$name")" = "$real" ] || [ "$kind" = tablespace ] || fail "refusing to delete $real: $name no longer resolves to it"
+        ! awk -v folder="$real/" 'index($2, folder) == 1 {found = 1} END {exit !found}' /proc/self/mounts || fail "refusing to delete $real: another file system is mounted inside it"
         pid=
         [ ! -f "$real/postmaster.pid" ] || read -r pid <"$real/postmaster.pid"
-        [ -z "$pid" ] || [ "$(readlink "/proc/$pid/cwd")" != "$real" ] || fail "$real: PostgreSQL runs still (process $pid)"
+        [ -z "$pid" ] || [ "$(readlink "/proc/$pid/cwd")" != "$real" ] || fail "refusing to delete $real: PostgreSQL is still running (PID $pid)"
         case $kind in
         postgresql | failed) last=PG_VERSION before=global ;;
         etcd) last=member before=member ;;
         *) last=. before=. ;;
         esac
-        as "$account" find "$real" -xdev -mindepth 1 -maxdepth 1 ! -name "$last" ! -name "$before" ! -name lost+found -exec rm -rf --one-file-system -- {} + || fail "$real can't be emptied"
+        as "$account" find "$real" -xdev -mindepth 1 -maxdepth 1 ! -name "$last" ! -name "$before" ! -name lost+found -exec rm -rf --one-file-system -- {} + || fail "could not delete the contents of $real"
         for part in "$before" "$last"; do
-            [ "$part" = . ] || as "$account" rm -rf --one-file-system -- "${real:?}/$part" || fail "$real can't be emptied"
+            [ "$part" = . ] || as "$account" rm -rf --one-file-system -- "${real:?}/$part" || fail "could not delete the contents of $real"
         done
         # A folder that is a file system of its own stays, empty.
-        mounted "$real" || as "$(holder "$real")" rmdir -- "$real" || fail "$real is not empty"
+        mounted "$real" || as "$(holder "$real")" rmdir -- "$real" || fail "could not remove the directory $real"
         [ ! -d "${real%/*}" ] || sync "${real%/*}/"
     fi
-    [ ! -L "$name" ] || as "$(holder "$name")" rm -f -- "$name" || fail "$name can't be removed"
+    [ ! -L "$name" ] || as "$(holder "$name")" rm -f -- "$name" || fail "could not remove $name"
 done

@@ -3,6 +3,7 @@
 use super::destroy::STOP_LIMIT;
 use super::{ApplyError, Run, step};
 use crate::host::Command;
+use crate::message::msg;
 use crate::plan::{self, Action};
 
 impl Run<'_> {
@@ -14,13 +15,16 @@ impl Run<'_> {
         let mut units: Vec<String> = files.iter().filter_map(|path| plan::unit(path)).map(str::to_owned).collect();
         plan::stop_order(&mut units);
         // Neither the VIP nor the database stops with them.
-        let command =
-            Command::new("retire", "removing what is not in the inventory any more", include_str!("retire.sh"))
-                .args([units.len(), files.len(), 0].map(|count| count.to_string()))
-                .args(["", "", ""])
-                .args(units)
-                .args(files)
-                .timeout(STOP_LIMIT);
+        let command = Command::new(
+            "retire",
+            msg!("removing services and files that the inventory no longer needs"),
+            include_str!("retire.sh"),
+        )
+        .args([units.len(), files.len(), 0].map(|count| count.to_string()))
+        .args(["", "", ""])
+        .args(units)
+        .args(files)
+        .timeout(STOP_LIMIT);
         step(self.events, self.on(node)?, command).await.map(drop)
     }
 }

@@ -21,10 +21,10 @@ while [ "$n" -lt "$units" ]; do
     systemctl stop "$undo.timer" "$undo.service" 2>/dev/null
     rm -rf "/var/lib/quorate/undo/${unit:?}"
     # One that does not run may still wait for its turn, on a host that boots.
-    [ "$(state "$unit" LoadState)" = not-found ] || systemctl stop "$unit" || fail "$unit does not stop"
-    stopped "$unit" || fail "$unit runs still"
+    [ "$(state "$unit" LoadState)" = not-found ] || systemctl stop "$unit" || fail "could not stop $unit"
+    stopped "$unit" || fail "$unit is still running"
     case $(systemctl is-enabled "$unit" 2>/dev/null) in
-    enabled* | linked*) systemctl disable "$unit" 2>&1 || fail "$unit can't be disabled" ;;
+    enabled* | linked*) systemctl disable "$unit" 2>&1 || fail "could not disable $unit" ;;
     esac
     systemctl reset-failed "$unit" 2>/dev/null
 done
@@ -32,31 +32,31 @@ done
 if [ -n "$vip" ]; then
     ip -o -4 addr show | awk -v vip="$vip" '{split($4, part, "/"); if (part[1] == vip) print $4, $2}' | while read -r address device; do
         ip addr del "$address" dev "$device" || exit 1
-    done || fail "$vip can't be taken off its interface"
+    done || fail "could not remove the VIP $vip from its interface"
 fi
 # PostgreSQL outlives a Patroni that is paused, or that was killed.
 if serves; then
-    as_postgres "$bin/pg_ctl" -D "$data" -m fast -w -t 600 stop 2>&1 || fail "PostgreSQL in $data does not stop"
+    as_postgres "$bin/pg_ctl" -D "$data" -m fast -w -t 600 stop 2>&1 || fail "could not stop PostgreSQL in $data"
 fi
 if [ "$was" = yes ]; then
     how=$(as_postgres "$bin/pg_controldata" "$data" | sed -n 's/^Database cluster state: *//p')
-    case $how in "shut down"*) ;; *) fail "PostgreSQL in $data did not shut down in order: $how" ;; esac
+    case $how in "shut down"*) ;; *) fail "PostgreSQL in $data did not shut down cleanly; its state is: $how" ;; esac
 fi
 n=0 folder='' anew=''
 # Each folder once, and systemd only if it is concerned: the database waits for the same disk.
 written() { [ ! -d "$folder" ] || sync "$folder"; }
 while [ "$n" -lt "$files" ]; do
     [ "$folder" = "${1%/*}" ] || { written; folder=${1%/*}; }
-    rm -f -- "$1" || fail "$1 can't be removed"
+    rm -f -- "$1" || fail "could not remove $1"
     case $1 in /etc/systemd/*) anew=yes ;; esac
     shift
     n=$((n + 1))
 done
 written
-[ -z "$anew" ] || systemctl daemon-reload || fail "systemd does not read its units anew"
+[ -z "$anew" ] || systemctl daemon-reload || fail "could not reload systemd's unit files"
 n=0
 while [ "$n" -lt "$reloads" ]; do
-    systemctl try-reload-or-restart "$1" || fail "$1 does not read its files anew"
+    systemctl try-reload-or-restart "$1" || fail "could not reload $1"
     shift
     n=$((n + 1))
 done

@@ -77,12 +77,16 @@ fn a_program_is_put_in_its_place_only_if_it_is_whole_and_for_this_host_and_runs(
         (
             program("exit 0", "debian-12-amd64"),
             UNFIT,
-            "it was built for debian-12-amd64, and this host is debian-13-amd64",
+            "the program was built for debian-12-amd64, but this host runs debian-13-amd64",
         ),
         (archive(&[file("bin/tool")]), UNFIT, ""),
-        (archive(&[mark("debian-13-amd64"), file("../evil")]), UNFIT, "its entry ../evil leaves its folder"),
-        (setuid, UNFIT, "its entry bin/tool is setuid"),
-        (b"<html>".to_vec(), UNFIT, "it is no archive"),
+        (
+            archive(&[mark("debian-13-amd64"), file("../evil")]),
+            UNFIT,
+            "entry ../evil has a path outside the target directory",
+        ),
+        (setuid, UNFIT, "entry bin/tool has the setuid"),
+        (b"<html>".to_vec(), UNFIT, "not a tar archive"),
     ];
     for (bytes, code, said) in &cases {
         let output = place(bytes, &sha256(bytes));

@@ -8,6 +8,6 @@ for _ in 1 2; do
     systemctl start quorate-backup.service
 done
 lacks "$1" || exit 0
-echo "the backups lack WAL that only this host has, and it can't be sent: \`journalctl -u quorate-backup -n 20 --no-pager\` there says why" >&2
-echo "if the backups may lack it, \`systemctl stop quorate-backup.timer\` on this host lets it leave" >&2
+echo "could not archive WAL that exists only on this host; run \`journalctl -u quorate-backup -n 20 --no-pager\` on this host to see why" >&2
+echo "to remove the node anyway and accept a gap in the WAL archive, first run \`systemctl stop quorate-backup.timer\` on this host" >&2
 exit 1

@@ -8,6 +8,7 @@ use crate::component::{Gate, patroni, postgresql, rules};
 use crate::health::{Finding, Scope};
 use crate::host::journal::ActionState;
 use crate::host::{Command, Host, generations};
+use crate::message::{Message, msg, phrase};
 use crate::observe::probe::{self, Depth};
 use crate::plan::{Action, Begun, Verb};
 use crate::verify;
@@ -15,7 +16,7 @@ use crate::verify;
 impl Run<'_> {
     /// Writes down on every host what is about to be changed.
     pub(super) async fn begin(&self, begun: &Begun) -> Result<(), ApplyError> {
-        let begun = serde_json::to_string(begun).map_err(|error| ApplyError::Bug(error.to_string()))?;
+        let begun = serde_json::to_string(begun).map_err(|error| ApplyError::Bug(Message::verbatim(error)))?;
         super::on_all(self.fleet, |host| async {
             super::step(self.events, host, generations::begin(&begun)).await.map(drop)
         })
@@ -28,7 +29,7 @@ impl Run<'_> {
         self.begin(&Begun { patch: change.patch.clone(), undo: change.undo.clone(), ..Begun::default() }).await?;
         let leader = self.leader().await?;
         let limit = Duration::from_secs(10);
-        let title = "changing the settings in the DCS";
+        let title = msg!("updating Patroni's dynamic configuration");
         self.patroni(&leader, title, "PATCH", "/config", Some(change.patch.clone()), limit).await?;
         // Members look for themselves only every `loop_wait` seconds; what they do not bear shows once they have looked.
         self.nudge(None).await;
@@ -41,7 +42,8 @@ impl Run<'_> {
             let moves = |action: &Action| action.rules.contains(&rules::CLIENTS_PORTS);
             let moves = self.observation.plan.actions.iter().any(moves);
             if self.observation.cluster_state.vip_holder.is_some() && !moves {
-                let writes = Gate::new("a new session can write", Scope::Everything, &["sql.write"], 30);
+                let writes =
+                    Gate::new(phrase!("a new session to write through the VIP"), Scope::Everything, &["sql.write"], 30);
                 self.wait(writes, patroni).await?;
             }
             Ok(())
@@ -54,12 +56,12 @@ impl Run<'_> {
 
     /// Waits until PostgreSQL on every member runs with those new parameters that it takes over as it runs.
     async fn runs_with_parameters(&self) -> Result<(), ApplyError> {
-        let until = "PostgreSQL runs with the new parameters everywhere";
-        let live = self.poll(until, Duration::from_secs(30), None, async || {
+        let until = msg!("all members to apply the new PostgreSQL parameters");
+        let live = self.poll(until.clone(), Duration::from_secs(30), None, async || {
             let missing = self.not_live().await;
             if missing.is_empty() { Ok(()) } else { Err(missing) }
         });
-        self.events.step("", &format!("waiting until {until}"), live).await
+        self.events.step("", super::waiting_for(&until), live).await
     }
 
     /// The parameters that a member runs without, though nothing but a reload is needed. What a node has of its own wins there.
@@ -76,8 +78,10 @@ impl Run<'_> {
             for (name, value) in wanted.iter().filter(|(name, _)| !own(name) && !postgresql::is_in_nodes_files(name)) {
                 let guc = database.parameters.get(*name).filter(|guc| !guc.postmaster && !guc.is_of_session());
                 let Some(guc) = guc.filter(|guc| !guc.runs_with(value)) else { continue };
-                let text = format!("{node} runs with {name} = {}", guc.shown());
-                let remedy = "is it set by ALTER SYSTEM? `SELECT * FROM pg_settings` says by what";
+                let text = msg!("{node} is still running with {name} = {value}", value = guc.shown());
+                let remedy = msg!(
+                    "Check whether ALTER SYSTEM overrides the parameter. The `source` and `sourcefile` columns of `pg_settings` show where the value comes from."
+                );
                 missing.push(Finding::degraded("postgresql.parameters", &node, text).remedy(remedy));
             }
         }
@@ -94,7 +98,7 @@ impl Run<'_> {
         let unlock = |host: &'h Host| async move {
             let seen = self.observation.hosts.get(&host.name).filter(|_| !names.is_empty())?;
             let port = self.context.cluster.postgresql.port.to_string();
-            let title = "checking that PostgreSQL accepts new sessions";
+            let title = msg!("checking that PostgreSQL accepts new sessions");
             let command = Command::new("unlock-logins", title, include_str!("unlock-logins.sh"))
                 .args([seen.programs.as_str(), &port, seen.folder(ComponentName::Postgresql)])
                 .args(names.iter().copied());
@@ -112,7 +116,7 @@ impl Run<'_> {
                 let names: Vec<&str> = self.observation.plan.settings.parameters().map(|(name, _)| name).collect();
                 let unlocked = self.unlock_logins(self.fleet.hosts(), &names).await;
                 let leader = self.leader().await?;
-                let title = "taking the settings back";
+                let title = msg!("rolling back Patroni's dynamic configuration");
                 self.patroni(&leader, title, "PATCH", "/config", Some(undo), Duration::from_secs(10)).await?;
                 // Patroni rewrites postgresql.conf on a reload even if it missed the change that is rolled back.
                 for host in unlocked {
@@ -138,7 +142,7 @@ impl Run<'_> {
             Ok::<_, ApplyError>(())
         }
         .await;
-        let (action, place, cause) = (action.to_owned(), "the settings in the DCS".to_owned(), Box::new(cause));
+        let (action, place, cause) = (action.to_owned(), msg!("Patroni's dynamic configuration"), Box::new(cause));
         match result {
             Ok(()) => ApplyError::RolledBack { action, place, cause },
             Err(again) => ApplyError::RollbackFailed { action, place, cause, again: Box::new(again) },

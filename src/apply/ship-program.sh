@@ -8,12 +8,12 @@ new="$root.new-$$"
 mkdir -p "${root%/*}" && chmod 0755 "${root%/*}" && rm -rf "$new" && mkdir -m 0755 "$new" || exit 1
 trap 'rm -rf "$new"' EXIT
 cat >"$new/.archive" || exit 1
-[ "$(sha256sum <"$new/.archive")" = "$sum  -" ] || { echo "the archive did not arrive whole" >&2; exit 1; }
+[ "$(sha256sum <"$new/.archive")" = "$sum  -" ] || { echo "the upload of the archive is incomplete or corrupt: checksum mismatch" >&2; exit 1; }
 judge_archive "$new/.archive" built || exit 93
 umask 022
 tar -xzf "$new/.archive" -C "$new" --no-same-owner && rm "$new/.archive" || exit 1
 built=$(cat "$new/.quorate-build") || exit 93
-[ "$built" = "$system" ] || { echo "it was built for $built, and this host is $system" >&2; exit 93; }
+[ "$built" = "$system" ] || { echo "the program was built for $built, but this host runs $system" >&2; exit 93; }
 # Tried by nobody: as root it could do anything before a plan's first restart.
 nobody() { if [ -O /proc/1 ]; then setpriv --reuid=65534 --regid=65534 --clear-groups "$@"; else "$@"; fi; }
 (cd "$new" && PYTHONDONTWRITEBYTECODE=1 nobody timeout 60 "$@" </dev/null) >"$new/.said" 2>&1 || {

@@ -10,6 +10,7 @@ use crate::artifact::bundle::package_entry;
 use crate::artifact::{ArtifactError, Bundle, Recipe, judge};
 use crate::cluster::NodeName;
 use crate::host::{Command, Host};
+use crate::message::{Message, msg};
 use crate::observe::{Observation, RunContext};
 use crate::plan::Detour;
 use crate::platform::{self, Platform};
@@ -44,13 +45,13 @@ impl Supply {
         Ok(Self { files, bytes: Arc::new(bytes) })
     }
 
-    fn command(&self, id: &'static str, title: impl Into<String>, script: String) -> Command {
+    fn command(&self, id: &'static str, title: Message, script: String) -> Command {
         let command = Command::new(id, title, script).arg((self.files.len() / 3).to_string());
         command.args(self.files.clone()).shared_stdin(Arc::clone(&self.bytes))
     }
 
     /// The command that installs packages from this alone; the packages' names are still to be given.
-    pub(super) fn install(&self, title: String, platform: &dyn Platform) -> Command {
+    pub(super) fn install(&self, title: Message, platform: &dyn Platform) -> Command {
         self.command(
             "install-packages",
             title,
@@ -70,7 +71,11 @@ pub(super) fn fits(context: &RunContext<'_>, observation: &Observation) -> Resul
     for (name, facts) in observation.facts() {
         let (os, arch) = (facts.os.to_string(), facts.arch.to_string());
         if (&os, &arch) != (&manifest.os, &manifest.arch) {
-            reasons.insert(format!("it is for {} on {}, and {name} is {os} on {arch}", manifest.os, manifest.arch));
+            reasons.insert(msg!(
+                "the bundle is for {bundle_os} on {bundle_arch}, but {name} runs {os} on {arch}",
+                bundle_os = manifest.os,
+                bundle_arch = manifest.arch
+            ));
         }
     }
     // What it lacks for another system would be all of it.
@@ -95,23 +100,23 @@ pub(super) fn fits(context: &RunContext<'_>, observation: &Observation) -> Resul
                 return Err(ArtifactError::OnTheWay { file, component, first, then }.into());
             }
             reasons.insert(match held.first() {
-                None => format!("it has no {component}"),
+                None => msg!("the bundle does not contain {program}", program = component),
                 Some(held) if held.version == version => {
-                    format!(
-                        "its {component} {version} was made by another recipe ({}) than this one ({})",
-                        held.key, recipe.key
+                    msg!(
+                        "{component} {version} in the bundle was built with a different build script ({bundled}) than this version of quorate uses ({expected})",
+                        bundled = held.key, expected = recipe.key
                     )
                 }
-                Some(held) => format!("it has {component} {}, not {version}", held.version),
+                Some(held) => msg!("the bundle contains {component} {bundled}, but {version} is required", bundled = held.version),
             });
         }
         let missing = plan.packages.iter().filter(|package| !manifest.packages.contains(package));
-        reasons.extend(missing.map(|package| format!("it has no package {package}")));
+        reasons.extend(missing.map(|package| msg!("the bundle does not contain the package {package}")));
     }
     if reasons.is_empty() { Ok(()) } else { Err(unfit(bundle, reasons).into()) }
 }
 
-fn unfit(bundle: &Bundle, reasons: impl IntoIterator<Item = String>) -> ArtifactError {
+fn unfit(bundle: &Bundle, reasons: impl IntoIterator<Item = Message>) -> ArtifactError {
     ArtifactError::Unfit { file: bundle.path().to_owned(), reasons: reasons.into_iter().collect() }
 }
 
@@ -127,8 +132,10 @@ pub(super) fn bundled(
             let recipe = Recipe::of(program, &facts.os, facts.arch, context.catalogue)?;
             let key = &recipe.key;
             if !known.contains_key(key) {
-                let bytes = bundle.program(key)?.ok_or_else(|| unfit(bundle, [format!("it has no {key}")]))?;
-                judge(&bytes, &recipe.system).map_err(|problem| unfit(bundle, [format!("{key}: {problem}")]))?;
+                let bytes = bundle
+                    .program(key)?
+                    .ok_or_else(|| unfit(bundle, [msg!("the bundle does not contain {program}", program = key)]))?;
+                judge(&bytes, &recipe.system).map_err(|problem| unfit(bundle, [msg!("{key}: {problem}")]))?;
                 known.insert(key.clone(), archive(&recipe, bytes));
             }
             if let Some(archive) = known.get(key) {
@@ -179,7 +186,7 @@ impl Run<'_> {
         let command = Supply::of(bundle, index.iter().map(String::as_str))?
             .command(
                 "bundle-needs",
-                "asking what it needs of the bundle",
+                msg!("determining the packages needed from the bundle"),
                 around(include_str!("bundle-question-folder.sh"), platform.bundle_needs_script()),
             )
             .args(packages)
@@ -191,16 +198,27 @@ impl Run<'_> {
                 let said = output.errors();
                 let said: Vec<&str> = said.lines().map(str::trim).filter(|line| !line.is_empty()).collect();
                 let said = said.get(said.len().saturating_sub(6)..).unwrap_or_default().join("; ");
-                return Err(unfit(bundle, [format!("{} can't be served from it: {said}", host.name)]).into());
+                return Err(unfit(
+                    bundle,
+                    [msg!(
+                        "the package manager on {host} could not resolve the dependencies from the bundle: {said}",
+                        host = host.name
+                    )],
+                )
+                .into());
             }
             let known: BTreeSet<&str> = bundle.packages().map(|(name, _)| name).collect();
             let told = output.text();
             let files: Vec<&str> = told.lines().map(str::trim).filter(|line| !line.is_empty()).collect();
             match files.iter().find(|file| !known.contains(*file)) {
-                Some(file) => Err(unfit(bundle, [format!("{} needs {file}, which it has not", host.name)]).into()),
+                Some(file) => Err(unfit(
+                    bundle,
+                    [msg!("{host} needs {file}, which the bundle does not contain", host = host.name)],
+                )
+                .into()),
                 None => Ok(index.iter().map(String::as_str).chain(files).map(str::to_owned).collect()),
             }
         };
-        self.events.step(host.name.as_str(), &title, ask).await
+        self.events.step(host.name.as_str(), title, ask).await
     }
 }

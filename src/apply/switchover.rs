@@ -9,11 +9,12 @@ use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use super::call::Answer;
-use super::{ApplyError, Run, StepFailure, step};
+use super::{ApplyError, FailureKind, Run, StepFailure, step};
 use crate::cluster::{ComponentName, Durability, Endpoint, NodeName, PROBE_ROLE, Secret, SecretName};
 use crate::component::{patroni, postgresql};
 use crate::health::ClusterState;
 use crate::host::Command;
+use crate::message::msg;
 use crate::observe::{Event, Moved, millis};
 use crate::plan::{Action, Verb};
 
@@ -62,7 +63,7 @@ impl Run<'_> {
     pub(super) async fn failover(&self, action: &Action) -> Result<(), ApplyError> {
         let Some(node) = &action.node else { return Ok(()) };
         let body = Some(json!({"candidate": node}));
-        match self.patroni(node, "letting it lead", "POST", "/failover", body, LIMIT).await {
+        match self.patroni(node, msg!("promoting the replica to leader"), "POST", "/failover", body, LIMIT).await {
             // Patroni did not see the end of it in its time: who leads then says more.
             Err(ApplyError::Step(failure)) if failure.code == 503 => {}
             answer => drop(answer?),
@@ -97,21 +98,21 @@ impl Run<'_> {
             self.all_well(90).await?;
             // Whoever named a node, and gives no other reason, wants that one to lead.
             return match &action.to {
-                Some(to) if action.why.is_empty() && *to != leads => {
-                    Err(ApplyError::Moved(format!("{leads} leads by now, and not {to}")))
+                Some(to) if action.requested && *to != leads => {
+                    Err(ApplyError::Moved(msg!("{leads} became the leader in the meantime, instead of {to}")))
                 }
                 _ => Ok(()),
             };
         }
         // Where no setting is the reason, there is none that Patroni has to learn of before.
-        if !action.why.is_empty() {
+        if !action.requested {
             self.waits(leader).await?;
         }
         let candidate = self.ready_candidate(leader, action.to.as_ref(), cluster_state.clone()).await?;
         let gap_ms = self.hand_over(leader, &candidate, &cluster_state).await?;
         let began = Instant::now();
         match self.well_again(120).await {
-            Err(error) if action.why.is_empty() => Err(error),
+            Err(error) if action.requested => Err(error),
             // The lead stays where it is; the settings that the former leader does not start with go back.
             Err(error) => Err(self.parameters_back(action, leader, error).await),
             Ok(()) => {
@@ -126,7 +127,7 @@ impl Run<'_> {
     /// on one that takes long.
     pub(super) async fn checkpoint(&self, node: &NodeName) -> Result<(), ApplyError> {
         let statements = "SET statement_timeout = 0;\nCHECKPOINT;\n".to_owned();
-        let checkpoint = self.psql(node, "checkpoint", "writing a checkpoint", statements);
+        let checkpoint = self.psql(node, "checkpoint", msg!("running a checkpoint"), statements);
         step(self.events, self.on(node)?, checkpoint.timeout(CHECKPOINT_LIMIT)).await.map(drop)
     }
 
@@ -139,7 +140,7 @@ impl Run<'_> {
     ) -> Result<Option<u64>, ApplyError> {
         let host = self.on(leader)?;
         self.checkpoint(leader).await?;
-        step(self.events, host, Command::new("mark-handover", "marking the handover", MARK)).await?;
+        step(self.events, host, Command::new("mark-handover", msg!("preparing the switchover"), MARK)).await?;
         let asked = async {
             match self.ask_to_hand_over(leader, candidate, cluster_state).await {
                 // Patroni did not see the end of it in its time: who leads then says more.
@@ -149,7 +150,13 @@ impl Run<'_> {
         };
         let moved = tokio::try_join!(asked, self.follow(candidate, Some(leader)));
         // It ends by itself too.
-        let _ = host.run(&Command::new("unmark-handover", "ending the handover", "rm -f /run/quorate-handover")).await;
+        let _ = host
+            .run(&Command::new(
+                "unmark-handover",
+                msg!("cleaning up after the switchover"),
+                "rm -f /run/quorate-handover",
+            ))
+            .await;
         moved.map(|(gap_ms, ())| gap_ms)
     }
 
@@ -174,8 +181,8 @@ impl Run<'_> {
             "timeout": LIMIT.as_secs(),
         });
         asked["client"] = self.client();
-        let title = format!("switching over from {leader} to {candidate}");
-        self.answered(host, self.python("switchover", host, &title, HANDOVER, &[]), &asked, LIMIT).await
+        let title = msg!("switching over from {leader} to {candidate}");
+        self.answered(host, self.python("switchover", host, title, HANDOVER, &[]), &asked, LIMIT).await
     }
 
     /// How a client logs in through the VIP, and what it writes there.
@@ -207,5 +214,7 @@ impl Run<'_> {
 
 /// Returns whether Patroni did nothing: it refused at once, or looked at the members and stayed as it was (api.py, `poll_failover_result`).
 fn given_up(failure: &StepFailure) -> bool {
-    failure.code == 412 || failure.said.trim() == "Switchover failed"
+    /// Patroni sends status 503 both for this result and for "status unknown", so only its response body tells them apart.
+    const PATRONI_GAVE_UP: &str = "Switchover failed";
+    failure.kind == FailureKind::Http && (failure.code == 412 || failure.said.trim() == PATRONI_GAVE_UP)
 }

@@ -7,6 +7,7 @@ use super::{ApplyError, Run, all, step};
 use crate::component::Repository;
 use crate::health::Finding;
 use crate::host::{Command, Host};
+use crate::message::{ToMessage, msg};
 use crate::observe::{Observation, ObserveError};
 use crate::plan::{Action, Offer, Upgrade};
 use crate::platform::{self, Platform};
@@ -14,7 +15,8 @@ use crate::platform::{self, Platform};
 impl Workshop<'_> {
     /// Sets up an archive on a host, if the host has another one or none.
     pub(super) async fn set_up(&self, host: &Host, archive: &Repository) -> Result<(), ApplyError> {
-        let command = Command::new("add-repository", format!("setting up {}", archive.name), archive.script);
+        let command =
+            Command::new("add-repository", msg!("setting up {repository}", repository = archive.name), archive.script);
         let command = self.reaching(command.args(&archive.args).timeout(PACKAGES_LIMIT));
         step(self.events, host, command).await.map(drop)
     }
@@ -24,7 +26,7 @@ impl Workshop<'_> {
         let named = |host: &&Host| asked.offers.is_empty() || asked.offers.contains_key(&host.name);
         let hosts = self.fleet.hosts().filter(named);
         let offers = hosts.map(|host| async {
-            let title = "asking for packages of PostgreSQL";
+            let title = msg!("checking the available PostgreSQL packages");
             let command = |platform: &dyn Platform| Command::new("offer-packages", title, platform.offer_script());
             // `apply` sets archives up only where a package is missing.
             let (_, server) = server_package(observation, host)?;
@@ -34,7 +36,11 @@ impl Workshop<'_> {
             }
             let answer = self.packages(observation, host, command, asked.release.as_deref()).await.map_err(unasked)?;
             let offer = Offer::parse(&answer).ok_or_else(|| {
-                ApplyError::Bug(format!("{} does not say which release of PostgreSQL it has: {answer:?}", host.name))
+                ApplyError::Bug(msg!(
+                    "could not parse the PostgreSQL package versions from {host}: {output}",
+                    host = host.name,
+                    output = answer.trim()
+                ))
             })?;
             Ok((host.name.clone(), offer))
         });
@@ -60,8 +66,9 @@ impl Workshop<'_> {
 /// A host's platform, and the package of its PostgreSQL server.
 fn server_package(observation: &Observation, host: &Host) -> Result<(&'static dyn Platform, String), ApplyError> {
     let facts = observation.facts_of(&host.name);
-    let facts = facts.ok_or_else(|| ApplyError::Bug(format!("nothing is known of {}", host.name)))?;
-    let platform = platform::of(&facts.os).map_err(|error| ApplyError::Bug(error.to_string()))?;
+    let facts = facts
+        .ok_or_else(|| ApplyError::Bug(msg!("no system information was collected from {host}", host = host.name)))?;
+    let platform = platform::of(&facts.os).map_err(|error| ApplyError::Bug(error.to_message()))?;
     let major = observation.hosts.get(&host.name).map_or(0, |host| host.postgresql);
     // The last one is the server's own.
     Ok((platform, platform.postgresql_packages(major).pop().unwrap_or_default()))
@@ -73,8 +80,11 @@ fn unasked(error: ApplyError) -> ApplyError {
         ApplyError::Lost(error) => ObserveError::from(error).into(),
         ApplyError::Step(failure) => {
             let said = failure.said.lines().next_back().unwrap_or_default();
-            let text = format!("nobody knows which packages are offered: {said}");
-            ObserveError::Refused(vec![Finding::down(check::ID, &failure.host, text).remedy(check::REMEDY)]).into()
+            let text = msg!("could not list the available PostgreSQL packages: {said}");
+            ObserveError::Refused(vec![
+                Finding::down(check::ID, &failure.host, text).remedy(check::REMEDY.to_message()),
+            ])
+            .into()
         }
         other => other,
     }
@@ -84,7 +94,7 @@ impl Run<'_> {
     /// Installs the release that is asked for on one node. Its server runs on from the former program until its restart.
     pub(super) async fn upgrade(&self, action: &Action) -> Result<(), ApplyError> {
         let Some(node) = &action.node else { return Ok(()) };
-        let title = "installing packages of PostgreSQL";
+        let title = msg!("upgrading the PostgreSQL packages");
         let command = |platform: &dyn Platform| Command::new("upgrade-packages", title, platform.upgrade_script());
         let workshop = self.workshop();
         workshop.packages(self.observation, self.on(node)?, command, action.release.as_deref()).await.map(drop)

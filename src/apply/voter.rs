@@ -13,6 +13,7 @@ use crate::cluster::{ComponentName, Endpoint, Node, NodeName};
 use crate::component::{self, Gate, Moment};
 use crate::health::{ClusterState, Finding};
 use crate::host::{Command, Host};
+use crate::message::{Message, msg, phrase};
 use crate::plan::{Action, Verb};
 
 /// How long the others may find themselves too unwell to take a member in: etcd wants to have seen all of them for five seconds.
@@ -47,7 +48,8 @@ impl Run<'_> {
         step(
             self.events,
             host,
-            Command::new("etcd-joins", "allowing etcd to begin a new cluster", JOINS).arg("CLUSTER_STATE=new"),
+            Command::new("etcd-joins", msg!("preparing etcd to bootstrap a new cluster"), JOINS)
+                .arg("CLUSTER_STATE=new"),
         )
         .await
         .map(drop)
@@ -65,7 +67,7 @@ impl Run<'_> {
         step(
             self.events,
             host,
-            Command::new("empty-voter", "stopping the former member", script)
+            Command::new("empty-voter", msg!("stopping the previous etcd member"), script)
                 .args([folder, state.to_owned()].into_iter().chain(former))
                 .timeout(STOP_LIMIT),
         )
@@ -89,7 +91,9 @@ impl Run<'_> {
                 // Another host says this, and root reads it here. Names are compared by nobody; URLs have letters, digits and these.
                 let url = is("/peerURLs/0");
                 if !is_url(url) {
-                    return Err(ApplyError::Moved(format!("{other} names a member of etcd whose address is none")));
+                    return Err(ApplyError::Moved(msg!(
+                        "the etcd member list on {other} contains an invalid peer URL"
+                    )));
                 }
                 cluster.push(format!("member{}={url}", cluster.len()));
                 continue;
@@ -98,16 +102,20 @@ impl Run<'_> {
             if is("/name").is_empty() {
                 added = true;
             } else {
-                self.membership(other, "taking the lost member out of etcd", "remove", &json!({"ID": is("/ID")}))
+                self.membership(other, msg!("removing the lost etcd member"), "remove", &json!({"ID": is("/ID")}))
                     .await?;
             }
         }
         if !added {
-            self.membership(other, "adding the new member", "add", &json!({"peerURLs": [peer]})).await?;
+            self.membership(other, msg!("adding the new etcd member"), "add", &json!({"peerURLs": [peer]})).await?;
         }
         let settings = ["CLUSTER_STATE=existing".to_owned(), format!("CLUSTER={}", cluster.join(","))];
-        step(self.events, host, Command::new("etcd-joins", "letting etcd join its cluster", JOINS).args(settings))
-            .await?;
+        step(
+            self.events,
+            host,
+            Command::new("etcd-joins", msg!("preparing etcd to join the existing cluster"), JOINS).args(settings),
+        )
+        .await?;
         self.start_now(host, action).await?;
         self.taken_in(node, other).await
     }
@@ -117,11 +125,11 @@ impl Run<'_> {
         let Some(node) = &action.node else { return Ok(()) };
         // Somebody may have brought the others back while we asked.
         if !self.cluster_state().await.voters.serving.is_empty() {
-            return Err(ApplyError::Stale("etcd has a leader again".to_owned()));
+            return Err(ApplyError::Stale(msg!("etcd has a leader again")));
         }
         let folder = self.context.cluster.etcd.data_dir.display().to_string();
         let script = concat!(include_str!("account.sh"), include_str!("recover-etcd.sh"));
-        let command = Command::new("alone", "starting it without the others", script).arg(folder);
+        let command = Command::new("alone", msg!("restarting etcd as a single-member cluster"), script).arg(folder);
         step(self.events, self.on(node)?, command.timeout(RECOVERY_LIMIT)).await.map(drop)
     }
 
@@ -130,9 +138,9 @@ impl Run<'_> {
         let serves = |state: &ClusterState| state.voters.serving.iter().find(|other| *other != than).cloned();
         let found = serves(&self.known(RECOVERY_LIMIT, |state| serves(state).is_some()).await);
         found.ok_or_else(|| ApplyError::Gate {
-            until: format!("{than} has voters to join"),
+            until: msg!("a healthy etcd member that {node} can join", node = than),
             seconds: RECOVERY_LIMIT.as_secs(),
-            missing: vec![Finding::down("etcd.health", "cluster", "no other voter serves")],
+            missing: vec![Finding::down("etcd.health", "cluster", msg!("no other etcd voting member is healthy"))],
             journal: String::new(),
         })
     }
@@ -150,22 +158,21 @@ impl Run<'_> {
             }
             Ok(true)
         };
-        if self.events.step(node.as_str(), "waiting until etcd has found the others", work).await? {
+        let joined = msg!("{node} to join the etcd cluster");
+        if self.events.step(node.as_str(), super::waiting_for(&joined), work).await? {
             return Ok(());
         }
-        let hear = format!("let them reach each other's port {}", self.context.cluster.port(Endpoint::EtcdPeer));
-        let missing =
-            Finding::degraded("etcd.peers", node, format!("{other} and {node} do not hear each other's etcd"));
+        let port = self.context.cluster.port(Endpoint::EtcdPeer);
+        let open_port = msg!("Allow connections between the nodes on port {port}.");
+        let text = msg!("the etcd members on {other} and {node} cannot reach each other");
         let alone = self.cluster_state().await.voters.serving.is_empty();
         // With a second member that is down, one that was alone has no majority any more: nobody could take the new one out.
-        let missing = vec![missing.remedy(if alone {
-            format!("{hear}, then `quorate etcd recover --survivor {other}`, and `quorate apply`")
-        } else {
-            hear
-        })];
+        let recover =
+            alone.then(|| msg!("Then run `quorate etcd recover --survivor {other}`, followed by `quorate apply`."));
+        let remedy = Message::sentences([open_port].into_iter().chain(recover));
+        let missing = vec![Finding::degraded("etcd.peers", node, text).remedy(remedy)];
         let journal = super::gate::journal(self.on(node)?, ComponentName::Etcd.as_str()).await;
-        let failed =
-            ApplyError::Gate { until: "etcd has taken it in".to_owned(), seconds: LIMIT.as_secs(), missing, journal };
+        let failed = ApplyError::Gate { until: joined, seconds: LIMIT.as_secs(), missing, journal };
         if alone {
             return Err(failed);
         }
@@ -177,7 +184,13 @@ impl Run<'_> {
             // The gate behind this says what it lacks.
             return Ok(());
         }
-        self.membership(other, "taking it out again", "remove", &json!({"ID": own.get("ID")})).await?;
+        self.membership(
+            other,
+            msg!("removing the etcd member that could not join"),
+            "remove",
+            &json!({"ID": own.get("ID")}),
+        )
+        .await?;
         Err(failed)
     }
 
@@ -191,7 +204,7 @@ impl Run<'_> {
             return Ok(());
         };
         let body = json!({"ID": own.get("ID"), "peerURLs": [peer]});
-        self.membership(node, "telling the members its new URL", "update", &body).await
+        self.membership(node, msg!("updating the peer URL of the etcd member"), "update", &body).await
     }
 
     /// Moves etcd's lead to a follower before its leader is restarted.
@@ -206,9 +219,15 @@ impl Run<'_> {
             .find(|member| member.get("name").and_then(serde_json::Value::as_str).is_some_and(serves));
         let Some(id) = target.and_then(|member| member.get("ID").cloned()) else { return Ok(()) };
         let asked = json!({"targetID": id});
-        self.ask_etcd(leader, "moving etcd's lead", "/v3/maintenance/transfer-leadership", &asked).await?;
+        self.ask_etcd(
+            leader,
+            msg!("transferring the etcd leadership to another member"),
+            "/v3/maintenance/transfer-leadership",
+            &asked,
+        )
+        .await?;
         let gate = component::of(ComponentName::Etcd).changed(Moment::Restarted);
-        self.wait(Gate { until: "etcd has another leader", seconds: 30, ..gate }, "etcd").await
+        self.wait(Gate { until: phrase!("etcd to have a new leader"), seconds: 30, ..gate }, "etcd").await
     }
 
     /// Makes etcd demand a login, or none any more.
@@ -229,10 +248,10 @@ impl Run<'_> {
         if self.full(first).await?.is_empty() {
             return Ok(());
         }
-        let status = self.maintain(first, "asking for etcd's revision", "status", &json!({})).await?;
+        let status = self.maintain(first, msg!("reading etcd's current revision"), "status", &json!({})).await?;
         let revision = status.pointer("/header/revision").cloned().unwrap_or_default();
         let body = json!({"revision": revision, "physical": true});
-        match self.ask_etcd(first, "forgetting former revisions", "/v3/kv/compaction", &body).await {
+        match self.ask_etcd(first, msg!("compacting etcd's revision history"), "/v3/kv/compaction", &body).await {
             // Somebody, or a run that died, did it just before.
             Err(ApplyError::Step(failure)) if failure.said.contains("compacted") => {}
             answer => drop(answer?),
@@ -244,18 +263,18 @@ impl Run<'_> {
             while self.size_in_use(node).await? > live + SLACK && Instant::now() < until {
                 tokio::time::sleep(Duration::from_millis(500)).await;
             }
-            self.maintain(node, "giving the room back", "defragment", &json!({})).await?;
+            self.maintain(node, msg!("defragmenting etcd's database"), "defragment", &json!({})).await?;
         }
         for member in self.full(first).await? {
             let body = json!({"action": "DEACTIVATE", "alarm": "NOSPACE", "memberID": member});
-            self.maintain(first, "ending the alarm", "alarm", &body).await?;
+            self.maintain(first, msg!("clearing etcd's NOSPACE alarm"), "alarm", &body).await?;
         }
         Ok(())
     }
 
     /// Returns how many bytes of a member's database hold data.
     async fn size_in_use(&self, on: &NodeName) -> Result<u64, ApplyError> {
-        let status = self.maintain(on, "asking how large etcd's data is", "status", &json!({})).await?;
+        let status = self.maintain(on, msg!("checking the size of etcd's database"), "status", &json!({})).await?;
         // Numbers of 64 bits are texts there.
         let size = status.get("dbSizeInUse").and_then(Value::as_str).and_then(|size| size.parse().ok());
         Ok(size.unwrap_or_default())
@@ -263,20 +282,20 @@ impl Run<'_> {
 
     /// Returns the members, by their ids, that have raised the alarm that their database is full.
     async fn full(&self, on: &NodeName) -> Result<Vec<Value>, ApplyError> {
-        let alarms = self.maintain(on, "asking for etcd's alarms", "alarm", &json!({"action": "GET"})).await?;
+        let alarms = self.maintain(on, msg!("checking etcd's alarms"), "alarm", &json!({"action": "GET"})).await?;
         let raised = alarms.get("alarms").and_then(Value::as_array).into_iter().flatten();
         let full = raised.filter(|alarm| alarm.get("alarm").and_then(Value::as_str) == Some("NOSPACE"));
         Ok(full.filter_map(|alarm| alarm.get("memberID").cloned()).collect())
     }
 
-    async fn maintain(&self, node: &NodeName, title: &str, verb: &str, body: &Value) -> Result<Value, ApplyError> {
+    async fn maintain(&self, node: &NodeName, title: Message, verb: &str, body: &Value) -> Result<Value, ApplyError> {
         let answer = self.ask_etcd(node, title, &format!("/v3/maintenance/{verb}"), body).await?;
         Ok(serde_json::from_str(&answer).unwrap_or_default())
     }
 
     /// The members of etcd, as a node's own lists them.
     pub(super) async fn members(&self, on: &NodeName) -> Result<Vec<Value>, ApplyError> {
-        let answer = self.ask_etcd(on, "asking for etcd's members", "/v3/cluster/member/list", &json!({})).await?;
+        let answer = self.ask_etcd(on, msg!("listing the etcd members"), "/v3/cluster/member/list", &json!({})).await?;
         let list: Value = serde_json::from_str(&answer).unwrap_or_default();
         Ok(list.pointer("/members").and_then(Value::as_array).cloned().unwrap_or_default())
     }
@@ -291,20 +310,20 @@ impl Run<'_> {
             let nameless = member.get("name").is_none_or(|name| name == "");
             let stranger = nameless && !self.context.cluster.nodes.iter().any(known);
             if is("/name", node.as_str()) || is("/peerURLs/0", &url) || stranger {
-                let title = format!("taking {node} out of etcd's members");
-                self.membership(on, &title, "remove", &json!({"ID": member.get("ID")})).await?;
+                let title = msg!("removing {node} from the etcd cluster");
+                self.membership(on, title, "remove", &json!({"ID": member.get("ID")})).await?;
             }
         }
         Ok(())
     }
 
     /// Changes the list of members; the others refuse that for some seconds after one of them came or went.
-    async fn membership(&self, on: &NodeName, title: &str, verb: &str, body: &Value) -> Result<(), ApplyError> {
+    async fn membership(&self, on: &NodeName, title: Message, verb: &str, body: &Value) -> Result<(), ApplyError> {
         let asked = self.to_etcd(on, &format!("/v3/cluster/member/{verb}"), body)?;
         let (host, until) = (self.on(on)?, Instant::now() + PATIENCE);
         let work = async {
             loop {
-                match self.tried(host, title, &asked, LIMIT).await {
+                match self.tried(host, title.clone(), &asked, LIMIT).await {
                     Err(ApplyError::Step(failure))
                         if REFUSALS.iter().any(|one| failure.said.contains(one)) && Instant::now() < until =>
                     {
@@ -314,13 +333,13 @@ impl Run<'_> {
                 }
             }
         };
-        self.events.step(on.as_str(), title, work).await
+        self.events.step(on.as_str(), title.clone(), work).await
     }
 
     /// Takes some of Patroni's keys out of the store.
     pub(super) async fn forget_keys(&self, on: &NodeName, keys: &[&str]) -> Result<(), ApplyError> {
         for key in keys {
-            let title = "forgetting what the store knows of it";
+            let title = msg!("deleting Patroni's key `{key}` from etcd");
             self.ask_etcd(on, title, "/v3/kv/deleterange", &json!({"key": self.key(key)})).await?;
         }
         Ok(())
@@ -336,7 +355,7 @@ impl Run<'_> {
     pub(super) async fn ask_etcd(
         &self,
         node: &NodeName,
-        title: &str,
+        title: Message,
         path: &str,
         body: &Value,
     ) -> Result<String, ApplyError> {

@@ -4,7 +4,7 @@
 elif sudo -n timeout 9 true 2>/dev/null; then
     set -- sudo -n "$@"
 else
-    echo "sudo asks for a password on this host: run that at a terminal, with both input and output there" >&2
+    echo "sudo requires a password on this host; run the command at a terminal, without redirecting its input or output" >&2
     exit 1
 fi
 exec "$@"

@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use super::Command;
+use crate::message::msg;
 
 /// How a unit comes to use what changed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -82,7 +83,7 @@ impl UnitChange {
         let reload = format!("reload() {{\n{}\n}}\n", self.reload.unwrap_or(r#"systemctl reload "$1""#));
         // The caller's script is a text of the code, like this one; its values come by other ways.
         let script = format!("{reload}before() {{\n:\n{}\n}}\n{}", self.before, include_str!("change.sh"));
-        Command::new("activate", format!("activating {}", self.unit), script)
+        Command::new("activate", msg!("applying the change to {unit}", unit = self.unit), script)
             .args([&self.unit, mode, daemon, &seconds, &self.run, stays])
             .args(files.chain(links).chain(remove).flatten())
             .stdin(reload + include_str!("undo.sh"))
@@ -96,13 +97,13 @@ pub fn undo_now(unit: &str) -> Command {
     let script = r#"undo=/var/lib/quorate/undo/$1/undo.sh
 [ -e "$undo" ] || exit 0
 /bin/sh "$undo" </dev/null || { code=$?; [ ! -e "$undo" ] || exit "$code"; }"#;
-    Command::new("undo", format!("undoing the change of {unit}"), script).arg(unit).timeout(Duration::from_secs(150))
+    Command::new("undo", msg!("rolling back the change to {unit}"), script).arg(unit).timeout(Duration::from_secs(150))
 }
 
 /// Settles a unit's change. [`UNDONE`] when the host undid it before that; anything else but 0 is a failure. Does nothing if
 /// there is none.
 pub fn confirm(unit: &str) -> Command {
-    Command::new("confirm", format!("confirming the change of {unit}"), include_str!("confirm.sh"))
+    Command::new("confirm", msg!("confirming the change to {unit}"), include_str!("confirm.sh"))
         .arg(unit)
         .timeout(Duration::from_secs(90))
 }

@@ -7,13 +7,13 @@ undo=/var/lib/quorate/undo/$unit timer=quorate-undo-${unit%.*}
 due=/run/quorate/restart/$unit mark=/run/quorate/reloaded/$unit
 fail() { echo "$1" >&2; exit "${2:-1}"; }
 each() { work=$1; shift; while [ $# -ge 3 ]; do "$work" "$1" "$2" "$3"; shift 3; done; }
-put() { printf '%s\n' "$2" >"$undo/$1.new" && mv -f "$undo/$1.new" "$undo/$1" || fail "$undo: disk full?" 82; }
+put() { printf '%s\n' "$2" >"$undo/$1.new" && mv -f "$undo/$1.new" "$undo/$1" || fail "could not write to $undo; is its file system full?" 82; }
 once() { [ -e "$undo/$1" ] || put "$1" "$2"; }
 rank() { case $1 in none) echo 0 ;; reload) echo 1 ;; restart) echo 2 ;; start) echo 3 ;; esac; }
-case $unit$run in *[!A-Za-z0-9:_.@-]*) fail "$unit: not a unit's name" 82 ;; esac
+case $unit$run in *[!A-Za-z0-9:_.@-]*) fail "invalid systemd unit name: $unit" 82 ;; esac
 
 mkdir -p /run/quorate/restart /run/quorate/reloaded && exec 9>>"/run/quorate/undo-$unit.lock" || exit 82
-flock -w 60 9 || fail "an undo of $unit is still under way" 82
+flock -w 60 9 || fail "a rollback of $unit is still in progress" 82
 # An older timer must not fire into this change. If it just did, its script waits for our lock and has done nothing yet.
 systemctl stop "$timer.timer" "$timer.service" 2>/dev/null
 systemctl reset-failed "$timer.timer" "$timer.service" 2>/dev/null
@@ -30,7 +30,7 @@ save() {
     else
         into=$undo/absent$2
         mkdir -p "${into%/*}" && : >"$into"
-    fi && printf '%s %s\n' "$1" "$2" >>"$undo/paths" || fail "$2: its former content could not be kept" 82
+    fi && printf '%s %s\n' "$1" "$2" >>"$undo/paths" || fail "could not save a copy of $2 for a rollback" 82
 }
 each save "$@"
 [ "$mode" != restart ] || save mark "$due"
@@ -42,13 +42,13 @@ once daemon no
 once was "$(systemctl is-active "$unit" 2>/dev/null)"
 once enabled "$(systemctl is-enabled "$unit" 2>/dev/null)"
 put run "$run"
-cat >"$undo/undo.sh.new" && mv -f "$undo/undo.sh.new" "$undo/undo.sh" || fail "$undo: disk full?" 82
+cat >"$undo/undo.sh.new" && mv -f "$undo/undo.sh.new" "$undo/undo.sh" || fail "could not write to $undo; is its file system full?" 82
 read -r now _ </proc/uptime
 once since "$(cat /proc/sys/kernel/random/boot_id) $now"
-find "$undo" ! -type l -exec sync {} + || fail "$undo: could not be synced to disk" 82
+find "$undo" ! -type l -exec sync {} + || fail "could not sync $undo to disk" 82
 sync "${undo%/*}"
-systemd-run --quiet --collect --unit="$timer" --description="Undo of a change to $unit that nobody confirmed" \
-    --on-active="$seconds" --timer-property=AccuracySec=500ms /bin/sh "$undo/undo.sh" || fail "no timer for the undo" 82
+systemd-run --quiet --collect --unit="$timer" --description="Rollback of an unconfirmed change to $unit" \
+    --on-active="$seconds" --timer-property=AccuracySec=500ms /bin/sh "$undo/undo.sh" || fail "could not start the rollback timer" 82
 
 # From here on the change is live, bit by bit. A restart is due from before the first bit until it was made.
 [ "$mode" != restart ] || touch "$due" || exit 1
@@ -56,13 +56,13 @@ live() {
     new=${2%/*}/.quorate-new-${2##*/}~
     case $1 in
         date | keep)
-            [ -e "$new" ] || fail "$2: nothing is staged for it"
+            [ -e "$new" ] || fail "the uploaded new version of $2 is missing"
             # Dated now: a daemon that restarted since the file was staged has not read it.
             if [ "$1" = keep ] && [ -e "$2" ]; then touch -r "$2" "$new"; else touch "$new"; fi && mv -fT "$new" "$2"
             ;;
         link) (umask 022; mkdir -p "${2%/*}") && ln -sfn "$3" "$2.quorate-new" && mv -fT "$2.quorate-new" "$2" ;;
         remove) rm -f "$2" ;;
-    esac || fail "$2: could not be made live"
+    esac || fail "could not replace $2"
     [ ! -d "${2%/*}" ] || sync "${2%/*}"
 }
 each live "$@"

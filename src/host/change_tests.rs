@@ -306,7 +306,7 @@ fn killed_at_any_step_an_undo_is_finished_by_the_next() {
         machine.write("trap", &killed_before(number));
         let trap = machine.path("trap").to_str().unwrap().to_owned();
         let script = "BASH_ENV=$1 bash /var/lib/quorate/undo/x.service/undo.sh";
-        let code = machine.run(&Command::new("test", "testing", script).arg(trap)).code;
+        let code = machine.run(&Command::new("test", crate::message::Message::default(), script).arg(trap)).code;
         assert_eq!(run(&machine, &undo_now("x.service")), 0);
         assert_eq!(live(&machine), before(), "killed before {number}");
         assert!(dated(&machine, DUE).is_none() && !machine.path(UNDO).exists(), "killed before {number}");
@@ -339,6 +339,6 @@ fn staging_names_the_directory_that_is_full() {
         let output = machine.run(&super::stage(&[file]));
         let errors = output.errors();
         assert_eq!(output.code, 81, "{errors}");
-        assert!(errors.contains("/var/lib/quorate: cannot write") && !errors.contains(NEW), "{errors}");
+        assert!(errors.contains("could not write to /var/lib/quorate") && !errors.contains(NEW), "{errors}");
     }
 }

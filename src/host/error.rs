@@ -3,101 +3,89 @@
 use std::time::Duration;
 
 use crate::cluster::shell_word;
+use crate::message::{Message, Phrase, ToMessage, impl_error, msg, phrase};
 
 /// A host that could not be asked.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum HostError {
     /// Nothing answers at the address.
-    #[error("{host}: unreachable: {reason}")]
     Unreachable {
         /// The node.
         host: String,
         /// What ssh said.
-        reason: String,
+        reason: Message,
     },
     /// No pinned key for this host.
-    #[error("{host}: its host key is not known: neither the inventory nor known_hosts has one to compare it with")]
     HostKeyUnknown {
         /// The node.
         host: String,
     },
     /// The host shows another key than the pinned one.
-    #[error(
-        "{host}: its host key has CHANGED: it shows {shown}, but {pinned} has another one; another machine may pretend to be this host"
-    )]
     HostKeyChanged {
         /// The node.
         host: String,
         /// The fingerprint that it shows.
-        shown: String,
+        shown: Message,
         /// Where the pinned key stands.
-        pinned: String,
+        pinned: Message,
     },
     /// The login was refused.
-    #[error("{host}: the login was refused: {reason}")]
     Authentication {
         /// The node.
         host: String,
         /// What ssh said.
-        reason: String,
+        reason: Message,
     },
     /// The login works, but gives no shell that runs commands: a forced command, `nologin`, a shell that fails.
-    #[error("{host}: the login works, but runs no commands: {reason}")]
     Shell {
         /// The node.
         host: String,
         /// What came in place of an answer.
-        reason: String,
+        reason: Message,
     },
     /// The login works, but not as root.
-    #[error("{host}: the login can't become root: {reason}")]
     Privilege {
         /// The node.
         host: String,
         /// The login's user name on the host.
         login: String,
         /// What sudo said.
-        reason: String,
+        reason: Message,
     },
     /// The line broke before the whole answer was there; what the command did is not known.
-    #[error("{host}: the connection was lost in the middle of {step}")]
     Lost {
         /// The node.
         host: String,
         /// What was being done.
-        step: String,
+        step: Message,
     },
     /// sshd takes no further session on the connection.
-    #[error("{host}: its sshd lets a connection run too few commands at once for {step} (MaxSessions)")]
     Sessions {
         /// The node.
         host: String,
         /// What was to be done.
-        step: String,
+        step: Message,
     },
     /// No answer in time.
-    #[error("{host}: no answer to {step} within {} s", .after.as_secs())]
     Timeout {
         /// The node.
         host: String,
         /// What was being done.
-        step: String,
+        step: Message,
         /// The limit.
         after: Duration,
     },
     /// More than any answer to that question can have.
-    #[error("{host}: the answer to {step} is too long: reading stopped after {} MB", .most >> 20)]
     Flood {
         /// The node.
         host: String,
         /// What was being done.
-        step: String,
+        step: Message,
         /// The limit, in bytes.
         most: u64,
     },
     /// Another run has the lock. Exit code 6: nothing was done.
-    #[error("{host}: another run has the lock: {who} on {from} runs `quorate {command}` since {since}")]
     Locked {
         /// The node that refused.
         host: String,
@@ -110,68 +98,123 @@ pub enum HostError {
         /// Its verb.
         command: String,
     },
+    /// Another run has the lock, and its record of the holder is missing or unreadable.
+    LockedByUnknown {
+        /// The node that refused.
+        host: String,
+    },
     /// The lock was lost in the middle of a run: this step was not begun.
-    #[error("{host}: this run no longer has the lock, so {step} was not begun")]
     Fenced {
         /// The node.
         host: String,
         /// What was to be done.
-        step: String,
+        step: Message,
     },
     /// ssh itself could not be run here.
-    #[error("ssh could not be run on this machine: {reason}")]
     Local {
         /// What the system said.
-        reason: String,
+        reason: Message,
     },
 }
+
+impl ToMessage for HostError {
+    fn to_message(&self) -> Message {
+        match self {
+            Self::Unreachable { host, reason } => msg!("{host}: could not connect over SSH: {reason}"),
+            Self::HostKeyUnknown { host } => {
+                msg!("{host}: the SSH host key is unknown: it is neither in the inventory nor in known_hosts")
+            }
+            Self::HostKeyChanged { host, shown, pinned } => msg!(
+                "{host}: the SSH host key has CHANGED: the host presents {shown}, which does not match the key in {pinned}; another machine may be impersonating this host"
+            ),
+            Self::Authentication { host, reason } => msg!("{host}: SSH authentication failed: {reason}"),
+            Self::Shell { host, reason } => msg!("{host}: logged in over SSH, but could not run commands: {reason}"),
+            Self::Privilege { host, reason, .. } => msg!("{host}: the SSH user could not become root: {reason}"),
+            Self::Lost { host, step } => msg!("{host}: the SSH connection was lost while {step}"),
+            Self::Sessions { host, step } => {
+                msg!("{host}: sshd refused to open another session for {step}: MaxSessions is too low")
+            }
+            Self::Timeout { host, step, after } => {
+                msg!("{host}: timed out after {seconds} s while {step}", seconds = after.as_secs())
+            }
+            Self::Flood { host, step, most } => {
+                msg!("{host}: the output exceeded the limit of {megabytes} MB while {step}", megabytes = most >> 20)
+            }
+            Self::Locked { host, who, from, since, command } => msg!(
+                "{host}: another run holds the cluster lock: {who} on {from} started \"quorate {command}\" at {since}"
+            ),
+            Self::LockedByUnknown { host } => {
+                msg!("{host}: another run holds the cluster lock; its user and command are unknown")
+            }
+            Self::Fenced { host, step } => {
+                msg!("{host}: this run lost the cluster lock, and stopped instead of {step}")
+            }
+            Self::Local { reason } => msg!("could not run ssh on the control machine: {reason}"),
+        }
+    }
+}
+
+impl_error!(HostError);
 
 /// What sudo says where its settings have `requiretty`, whatever the password.
 pub(super) const TTY: &str = "must have a tty";
 
 impl HostError {
-    /// What to do about it, as a sentence or a command.
-    pub fn hint(&self) -> String {
+    /// Wraps an error of the control machine's operating system.
+    pub(super) fn local(error: impl std::fmt::Display) -> Self {
+        Self::Local { reason: Message::verbatim(error) }
+    }
+
+    /// What to do about it.
+    pub fn hint(&self) -> Message {
         match self {
-            Self::Unreachable { .. } => "start the host, or correct its address and ssh port in the inventory".to_owned(),
-            Self::HostKeyUnknown { .. } => {
-                "log in once by hand and compare the fingerprint with the one on the host's console, or pin the key in the inventory, at the node: ssh: { host_key: \"ssh-ed25519 AAAA…\" }".to_owned()
-            }
-            Self::HostKeyChanged { .. } => {
-                "ask on the host's console for `ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub`; only if that is the key it shows here, replace the pinned one".to_owned()
-            }
-            Self::Authentication { .. } => {
-                "set ssh: { user: …, key: … } in the inventory; if only the agent has the key (`ssh-add -l` lists its keys), set ssh: { agent: yes }".to_owned()
-            }
-            Self::Shell { .. } => {
-                "the login needs a shell (the last field of its line in /etc/passwd), and no forced command in authorized_keys or sshd_config".to_owned()
-            }
-            // The last matching `Defaults` line wins, and /etc/sudoers includes /etc/sudoers.d before its end.
-            Self::Privilege { login, reason, .. } if reason.contains(TTY) => {
-                let append = append_to_sudoers(&format!("Defaults:\"{login}\" !requiretty"));
-                format!("sudo requires a terminal (requiretty); as root on the host, exempt the login in the last line of /etc/sudoers: `{append}`")
+            Self::Unreachable { .. } => msg!("Start the host, or correct its address and SSH port in the inventory."),
+            Self::HostKeyUnknown { .. } => msg!(
+                "Log in once with ssh, and compare the fingerprint with the one shown on the host's console. Alternatively, pin the key in the node's inventory entry: `ssh: {{ host_key: \"ssh-ed25519 AAAA…\" }}`."
+            ),
+            Self::HostKeyChanged { .. } => msg!(
+                "Run `ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub` on the host's console. Replace the stored key only if that command prints the fingerprint shown here."
+            ),
+            Self::Authentication { .. } => msg!(
+                "Set `ssh: {{ user: …, key: … }}` in the inventory. If the key is only in your SSH agent (see `ssh-add -l`), set `ssh: {{ agent: yes }}`."
+            ),
+            Self::Shell { .. } => msg!(
+                "Check that the SSH user has a login shell in /etc/passwd, and that neither authorized_keys nor sshd_config forces a command."
+            ),
+            // The text is sudo's own. The last matching `Defaults` line wins, and /etc/sudoers includes /etc/sudoers.d before its end.
+            Self::Privilege { login, reason, .. } if reason.english().contains(TTY) => {
+                let command = append_to_sudoers(&format!("Defaults:\"{login}\" !requiretty"));
+                msg!(
+                    "On this host sudo requires a terminal (requiretty). To exempt the SSH user in the last line of /etc/sudoers, run `{command}` as root on the host."
+                )
             }
             Self::Privilege { login, .. } => {
-                let append = append_to_sudoers(&format!("\"{login}\" ALL=(root) NOPASSWD: /usr/bin/timeout, /bin/sh"));
-                format!("the login needs sudo; if sudo asks for a password, set ssh: {{ sudo: password }} in the inventory; to allow it without a password, run as root on the host: `{append}`")
+                let command = append_to_sudoers(&format!("\"{login}\" ALL=(root) NOPASSWD: /usr/bin/timeout, /bin/sh"));
+                msg!(
+                    "The SSH user needs sudo. If sudo asks for a password, set `ssh: {{ sudo: password }}` in the inventory. To allow sudo without a password, run `{command}` as root on the host."
+                )
             }
             Self::Sessions { .. } => {
-                "write 'MaxSessions 4' into that host's /etc/ssh/sshd_config and reload sshd".to_owned()
+                msg!("Set `MaxSessions 4` or higher in /etc/ssh/sshd_config on the host, and reload sshd.")
             }
             Self::Flood { .. } => {
-                "log in by hand: what prints so much there? a login script is the first to look at".to_owned()
+                msg!("Log in to the host with ssh to find the source of the output. Check the login scripts first.")
             }
-            Self::Lost { .. } | Self::Timeout { .. } => "run the same command again: it checks the hosts and does what remains".to_owned(),
-            Self::Locked { .. } => {
-                "wait until that run has ended; if it is gone and its lock is not (it frees itself within 30 s), `quorate unlock` frees it".to_owned()
-            }
-            Self::Fenced { .. } => {
-                "the line was silent for too long, or somebody ran `quorate unlock`: see `quorate history`, then run the same command again".to_owned()
-            }
-            Self::Local { .. } => "install the OpenSSH client; `ssh -V` must work".to_owned(),
+            Self::Lost { .. } | Self::Timeout { .. } => RUN_AGAIN.to_message(),
+            Self::Locked { .. } | Self::LockedByUnknown { .. } => msg!(
+                "Wait for the other run to finish. If that run has crashed, its lock expires within 30 s; if the lock remains, run `quorate unlock`."
+            ),
+            Self::Fenced { .. } => msg!(
+                "The SSH connection stalled for too long, or another user ran `quorate unlock`. Check `quorate history`, then run the same command again."
+            ),
+            Self::Local { .. } => msg!("Install the OpenSSH client, and check that `ssh -V` runs."),
         }
     }
 }
+
+/// The hint after a run that was interrupted.
+pub(crate) const RUN_AGAIN: Phrase =
+    phrase!("Run the same command again. It checks the hosts and performs the remaining actions.");
 
 /// Returns a command that appends a line to /etc/sudoers. visudo rejects the change if the result is invalid.
 fn append_to_sudoers(line: &str) -> String {
@@ -180,12 +223,12 @@ fn append_to_sudoers(line: &str) -> String {
 
 /// Reads what ssh said when it could not connect to `address`.
 pub(super) fn classify(host: &str, address: &str, said: &str) -> HostError {
-    let reason = said
+    let last_line = said
         .lines()
         .map(str::trim)
-        .rfind(|line| !line.is_empty() && !line.contains("WARNING") && !line.starts_with("@@@"))
-        .unwrap_or("ssh gave no reason")
-        .to_owned();
+        .rfind(|line| !line.is_empty() && !line.contains("WARNING") && !line.starts_with("@@@"));
+    let mentions = |text: &str| last_line.is_some_and(|line| line.contains(text));
+    let reason = last_line.map_or_else(|| msg!("ssh printed no error message"), Message::verbatim);
     let host = host.to_owned();
     if said.contains("REMOTE HOST IDENTIFICATION HAS CHANGED") {
         HostError::HostKeyChanged { shown: shown_key(said), pinned: pinned_key(said, &host), host }
@@ -193,31 +236,33 @@ pub(super) fn classify(host: &str, address: &str, said: &str) -> HostError {
         HostError::HostKeyUnknown { host }
     } else if said.contains("Permission denied") || said.contains("Too many authentication failures") {
         HostError::Authentication { host, reason }
-    } else if reason.contains("UNKNOWN port 65535") {
+    } else if mentions("UNKNOWN port 65535") {
         // ssh's words for a ProxyCommand that ended; what that one said goes elsewhere.
-        let reason = format!("the ProxyCommand or ProxyJump of the ssh configuration got no connection to {address}");
+        let reason = msg!("the ProxyCommand or ProxyJump in the SSH configuration could not reach {address}");
         HostError::Unreachable { host, reason }
     } else {
-        let reason = if reason.contains(address) { reason } else { format!("{address}: {reason}") };
+        let reason = if mentions(address) { reason } else { msg!("{address}: {reason}") };
         HostError::Unreachable { host, reason }
     }
 }
 
 /// The fingerprint in ssh's warning: the line after "… sent by the remote host is".
-fn shown_key(said: &str) -> String {
+fn shown_key(said: &str) -> Message {
     let mut lines = said.lines().skip_while(|line| !line.contains("sent by the remote host is"));
-    let fingerprint = lines.nth(1).map(|line| line.trim().trim_end_matches('.').to_owned());
-    fingerprint.filter(|text| text.starts_with("SHA256:")).unwrap_or_else(|| "another key".to_owned())
+    let fingerprint = lines.nth(1).map(|line| line.trim().trim_end_matches('.'));
+    fingerprint
+        .filter(|text| text.starts_with("SHA256:"))
+        .map_or_else(|| msg!("an unidentified key"), Message::verbatim)
 }
 
 /// Where the key stands that the host should have shown: `Offending ED25519 key in FILE:LINE`.
-fn pinned_key(said: &str, host: &str) -> String {
+fn pinned_key(said: &str, host: &str) -> Message {
     let place = said.lines().find_map(|line| line.trim().strip_prefix("Offending ")?.split_once(" key in "));
     match place {
         // The file that a run makes of the inventory's own key.
-        Some((_, file)) if file.contains(&format!("/{host}.known:")) => "the inventory (ssh: host_key)".to_owned(),
-        Some((_, file)) => file.to_owned(),
-        None => "known_hosts".to_owned(),
+        Some((_, file)) if file.contains(&format!("/{host}.known:")) => msg!("the inventory (`ssh.host_key`)"),
+        Some((_, file)) => Message::verbatim(file),
+        None => Message::verbatim("known_hosts"),
     }
 }
 
@@ -233,7 +278,7 @@ mod tests {
         let refused = "ops@db01: Permission denied (publickey).";
         assert!(matches!(ask(refused), HostError::Authentication { .. }));
         let down = "ssh: connect to host 192.0.2.1 port 22: No route to host";
-        assert_eq!(ask(down), HostError::Unreachable { host: "db01".to_owned(), reason: down.to_owned() });
+        assert_eq!(ask(down), HostError::Unreachable { host: "db01".to_owned(), reason: Message::verbatim(down) });
         let proxy = ask("Connection closed by UNKNOWN port 65535").to_string();
         assert!(proxy.contains("ProxyCommand") && proxy.contains("192.0.2.1"), "{proxy}");
     }
@@ -249,12 +294,12 @@ mod tests {
         };
         let changed = |shown: &str, pinned: &str| HostError::HostKeyChanged {
             host: "db01".to_owned(),
-            shown: shown.to_owned(),
-            pinned: pinned.to_owned(),
+            shown: Message::verbatim(shown),
+            pinned: Message::verbatim(pinned),
         };
         let ask = |said: &str| classify("db01", "192.0.2.1", said);
         assert_eq!(ask(&said("/home/a/.ssh/known_hosts:3")), changed("SHA256:abc", "/home/a/.ssh/known_hosts:3"));
-        assert_eq!(ask(&said("/tmp/q-1/db01.known:1")), changed("SHA256:abc", "the inventory (ssh: host_key)"));
-        assert_eq!(ask("REMOTE HOST IDENTIFICATION HAS CHANGED"), changed("another key", "known_hosts"));
+        assert_eq!(ask(&said("/tmp/q-1/db01.known:1")), changed("SHA256:abc", "the inventory (`ssh.host_key`)"));
+        assert_eq!(ask("REMOTE HOST IDENTIFICATION HAS CHANGED"), changed("an unidentified key", "known_hosts"));
     }
 }

@@ -2,6 +2,7 @@
 
 use super::Command;
 use super::frame::quote;
+use crate::message::{msg, plural};
 
 /// A file to be put on a host.
 #[derive(Debug, Clone)]
@@ -33,7 +34,7 @@ pub const CHECK_FAILED: i32 = 80;
 pub fn stage(files: &[StagedFile]) -> Command {
     let mut command = Command::new(
         "stage",
-        format!("staging {} file{}", files.len(), if files.len() == 1 { "" } else { "s" }),
+        plural!(files.len(), "uploading and validating {count} file", "uploading and validating {count} files"),
         include_str!("stage.sh"),
     );
     let mut bytes = Vec::new();
@@ -62,11 +63,11 @@ pub fn stage(files: &[StagedFile]) -> Command {
 
 /// Makes staged files live, keeping each former one under `/var/lib/quorate/previous`.
 pub fn commit(paths: impl IntoIterator<Item = String>) -> Command {
-    Command::new("commit", "making files live", include_str!("commit.sh")).args(paths)
+    Command::new("commit", msg!("moving the uploaded files into place"), include_str!("commit.sh")).args(paths)
 }
 
 /// Throws staged files away.
 pub fn discard(paths: impl IntoIterator<Item = String>) -> Command {
     let script = r#"for path; do rm -f "${path%/*}/.quorate-new-${path##*/}~"; done"#;
-    Command::new("discard", "discarding staged files", script).args(paths)
+    Command::new("discard", msg!("removing unused uploaded files"), script).args(paths)
 }

@@ -12,6 +12,7 @@ use super::frame::FENCED;
 use super::lock::{PATIENCE, refusal, take};
 use super::{Command, Held, Holder, HostError, Output, Transport, connect};
 use crate::cluster::{Cluster, Node, NodeName};
+use crate::message::msg;
 
 /// How long one host may take to let us in.
 const CONNECT_LIMIT: Duration = Duration::from_secs(10);
@@ -48,7 +49,7 @@ impl Host {
     /// # Errors
     /// [`HostError`] says what kept us out.
     pub async fn connect(node: &Node, limit: Duration) -> Result<Self, HostError> {
-        let folder = Folder::new().map_err(|error| HostError::Local { reason: error.to_string() })?;
+        let folder = Folder::new().map_err(HostError::local)?;
         Self::within(Arc::new(folder), node, limit).await
     }
 
@@ -107,7 +108,9 @@ impl Host {
         match (refusal(self, &output), held) {
             (None, Some(held)) => Ok(held),
             (Some(error), _) => Err(error),
-            (None, None) => Err(HostError::Lost { host: self.name.to_string(), step: "taking the lock".to_owned() }),
+            (None, None) => {
+                Err(HostError::Lost { host: self.name.to_string(), step: msg!("acquiring the cluster lock") })
+            }
         }
     }
 }
@@ -137,7 +140,7 @@ impl Fleet {
     /// # Errors
     /// What failed before any host was tried. The failures of single hosts come beside the fleet of the others.
     pub async fn connect(cluster: &Cluster) -> Result<(Self, BTreeMap<NodeName, HostError>), HostError> {
-        let folder = Folder::new().map_err(|error| HostError::Local { reason: error.to_string() })?;
+        let folder = Folder::new().map_err(HostError::local)?;
         let folder = Arc::new(folder);
         let mut tries = JoinSet::new();
         for node in cluster.nodes.clone() {
@@ -152,7 +155,7 @@ impl Fleet {
             match tried {
                 Ok((name, Ok(host))) => drop(hosts.insert(name, host)),
                 Ok((name, Err(error))) => drop(failures.insert(name, error)),
-                Err(error) => return Err(HostError::Local { reason: error.to_string() }),
+                Err(error) => return Err(HostError::local(error)),
             }
         }
         Ok((Self { hosts, left_out: BTreeMap::new(), locks: Vec::new(), _folder: Some(folder) }, failures))

@@ -6,6 +6,7 @@ use std::time::{Duration, SystemTime};
 
 use super::HostError;
 use super::hold::KEEP;
+use crate::message::Message;
 
 /// A script for a host, run by `/bin/sh` as root with `LC_ALL=C` and umask 077.
 #[derive(Debug, Clone)]
@@ -13,7 +14,7 @@ pub struct Command {
     /// Stable name of what it does, whatever the words for people are: `stage`, `lock` …
     pub id: &'static str,
     /// What it does, for people: "writing 8 files".
-    pub step: String,
+    pub step: Message,
     /// The script; it sees the arguments as `$1`, `$2` … and the input on standard input.
     pub script: String,
     /// Its arguments; any text.
@@ -44,10 +45,10 @@ const BEGIN: &str = include_str!("begin.sh");
 
 impl Command {
     /// A script without arguments that may take half a minute.
-    pub fn new(id: &'static str, step: impl Into<String>, script: impl Into<String>) -> Self {
+    pub fn new(id: &'static str, step: Message, script: impl Into<String>) -> Self {
         Self {
             id,
-            step: step.into(),
+            step,
             script: script.into(),
             args: Vec::new(),
             environment: Vec::new(),
@@ -218,7 +219,7 @@ impl Framed {
 /// [`HostError::Local`] if this machine has no randomness to give.
 pub fn random_hex<const BYTES: usize>() -> Result<String, HostError> {
     let mut random = [0_u8; BYTES];
-    getrandom::fill(&mut random).map_err(|error| HostError::Local { reason: error.to_string() })?;
+    getrandom::fill(&mut random).map_err(HostError::local)?;
     Ok(crate::cluster::hex(&random))
 }
 
@@ -263,7 +264,7 @@ mod tests {
         let hostile = ["", "a b", "it's", "$(id)", "`id`", "\\", "-n", "new\nline", "\u{3000}", "*", "\"", "%s"];
         let command = Command::new(
             "test",
-            "testing",
+            Message::default(),
             "for word; do printf '[%s]' \"$word\"; done; env | grep ^QUORATE_TEST=; cat; echo bad >&2; exit 3",
         )
         .args(hostile)
@@ -277,7 +278,7 @@ mod tests {
 
     #[test]
     fn a_cut_answer_is_no_answer() {
-        let command = Command::new("test", "testing", "printf abc");
+        let command = Command::new("test", Message::default(), "printf abc");
         let framed = Framed::with_nonce(&command, "0123456789abcdef");
         let whole = b"noise\n0123456789abcdef begin\nabc\n0123456789abcdef 0\n";
         assert_eq!(framed.answer(whole.to_vec(), Vec::new()).map(|output| output.stdout), Some(b"abc".to_vec()));
@@ -288,7 +289,7 @@ mod tests {
 
     #[test]
     fn input_is_left_for_the_script_even_when_it_is_large() {
-        let command = Command::new("test", "testing", "head -c 3; wc -c").stdin(vec![b'x'; 1 << 20]);
+        let command = Command::new("test", Message::default(), "head -c 3; wc -c").stdin(vec![b'x'; 1 << 20]);
         assert_eq!(run(&command, "").unwrap().text().trim(), format!("xxx{}", (1 << 20) - 3));
     }
 }

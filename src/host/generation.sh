@@ -3,16 +3,16 @@
 all=/var/lib/quorate/generations number=$1 new=$all/.new-$1 kept=$5
 fail() { rm -rf "$new"; echo "$1" >&2; exit 1; }
 rm -rf "$all"/.new-* "$all"/.old-* && mkdir -p "$new/files" && chmod 0700 "$all" || exit 1
-head -c "$2" >"$new/record.json" && head -c "$3" >"$new/inventory.yml" && head -c "$4" >"$new/dcs.json" || fail "$new: disk full?"
-[ "$(cat "$new/record.json" "$new/inventory.yml" "$new/dcs.json" | wc -c)" = "$(($2 + $3 + $4))" ] || fail "the generation did not arrive whole"
+head -c "$2" >"$new/record.json" && head -c "$3" >"$new/inventory.yml" && head -c "$4" >"$new/dcs.json" || fail "could not write to $new; is its file system full?"
+[ "$(cat "$new/record.json" "$new/inventory.yml" "$new/dcs.json" | wc -c)" = "$(($2 + $3 + $4))" ] || fail "the upload of the generation is incomplete"
 shift 5
 for path; do
     into=$new/files$path
-    mkdir -p "${into%/*}" && cp -p "$path" "$into" || fail "$path could not be kept"
+    mkdir -p "${into%/*}" && cp -p "$path" "$into" || fail "could not copy $path into the generation"
 done
-(cd "$new/files" && find . -type f -exec sha256sum {} + | sed 's/  \./  /') >"$new/sums" || fail "$new: disk full?"
-find "$new" -exec sync {} + || fail "$new could not be synced to disk"
-if [ -e "$all/$number" ]; then mv -T "$all/$number" "$all/.old-$number" || fail "$all/$number is in the way"; fi
+(cd "$new/files" && find . -type f -exec sha256sum {} + | sed 's/  \./  /') >"$new/sums" || fail "could not write to $new; is its file system full?"
+find "$new" -exec sync {} + || fail "could not sync $new to disk"
+if [ -e "$all/$number" ]; then mv -T "$all/$number" "$all/.old-$number" || fail "could not replace $all/$number"; fi
 mv -T "$new" "$all/$number" && ln -sfn "$number" "$all/.current.new" && mv -fT "$all/.current.new" "$all/current" || exit 1
 sync "$all"
 # From here on this generation says what was set.

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use super::Command;
 use crate::cluster::read_sha256sum;
+use crate::message::msg;
 
 /// How many are kept on a host.
 const KEPT: u32 = 5;
@@ -37,7 +38,7 @@ pub fn write(
     paths: impl IntoIterator<Item = String>,
 ) -> Command {
     let sizes = [record, inventory, dcs].map(|text| text.len().to_string());
-    Command::new("keep-generation", format!("keeping generation {number}"), include_str!("generation.sh"))
+    Command::new("keep-generation", msg!("recording generation {number}"), include_str!("generation.sh"))
         .arg(number.to_string())
         .args(sizes)
         .arg(KEPT.to_string())
@@ -50,25 +51,25 @@ pub fn write(
 pub fn begin(settings: &str) -> Command {
     const BEGIN: &str = r#"
 mkdir -p /var/lib/quorate && printf '%s\n' "$1" >>/var/lib/quorate/begun && sync /var/lib/quorate/begun"#;
-    Command::new("begin-settings", "writing down what is changed", BEGIN).arg(settings)
+    Command::new("begin-settings", msg!("recording the pending changes"), BEGIN).arg(settings)
 }
 
 /// Asks for the current generation, in one answer: [`parse`] reads it.
 pub fn current() -> Command {
-    Command::new("current-generation", "reading the current generation", include_str!("current-generation.sh"))
+    Command::new("current-generation", msg!("reading the current generation"), include_str!("current-generation.sh"))
 }
 
 /// Prints the inventory of one generation; fails if the host does not have it.
 pub fn inventory(number: u32) -> Command {
     let script = r#"cat "/var/lib/quorate/generations/$1/inventory.yml""#;
-    Command::new("former-inventory", format!("reading the inventory of generation {number}"), script)
+    Command::new("former-inventory", msg!("reading the inventory of generation {number}"), script)
         .arg(number.to_string())
 }
 
 /// Prints what was written about one generation when it was made; fails if the host does not have it.
 pub fn record(number: u32) -> Command {
     let script = r#"cat "/var/lib/quorate/generations/$1/record.json""#;
-    Command::new("former-record", format!("reading the versions of generation {number}"), script)
+    Command::new("former-record", msg!("reading the software versions of generation {number}"), script)
         .arg(number.to_string())
 }
 

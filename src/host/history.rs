@@ -6,6 +6,7 @@ use serde::Serialize;
 
 use super::journal::Record;
 use crate::cluster::{NodeName, exit};
+use crate::message::{Message, msg};
 
 /// One run, as the hosts tell of it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -128,6 +129,19 @@ impl PastRun {
             Ending::Failed => self.exit.is_some_and(|code| code >= i32::from(exit::HALF_WAY)),
             Ending::Ok | Ending::Running => false,
         }
+    }
+
+    /// Returns why the run failed. The hosts store the error in English, so a translatable summary of the exit code precedes it.
+    pub fn error(&self) -> Option<Message> {
+        let error = self.reason.as_deref()?.lines().next()?;
+        Some(match self.exit.and_then(|code| u8::try_from(code).ok()) {
+            Some(exit::ARTIFACT) => msg!("download failed: {error}"),
+            Some(exit::BUILD) => msg!("build or validation failed: {error}"),
+            Some(exit::HALF_WAY) => msg!("stopped partway: {error}"),
+            Some(exit::ROLLED_BACK) => msg!("change failed: {error}"),
+            Some(exit::DOWN) => msg!("rollback failed: {error}"),
+            _ => msg!("recorded error: {error}"),
+        })
     }
 
     fn take(&mut self, host: &NodeName, record: &Record) {

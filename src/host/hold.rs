@@ -55,7 +55,7 @@ mod tests {
 
     /// Holds a file that is there as long as it holds; half a second of silence ends it.
     fn holding() -> Command {
-        Command::new("test", "testing", "touch /run/quorate; keep; rm /run/quorate")
+        Command::new("test", crate::message::Message::default(), "touch /run/quorate; keep; rm /run/quorate")
     }
 
     #[test]
@@ -89,7 +89,8 @@ mod tests {
     #[test]
     fn a_script_that_holds_nothing_has_answered() {
         let machine = Machine::new("/bin/sh");
-        let (mut child, output) = machine.hold(&Command::new("test", "testing", "echo no; exit 3"));
+        let (mut child, output) =
+            machine.hold(&Command::new("test", crate::message::Message::default(), "echo no; exit 3"));
         assert_eq!((output.code, output.text().as_str()), (3, "no\n"));
         child.wait().unwrap();
     }

@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::Command;
+use crate::message::msg;
 
 /// More lines than this are cut to three quarters.
 const LONGEST: u32 = 2000;
@@ -100,13 +101,15 @@ impl Record {
 /// Appends records and syncs them to disk; a journal that has grown too long loses its oldest quarter.
 pub fn append<'a>(records: impl IntoIterator<Item = &'a Record>) -> Command {
     let lines: String = records.into_iter().map(Record::line).collect();
-    Command::new("journal", "writing the journal", include_str!("journal.sh")).arg(LONGEST.to_string()).stdin(lines)
+    Command::new("journal", msg!("writing the run history"), include_str!("journal.sh"))
+        .arg(LONGEST.to_string())
+        .stdin(lines)
 }
 
 /// Prints the last lines; nothing if there is no journal.
 pub fn last(lines: u32) -> Command {
     let script = r#"[ ! -e /var/lib/quorate/journal ] || tail -n "$1" /var/lib/quorate/journal"#;
-    Command::new("history", "reading the journal", script).arg(lines.to_string())
+    Command::new("history", msg!("reading the run history"), script).arg(lines.to_string())
 }
 
 /// Reads what [`last`] printed. Lines that are no record are skipped: a machine may have died while it wrote one.

@@ -4,7 +4,7 @@ mkdir -p /run/quorate "${journal%/*}" && chmod 0700 "${journal%/*}" && exec 9>>/
 # Taken whole before the first byte is written: a line that breaks must not leave half a record.
 lines=$(cat && echo .) && lines=${lines%.}
 case $lines in *"
-") ;; *) echo "the record did not arrive whole" >&2; exit 1 ;; esac
+") ;; *) echo "the upload of the run history entry is incomplete" >&2; exit 1 ;; esac
 if [ -e "$journal" ]; then
     if [ "$(wc -l <"$journal")" -ge "$1" ]; then
         tail -n "$(($1 * 3 / 4))" "$journal" >"$journal.new" && sync "$journal.new" && mv -f "$journal.new" "$journal" || exit 1

@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::frame::random_hex;
 use super::{Command, Host, HostError, Output};
+use crate::message::msg;
 
 const LOCK: &str = concat!(include_str!("release.sh"), include_str!("lock.sh"));
 const UNLOCK: &str = concat!(include_str!("release.sh"), include_str!("unlock.sh"));
@@ -49,19 +50,19 @@ impl Holder {
 
 /// Frees the lock of one host by killing the process that has it; prints the holder, or nothing if it was free.
 pub fn break_lock() -> Command {
-    Command::new("unlock", "freeing the lock", UNLOCK)
+    Command::new("unlock", msg!("releasing the cluster lock"), UNLOCK)
 }
 
 /// Prints the holder, if the lock is held.
 pub fn look() -> Command {
     let script = "[ ! -e /run/quorate/lock ] || flock -n /run/quorate/lock true || cat /run/quorate/holder";
-    Command::new("holder", "looking at the lock", script)
+    Command::new("holder", msg!("checking the cluster lock"), script)
 }
 
 /// The command that takes the lock and keeps it. [`PATIENCE`] is its own limit; ours is only for a host that hangs.
 pub(super) fn take(holder: &Holder, wait: Duration) -> Command {
     let line = serde_json::to_string(holder).unwrap_or_default();
-    Command::new("lock", "taking the lock", LOCK)
+    Command::new("lock", msg!("acquiring the cluster lock"), LOCK)
         .args([wait.as_secs().to_string(), holder.token.clone(), line])
         .timeout(wait + Duration::from_secs(15))
 }
@@ -71,17 +72,15 @@ pub(super) fn refusal(host: &Host, output: &Output) -> Option<HostError> {
     let name = host.name.to_string();
     match output.code {
         0 => None,
-        HELD => {
-            let unknown = || "somebody".to_owned();
-            let holder: Option<Holder> = serde_json::from_slice(&output.stdout).ok();
-            let (who, from, since, command) = match holder {
-                Some(holder) => (holder.who, holder.host, holder.since, holder.command),
-                None => (unknown(), "an unknown machine".to_owned(), "an unknown time".to_owned(), "?".to_owned()),
-            };
-            Some(HostError::Locked { host: name, who, from, since, command })
-        }
+        HELD => Some(match serde_json::from_slice(&output.stdout) {
+            Ok(Holder { who, host: from, since, command, .. }) => {
+                HostError::Locked { host: name, who, from, since, command }
+            }
+            Err(_) => HostError::LockedByUnknown { host: name },
+        }),
         code => {
-            let reason = format!("the lock could not be taken (exit code {code}): {}", output.errors().trim());
+            let reason =
+                msg!("could not acquire the cluster lock (exit code {code}): {error}", error = output.errors().trim());
             Some(HostError::Shell { host: name, reason })
         }
     }
@@ -93,6 +92,7 @@ mod tests {
 
     use super::super::real_shell::{Machine, shells};
     use super::*;
+    use crate::message::Message;
 
     fn holder(who: &str) -> Holder {
         Holder::new("r1", who, "ws\"1", "2026-11-25T14:00:00Z", "apply").unwrap()
@@ -104,7 +104,7 @@ mod tests {
 
     /// Whether the lock can be had at once.
     fn is_free(machine: &Machine) -> bool {
-        machine.run(&Command::new("test", "testing", "flock -n /run/quorate/lock true")).success()
+        machine.run(&Command::new("test", Message::default(), "flock -n /run/quorate/lock true")).success()
     }
 
     #[test]
@@ -274,7 +274,7 @@ mod tests {
         for shell in shells() {
             let machine = Machine::new(shell);
             let mine = holder("aki");
-            let mut command = Command::new("test", "testing", "echo done");
+            let mut command = Command::new("test", Message::default(), "echo done");
             command.fence = Some(mine.token.as_str().into());
             assert_eq!(machine.run(&command).code, 91, "no lock");
             let (mut child, _) = machine.hold(&take(&mine, Duration::ZERO));

@@ -10,6 +10,7 @@ use super::frame::quote;
 use super::master::to;
 use super::settings::configure;
 use crate::cluster::Node;
+use crate::message::msg;
 
 /// How long the host may take to let us in.
 const LIMIT: Duration = Duration::from_secs(10);
@@ -35,8 +36,7 @@ pub fn as_root(script: &str, args: &[String]) -> String {
 /// # Errors
 /// [`HostError`]: ssh can't be run, or did not get there; then it has said why.
 pub async fn log_in(node: &Node, command: &str, terminal: bool) -> Result<i32, HostError> {
-    let local = |error: std::io::Error| HostError::Local { reason: error.to_string() };
-    let folder = Folder::new().map_err(local)?;
+    let folder = Folder::new().map_err(HostError::local)?;
     let mut ssh = Command::new("ssh");
     ssh.arg("-F").arg(configure(node, folder.path(), LIMIT)?).arg(if terminal { "-t" } else { "-T" });
     // No word when a session with a terminal ends, but every error.
@@ -45,10 +45,10 @@ pub async fn log_in(node: &Node, command: &str, terminal: bool) -> Result<i32, H
     if !command.is_empty() {
         ssh.arg(command);
     }
-    let ended = ssh.status().await.map_err(local)?.code();
+    let ended = ssh.status().await.map_err(HostError::local)?.code();
     match ended {
         Some(NOT_THERE) => {
-            Err(HostError::Unreachable { host: node.name.to_string(), reason: "ssh said why".to_owned() })
+            Err(HostError::Unreachable { host: node.name.to_string(), reason: msg!("see the message from ssh above") })
         }
         ended => Ok(ended.unwrap_or(1)),
     }

@@ -28,6 +28,7 @@ mod sudo;
 
 pub use change::{FileDate, Mode, NOT_ACTIVATED, UNDONE, UnitChange, confirm, undo_now};
 pub use error::HostError;
+pub(crate) use error::RUN_AGAIN;
 pub use files::{CHECK_FAILED, StagedFile, commit, discard, stage};
 pub use fleet::{Fleet, Host, split_answers};
 pub use frame::{Command, Output, random_hex};

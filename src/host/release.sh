@@ -5,7 +5,7 @@ release() {
         undo=/var/lib/quorate/undo/$unit/undo.sh timer=quorate-undo-${unit%.*}
         rm -f "$held"
         if [ -e "$undo" ] && ! systemctl is-active --quiet "$timer.timer" "$timer.service"; then
-            systemd-run --quiet --collect --unit="$timer" --description="Undo of a change to $unit that nobody confirmed" \
+            systemd-run --quiet --collect --unit="$timer" --description="Rollback of an unconfirmed change to $unit" \
                 --on-active=60 --timer-property=AccuracySec=500ms /bin/sh "$undo"
         fi
     done

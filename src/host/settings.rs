@@ -10,12 +10,11 @@ use crate::cluster::{Node, Ssh, sha256};
 /// Writes the run's own settings of ssh for a node into a folder; returns their file.
 pub(super) fn configure(node: &Node, folder: &Path, limit: Duration) -> Result<PathBuf, HostError> {
     let host = node.name.as_str();
-    let local = |error: std::io::Error| HostError::Local { reason: error.to_string() };
     // A name may be longer than what is left of a socket's path.
     let config = folder.join(&sha256(host.as_bytes())[..8]);
-    std::fs::write(&config, ssh_config(&node.ssh, folder, host, limit)).map_err(local)?;
+    std::fs::write(&config, ssh_config(&node.ssh, folder, host, limit)).map_err(HostError::local)?;
     if let Some(key) = &node.ssh.host_key {
-        std::fs::write(folder.join(format!("{host}.known")), format!("{host} {key}\n")).map_err(local)?;
+        std::fs::write(folder.join(format!("{host}.known")), format!("{host} {key}\n")).map_err(HostError::local)?;
     }
     Ok(config)
 }

@@ -19,6 +19,7 @@ use super::settings::configure;
 use super::sudo::Root;
 use super::{Answer, Command, HostError, Output, Transport};
 use crate::cluster::Node;
+use crate::message::{Message, msg};
 
 /// The longest folder for which ssh's socket path still fits: the kernel takes 107 characters, and OpenSSH 9 adds 17 of its own for a moment.
 const LONGEST_CONTROL_FOLDER: usize = 107 - 17 - "/01234567.sock".len();
@@ -35,11 +36,11 @@ const RELEASE_LIMIT: Duration = Duration::from_secs(10);
 /// [`HostError`] says what kept us out.
 pub async fn connect(node: &Node, folder: &Path, limit: Duration) -> Result<Box<dyn Transport>, HostError> {
     let host = node.name.to_string();
-    let local = |reason: String| HostError::Local { reason };
+    let local = |reason: Message| HostError::Local { reason };
     if folder.as_os_str().len() > LONGEST_CONTROL_FOLDER {
-        return Err(local(format!(
-            "{} is too long a path for ssh's control socket; set XDG_RUNTIME_DIR",
-            folder.display()
+        let path = folder.display();
+        return Err(local(msg!(
+            "the path {path} is too long for an SSH control socket; set XDG_RUNTIME_DIR to a shorter path"
         )));
     }
     let config = configure(node, folder, limit)?;
@@ -47,10 +48,10 @@ pub async fn connect(node: &Node, folder: &Path, limit: Duration) -> Result<Box<
     // ssh keeps the limit for the connection itself; a ProxyCommand may hang all the same.
     let master = match tokio::time::timeout(limit + Duration::from_secs(1), Master::start(&node.ssh, &config)).await {
         Ok(Ok(master)) => master,
-        Ok(Err(Refused::Start(error))) => return Err(local(format!("ssh can't be started: {error}"))),
+        Ok(Err(Refused::Start(error))) => return Err(HostError::local(error)),
         Ok(Err(Refused::Said(said))) => return Err(classify(&host, &node.ssh.host, &said)),
         Err(_) => {
-            let reason = format!("{}: no connection within {seconds} s", node.ssh.host);
+            let reason = msg!("the connection to {address} timed out after {seconds} s", address = node.ssh.host);
             return Err(HostError::Unreachable { host, reason });
         }
     };
@@ -107,8 +108,8 @@ struct SshTransport {
 impl SshTransport {
     /// Starts a framed program as root; 0 `seconds` are without a limit there. Where sshd allows few sessions on a connection, one is waited
     /// for until another has ended.
-    async fn start(&self, framed: &Framed, step: &str, seconds: u64) -> Result<Started, HostError> {
-        let (host, step, seconds) = (self.host.clone(), step.to_owned(), seconds.to_string());
+    async fn start(&self, framed: &Framed, step: &Message, seconds: u64) -> Result<Started, HostError> {
+        let (host, step, seconds) = (self.host.clone(), step.clone(), seconds.to_string());
         let until = tokio::time::Instant::now() + SESSION_LIMIT;
         loop {
             let mut command = Arc::clone(&self.session).arc_command("/bin/sh");
@@ -266,15 +267,17 @@ async fn kept_out(transport: &SshTransport, code: Option<i32>, stdout: &[u8], st
     let said = String::from_utf8_lossy(stderr);
     let host = transport.host.clone();
     if let Some(line) = said.lines().rev().find(|line| line.contains("sudo")) {
-        let reason = if line.ends_with("not found") { "sudo is not installed" } else { line };
+        let reason = if line.ends_with("not found") { msg!("sudo is not installed") } else { Message::verbatim(line) };
         let login = super::sudo::login(transport.user.as_deref(), &transport.session).await;
-        return Some(HostError::Privilege { host, login, reason: reason.to_owned() });
+        return Some(HostError::Privilege { host, login, reason });
     }
     let code = code.filter(|code| !matches!(code, 124 | 255))?;
     let all = format!("{}\n{said}", String::from_utf8_lossy(stdout));
     let reason = match all.lines().rev().map(str::trim).find(|line| !line.is_empty()) {
-        Some(line) => format!("it said {line:?} and ended with exit code {code}"),
-        None => format!("it said nothing and ended with exit code {code}"),
+        Some(line) => {
+            msg!("the login shell printed {output} and exited with code {code}", output = format!("{line:?}"))
+        }
+        None => msg!("the login shell exited with code {code} and printed nothing"),
     };
     Some(HostError::Shell { host, reason })
 }

@@ -16,11 +16,11 @@ while [ $# -ge 9 ]; do
     # By the other list it is found again if the run fails and the inventory does not ask for it any more (generation.sh ends it).
     [ ! -d /var/lib/quorate ] || {
         printf '%s\n' "$new" >>/var/lib/quorate/staged && printf '%s\n' "$1" >>/var/lib/quorate/written
-    } || give_up "/var/lib/quorate: cannot write to this directory; is its file system full?" 81
-    (umask 077; head -c "$5" >"$new") || give_up "$1: could not be written; is the file system of ${1%/*} full?" 81
-    [ "$(sha256sum <"$new")" = "$6  -" ] || give_up "$1: did not arrive whole" 81
-    chown "$2:$3" "$new" && chmod "$4" "$new" || give_up "$1: owner $2:$3 or mode $4 could not be set" 81
-    sync "$new" || give_up "$1: could not be synced to disk" 81
+    } || give_up "could not write to /var/lib/quorate; is its file system full?" 81
+    (umask 077; head -c "$5" >"$new") || give_up "could not write $1; is the file system of ${1%/*} full?" 81
+    [ "$(sha256sum <"$new")" = "$6  -" ] || give_up "the upload of $1 is incomplete or corrupt: checksum mismatch" 81
+    chown "$2:$3" "$new" && chmod "$4" "$new" || give_up "could not set owner $2:$3 or mode $4 on $1" 81
+    sync "$new" || give_up "could not sync $1 to disk" 81
     [ -z "$9" ] || printf '%s\n%s\n%s\n%s\n' "$1" "$7" "$8" "$9" >>"$checks"
     if { [ "$4" != "${4#*[157]}" ] || [ "${1##*/}" = ca.pem ]; } && [ ! -e "$1" ] && ln "$new" "$1"; then
         # A program or authority that other files name is lent its place while they are judged, if nothing is there yet.
@@ -32,12 +32,12 @@ done
 while read -r path && read -r keep && read -r user && read -r check; do
     candidate=$(staged "$path")
     if [ "$keep" = yes ]; then
-        folder=$(mktemp -d -p /run) || give_up "$path: cannot create a temporary directory for its check; is /run full?" 81
+        folder=$(mktemp -d -p /run) || give_up "could not create a temporary directory to validate $path; is /run full?" 81
         cp -p "$candidate" "$folder/${path##*/}" && chmod 755 "$folder"
         candidate="$folder/${path##*/}"
     fi
     [ -z "$user" ] || check="setpriv --reuid=$user --regid=$user --init-groups $check"
-    said=$(eval "$check" 2>&1 </dev/null) || give_up "$path: refused by its own check (exit code $?): $said" 80
+    said=$(eval "$check" 2>&1 </dev/null) || give_up "$path: validation failed (exit code $?): $said" 80
     [ "$keep" = no ] || { rm -rf "$folder"; folder=; }
 done <"$checks"
 withdraw

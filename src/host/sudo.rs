@@ -10,6 +10,7 @@ use tokio::time::timeout;
 
 use super::HostError;
 use crate::cluster::{Secret, Ssh, Sudo};
+use crate::message::{Message, msg};
 
 /// Becomes root if the login is not, and bounds the time there. Single quotes keep it whole in any login shell. Whoever owns the first
 /// process is root; the shell can tell that by itself, without `id`.
@@ -63,22 +64,25 @@ impl Root {
     pub(super) async fn of(ssh: &Ssh, session: &Session, host: &str) -> Result<Self, HostError> {
         let free = Self { script: FREE, password: None };
         let Some(password) = PASSWORD.get().filter(|_| ssh.sudo == Sudo::Password) else { return Ok(free) };
-        let refused = async |reason: &str| HostError::Privilege {
+        let refused = async |reason: Message| HostError::Privilege {
             host: host.to_owned(),
             login: login(ssh.user.as_deref(), session).await,
-            reason: reason.to_owned(),
+            reason,
         };
         let tried = TRIED.lock().await;
         if *tried == Some(false) {
-            return Err(refused("sudo was not given the password again that it refused before").await);
+            return Err(refused(msg!(
+                "sudo has already rejected this password; it was not sent again, to avoid locking the account"
+            ))
+            .await);
         }
         // As soon as one host has taken it, none waits for another.
         let first = tried.is_none().then_some(tried);
         let Ok(answer) = timeout(LIMIT, answer(session, password)).await else {
-            return Err(refused("sudo did not answer to the password in time").await);
+            return Err(refused(msg!("timed out waiting for sudo to check the password")).await);
         };
         let (code, told, said) = answer
-            .ok_or_else(|| HostError::Lost { host: host.to_owned(), step: "trying the password of sudo".to_owned() })?;
+            .ok_or_else(|| HostError::Lost { host: host.to_owned(), step: msg!("checking the sudo password") })?;
         let told = told.lines().rfind(|line| line.starts_with('=')).filter(|_| code == Some(0));
         let wrong = told.is_none() && WRONG.iter().any(|word| said.contains(word));
         if let Some(mut tried) = first.filter(|_| wrong || told == Some("=taken")) {
@@ -88,8 +92,8 @@ impl Root {
             Some("=taken") => Ok(Self { script: BY_PASSWORD, password: Some(password) }),
             Some("=free") => Ok(free),
             _ => {
-                Err(refused(said.lines().rfind(|line| !line.trim().is_empty()).unwrap_or("sudo refused the password"))
-                    .await)
+                let last_line = said.lines().rfind(|line| !line.trim().is_empty());
+                Err(refused(last_line.map_or_else(|| msg!("sudo rejected the password"), Message::verbatim)).await)
             }
         }
     }

@@ -6,6 +6,6 @@ if ! flock -n 9; then
     read -r pid </run/quorate/lock || pid=
     # A number alone may be another process by now; one that has the lock open is the right one.
     if [ -n "$pid" ] && [ "$(readlink "/proc/$pid/fd/9")" = /run/quorate/lock ]; then kill -9 "$pid"; fi
-    flock -w 5 9 || { echo "process ${pid:-(unknown)} still has /run/quorate/lock" >&2; exit 1; }
+    flock -w 5 9 || { echo "process ${pid:-(unknown)} still holds the lock on /run/quorate/lock" >&2; exit 1; }
     release
 fi

@@ -6,6 +6,7 @@ use crate::component::certificates::Purpose;
 use crate::component::postgresql;
 use crate::health::{CERTIFICATES, Certificate};
 use crate::host::{Command, Fleet, Host, HostError, split_answers};
+use crate::message::msg;
 
 /// Runs a program by any Python. A host that has none has no cluster either.
 const PYTHON: &str = r#"
@@ -22,7 +23,7 @@ pub async fn certificates(
 ) -> Result<(Vec<Certificate>, Vec<HostError>), ObserveError> {
     let question = |host: &Host| {
         let foreign = cluster.node(&host.name).and_then(|node| postgresql::foreign_certificate(cluster, node));
-        Command::new("certificates", "reading the certificates", PYTHON)
+        Command::new("certificates", msg!("reading the certificates"), PYTHON)
             .arg(CERTIFICATES)
             .args(Purpose::ALL.map(|purpose| format!("{}={}", purpose.as_str(), purpose.path())))
             .args(foreign.map(|path| format!("server={path}")))
@@ -30,8 +31,12 @@ pub async fn certificates(
     let (answers, silent) = split_answers(fleet.ask_all(question).await);
     let mut all = Vec::new();
     for (name, output) in answers {
-        let told: Vec<Certificate> = serde_json::from_slice(&output.stdout)
-            .map_err(|_| ObserveError::Unreadable(format!("the state of {name} can't be read: {}", output.errors())))?;
+        let told: Vec<Certificate> = serde_json::from_slice(&output.stdout).map_err(|_| {
+            ObserveError::Unreadable(msg!(
+                "could not parse the certificate list from {name}: {error}",
+                error = output.errors()
+            ))
+        })?;
         all.extend(told.into_iter().map(|one| Certificate { node: name.to_string(), ..one }));
     }
     Ok((all, silent.into_values().collect()))

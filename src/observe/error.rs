@@ -4,45 +4,57 @@ use crate::cluster::exit;
 use crate::component::RenderError;
 use crate::health::{Finding, Level};
 use crate::host::HostError;
+use crate::message::{Message, Phrase, ToMessage, impl_error, msg, phrase, plural};
 
 /// What to do about a fault of quorate's own.
-pub(crate) const REPORT: &str = "please report this with the command and its output";
+pub(crate) const REPORT: Phrase = phrase!("Report this as a bug in quorate, and include the command and its output.");
 
 /// Why a look gave nothing to go on with.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug)]
 #[non_exhaustive]
 pub enum ObserveError {
     /// Hosts that could not be asked.
-    #[error("{}", lines(.0))]
     Hosts(Vec<HostError>),
     /// What the inventory says can't be rendered for these hosts.
-    #[error(transparent)]
-    Render(#[from] RenderError),
+    Render(RenderError),
     /// The cluster may not be installed or changed here.
-    #[error("the preflight found {}; nothing was changed", reasons(.0))]
     Refused(Vec<Finding>),
     /// An answer that nobody can read: our own fault.
-    #[error("unexpected: {0}")]
-    Unreadable(String),
+    Unreadable(Message),
+}
+
+impl ToMessage for ObserveError {
+    fn to_message(&self) -> Message {
+        match self {
+            Self::Hosts(errors) => {
+                // A problem of the control machine is the same for every host.
+                let mut errors: Vec<&HostError> = errors.iter().collect();
+                errors.dedup();
+                Message::lines(errors.into_iter().map(ToMessage::to_message))
+            }
+            Self::Render(error) => error.to_message(),
+            Self::Refused(findings) => plural!(
+                findings.iter().filter(|finding| finding.level == Level::Down).count(),
+                "{count} preflight check failed; nothing was changed",
+                "{count} preflight checks failed; nothing was changed"
+            ),
+            Self::Unreadable(reason) => msg!("internal error: {reason}"),
+        }
+    }
+}
+
+impl_error!(ObserveError);
+
+impl From<RenderError> for ObserveError {
+    fn from(error: RenderError) -> Self {
+        Self::Render(error)
+    }
 }
 
 impl From<HostError> for ObserveError {
     fn from(error: HostError) -> Self {
         Self::Hosts(vec![error])
     }
-}
-
-/// How many findings forbid going on; those beside them that are well don't count.
-fn reasons(findings: &[Finding]) -> String {
-    let count = findings.iter().filter(|finding| finding.level == Level::Down).count();
-    format!("{count} reason{} not to go on", if count == 1 { "" } else { "s" })
-}
-
-/// One line each; what is wrong with this machine itself is said once, not once for each host.
-fn lines(errors: &[HostError]) -> String {
-    let mut errors: Vec<&HostError> = errors.iter().collect();
-    errors.dedup();
-    errors.into_iter().map(ToString::to_string).collect::<Vec<_>>().join("\n")
 }
 
 impl ObserveError {
@@ -58,16 +70,16 @@ impl ObserveError {
     }
 
     /// Returns what to do next, one line each.
-    pub fn hints(&self) -> Vec<String> {
+    pub fn hints(&self) -> Vec<Message> {
         match self {
             Self::Hosts(errors) => {
-                let mut hints: Vec<String> = errors.iter().map(HostError::hint).collect();
+                let mut hints: Vec<Message> = errors.iter().map(HostError::hint).collect();
                 hints.dedup();
                 hints
             }
-            Self::Render(_) => vec!["fix the inventory and try `quorate render -o DIR`".to_owned()],
-            Self::Refused(_) => vec!["fix what is named above, then run `quorate check` again".to_owned()],
-            Self::Unreadable(_) => vec![REPORT.to_owned()],
+            Self::Render(_) => vec![msg!("Correct the inventory, then test it with `quorate render -o DIR`.")],
+            Self::Refused(_) => vec![msg!("Fix the problems listed above, then run `quorate check` again.")],
+            Self::Unreadable(_) => vec![REPORT.to_message()],
         }
     }
 

@@ -7,6 +7,7 @@ use std::time::Duration;
 use crate::cluster::NodeName;
 use crate::health::Finding;
 use crate::host::journal::ActionState;
+use crate::message::Message;
 
 /// One thing that happened.
 #[derive(Debug, Clone, PartialEq, serde::Serialize)]
@@ -22,14 +23,14 @@ pub enum Event {
         /// The host; empty for this machine.
         host: String,
         /// What is done.
-        step: String,
+        step: Message,
     },
     /// A step ended well.
     Done {
         /// The host; empty for this machine.
         host: String,
         /// What was done.
-        step: String,
+        step: Message,
         /// How long it took, in milliseconds.
         ms: u64,
     },
@@ -38,7 +39,7 @@ pub enum Event {
         /// The host; empty for this machine.
         host: String,
         /// What was tried.
-        step: String,
+        step: Message,
         /// How long it took, in milliseconds.
         ms: u64,
     },
@@ -58,6 +59,9 @@ pub enum Event {
     ActionDone {
         /// Its id.
         id: String,
+        /// Its description for the progress display.
+        #[serde(skip)]
+        label: Message,
         /// How long it took, in milliseconds.
         ms: u64,
     },
@@ -65,6 +69,9 @@ pub enum Event {
     ActionFailed {
         /// Its id.
         id: String,
+        /// Its description for the progress display.
+        #[serde(skip)]
+        label: Message,
         /// How long it took, in milliseconds.
         ms: u64,
     },
@@ -73,9 +80,9 @@ pub enum Event {
     /// The run waits for the cluster to become as wanted.
     Waiting {
         /// For what.
-        until: String,
+        until: Message,
         /// What is not so yet.
-        missing: Vec<String>,
+        missing: Vec<Message>,
         /// How long already, in milliseconds.
         ms: u64,
     },
@@ -178,21 +185,35 @@ impl Events {
     }
 
     /// Does an action of the plan between its two events.
-    pub async fn action<T, E>(&self, id: &str, work: impl Future<Output = Result<T, E>>) -> Result<T, E> {
+    pub async fn action<T, E>(
+        &self,
+        id: &str,
+        label: Message,
+        work: impl Future<Output = Result<T, E>>,
+    ) -> Result<T, E> {
         self.send(Event::ActionStarted { id: id.to_owned() });
         let began = tokio::time::Instant::now();
         let result = work.await;
         let (id, ms) = (id.to_owned(), millis(began.elapsed()));
-        self.send(if result.is_ok() { Event::ActionDone { id, ms } } else { Event::ActionFailed { id, ms } });
+        self.send(if result.is_ok() {
+            Event::ActionDone { id, label, ms }
+        } else {
+            Event::ActionFailed { id, label, ms }
+        });
         result
     }
 
     /// Runs a step between its two events.
-    pub async fn step<T, E>(&self, host: &str, step: &str, work: impl Future<Output = Result<T, E>>) -> Result<T, E> {
-        self.send(Event::Started { host: host.to_owned(), step: step.to_owned() });
+    pub async fn step<T, E>(
+        &self,
+        host: &str,
+        step: Message,
+        work: impl Future<Output = Result<T, E>>,
+    ) -> Result<T, E> {
+        self.send(Event::Started { host: host.to_owned(), step: step.clone() });
         let began = tokio::time::Instant::now();
         let result = work.await;
-        let (host, step, ms) = (host.to_owned(), step.to_owned(), millis(began.elapsed()));
+        let (host, ms) = (host.to_owned(), millis(began.elapsed()));
         self.send(if result.is_ok() { Event::Done { host, step, ms } } else { Event::Failed { host, step, ms } });
         result
     }

@@ -8,6 +8,7 @@ use crate::artifact::{Recipe, system};
 use crate::cluster::{Facts, NodeName};
 use crate::health::Finding;
 use crate::host::Output;
+use crate::message::{Message, ToMessage};
 use crate::plan::{Hosts, Preflight};
 
 /// The hosts that answered nothing that can be read, as one whose disk fails.
@@ -49,7 +50,7 @@ pub(super) fn unknown_versions(context: &RunContext<'_>, observation: &Observati
     let unknown = lacking.flat_map(|(facts, programs)| {
         programs.iter().filter_map(|program| Recipe::of(program, &facts.os, facts.arch, context.catalogue).err())
     });
-    let unknown: BTreeMap<String, String> = unknown.map(|error| (error.to_string(), error.hint())).collect();
+    let unknown: BTreeMap<Message, Message> = unknown.map(|error| (error.to_message(), error.hint())).collect();
     unknown.into_iter().map(|(text, hint)| Finding::down("version.unknown", "cluster", text).remedy(hint)).collect()
 }
 
@@ -71,7 +72,7 @@ pub(super) fn facts_of_the_fit(
 fn each_facts<'a>(
     context: &'a RunContext<'_>,
     hosts: &'a Hosts,
-) -> impl Iterator<Item = (NodeName, Result<Facts, String>)> + 'a {
+) -> impl Iterator<Item = (NodeName, Result<Facts, Message>)> + 'a {
     let vip = &context.cluster.vip;
     context.cluster.nodes.iter().filter_map(move |node| {
         let survey = hosts.get(&node.name)?.survey.as_ref()?;

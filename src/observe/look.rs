@@ -14,6 +14,7 @@ use crate::cluster::{Cluster, Daemon, Facts, NodeName, Renewal};
 use crate::component::{self, Desired, DesiredNode, Inputs, postgresql, rules};
 use crate::health::{Finding, Level, PROBE, Probes, Scope, Survey, Told, Unit};
 use crate::host::{Command, Fleet, Host, HostError, Output, split_answers};
+use crate::message::{Message, ToMessage, msg};
 use crate::plan::{self, Detour, HostView, Hosts, ObservedNode, Plan, Refusal, Situation};
 use crate::{platform, verify};
 
@@ -96,7 +97,7 @@ pub async fn observe(
 fn older_template(desired: &Desired) -> Option<Refusal> {
     let refusal = |fits: fn(&DesiredNode) -> bool, rule, instead| {
         let (node, _) = desired.nodes.iter().find(|(_, node)| !fits(node))?;
-        Some(Refusal { node: node.clone(), key: "templates".to_owned(), rule, instead, by_way_of: None })
+        Some(Refusal { node: node.clone(), key: Message::verbatim("templates"), rule, instead, by_way_of: None })
     };
     refusal(component::asks_as_patroni_speaks, rules::TURNS_API, rules::OLDER_TEMPLATE)
         .or_else(|| refusal(component::patroni::shows_what_it_demands, rules::CLIENTS, rules::OLDER_LOGINS))
@@ -141,7 +142,7 @@ pub async fn verify(context: &RunContext<'_>, fleet: &Fleet) -> Result<Vec<Findi
         let finding = Finding { level: Level::Degraded, ..finding };
         // It had an interface for the VIP when it was installed.
         let lost = finding.id == "net.interface";
-        let remedy = "on that node: `ip -br addr`";
+        let remedy = msg!("Run `ip -br addr` on the node to check its network interfaces.");
         if lost { finding.remedy(remedy) } else { finding }
     }));
     // Not for the gates of a run, nor for its end: an old version that was asked for is no reason to hold a change up.
@@ -156,8 +157,8 @@ pub async fn verify(context: &RunContext<'_>, fleet: &Fleet) -> Result<Vec<Findi
 pub async fn survey(context: &RunContext<'_>, host: &Host, events: &Events) -> Result<Survey, ObserveError> {
     let mut cluster = context.cluster.clone();
     cluster.vip.address = std::net::Ipv4Addr::LOCALHOST;
-    let command = first_question("looking at the host", &cluster, None);
-    let output = events.step(host.name.as_str(), "looking at the host", host.run(&command)).await?;
+    let command = first_question(&cluster, None);
+    let output = events.step(host.name.as_str(), command.step.clone(), host.run(&command)).await?;
     read_survey(&host.name, &output)
 }
 
@@ -173,7 +174,8 @@ async fn look(
     // The first question; and what was asked last time with it, since it is mostly the same.
     let asked = Question::new(context, fleet, depth);
     let first = ask_first(context, fleet, Some(&asked));
-    let (mut hosts, answers, mut absent) = events.step("", "looking at all hosts", first).await?;
+    let (mut hosts, answers, mut absent) =
+        events.step("", msg!("collecting system information from all hosts"), first).await?;
     let facts = match unfit {
         Unfit::Refused => {
             let facts = facts(context, &hosts, &answers)?;
@@ -204,12 +206,12 @@ async fn look(
             let (states, told) = tokio::join!(state, probe::ask(context, fleet, &hosts, depth));
             Ok::<_, ObserveError>((split_answers(states), told))
         };
-        let ((states, lost), told) = events.step("", "reading the state of all hosts", looks).await?;
+        let ((states, lost), told) = events.step("", msg!("checking files and services on all hosts"), looks).await?;
         read_states(&states, &mut hosts)?;
         probes = told;
         absent.extend(lost);
     }
-    probes.extend(unreadable(&hosts, &answers).map(|(name, error)| (name, Err(error.to_string().into()))));
+    probes.extend(unreadable(&hosts, &answers).map(|(name, error)| (name, Err(error.to_message().into()))));
     // What is needed no more goes at once: with many hosts it is most of the memory.
     drop(answers);
     let silent = absent.iter().chain(fleet.left_out());
@@ -244,13 +246,18 @@ pub fn all_or_error(
     if bad.is_empty() { Ok(good) } else { Err(ObserveError::Hosts(bad.into_values().collect())) }
 }
 
-fn first_question(title: &str, cluster: &Cluster, probe: Option<&str>) -> Command {
-    Command::new("survey", title, plan::survey_script()).args(plan::survey_args(cluster, probe))
+fn first_question(cluster: &Cluster, probe: Option<&str>) -> Command {
+    Command::new("survey", msg!("collecting system information"), plan::survey_script())
+        .args(plan::survey_args(cluster, probe))
 }
 
 pub(super) fn read_survey(name: &NodeName, output: &Output) -> Result<Survey, ObserveError> {
-    Survey::parse(&output.stdout)
-        .ok_or_else(|| ObserveError::Unreadable(format!("the survey of {name} can't be read: {}", output.errors())))
+    Survey::parse(&output.stdout).ok_or_else(|| {
+        ObserveError::Unreadable(msg!(
+            "could not parse the system information from {name}: {error}",
+            error = output.errors()
+        ))
+    })
 }
 
 /// Asks the first question, and with it what each host remembers of the second. Where there is a question to the cluster, that is asked too,
@@ -263,9 +270,7 @@ pub(super) async fn ask_first(
     let question = |host: &Host| {
         // systemd is asked by the second question already.
         let input = cluster.map(|question| question.input(host, false)).unwrap_or_default();
-        first_question("surveying the host", context.cluster, cluster.map(|_| PROBE))
-            .stdin(input)
-            .timeout(Duration::from_secs(30))
+        first_question(context.cluster, cluster.map(|_| PROBE)).stdin(input).timeout(Duration::from_secs(30))
     };
     let (answers, absent) = split_answers(fleet.ask_all(question).await);
     if answers.is_empty() {
@@ -312,7 +317,10 @@ fn questions(hosts: &mut Hosts, desired: &Desired) -> BTreeMap<NodeName, Command
         let query = platform::of(&host.facts.as_ref()?.os).map_or("true", |platform| platform.package_query());
         let args = desired.nodes.get(name).map(|node| plan::state_args(node, &host.folders)).unwrap_or_default();
         host.question = plan::state_memory(query, &args);
-        Some((name.clone(), Command::new("state", "reading the host's state", plan::state_script(query)).args(args)))
+        Some((
+            name.clone(),
+            Command::new("state", msg!("checking files and services"), plan::state_script(query)).args(args),
+        ))
     };
     hosts.iter_mut().filter_map(question).collect()
 }
@@ -320,7 +328,10 @@ fn questions(hosts: &mut Hosts, desired: &Desired) -> BTreeMap<NodeName, Command
 fn read_states(answers: &BTreeMap<NodeName, Output>, hosts: &mut Hosts) -> Result<(), ObserveError> {
     for (name, output) in answers {
         let state = ObservedNode::parse(&output.stdout).ok_or_else(|| {
-            ObserveError::Unreadable(format!("the state of {name} can't be read: {}", output.errors()))
+            ObserveError::Unreadable(msg!(
+                "could not parse the state of files and services from {name}: {error}",
+                error = output.errors()
+            ))
         })?;
         hosts.entry(name.clone()).or_default().state = Some(state);
     }
@@ -355,13 +366,16 @@ async fn read_differing(
     if paths.is_empty() {
         return Ok(Unreachable::new());
     }
-    let question =
-        |paths: &Vec<String>| Command::new("live-files", "reading what differs", plan::live_script()).args(paths);
+    let title = msg!("reading the files that differ from the inventory");
+    let question = |paths: &Vec<String>| Command::new("live-files", title.clone(), plan::live_script()).args(paths);
     let answers = async { Ok::<_, ObserveError>(fleet.ask_some(|host| paths.get(&host.name).map(question)).await) };
-    let (answers, absent) = split_answers(events.step("", "reading what differs", answers).await?);
+    let (answers, absent) = split_answers(events.step("", title.clone(), answers).await?);
     for (name, output) in answers {
         let files = plan::live_files(&output.stdout).ok_or_else(|| {
-            ObserveError::Unreadable(format!("what differs on {name} can't be read: {}", output.errors()))
+            ObserveError::Unreadable(msg!(
+                "could not parse the file contents from {name}: {error}",
+                error = output.errors()
+            ))
         })?;
         hosts.entry(name).or_default().live = files;
     }

@@ -8,6 +8,7 @@ use crate::cluster::{NodeName, Secrets};
 use crate::component::postgresql;
 use crate::health::{Asked, OfDatabase, PROBE, Probe, Probes, Silence, Told};
 use crate::host::{Command, Fleet, Host, HostError, Output, random_hex};
+use crate::message::{Message, ToMessage, msg};
 use crate::plan::{self, HostView, Hosts};
 use crate::verify;
 
@@ -64,7 +65,7 @@ pub(crate) async fn ask(context: &RunContext<'_>, fleet: &Fleet, hosts: &Hosts, 
     let mut probes: Probes = answers.into_iter().map(|(name, answer)| (name, told(context, answer))).collect();
     probes.extend(silent(fleet));
     for node in &context.cluster.nodes {
-        probes.entry(node.name.clone()).or_insert_with(|| Err("not connected".to_owned().into()));
+        probes.entry(node.name.clone()).or_insert_with(|| Err(msg!("there is no SSH connection to the host").into()));
     }
     probes
 }
@@ -105,7 +106,7 @@ pub(crate) async fn write_elsewhere(context: &RunContext<'_>, fleet: &Fleet, hos
 pub(super) fn command(host: Option<&HostView>, input: Vec<u8>) -> Command {
     let (python, programs) = host.map(|host| (host.python.clone(), host.programs.clone())).unwrap_or_default();
     // The program is an argument of the script and so part of its text; the question holds a password and goes as input.
-    Command::new("probe", "asking the cluster", plan::probe_script())
+    Command::new("probe", msg!("checking the health of the services"), plan::probe_script())
         .args([PROBE.to_owned(), python, programs])
         .stdin(input)
 }
@@ -116,16 +117,19 @@ fn told(context: &RunContext<'_>, answer: Result<Output, HostError>) -> Result<P
 
 /// Why a host is silent, by what kept us out.
 pub(super) fn silence(error: &HostError) -> Silence {
-    Silence { reason: error.to_string(), remedy: error.hint() }
+    Silence { reason: error.to_message(), remedy: error.hint(), names_host: !matches!(error, HostError::Local { .. }) }
 }
 
 /// Reads what the probe said in an answer; where it said nothing, the last word of the errors is the reason.
 pub(super) fn read(secrets: &Secrets, output: &Output) -> Result<Probe, Silence> {
     let redact = |text: &str| secrets.redact(text);
     let Some(text) = plan::probed(&output.stdout) else {
-        return Err(redact(output.errors().lines().last().unwrap_or("no reason given")).into());
+        let errors = redact(&output.errors());
+        let no_output = || msg!("the health check script printed nothing");
+        return Err(errors.lines().last().map_or_else(no_output, Message::verbatim).into());
     };
-    let mut probe = Probe::parse(redact(&text).as_bytes()).map_err(|error| error.to_string())?;
+    let mut probe = Probe::parse(redact(&text).as_bytes())
+        .map_err(|error| msg!("could not parse the output of the health check script: {error}"))?;
     if let Some(Told::Ok(database)) = &mut probe.postgresql {
         postgresql::compare_passwords(secrets, database);
     }

@@ -10,6 +10,7 @@ use crate::cluster::{Cluster, NodeName};
 use crate::component::Desired;
 use crate::health::{Finding, Level};
 use crate::host::{Command, Fleet, Host, Output};
+use crate::message::msg;
 use crate::plan::{self, DataFate, Hosts, Leftovers, Removal, RemovalInput};
 use crate::platform;
 
@@ -46,14 +47,15 @@ pub async fn removal_view(
     data: DataFate,
 ) -> Result<RemovalView, ObserveError> {
     let first = ask_first(context, fleet, None);
-    let (mut hosts, answers, absent) = events.step("", "looking at all hosts", first).await?;
+    let (mut hosts, answers, absent) =
+        events.step("", msg!("collecting system information from all hosts"), first).await?;
     if !absent.is_empty() {
         return Err(ObserveError::Hosts(absent.into_values().collect()));
     }
     let facts = facts(context, &hosts, &answers)?;
     let desired = wanted(context, facts, &mut hosts)?;
     let found = events
-        .step("", "finding the cluster's files, services and data", ask(context.cluster, fleet, &hosts, &desired))
+        .step("", msg!("finding the cluster's files, services and data"), ask(context.cluster, fleet, &hosts, &desired))
         .await?;
     for (name, leftovers) in found {
         hosts.entry(name).or_default().leftovers = Some(leftovers);
@@ -74,13 +76,16 @@ async fn ask(
         let args = plan::leftovers_args(cluster, desired.nodes.get(&host.name)?, &seen.folders, platform);
         // Sizes of data are counted for as long as a look may take.
         let command =
-            Command::new("leftovers", "finding the cluster's files, services and data", plan::leftovers_script())
+            Command::new("leftovers", msg!("finding the cluster's files, services and data"), plan::leftovers_script())
                 .args(args);
         Some(command.timeout(Duration::from_secs(120)))
     };
     let read = |(name, output): (NodeName, Output)| {
         let leftovers = Leftovers::parse(&output.stdout).ok_or_else(|| {
-            ObserveError::Unreadable(format!("what remains on {name} can't be read: {}", output.errors()))
+            ObserveError::Unreadable(msg!(
+                "could not parse the list of files, services and data from {name}: {error}",
+                error = output.errors()
+            ))
         })?;
         Ok((name, leftovers))
     };

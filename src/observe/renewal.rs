@@ -3,6 +3,7 @@
 use super::{Observation, ObserveError, RunContext};
 use crate::cluster::{Cluster, NodeName, Renewal, SERVER_CERTIFICATE, Secret, SecretName, Tls};
 use crate::component::{self, DesiredNode, File, Inputs, rules};
+use crate::message::{Phrase, msg};
 use crate::plan::Refusal;
 
 /// Returns what comes next, by what lies on the nodes: a run that ended half-way is gone on with.
@@ -73,9 +74,9 @@ pub(super) fn refusals(observation: &Observation) -> Vec<Refusal> {
         };
         (differs(true) && differs(false)).then(|| Refusal {
             node: name.clone(),
-            key: "certificates of another secret".to_owned(),
+            key: msg!("certificates derived from a different secret"),
             rule: rules::OTHER_AUTHORITY,
-            instead: rule.map_or("", |rule| rule.effect),
+            instead: rule.map_or(Phrase::EMPTY, |rule| rule.effect),
             by_way_of: None,
         })
     };

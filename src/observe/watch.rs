@@ -12,6 +12,7 @@ use super::probe::{command, read, silence};
 use crate::cluster::{Cluster, Node, NodeName, Secrets};
 use crate::health::{Asked, OfDatabase, Probe, Probes, Silence};
 use crate::host::{Command, Host, Output};
+use crate::message::msg;
 use crate::verify;
 
 /// The shortest time that a connected host gets to answer. A single query on the host gets half of that time.
@@ -82,7 +83,7 @@ async fn ask(node: &Node, question: &Command, patience: Duration, host: &mut Opt
 async fn query(host: &Host, question: &Command, patience: Duration) -> Result<Output, Silence> {
     let limit = patience.max(SHORTEST_ANSWER_TIMEOUT);
     let Ok(answer) = timeout(limit, host.run(question)).await else {
-        return Err(format!("no answer within {} s", limit.as_secs()).into());
+        return Err(msg!("no response within {seconds} s", seconds = limit.as_secs()).into());
     };
     answer.map_err(|error| silence(&error))
 }
@@ -117,7 +118,7 @@ mod tests {
         for (option, waited) in [(2, 4), (15, 15), (60, 60)] {
             let (host, began) = (Host::new(name.clone(), Box::new(Stalled)), tokio::time::Instant::now());
             let silence = query(&host, &command(None, Vec::new()), Duration::from_secs(option)).await.unwrap_err();
-            assert_eq!(silence.reason, format!("no answer within {waited} s"));
+            assert_eq!(silence.reason.english(), format!("no response within {waited} s"));
             assert_eq!(began.elapsed().as_secs(), waited);
         }
     }

@@ -5,11 +5,20 @@ use std::fmt::Write as _;
 
 use super::change::{KeyChanges, controls_access, key};
 use super::{Style, plain};
-use crate::host::{Ending, PastRun};
+use crate::host::{Ending, PastRun, Undone};
+use crate::message::{Message, Phrase, msg, phrase, plural};
 
 /// What the columns are called.
-const HEAD: [&str; 7] = ["RUN", "WHEN (UTC)", "WHO", "COMMAND", "GENERATION", "RESULT", "TIME"];
-/// The columns that leave a narrow screen, the first one first: TIME, WHO and RUN.
+const HEAD: [Phrase; 7] = [
+    phrase!("RUN"),
+    phrase!("STARTED (UTC)"),
+    phrase!("USER"),
+    phrase!("COMMAND"),
+    phrase!("GENERATION"),
+    phrase!("RESULT"),
+    phrase!("TIME"),
+];
+/// The columns that leave a narrow screen, the first one first: TIME, USER and RUN.
 const SPARED: [usize; 3] = [6, 2, 0];
 /// How many changed keys of an inventory are shown for a run.
 const CHANGES: usize = 6;
@@ -23,8 +32,8 @@ pub fn history(
     changed: &BTreeMap<u32, KeyChanges>,
     style: Style,
 ) -> String {
-    let head = HEAD.map(str::to_owned);
-    let rows: Vec<[String; 7]> = runs.iter().map(|run| row(run, current, kept)).collect();
+    let head = HEAD.map(|title| style.translate(title));
+    let rows: Vec<[String; 7]> = runs.iter().map(|run| row(run, current, kept, style)).collect();
     let mut widths = [0; 7];
     for cells in rows.iter().chain([&head]) {
         for (width, cell) in widths.iter_mut().zip(cells) {
@@ -49,13 +58,17 @@ pub fn history(
         };
         let _ = writeln!(text, "{}", line(cells, &widths, painted));
         let changed = run.generation.filter(|_| run.result == Ending::Ok).and_then(|number| changed.get(&number));
-        for more in details(run).into_iter().chain(changed.into_iter().flat_map(|changed| changes(changed, style))) {
+        for more in details(run)
+            .iter()
+            .map(|note| style.translate(note))
+            .chain(changed.into_iter().flat_map(|changed| changes(changed, style)))
+        {
             for line in style.lines(widths.first().copied().unwrap_or(0) + 2, &plain(&more)) {
                 let _ = writeln!(text, "{}", style.faint(line));
             }
         }
     }
-    for line in style.lines(0, &style.said(&last(current, kept))) {
+    for line in style.lines(0, &style.translate(last(current, kept))) {
         let _ = writeln!(text, "{}", style.strong(line));
     }
     text
@@ -65,22 +78,24 @@ pub fn history(
 fn changes(changed: &KeyChanges, style: Style) -> Vec<String> {
     let lines = |access: bool| {
         let keys = changed.iter().filter(move |(name, _)| controls_access(name) == access);
-        keys.flat_map(|(name, values)| key(name, values))
+        keys.flat_map(|(name, values)| key(name, values)).map(move |line| style.translate(line))
     };
     let others: Vec<String> = lines(false).collect();
-    let more = (others.len() > CHANGES).then(|| style.said(&format!("and {} more", others.len() - CHANGES)));
+    let more = (others.len() > CHANGES).then(|| {
+        style.translate(plural!(others.len() - CHANGES, "and {count} more change", "and {count} more changes"))
+    });
     lines(true).chain(others.into_iter().take(CHANGES)).chain(more).collect()
 }
 
-fn row(run: &PastRun, current: Option<u32>, kept: &[u32]) -> [String; 7] {
+fn row(run: &PastRun, current: Option<u32>, kept: &[u32], style: Style) -> [String; 7] {
     [
         run.run.clone(),
         // Without the seconds: 2026-11-25T14:02:11Z.
         run.at.get(..16).unwrap_or(&run.at).replace('T', " "),
         run.who.clone(),
         run.command.clone(),
-        generation(run, current, kept),
-        result(run),
+        style.translate(generation(run, current, kept)),
+        style.translate(result(run)),
         run.seconds.map_or_else(|| "-".to_owned(), time),
     ]
     .map(|cell| plain(&cell))
@@ -96,43 +111,48 @@ fn line(cells: &[String; 7], widths: &[usize; 7], painted: impl Fn(usize, String
 }
 
 /// A run that ended well made its generation; any other left the one that was.
-fn generation(run: &PastRun, current: Option<u32>, kept: &[u32]) -> String {
+fn generation(run: &PastRun, current: Option<u32>, kept: &[u32]) -> Message {
     match (run.generation, run.result) {
         (Some(number), Ending::Ok) => {
-            let mark = match number {
-                _ if Some(number) == current => " (current)",
-                _ if kept.contains(&number) => " (kept)",
-                _ => "",
-            };
-            let from = if number > 1 { format!("{}→", number - 1) } else { String::new() };
-            format!("{from}{number}{mark}")
+            let generation = if number > 1 { format!("{}→{number}", number - 1) } else { number.to_string() };
+            if Some(number) == current {
+                msg!("{generation} (current)")
+            } else if kept.contains(&number) {
+                msg!("{generation} (kept)")
+            } else {
+                Message::verbatim(generation)
+            }
         }
-        (Some(number), _) if number > 1 => (number - 1).to_string(),
-        _ => "-".to_owned(),
+        (Some(number), _) if number > 1 => Message::verbatim(number - 1),
+        _ => Message::verbatim('-'),
     }
 }
 
-fn result(run: &PastRun) -> String {
+fn result(run: &PastRun) -> Message {
+    let code = run.exit.unwrap_or_default();
     match run.result {
-        Ending::Ok => "ok".to_owned(),
-        Ending::Running => "running".to_owned(),
-        Ending::Failed => format!("failed ({})", run.exit.unwrap_or_default()),
-        Ending::RolledBack => format!("rolled back ({})", run.exit.unwrap_or_default()),
-        Ending::Interrupted => "interrupted".to_owned(),
-        Ending::UndoneByTheHost => "interrupted, undone by the host".to_owned(),
+        Ending::Ok => msg!("succeeded"),
+        Ending::Running => msg!("in progress"),
+        Ending::Failed => msg!("failed ({code})"),
+        Ending::RolledBack => msg!("rolled back ({code})"),
+        Ending::Interrupted => msg!("interrupted"),
+        Ending::UndoneByTheHost => msg!("interrupted, rolled back by the host"),
     }
 }
 
-/// Why it failed, what was put back, and what was asked for on its own.
-fn details(run: &PastRun) -> Vec<String> {
-    let reason = run.reason.as_deref().and_then(|reason| reason.lines().next()).map(str::to_owned);
-    let undone = run.undone.iter().map(|one| {
-        let how = if one.ok { "put back" } else { "could NOT be put back" };
-        format!("{}: {} {how}", one.host, one.unit)
+/// Returns the notes below a run: why it failed, what was rolled back, and which changes needed a separate approval.
+fn details(run: &PastRun) -> Vec<Message> {
+    let undone = run.undone.iter().map(|Undone { host, unit, ok }| {
+        if *ok {
+            msg!("{host}: the change to {unit} was rolled back")
+        } else {
+            msg!("{host}: the change to {unit} could NOT be rolled back")
+        }
     });
     // What a run was about to do it has done only if it ended well.
-    let sensitive = run.sensitive.iter().filter(|_| run.result == Ending::Ok).take(CHANGES).cloned();
-    reason.into_iter().chain(undone).chain(sensitive).collect()
+    let sensitive = run.sensitive.iter().filter(|_| run.result == Ending::Ok).take(CHANGES);
+    let sensitive = sensitive.map(|change| msg!("approved: {change}"));
+    run.error().into_iter().chain(undone).chain(sensitive).collect()
 }
 
 /// `12s`, `1m05s`, `2h03m`.
@@ -144,14 +164,14 @@ fn time(seconds: u64) -> String {
     }
 }
 
-fn last(current: Option<u32>, kept: &[u32]) -> String {
-    let Some(current) = current else { return "no generation yet: no run has ended well".to_owned() };
-    let earlier: Vec<String> = kept.iter().filter(|number| **number != current).map(u32::to_string).collect();
+fn last(current: Option<u32>, kept: &[u32]) -> Message {
+    let Some(current) = current else { return msg!("there is no generation yet: no `apply` has succeeded") };
+    let earlier: Vec<&u32> = kept.iter().filter(|number| **number != current).collect();
     match earlier.as_slice() {
-        [] => format!("generation {current} is current; none is kept that one could go back to"),
-        [.., newest] => format!(
-            "generation {current} is current; earlier generations: {}; to return to one, run for example `quorate rollback {newest}`",
-            earlier.join(", ")
+        [] => msg!("generation {current} is current; no earlier generation is available for a rollback"),
+        [.., newest] => msg!(
+            "generation {current} is current; earlier generations: {earlier}; to return to one, run for example `quorate rollback {newest}`",
+            earlier = Message::list(earlier.iter().map(Message::verbatim))
         ),
     }
 }
@@ -162,8 +182,7 @@ mod tests {
 
     use super::*;
     use crate::cluster::NodeName;
-    use crate::component::Sensitive;
-    use crate::host::Undone;
+    use crate::message::Language;
 
     fn run(run: &str, generation: u32, result: Ending) -> PastRun {
         PastRun {
@@ -185,7 +204,7 @@ mod tests {
 
     #[test]
     fn the_table_says_who_when_what_and_how_it_ended() {
-        let password = Sensitive::Login("app".to_owned()).to_string();
+        let password = "the role `app` changes".to_owned();
         let failed = PastRun {
             sensitive: vec![password.clone()],
             exit: Some(10),
@@ -199,20 +218,32 @@ mod tests {
         let text = history(&runs, Some(2), &[1, 2], &BTreeMap::new(), Style::default());
         assert_eq!(
             text,
-            "RUN  WHEN (UTC)        WHO      COMMAND  GENERATION     RESULT            TIME\n\
+            "RUN  STARTED (UTC)     USER     COMMAND  GENERATION     RESULT            TIME\n\
              8c   2026-11-22 14:02  aki@ws1  apply    2              interrupted       -\n\
              8b   2026-11-22 14:02  aki@ws1  apply    2              rolled back (10)  1m12s\n\
-             \x20    db02/haproxy/reload failed\n\
-             \x20    db02: haproxy.service put back\n\
-             8a   2026-11-22 14:02  aki@ws1  apply    1→2 (current)  ok                1m12s\n\
-             \x20    the role `app` changes: if its password does, new logins need the new one\n\
-             79   2026-11-22 14:02  aki@ws1  apply    1 (kept)       ok                1m12s\n\
+             \x20    change failed: db02/haproxy/reload failed\n\
+             \x20    db02: the change to haproxy.service was rolled back\n\
+             8a   2026-11-22 14:02  aki@ws1  apply    1→2 (current)  succeeded         1m12s\n\
+             \x20    approved: the role `app` changes\n\
+             79   2026-11-22 14:02  aki@ws1  apply    1 (kept)       succeeded         1m12s\n\
              generation 2 is current; earlier generations: 1; to return to one, run for example `quorate rollback 1`\n"
         );
         assert!(
             history(&runs, Some(2), &[1, 2], &BTreeMap::new(), Style { color: true, ..Style::default() })
-                .contains("\u{1b}[32mok\u{1b}[0m")
+                .contains("\u{1b}[32msucceeded\u{1b}[0m")
         );
-        assert!(last(None, &[]).contains("no generation"));
+        assert!(last(None, &[]).english().contains("no generation"));
+        let japanese = Style { language: Language::Japanese, ..Style::default() };
+        let text = history(&runs, Some(2), &[1, 2], &BTreeMap::new(), japanese);
+        for part in [
+            "実行 ID",
+            "中断",
+            "ロールバック済み (10)",
+            "1→2 (現在)",
+            "への変更をロールバックしました",
+            "現在の世代は 2",
+        ] {
+            assert!(text.contains(part), "{part}: {text}");
+        }
     }
 }

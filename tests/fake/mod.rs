@@ -206,7 +206,10 @@ impl Shared {
             self.with(|world| world.machines.keys().cloned().partition(|name| world.off.contains(name)));
         let on = names.into_iter().map(|name| Host::new(name.clone(), Box::new(Line(name, self.clone()))));
         let mut fleet = Fleet::new(on);
-        let silence = |host: String| HostError::Unreachable { host, reason: "no route to host".to_owned() };
+        let silence = |host: String| HostError::Unreachable {
+            host,
+            reason: quorate::message::Message::verbatim("no route to host"),
+        };
         fleet.leave_out(off.into_iter().map(|name| (name.clone(), silence(name.to_string()))).collect());
         fleet
     }

@@ -12,6 +12,7 @@ use quorate::host::{
     self, FileDate, Fleet, Holder, HostError, Mode, StagedFile, UNDONE, UnitChange, confirm, generations, journal,
     undo_now,
 };
+use quorate::message::Message;
 
 use crate::harness::{Lab, Run, until};
 
@@ -122,7 +123,9 @@ fn a_kill_frees_the_lock_at_once(lab: &Lab, inventory: &Path) {
     let refused = try_lock(inventory).expect_err("two runs have the lock");
     let HostError::Locked { host, who, from, command, .. } = &refused else { panic!("{refused}") };
     assert_eq!([host, who, from, command], ["db01", "aki", "ws1", "apply"]);
-    assert!(refused.to_string().contains("2026-11-25T14:00:00Z") && refused.hint().contains("quorate unlock"));
+    assert!(
+        refused.to_string().contains("2026-11-25T14:00:00Z") && refused.hint().english().contains("quorate unlock")
+    );
 
     other.kill().expect("kill -9");
     let killed = Instant::now();
@@ -141,7 +144,7 @@ async fn unlock_fences_a_run_off(inventory: &Path) {
     let mut fleet = connect(inventory).await;
     let mine = holder("bo");
     fleet.lock(&mine).await.expect("the lock is free");
-    let done = host::Command::new("test", "touching a file", "touch /run/touched");
+    let done = host::Command::new("test", Message::verbatim("touching a file"), "touch /run/touched");
     assert!(run(&fleet, "db02", done.clone()).await.expect("the lock is ours").success());
 
     let operator = connect(inventory).await;
@@ -150,15 +153,15 @@ async fn unlock_fences_a_run_off(inventory: &Path) {
     let broken = run(&operator, "db02", host::break_lock()).await.expect("an answer");
     assert!(broken.success() && broken.text().contains("\"bo\""), "{broken:?}");
     assert!(
-        run(&operator, "db02", host::Command::new("test", "removing", "rm /run/touched"))
+        run(&operator, "db02", host::Command::new("test", Message::verbatim("removing"), "rm /run/touched"))
             .await
             .expect("no fence")
             .success()
     );
 
     let fenced = run(&fleet, "db02", done.clone()).await.expect_err("the lock is gone");
-    assert_eq!(fenced, HostError::Fenced { host: "db02".into(), step: "touching a file".into() });
-    let look = host::Command::new("test", "looking", "test ! -e /run/touched");
+    assert_eq!(fenced, HostError::Fenced { host: "db02".into(), step: Message::verbatim("touching a file") });
+    let look = host::Command::new("test", Message::verbatim("looking"), "test ! -e /run/touched");
     assert!(run(&operator, "db02", look).await.expect("an answer").success(), "it was done all the same");
     assert!(run(&fleet, "db01", done.clone()).await.expect("the others are still ours").success());
     fleet.unlock().await;

@@ -42,7 +42,8 @@ fn refused_key(bench: &Bench) {
         let quote = if file == "ssh_config" { "\"" } else { "" };
         variant.edit(file, &quoted(&own, quote), &quoted(&wrong, quote));
     }
-    let said = ["db01: the login was refused", "db03: the login", "Permission denied", "ssh-add -l"];
+    let said =
+        ["db01: SSH authentication failed", "db03: SSH authentication failed", "Permission denied", "ssh-add -l"];
     bench.refuses(&variant.inventory(), &["check"], 4, &said);
     kept_out(bench, &variant, &said);
 }
@@ -51,7 +52,7 @@ fn host_keys(bench: &Bench) {
     // Nobody has pinned a key: it is not accepted, and not written down.
     let unknown = bench.variant("unknown");
     fs::write(unknown.path("known_hosts"), "").expect("a file of ours");
-    kept_out(bench, &unknown, &["db02: its host key is not known", "compare the fingerprint", "host_key:"]);
+    kept_out(bench, &unknown, &["db02: the SSH host key is unknown", "compare the fingerprint", "host_key:"]);
     assert_eq!(fs::read_to_string(unknown.path("known_hosts")).expect("a file of ours"), "", "a key was accepted");
 
     // Another key is pinned, in known_hosts or in the inventory.
@@ -69,13 +70,17 @@ fn host_keys(bench: &Bench) {
         .collect();
     fs::write(changed.path("known_hosts"), &known).expect("a file of ours");
     let place = format!("{}:2", changed.path("known_hosts").display());
-    kept_out(bench, &changed, &["db02: its host key has CHANGED", &shown, &place, "only if that is the key"]);
+    kept_out(
+        bench,
+        &changed,
+        &["db02: the SSH host key has CHANGED", &shown, &place, "only if that command prints the fingerprint"],
+    );
     assert_eq!(fs::read_to_string(changed.path("known_hosts")).expect("a file of ours"), known, "a key was replaced");
 
     let pinned = bench.variant("pinned");
     let address = "    address: 192.168.13.46\n";
     pinned.edit("inventory.yml", address, &format!("{address}    ssh:\n      host_key: {other}\n"));
-    kept_out(bench, &pinned, &["db02: its host key has CHANGED", &shown, "the inventory (ssh: host_key)"]);
+    kept_out(bench, &pinned, &["db02: the SSH host key has CHANGED", &shown, "the inventory (`ssh.host_key`)"]);
 }
 
 /// The fingerprint of db02's real key.
@@ -91,16 +96,19 @@ fn no_root(bench: &Bench) {
     bench.root("db02", "mv /usr/bin/sudo ~root/sudo");
     bench.root("db03", "usermod -s /usr/sbin/nologin ops");
     let said = [
-        "db01: the login can't become root: sudo: a password is required",
-        "db02: the login can't become root: sudo is not installed",
+        "db01: the SSH user could not become root: sudo: a password is required",
+        "db02: the SSH user could not become root: sudo is not installed",
         "\"ops\" ALL=(root) NOPASSWD",
-        "db03: the login works, but runs no commands: it said \"This account is currently not available.\"",
-        "the last field of its line in /etc/passwd",
+        "db03: logged in over SSH, but could not run commands: the login shell printed \"This account is currently not available.\"",
+        "has a login shell in /etc/passwd",
     ];
     kept_out(bench, &variant, &said);
     let forced = r#"sed -i 's/^/command="echo backups only" /' /home/ops/.ssh/authorized_keys"#;
     bench.root("db03", &format!("usermod -s /bin/bash ops; {forced}"));
-    let said = ["db03: the login works, but runs no commands: it said \"backups only\"", "forced command"];
+    let said = [
+        "db03: logged in over SSH, but could not run commands: the login shell printed \"backups only\"",
+        "forces a command",
+    ];
     kept_out(bench, &variant, &said);
     bench.root("db01", "mv ~root/sudoers.ops /etc/sudoers.d/ops");
     bench.root("db02", "mv ~root/sudo /usr/bin/sudo");
@@ -120,14 +128,14 @@ fn sudo_asks(bench: &Bench) {
         bench.root(node, &asks);
     }
     variant.edit("inventory.yml", "ssh:\n", "ssh:\n  sudo: password\n");
-    bench.refuses(&variant.inventory(), &["check"], 2, &["none was given", "sudo_password"]);
+    bench.refuses(&variant.inventory(), &["check"], 2, &["none was provided", "sudo_password"]);
 
     let secrets = variant.path("inventory.secrets.yml");
     let others = fs::read_to_string(&secrets).expect("the lab's secrets");
     let with =
         |word: &str| fs::write(&secrets, format!("{others}sudo_password: \"{word}\"\n")).expect("a file of ours");
     with("another word");
-    kept_out(bench, &variant, &["can't become root: sudo: 1 incorrect password", "not given the password again"]);
+    kept_out(bench, &variant, &["could not become root: sudo: 1 incorrect password", "it was not sent again"]);
     let failures = "journalctl -b --no-pager -t sudo | grep -c 'authentication failure' || true";
     let failures = asking.map(|node| bench.root(node, failures).trim().parse::<u32>().expect("a count"));
     assert_eq!(failures.iter().sum::<u32>(), 1, "it was tried again: {failures:?}");
@@ -198,9 +206,9 @@ fn odd_logins_work(bench: &Bench) {
 
 fn no_ssh_here(bench: &Bench) {
     let variant = bench.variant("no-ssh");
-    let said = ["ssh could not be run on this machine", "install the OpenSSH client"];
+    let said = ["could not run ssh on the control machine", "Install the OpenSSH client"];
     let run = bench.refuses_with(&variant.inventory(), &["check"], &[("PATH", "/nonexistent")], 4, &said);
-    assert_eq!(run.err.matches("ssh could not be run").count(), 1, "said once, not for each host:\n{}", run.err);
+    assert_eq!(run.err.matches("could not run ssh").count(), 1, "said once, not for each host:\n{}", run.err);
 }
 
 /// The power goes off; last, because a boot changes the host by itself.
@@ -216,8 +224,12 @@ pub(super) fn host_down(bench: &mut Bench) {
     });
     bench.forget();
     for verb in ["check", "apply"] {
-        let run =
-            bench.refuses(&variant.inventory(), &[verb], 4, &["db02: unreachable", "192.168.13.46", "start the host"]);
+        let run = bench.refuses(
+            &variant.inventory(),
+            &[verb],
+            4,
+            &["db02: could not connect over SSH", "192.168.13.46", "Start the host"],
+        );
         assert!(!run.err.contains("db01") && !run.err.contains("db03"), "the others are well:\n{}", run.err);
         assert!(run.took < Duration::from_secs(15), "{:?}", run.took);
     }
