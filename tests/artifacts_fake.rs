@@ -24,8 +24,8 @@ fn commands(world: &Shared, id: &str) -> Vec<(String, Command)> {
 #[test]
 fn an_archive_of_the_cache_that_must_not_be_unpacked_stops_the_run_before_any_host_is_touched() {
     for (bytes, problem) in [
-        (archive("debian-12-amd64"), "it was built for debian-12-amd64, and the host is debian-13-amd64"),
-        (b"<html>".to_vec(), "it is no archive"),
+        (archive("debian-12-amd64"), "was built for debian-12-amd64, but the host is debian-13-amd64"),
+        (b"<html>".to_vec(), "not a gzip-compressed archive"),
     ] {
         let mut bench = Bench::new();
         let folder = tempfile::tempdir().unwrap();
@@ -41,7 +41,7 @@ fn an_archive_of_the_cache_that_must_not_be_unpacked_stops_the_run_before_any_ho
         assert_eq!(ran.code(), 7, "{error}");
         assert!(error.to_string().contains(problem), "{error}");
         assert!(
-            error.hints().iter().any(|hint| hint.contains(&format!("rm {}", haproxy.display()))),
+            error.hints().iter().any(|hint| hint.english().contains(&format!("rm {}", haproxy.display()))),
             "{:?}",
             error.hints()
         );
@@ -64,7 +64,8 @@ fn a_program_that_does_not_run_on_a_host_ends_the_run_before_anything_is_live() 
         let error = ran.outcome.as_ref().unwrap_err();
         assert_eq!(ran.code(), 8, "{error}");
         assert!(
-            error.to_string().contains("nothing was activated") && error.detail().unwrap().contains("the fake said so")
+            error.to_string().contains("no service was started or reconfigured")
+                && error.detail().unwrap().contains("the fake said so")
         );
         let started = commands(&world, "start").len() + commands(&world, "commit").len();
         assert_eq!(started, 0, "something went live");
@@ -100,7 +101,7 @@ fn hosts_of_two_releases_or_architectures_are_refused_by_name() {
         let error = ran.outcome.as_ref().unwrap_err();
         assert_eq!(ran.code(), 5, "{error}");
         let mixed = error.findings().iter().find(|finding| finding.id == "os.mixed").unwrap();
-        assert!(mixed.text.contains(said), "{}", mixed.text);
+        assert!(mixed.text.english().contains(said), "{:?}", mixed.text);
         assert!(untouched(&world));
     }
 }
@@ -135,10 +136,10 @@ fn what_reaches_out_on_a_host_has_the_proxy_and_the_certificates_and_nothing_els
     for (name, command) in world.with(|world| world.seen.clone()) {
         let value =
             |name: &str| command.environment.iter().find(|(key, _)| *key == name).map(|(_, value)| value.as_str());
-        let text = format!("{} {:?} {}", command.step, command.args, command.script);
+        let text = format!("{} {:?} {}", command.step.english(), command.args, command.script);
         assert!(!text.contains("canary"), "{name}: {text}");
         if command.id != "install-packages" {
-            assert!(command.environment.is_empty(), "{}", command.step);
+            assert!(command.environment.is_empty(), "{:?}", command.step);
             continue;
         }
         reached += 1;
@@ -177,7 +178,7 @@ fn a_host_that_downloads_gets_the_sum_and_the_addresses_and_what_it_makes_is_jud
     // The fake builds nothing at all.
     let error = ran.outcome.as_ref().unwrap_err();
     assert_eq!(ran.code(), 8, "{error}");
-    assert!(error.to_string().contains("must not be unpacked: it is no archive"), "{error}");
+    assert!(error.to_string().contains("is unsafe to unpack: the file is not a gzip-compressed archive"), "{error}");
     let [(host, build)] = commands(&world, "build").try_into().unwrap();
     assert_eq!((host.as_str(), build.args[1].as_str()), ("db01", "/opt/quorate/haproxy-3.0.11"));
     assert_eq!(build.args[2], "debian-13-amd64");

@@ -5,7 +5,8 @@
 use quorate::cluster::{Backup, Repository};
 use quorate::component::{Ends, finding_kind};
 use quorate::health::{Finding, Level};
-use quorate::report::{BackupSet, Style, backups, translated};
+use quorate::message::Language;
+use quorate::report::{BackupSet, Style, backups};
 use serde_json::json;
 
 use crate::verify::{LEADER, Lab, SYNC};
@@ -23,7 +24,9 @@ fn warnings(answers: &[(&str, &str)]) -> Vec<Finding> {
     findings.retain(|finding| finding.id.starts_with("backup."));
     for finding in &findings {
         assert_eq!((finding.level, finding_kind(finding.id).ends), (Level::Degraded, Ends::Never), "{finding:?}");
-        assert!(translated(&finding.text).is_some() && translated(&finding.remedy).is_some(), "{finding:?}");
+        for text in [&finding.text, &finding.remedy] {
+            assert_ne!(text.translate(Language::Japanese), text.english());
+        }
     }
     findings
 }
@@ -33,7 +36,7 @@ fn warnings(answers: &[(&str, &str)]) -> Vec<Finding> {
 fn warning(rows: &str) -> String {
     let findings = warnings(&[(LEADER, rows)]);
     let [finding] = &findings[..] else { panic!("{rows}: {findings:?}") };
-    finding.text.clone()
+    finding.text.english().to_owned()
 }
 
 #[test]
@@ -73,7 +76,7 @@ fn a_backup_of_a_former_leader_does_not_count_as_running() {
 fn corrupt_files_are_named_until_the_node_has_a_new_copy() {
     let rows = format!("incr|60|a\ncorrupt {LEADER}|61|base/5/16384, base/5/16390.1\ncopied|9000|");
     assert!(warning(&rows).ends_with("page checksum errors on db01 in base/5/16384, base/5/16390.1"));
-    assert!(!warnings(&[(LEADER, &rows)])[0].remedy.contains("reinit"), "the leader's copy is not replaced");
+    assert!(!warnings(&[(LEADER, &rows)])[0].remedy.english().contains("reinit"), "the leader's copy is not replaced");
 
     let rows = format!("incr|60|a\ncorrupt {SYNC}|600|base/5/16384");
     let findings = warnings(&[(LEADER, &rows), (SYNC, "copied|9000|")]);
@@ -86,7 +89,7 @@ fn corrupt_files_are_named_until_the_node_has_a_new_copy() {
 fn a_long_list_of_corrupt_files_is_shortened() {
     let files: Vec<String> = (1..=30).map(|number| format!("base/5/{number}")).collect();
     let text = warning(&format!("incr|60|a\ncorrupt {LEADER}|61|{}", files.join(", ")));
-    assert!(text.ends_with("base/5/10; `quorate backup list` names all the files"), "{text}");
+    assert!(text.ends_with("base/5/10; `quorate backup list` shows all affected files"), "{text}");
 }
 
 #[test]

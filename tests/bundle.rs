@@ -79,9 +79,12 @@ fn one_without_the_version_on_the_way_says_how_to_get_there() {
     bench.bundle = Some(bundle(&bench, |_| {}));
     let before = world.machines();
     let error = bench.run(&world).outcome.unwrap_err();
-    let hints = error.hints().join("\n");
-    assert!(error.to_string().contains("go to etcd 3.6.16 by way of 3.5.35") && error.exit_code() == 7, "{error}");
-    assert!(hints.contains("set etcd.version to 3.5.35"), "{hints}");
+    let hints = quorate::message::Message::lines(error.hints()).english().to_owned();
+    assert!(
+        error.to_string().contains("etcd must be upgraded to 3.5.35 before 3.6.16") && error.exit_code() == 7,
+        "{error}"
+    );
+    assert!(hints.contains("Set `etcd.version` to 3.5.35"), "{hints}");
     assert_eq!(world.machines(), before);
 }
 
@@ -89,12 +92,21 @@ fn one_without_the_version_on_the_way_says_how_to_get_there() {
 fn one_that_does_not_fit_changes_nothing() {
     type Edit = fn(&mut Manifest);
     let cases: [(Edit, &str); 6] = [
-        (|manifest| "debian-12".clone_into(&mut manifest.os), "it is for debian-12 on amd64, and db01 is debian-13"),
-        (|manifest| "arm64".clone_into(&mut manifest.arch), "it is for debian-13 on arm64"),
-        (|manifest| manifest.programs.retain(|program| program.component != "etcd"), "it has no etcd"),
-        (|manifest| other_keys(manifest, "1.0"), "it has etcd 1.0, not 3.6.16"),
-        (|manifest| other_keys(manifest, "3.6.16"), "its etcd 3.6.16 was made by another recipe"),
-        (|manifest| manifest.packages.clear(), "it has no package python3"),
+        (
+            |manifest| "debian-12".clone_into(&mut manifest.os),
+            "the bundle is for debian-12 on amd64, but db01 runs debian-13",
+        ),
+        (|manifest| "arm64".clone_into(&mut manifest.arch), "the bundle is for debian-13 on arm64"),
+        (
+            |manifest| manifest.programs.retain(|program| program.component != "etcd"),
+            "the bundle does not contain etcd",
+        ),
+        (|manifest| other_keys(manifest, "1.0"), "the bundle contains etcd 1.0, but 3.6.16 is required"),
+        (
+            |manifest| other_keys(manifest, "3.6.16"),
+            "etcd 3.6.16 in the bundle was built with a different build script",
+        ),
+        (|manifest| manifest.packages.clear(), "the bundle does not contain the package python3"),
     ];
     for (edit, reason) in cases {
         let mut bench = Bench::new();

@@ -8,6 +8,7 @@ use crate::component::pgbackrest::RESTORE;
 use crate::component::{Gate, patroni, postgresql};
 use crate::health::Scope;
 use crate::host::Command;
+use crate::message::{Phrase, ToMessage, msg, phrase};
 use crate::plan::Action;
 
 /// Patroni's keys that speak of the former data: with them nobody would be found fit to lead. Whose data it is, it reads from the only node that has
@@ -25,9 +26,15 @@ systemd-run --quiet --collect /bin/sh -c 'flock /run/quorate/lock true; until "$
 /// Runs a program as `postgres`, whose the data is.
 const AS_POSTGRES: &str = r#"setpriv --reuid=postgres --regid=postgres --init-groups "$@""#;
 
+const CHECKING: Phrase = phrase!("checking that the data directory can be replaced");
+const STARTING: Phrase = phrase!("starting Patroni");
+
 /// A part of the program that restores.
-fn restore(title: &str, words: &[&str]) -> Command {
-    Command::new("restore", title, AS_POSTGRES).args([RESTORE]).args(words.iter().copied()).timeout(STOP_LIMIT)
+fn restore(title: Phrase, words: &[&str]) -> Command {
+    Command::new("restore", title.to_message(), AS_POSTGRES)
+        .args([RESTORE])
+        .args(words.iter().copied())
+        .timeout(STOP_LIMIT)
 }
 
 impl Run<'_> {
@@ -37,55 +44,65 @@ impl Run<'_> {
         let all: Vec<&NodeName> = self.fleet.hosts().map(|host| &host.name).collect();
         let others: Vec<&NodeName> = all.iter().copied().filter(|name| *name != leader).collect();
         // Somebody else may have restored something meanwhile; nothing has stopped yet.
-        self.restoring(&all, "looking whether the data can be exchanged", &["possible"]).await?;
-        self.restoring(&[leader], "looking whether the restored state is there", &["there", moment]).await?;
+        self.restoring(&all, CHECKING, &["possible"]).await?;
+        self.restoring(&[leader], phrase!("checking the restored copy and WAL archiving"), &["there", moment]).await?;
         self.checkpoint(leader).await?;
         let exchanged = async {
             let unit = ComponentName::Patroni.unit();
             self.on_each(&all, || {
-                Command::new("afterwards", "making sure that patroni starts again", START_AFTERWARDS)
-                    .args([unit.as_str(), RESTORE])
+                Command::new(
+                    "afterwards",
+                    msg!("scheduling a start of Patroni in case this run is interrupted"),
+                    START_AFTERWARDS,
+                )
+                .args([unit.as_str(), RESTORE])
             })
             .await?;
             // All at the same moment: whoever ends takes nothing over.
-            self.patroni_unit(&all, "stopping", "stop").await?;
-            self.restoring(&all, "looking whether the data can be exchanged", &["ready"]).await?;
+            self.patroni_unit(&all, phrase!("stopping Patroni"), "stop").await?;
+            self.restoring(&all, phrase!("archiving the remaining WAL after the shutdown"), &["ready"]).await?;
             // It has the passwords of that moment, and Patroni, which comes with today's, would lead nobody.
             let roles = &self.observation.desired.roles;
             let roles = postgresql::roles_sql(roles, &roles.keys().cloned().collect()).expose().to_owned();
-            let promote = restore("letting the restored state take writes", &["promote", moment]).stdin(roles);
+            let promote = restore(phrase!("promoting the restored copy"), &["promote", moment]).stdin(roles);
             step(self.events, self.on(leader)?, promote).await?;
             // From here on only the leader has data, the former or the restored, whatever breaks off.
-            self.restoring(&others, "setting the former data aside", &["empty"]).await?;
+            self.restoring(&others, phrase!("moving the replica's data directory aside"), &["empty"]).await?;
             self.forget_keys(leader, &FORMER).await?;
-            self.restoring(&[leader], "putting the restored data in place", &["swap"]).await
+            self.restoring(&[leader], phrase!("replacing the data directory with the restored copy"), &["swap"]).await
         };
         if let Err(error) = exchanged.await {
-            self.patroni_unit(&all, "starting", "start").await?;
+            self.patroni_unit(&all, STARTING, "start").await?;
             return Err(error);
         }
-        self.patroni_unit(&[leader], "starting", "start").await?;
-        let leads = Gate::new("the restored database takes writes", Scope::Leader, &["patroni.leader"], 300);
+        self.patroni_unit(&[leader], STARTING, "start").await?;
+        let leads =
+            Gate::new(phrase!("the restored node to become the leader"), Scope::Leader, &["patroni.leader"], 300);
         self.wait(leads, ComponentName::Patroni.as_str()).await?;
         // Each copies the whole database, and may lack the room for two.
-        self.restoring(&others, "removing the former data", &["forget"]).await?;
-        self.patroni_unit(&others, "starting", "start").await?;
+        self.restoring(&others, phrase!("deleting the replica's previous data"), &["forget"]).await?;
+        self.patroni_unit(&others, STARTING, "start").await?;
         self.wait(patroni::all_well(24 * 3600), ComponentName::Patroni.as_str()).await?;
-        let backup = Command::new("backup", "beginning a backup", "systemctl start --no-block quorate-backup.service");
+        let backup = Command::new(
+            "backup",
+            msg!("starting a backup in the background"),
+            "systemctl start --no-block quorate-backup.service",
+        );
         step(self.events, self.on(leader)?, backup).await.map(drop)
     }
 
     /// Runs a part of the program that restores, on several nodes at once.
-    async fn restoring(&self, nodes: &[&NodeName], title: &str, words: &[&str]) -> Result<(), ApplyError> {
+    async fn restoring(&self, nodes: &[&NodeName], title: Phrase, words: &[&str]) -> Result<(), ApplyError> {
         self.on_each(nodes, || restore(title, words)).await
     }
 
     /// Starts or stops Patroni, and PostgreSQL with it, on several nodes at once.
-    async fn patroni_unit(&self, nodes: &[&NodeName], doing: &str, verb: &str) -> Result<(), ApplyError> {
+    async fn patroni_unit(&self, nodes: &[&NodeName], title: Phrase, verb: &str) -> Result<(), ApplyError> {
         let unit = ComponentName::Patroni.unit();
-        let title = format!("{doing} patroni");
         self.on_each(nodes, || {
-            Command::new("patroni", &title, r#"systemctl "$1" "$2""#).args([verb, &unit]).timeout(STOP_LIMIT)
+            Command::new("patroni", title.to_message(), r#"systemctl "$1" "$2""#)
+                .args([verb, &unit])
+                .timeout(STOP_LIMIT)
         })
         .await
     }

@@ -63,8 +63,7 @@ fn roots(artifacts: &Artifacts) -> Result<RootCerts, ArtifactError> {
         })
         .collect();
     if certificates.is_empty() {
-        let source = std::io::Error::new(std::io::ErrorKind::InvalidData, "it holds no certificate");
-        return Err(ArtifactError::Store { path: path.clone(), source });
+        return Err(ArtifactError::NoCertificate { path: path.clone() });
     }
     // One store that can't be read is none: the company's certificates may be all that is needed.
     let system = rustls_native_certs::load_native_certs().certs;
@@ -82,18 +81,13 @@ fn proxy(
     let first = |names: [&str; 2]| names.iter().find_map(|name| variable(name).filter(|value| !value.is_empty()));
     let scheme = if url.starts_with("https:") { ["https_proxy", "HTTPS_PROXY"] } else { ["http_proxy", "HTTP_PROXY"] };
     let from_environment = || first(scheme).or_else(|| first(["all_proxy", "ALL_PROXY"]));
-    let (asked, place) = match &artifacts.proxy {
-        Some(proxy) => (proxy.clone(), "artifacts.proxy"),
-        None => match from_environment() {
-            Some(proxy) => (proxy, "the environment"),
-            None => return Ok(None),
-        },
-    };
+    let Some(asked) = artifacts.proxy.clone().or_else(from_environment) else { return Ok(None) };
+    let from_environment = artifacts.proxy.is_none();
     // Neither the address nor the reason is shown: a login may stand in both.
-    let unusable = |_| ArtifactError::Proxy { place };
+    let unusable = |_| ArtifactError::Proxy { from_environment };
     let asked = Proxy::new(&asked).map_err(unusable)?;
     if !matches!(asked.protocol(), ProxyProtocol::Http | ProxyProtocol::Https) {
-        return Err(ArtifactError::Proxy { place });
+        return Err(ArtifactError::Proxy { from_environment });
     }
     let mut builder = Proxy::builder(asked.protocol()).host(asked.host()).port(asked.port());
     let login = login.and_then(|login| login.expose().split_once(':'));
@@ -165,7 +159,7 @@ mod tests {
         for bad in ["socks5://user:canary-secret@p:1", "http://user:canary-secret@", "::"] {
             let environment = |name: &str| (name == "http_proxy").then(|| bad.to_owned());
             let error = proxy("http://x/", &Artifacts::default(), None, environment).unwrap_err();
-            assert!(!format!("{error} {error:?} {}", error.hint()).contains("canary"), "{error}");
+            assert!(!format!("{error} {error:?} {:?}", error.hint()).contains("canary"), "{error}");
         }
     }
 }

@@ -8,6 +8,8 @@ use std::path::{Component, Path};
 use flate2::read::MultiGzDecoder;
 use tar::{Archive, EntryType};
 
+use crate::message::{Message, msg};
+
 /// The entry that says which system and architecture an archive is for: the first word of the key it is kept under.
 pub const MARK: &str = ".quorate-build";
 
@@ -19,15 +21,15 @@ const MOST_BYTES: u64 = 4 << 30;
 ///
 /// # Errors
 /// A sentence that names the entry. Nothing is written anywhere.
-pub fn judge(bytes: &[u8], system: &str) -> Result<(), String> {
+pub fn judge(bytes: &[u8], system: &str) -> Result<(), Message> {
     if !bytes.starts_with(&[0x1f, 0x8b]) {
-        return Err("it is no archive (not compressed by gzip)".to_owned());
+        return Err(msg!("the file is not a gzip-compressed archive"));
     }
     // Bounded: a few kilobytes can unpack to more than any disk has.
     let mut archive = Archive::new(MultiGzDecoder::new(bytes).take(MOST_BYTES));
     let unreadable = |error: std::io::Error| match error.kind() {
-        std::io::ErrorKind::UnexpectedEof => format!("it is truncated ({error})"),
-        _ => format!("it is no archive, or a damaged one ({error})"),
+        std::io::ErrorKind::UnexpectedEof => msg!("the archive is truncated ({error})"),
+        _ => msg!("the file is damaged or is not an archive ({error})"),
     };
     let (mut links, mut seen) = (BTreeSet::new(), BTreeSet::new());
     let mut mark = None;
@@ -35,29 +37,34 @@ pub fn judge(bytes: &[u8], system: &str) -> Result<(), String> {
         let mut entry = entry.map_err(unreadable)?;
         let raw = entry.path_bytes().into_owned();
         let shown = raw.escape_ascii().to_string();
-        let wrong = |problem: &str| Err(format!("its entry {shown} {problem}"));
-        let Ok(name) = std::str::from_utf8(&raw) else { return wrong("has a name that is no text") };
+        let Ok(name) = std::str::from_utf8(&raw) else {
+            return Err(msg!("the name of entry {shown} is not valid UTF-8"));
+        };
         if name.bytes().any(|byte| byte.is_ascii_control() || byte == b'\\') {
-            return wrong("has a name with a control character or a backslash");
+            return Err(msg!("the name of entry {shown} contains a control character or a backslash"));
         }
-        let Some(path) = inside(name) else { return wrong("leaves its folder") };
+        let Some(path) = inside(name) else {
+            return Err(msg!("entry {shown} is outside the target directory"));
+        };
         let kind = entry.header().entry_type();
         if !seen.insert(path.clone()) && kind != EntryType::Directory {
-            return wrong("is there twice");
+            return Err(msg!("entry {shown} occurs twice"));
         }
         if seen.len() > MOST_ENTRIES {
-            return Err(format!("it has more than {MOST_ENTRIES} entries"));
+            return Err(msg!("the archive has more than {limit} entries", limit = MOST_ENTRIES));
         }
         if (1..path.len()).any(|length| path.get(..length).is_some_and(|parent| links.contains(parent))) {
-            return wrong("lies below a link");
+            return Err(msg!("the path of entry {shown} passes through a symbolic link"));
         }
         let mode = entry.header().mode().map_err(unreadable)?;
         if mode & 0o7000 != 0 {
-            return wrong("is setuid, setgid or sticky");
+            return Err(msg!("entry {shown} has the setuid, setgid or sticky bit"));
         }
         match kind {
-            EntryType::Regular | EntryType::Directory if mode & 0o022 != 0 => return wrong("may be written by others"),
-            EntryType::Regular if path.is_empty() => return wrong("has no name"),
+            EntryType::Regular | EntryType::Directory if mode & 0o022 != 0 => {
+                return Err(msg!("entry {shown} is writable by group or others"));
+            }
+            EntryType::Regular if path.is_empty() => return Err(msg!("entry {shown} has no file name")),
             EntryType::Regular => {
                 if path == [MARK] {
                     let mut text = String::new();
@@ -69,26 +76,32 @@ pub fn judge(bytes: &[u8], system: &str) -> Result<(), String> {
             EntryType::Symlink => {
                 let target = entry.link_name_bytes().unwrap_or_default();
                 if !std::str::from_utf8(&target).is_ok_and(|target| harmless(&path, target)) {
-                    return Err(format!("its entry {shown} is a link out of its folder: {}", target.escape_ascii()));
+                    let target = target.escape_ascii();
+                    return Err(msg!(
+                        "entry {shown} is a symbolic link that points outside the target directory: {target}"
+                    ));
                 }
                 links.insert(path);
             }
-            EntryType::Link => return wrong("is a hard link"),
-            EntryType::Char | EntryType::Block => return wrong("is a device"),
-            EntryType::Fifo => return wrong("is a pipe"),
-            _ => return wrong("is of a kind that no program needs"),
+            EntryType::Link => return Err(msg!("entry {shown} is a hard link")),
+            EntryType::Char | EntryType::Block => return Err(msg!("entry {shown} is a device")),
+            EntryType::Fifo => return Err(msg!("entry {shown} is a named pipe")),
+            _ => return Err(msg!("entry {shown} has an unsupported file type")),
         }
     }
     // The rest is read too: a damaged end would show only on the hosts.
     let mut rest = archive.into_inner();
     std::io::copy(&mut rest, &mut std::io::sink()).map_err(unreadable)?;
     if rest.limit() == 0 {
-        return Err(format!("it unpacks to more than {} GiB", MOST_BYTES >> 30));
+        return Err(msg!("the archive is larger than {limit} GiB when unpacked", limit = MOST_BYTES >> 30));
     }
     match mark {
         Some(mark) if mark == system => Ok(()),
-        Some(mark) => Err(format!("it was built for {}, and the host is {system}", mark.escape_default())),
-        None => Err(format!("it does not say which system it is for (no {MARK} in it)")),
+        Some(mark) => Err(msg!(
+            "the archive was built for {built_for}, but the host is {system}",
+            built_for = mark.escape_default()
+        )),
+        None => Err(msg!("the archive has no {file} file to identify its operating system", file = MARK)),
     }
 }
 

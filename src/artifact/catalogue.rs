@@ -163,7 +163,7 @@ impl Catalogue {
 
 /// The versions of a section, for a message.
 fn known<T>(versions: Option<&BTreeMap<String, T>>) -> String {
-    versions.map_or_else(|| "none".to_owned(), |versions| versions.keys().cloned().collect::<Vec<_>>().join(", "))
+    versions.map_or_else(String::new, |versions| versions.keys().cloned().collect::<Vec<_>>().join(", "))
 }
 
 #[cfg(test)]

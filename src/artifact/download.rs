@@ -15,6 +15,7 @@ use super::looks::{is_page, looks_like};
 use super::part::Part;
 use super::{ArtifactError, Input, Store};
 use crate::cluster::{Artifacts, Secret, hex};
+use crate::message::{Message, Phrase, ToMessage, msg, phrase};
 
 /// How often an address is asked again after a break in the middle. A break after which nothing more came ends it earlier.
 const ATTEMPTS: u32 = 8;
@@ -45,9 +46,9 @@ pub fn fetch(
 /// Why an address did not give the file.
 enum Miss {
     /// It can be asked again, and the next address too.
-    Reason(String),
+    Reason(Message),
     /// The same, but its answer broke off; the reason says how far it came.
-    Cut(String),
+    Cut(Message),
     /// The run ends.
     End(ArtifactError),
 }
@@ -112,12 +113,12 @@ impl Downloader {
         }
         self.first(input, hosts_archive, |url| {
             let agent = agent(url, &self.artifacts, self.login.as_ref(), self.limits)?;
-            let answer = agent.get(url).call().map_err(|error| Miss::Reason(plain(&error) + &by(&agent, url)))?;
+            let answer = agent.get(url).call().map_err(|error| request_failed(&error, &agent, url))?;
             let kind = answer.headers().get(CONTENT_TYPE).and_then(|value| value.to_str().ok()).unwrap_or_default();
             match answer.status() {
-                StatusCode::OK if kind.starts_with("text/html") => Err(Miss::Reason(PAGE.to_owned())),
+                StatusCode::OK if kind.starts_with("text/html") => Err(Miss::Reason(PAGE.to_message())),
                 StatusCode::OK => Ok(()),
-                status => Err(Miss::Reason(format!("HTTP status {status}"))),
+                status => Err(Miss::Reason(msg!("HTTP status {status}"))),
             }
         })
     }
@@ -133,14 +134,14 @@ impl Downloader {
         for url in addresses(input, &self.artifacts, hosts_archive) {
             match ask(&url) {
                 Ok(()) => return Ok(()),
-                Err(Miss::Reason(reason) | Miss::Cut(reason)) => reasons.push(format!("{url}: {reason}")),
+                Err(Miss::Reason(reason) | Miss::Cut(reason)) => reasons.push(msg!("{url}: {reason}")),
                 Err(Miss::End(error)) => return Err(error),
             }
         }
         if reasons.is_empty() {
-            reasons.push("no folder, mirror or address of it is known".to_owned());
+            reasons.push(msg!("no URL is known for the file, and no local directory or mirror provides it"));
         }
-        Err(ArtifactError::Unreachable { file: input.file.clone(), reasons: reasons.join("; ") })
+        Err(ArtifactError::Unreachable { file: input.file.clone(), reasons: Message::clauses(reasons) })
     }
 
     /// The file of the inventory's folder, if it has one; the folder is the user's, so nothing is deleted there.
@@ -196,7 +197,10 @@ impl Downloader {
                 }
                 Err(Miss::Reason(_) | Miss::Cut(_)) if part.length > before && attempt < ATTEMPTS => {}
                 Err(Miss::Reason(reason)) if part.length > 0 => {
-                    return Err(Miss::Reason(format!("{reason} (after {} bytes had come)", part.length)));
+                    return Err(Miss::Reason(msg!(
+                        "{reason} (after {received} bytes were received)",
+                        received = part.length
+                    )));
                 }
                 Err(miss) => return Err(miss),
             }
@@ -210,7 +214,7 @@ impl Downloader {
         if part.length > 0 {
             request = request.header(RANGE, format!("bytes={}-", part.length));
         }
-        let mut response = request.call().map_err(|error| Miss::Reason(plain(&error) + &by(agent, url)))?;
+        let mut response = request.call().map_err(|error| request_failed(&error, agent, url))?;
         let begins = format!("bytes {}-", part.length);
         let header = |name| response.headers().get(name).and_then(|value| value.to_str().ok()).unwrap_or_default();
         match response.status() {
@@ -221,10 +225,10 @@ impl Downloader {
                 // There is no more: it is whole, or it is none of this file.
                 return Ok(());
             }
-            status => return Err(Miss::Reason(format!("HTTP status {status}"))),
+            status => return Err(Miss::Reason(msg!("HTTP status {status}"))),
         }
         if header(CONTENT_TYPE).starts_with("text/html") {
-            return Err(Miss::Reason(PAGE.to_owned()));
+            return Err(Miss::Reason(PAGE.to_message()));
         }
         let announced = response.body().content_length().map(|length| part.length + length);
         let mut reader = response.body_mut().as_reader();
@@ -232,52 +236,56 @@ impl Downloader {
         loop {
             let count = match reader.read(&mut buffer) {
                 Ok(count) => count,
-                Err(error) => return Err(cut(part.length, announced, &error.to_string())),
+                Err(error) => return Err(cut(part.length, announced, Some(&error))),
             };
             let bytes = buffer.get(..count).unwrap_or_default();
             if part.length == 0 && is_page(bytes) {
-                return Err(Miss::Reason(PAGE.to_owned()));
+                return Err(Miss::Reason(PAGE.to_message()));
             }
             if count == 0 {
                 break;
             }
             if part.length + count as u64 > self.limits.largest {
                 part.remove()?;
-                return Err(Miss::Reason(format!("it sends more than {} bytes", self.limits.largest)));
+                return Err(Miss::Reason(msg!(
+                    "the response exceeds the limit of {limit} bytes",
+                    limit = self.limits.largest
+                )));
             }
             part.append(bytes)?;
         }
         match announced {
-            Some(announced) if part.length < announced => Err(cut(part.length, Some(announced), "")),
+            Some(announced) if part.length < announced => Err(cut(part.length, Some(announced), None)),
             _ => Ok(()),
         }
     }
 }
 
-const PAGE: &str = "it answered with a web page (HTML), not with a file";
+const PAGE: Phrase = phrase!("the server returned a web page (HTML) instead of the file");
 
 /// A break in the middle of an answer.
-fn cut(length: u64, announced: Option<u64>, error: &str) -> Miss {
-    let of = announced.map(|announced| format!(" of {announced}")).unwrap_or_default();
-    let error = if error.is_empty() { String::new() } else { format!(": {error}") };
-    Miss::Cut(format!("truncated: {length}{of} bytes came{error}"))
+fn cut(received: u64, announced: Option<u64>, error: Option<&std::io::Error>) -> Miss {
+    let reason = match announced {
+        Some(total) => msg!("the response was truncated after {received} of {total} bytes"),
+        None => msg!("the response was truncated after {received} bytes"),
+    };
+    Miss::Cut(match error {
+        Some(error) => msg!("{reason}: {error}"),
+        None => reason,
+    })
 }
 
-/// The proxy that stands between, in words: what failed may be its doing.
-fn by(agent: &ureq::Agent, url: &str) -> String {
-    let past = |proxy: &ureq::Proxy| url.parse().is_ok_and(|url| proxy.is_no_proxy(&url));
-    match agent.config().proxy().filter(|proxy| !past(proxy)) {
-        Some(proxy) => format!(" (by the proxy {}:{})", proxy.host(), proxy.port()),
-        None => String::new(),
-    }
-}
-
-/// An error of the client in words; none of them holds an address or a login.
-fn plain(error: &ureq::Error) -> String {
-    match error {
-        ureq::Error::Timeout(which) => format!("no answer in time ({which})"),
-        other => other.to_string(),
-    }
+/// Describes a failed request, with the proxy that may have caused it. The client's errors contain no URL or credentials.
+fn request_failed(error: &ureq::Error, agent: &ureq::Agent, url: &str) -> Miss {
+    let reason = match error {
+        ureq::Error::Timeout(phase) => msg!("the request timed out ({phase})"),
+        other => Message::verbatim(other),
+    };
+    let is_bypassed = |proxy: &ureq::Proxy| url.parse().is_ok_and(|url| proxy.is_no_proxy(&url));
+    Miss::Reason(match agent.config().proxy().filter(|proxy| !is_bypassed(proxy)) {
+        Some(proxy) => msg!("{reason} (through proxy {host}:{port})", host = proxy.host(), port = proxy.port()),
+        None => reason,
+    })
 }
 
 /// Removes a file that may be gone already.

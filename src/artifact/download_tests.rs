@@ -156,11 +156,11 @@ fn wrong_bytes_end_the_search_are_named_for_what_they_are_and_not_kept() {
         encoder.finish().unwrap()
     };
     let cases = [
-        (truncated, "but truncated"),
-        (corrupted, "but a damaged archive"),
-        (swapped, "but another archive"),
-        (Vec::new(), "but empty"),
-        (b"no such file\n".to_vec(), "but a text"),
+        (truncated, "the file is truncated"),
+        (corrupted, "the file is a damaged archive"),
+        (swapped, "the file is a different archive"),
+        (Vec::new(), "the file is empty"),
+        (b"no such file\n".to_vec(), "the file is plain text"),
     ];
     for (bytes, looks) in cases {
         let server = Server::of(bytes, true);
@@ -273,7 +273,7 @@ fn a_server_that_falls_silent_or_breaks_off_is_named_with_what_came() {
         let bench = Bench::new(Artifacts::default());
         let input = input(&bytes, &[&format!("{}/{path}", server.address)]);
         let error = bench.fetch(&input).unwrap_err();
-        let wanted = format!("truncated: 5000 of {} bytes came", bytes.len());
+        let wanted = format!("truncated after 5000 of {} bytes", bytes.len());
         assert!(error.to_string().contains(&wanted), "{error}");
         assert!(matches!(error, ArtifactError::Unreachable { .. }));
         // It is gone on with in the next run.
@@ -290,7 +290,7 @@ fn a_server_that_sends_for_ever_is_left() {
     let bench = Bench::new(Artifacts::default());
     let input = input(b"small", &[&format!("{}/x", server.address)]);
     let error = bench.fetch(&input).unwrap_err();
-    assert!(error.to_string().contains("more than 1048576 bytes"), "{error}");
+    assert!(error.to_string().contains("exceeds the limit of 1048576 bytes"), "{error}");
     assert_eq!(bench.kept(), Vec::<String>::new());
 }
 
@@ -332,7 +332,7 @@ fn a_proxy_of_the_inventory_is_asked_with_its_login_and_its_refusal_shows_none()
     assert!(head.to_ascii_lowercase().contains("proxy-authorization: basic bwu6y2fuyxj5lxnly3jlda=="), "{head}");
     assert!(!format!("{error} {error:?}").contains("canary"), "{error}");
     let error = error.to_string();
-    assert!(error.contains("upstream.invalid") && error.contains(&format!("(by the proxy {address})")), "{error}");
+    assert!(error.contains("upstream.invalid") && error.contains(&format!("(through proxy {address})")), "{error}");
 }
 
 #[test]

@@ -2,12 +2,13 @@
 
 use std::path::PathBuf;
 
+use crate::message::{Message, Phrase, ToMessage, impl_error, msg};
+
 /// An artifact that can't be had.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug)]
 #[non_exhaustive]
 pub enum ArtifactError {
     /// The catalogue has no such thing.
-    #[error("{component} {version} ({method}) is not in the catalogue of pinned downloads; known: {known}")]
     Unknown {
         /// The component.
         component: String,
@@ -15,35 +16,30 @@ pub enum ArtifactError {
         version: String,
         /// Source or release.
         method: String,
-        /// The versions that are there.
+        /// The versions that are there, separated by commas; empty if there are none.
         known: String,
     },
     /// Every address failed.
-    #[error("{file} could not be downloaded: {reasons}")]
     Unreachable {
         /// The file.
         file: String,
         /// What each address answered.
-        reasons: String,
+        reasons: Message,
     },
     /// The bytes are not the pinned ones.
-    #[error(
-        "{file} from {from} is not the pinned file{looks}: its sha256 is {got}, {wanted} is pinned; nothing was unpacked"
-    )]
     Checksum {
         /// The file.
         file: String,
         /// Where it came from.
         from: String,
-        /// What it looks like, such as `, but a web page (HTML)`; may be empty.
-        looks: &'static str,
+        /// What the file appears to be, such as a web page.
+        looks: Option<Phrase>,
         /// The pinned sum.
         wanted: String,
         /// The sum of what came.
         got: String,
     },
     /// A host that was to download could not.
-    #[error("{host} could not download {file}: {said}")]
     Host {
         /// The host.
         host: String,
@@ -53,21 +49,23 @@ pub enum ArtifactError {
         said: String,
     },
     /// An archive of the cache, or of a bundle, that must not be unpacked.
-    #[error("{} must not be unpacked: {problem}; nothing was shipped", path.display())]
     Archive {
         /// The archive.
         path: PathBuf,
         /// What is wrong with it; an entry is named.
-        problem: String,
+        problem: Message,
     },
     /// A proxy that can't be used. Its address may hold a login, so it is not shown.
-    #[error("the proxy that {place} names can't be used: it is no http or https proxy's address")]
     Proxy {
-        /// Where it is named.
-        place: &'static str,
+        /// Whether it is set by an environment variable, and not by `artifacts.proxy`.
+        from_environment: bool,
+    },
+    /// The file that `artifacts.ca` names contains no certificate.
+    NoCertificate {
+        /// The path.
+        path: PathBuf,
     },
     /// The cache on this machine, or a file of it that the inventory names, can't be used.
-    #[error("{}: {source}", path.display())]
     Store {
         /// The path.
         path: PathBuf,
@@ -75,7 +73,6 @@ pub enum ArtifactError {
         source: std::io::Error,
     },
     /// A file that was named can't be read or written.
-    #[error("{}: {source}", path.display())]
     File {
         /// The path.
         path: PathBuf,
@@ -83,7 +80,6 @@ pub enum ArtifactError {
         source: std::io::Error,
     },
     /// Packages could not be fetched on the host that a bundle is made on.
-    #[error("{host}: the packages could not be fetched: {said}")]
     Fetch {
         /// The host.
         host: String,
@@ -91,33 +87,29 @@ pub enum ArtifactError {
         said: String,
     },
     /// A bundle is not as it was written.
-    #[error("{}: {entry}: {reason}", file.display())]
     Bundle {
         /// The bundle.
         file: PathBuf,
         /// The entry.
-        entry: String,
+        entry: Message,
         /// What is wrong with it.
-        reason: String,
+        reason: Message,
     },
     /// A bundle's signature is missing, another's, or can't be made.
-    #[error("{}: {reason}", file.display())]
     Signature {
         /// The bundle, or the key.
         file: PathBuf,
         /// Why.
-        reason: String,
+        reason: Message,
     },
     /// A bundle is for something else, or has not all that is needed.
-    #[error("{} does not fit: {}; nothing was changed", file.display(), reasons.join("; "))]
     Unfit {
         /// The bundle.
         file: PathBuf,
         /// What it lacks.
-        reasons: Vec<String>,
+        reasons: Vec<Message>,
     },
     /// A bundle has the version that is asked for alone, and the hosts have to go to another one first.
-    #[error("{} does not fit yet: these hosts go to {component} {then} by way of {first}; nothing was changed", file.display())]
     OnTheWay {
         /// The bundle.
         file: PathBuf,
@@ -130,45 +122,120 @@ pub enum ArtifactError {
     },
 }
 
+impl ToMessage for ArtifactError {
+    fn to_message(&self) -> Message {
+        match self {
+            Self::Unknown { component, version, method, known } if known.is_empty() => {
+                msg!("{component} {version} ({method}) is not in the catalog of pinned downloads")
+            }
+            Self::Unknown { component, version, method, known } => {
+                msg!(
+                    "{component} {version} ({method}) is not in the catalog of pinned downloads; available versions: {known}"
+                )
+            }
+            Self::Unreachable { file, reasons } => msg!("could not download {file}: {reasons}"),
+            Self::Checksum { file, from, looks, wanted, got } => {
+                let mismatch = msg!("checksum mismatch for {file} from {from}: expected SHA-256 {wanted}, got {got}");
+                let looks = looks.map(|looks| looks.to_message()).unwrap_or_default();
+                Message::clauses([mismatch, looks, msg!("nothing was unpacked")])
+            }
+            Self::Host { host, file, said } => msg!("{host} could not download {file}: {said}"),
+            Self::Archive { path, problem } => {
+                msg!("archive {path} was rejected and not copied to any host: {problem}", path = path.display())
+            }
+            Self::Proxy { from_environment: true } => {
+                msg!("the proxy set in the environment is not a valid HTTP or HTTPS proxy URL")
+            }
+            Self::Proxy { from_environment: false } => msg!("`artifacts.proxy` is not a valid HTTP or HTTPS proxy URL"),
+            Self::NoCertificate { path } => msg!("CA file {path} contains no certificate", path = path.display()),
+            Self::Store { path, source } | Self::File { path, source } => {
+                msg!("could not access {path}: {source}", path = path.display())
+            }
+            Self::Fetch { host, said } => msg!("could not download the packages on {host}: {said}"),
+            Self::Bundle { file, entry, reason } => {
+                msg!("invalid bundle {file}: {entry}: {reason}", file = file.display())
+            }
+            Self::Signature { file, reason } => msg!("{file}: {reason}", file = file.display()),
+            Self::Unfit { file, reasons } => msg!(
+                "bundle {file} does not match this cluster: {reasons}; nothing was changed",
+                file = file.display(),
+                reasons = Message::clauses(reasons.iter().cloned())
+            ),
+            Self::OnTheWay { file, component, first, then } => msg!(
+                "bundle {file} cannot be applied yet: {component} must be upgraded to {first} before {then}; nothing was changed",
+                file = file.display()
+            ),
+        }
+    }
+}
+
+impl_error!(ArtifactError);
+
 impl ArtifactError {
     /// What to do about it.
-    pub fn hint(&self) -> String {
+    pub fn hint(&self) -> Message {
         match self {
             Self::Unknown { .. } => {
-                "choose one of those versions in the inventory, `install: package`, or pin your own (docs/guides/downloads.md)".to_owned()
+                msg!(
+                    "Choose a version from the catalog, set `install: package`, or pin your own version in the inventory. See docs/guides/downloads.md."
+                )
             }
             Self::Unreachable { .. } => {
-                "put the file into a folder and name it in the inventory (artifacts: { folder: … }), or name there what is in between: a mirror (mirror), a proxy (proxy, proxy_login), the certificate of a company's CA (ca); docs/guides/downloads.md".to_owned()
+                msg!(
+                    "Put the file in a local directory and set `artifacts.folder` to it. Alternatively, configure a mirror (`artifacts.mirror`), a proxy (`artifacts.proxy`, `artifacts.proxy_login`) or your company's CA certificate (`artifacts.ca`). See docs/guides/downloads.md."
+                )
             }
             Self::Checksum { .. } => {
-                "the download was altered on its way, or the address serves something else (an error page?); look at it by hand before trying another mirror".to_owned()
+                msg!(
+                    "The file was altered in transit, or the source provides a different file, such as an error page. Inspect the file at its source before you try another mirror."
+                )
             }
             Self::Host { .. } => {
-                "give the hosts a proxy (artifacts: { proxy: … }) or mirrors (artifacts: { mirror: …, go_proxy: … }), or let your machine download all but Go modules (artifacts: { via: operator })".to_owned()
+                msg!(
+                    "Configure a proxy (`artifacts.proxy`) or mirrors (`artifacts.mirror`, `artifacts.go_proxy`) for the hosts. Alternatively, set `artifacts.via` to `operator`, so that the control machine downloads everything except Go modules."
+                )
             }
             Self::Archive { path, .. } => {
-                format!("look at who could write there, then delete it (rm {}): it is built anew", path.display())
+                msg!(
+                    "Check which users can write to the cache, then delete the archive with `rm {path}`. The next run builds it again.",
+                    path = path.display()
+                )
             }
-            Self::Proxy { .. } => "write it as http://HOST:PORT".to_owned(),
+            Self::Proxy { .. } => msg!("Write the proxy as `http://HOST:PORT`."),
+            Self::NoCertificate { .. } => {
+                msg!("Set `artifacts.ca` to a file that contains certificates in PEM format.")
+            }
             Self::Store { .. } => {
-                "the cache is $XDG_CACHE_HOME/quorate or ~/.cache/quorate; it must be writable and have room".to_owned()
+                msg!(
+                    "Make sure that the files named under `artifacts` are readable, and that the cache ($XDG_CACHE_HOME/quorate or ~/.cache/quorate) is writable and has free space."
+                )
             }
-            Self::File { .. } => "name a file that is there and can be read, or a place that can be written".to_owned(),
+            Self::File { .. } => msg!(
+                "Check the path and its permissions. An input file must be readable, and the directory of an output file must be writable."
+            ),
             Self::Fetch { .. } => {
-                "a bundle is made on a host that reaches its package archives; `--on DESTINATION` names another one of the same system".to_owned()
+                msg!(
+                    "The host that builds a bundle must be able to reach its package repositories. Use `--on DESTINATION` to choose another host with the same operating system."
+                )
             }
             Self::Bundle { .. } => {
-                "the file was damaged or altered on its way: copy it again, and compare the id that `quorate bundle create` printed with that of `quorate bundle verify`".to_owned()
+                msg!(
+                    "The bundle was damaged or altered in transit. Copy it again, then compare the ID printed by `quorate bundle verify` with the ID printed by `quorate bundle create`."
+                )
             }
             Self::Signature { .. } => {
-                "`quorate bundle create -o FILE --sign KEY` signs; `--allowed-signers FILE --signer NAME` says who may: see ssh-keygen(1), ALLOWED SIGNERS".to_owned()
+                msg!(
+                    "Sign a bundle with `quorate bundle create -o FILE --sign KEY`. Specify the trusted signer with `--allowed-signers FILE --signer NAME`; see ALLOWED SIGNERS in ssh-keygen(1)."
+                )
             }
             Self::Unfit { .. } => {
-                "make one from this very inventory, with this version of quorate, on a host of the same system: `quorate bundle create -o FILE`".to_owned()
+                msg!(
+                    "Create a new bundle with `quorate bundle create -o FILE`. Use this inventory, this version of quorate, and a host with the same operating system as the nodes."
+                )
             }
             Self::OnTheWay { component, first, .. } => {
-                format!(
-                    "set {component}.version to {first} in the inventory, make a bundle of that and apply it; then take that line out again and apply this bundle"
+                msg!(
+                    "Set `{component}.version` to {first} in the inventory, then create and apply a bundle for it. Afterward, revert that setting and apply this bundle."
                 )
             }
         }

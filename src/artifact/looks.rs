@@ -6,6 +6,8 @@ use std::path::Path;
 
 use flate2::read::MultiGzDecoder;
 
+use crate::message::{Phrase, phrase};
+
 /// Whether a text begins as a web page does.
 pub(super) fn is_page(bytes: &[u8]) -> bool {
     let start: Vec<u8> = bytes.iter().copied().skip_while(u8::is_ascii_whitespace).take(14).collect();
@@ -13,29 +15,24 @@ pub(super) fn is_page(bytes: &[u8]) -> bool {
     start.starts_with(b"<!doctype html") || start.starts_with(b"<html")
 }
 
-/// What a file that is not the pinned one looks like, to follow "is not the pinned file".
-pub(super) fn looks_like(path: &Path) -> &'static str {
-    let Ok(mut file) = File::open(path) else { return "" };
+/// Describes a file whose checksum is not the pinned one, if its content gives a clue.
+pub(super) fn looks_like(path: &Path) -> Option<Phrase> {
     let mut start = Vec::new();
-    if file.by_ref().take(64).read_to_end(&mut start).is_err() {
-        return "";
-    }
+    File::open(path).ok()?.take(64).read_to_end(&mut start).ok()?;
     if start.is_empty() {
-        return ", but empty";
+        return Some(phrase!("the file is empty"));
     }
     if is_page(&start) {
-        return ", but a web page (HTML)";
+        return Some(phrase!("the file is a web page (HTML)"));
     }
     if start.starts_with(&[0x1f, 0x8b]) {
-        let Ok(file) = File::open(path) else { return "" };
-        return match std::io::copy(&mut MultiGzDecoder::new(file), &mut std::io::sink()) {
-            Ok(_) => ", but another archive",
-            Err(error) if error.kind() == std::io::ErrorKind::UnexpectedEof => ", but truncated",
-            Err(_) => ", but a damaged archive",
-        };
+        let file = File::open(path).ok()?;
+        return Some(match std::io::copy(&mut MultiGzDecoder::new(file), &mut std::io::sink()) {
+            Ok(_) => phrase!("the file is a different archive"),
+            Err(error) if error.kind() == std::io::ErrorKind::UnexpectedEof => phrase!("the file is truncated"),
+            Err(_) => phrase!("the file is a damaged archive"),
+        });
     }
-    if start.iter().all(|byte| byte.is_ascii_graphic() || byte.is_ascii_whitespace()) {
-        return ", but a text";
-    }
-    ""
+    let is_text = start.iter().all(|byte| byte.is_ascii_graphic() || byte.is_ascii_whitespace());
+    is_text.then_some(phrase!("the file is plain text"))
 }

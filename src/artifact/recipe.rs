@@ -34,7 +34,7 @@ impl Recipe {
             component: component.to_string(),
             version: version.to_string(),
             method: method.to_string(),
-            known: "none".to_owned(),
+            known: String::new(),
         })?;
         let (mut inputs, mut own) = (Vec::new(), Vec::new());
         match build.from {

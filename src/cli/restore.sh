@@ -1,6 +1,6 @@
 # Arguments: a program and its own arguments. It runs as `postgres`, whose the backups are, for as long as somebody waits for it: whoever asked
 # holds this script's input open.
-command -v "$1" >/dev/null || { echo "there is no $1 here: has the inventory's backup been applied?" >&2; exit 3; }
+command -v "$1" >/dev/null || { echo "$1 is not installed on this host. Run \`quorate apply\` to set up backups." >&2; exit 3; }
 exec 3<&0
 # A session of its own can be ended whole.
 setsid setpriv --reuid=postgres --regid=postgres --init-groups "$@" </dev/null 3<&- &

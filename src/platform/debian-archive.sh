@@ -3,7 +3,7 @@
 # package brings; where the host gets the package from elsewhere, it is left so.
 base=$1 package=$2 sign=$3
 # It goes into a file as it stands.
-case $base in *[!A-Za-z0-9:/._~%+-]*) echo "$base: a character in it can't stand in a repository's file" >&2; exit 1 ;; esac
+case $base in *[!A-Za-z0-9:/._~%+-]*) echo "the package repository URL $base contains a character that is not allowed" >&2; exit 1 ;; esac
 export DEBIAN_FRONTEND=noninteractive
 trap '' HUP INT PIPE TERM
 # See debian-install.sh.
@@ -31,7 +31,7 @@ if ! grep -qs '^# Made by quorate' "$file"; then
     run update || failed
     offered && exit 0
     # The archive's own instructions make a file of this name: it is the operator's.
-    [ ! -e "$file" ] || { echo "$file is not quorate's, and with it no $package of that archive is on offer: fix it, or take it away" >&2; exit 1; }
+    [ ! -e "$file" ] || { echo "$file was not created by quorate, and its repository does not provide $package. Correct or remove the file." >&2; exit 1; }
 else
     cat "$file" >"$former" || exit 1
 fi
@@ -53,6 +53,6 @@ refused() {
     if [ -s "$former" ]; then cat "$former" >"$file"; else rm -f "$file"; fi
     exit 1
 }
-run update || refused "apt does not take this archive (its signature has to be by the key in $key); it was taken out of apt's sources again"
+run update || refused "apt rejected the package repository, which must be signed with the key in $key; the change to apt's sources was reverted"
 # What can't be reached is a warning for apt, no error.
-offered || refused "no $package for $suite-pgdg could be had there; it was taken out of apt's sources again"
+offered || refused "the package repository is unreachable or does not provide $package for $suite-pgdg; the change to apt's sources was reverted"

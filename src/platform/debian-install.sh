@@ -9,7 +9,7 @@ exec 9>/run/quorate-packages.lock && flock 9 || exit 1
 policy=/usr/sbin/policy-rc.d made_policy=
 if [ ! -e "$policy" ] || grep -q quorate "$policy"; then
     # Only our own call is refused: others install packages while this waits for apt's lock, and a host may be switched off before it is removed.
-    printf '#!/bin/sh\n# Made by quorate for one installation of packages.\n[ -z "$QUORATE_INSTALLS" ] || exit 101\n' >"$policy" &&
+    printf '#!/bin/sh\n# Temporary file: keeps services from starting while quorate installs packages.\n[ -z "$QUORATE_INSTALLS" ] || exit 101\n' >"$policy" &&
         chmod 755 "$policy" || exit 1
     export QUORATE_INSTALLS=1
     made_policy=$policy
@@ -26,7 +26,7 @@ case " $*" in
 *" postgresql"*)
     # Read when postgresql-NN is configured: without it a stray cluster "main" is made, takes the port and starts at boot.
     mkdir -p /etc/postgresql-common || exit 1
-    printf '# Managed by quorate: Patroni makes the only cluster of this host.\ncreate_main_cluster = false\n' \
+    printf '# Managed by quorate. Patroni creates the PostgreSQL cluster, so the package must not create one.\ncreate_main_cluster = false\n' \
         >/etc/postgresql-common/createcluster.conf || exit 1
     ;;
 esac

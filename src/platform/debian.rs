@@ -1,6 +1,6 @@
 //! Debian 11, 12 and 13; what Ubuntu has in common with them.
 
-use super::{Archive, ETCD, KEEPALIVED, PATRONI, Platform};
+use super::{Archive, ETCD, KEEPALIVED, PATRONI, PGDG, Platform};
 use crate::cluster::{Daemon, Os, PackageSource, Version};
 
 /// Home folder of the account `postgres`.
@@ -81,7 +81,7 @@ impl Platform for Release {
 
     fn postgresql_archive(&self, source: PackageSource) -> Option<Archive> {
         (source == PackageSource::Pgdg).then_some(Archive {
-            name: "the PostgreSQL project's archive (PGDG)",
+            name: PGDG,
             base: "https://apt.postgresql.org/pub/repos/apt",
             mark: "/etc/apt/sources.list.d/pgdg.sources",
             also_in_distribution: self.postgresql,

@@ -6,16 +6,27 @@ mod rhel;
 mod ubuntu;
 
 use crate::cluster::{Daemon, Os, OsFamily, PackageSource, Version};
+use crate::message::{Message, Phrase, ToMessage, impl_error, msg, phrase};
 
 /// Why nothing can be rendered or installed for an operating system.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{os} is not supported; quorate knows {known}")]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct UnsupportedOs {
     /// The system met.
     pub os: String,
     /// The systems known.
-    pub known: &'static str,
+    pub known: Phrase,
 }
+
+impl ToMessage for UnsupportedOs {
+    fn to_message(&self) -> Message {
+        msg!("operating system {os} is not supported; quorate supports {known}", os = self.os, known = self.known)
+    }
+}
+
+impl_error!(UnsupportedOs);
+
+/// The name of the repository that provides PostgreSQL's packages.
+const PGDG: Phrase = phrase!("the PostgreSQL package repository (PGDG)");
 
 /// The etcd that is built by default: its programs are static, so one version serves all systems.
 const ETCD: Version = Version::new(3, 6, 16);
@@ -30,7 +41,7 @@ const PATRONI: Version = Version::new(4, 1, 5);
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Archive {
     /// What it is called.
-    pub name: &'static str,
+    pub name: Phrase,
     /// Its address: what a mirror stands for.
     pub base: &'static str,
     /// The file that shows that it was set up already.
@@ -175,7 +186,8 @@ pub trait Platform: std::fmt::Debug + Sync {
 pub const POSTGRES_HOMES: [&str; 2] = [debian::POSTGRES_HOME, rhel::POSTGRES_HOME];
 
 /// The systems known, for people.
-pub const KNOWN: &str = "Debian 11, 12 and 13, Ubuntu 22.04, 24.04 and 26.04, and RHEL 8, 9 and 10 with their rebuilds";
+pub const KNOWN: Phrase =
+    phrase!("Debian 11, 12 and 13; Ubuntu 22.04, 24.04 and 26.04; and RHEL 8, 9 and 10 and their rebuilds");
 
 /// The platform of an operating system.
 ///

@@ -2,7 +2,7 @@
 # archive up as its own instructions say; where the host gets the package from elsewhere (a company's own repositories), it is left so.
 base=$1 package=$2
 # It goes into a file as it stands.
-case $base in *[!A-Za-z0-9:/._~%+-]*) echo "$base: a character in it can't stand in a repository's file" >&2; exit 1 ;; esac
+case $base in *[!A-Za-z0-9:/._~%+-]*) echo "the package repository URL $base contains a character that is not allowed" >&2; exit 1 ;; esac
 trap '' HUP INT PIPE TERM
 umask 022
 log=$(mktemp -p /run) || exit 1
@@ -16,7 +16,7 @@ failed() {
     code=$?
     tail -n 20 "$log" >&2
     # Some hosts demand a signature of single packages too.
-    ! grep -q 'Public key' "$log" || echo "its key is at $base/keys: \`rpm --import\` it, if this host shall trust it" >&2
+    ! grep -q 'Public key' "$log" || echo "To trust this package repository, import its signing key from $base/keys with \`rpm --import\`." >&2
     exit "$code"
 }
 file=/etc/yum.repos.d/pgdg-redhat-all.repo official=https://download.postgresql.org/pub/repos/yum

@@ -18,5 +18,5 @@ run install "$base/epel-release-latest-$major.noarch.rpm" && {
 code=$?
 tail -n 20 "$log" >&2
 # Some hosts demand a signature of single packages too.
-! grep -q 'Public key' "$log" || echo "\`rpm --import $base/RPM-GPG-KEY-EPEL-$major\`, if this host shall trust it" >&2
+! grep -q 'Public key' "$log" || echo "To trust this package repository, run \`rpm --import $base/RPM-GPG-KEY-EPEL-$major\` on the host." >&2
 exit "$code"

@@ -1,7 +1,8 @@
 //! RHEL 8, 9 and 10 and their rebuilds, with PostgreSQL from the PostgreSQL project's archive.
 
-use super::{Archive, ETCD, KEEPALIVED, PATRONI, Platform};
+use super::{Archive, ETCD, KEEPALIVED, PATRONI, PGDG, Platform};
 use crate::cluster::{Daemon, Os, PackageSource, Version};
+use crate::message::phrase;
 
 /// Home folder of the account `postgres`.
 pub(super) const POSTGRES_HOME: &str = "/var/lib/pgsql";
@@ -76,7 +77,7 @@ impl Platform for Release {
 
     fn postgresql_archive(&self, _: PackageSource) -> Option<Archive> {
         Some(Archive {
-            name: "the PostgreSQL project's archive (PGDG)",
+            name: PGDG,
             base: "https://download.postgresql.org/pub/repos/yum",
             mark: "/etc/yum.repos.d/pgdg-redhat-all.repo",
             // A package of the same name may be there (`postgresql18-server` in RHEL 10), but not with the same files.
@@ -88,7 +89,7 @@ impl Platform for Release {
 
     fn backup_archive(&self) -> Option<(Archive, &'static str)> {
         let epel = Archive {
-            name: "EPEL, for a library of pgBackRest",
+            name: phrase!("the EPEL package repository (for a library that pgBackRest needs)"),
             base: "https://dl.fedoraproject.org/pub/epel",
             mark: "/etc/yum.repos.d/epel.repo",
             also_in_distribution: &[],

@@ -8,6 +8,7 @@ use serde_json::Value;
 
 use super::Style;
 use super::removal::size;
+use crate::message::{Message, msg, phrase};
 
 /// A backup, as pgBackRest tells of it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -35,14 +36,15 @@ impl BackupSet {
     ///
     /// # Errors
     /// What pgBackRest says of its repository, which it answers with an empty list as well.
-    pub fn read(answer: &[u8]) -> Result<Vec<Self>, String> {
-        let all: Value = serde_json::from_slice(answer).map_err(|_| "no answer".to_owned())?;
+    pub fn read(answer: &[u8]) -> Result<Vec<Self>, Message> {
+        let invalid = || msg!("`pgbackrest info` returned no valid output");
+        let all: Value = serde_json::from_slice(answer).map_err(|_| invalid())?;
         // 0: all is well; 2: there is no backup yet.
         let code = all.pointer("/0/status/code").and_then(Value::as_u64);
         let sets = all.pointer("/0/backup").and_then(Value::as_array).filter(|_| matches!(code, Some(0 | 2)));
         let said =
             ["/0/repo/0/status/message", "/0/status/message"].into_iter().find_map(|path| all.pointer(path)?.as_str());
-        let sets = sets.ok_or_else(|| said.unwrap_or("no answer").to_owned())?;
+        let sets = sets.ok_or_else(|| said.map_or_else(invalid, Message::verbatim))?;
         Ok(sets.iter().filter_map(Self::of).collect())
     }
 
@@ -67,30 +69,48 @@ impl BackupSet {
 /// Returns the table, with how far back one can go.
 pub fn backups(sets: &[BackupSet], style: Style) -> String {
     let Some(first) = sets.first() else {
-        return format!("{}\n", style.said("there is no backup yet: `quorate backup now` makes one"));
+        return format!("{}\n", style.translate(msg!("There is no backup yet. Run `quorate backup now` to take one.")));
     };
     let time = |seconds| {
         let text = humantime::format_rfc3339_seconds(UNIX_EPOCH + Duration::from_secs(seconds)).to_string();
         text.replace('T', " ").trim_end_matches('Z').to_owned()
     };
-    let head = format!("{:<20} {:<5} {:>7} {:>10} {:>10}", "DONE (UTC)", "KIND", "TOOK", "DATABASE", "STORED");
-    let mut text = format!("{}\n", style.strong(head));
+    let head = [
+        phrase!("FINISHED (UTC)"),
+        phrase!("TYPE"),
+        phrase!("DURATION"),
+        phrase!("DATABASE SIZE"),
+        phrase!("BACKUP SIZE"),
+    ]
+    .map(|title| style.translate(title));
+    let [finished, kind, duration, database, stored] = &head;
+    let width = textwrap::core::display_width;
+    let padding = |title: &str, columns: usize| " ".repeat(columns.saturating_sub(width(title)));
+    let titles =
+        format!("{finished}{}  {kind}{}  {duration}  {database}  {stored}", padding(finished, 19), padding(kind, 4));
+    let mut text = format!("{}\n", style.strong(titles));
+    let [duration, database, stored] = [duration, database, stored].map(|title| width(title));
     for set in sets {
-        let (took, database, stored) = (format!("{} s", set.seconds), size(set.size), size(set.stored));
-        let _ = writeln!(text, "{:<20} {:<5} {took:>7} {database:>10} {stored:>10}", time(set.done), set.kind);
+        let (took, total, added) = (format!("{} s", set.seconds), size(set.size), size(set.stored));
+        let _ = writeln!(
+            text,
+            "{}  {:<4}  {took:>duration$}  {total:>database$}  {added:>stored$}",
+            time(set.done),
+            set.kind
+        );
         if set.error {
             let warning = match set.corrupt_files.as_slice() {
-                [] => "this backup has page checksum errors".to_owned(),
-                files => format!("this backup has page checksum errors in {}", files.join(", ")),
+                [] => msg!("this backup has page checksum errors"),
+                files => msg!("this backup has page checksum errors in {files}", files = files.join(", ")),
             };
-            let _ = writeln!(text, "  {}", style.warning(style.said(&warning)));
+            let _ = writeln!(text, "  {}", style.warning(style.translate(warning)));
         }
     }
-    let summary = format!(
-        "one can go back to any moment since {} UTC; `quorate backup check` looks for gaps, `quorate restore --latest --rehearse` proves it",
-        time(first.done)
+    let summary = msg!(
+        "The earliest recovery point is {time} UTC. Run `quorate backup check` to check the WAL archive for gaps, or `quorate restore --latest --rehearse` to test a restore.",
+        time = time(first.done)
     );
-    let _ = writeln!(text, "{}", style.said(&summary));
+    let _ = writeln!(text, "{}", style.translate(summary));
     text
 }
 
@@ -108,14 +128,15 @@ mod tests {
         let sets = BackupSet::read(told.as_bytes()).unwrap();
         let shown = backups(&sets, Style::default());
         let lines: Vec<&str> = shown.lines().collect();
-        assert_eq!(lines[1], "2026-12-20 14:34:48  full      2 s     22 MiB   2761 KiB");
+        assert_eq!(lines[0], "FINISHED (UTC)       TYPE  DURATION  DATABASE SIZE  BACKUP SIZE");
+        assert_eq!(lines[1], "2026-12-20 14:34:48  full       2 s         22 MiB     2761 KiB");
         assert_eq!(
             lines[3],
-            "one can go back to any moment since 2026-12-20 14:34:48 UTC; `quorate backup check` looks for gaps, `quorate restore --latest --rehearse` proves it"
+            "The earliest recovery point is 2026-12-20 14:34:48 UTC. Run `quorate backup check` to check the WAL archive for gaps, or `quorate restore --latest --rehearse` to test a restore."
         );
         let away = br#"[{"name":"pg","backup":[],"repo":[{"status":{"code":99,"message":"[HostConnectError] timeout"}}],"status":{"code":99,"message":"other"}}]"#;
-        assert_eq!(BackupSet::read(away), Err("[HostConnectError] timeout".to_owned()));
+        assert_eq!(BackupSet::read(away), Err(Message::verbatim("[HostConnectError] timeout")));
         assert_eq!(BackupSet::read(br#"[{"name":"pg","backup":[],"status":{"code":2}}]"#), Ok(Vec::new()));
-        assert!(backups(&[], Style::default()).starts_with("there is no backup yet"));
+        assert!(backups(&[], Style::default()).starts_with("There is no backup yet"));
     }
 }

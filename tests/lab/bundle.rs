@@ -102,7 +102,7 @@ fn interrupted(lab: &Lab, folder: &Path) {
     command.args(["bundle", "create", "--on", "ops@192.168.13.46", "-i"]).arg(lab.inventory()).arg("-o").arg(&place);
     let mut child = command.stderr(Stdio::piped()).spawn().expect("the program starts");
     let mut lines = BufReader::new(child.stderr.take().expect("a pipe")).lines();
-    assert!(lines.any(|line| line.unwrap() == "write"), "it never wrote");
+    assert!(lines.any(|line| line.unwrap() == "Writing the bundle"), "it never wrote");
     until("a half bundle", Duration::from_secs(10), || (files() > before).then_some(()));
     Run::of(Command::new("kill").args(["-INT", &child.id().to_string()])).exits(0);
     drop(lines.map_while(Result::ok).last());
@@ -144,7 +144,9 @@ fn prove(name: &str, options: &[&str]) {
     fs::write(place("altered"), altered).unwrap();
     fs::write(place("truncated"), &bytes[..bytes.len() / 2]).unwrap();
     for_another_system(&Bundle::open(&bundle).unwrap(), &place("foreign"));
-    for (name, word) in [("altered", "its sum was made of"), ("truncated", "ends"), ("foreign", "debian-12")] {
+    for (name, word) in
+        [("altered", "does not match its checksum"), ("truncated", "is truncated"), ("foreign", "debian-12")]
+    {
         let refused = apply(&lab, &place(name), &cache).exits(7);
         assert!(refused.err.contains(word), "{name}:\n{}", refused.err);
     }

@@ -194,9 +194,12 @@ pub(crate) fn the_project_s_archive_on_debian() {
 
     // The hosts know the project's own key, and this archive is signed by another.
     let refused = lab.verb(&["apply"]).exits(9);
-    for word in
-        ["setting up the PostgreSQL project's archive", "http://192.168.13.1:8080", "its signature", "taken out"]
-    {
+    for word in [
+        "setting up the PostgreSQL package repository",
+        "http://192.168.13.1:8080",
+        "must be signed with the key",
+        "was reverted",
+    ] {
         assert!(refused.err.contains(word), "{word} is not in\n{}", refused.err);
     }
     nothing_is_activated(&lab);

@@ -2,6 +2,8 @@
 
 use tar::{EntryType, Header};
 
+use crate::message::{Message, Phrase, msg, phrase};
+
 /// The size of tar's blocks.
 pub(super) const BLOCK: u64 = 512;
 
@@ -36,21 +38,26 @@ pub(super) fn plain(name: &str) -> bool {
     name.len() <= 200 && name.split('/').count() <= 3 && name.split('/').all(part)
 }
 
+/// The reason to reject a name that is not [`plain`].
+pub(super) const INVALID_PATH: Phrase = phrase!("the path of the entry is not allowed in a bundle");
+
 /// Why an entry of another form is none of ours, in words.
-pub(super) fn foreign(header: &Header, name: &str) -> String {
-    let kind = match header.entry_type() {
-        EntryType::Symlink => "it is a symbolic link",
-        EntryType::Link => "it is a link to another entry",
-        EntryType::Char | EntryType::Block => "it is a device",
-        EntryType::Directory => "it is a folder",
-        EntryType::Fifo => "it is a pipe",
-        EntryType::Regular if name.starts_with('/') => "its path is absolute",
-        EntryType::Regular if name.split('/').any(|part| part == "..") => "its path leads out of the bundle",
-        EntryType::Regular if !plain(name) => "its path is none that a bundle has",
-        EntryType::Regular => "its header is not the one that quorate writes",
-        _ => "it is no regular file",
+pub(super) fn foreign(header: &Header, name: &str) -> Message {
+    let problem = match header.entry_type() {
+        EntryType::Symlink => phrase!("the entry is a symbolic link"),
+        EntryType::Link => phrase!("the entry is a hard link"),
+        EntryType::Char | EntryType::Block => phrase!("the entry is a device"),
+        EntryType::Directory => phrase!("the entry is a directory"),
+        EntryType::Fifo => phrase!("the entry is a named pipe"),
+        EntryType::Regular if name.starts_with('/') => phrase!("the entry has an absolute path"),
+        EntryType::Regular if name.split('/').any(|part| part == "..") => {
+            phrase!("the path of the entry points outside the bundle")
+        }
+        EntryType::Regular if !plain(name) => INVALID_PATH,
+        EntryType::Regular => phrase!("the entry has an unexpected tar header"),
+        _ => phrase!("the entry is not a regular file"),
     };
-    format!("{kind}; this is not as quorate made it")
+    msg!("{problem}; quorate does not write such entries")
 }
 
 #[cfg(test)]

@@ -2,6 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::message::{Message, msg};
+
 /// The form that this version writes; a reader refuses another first number.
 const FORMAT_VERSION: &str = "1.0";
 
@@ -51,14 +53,18 @@ impl Manifest {
     ///
     /// # Errors
     /// What is wrong with it, in words.
-    pub(super) fn parse(bytes: &[u8]) -> Result<Self, String> {
-        let value: serde_json::Value = serde_json::from_slice(bytes).map_err(|error| error.to_string())?;
-        let version = value.get("format_version").and_then(serde_json::Value::as_str).unwrap_or("none");
+    pub(super) fn parse(bytes: &[u8]) -> Result<Self, Message> {
+        let value: serde_json::Value = serde_json::from_slice(bytes).map_err(Message::verbatim)?;
+        let version = value.get("format_version").and_then(serde_json::Value::as_str);
+        let version = version.ok_or_else(|| msg!("the manifest has no format version"))?;
         let first = |text: &str| text.split('.').next().map(str::to_owned);
         if first(version) != first(FORMAT_VERSION) {
-            return Err(format!("its form is {version}; this version of quorate reads {FORMAT_VERSION}"));
+            return Err(msg!(
+                "the bundle has format version {version}, but this version of quorate supports {supported}",
+                supported = FORMAT_VERSION
+            ));
         }
-        serde_json::from_value(value).map_err(|error| error.to_string())
+        serde_json::from_value(value).map_err(Message::verbatim)
     }
 
     /// The manifest as it stands in the bundle.
@@ -90,7 +96,7 @@ mod tests {
         let added = text.replacen("\"1.0\"", "\"1.7\",\n  \"note\": 1", 1);
         assert_eq!(Manifest::parse(added.as_bytes()).unwrap().format_version, "1.7");
         let future = text.replacen("\"1.0\"", "\"2.0\"", 1);
-        assert!(Manifest::parse(future.as_bytes()).unwrap_err().contains("2.0"));
+        assert!(Manifest::parse(future.as_bytes()).unwrap_err().english().contains("2.0"));
         assert!(Manifest::parse(b"{}").is_err() && Manifest::parse(b"").is_err());
     }
 }

@@ -10,10 +10,18 @@ use super::entry::{self, BLOCK};
 use super::{MANIFEST, Manifest, PACKAGES, SIGNATURE, SUMS, Sum, program_entry, sign, sums};
 use crate::artifact::ArtifactError;
 use crate::cluster::{hex, sha256};
+use crate::message::{Message, Phrase, ToMessage, msg, phrase};
 use sha2::{Digest as _, Sha256};
 
 /// More than any manifest, list or signature; what claims to be larger is not read.
 const LARGEST_TEXT: u64 = 4 << 20;
+
+const TOO_LARGE: Phrase = phrase!("the entry is too large");
+const TRUNCATED: Phrase = phrase!("the bundle is truncated in the middle of this entry");
+const MISSING: Phrase = phrase!("the entry is missing because the bundle is truncated");
+const MISMATCH: Phrase = phrase!("the content of the entry does not match its checksum");
+/// Stands for the name of an entry in errors about the blocks after the last one.
+const END: Phrase = phrase!("end of the bundle");
 
 /// A bundle of which every byte was read and is as it was written.
 #[derive(Debug)]
@@ -85,17 +93,21 @@ impl Bundle {
     /// # Errors
     /// [`ArtifactError`] when there is none, or the file changed since it was opened.
     pub fn read(&self, name: &str) -> Result<Vec<u8>, ArtifactError> {
-        let failed = |reason: &str| ArtifactError::Bundle {
+        let failed = |reason: Phrase| ArtifactError::Bundle {
             file: self.path.clone(),
-            entry: name.to_owned(),
-            reason: reason.to_owned(),
+            entry: Message::verbatim(name),
+            reason: reason.to_message(),
         };
-        let place = self.entries.get(name).ok_or_else(|| failed("it is not there"))?;
-        let mut bytes = vec![0; usize::try_from(place.sum.size).map_err(|_| failed("it is too large"))?];
+        let place = self.entries.get(name).ok_or_else(|| failed(phrase!("the bundle has no such entry")))?;
+        let mut bytes = vec![0; usize::try_from(place.sum.size).map_err(|_| failed(TOO_LARGE))?];
         self.file
             .read_exact_at(&mut bytes, place.offset)
             .map_err(|source| ArtifactError::File { path: self.path.clone(), source })?;
-        if sha256(&bytes) == place.sum.sha256 { Ok(bytes) } else { Err(failed("it changed while it was used")) }
+        if sha256(&bytes) == place.sum.sha256 {
+            Ok(bytes)
+        } else {
+            Err(failed(phrase!("the entry changed after the bundle was verified")))
+        }
     }
 }
 
@@ -119,8 +131,14 @@ struct Reading<'a> {
 }
 
 impl Reading<'_> {
-    fn wrong(&self, entry: &str, reason: impl Into<String>) -> ArtifactError {
-        ArtifactError::Bundle { file: self.path.to_owned(), entry: entry.to_owned(), reason: reason.into() }
+    fn wrong(&self, entry: &str, reason: impl ToMessage) -> ArtifactError {
+        self.wrong_at(Message::verbatim(entry), reason)
+    }
+
+    /// The same for a position that may have no name.
+    #[expect(clippy::needless_pass_by_value, reason = "callers pass messages and phrases")]
+    fn wrong_at(&self, entry: Message, reason: impl ToMessage) -> ArtifactError {
+        ArtifactError::Bundle { file: self.path.to_owned(), entry, reason: reason.to_message() }
     }
 
     fn whole(self) -> Result<Bundle, ArtifactError> {
@@ -128,12 +146,12 @@ impl Reading<'_> {
         let mut list = BTreeMap::new();
         let mut archive = tar::Archive::new(&self.file);
         // Without this the crate would follow the names that other forms of tar hide in entries of their own.
-        let raw = archive.entries().map_err(|error| self.unreadable("its first entry", &error))?.raw(true);
+        let position = |number: usize| msg!("entry {number}");
+        let raw = archive.entries().map_err(|error| self.wrong_at(position(1), unreadable(&error)))?.raw(true);
         for (number, read) in raw.enumerate() {
-            let place = format!("entry {}", number + 1);
             let mut read = read.map_err(|error| match number {
-                0 => self.wrong(&place, "this is no bundle, or its beginning is damaged"),
-                _ => self.unreadable(&place, &error),
+                0 => self.wrong_at(position(1), msg!("the file is not a bundle, or its beginning is damaged")),
+                _ => self.wrong_at(position(number + 1), unreadable(&error)),
             })?;
             let name = String::from_utf8_lossy(&read.path_bytes()).into_owned();
             let size = read.size();
@@ -147,17 +165,17 @@ impl Reading<'_> {
                 if name == SUMS {
                     list = sums::parse(&bytes).map_err(|reason| self.wrong(SUMS, reason))?;
                 }
-                self.zeros(&name, offset + size, entry::padding(size))?;
+                self.zeros(Message::verbatim(&name), offset + size, entry::padding(size))?;
                 texts.insert(name, bytes);
             } else {
                 let (read_size, sum) = self.sum(&name, &mut read)?;
                 if read_size != size {
-                    return Err(self.wrong(&name, "the file ends in the middle of it"));
+                    return Err(self.wrong(&name, TRUNCATED));
                 }
                 if wanted.as_ref() != Some(&sum) {
-                    return Err(self.wrong(&name, "its bytes are not those that its sum was made of"));
+                    return Err(self.wrong(&name, MISMATCH));
                 }
-                self.zeros(&name, offset + size, entry::padding(size))?;
+                self.zeros(Message::verbatim(&name), offset + size, entry::padding(size))?;
                 entries.insert(name, Place { offset, sum: Sum { sha256: sum, size } });
             }
             end = offset + size + entry::padding(size);
@@ -176,20 +194,25 @@ impl Reading<'_> {
     ) -> Result<Option<String>, ArtifactError> {
         match (number, name) {
             (0, MANIFEST) | (1, SUMS) | (2, SIGNATURE) => return Ok(None),
-            (0, _) => return Err(self.wrong(name, format!("a bundle begins with {MANIFEST}: this is none"))),
-            (1, _) => return Err(self.wrong(name, format!("{SUMS} must stand in its place"))),
+            (0, _) => {
+                return Err(self.wrong(
+                    name,
+                    msg!("the file is not a bundle, because its first entry is not {expected}", expected = MANIFEST),
+                ));
+            }
+            (1, _) => return Err(self.wrong(name, msg!("the second entry must be {expected}", expected = SUMS))),
             _ => {}
         }
         if texts.contains_key(name) || entries.contains_key(name) {
-            return Err(self.wrong(name, "it is there twice"));
+            return Err(self.wrong(name, msg!("the entry occurs twice")));
         }
         let Some(sum) = list.get(name) else {
-            return Err(self.wrong(name, format!("it is not in the list of sums ({SUMS})")));
+            return Err(self.wrong(name, msg!("the entry is not in the checksum list ({list})", list = SUMS)));
         };
         let next = list.keys().find(|next| *next != MANIFEST && !entries.contains_key(*next));
         match next {
             Some(next) if next == name => Ok(Some(sum.clone())),
-            _ => Err(self.wrong(name, "it stands in another's place")),
+            _ => Err(self.wrong(name, msg!("the entry is out of order, or an earlier entry is missing"))),
         }
     }
 
@@ -201,20 +224,22 @@ impl Reading<'_> {
         end: u64,
     ) -> Result<Bundle, ArtifactError> {
         let (Some(manifest), Some(sums)) = (texts.remove(MANIFEST), texts.remove(SUMS)) else {
-            return Err(self.wrong(SUMS, "the file ends before it"));
+            return Err(self.wrong(SUMS, MISSING));
         };
         if list.get(MANIFEST) != Some(&sha256(&manifest)) {
-            return Err(self.wrong(MANIFEST, "its bytes are not those that its sum was made of"));
+            return Err(self.wrong(MANIFEST, MISMATCH));
         }
         if let Some(missing) = list.keys().find(|name| *name != MANIFEST && !entries.contains_key(*name)) {
-            return Err(self.wrong(missing, "it is missing: the file ends before it"));
+            return Err(self.wrong(missing, MISSING));
         }
-        let size = self.file.metadata().map_err(|error| self.unreadable("the end", &error))?.len();
+        let size = self.file.metadata().map_err(|error| self.wrong_at(END.to_message(), unreadable(&error)))?.len();
         // Two empty blocks end an archive.
         if size != end + 2 * BLOCK {
-            return Err(self.wrong("the end", "it does not end where the last entry does"));
+            return Err(
+                self.wrong_at(END.to_message(), msg!("the file is truncated or has extra data after the last entry"))
+            );
         }
-        self.zeros("the end", end, 2 * BLOCK)?;
+        self.zeros(END.to_message(), end, 2 * BLOCK)?;
         let signature = texts.remove(SIGNATURE).map(|bytes| String::from_utf8_lossy(&bytes).into_owned());
         let id = sha256(&sums);
         let manifest = Manifest::parse(&manifest).map_err(|reason| self.wrong(MANIFEST, reason))?;
@@ -224,17 +249,17 @@ impl Reading<'_> {
 
     fn text(&self, name: &str, size: u64, entry: &mut (impl Read + ?Sized)) -> Result<Vec<u8>, ArtifactError> {
         if size > LARGEST_TEXT {
-            return Err(self.wrong(name, "it is too large"));
+            return Err(self.wrong(name, TOO_LARGE));
         }
         let mut bytes = Vec::new();
-        entry.read_to_end(&mut bytes).map_err(|error| self.unreadable(name, &error))?;
-        if bytes.len() as u64 == size { Ok(bytes) } else { Err(self.wrong(name, "the file ends in the middle of it")) }
+        entry.read_to_end(&mut bytes).map_err(|error| self.wrong(name, unreadable(&error)))?;
+        if bytes.len() as u64 == size { Ok(bytes) } else { Err(self.wrong(name, TRUNCATED)) }
     }
 
     fn sum(&self, name: &str, entry: &mut (impl Read + ?Sized)) -> Result<(u64, String), ArtifactError> {
         let (mut sum, mut size, mut piece) = (Sha256::new(), 0, vec![0; 1 << 16]);
         loop {
-            let read = entry.read(&mut piece).map_err(|error| self.unreadable(name, &error))?;
+            let read = entry.read(&mut piece).map_err(|error| self.wrong(name, unreadable(&error)))?;
             if read == 0 {
                 return Ok((size, hex(&sum.finalize())));
             }
@@ -244,15 +269,18 @@ impl Reading<'_> {
     }
 
     /// What only fills the last block is empty: no byte of a bundle is free.
-    fn zeros(&self, name: &str, from: u64, count: u64) -> Result<(), ArtifactError> {
+    fn zeros(&self, entry: Message, from: u64, count: u64) -> Result<(), ArtifactError> {
         let mut bytes = vec![0; usize::try_from(count).unwrap_or_default()];
-        self.file.read_exact_at(&mut bytes, from).map_err(|_| self.wrong(name, "the file ends in the middle of it"))?;
-        if bytes.iter().all(|byte| *byte == 0) { Ok(()) } else { Err(self.wrong(name, "bytes were put behind it")) }
+        match self.file.read_exact_at(&mut bytes, from) {
+            Ok(()) if bytes.iter().all(|byte| *byte == 0) => Ok(()),
+            Ok(()) => Err(self.wrong_at(entry, msg!("the tar padding contains unexpected data"))),
+            Err(_) => Err(self.wrong_at(entry, TRUNCATED)),
+        }
     }
+}
 
-    fn unreadable(&self, entry: &str, error: &io::Error) -> ArtifactError {
-        self.wrong(entry, format!("it can't be read: {error}"))
-    }
+fn unreadable(error: &io::Error) -> Message {
+    msg!("could not read the entry: {error}")
 }
 
 /// A name that may be anything, for people.

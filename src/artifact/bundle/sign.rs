@@ -5,6 +5,7 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 
 use crate::artifact::ArtifactError;
+use crate::message::{Message, msg};
 
 /// What such a signature is for: one that was made for anything else does not count.
 const NAMESPACE: &str = "quorate-bundle";
@@ -14,12 +15,12 @@ pub(super) fn sign(list: &str, key: &Path) -> Result<String, ArtifactError> {
     let mut command = Command::new("ssh-keygen");
     // What it asks (a passphrase) and says goes to the terminal.
     command.args(["-q", "-Y", "sign", "-n", NAMESPACE, "-f"]).arg(key).stderr(Stdio::inherit());
-    let failed = |reason: String| ArtifactError::Signature { file: key.to_owned(), reason };
+    let failed = |reason: Message| ArtifactError::Signature { file: key.to_owned(), reason };
     let (success, signature) = fed(&mut command, list.as_bytes()).map_err(|error| failed(ssh_keygen(&error)))?;
     if success && signature.starts_with("-----BEGIN SSH SIGNATURE-----") {
         Ok(signature)
     } else {
-        Err(failed("ssh-keygen did not sign with it".to_owned()))
+        Err(failed(msg!("ssh-keygen could not sign the bundle with this key")))
     }
 }
 
@@ -31,8 +32,8 @@ pub(super) fn verify(
     allowed: &Path,
     signer: &str,
 ) -> Result<(), ArtifactError> {
-    let failed = |reason: String| ArtifactError::Signature { file: bundle.to_owned(), reason };
-    let signature = signature.ok_or_else(|| failed("it is not signed".to_owned()))?;
+    let failed = |reason: Message| ArtifactError::Signature { file: bundle.to_owned(), reason };
+    let signature = signature.ok_or_else(|| failed(msg!("the bundle is not signed")))?;
     let checked = (|| -> io::Result<bool> {
         let mut file = tempfile::NamedTempFile::new()?;
         file.write_all(signature.as_bytes())?;
@@ -43,9 +44,9 @@ pub(super) fn verify(
     })();
     match checked {
         Ok(true) => Ok(()),
-        Ok(false) => Err(failed(format!(
-            "its signature is not one of {signer} by a key that {} allows for it",
-            allowed.display()
+        Ok(false) => Err(failed(msg!(
+            "the signature of the bundle does not match any key that {allowed} lists for {signer}",
+            allowed = allowed.display()
         ))),
         Err(error) => Err(failed(ssh_keygen(&error))),
     }
@@ -62,6 +63,6 @@ fn fed(command: &mut Command, input: &[u8]) -> io::Result<(bool, String)> {
     Ok((output.status.success(), String::from_utf8_lossy(&output.stdout).into_owned()))
 }
 
-fn ssh_keygen(error: &io::Error) -> String {
-    format!("ssh-keygen can't be run: {error}")
+fn ssh_keygen(error: &io::Error) -> Message {
+    msg!("could not run ssh-keygen: {error}")
 }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use super::entry::plain;
+use crate::message::{Message, msg};
 
 /// What an entry is known by.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -27,16 +28,21 @@ pub(super) fn text<'a>(sums: impl IntoIterator<Item = (&'a String, &'a String)>)
 ///
 /// # Errors
 /// What is wrong with it, in words.
-pub(super) fn parse(bytes: &[u8]) -> Result<BTreeMap<String, String>, String> {
-    let given = std::str::from_utf8(bytes).map_err(|_| "it is no text".to_owned())?;
+pub(super) fn parse(bytes: &[u8]) -> Result<BTreeMap<String, String>, Message> {
+    let given = std::str::from_utf8(bytes).map_err(|_| msg!("the checksum list is not valid UTF-8"))?;
     let mut sums = BTreeMap::new();
     for (number, line) in given.lines().enumerate() {
         let digits = |sum: &str| sum.len() == 64 && sum.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f'));
         let read = line.split_once("  ").filter(|(sum, name)| digits(sum) && plain(name));
-        let (sum, name) = read.ok_or_else(|| format!("line {} is no sum of an entry", number + 1))?;
+        let (sum, name) =
+            read.ok_or_else(|| msg!("line {line} of the checksum list is malformed", line = number + 1))?;
         sums.insert(name.to_owned(), sum.to_owned());
     }
-    if text(&sums) == given { Ok(sums) } else { Err("it is not in the order in which quorate writes it".to_owned()) }
+    if text(&sums) == given {
+        Ok(sums)
+    } else {
+        Err(msg!("the checksum list is not in the order and format that quorate writes"))
+    }
 }
 
 #[cfg(test)]

@@ -68,7 +68,9 @@ impl Fixture {
         std::fs::write(&place, bytes).unwrap();
         match Bundle::open(&place) {
             Ok(_) => None,
-            Err(ArtifactError::Bundle { entry, reason, .. }) => Some(format!("{entry}: {reason}")),
+            Err(ArtifactError::Bundle { entry, reason, .. }) => {
+                Some(format!("{}: {}", entry.english(), reason.english()))
+            }
             Err(other) => panic!("{other}"),
         }
     }
@@ -144,17 +146,17 @@ fn every_shorter_or_longer_file_is_refused() {
 fn hostile_and_foreign_entries_are_named() {
     let fixture = Fixture::new();
     for (name, kind, reason) in [
-        ("packages/../../etc/x", EntryType::Regular, "leads out of the bundle"),
+        ("packages/../../etc/x", EntryType::Regular, "points outside the bundle"),
         ("/etc/cron.d/x", EntryType::Regular, "absolute"),
         ("packages/link", EntryType::Symlink, "symbolic link"),
-        ("packages/link", EntryType::Link, "a link to another entry"),
+        ("packages/link", EntryType::Link, "a hard link"),
         ("packages/disk", EntryType::Block, "a device"),
         ("packages/tty", EntryType::Char, "a device"),
-        ("packages/pipe", EntryType::Fifo, "a pipe"),
-        ("packages/folder", EntryType::Directory, "a folder"),
-        ("packages/x", EntryType::XHeader, "no regular file"),
-        ("packages/x", EntryType::GNULongName, "no regular file"),
-        ("packages/unlisted", EntryType::Regular, "not in the list of sums"),
+        ("packages/pipe", EntryType::Fifo, "a named pipe"),
+        ("packages/folder", EntryType::Directory, "a directory"),
+        ("packages/x", EntryType::XHeader, "not a regular file"),
+        ("packages/x", EntryType::GNULongName, "not a regular file"),
+        ("packages/unlisted", EntryType::Regular, "not in the checksum list"),
         ("packages/Packages", EntryType::Regular, "twice"),
         ("manifest.json", EntryType::Regular, "twice"),
     ] {
@@ -167,7 +169,10 @@ fn hostile_and_foreign_entries_are_named() {
         header.set_mode(change);
         header.set_cksum();
         let bytes = fixture.with(|archive| archive.append(&header, &b""[..]).unwrap());
-        assert!(fixture.refused(&bytes).unwrap().contains("packages/x: its header"), "{what}");
+        assert!(
+            fixture.refused(&bytes).unwrap().contains("packages/x: the entry has an unexpected tar header"),
+            "{what}"
+        );
     }
 }
 
@@ -194,7 +199,7 @@ fn entries_that_change_places_are_refused() {
         archive.into_inner().unwrap()
     };
     assert_eq!(fixture.refused(&bundle([0, 1, 2])), None);
-    assert!(fixture.refused(&bundle([1, 0, 2])).unwrap().contains("a_1_amd64.deb: it stands in another's place"));
+    assert!(fixture.refused(&bundle([1, 0, 2])).unwrap().contains("a_1_amd64.deb: the entry is out of order"));
     let html = b"<html>502 Bad Gateway</html>".repeat(50);
     assert!(fixture.refused(&html).is_some() && fixture.refused(b"").is_some());
 }

@@ -10,6 +10,7 @@ use tempfile::NamedTempFile;
 use super::{MANIFEST, Manifest, SIGNATURE, SUMS, Sum, entry, sign, sums};
 use crate::artifact::ArtifactError;
 use crate::cluster::sha256;
+use crate::message::{Message, ToMessage, msg};
 
 /// A bundle that is being written. Dropped before its end, it leaves nothing behind.
 pub struct BundleWriter {
@@ -73,14 +74,13 @@ impl BundleWriter {
     /// # Errors
     /// [`ArtifactError::Bundle`] when it is another one than was promised.
     pub fn add(&mut self, name: &str, bytes: &[u8]) -> Result<(), ArtifactError> {
-        let wrong = |reason: &str| ArtifactError::Bundle {
-            file: self.place.clone(),
-            entry: name.to_owned(),
-            reason: reason.to_owned(),
-        };
-        let (next, sum) = self.promised.pop_first().ok_or_else(|| wrong("it was not promised"))?;
+        let wrong = |reason| ArtifactError::Bundle { file: self.place.clone(), entry: Message::verbatim(name), reason };
+        let (next, sum) = self
+            .promised
+            .pop_first()
+            .ok_or_else(|| wrong(msg!("the entry is not in the checksum list ({list})", list = SUMS)))?;
         if next != name || sum.size != bytes.len() as u64 || sum.sha256 != sha256(bytes) {
-            return Err(wrong("it did not arrive as it was announced"));
+            return Err(wrong(msg!("the received file does not have the expected name, size or checksum")));
         }
         self.append(name, bytes)
     }
@@ -88,8 +88,8 @@ impl BundleWriter {
     fn append(&mut self, name: &str, bytes: &[u8]) -> Result<(), ArtifactError> {
         let header = entry::header(name, bytes.len() as u64).ok_or_else(|| ArtifactError::Bundle {
             file: self.place.clone(),
-            entry: name.to_owned(),
-            reason: "its path is none that a bundle has".to_owned(),
+            entry: Message::verbatim(name),
+            reason: entry::INVALID_PATH.to_message(),
         })?;
         self.archive.append(&header, bytes).map_err(|source| ArtifactError::File { path: self.place.clone(), source })
     }
@@ -101,7 +101,11 @@ impl BundleWriter {
     pub fn finish(self) -> Result<Written, ArtifactError> {
         let Self { archive, place, id, promised } = self;
         if let Some((entry, _)) = promised.into_iter().next() {
-            return Err(ArtifactError::Bundle { file: place, entry, reason: "it never came".to_owned() });
+            return Err(ArtifactError::Bundle {
+                file: place,
+                entry: Message::verbatim(entry),
+                reason: msg!("the file for this entry was not received"),
+            });
         }
         let written = (|| -> io::Result<u64> {
             let file = archive.into_inner()?.into_inner().map_err(io::IntoInnerError::into_error)?;

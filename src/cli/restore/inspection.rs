@@ -8,6 +8,7 @@ use std::time::Duration;
 use quorate::cluster::{Cluster, NodeName, exit, shell_word};
 use quorate::component::pgbackrest::CONFIGURATION;
 use quorate::host::{Command, HostError};
+use quorate::message::{Message, Phrase, ToMessage, msg, phrase};
 use serde::Deserialize;
 use serde_json::json;
 
@@ -18,19 +19,22 @@ use crate::cli::failure::Failure;
 const DEFAULT_DATABASE: &str = "postgres";
 const DEFAULT_TIMEOUT: &str = "5min";
 
+/// The hint that ends every refusal of a restore.
+pub(super) const UNCHANGED: Phrase = phrase!("The cluster's live data was not changed.");
+
 /// The options of `restore` that control the inspection.
 #[derive(Debug, clap::Args)]
 pub(super) struct Checks {
-    /// Run this query on the restored state and print its result; if it fails, nothing is replaced
+    /// Run this query on the restored copy and print its result; if the query fails, the data is not replaced
     #[arg(long, value_name = "SQL", conflicts_with = "forget")]
     show: Option<String>,
-    /// The database in which the query runs
+    /// Run the --show query in this database
     #[arg(long, value_name = "NAME", default_value = DEFAULT_DATABASE)]
     database: String,
-    /// Cancel the query after this time
+    /// Cancel the --show query after this time
     #[arg(long, value_name = "DURATION", default_value = DEFAULT_TIMEOUT, value_parser = timeout, requires = "show")]
     show_timeout: Duration,
-    /// Accept a restored state in which an unfinished DROP DATABASE has left a database invalid
+    /// Continue even if an unfinished DROP DATABASE has left an invalid database in the restored copy
     #[arg(long, conflicts_with = "forget")]
     allow_invalid_databases: bool,
 }
@@ -39,7 +43,7 @@ pub(super) struct Checks {
 fn timeout(text: &str) -> Result<Duration, String> {
     let allowed = Duration::from_millis(1)..=LONGEST;
     let duration = humantime::parse_duration(text).ok().filter(|duration| allowed.contains(duration));
-    duration.ok_or_else(|| "expected a duration from 1ms to 7d, such as 30s or 2h".to_owned())
+    duration.ok_or_else(|| msg!("expected a duration from 1ms to 7d, such as 30s or 2h").english().to_owned())
 }
 
 impl Checks {
@@ -66,9 +70,17 @@ impl Checks {
     }
 }
 
+/// The cluster whose backups were restored, by its system identifier.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Origin {
+    ThisCluster,
+    OtherCluster,
+}
+
 /// The output of `inspection.py`.
 #[derive(Debug, Deserialize)]
 struct Inspection {
+    is_other_cluster: bool,
     /// Whether the node's restore script is of an earlier release, which recovers up to the first commit after the time.
     has_time_target: bool,
     invalid_databases: Vec<String>,
@@ -100,16 +112,13 @@ enum Query {
 }
 
 /// Inspects the state that was restored on `node` and prints the results. Fails if that state must not replace the data.
-pub(super) fn run(context: &Context, cluster: &Cluster, node: &NodeName, checks: &Checks) -> Result<(), Failure> {
+pub(super) fn run(context: &Context, cluster: &Cluster, node: &NodeName, checks: &Checks) -> Result<Origin, Failure> {
     let inspection = collect(context, cluster, node, checks)?;
     if inspection.has_time_target {
-        let apply = context.command("apply");
-        context.remark(&format!(
-            "warning: the restore script on {node} is from an earlier release, and may replay part of a later transaction; `{apply}` updates it"
-        ));
+        context.warning(msg!("the restore script on {node} is from an earlier release and may replay part of a transaction that committed after the recovery target; `quorate apply` updates the script"));
     }
     if let Some(error) = &inspection.prepared_error {
-        context.remark(&format!("warning: could not list the open prepared transactions: {error}"));
+        context.warning(msg!("could not list the open prepared transactions: {error}"));
     }
     list_prepared(context, &inspection.prepared)?;
     for database in &inspection.invalid_databases {
@@ -117,24 +126,25 @@ pub(super) fn run(context: &Context, cluster: &Cluster, node: &NodeName, checks:
             context.json_lines("restore")?.record("invalid_database", &json!({"database": database}))?;
         }
         if checks.allow_invalid_databases {
-            context.remark(&format!("warning: database \"{database}\" is invalid in the restored state"));
+            context.warning(invalid_database(database));
         }
     }
     if !inspection.invalid_databases.is_empty() && !checks.allow_invalid_databases {
         return Err(invalid_databases(&inspection.invalid_databases));
     }
-    inspection.query.map_or(Ok(()), |query| show(context, checks, query))
+    inspection.query.map_or(Ok(()), |query| show(context, checks, query))?;
+    Ok(if inspection.is_other_cluster { Origin::OtherCluster } else { Origin::ThisCluster })
 }
 
 fn collect(context: &Context, cluster: &Cluster, node: &NodeName, checks: &Checks) -> Result<Inspection, Failure> {
-    const TITLE: &str = "inspecting the restored state";
+    const TITLE: Phrase = phrase!("inspecting the restored copy");
     let script = format!("{}{WHILE_WE_WAIT}", include_str!("inspection.sh"));
     let (port, timeout) = (cluster.postgresql.port.to_string(), checks.show_timeout.as_millis().to_string());
     let query = checks.show.as_deref().unwrap_or_default();
     let args = [include_str!("inspection.py"), CONFIGURATION, &port, &checks.database, query, &timeout];
     let work = async {
         let (fleet, mut away) = Context::reachable(cluster).await?;
-        let command = Command::new("restore", TITLE, &script).args(args).timeout(LONGEST).watched();
+        let command = Command::new("restore", TITLE.to_message(), &script).args(args).timeout(LONGEST).watched();
         let answer: Result<_, Vec<HostError>> = match fleet.hosts().find(|host| host.name == *node) {
             Some(host) => host.run(&command).await.map_err(|error| vec![error]),
             None => Err(away.remove(node).into_iter().collect()),
@@ -144,20 +154,25 @@ fn collect(context: &Context, cluster: &Cluster, node: &NodeName, checks: &Check
     };
     let output = Context::block_on(context.watched(TITLE, work))?;
     serde_json::from_slice(&output.stdout).map_err(|_| {
-        let message = format!("could not inspect the restored state on {node}");
-        let hint = "nothing was replaced; correct the cause shown above, then run the command again";
-        Failure { detail: Some(output.errors().trim().to_owned()), ..Failure::new(exit::REFUSED, message, hint) }
+        let message = msg!("could not inspect the restored copy on {node}");
+        let hint = msg!("Correct the problem shown above, then run the command again.");
+        Failure { detail: Some(output.errors().trim().to_owned()), ..refusal(message, hint) }
     })
 }
 
+fn refusal(message: Message, hint: Message) -> Failure {
+    Failure { code: exit::REFUSED, hints: vec![hint, UNCHANGED.to_message()], ..Failure::bug(message) }
+}
+
+fn invalid_database(name: &str) -> Message {
+    msg!("database \"{name}\" is invalid in the restored copy")
+}
+
 fn invalid_databases(names: &[String]) -> Failure {
-    let lines = names.iter().map(|name| format!("database \"{name}\" is invalid in the restored state"));
-    let hints = [
-        "nothing was replaced; DROP DATABASE had already begun at that time, so choose a --time before it began",
-        "if you do not need that database, add --allow-invalid-databases",
-    ];
-    let message = lines.collect::<Vec<_>>().join("\n");
-    Failure { code: exit::REFUSED, hints: hints.map(str::to_owned).into(), ..Failure::bug(message) }
+    let hint = msg!(
+        "DROP DATABASE was in progress at the recovery target. Choose a --time before it began. If you do not need the database, add --allow-invalid-databases."
+    );
+    refusal(Message::lines(names.iter().map(|name| invalid_database(name))), hint)
 }
 
 /// Prints the result of the query, or returns why it has none.
@@ -172,47 +187,48 @@ fn show(context: &Context, checks: &Checks, query: Query) -> Result<(), Failure>
             return Ok(());
         }
         Query::Failed { message } => (
-            "the --show query failed".to_owned(),
+            msg!("the --show query failed"),
             Some(message),
-            "nothing was replaced; check the query, --database and the time",
+            msg!("Check the query, --database and the recovery target."),
         ),
         Query::Locked { message } => (
-            "the --show query is blocked by a lock of a transaction that was open or prepared at that time".to_owned(),
+            msg!(
+                "the --show query is blocked by a lock of a transaction that was open or prepared at the recovery target"
+            ),
             Some(message),
-            "nothing was replaced; query another table, or choose a --time before that transaction began or after it ended",
+            msg!("Query another table, or choose a --time before that transaction began or after it ended."),
         ),
         Query::TimedOut { message } => (
-            format!("the --show query did not finish within {}", checks.timeout_text()),
+            msg!("the --show query did not finish within {timeout}", timeout = checks.timeout_text()),
             Some(message),
-            "nothing was replaced; use a faster query, or allow more time with --show-timeout",
+            msg!("Use a faster query, or allow more time with --show-timeout."),
         ),
         Query::NoRole => (
-            format!("no role can run the --show query in database \"{}\"", checks.database),
-            Some(
-                "Its objects belong to roles without LOGIN, and it is not safe to query them as a superuser."
-                    .to_owned(),
+            msg!(
+                "no role can run the --show query in database \"{database}\": its objects belong to roles without LOGIN, and querying them as a superuser is not safe",
+                database = checks.database
             ),
-            "nothing was replaced; choose another --database, or leave out --show",
+            None,
+            msg!("Choose another --database, or omit --show."),
         ),
     };
-    Err(Failure { detail, ..Failure::new(exit::REFUSED, message, hint) })
+    Err(Failure { detail, ..refusal(message, hint) })
 }
 
 /// Lists the open prepared transactions, with the commands that finish them after the restore.
 fn list_prepared(context: &Context, prepared: &[Prepared]) -> Result<(), Failure> {
     if !prepared.is_empty() {
-        context.remark(
-            "warning: prepared transactions are open in the restored state, and hold their locks until you finish them; after the restore, commit or roll back each one as its transaction manager decided",
-        );
+        context.warning(msg!("prepared transactions are open in the restored copy and hold their locks until you finish them; after the restore, commit or roll back each one as its transaction manager decided"));
     }
     for Prepared { gid, database, owner, time } in prepared {
         let [commit, rollback] = ["COMMIT", "ROLLBACK"].map(|verb| {
             let statement = format!("{verb} PREPARED {}", literal(gid));
             format!("{} -- -d {} -c {}", context.command("psql"), shell_word(dbname(database)), shell_word(statement))
         });
-        let description = format!("{} in database \"{database}\", prepared by \"{owner}\" at {time}", literal(gid));
+        let description =
+            msg!("{gid} in database \"{database}\", prepared by \"{owner}\" at {time}", gid = literal(gid));
         // The commands are not wrapped, so that they can be pasted.
-        Context::note(&format!("  {}\n    {commit}\n    {rollback}", context.err.said(&description)));
+        Context::note(&format!("  {}\n    {commit}\n    {rollback}", context.err.translate(description)));
         if context.json {
             let record = json!({
                 "gid": gid, "database": database, "owner": owner, "prepared": time, "commit": commit, "rollback": rollback,

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use crate::cluster::{Cluster, NodeName};
 use crate::component::{Ends, FindingKind};
 use crate::health::{Archive, Evidence, Finding, Level, Probe, Scope, age};
+use crate::message::{Message, msg, plural};
 
 /// The id of the finding about the last backup and the attempts since then.
 pub const LAST: &str = "backup.last";
@@ -66,14 +67,20 @@ fn left<'a>(archives: impl Iterator<Item = (&'a NodeName, &'a Archive)>) -> Opti
         let longer = |kind, limit| archive.left.get(kind).copied().filter(|seconds| *seconds > limit).map(age);
         let before = texts.len();
         let restored = longer("restored", LOOKED_AT);
-        texts.extend(restored.map(|age| format!("{node} keeps a restored state beside its data for {age}")));
+        texts.extend(
+            restored.map(|age| msg!("{node} has kept an unused restored copy next to its data directory for {age}")),
+        );
         let former = longer("before-restore", KEPT);
         texts
-            .extend(former.map(|age| format!("{node} keeps the data from before a restore beside its data for {age}")));
+            .extend(former.map(|age| {
+                msg!("{node} has kept the data from before a restore next to its data directory for {age}")
+            }));
         nodes.extend((texts.len() > before).then_some(node));
     }
-    let finding = Finding::degraded("backup.left", "cluster", texts.join("; ")).naming(nodes);
-    (!texts.is_empty()).then(|| finding.remedy("`quorate restore --forget` removes it"))
+    (!texts.is_empty()).then(|| {
+        let remedy = msg!("Run `quorate restore --forget` to free the disk space. It deletes both the restored copy and the data from before the last restore.");
+        Finding::degraded("backup.left", "cluster", Message::clauses(texts)).naming(nodes).remedy(remedy)
+    })
 }
 
 /// What a node says of the cluster's backups, if it was asked.
@@ -100,36 +107,43 @@ fn last(archive: &Archive, leader: &NodeName) -> Finding {
     };
     let pending = |kind| archive.notes.get(kind).filter(|note| is_pending(note.seconds));
     let made = good.map_or_else(
-        || "there is no backup yet".to_owned(),
-        |seconds| format!("the last backup is {} old", age(seconds)),
+        || msg!("there is no backup yet"),
+        |seconds| msg!("the last backup is {age} old", age = age(seconds)),
     );
     let (began, running) = (pending("began"), pending("running"));
     if let Some(former) = running.filter(|running| running.said != leader.as_str()) {
-        let text = format!("{made}; a change of leader interrupted the backup on {}", former.said);
-        return Finding::degraded(LAST, "cluster", text).remedy("`quorate backup now` starts it again");
+        let interrupted = msg!("a change of leader interrupted the backup on {node}", node = former.said);
+        let remedy = msg!("Run `quorate backup now` to start the backup again.");
+        return Finding::degraded(LAST, "cluster", Message::clauses([made, interrupted])).remedy(remedy);
     }
     if let Some(failed) = pending("failed") {
         let failures = pending("failures").and_then(|note| note.said.parse::<u64>().ok()).unwrap_or(1);
         let mut history = vec![made];
-        history.extend(began.map(|began| format!("the first attempt began {} ago", age(began.seconds))));
-        history.extend((failures > 1).then(|| format!("{failures} attempts have failed")));
-        history.extend(running.map(|running| format!("a retry has been running for {}", age(running.seconds))));
-        let text =
-            format!("{}; the last attempt failed {} ago: {}", history.join("; "), age(failed.seconds), failed.said);
-        return Finding::degraded(LAST, "cluster", text).remedy("when that is fixed, `quorate backup now` tries again");
+        history.extend(began.map(|began| msg!("the first attempt began {age} ago", age = age(began.seconds))));
+        history.extend((failures > 1).then(|| msg!("{failures} attempts have failed")));
+        history.extend(running.map(|running| msg!("a retry has been running for {age}", age = age(running.seconds))));
+        history.push(msg!(
+            "the last attempt failed {age} ago: {error}",
+            age = age(failed.seconds),
+            error = failed.said
+        ));
+        let remedy = msg!("Correct the cause, then run `quorate backup now` to retry immediately.");
+        return Finding::degraded(LAST, "cluster", Message::clauses(history)).remedy(remedy);
     }
     match (good, began) {
         (Some(..OLD), _) => {
             let tried = archive.notes.get("tried").map_or_else(
-                || "no restore has been tried yet".to_owned(),
-                |note| format!("a restore was tried {} ago", age(note.seconds)),
+                || msg!("no restore has been tested yet"),
+                |note| msg!("a restore was last tested {age} ago", age = age(note.seconds)),
             );
-            Finding::ok(LAST, "cluster", format!("{made}; {tried}"))
+            Finding::ok(LAST, "cluster", Message::clauses([made, tried]))
         }
         (_, Some(began)) if began.seconds < LONG => {
-            Finding::ok(LAST, "cluster", format!("{made}; one began {} ago", age(began.seconds)))
+            let started = msg!("a new backup started {age} ago", age = age(began.seconds));
+            Finding::ok(LAST, "cluster", Message::clauses([made, started]))
         }
-        _ => Finding::degraded(LAST, "cluster", made).remedy("`quorate backup now` makes one, or says why not"),
+        _ => Finding::degraded(LAST, "cluster", made)
+            .remedy(msg!("Run `quorate backup now`. It takes a backup, or reports why it cannot.")),
     }
 }
 
@@ -143,40 +157,43 @@ fn corrupt(node: &NodeName, leader: &NodeName, archives: &BTreeMap<&NodeName, &A
     let files: Vec<&str> = record.said.split(", ").collect();
     let named = files.iter().take(NAMED_FILES).copied().collect::<Vec<_>>().join(", ");
     let mut text =
-        vec![format!("a backup {} ago found page checksum errors on {node} in {named}", age(record.seconds))];
-    text.extend((files.len() > NAMED_FILES).then(|| "`quorate backup list` names all the files".to_owned()));
+        vec![msg!("a backup {age} ago found page checksum errors on {node} in {named}", age = age(record.seconds))];
+    text.extend((files.len() > NAMED_FILES).then(|| msg!("`quorate backup list` shows all affected files")));
     let remedy = if node == leader {
-        format!(
-            "check the storage of {node}; the replicas have their own copies, so run `quorate switchover`, then `quorate backup now --full` to check the new leader's copy"
+        msg!(
+            "Check the storage of {node}. The replicas have their own copies of the data: run `quorate switchover`, then `quorate backup now --full` to check the new leader's copy."
         )
     } else {
-        format!(
-            "check the storage of {node}; if `quorate backup now --full` finds no errors on the leader, `quorate reinit {node}` replaces the damaged copy"
+        msg!(
+            "Check the storage of {node}. If `quorate backup now --full` finds no errors on the leader, run `quorate reinit {node}` to replace the damaged copy."
         )
     };
-    Some(Finding::degraded(CORRUPT, node, text.join("; ")).naming([node]).remedy(remedy))
+    Some(Finding::degraded(CORRUPT, node, Message::clauses(text)).naming([node]).remedy(remedy))
 }
 
 fn archive(archive: &Archive) -> Finding {
     const ID: &str = "backup.archive";
+    let risk = msg!("unarchived changes cannot be restored from a backup, and WAL accumulates on the leader's disk");
     match &archive.fails_at {
         None if archive.waiting.1 > BACKLOG => {
             let (segments, since) = archive.waiting;
-            let text = format!(
-                "{segments} segments of WAL wait to be archived, the oldest for {}: what is lost now is lost since then, and the leader's disk fills",
-                age(since)
+            let backlog = plural!(
+                segments,
+                "{count} WAL segment has been waiting to be archived for {age}",
+                "{count} WAL segments are waiting to be archived, the oldest for {age}",
+                age = age(since)
             );
-            Finding::degraded(ID, "cluster", text).remedy(
-                "the repository takes less than the database writes: a faster place or line, or fewer writes at once",
-            )
+            let remedy = msg!(
+                "PostgreSQL writes WAL faster than it can be archived. Use a faster backup repository or network connection, or reduce the write load."
+            );
+            Finding::degraded(ID, "cluster", Message::clauses([backlog, risk])).remedy(remedy)
         }
-        None => Finding::ok(ID, "cluster", "WAL is archived: every moment since the last backup can be restored"),
+        None => Finding::ok(ID, "cluster", msg!("WAL archiving is working")),
         Some(segment) => {
-            let text = format!(
-                "WAL is not archived since {segment}: what is lost now is lost since then, and the leader's disk fills"
-            );
-            Finding::degraded(ID, "cluster", text)
-                .remedy("`quorate backup now` says why; `quorate logs patroni` has what the archiver said")
+            let failing = msg!("WAL archiving is failing at segment {segment}");
+            let remedy =
+                msg!("Run `quorate backup now` to see the cause. `quorate logs patroni` shows the archiver's errors.");
+            Finding::degraded(ID, "cluster", Message::clauses([failing, risk])).remedy(remedy)
         }
     }
 }
@@ -194,11 +211,12 @@ mod tests {
     #[test]
     fn what_a_restore_has_left_is_named_once_nobody_thinks_of_it() {
         let name = NodeName::new("db01").unwrap();
-        let found = |rows: &str| left([(&name, &told(rows))].into_iter()).map(|finding| finding.text);
+        let found =
+            |rows: &str| left([(&name, &told(rows))].into_iter()).map(|finding| finding.text.english().to_owned());
         assert_eq!(found("left|restored|60\nleft|before-restore|86400"), None);
         assert_eq!(
             found("left|restored|90000").as_deref(),
-            Some("db01 keeps a restored state beside its data for 25 h")
+            Some("db01 has kept an unused restored copy next to its data directory for 25 h")
         );
         assert!(found("left|before-restore|900000").is_some());
     }
@@ -208,8 +226,8 @@ mod tests {
         assert_eq!(archive(&told("archiver|false|")).level, Level::Ok);
         assert_eq!(archive(&told("archiver|false|\nwaiting|3|20")).level, Level::Ok);
         let behind = archive(&told("archiver|false|\nwaiting|900|1200"));
-        assert!(behind.level == Level::Degraded && behind.text.starts_with("900 segments"), "{}", behind.text);
+        assert!(behind.level == Level::Degraded && behind.text.english().starts_with("900 WAL segments"), "{behind:?}");
         let finding = archive(&told("archiver|true|000000010000000000000007"));
-        assert!(finding.level == Level::Degraded && finding.text.contains("0007"), "{finding:?}");
+        assert!(finding.level == Level::Degraded && finding.text.english().contains("0007"), "{finding:?}");
     }
 }

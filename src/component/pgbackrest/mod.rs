@@ -21,6 +21,7 @@ use crate::component::rules::Rule;
 use crate::component::templates::{Template, Templates, embedded};
 use crate::component::{Component, FindingKind, Gate, Moment};
 use crate::health::{Asked, Evidence, Finding, OfDatabase, Scope};
+use crate::message::phrase;
 use crate::platform::Archive;
 
 /// What it reads.
@@ -89,11 +90,11 @@ impl Component for Pgbackrest {
     }
 
     fn started(&self) -> Option<Gate> {
-        Some(Gate::new("the first backup has begun", Scope::Everything, &["backup.last"], 60))
+        Some(Gate::new(phrase!("the first backup to start"), Scope::Everything, &["backup.last"], 60))
     }
 
     fn changed(&self, _: Moment) -> Gate {
-        Gate::new("backups can be made", Scope::Everything, &["postgresql.primary"], 30)
+        Gate::new(phrase!("the leader to be ready for backups"), Scope::Everything, &["postgresql.primary"], 30)
     }
 }
 

@@ -48,16 +48,16 @@ impl Mistake {
     fn make(stage: &mut Stage) -> Self {
         with_backups(stage);
         until("the first backup", Duration::from_secs(180), || {
-            stage.run(&["verify"]).out.contains("; no restore has been tried yet").then_some(())
+            stage.run(&["verify"]).out.contains("; no restore has been tested yet").then_some(())
         });
         stage.run(&["verify"]).exits(0);
         assert!(stage.run(&["backup", "list"]).exits(0).out.contains(" full "));
         let checked = stage.run(&["backup", "check"]).exits(0).out;
         assert!(
-            checked.contains(": all WAL since") && checked.matches(": reaches the backups").count() == 2,
+            checked.contains(": all WAL since") && checked.matches(": the backup repository is readable").count() == 2,
             "{checked}"
         );
-        assert!(stage.run(&["status"]).exits(0).out.contains("\nbackup  the last one is "));
+        assert!(stage.run(&["status"]).exits(0).out.contains("  the last backup is "));
 
         let writer = Client::start(stage, "write", 5000, 1);
         let mark = writer.good();
@@ -123,15 +123,13 @@ pub(super) fn a_mistake(stage: &mut Stage) {
     let there = format!("test ! -e {data}.restored/restore.moment || echo there");
     until("it is restored", Duration::from_secs(60), || (stage.root(leader, &there) == "there").then_some(()));
     let other = stage.run(&[asked.as_slice(), &["--rehearse"]].concat()).exits(5);
-    assert!(other.err.contains("waits for its operator"), "{}", other.err);
+    assert!(other.err.contains("is waiting for confirmation"), "{}", other.err);
     fs::write(stage.work().join("typed"), "y\n").expect("a file of ours");
     let refused = reading.wait_with_output().expect("it ends");
-    let said = String::from_utf8_lossy(&refused.stdout);
+    // The terminal wraps long lines.
+    let said = String::from_utf8_lossy(&refused.stdout).split_whitespace().collect::<Vec<_>>().join(" ");
     assert_eq!(refused.status.code(), Some(5), "{said}");
-    assert!(
-        said.contains("what was typed is not the cluster's name") && said.contains("resumes the restore"),
-        "{said}"
-    );
+    assert!(said.contains("does not match the cluster name") && said.contains("to resume the restore"), "{said}");
     mistake.restore(stage);
     assert!(stage.run(&asked).exits(5).err.contains("restore --forget"));
     // What the cluster has left behind by that is no less a moment than others.
@@ -179,8 +177,8 @@ pub(super) fn a_full_disk(stage: &mut Stage) {
     );
     eprintln!("{}", stage.root(leader, &filled));
     let refused = stage.run(&rehearsal).exits(5);
-    assert!(refused.err.contains("are needed beside the data"), "{}", refused.err);
-    assert!(stage.run(&["status"]).exits(11).out.contains("nearly full on"));
+    assert!(refused.err.contains("not enough free space next to the data directory"), "{}", refused.err);
+    assert!(stage.run(&["status"]).exits(11).out.contains("less than 10% free space on"));
     assert!(stage.run(&["verify"]).exits(11).out.contains("WARN  host.room"));
     stage.root(leader, &format!("rm {RELEASE}/filler"));
     stage.run(&rehearsal).exits(0);
@@ -211,7 +209,7 @@ pub(super) fn archiving_was_off(stage: &mut Stage) {
     until("a backup behind the gap", Duration::from_secs(180), || (backups(stage) > before).then_some(()));
     stage.run(&["restore", "--rehearse", "--time", &now(stage)]).exits(0);
     let refused = stage.run(&["restore", "--rehearse", "--time", &gap]).exits(5);
-    assert!(refused.err.contains("the archive lacks the segment of WAL after"), "{}", refused.err);
+    assert!(refused.err.contains("is missing from the archive, so recovery cannot continue"), "{}", refused.err);
 
     stage.run(&["restore", "--time", &whole, "--yes"]).exits(0);
     for _ in 0..5 {
@@ -280,18 +278,18 @@ pub(super) fn repository_away(stage: &mut Stage) {
     let leader = stage.leader();
     stage.root(leader, &format!("mount -t tmpfs -o mode=777 tmpfs {REPOSITORY}"));
     let refused = stage.run(&["backup", "now"]).exits(9);
-    assert!(refused.err.contains("has no backups any more"), "{}", refused.err);
+    assert!(refused.err.contains("no longer contains the backups of this cluster"), "{}", refused.err);
     let refused = stage.run(&["restore", "--latest", "--yes"]).exits(5);
-    assert!(refused.err.contains("is not the folder that has this cluster's backups"), "{}", refused.err);
+    assert!(refused.err.contains("is not the backup repository of this cluster"), "{}", refused.err);
     stage.root(leader, &format!("echo another >{REPOSITORY}/quorate-lab"));
     let refused = stage.run(&["backup", "now"]).exits(9);
-    assert!(refused.err.contains("has other backups than before"), "{}", refused.err);
+    assert!(refused.err.contains("contains different backups"), "{}", refused.err);
     let segment = stage.sql(leader, "SELECT pg_walfile_name(pg_switch_wal())").expect("a leader");
     let told = until("it is noticed", Duration::from_secs(30), || {
         let run = stage.run(&["verify"]);
         (run.code == 11 && run.out.contains("backup.archive")).then_some(run.out)
     });
-    assert!(told.contains(&format!("WAL is not archived since {segment}")), "{told}");
+    assert!(told.contains(&format!("WAL archiving is failing at segment {segment}")), "{told}");
 
     let moved = moved(&cores::timed(stage.name(), || stage.run(&["switchover", "--yes", "--json"])));
     eprintln!("a switchover without the repository: {moved}");

@@ -41,7 +41,7 @@ pub(super) fn bucket(stage: &mut Stage) {
     stage.secret("backup_login", "a-key:the-secret-of-the-bucket");
     stage.run(APPLY);
     let refused = stage.run(&["backup", "now"]).exits(9);
-    let why = "192.168.13.47 shows a certificate that this host does not trust (self-signed certificate)";
+    let why = "does not trust the certificate of 192.168.13.47 (self-signed certificate)";
     assert!(refused.err.contains(why), "{}", refused.err);
     for node in NODES {
         stage.root(node, TRUST);
@@ -80,10 +80,10 @@ pub(super) fn sftp_server(stage: &mut Stage) {
     };
     asked(stage, &keys[0]);
     let refused = stage.run(&["backup", "now"]).exits(9);
-    assert!(refused.err.contains("shows another key than the inventory's backup.host_key"), "{}", refused.err);
+    assert!(refused.err.contains("does not match `backup.host_key`"), "{}", refused.err);
     asked(stage, &keys[1]);
     let refused = stage.run(&["backup", "now"]).exits(9);
-    assert!(refused.err.contains("does not let keeper in"), "{}", refused.err);
+    assert!(refused.err.contains("rejected the public key for user keeper"), "{}", refused.err);
     let line = stage.run(&["backup", "key"]).exits(0).out;
     stage.root("db03", &format!("echo '{}' >~keeper/.ssh/authorized_keys", line.trim()));
     stage.run(&["backup", "now"]).exits(0);
@@ -124,12 +124,12 @@ pub(super) fn repository_faults(stage: &mut Stage) {
     stage.sql(stage.leader(), "SELECT pg_create_restore_point('full'), pg_switch_wal()").expect("a leader");
     until("it is noticed", Duration::from_secs(90), || {
         let run = stage.run(&["verify"]);
-        (run.code == 11 && run.out.contains("WAL is not archived since")).then_some(())
+        (run.code == 11 && run.out.contains("WAL archiving is failing at segment")).then_some(())
     });
     // The way to the present moment leads through a segment that is not there.
     let refused = stage.run(&["restore", "--latest", "--yes"]).exits(5);
     eprintln!("what is not archived can't be restored: {}", refused.err);
-    assert!(refused.err.contains("pgbackrest: ") && !refused.err.contains("restored beside"), "{}", refused.err);
+    assert!(refused.err.contains("pgbackrest: ") && !refused.err.contains("restored a copy"), "{}", refused.err);
     stage.root("db03", "rm /srv/small/filler");
     stage.run(&["backup", "now"]).exits(0);
     stage.run(&["verify", "--wait", "90"]).exits(0);
@@ -138,7 +138,7 @@ pub(super) fn repository_faults(stage: &mut Stage) {
     stage.secret("backup_passphrase", "another-passphrase-than-before");
     stage.run(APPLY);
     let refused = stage.run(&["backup", "now"]).exits(9);
-    assert!(refused.err.contains("encrypted with another backup_passphrase"), "{}", refused.err);
+    assert!(refused.err.contains("encrypted with a different `backup_passphrase`"), "{}", refused.err);
     stage.secret("backup_passphrase", "the-passphrase-of-backups");
     stage.run(APPLY);
     stage.run(&["backup", "now"]).exits(0);

@@ -36,7 +36,7 @@ pub(super) fn two_restores(stage: &mut Stage) {
     stage.root(stage.leader(), held);
     let restore = ["restore", "--time", &one, "--yes"];
     let refused = stage.run(&restore).exits(5);
-    assert!(refused.err.contains("a backup is being made on"), "{}", refused.err);
+    assert!(refused.err.contains("a backup is running on"), "{}", refused.err);
     stage.root(stage.leader(), "pkill -CONT -x pgbackrest");
     assert!(backup.wait().expect("it ends").success());
 
@@ -46,7 +46,8 @@ pub(super) fn two_restores(stage: &mut Stage) {
     stage.sql_in("lab", stage.leader(), "INSERT INTO steps VALUES (2), (3)").expect("a leader");
     stage.run(&["restore", "--time", &none, "--yes"]).exits(0);
     assert_eq!(steps(stage).as_deref(), Some("0"));
-    stage.run(&["restore", "--undo", "--yes"]).exits(0);
+    let undone = stage.run(&["restore", "--undo", "--yes"]).exits(0);
+    assert!(undone.err.contains("The data that this undo replaced"), "{}", undone.err);
     assert_eq!(steps(stage).as_deref(), Some("3"));
     stage.run(&["restore", "--forget", "--yes"]).exits(0);
     stage.run(&["backup", "now"]).exits(0);
@@ -91,7 +92,7 @@ pub(super) fn waiting_commits(stage: &mut Stage) {
     // It would be refused after the restore.
     stage.run(&["pause"]).exits(0);
     let refused = stage.run(&restore).exits(5);
-    assert!(refused.err.contains("is paused") && !refused.err.contains("restored beside"), "{}", refused.err);
+    assert!(refused.err.contains("maintenance mode") && !refused.err.contains("restored a copy"), "{}", refused.err);
     stage.run(&["resume"]).exits(0);
     let run = stage.run(&restore).exits(0);
     eprintln!("restored with waiting commits: {:?}", run.took);
@@ -191,7 +192,7 @@ pub(super) fn another_cluster(stage: &mut Stage) {
     stage.run(&["destroy", "--confirm", "lab"]).exits(0);
     stage.root(leader, &format!("rm -f {makes_none}; systemctl daemon-reload"));
     let refused = stage.run(APPLY).exits(9);
-    assert!(refused.err.contains("there are backups of another cluster in /mnt/shared"), "{}", refused.err);
+    assert!(refused.err.contains("/mnt/shared contains backups of another cluster"), "{}", refused.err);
     // But for its backups, and for the rest of that run, the cluster is whole.
     let told = stage.run(&["verify"]).exits(11).out;
     let expected = |line: &str| line.contains("  backup.") || line.contains("  host.configuration ");
@@ -199,20 +200,16 @@ pub(super) fn another_cluster(stage: &mut Stage) {
 
     stage.sql_in("app", stage.leader(), "CREATE TABLE other ()").expect("a leader");
     let refused = stage.run(&["restore", "--latest", "--yes"]).exits(5);
-    assert!(refused.err.contains("this one has tables already, in the database app"), "{}", refused.err);
+    assert!(refused.err.contains("would destroy the tables in database app"), "{}", refused.err);
     stage.sql_in("app", stage.leader(), "DROP TABLE other").expect("a leader");
 
     let refused = stage.run(&["restore", "--time", &moment, "--yes"]).exits(5);
-    assert!(refused.err.contains("that cluster may have been restored before"), "{}", refused.err);
+    assert!(refused.err.contains("the lost cluster may have been restored before"), "{}", refused.err);
 
     let count = "SELECT count(*) FROM kept";
     let asked = ["restore", "--latest", "--database", "lab", "--show", count];
     let rehearsed = stage.run(&[asked.as_slice(), &["--rehearse"]].concat()).exits(0);
-    assert!(
-        rehearsed.err.contains("must not run any more") && rehearsed.err.ends_with("\n1000\n"),
-        "{}",
-        rehearsed.err
-    );
+    assert!(rehearsed.err.contains("must never run again") && rehearsed.err.ends_with("\n1000\n"), "{}", rehearsed.err);
     stage.run(&[asked.as_slice(), &["--yes"]].concat()).exits(0);
     for node in NODES {
         assert_eq!(stage.sql_in("lab", node, count).as_deref(), Some("1000"), "{node}");

@@ -110,13 +110,13 @@ fn poison(variant: &Variant, bytes: &[u8]) -> PathBuf {
 pub(super) fn before_any_host(bench: &Bench) {
     let page = serve("text/html", b"<!DOCTYPE html><title>Please log in</title>".to_vec());
     let (variant, environment) = mirrored(bench, "page", &page);
-    let said = ["haproxy-3.0.11.tar.gz could not be downloaded", &page, "a web page (HTML)", "artifacts: { folder:"];
+    let said = ["could not download haproxy-3.0.11.tar.gz", &page, "a web page (HTML)", "`artifacts.folder`"];
     bench.refuses_with(&variant.inventory(), &["apply"], &borrowed(&environment), 7, &said);
 
     let whole = archive(&[Entry::File("haproxy-3.0.11/Makefile", &"all:\n".repeat(5000), 0o644)]);
     for (name, bytes, looks) in [
-        ("cut", whole[..whole.len() / 2].to_vec(), "is not the pinned file, but truncated"),
-        ("swapped", whole, "is not the pinned file, but another archive"),
+        ("cut", whole[..whole.len() / 2].to_vec(), "the file is truncated"),
+        ("swapped", whole, "the file is a different archive"),
     ] {
         let mirror = serve("application/gzip", bytes);
         let (variant, environment) = mirrored(bench, name, &mirror);
@@ -131,38 +131,36 @@ pub(super) fn before_any_host(bench: &Bench) {
         (
             "dots",
             [&mark, &Entry::File("../../../etc/cron.d/evil", "x", 0o644)],
-            "its entry ../../../etc/cron.d/evil leaves its folder",
+            "entry ../../../etc/cron.d/evil is outside the target directory",
         ),
         (
             "absolute",
             [&mark, &Entry::File("/etc/cron.d/evil", "x", 0o644)],
-            "its entry /etc/cron.d/evil leaves its folder",
+            "entry /etc/cron.d/evil is outside the target directory",
         ),
-        ("link", [&mark, &Entry::Link("sbin", "/usr/sbin")], "its entry sbin is a link out of its folder: /usr/sbin"),
-        ("setuid", [&mark, &Entry::File("sbin/haproxy", "x", 0o4755)], "its entry sbin/haproxy is setuid"),
-        ("pipe", [&mark, &Entry::Pipe("sbin/haproxy")], "its entry sbin/haproxy is a pipe"),
+        (
+            "link",
+            [&mark, &Entry::Link("sbin", "/usr/sbin")],
+            "entry sbin is a symbolic link that points outside the target directory: /usr/sbin",
+        ),
+        ("setuid", [&mark, &Entry::File("sbin/haproxy", "x", 0o4755)], "entry sbin/haproxy has the setuid"),
+        ("pipe", [&mark, &Entry::Pipe("sbin/haproxy")], "entry sbin/haproxy is a named pipe"),
         (
             "system",
             [&other, &Entry::File("sbin/haproxy", "x", 0o755)],
-            "it was built for debian-12-amd64, and the host is debian-13-amd64",
+            "was built for debian-12-amd64, but the host is debian-13-amd64",
         ),
     ] {
         let (variant, environment) = cold(bench, name);
         let entries: Vec<Entry> = entries.into_iter().map(Entry::copy).collect();
         let path = poison(&variant, &archive(&entries));
-        let said = ["must not be unpacked", problem, "nothing was shipped", &format!("rm {}", path.display())];
+        let said = ["was rejected", problem, "not copied to any host", &format!("rm {}", path.display())];
         bench.refuses_with(&variant.inventory(), &["apply"], &borrowed(&environment), 7, &said);
     }
     let (variant, environment) = cold(bench, "cut-build");
     let whole = archive(&[mark]);
     poison(&variant, &whole[..whole.len() - 8]);
-    bench.refuses_with(
-        &variant.inventory(),
-        &["apply"],
-        &borrowed(&environment),
-        7,
-        &["must not be unpacked", "truncated"],
-    );
+    bench.refuses_with(&variant.inventory(), &["apply"], &borrowed(&environment), 7, &["was rejected", "truncated"]);
 }
 
 impl Entry<'_> {
@@ -192,19 +190,15 @@ pub(super) fn on_the_host_that_builds(bench: &Bench) {
         (
             "own-dots",
             Entry::File("haproxy-3.0.98/../../../etc/evil", "x", 0o644),
-            "its entry haproxy-3.0.98/../../../etc/evil leaves its folder",
+            "entry haproxy-3.0.98/../../../etc/evil has a path outside the target directory",
         ),
         (
             "own-link",
             Entry::Link("haproxy-3.0.98/src", "/etc"),
-            "its entry haproxy-3.0.98/src is a link out of its folder: /etc",
+            "entry haproxy-3.0.98/src links to a path outside the target directory: /etc",
         ),
-        ("own-setuid", Entry::File("haproxy-3.0.98/su", "x", 0o4755), "its entry haproxy-3.0.98/su is setuid"),
-        (
-            "own-pipe",
-            Entry::Pipe("haproxy-3.0.98/pipe"),
-            "its entry haproxy-3.0.98/pipe is of a kind that no program needs",
-        ),
+        ("own-setuid", Entry::File("haproxy-3.0.98/su", "x", 0o4755), "entry haproxy-3.0.98/su has the setuid"),
+        ("own-pipe", Entry::Pipe("haproxy-3.0.98/pipe"), "entry haproxy-3.0.98/pipe has an unsupported file type"),
     ] {
         let (variant, environment) = cold(bench, name);
         let bytes = archive(&[Entry::File("haproxy-3.0.98/Makefile", "all:\n", 0o644), entry]);
@@ -216,7 +210,12 @@ pub(super) fn on_the_host_that_builds(bench: &Bench) {
             sha256(&bytes)
         );
         variant.edit("inventory.yml", "artifacts:\n", &pin);
-        let said = ["building haproxy 3.0.98 failed on db01", "unsafe archive", problem, "nothing was activated"];
+        let said = [
+            "db01: building haproxy 3.0.98 failed",
+            "unsafe archive",
+            problem,
+            "no service was started or reconfigured",
+        ];
         activates_nothing(bench, &variant, &borrowed(&environment), 8, &said);
     }
 
@@ -232,9 +231,9 @@ pub(super) fn on_the_host_that_builds(bench: &Bench) {
     variant.edit("inventory.yml", "artifacts:\n", &pin);
     let said = [
         "db01 could not download haproxy-3.0.98.tar.gz",
-        "is not the pinned file",
+        "checksum mismatch",
         "nothing was unpacked",
-        "via: operator",
+        "`artifacts.via` to `operator`",
     ];
     activates_nothing(bench, &variant, &borrowed(&environment), 7, &said);
 }
@@ -247,7 +246,10 @@ pub(super) fn on_every_host(bench: &Bench) {
     let program = "#!/bin/sh\necho 'haproxy: error while loading shared libraries: libssl.so.9' >&2\nexit 127\n";
     poison(&variant, &archive(&[mark, Entry::File("sbin/haproxy", program, 0o755)]));
     let run = bench.run(&variant.inventory(), &["apply"], &borrowed(&environment)).exits(8);
-    bench.says(&run, &["shipping haproxy 3.0.11 failed", "libssl.so.9", "nothing was activated", "quorate apply"]);
+    bench.says(
+        &run,
+        &["installing haproxy 3.0.11 failed", "libssl.so.9", "no service was started or reconfigured", "quorate apply"],
+    );
     for node in NODES {
         let left = "cd /etc/systemd/system; ls -d etcd.service patroni.service haproxy.service keepalived.service /opt/quorate/* /usr/local/sbin/haproxy /etc/haproxy/haproxy.cfg /etc/patroni/patroni.yml 2>/dev/null; systemctl is-active etcd patroni haproxy keepalived | grep -x active; echo";
         assert_eq!(bench.root(node, left).trim(), "", "{node}");

@@ -41,7 +41,7 @@ pub(super) fn downloads(bench: &Bench) {
     let wrong = downloads.join("haproxy-3.0.11.tar.gz");
     fs::write(&wrong, "<html>captive portal</html>").expect("a file of ours");
     variant.edit("inventory.yml", "artifacts:\n", &format!("artifacts:\n  folder: {}\n", downloads.display()));
-    let said = ["haproxy-3.0.11.tar.gz", "is not the pinned file", "sha256", "nothing was unpacked"];
+    let said = ["haproxy-3.0.11.tar.gz", "checksum mismatch", "SHA-256", "nothing was unpacked"];
     bench.refuses_with(&variant.inventory(), &["apply"], &borrowed(&environment), 7, &said);
     assert_eq!(files(&variant.path("cache")), Vec::<PathBuf>::new(), "wrong bytes were kept");
     assert!(wrong.exists(), "a file in the operator's own folder is the operator's");
@@ -53,14 +53,17 @@ pub(super) fn downloads(bench: &Bench) {
         text.lines().filter(|line| !line.contains("debian_archive")).map(|line| format!("{line}\n")).collect();
     let text = text.replace("artifacts:\n", "artifacts:\n  mirror: http://127.0.0.1:9/mirror\n");
     fs::write(variant.inventory(), text).expect("a file of ours");
-    let said = ["haproxy-3.0.11.tar.gz could not be downloaded", "http://127.0.0.1:9/mirror", "artifacts: { folder:"];
+    let said = ["could not download haproxy-3.0.11.tar.gz", "http://127.0.0.1:9/mirror", "`artifacts.folder`"];
     bench.refuses_with(&variant.inventory(), &["apply"], &borrowed(&environment), 7, &said);
 
     // Nobody has pinned it.
     let (variant, environment) = cold(bench, "unpinned");
     variant.add("haproxy:\n  version: 3.0.99\n");
-    let said =
-        ["haproxy 3.0.99 (source) is not in the catalogue of pinned downloads; known: ", "3.0.11", "install: package"];
+    let said = [
+        "haproxy 3.0.99 (source) is not in the catalog of pinned downloads; available versions: ",
+        "3.0.11",
+        "install: package",
+    ];
     bench.refuses_with(&variant.inventory(), &["apply"], &borrowed(&environment), 7, &said);
 }
 
@@ -70,10 +73,10 @@ pub(super) fn no_way_out(bench: &Bench) {
     let check = |environment: &[(&str, &str)]| bench.run(&variant.inventory(), &["check"], environment).exits(0).out;
     let cache: Vec<_> = environment.into_iter().filter(|(name, _)| *name == "XDG_CACHE_HOME").collect();
     let open = check(&borrowed(&cache));
-    assert!(open.contains("reaches all that it has to download") && !open.contains("WARN  net.downloads"), "{open}");
+    assert!(open.contains("all required downloads are reachable") && !open.contains("WARN  net.downloads"), "{open}");
 
     variant.edit("inventory.yml", "artifacts:\n", "artifacts:\n  proxy: http://127.0.0.1:9\n");
-    let said = ["  net.downloads  ", "can't download http", "/InRelease", "  this machine  ", "haproxy-3.0.11.tar.gz"];
+    let said = ["  net.downloads  ", "could not reach http", "/InRelease", "  this machine  ", "haproxy-3.0.11.tar.gz"];
     bench.refuses_with(&variant.inventory(), &["check"], &borrowed(&cache), 0, &said);
 
     // What could not be reached is told, not only what is missing for that.
@@ -139,8 +142,12 @@ pub(super) fn failing_compile(bench: &Bench) {
     );
     let before = bench.before();
     let run = bench.run(&variant.inventory(), &["apply"], &borrowed(&environment)).exits(8);
-    let said =
-        ["building haproxy 3.0.11 failed on db01", "broken on purpose", "nothing was activated", "quorate apply"];
+    let said = [
+        "db01: building haproxy 3.0.11 failed",
+        "broken on purpose",
+        "no service was started or reconfigured",
+        "quorate apply",
+    ];
     bench.says(&run, &said);
     let left = left_by_a_build(bench, &before);
     assert!(left.is_empty(), "a failed build left:\n{}", left.join("\n"));
