@@ -49,7 +49,7 @@ fn the_preflight_says_what_is_open_what_to_open_and_what_would_be_lost() {
     let mut cluster = common::cluster(3);
     let level = |cluster: &Cluster, said: &str| {
         let finding = finding(cluster, &answer(said, ""));
-        (finding.level, format!("{} {}", finding.text, finding.remedy))
+        (finding.level, format!("{} {}", finding.text.english(), finding.remedy.english()))
     };
     let (good, text) = level(&cluster, "firewalld 1.3.4");
     assert_eq!(good, Level::Ok);

@@ -54,7 +54,7 @@ fn a_new_component_is_its_folder_alone() {
     });
     let findings = bench.verify(&world).unwrap();
     let units = findings.iter().filter(wrong).find(|finding| finding.id == "units").unwrap();
-    assert_eq!(units.text, "tiny.service does not start at boot");
+    assert_eq!(units.text.english(), "tiny.service is not enabled to start at boot");
 
     let done = bench.destroy(&world, DataFate::Goes).unwrap();
     assert_eq!(done.removal_view.removal.steps[0].id, "db01/tiny/remove");

@@ -70,5 +70,5 @@ fn a_lagging_replica_is_no_fault_of_haproxy() {
     let lab = Lab::healthy().set(LEADER, "/patroni/ok/body/xlog/location", json!(1_u64 << 32));
     let lab = lab.set(SYNC, "/patroni/ok/body/xlog/replayed_location", json!(1_u64 << 32));
     let lab = [LEADER, SYNC, ASYNC].into_iter().fold(lab, |lab, node| lab.routed(node, "replicas", ASYNC, "DOWN"));
-    lab.finds(&[("patroni.lag", Degraded, "exceeds haproxy.replica_max_lag")]);
+    lab.finds(&[("patroni.lag", Degraded, "exceeds `haproxy.replica_max_lag`")]);
 }

@@ -4,6 +4,7 @@
 
 use quorate::cluster::{Backup, Durability, NodeName, Repository};
 use quorate::health::{Level, Probes, Silence, Status};
+use quorate::message::{Language, Message, msg};
 use quorate::report::{Style, changes, nagios, page, prometheus, status};
 use serde_json::json;
 
@@ -14,8 +15,9 @@ fn without(lab: &Lab, silent: &[&str]) -> Probes {
     let mut probes = lab.probes();
     for name in silent {
         let silence = Silence {
-            reason: format!("{name}: unreachable: Connection timed out"),
-            remedy: "start the host, or correct its address and ssh port in the inventory".to_owned(),
+            reason: msg!("{host}: could not connect over SSH: {reason}", host = name, reason = "Connection timed out"),
+            remedy: Message::verbatim("Start the host, or correct its address and SSH port in the inventory."),
+            names_host: true,
         };
         probes.insert(NodeName::new(name).unwrap(), Err(silence));
     }
@@ -78,8 +80,8 @@ fn backups_are_on_the_screen_and_what_is_wrong_with_them() {
     let repository = Repository::Folder("/mnt/backup".into());
     lab.cluster.backup = Some(Backup { repository, keep: 14 * 86_400, at: "01:30".to_owned(), host_key: None });
     for (rows, shown, found) in [
-        ("backup|full|7200|a", "\nbackup  the last one is 2 h old\n", None),
-        ("backup|full|200000|a", "\nbackup  the last one is 2 d old\n", Some("backup.last")),
+        ("backup|full|7200|a", "\nbackup  the last backup is 2 h old\n", None),
+        ("backup|full|200000|a", "\nbackup  the last backup is 2 d old\n", Some("backup.last")),
         ("archiver|true|0001", "no backup yet", Some("backup.last")),
     ] {
         lab = lab.set(LEADER, "/backups", json!({"ok": json!(rows.split('|').collect::<Vec<_>>()).to_string()}));
@@ -109,7 +111,7 @@ fn each_fault_has_its_screen() {
         insta::assert_snapshot!(format!("status-{name}"), status(&look, Style::default()));
         insta::assert_snapshot!(
             format!("status-ja-{name}"),
-            status(&look, Style { japanese: true, ..Style::default() })
+            status(&look, Style { language: Language::Japanese, ..Style::default() })
         );
     }
 }
@@ -154,7 +156,7 @@ fn a_node_may_be_rebooted_if_nobody_misses_it() {
 fn the_margin_is_that_of_the_weakest_part() {
     let margin = |lab: &Lab| {
         let look = look(lab, &[]);
-        (look.can_lose, look.limited_by)
+        (look.can_lose, look.limited_by.english())
     };
     assert_eq!(margin(&healthy()).0, Some(1));
     for (lab, why) in [
@@ -177,13 +179,13 @@ fn what_silent_hosts_do_is_not_judged() {
     let screen = status(&led, Style::default());
     assert_eq!((led.takes_writes(), led.level), (None, Level::Degraded));
     assert_eq!((led.lets_in, look(&lab, &[LEADER, SYNC, ASYNC]).lets_in), (Some(true), None));
-    assert!(screen.contains("leads clients that write to db01, which does not answer here"), "{screen}");
+    assert!(screen.contains("writes are routed to db01, which did not respond"), "{screen}");
     // Who holds the VIP may be the silent one: then nobody can say.
     assert_eq!(look(&healthy(), &[LEADER]).takes_writes(), None);
     // The others may have the majority, on their side of a split network.
     let alone = ended(gone(gone(healthy(), LEADER), SYNC), ASYNC, "etcd", ETCD).set(ASYNC, "/vip/ok", json!(true));
     let screen = status(&look(&alone, &[LEADER, SYNC]), Style::default());
-    assert!(screen.contains("can't be judged from here") && !screen.contains("NO WRITES"), "{screen}");
+    assert!(screen.contains("status unknown; most hosts did not respond") && !screen.contains("NO WRITES"), "{screen}");
 }
 
 #[test]
@@ -198,7 +200,7 @@ fn commits_that_wait_for_nobody_are_no_writes() {
     let look = look(&lab, &[]);
     let screen = status(&look, Style::default());
     assert_eq!((look.takes_writes(), look.level), (Some(false), Level::Down), "{screen}");
-    assert!(screen.contains("each commit waits for a standby, and there is none"), "{screen}");
+    assert!(screen.contains("commits are blocked, because there is no synchronous standby"), "{screen}");
 }
 
 /// What happened, what hosts say, who is silent, how bad it is, and what the first lines say.
@@ -235,22 +237,28 @@ fn the_first_line_and_the_first_step_hold() {
     let not_at_boot = healthy().set(SYNC, "/units/ok/haproxy.service/enabled", json!("disabled"));
     let two_holders = not_at_boot.set(ASYNC, "/vip/ok", json!(true));
     let nights: [Night<'_>; 11] = [
-        (
-            "nobody confirms",
-            lists(no_standby, &[LEADER]),
-            &[ASYNC],
-            Level::Down,
-            &["serves NOBODY: each commit waits for a standby"],
-        ),
+        ("nobody confirms", lists(no_standby, &[LEADER]), &[ASYNC], Level::Down, &["is DOWN; commits are blocked"]),
         (
             "one confirms",
             lists(one_standby, &[LEADER, SYNC]),
             &[],
             Level::Degraded,
-            &["can lose no host: commits would wait"],
+            &["cannot tolerate a host failure: commits would be blocked"],
         ),
-        ("failsafe", no_etcd, &[], Level::Down, &["but MAY STOP at any moment", "`quorate apply` starts it"]),
-        ("all too far behind", far_behind(), &[LEADER], Level::Down, &["NO WRITES: no replica may take over"]),
+        (
+            "failsafe",
+            no_etcd,
+            &[],
+            Level::Down,
+            &["writes MAY STOP at any moment", "Run `quorate apply` to start the service"],
+        ),
+        (
+            "all too far behind",
+            far_behind(),
+            &[LEADER],
+            Level::Down,
+            &["NO WRITES; no replica is eligible for promotion"],
+        ),
         (
             "behind the published position",
             gone(healthy(), LEADER)
@@ -259,24 +267,40 @@ fn the_first_line_and_the_first_step_hold() {
                 .set_on_all("/patroni_cluster/ok/body/members/1/receive_lag", &json!(2 << 20)),
             &[LEADER],
             Level::Down,
-            &["NO WRITES: no replica may take over"],
+            &["NO WRITES; no replica is eligible for promotion"],
         ),
-        ("shut", healthy().set(LEADER, "/backups", shut), &[], Level::Down, &["but NEW CLIENTS wait or are refused"]),
+        (
+            "shut",
+            healthy().set(LEADER, "/backups", shut),
+            &[],
+            Level::Down,
+            &["but NEW CONNECTIONS are queued or rejected"],
+        ),
         (
             "most are silent",
             healthy(),
             &[SYNC, ASYNC],
             Level::Degraded,
-            &["serves writes", "the other members of etcd do not answer here", "another network"],
+            &[
+                "is serving writes",
+                "the other etcd members did not respond",
+                "network connection of the control machine",
+            ],
         ),
-        ("all are silent", healthy(), &[LEADER, SYNC, ASYNC], Level::Down, &["do: look from another network"]),
+        (
+            "all are silent",
+            healthy(),
+            &[LEADER, SYNC, ASYNC],
+            Level::Down,
+            &["hint: Check the network connection of the control machine"],
+        ),
         (
             "paused",
             paused().set(SYNC, "/vip", json!({"ok": true})),
             &[LEADER],
             Level::Down,
             &[
-                "do: be sure that db01 is switched off, or it may still take writes; then `quorate resume --skip-unreachable db01`",
+                "hint: First make sure that each unreachable host (db01) is powered off, because it could still accept writes. Then run `quorate resume --skip-unreachable db01`",
             ],
         ),
         (
@@ -284,9 +308,15 @@ fn the_first_line_and_the_first_step_hold() {
             alone(ended(gone(healthy(), ASYNC), SYNC, "etcd", ETCD)),
             &[ASYNC],
             Level::Down,
-            &["`quorate apply --skip-unreachable db03` starts it"],
+            &["`quorate apply --skip-unreachable db03` to start the service"],
         ),
-        ("not at boot", two_holders, &[], Level::Down, &["FAIL  192.168.13.48 is on db01 and db03"]),
+        (
+            "not at boot",
+            two_holders,
+            &[],
+            Level::Down,
+            &["FAIL  several nodes hold the VIP 192.168.13.48 at the same time: db01, db03"],
+        ),
     ];
     for (name, lab, silent, level, said) in nights {
         let look = look(&lab, silent);
@@ -298,8 +328,12 @@ fn the_first_line_and_the_first_step_hold() {
     // Whoever restarts Patroni then ends what still serves.
     let no_etcd = cases().into_iter().find(|(name, ..)| *name == "no-quorum").unwrap().1;
     let no_etcd = look(&no_etcd, &[]).findings;
-    assert!(no_etcd.iter().any(|finding| finding.remedy.contains("a restart of Patroni would stop PostgreSQL")));
-    assert!(!no_etcd.iter().any(|finding| finding.text.contains("no Patroni answers")));
+    assert!(
+        no_etcd
+            .iter()
+            .any(|finding| finding.remedy.english().contains("Do not restart Patroni: PostgreSQL would stop"))
+    );
+    assert!(!no_etcd.iter().any(|finding| finding.text.english().contains("Patroni is not responding on any node")));
     let nobody = look(&healthy(), &[LEADER, SYNC, ASYNC]);
     assert!(nobody.can_lose.is_none() && !prometheus(&nobody).contains("can_lose_hosts{"), "nobody could tell");
 }
@@ -309,22 +343,22 @@ fn the_first_line_and_the_first_step_hold() {
 fn a_run_that_is_under_way_is_told() {
     let holder = json!({"token": "x", "run": "y", "who": "aki", "host": "ws1", "since": "2026-12-24T19:21:41Z", "command": "apply"});
     let lab = healthy().set(LEADER, "/holder", json!({"ok": format!("{holder}\n")}));
-    let screen = status(&look(&lab, &[]), Style::default());
+    let screen = status(&look(&lab, &[]), Style { width: Some(200), ..Style::default() });
     assert!(
-        screen.contains("\nrun     apply by aki@ws1, since 19:21:41 UTC: wait for its end before you act\n"),
+        screen.contains("\nactive  aki@ws1 has been running \"quorate apply\" since 19:21:41 UTC; wait for it to finish before you intervene\n"),
         "{screen}"
     );
-    assert!(!status(&look(&healthy(), &[]), Style::default()).contains("\nrun "));
+    assert!(!status(&look(&healthy(), &[]), Style::default()).contains("\nactive "));
 }
 
 #[test]
 fn monitoring_systems_read_the_same() {
     let well = look(&healthy(), &[]);
     let (line, code) = nagios(&well);
-    assert!(code == 0 && line.starts_with("OK - ha serves writes and reads"), "{line}");
+    assert!(code == 0 && line.starts_with("OK - ha is serving writes and reads"), "{line}");
     assert!(line.contains(" | can_lose=1 ") && line.contains("db02_lag=") && line.lines().count() == 1, "{line}");
     let (line, code) = nagios(&look(&gone(healthy(), ASYNC), &[ASYNC]));
-    assert!(code == 1 && line.starts_with("WARNING - ") && line.contains("db03 could not be asked"), "{line}");
+    assert!(code == 1 && line.starts_with("WARNING - ") && line.contains("db03: could not connect over SSH"), "{line}");
 
     let metrics = prometheus(&look(&healthy(), &[ASYNC]));
     assert!(metrics.contains("\nquorate_node_answers{cluster=\"ha\",node=\"db03\"} 0\n"), "{metrics}");
@@ -343,8 +377,9 @@ fn what_changes_between_two_looks_is_told_once() {
     let (before, now) = (look(&healthy(), &[]), look(&gone(healthy(), ASYNC), &[ASYNC]));
     assert!(changes(&before, &before).is_empty());
     let told = changes(&before, &now);
-    assert_eq!(told.first().map(String::as_str), Some("db03 etcd: ok → no answer"), "{told:?}");
-    assert!(told.contains(&"db03 clients: reads → none".to_owned()) && told.iter().all(|one| one.starts_with("db03 ")));
+    let told: Vec<&str> = told.iter().map(Message::english).collect();
+    assert_eq!(told.first(), Some(&"db03 ETCD: ok → no answer"), "{told:?}");
+    assert!(told.contains(&"db03 CLIENTS: reads → none") && told.iter().all(|one| one.starts_with("db03 ")));
 }
 
 /// What a host says stays text there.
@@ -353,7 +388,10 @@ fn a_page_holds_all_that_the_screen_says_and_runs_nothing() {
     let lab = ended(healthy(), SYNC, "haproxy", &["haproxy"]);
     let lab = lab.set(ASYNC, "/patroni/ok/body/replication_state", json!("<script>alert(1)</script>"));
     let page = page(&look(&lab, &[]), "2026-12-19T05:00:00Z", Style::default());
-    assert!(page.contains("haproxy.service is inactive") && page.contains("192.168.13.48:5000 → db01"), "{page}");
+    assert!(
+        page.contains("haproxy.service is not running (inactive)") && page.contains("192.168.13.48:5000 → db01"),
+        "{page}"
+    );
     assert!(!page.contains("<script") && page.contains("&lt;script&gt;"), "{page}");
     assert!(!["http://", "https://", "src=", "url("].iter().any(|outside| page.contains(outside)), "{page}");
 }
@@ -371,23 +409,28 @@ fn lost_etcd_data_gets_the_remedy_of_check() {
         }
         lab
     };
-    let recover = format!("`quorate etcd recover --survivor {LEADER}`; then `quorate apply` adds the others anew");
+    let recover = format!(
+        "Run `quorate etcd recover --survivor {LEADER}`, then run `quorate apply` to add the other etcd members again."
+    );
     let first = |lab: &Lab, silent: &[&str]| look(lab, silent).findings.remove(0).remedy;
-    assert_eq!(first(&with_data(&[LEADER]), &[]), recover);
+    assert_eq!(first(&with_data(&[LEADER]), &[]).english(), recover);
     // The unreachable node may still have its data, and then the recovery is not needed.
     let careful = first(&with_data(&[LEADER]), &[ASYNC]);
-    assert_eq!(careful, format!("bring {ASYNC} back first; if that is lost for good: {recover}"));
-    assert!(quorate::report::translated(&careful).is_some());
-    assert!(first(&with_data(&[LEADER, SYNC]), &[]).starts_with("`quorate apply` starts it"));
+    assert_eq!(
+        careful.english(),
+        format!("First try to bring {ASYNC} back online. Continue only if that is impossible. {recover}")
+    );
+    assert!(careful.translate(Language::Japanese).ends_with("追加し直してください。"));
+    assert!(first(&with_data(&[LEADER, SYNC]), &[]).english().starts_with("Run `quorate apply` to start the service"));
 }
 
 #[test]
 fn keepalived_stopped_for_a_reboot_is_not_to_be_started_first() {
     let stopped = ended(healthy(), ASYNC, "keepalived", &[]);
     let screen = status(&look(&stopped, &[]), Style::default());
-    assert!(screen.contains(&format!("do: if you stopped it to reboot {ASYNC}, reboot now")), "{screen}");
+    assert!(screen.contains(&format!("hint: If you stopped keepalived to reboot {ASYNC}, reboot now")), "{screen}");
     let failed = stopped.set(ASYNC, "/units/ok/keepalived.service/active", json!("failed"));
-    assert!(look(&failed, &[]).findings[0].remedy.starts_with("`quorate apply` starts it"));
+    assert!(look(&failed, &[]).findings[0].remedy.english().starts_with("Run `quorate apply` to start the service"));
 }
 
 #[test]
@@ -398,4 +441,13 @@ fn a_cluster_that_is_down_has_at_least_one_failure() {
         let failures = metrics.lines().find(|line| line.starts_with("quorate_failures")).unwrap();
         assert_eq!(failures.ends_with(" 0"), look.level != Level::Down, "{name}: {failures}");
     }
+}
+
+#[test]
+fn the_japanese_table_keeps_all_columns_on_80_columns() {
+    let screen = status(&look(&healthy(), &[]), Style { language: Language::Japanese, ..Style::default() });
+    assert!(
+        ["ノード", "TL", "遅延", "振り分け", "ディスク", "経過"].iter().all(|head| screen.contains(head)),
+        "{screen}"
+    );
 }

@@ -9,7 +9,9 @@ use quorate::cluster::{
     Cluster, Database, Durability, HbaRule, Identifier, InstallMethod, ObjectName, ParameterValue, Role, Secret,
     SecretName, SecretSource, Secrets, Version,
 };
-use quorate::component::{Desired, Inputs, RenderError, TemplateError, Templates, assumed_facts, desired, postgresql};
+use quorate::component::{
+    Desired, Inputs, RenderError, TemplateAction, TemplateError, Templates, assumed_facts, desired, postgresql,
+};
 use saphyr_parser::{Event, Parser, ScalarStyle};
 
 use crate::common;
@@ -82,7 +84,7 @@ fn what_a_format_cannot_hold_is_refused() {
     let cluster = common::cluster(3);
     for password in ["a\nb-and-more", "a\rb", "a\0b", "it's", "\u{3000}"] {
         let error = with_secret(&cluster, SecretName::HaproxyStats, password).unwrap_err().to_string();
-        assert!(error.contains("haproxy/haproxy.cfg") && error.contains("can't be written"), "{error}");
+        assert!(error.contains("haproxy/haproxy.cfg") && error.contains("cannot be written"), "{error}");
         assert!(!error.contains(password) || password.len() == 3, "the error shows the password: {error}");
     }
     let error = with_secret(&cluster, SecretName::Superuser, "two\nlines").unwrap_err().to_string();
@@ -368,7 +370,7 @@ fn what_is_missing_is_named() {
     assert!(desired_error(&cluster, &old, &secrets).contains("debian-9 is not supported"));
     cluster.postgresql.version = Some(16);
     let error = desired_error(&cluster, &facts, &secrets);
-    assert!(error.contains("PostgreSQL 16") && error.contains("has 17") && error.contains("pgdg"), "{error}");
+    assert!(error.contains("PostgreSQL 16") && error.contains("provides 17") && error.contains("pgdg"), "{error}");
 }
 
 #[test]
@@ -433,7 +435,7 @@ fn an_own_template_is_used_and_its_mistakes_are_shown() {
     let own = with("etcd/etcd.env", "ETCD_NAME={{ node }}\n").unwrap();
     assert_eq!(file(&desired(&inputs, &own).unwrap(), "etcd.env"), "ETCD_NAME=db01\n");
     assert!(matches!(with("etcd/etcd.conf", ""), Err(TemplateError::Unknown { .. })));
-    assert!(matches!(with("etcd/etcd.env", "{% if"), Err(TemplateError::Engine { action: "read", .. })));
+    assert!(matches!(with("etcd/etcd.env", "{% if"), Err(TemplateError::Engine { action: TemplateAction::Parse, .. })));
     let fails = |text: &str| desired(&inputs, &with("etcd/etcd.env", text).unwrap()).unwrap_err().to_string();
     assert!(fails("{{ nodee }}\n").contains("nodee"));
     let error = fails("{% if feature_gate %}x{% endif %}\n");
@@ -447,8 +449,8 @@ fn assumptions_are_said() {
     let cluster = common::cluster(3);
     let assumed = assumed_facts(&cluster);
     assert_eq!(assumed.facts.len(), 3);
-    assert!(assumed.assumptions.iter().any(|text| text.contains("eth0 on db01, db02, db03")));
-    assert!(assumed.assumptions.iter().any(|text| text.contains("/24")));
+    assert!(assumed.assumptions.iter().any(|text| text.english().contains("eth0 on db01, db02, db03")));
+    assert!(assumed.assumptions.iter().any(|text| text.english().contains("/24")));
     let secrets = common::secrets(&cluster);
     desired(&Inputs { cluster: &cluster, facts: &assumed.facts, secrets: &secrets }, &Templates::embedded().unwrap())
         .unwrap();

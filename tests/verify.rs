@@ -9,6 +9,8 @@ use std::fmt::Write as _;
 
 use quorate::cluster::{Cluster, Durability, Identifier, NodeName, ParameterValue, Role, SecretSource};
 use quorate::health::{Finding, Level, Probe, Probes, Scope, Verdict, Wanted};
+use quorate::message::{Language, Message};
+use quorate::report::{Style, table};
 use quorate::verify::judge;
 use serde_json::{Value, json};
 
@@ -134,13 +136,13 @@ impl Lab {
 fn holds(findings: &[Finding], expected: &[(&str, Level, &str)]) {
     let mut shown = String::new();
     for finding in findings.iter().filter(|finding| finding.level != Level::Ok) {
-        writeln!(shown, "{:?} {} {}: {}", finding.level, finding.id, finding.subject, finding.text).unwrap();
+        writeln!(shown, "{:?} {} {}: {}", finding.level, finding.id, finding.subject, finding.text.english()).unwrap();
     }
     for text in findings.iter().flat_map(|finding| [&finding.text, &finding.remedy]).filter(|text| !text.is_empty()) {
-        assert!(quorate::report::translated(text).is_some(), "src/report/texts.ja.txt lacks: {text}");
+        assert_ne!(text.translate(Language::Japanese), text.english(), "no Japanese");
     }
     for (id, level, words) in expected {
-        let hit = findings.iter().any(|f| f.id == *id && f.level == *level && f.text.contains(words));
+        let hit = findings.iter().any(|f| f.id == *id && f.level == *level && f.text.english().contains(words));
         assert!(hit, "no {level:?} {id} with {words:?} in:\n{shown}");
     }
     let told: std::collections::BTreeSet<&str> =
@@ -148,7 +150,7 @@ fn holds(findings: &[Finding], expected: &[(&str, Level, &str)]) {
     let wanted: std::collections::BTreeSet<&str> = expected.iter().map(|(id, ..)| *id).collect();
     assert_eq!(told, wanted, "in:\n{shown}");
     for finding in findings.iter().filter(|finding| finding.level == Level::Down) {
-        assert!(!finding.remedy.is_empty(), "{} says nothing to do: {}", finding.id, finding.text);
+        assert!(!finding.remedy.is_empty(), "{} says nothing to do: {:?}", finding.id, finding.text);
     }
 }
 
@@ -162,7 +164,7 @@ use crate::common;
 fn what_healthy_hosts_said_is_all_well() {
     let findings = Lab::healthy().judged();
     holds(&findings, &[]);
-    assert!(findings.iter().all(|finding| !finding.text.contains("before a reload")));
+    assert!(findings.iter().all(|finding| !finding.text.english().contains("before a reload")));
     let ids: Vec<&str> = findings.iter().map(|finding| finding.id).collect();
     assert_eq!(
         ids,
@@ -233,7 +235,7 @@ fn sessions_of_a_role_begin_with_what_the_inventory_gives_it() {
         password: SecretSource::SecretsFile,
     };
     lab.cluster.postgresql.roles = vec![app.clone()];
-    lab.finds(&[("postgresql.overrides", Degraded, "role app begins with work_mem = 3MB, the inventory says ")]);
+    lab.finds(&[("postgresql.overrides", Degraded, "role app overrides the server's work_mem = ")]);
     let mut give = |name: &str, value: &str| {
         app.parameters.insert(Identifier::new(name).unwrap(), ParameterValue::Text(value.to_owned()));
         lab.cluster.postgresql.roles = vec![app.clone()];
@@ -244,17 +246,17 @@ fn sessions_of_a_role_begin_with_what_the_inventory_gives_it() {
     // One that no server knows by itself is compared as it is written.
     holds(
         &give("of_no_server", "8"),
-        &[("postgresql.roles", Degraded, "role app begins with of_no_server = 7, not 8")],
+        &[("postgresql.roles", Degraded, "role app has the setting of_no_server = 7 (expected: 8)")],
     );
     holds(&give("of_no_server", "7"), &[]);
     holds(
         &give("search_path", "app"),
-        &[("postgresql.roles", Degraded, "role app begins with search_path = app, public, not app")],
+        &[("postgresql.roles", Degraded, "role app has the setting search_path = app, public (expected: app)")],
     );
-    holds(&give("statement_timeout", "9s"), &[("postgresql.roles", Degraded, "role app begins with search_path")]);
+    holds(&give("statement_timeout", "9s"), &[("postgresql.roles", Degraded, "role app has the setting search_path")]);
     holds(
         &give("search_path", "app, public"),
-        &[("postgresql.roles", Degraded, "role app has no statement_timeout = 9s of its own")],
+        &[("postgresql.roles", Degraded, "role app lacks the setting statement_timeout = 9s")],
     );
 }
 
@@ -280,15 +282,15 @@ fn the_articles_own_success_is_a_failure() {
         .member(SYNC, "lag", &json!(0))
         .member(ASYNC, "timeline", &json!(5))
         .finds(&[
-            ("patroni.timeline", Degraded, "db02 on 4"),
-            ("patroni.replicas", Degraded, "db02 does not receive what the leader writes"),
-            ("patroni.sync", Degraded, "0 synchronous standbys stream, 1 wanted"),
+            ("patroni.timeline", Degraded, "db02 (sync_standby) on timeline 4"),
+            ("patroni.replicas", Degraded, "db02 is running, but is not streaming from the leader"),
+            ("patroni.sync", Degraded, "0 synchronous standbys are streaming (expected: 1)"),
         ]);
     // A timeline that nobody tells is not an equal one.
     Lab::healthy().member(ASYNC, "timeline", &Value::Null).finds(&[(
         "patroni.timeline",
         Degraded,
-        "timeline 1; no word from db03",
+        "no timeline is reported by db03; the other members are on timeline 1",
     )]);
 }
 
@@ -297,7 +299,7 @@ fn the_articles_own_success_is_a_failure() {
 fn a_stopped_member_is_not_the_one_behind() {
     let lab = Lab::healthy().member(LEADER, "timeline", &json!(2)).member(ASYNC, "timeline", &Value::Null);
     let timeline = lab.judged().into_iter().find(|finding| finding.id == "patroni.timeline").unwrap();
-    assert!(timeline.remedy.contains("`quorate reinit db02`"));
+    assert!(timeline.remedy.english().contains("`quorate reinit db02`"));
 }
 
 #[test]
@@ -305,7 +307,7 @@ fn etcd_members_that_disagree() {
     Lab::healthy().set(ASYNC, "/etcd_status/ok/body/raftTerm", json!("9")).finds(&[(
         "etcd.leader",
         Degraded,
-        "do not agree: 2 views",
+        "disagree about the leader or the term",
     )]);
     Lab::healthy().set(SYNC, "/etcd_status/ok/body/header/cluster_id", json!("1")).finds(&[(
         "etcd.leader",
@@ -315,7 +317,7 @@ fn etcd_members_that_disagree() {
     let own = |lab: &Lab| lab.raw[ASYNC].pointer("/etcd_status/ok/body/header/member_id").unwrap().clone();
     let lab = Lab::healthy();
     let id = own(&lab);
-    lab.set(ASYNC, "/etcd_status/ok/body/leader", id).finds(&[("etcd.leader", Degraded, "leading: db02, db03")]);
+    lab.set(ASYNC, "/etcd_status/ok/body/leader", id).finds(&[("etcd.leader", Degraded, "claimed by db02, db03")]);
 }
 
 #[test]
@@ -331,7 +333,7 @@ fn etcd_without_a_leader() {
             ("etcd.health", Down, "0 of 3"),
             ("etcd.health", Down, "RAFT NO LEADER"),
             ("etcd.leader", Down, "no leader"),
-            ("quorum.margin", Down, "0 voters serve, 2 are needed"),
+            ("quorum.margin", Down, "lost its quorum (healthy members: 0, required: 2)"),
         ]);
 }
 
@@ -351,13 +353,13 @@ fn etcd_members_that_are_not_the_inventorys() {
     Lab::healthy().set_on_all(&format!("{member}/isLearner"), &json!(true)).finds(&[(
         "etcd.members",
         Degraded,
-        "a learner, which has no vote",
+        "a learner (a non-voting member)",
     )]);
     // A member that was added and never started has no name yet.
     Lab::healthy().set_on_all(&format!("{member}/name"), &json!("")).finds(&[(
         "etcd.members",
         Degraded,
-        "(not started)",
+        "(unstarted member)",
     )]);
 }
 
@@ -370,7 +372,7 @@ fn a_fourth_member_of_the_same_name_is_seen() {
         members.as_array_mut().unwrap().push(again);
     }
     // Of four voters three are needed.
-    let last = ("quorum.margin", Degraded, "all are needed");
+    let last = ("quorum.margin", Degraded, "(healthy members: 3, required: 3)");
     lab.finds(&[("etcd.members", Degraded, "db01 lists db01, db02, db02, db03"), last]);
 }
 
@@ -380,7 +382,7 @@ fn etcd_alarms_are_down() {
     Lab::healthy().set_on_all("/etcd_alarms/ok/body/alarms", &alarms).finds(&[(
         "etcd.alarms",
         Down,
-        "raised: NOSPACE",
+        "active alarms: NOSPACE",
     )]);
 }
 
@@ -388,8 +390,8 @@ fn etcd_alarms_are_down() {
 fn one_voter_lost_leaves_no_margin() {
     Lab::healthy().stopped(ASYNC, ETCD).finds(&[
         ("etcd.health", Degraded, "2 of 3"),
-        ("etcd.health", Degraded, "db03 (URLError"),
-        ("quorum.margin", Degraded, "can lose none"),
+        ("etcd.health", Degraded, "db03 is unhealthy (URLError"),
+        ("quorum.margin", Degraded, "loses its quorum if one more member fails"),
     ]);
 }
 
@@ -398,17 +400,17 @@ fn two_leaders_and_none() {
     // Two lock holders in one view: never one of them picked by chance.
     Lab::healthy()
         .member(ASYNC, "role", &json!("leader"))
-        .finds(&[("patroni.leader", Down, "db01+db03"), ("haproxy.routes", Degraded, "primary leads to db01")]);
+        .finds(&[("patroni.leader", Down, "db01+db03"), ("haproxy.routes", Degraded, "routes writes to db01")]);
     // Each side of a split sees its own.
     let at = |field: &str| format!("/patroni_cluster/ok/body/members/{field}");
-    Lab::healthy()
-        .set(ASYNC, &at("2/role"), json!("leader"))
-        .set(ASYNC, &at("0/role"), json!("replica"))
-        .finds(&[("patroni.leader", Down, "db03 says db03"), ("haproxy.routes", Degraded, "primary leads to db01")]);
-    Lab::healthy()
-        .member(LEADER, "role", &json!("replica"))
-        .member(LEADER, "state", &json!("streaming"))
-        .finds(&[("patroni.leader", Down, "nobody"), ("haproxy.routes", Degraded, "primary leads to db01")]);
+    Lab::healthy().set(ASYNC, &at("2/role"), json!("leader")).set(ASYNC, &at("0/role"), json!("replica")).finds(&[
+        ("patroni.leader", Down, "db03 according to db03"),
+        ("haproxy.routes", Degraded, "routes writes to db01"),
+    ]);
+    Lab::healthy().member(LEADER, "role", &json!("replica")).member(LEADER, "state", &json!("streaming")).finds(&[
+        ("patroni.leader", Down, "no member reports a leader"),
+        ("haproxy.routes", Degraded, "routes writes to db01"),
+    ]);
 }
 
 #[test]
@@ -416,7 +418,7 @@ fn a_leader_that_does_not_run() {
     Lab::healthy().member(LEADER, "state", &json!("start failed")).finds(&[(
         "patroni.leader",
         Down,
-        "holds the leader's lock, but does not run",
+        "holds the leader lock, but PostgreSQL on db01 is not running as the primary",
     )]);
 }
 
@@ -426,8 +428,8 @@ fn replicas_that_do_not_follow() {
         Lab::healthy().member(ASYNC, "state", &json!(state)).finds(&[("patroni.replicas", Degraded, state)]);
     }
     Lab::healthy().member(ASYNC, "name", &json!("db09")).finds(&[
-        ("patroni.replicas", Degraded, "db03 is no member"),
-        ("patroni.replicas", Degraded, "db09 is a member, but not in the inventory"),
+        ("patroni.replicas", Degraded, "db03 is not in Patroni's member list"),
+        ("patroni.replicas", Degraded, "db09 is a Patroni member, but is not in the inventory"),
     ]);
 }
 
@@ -448,12 +450,12 @@ fn members_say_themselves_how_they_are() {
     let lab = Lab::healthy().set(LEADER, "/patroni/ok/body/xlog/location", json!(replayed + 5000));
     assert_eq!(state(&lab).lag[&db02], 5000);
     let told = lab.judged().into_iter().find(|finding| finding.id == "patroni.replicas").unwrap();
-    assert_eq!(told.text, "2 replicas streaming, lag at most 5000 bytes");
+    assert_eq!(told.text.english(), "2 replicas are streaming (maximum lag: 5000 bytes)");
     // A leader takes the lease first, and writes after that.
     Lab::healthy().set(LEADER, "/patroni/ok/body/role", json!("replica")).finds(&[(
         "patroni.leader",
         Down,
-        "db01 holds the leader's lock, but does not run",
+        "db01 holds the leader lock, but PostgreSQL on db01 is not running as the primary",
     )]);
 }
 
@@ -465,8 +467,16 @@ fn a_port_without_a_free_connection_is_found() {
         lab.set(node, &format!("/haproxy/ok/{at}/scur"), json!("288"))
     };
     // Clients come by the VIP's holder.
-    full(LEADER, Lab::healthy()).finds(&[("haproxy.sessions", Down, "port 5000 on db01 has 288 of 288 connections")]);
-    full(SYNC, Lab::healthy()).finds(&[("haproxy.sessions", Degraded, "port 5000 on db02 has 288 of 288")]);
+    full(LEADER, Lab::healthy()).finds(&[(
+        "haproxy.sessions",
+        Down,
+        "port 5000 on db01 is at its connection limit (288 of 288)",
+    )]);
+    full(SYNC, Lab::healthy()).finds(&[(
+        "haproxy.sessions",
+        Degraded,
+        "port 5000 on db02 is at its connection limit (288 of 288)",
+    )]);
     // The port has free connections, the leader has none.
     let row = |server: &str, key: &str, value: &str, lab: Lab| {
         let rows = lab.raw[LEADER].pointer("/haproxy/ok").unwrap().as_array().unwrap();
@@ -475,13 +485,17 @@ fn a_port_without_a_free_connection_is_found() {
     };
     let queue =
         |used: &str| row("BACKEND", "qcur", "7", row(LEADER, "scur", used, row(LEADER, "slim", "144", Lab::healthy())));
-    queue("144").finds(&[("haproxy.sessions", Degraded, "7 clients of port 5000 on db01 wait for a free connection")]);
+    queue("144").finds(&[(
+        "haproxy.sessions",
+        Degraded,
+        "7 clients of port 5000 on db01 are queued for a free database connection",
+    )]);
     queue("143").finds(&[]);
     let table = format!("# workers\n9 worker\n# old workers\n{}# programs\n", "7 worker 3\n".repeat(20));
     Lab::healthy().set(ASYNC, "/haproxy_processes/ok", json!(table)).finds(&[(
         "haproxy.sessions",
         Degraded,
-        "still have sessions: 20 on db03",
+        "still have open sessions: 20 on db03",
     )]);
 }
 
@@ -503,17 +517,17 @@ fn durability_is_held_against_the_inventory() {
     Lab::healthy().member(SYNC, "role", &json!("replica")).finds(&[(
         "patroni.sync",
         Degraded,
-        "0 synchronous standbys stream, 1 wanted",
+        "0 synchronous standbys are streaming (expected: 1)",
     )]);
     let mut lab = Lab::healthy();
     lab.cluster.durability = Durability::Async;
-    lab.finds(&[("patroni.sync", Degraded, "db02 is synchronous, the inventory says async")]);
+    lab.finds(&[("patroni.sync", Degraded, "to db02 is synchronous, but the inventory sets `durability: async`")]);
     let mut lab = Lab::healthy();
     lab.cluster.durability = Durability::Quorum;
-    lab.finds(&[("patroni.sync", Degraded, "0 quorum standbys stream, at least 1 wanted")]);
+    lab.finds(&[("patroni.sync", Degraded, "0 quorum standbys are streaming (expected: at least 1)")]);
     let mut lab = Lab::healthy().member(SYNC, "role", &json!("quorum_standby"));
     lab.cluster.durability = Durability::Async;
-    lab.finds(&[("patroni.sync", Degraded, "db02 is synchronous, the inventory says async")]);
+    lab.finds(&[("patroni.sync", Degraded, "to db02 is synchronous, but the inventory sets `durability: async`")]);
 }
 
 #[test]
@@ -521,7 +535,7 @@ fn members_of_different_databases() {
     Lab::healthy().set(ASYNC, "/patroni/ok/body/database_system_identifier", json!("7700000000000000000")).finds(&[(
         "patroni.system",
         Degraded,
-        "not one database",
+        "different database system identifiers",
     )]);
 }
 
@@ -530,17 +544,17 @@ fn flags_and_pending_restarts() {
     Lab::healthy().set_on_all("/patroni/ok/body/pause", &json!(true)).finds(&[(
         "patroni.flags",
         Degraded,
-        "paused, so that no failover happens: db01, db02, db03",
+        "automatic failover is disabled: Patroni is in maintenance mode (paused) on db01, db02, db03",
     )]);
     Lab::healthy().set(SYNC, "/patroni/ok/body/failsafe_mode_is_active", json!(true)).finds(&[(
         "patroni.flags",
         Degraded,
-        "in failsafe mode, since the DCS is lost: db02",
+        "in failsafe mode on db02",
     )]);
     Lab::healthy().set(SYNC, "/patroni/ok/body/watchdog_failed", json!(true)).finds(&[(
         "patroni.flags",
         Degraded,
-        "without the watchdog that they need to lead: db02",
+        "watchdog is unavailable on db02",
     )]);
     Lab::healthy().member(SYNC, "pending_restart", &json!(true)).finds(&[(
         "patroni.pending_restart",
@@ -555,7 +569,7 @@ fn settings_in_the_dcs_that_are_not_the_inventorys() {
     Lab::healthy().set_on_all(&format!("{live}/ttl"), &json!(60)).finds(&[(
         "patroni.settings",
         Degraded,
-        "not as in the inventory: ttl",
+        "differs from the inventory: ttl",
     )]);
     Lab::healthy().set_on_all(&format!("{live}/postgresql/parameters/max_connections"), &json!(300)).finds(&[(
         "patroni.settings",
@@ -584,24 +598,28 @@ fn routes_that_lead_astray() {
     Lab::healthy().routed(ASYNC, "primary", "db01", "DOWN").finds(&[(
         "haproxy.routes",
         Degraded,
-        "on db03, primary leads to nobody",
+        "on db03 routes writes to no node",
     )]);
     Lab::healthy().routed(SYNC, "primary", "db03", "UP").finds(&[(
         "haproxy.routes",
         Degraded,
-        "on db02, primary leads to db01, db03",
+        "on db02 routes writes to db01, db03",
     )]);
     Lab::healthy().routed(LEADER, "replicas", "db02", "DOWN 1/2").finds(&[(
         "haproxy.routes",
         Degraded,
-        "on db01, primary leads to db01, replicas to db03",
+        "on db01 routes writes to db01 and reads to db03; with all nodes healthy, it would route writes to db01 and reads to db02, db03",
     )]);
     Lab::healthy().routed(LEADER, "replicas", "db01", "UP").finds(&[(
         "haproxy.routes",
         Degraded,
-        "replicas to db01, db02, db03",
+        "reads to db01, db02, db03",
     )]);
-    Lab::healthy().stopped(SYNC, &["haproxy"]).finds(&[("haproxy.routes", Degraded, "db02 does not tell its routes")]);
+    Lab::healthy().stopped(SYNC, &["haproxy"]).finds(&[(
+        "haproxy.routes",
+        Degraded,
+        "could not query HAProxy on db02",
+    )]);
     let mut lab = Lab::healthy().routed(LEADER, "replicas", "db03", "DOWN").routed(SYNC, "replicas", "db03", "DOWN");
     lab = lab.routed(ASYNC, "replicas", "db03", "DOWN");
     lab.cluster.nodes[2].tags.noloadbalance = true;
@@ -610,16 +628,20 @@ fn routes_that_lead_astray() {
 
 #[test]
 fn the_vip_is_on_one_host_alone() {
-    Lab::healthy().set(SYNC, "/vip/ok", json!(true)).finds(&[("vip.holder", Down, "on db01 and db02 at once")]);
-    Lab::healthy().set(LEADER, "/vip/ok", json!(false)).finds(&[("vip.holder", Down, "no node holds 192.168.13.48")]);
+    Lab::healthy().set(SYNC, "/vip/ok", json!(true)).finds(&[("vip.holder", Down, "at the same time: db01, db02")]);
+    Lab::healthy().set(LEADER, "/vip/ok", json!(false)).finds(&[(
+        "vip.holder",
+        Down,
+        "no node holds the VIP 192.168.13.48",
+    )]);
 }
 
 #[test]
 fn an_unknown_holder_is_not_an_absent_one() {
     // The holder can't say that it holds it, while SQL through it works: that is not "nobody".
-    Lab::healthy().stopped(LEADER, &["vip"]).finds(&[("vip.holder", Degraded, "db01 could not be asked")]);
+    Lab::healthy().stopped(LEADER, &["vip"]).finds(&[("vip.holder", Degraded, "db01 did not respond")]);
     // Somebody holds it, but another might too.
-    Lab::healthy().stopped(SYNC, &["vip"]).finds(&[("vip.holder", Degraded, "db02 could not be asked")]);
+    Lab::healthy().stopped(SYNC, &["vip"]).finds(&[("vip.holder", Degraded, "db02 did not respond")]);
 }
 
 #[test]
@@ -628,22 +650,29 @@ fn sql_that_ends_at_the_wrong_server() {
     Lab::healthy().set(LEADER, &sql("primary/address"), json!("192.168.13.47")).finds(&[(
         "sql.write",
         Down,
-        "192.168.13.48:5000 leads to db03, which is not the leader",
+        "192.168.13.48:5000 routes to db03, which is not the leader",
     )]);
     Lab::healthy()
         .set(LEADER, "/sql/ok", json!({"primary": {"in_recovery": true, "address": "192.168.13.46", "version": "17"}}))
-        .finds(&[("sql.write", Down, "leads to db02, which is not the leader"), ("sql.read", Degraded, "not tried")]);
+        .finds(&[
+            ("sql.write", Down, "routes to db02, which is not the leader"),
+            ("sql.read", Degraded, "were not tested"),
+        ]);
     let leader = json!({"in_recovery": false, "address": "192.168.13.45", "version": "17"});
     Lab::healthy().set(LEADER, &sql("replica"), leader).finds(&[(
         "sql.read",
         Degraded,
-        "192.168.13.48:5001 leads to db01, which is no replica",
+        "192.168.13.48:5001 routes to db01, which is not a replica",
     )]);
-    Lab::healthy().set(LEADER, &sql("seen"), json!(false)).finds(&[("sql.read", Degraded, "does not show the row")]);
+    Lab::healthy().set(LEADER, &sql("seen"), json!(false)).finds(&[(
+        "sql.read",
+        Degraded,
+        "is not visible on the replica",
+    )]);
     Lab::healthy().set(LEADER, "/sql", json!({"error": "OperationalError: timeout"})).finds(&[(
         "sql.write",
         Down,
-        "no write through 192.168.13.48:5000: OperationalError: timeout",
+        "could not write through 192.168.13.48:5000: OperationalError: timeout",
     )]);
 }
 
@@ -651,7 +680,7 @@ fn sql_that_ends_at_the_wrong_server() {
 fn a_write_that_nobody_tried_is_not_passed_over() {
     let mut lab = Lab::healthy();
     lab.raw.get_mut(LEADER).unwrap().as_object_mut().unwrap().remove("sql");
-    lab.finds(&[("sql.write", Degraded, "not tried")]);
+    lab.finds(&[("sql.write", Degraded, "were not tested")]);
 }
 
 #[test]
@@ -660,20 +689,20 @@ fn units_that_do_not_run_or_not_at_boot() {
     Lab::healthy().set(SYNC, &unit("keepalived", "active"), json!("failed")).finds(&[(
         "units",
         Degraded,
-        "keepalived.service is failed",
+        "keepalived.service is not running (failed)",
     )]);
     Lab::healthy().set(ASYNC, &unit("patroni", "enabled"), json!("disabled")).finds(&[(
         "units",
         Degraded,
-        "patroni.service does not start at boot",
+        "patroni.service is not enabled to start at boot",
     )]);
 }
 
 #[test]
 fn a_patroni_that_is_down() {
     Lab::healthy().stopped(ASYNC, PATRONI).member_gone().finds(&[
-        ("patroni.api", Degraded, "no answer from db03"),
-        ("patroni.replicas", Degraded, "db03 is \"stopped\""),
+        ("patroni.api", Degraded, "is not responding on db03"),
+        ("patroni.replicas", Degraded, "db03 is not streaming: its state is \"stopped\""),
     ]);
 }
 
@@ -691,27 +720,30 @@ impl Lab {
 fn a_silent_host_is_a_finding_and_never_an_absence() {
     let lab = Lab::healthy();
     let mut probes = lab.probes();
-    probes.insert(NodeName::new(ASYNC).unwrap(), Err("no route to host".to_owned().into()));
+    probes.insert(NodeName::new(ASYNC).unwrap(), Err(Message::verbatim("no route to host").into()));
     let findings = judge(&lab.cluster, lab.wanted(), &probes, Scope::Everything);
     holds(
         &findings,
         &[
-            ("host.answers", Degraded, "db03 could not be asked: no route to host"),
+            ("host.answers", Degraded, "could not query db03: no route to host"),
             ("etcd.health", Degraded, "2 of 3"),
-            ("patroni.api", Degraded, "the hosts that could not be asked"),
-            ("vip.holder", Degraded, "db03 could not be asked"),
-            ("quorum.margin", Degraded, "can lose none"),
+            ("patroni.api", Degraded, "on the unreachable hosts"),
+            ("vip.holder", Degraded, "db03 did not respond"),
+            ("quorum.margin", Degraded, "loses its quorum if one more member fails"),
         ],
     );
     // What is well is said of those who answered, and of nobody else.
     for (id, words) in [
-        ("etcd.leader", "agreed by 2 of 3"),
-        ("patroni.leader", "agreed by 2 of 3"),
+        ("etcd.leader", "(2 of 3 members agree)"),
+        ("patroni.leader", "(2 of 3 members agree)"),
         ("patroni.system", "on db01, db02"),
-        ("patroni.flags", "say db01, db02"),
+        ("patroni.flags", "off on db01, db02"),
         ("units", "on db01, db02"),
     ] {
-        assert!(findings.iter().any(|f| f.id == id && f.level == Level::Ok && f.text.ends_with(words)), "{id}");
+        assert!(
+            findings.iter().any(|f| f.id == id && f.level == Level::Ok && f.text.english().ends_with(words)),
+            "{id}"
+        );
     }
 }
 
@@ -719,7 +751,8 @@ fn a_silent_host_is_a_finding_and_never_an_absence() {
 #[test]
 fn nothing_is_well_when_nobody_answers() {
     let lab = Lab::healthy();
-    let silent: Probes = lab.probes().into_keys().map(|name| (name, Err("timed out".to_owned().into()))).collect();
+    let silent: Probes =
+        lab.probes().into_keys().map(|name| (name, Err(Message::verbatim("timed out").into()))).collect();
     let deaf = ALL.into_iter().fold(Lab::healthy(), |lab, node| {
         let questions: Vec<String> = lab.raw[node].as_object().unwrap().keys().cloned().collect();
         lab.stopped(node, &questions.iter().map(String::as_str).collect::<Vec<_>>())
@@ -765,7 +798,7 @@ fn two_servers_that_take_writes() {
     Lab::healthy().says(ASYNC, "server|true", "server|false").finds(&[(
         "postgresql.primary",
         Down,
-        "db01, db03 take writes at the same time",
+        "db01, db03 accept writes at the same time",
     )]);
 }
 
@@ -774,7 +807,7 @@ fn members_of_etcd_that_do_not_reach_each_other() {
     Lab::healthy().set(SYNC, "/etcd_away/ok", json!(["192.168.13.47:2380"])).finds(&[(
         "etcd.peers",
         Degraded,
-        "db02 does not reach db03, at port 2380",
+        "db02 could not connect to etcd's peer port 2380 on db03",
     )]);
 }
 
@@ -784,7 +817,7 @@ fn a_server_that_refuses_its_login_lines() {
     Lab::healthy().says(ASYNC, "role|postgres", "refused|17|cannot match\nrole|postgres").finds(&[(
         "postgresql.hba",
         Degraded,
-        "db03 refuses line 17 (cannot match)",
+        "pg_hba.conf is invalid (line 17 on db03: cannot match)",
     )]);
 }
 
@@ -794,13 +827,13 @@ fn names_that_are_statements_are_not_to_be_pasted() {
     let remedy = |role: &str| {
         let own = format!("own||{role}|work_mem=3MB\nrole|postgres");
         let findings = Lab::healthy().says(LEADER, "role|postgres", &own).judged();
-        findings.into_iter().find(|finding| finding.id == "postgresql.overrides").unwrap().remedy
+        findings.into_iter().find(|finding| finding.id == "postgresql.overrides").unwrap().remedy.english().to_owned()
     };
     assert!(remedy("app").contains("ALTER ROLE \"app\" RESET work_mem;"));
     for name in [r#"app\" SUPERUSER; ALTER ROLE \"app"#, "app'; reboot; '", "app$(reboot)"] {
         let remedy = remedy(name);
-        let escaped = remedy.strip_prefix("`quorate psql -- -c 'ALTER ROLE U&\"").unwrap();
-        let escaped = escaped.strip_suffix("\" RESET work_mem;'`").unwrap();
+        let escaped = remedy.strip_prefix("Run `quorate psql -- -c 'ALTER ROLE U&\"").unwrap();
+        let (escaped, _) = escaped.rsplit_once("\" RESET work_mem;'` to remove the overrides.").unwrap();
         assert!(escaped.chars().all(|letter| letter.is_alphanumeric() || "\\+".contains(letter)), "{remedy}");
     }
 }
@@ -810,7 +843,7 @@ fn names_that_are_statements_are_not_to_be_pasted() {
 fn a_write_that_only_one_host_can_not_make() {
     let served = Lab::healthy().raw[LEADER]["sql"].clone();
     let lab = Lab::healthy().set(SYNC, "/sql", served).set(LEADER, "/sql", json!({"error": "timeout expired"}));
-    lab.finds(&[("sql.write", Degraded, "but db01 does not get there: timeout expired")]);
+    lab.finds(&[("sql.write", Degraded, "but the test write from db01 failed: timeout expired")]);
 }
 
 #[test]
@@ -819,7 +852,7 @@ fn a_server_that_runs_with_other_values() {
     slower(Lab::healthy()).finds(&[(
         "postgresql.parameters",
         Degraded,
-        "db02 has wal_sender_timeout = 1min, the inventory 5s",
+        "db02 has wal_sender_timeout = 1min (expected: 5s)",
     )]);
     // On its way from the DCS to the members it is no finding of its own.
     let live = "/patroni_config/ok/body/postgresql/parameters/wal_sender_timeout";
@@ -832,7 +865,7 @@ fn a_server_that_runs_with_other_values() {
     Lab::healthy().says(LEADER, "role|postgres", "system|fsync|off\nrole|postgres").finds(&[(
         "postgresql.parameters",
         Degraded,
-        "db01 has fsync = off (by ALTER SYSTEM), the inventory on",
+        "db01 has fsync = off from ALTER SYSTEM (expected: on)",
     )]);
     // A commit that waits for more than was promised breaks no promise.
     Lab::healthy()
@@ -876,18 +909,49 @@ fn a_disk_that_fills_up_is_told() {
 
 #[test]
 fn a_certificate_that_is_refused_is_named_with_its_cause() {
-    let refused = json!({"PostgreSQL": "certificate has expired", "etcd": "unsuitable certificate purpose"});
+    let rejected = |code: i64, reason: &str| json!({"rejected": {"code": code, "reason": reason}});
+    let purpose = rejected(26, "unsuitable certificate purpose");
+    let refused = json!({"PostgreSQL": rejected(10, "certificate has expired"), "etcd": purpose});
     Lab::healthy().set(SYNC, "/shown", json!({"ok": refused})).finds(&[(
         "tls.certificates",
         Down,
-        "PostgreSQL on db02 shows a bad certificate: certificate has expired; etcd on db02 shows",
+        "PostgreSQL on db02 presents an invalid certificate: certificate has expired; etcd on db02 presents",
     )]);
-    for (why, level) in [("it expires in 7 days", Degraded), ("it expires in 6 days", Down)] {
-        Lab::healthy().set(SYNC, "/shown", json!({"ok": {"PostgreSQL": why}})).finds(&[(
+    for (fault, level, why) in [
+        (json!({"expires": 7}), Degraded, "expires in 7 days"),
+        (json!({"expires": 6}), Down, "expires in 6 days"),
+        (json!({"not_loaded": "/x expired"}), Degraded, "has not loaded the new certificate in /x expired"),
+        (purpose, Degraded, "unsuitable certificate purpose"),
+    ] {
+        Lab::healthy().set(SYNC, "/shown", json!({"ok": {"PostgreSQL": fault}})).finds(&[(
             "tls.certificates",
             level,
             why,
         )]);
     }
     Lab::healthy().set(SYNC, "/shown", json!({"ok": {}})).finds(&[]);
+}
+
+#[test]
+fn the_hint_for_a_rejected_connection_follows_the_error_of_postgresql() {
+    for (error, hint) in [
+        ("FATAL:  sorry, too many clients already", "pg_stat_activity"),
+        ("FATAL:  remaining connection slots are reserved for roles with the SUPERUSER attribute", "pg_stat_activity"),
+        ("FATAL:  terminating connection due to transaction timeout", "The value of transaction_timeout is too short"),
+        ("FATAL:  could not access file \"pg_failover_slots\": No such file or directory", "journalctl -u patroni"),
+    ] {
+        let findings = Lab::healthy().set(SYNC, "/postgresql", json!({"error": error})).judged();
+        let finding = findings.iter().find(|finding| finding.id == "postgresql.sessions").unwrap();
+        assert!(finding.remedy.english().contains(hint), "{finding:?}");
+    }
+}
+
+#[test]
+fn the_table_is_japanese_from_its_subjects_to_its_summary() {
+    let lab = Lab::healthy().stopped(ASYNC, ETCD).set(ASYNC, "/units/ok/etcd.service/active", json!("failed"));
+    let findings = quorate::verify::fold(&lab.cluster, lab.judged());
+    for (name, language) in [("verify-table", Language::English), ("verify-table-ja", Language::Japanese)] {
+        let style = Style { language, ..Style::default() };
+        insta::assert_snapshot!(name, table(&findings, true, style));
+    }
 }

@@ -41,17 +41,20 @@ fn an_old_version_is_named_by_check_plan_and_verify_with_the_line_that_fixes_it(
     let mut planned = Vec::new();
     old.run_if(&bare, |seen| {
         planned = seen.bad_versions(&old.cluster);
-        Err(ApplyError::NotApproved("only looked at".to_owned()))
+        Err(ApplyError::NotApproved(quorate::message::Message::verbatim("only looked at")))
     });
     let verified = old.verify(&old.install()).unwrap();
-    let asked_for = "etcd 3.5.16: ";
+    let asked_for = "etcd 3.5.16 has a known bug";
     for (findings, text) in
-        [(checked, asked_for), (planned, asked_for), (verified, "etcd 3.5.16 on db01, db02, db03: ")]
+        [(checked, asked_for), (planned, asked_for), (verified, "etcd 3.5.16 on db01, db02, db03 has a known bug")]
     {
         let [finding] = named(&findings)[..] else { panic!("{findings:?}") };
         assert_eq!(finding.level, Level::Degraded);
-        assert!(finding.text.starts_with(text) && finding.text.contains("CVE-2026-33413"), "{finding:?}");
-        let (line, _) = finding.remedy.strip_prefix("write ").unwrap().split_once(" into").unwrap();
+        assert!(
+            finding.text.english().starts_with(text) && finding.text.english().contains("CVE-2026-33413"),
+            "{finding:?}"
+        );
+        let line = finding.remedy.english().split('`').nth(1).unwrap();
         let nodes = ["a", "b", "c"].map(|name| format!("{{name: {name}, address: 192.0.2.{}}}", name.as_bytes()[0]));
         let whole = format!("cluster: ha\nnodes: [{}]\nvip: 192.0.2.9\n{line}\n", nodes.join(", "));
         let cluster = inventory::parse(&whole, Path::new("/nowhere/ha.yml")).unwrap();
@@ -65,7 +68,7 @@ fn the_line_that_fixes_a_version_changes_no_more_than_it_has_to() {
     let world = old().install();
     let line = |install| {
         let bench = changed(|cluster| cluster.etcd.install = install);
-        named(&bench.verify(&world).unwrap())[0].remedy.clone()
+        named(&bench.verify(&world).unwrap())[0].remedy.english().to_owned()
     };
     assert!(line(Some(InstallMethod::Release)).contains("etcd: { install: source, version: "));
     assert!(line(Some(InstallMethod::Source)).contains("etcd: { version: "));
@@ -95,9 +98,12 @@ fn a_server_is_judged_by_the_minor_release_that_runs() {
     assert!(says("170012").is_empty(), "{:?}", says("170012"));
     let findings = says("170011");
     let [finding] = &findings[..] else { panic!("{findings:?}") };
-    assert!(finding.text.starts_with("PostgreSQL 17.11 on db02: "), "{finding:?}");
-    assert!(finding.text.contains("CVE-2026-6460") && !finding.text.contains("also"), "{finding:?}");
-    assert!(finding.remedy.contains("17.12 or later"), "{finding:?}");
+    assert!(finding.text.english().starts_with("PostgreSQL 17.11 on db02 has a known bug"), "{finding:?}");
+    assert!(
+        finding.text.english().contains("CVE-2026-6460") && !finding.text.english().contains("other known bugs"),
+        "{finding:?}"
+    );
+    assert!(finding.remedy.english().contains("17.12 or later"), "{finding:?}");
     // Distributions fix PostgreSQL 13 without another number.
     assert!(says("130023").is_empty());
 }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 
 use crate::cluster::{Arch, Cluster, Facts, Interface, NodeName, Os, OsFamily, Version};
+use crate::message::{Message, msg};
 
 /// What `render` takes for granted of hosts that it does not ask.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -11,32 +12,33 @@ pub struct AssumedFacts {
     /// The facts, by node.
     pub facts: BTreeMap<NodeName, Facts>,
     /// One sentence for each assumption that shows in the files.
-    pub assumptions: Vec<String>,
+    pub assumptions: Vec<Message>,
 }
 
 /// The facts of a plain Debian 13 host with 4 GiB of memory and 40 GiB of disk, without firewalld and `SELinux`. What the inventory says is not assumed.
 pub fn assumed_facts(cluster: &Cluster) -> AssumedFacts {
     let mut assumptions = vec![
-        "operating system: Debian 13 on x86-64 (paths, versions, packages)".to_owned(),
-        "memory: 4 GiB on every node (PostgreSQL's memory parameters)".to_owned(),
-        "disk of PostgreSQL's data: 40 GB on every node (WAL sizes)".to_owned(),
+        msg!("operating system: Debian 13 on x86-64 (determines paths, versions and packages)"),
+        msg!("memory: 4 GiB on every node (determines PostgreSQL's memory parameters)"),
+        msg!("PostgreSQL data disk: 40 GB on every node (determines the WAL size limits)"),
     ];
     let eth0 = Interface::new("eth0").unwrap_or_else(|_| unreachable!("the literal is a valid name"));
     let unnamed: Vec<_> = cluster.nodes.iter().filter(|node| node.interface.is_none()).collect();
     if cluster.vip.interface.is_none() && !unnamed.is_empty() {
         let names: Vec<_> = unnamed.iter().map(|node| node.name.as_str()).collect();
-        assumptions.push(format!("interface of the VIP: eth0 on {} (key vip.interface)", names.join(", ")));
+        assumptions
+            .push(msg!("VIP interface: eth0 on {nodes} (set `vip.interface` to override)", nodes = names.join(", ")));
     }
     if cluster.vip.prefix.is_none() {
         let network = |address: Ipv4Addr| u32::from(address) >> 8;
         let outside = cluster.nodes.iter().filter(|node| network(node.address) != network(cluster.vip.address));
         let outside: Vec<&str> = outside.map(|node| node.name.as_str()).collect();
-        assumptions.push("prefix of the VIP: /24 (key vip.prefix)".to_owned());
+        assumptions.push(msg!("VIP prefix length: /24 (set `vip.prefix` to override)"));
         if !outside.is_empty() {
-            assumptions.push(format!(
-                "{} can hold the VIP {}, though its own address is in another /24: correct one of the two, or write vip.prefix",
-                outside.join(", "),
-                cluster.vip.address
+            assumptions.push(msg!(
+                "the VIP {vip} is not in the same /24 subnet as {nodes}: correct the addresses, or set `vip.prefix`",
+                nodes = outside.join(", "),
+                vip = cluster.vip.address
             ));
         }
     }

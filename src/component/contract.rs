@@ -23,6 +23,7 @@ use super::templates::{Template, Templates};
 use super::ufw::Ufw;
 use crate::cluster::{Cluster, ComponentName, InstallMethod, Node, NodeName, Version};
 use crate::health::{Answers, Asked, ClusterState, Doing, Evidence, Finding, Probe, Routes};
+use crate::message::{Message, Phrase};
 use crate::platform::Platform;
 
 /// One component: everything else iterates over [`all`] and asks this.
@@ -101,7 +102,7 @@ pub trait Component: Sync {
     }
 
     /// Returns why it can't go from one version to the other in one step, if it can't.
-    fn no_step(&self, _from: Version, _to: Version) -> Option<&'static str> {
+    fn no_step(&self, _from: Version, _to: Version) -> Option<Phrase> {
         None
     }
 
@@ -126,8 +127,8 @@ pub trait Component: Sync {
     }
 
     /// Says how a cluster gets another release.
-    fn upgrade(&self, _cluster: &Cluster, to: Version) -> String {
-        format!("write {}: {{ version: {to} }} into the inventory, then `quorate apply`", self.name())
+    fn upgrade(&self, _cluster: &Cluster, to: Version) -> Message {
+        super::releases::upgrade_hint(&format!("{}: {{ version: {to} }}", self.name()))
     }
 
     // What is asked of it, and how its answers are judged.
@@ -152,7 +153,7 @@ pub trait Component: Sync {
         _cluster: &Cluster,
         _answers: &Answers<'_>,
         _cluster_state: &ClusterState,
-    ) -> Option<(i64, &'static str)> {
+    ) -> Option<(i64, Phrase)> {
         None
     }
 
@@ -176,7 +177,7 @@ pub trait Component: Sync {
         &[]
     }
 
-    /// Returns in words how it stands, by subject: a plan in a file is bound to that.
+    /// Returns its state as keys and values. They are stored in saved plans, so they are identifiers and must not be reworded.
     fn summary(&self, _cluster_state: &ClusterState) -> Vec<(&'static str, String)> {
         Vec::new()
     }
@@ -265,7 +266,7 @@ pub struct Data {
 #[derive(Debug, Clone, Copy)]
 pub struct Aside {
     /// What it does, for people.
-    pub title: &'static str,
+    pub title: Phrase,
     /// Its text.
     pub program: &'static str,
     /// Its argument.
@@ -285,11 +286,11 @@ pub struct LeaderUpdates {
 #[derive(Debug, Clone, Copy)]
 pub struct Votes {
     /// Why they take no writes when their database is full.
-    pub full: &'static str,
+    pub full: Phrase,
     /// The condition of a compaction that is planned while they have no quorum and cannot report their size.
-    pub if_full: &'static str,
+    pub if_full: Phrase,
     /// What to do when too few of them have their data; its argument is a node that has it.
-    pub recovery: fn(&str) -> String,
+    pub recovery: fn(&str) -> Message,
     /// Says whether a node's files have a login for everybody there who needs one.
     pub can_log_in: fn(&DesiredNode) -> bool,
     /// Makes them demand a login.

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use crate::cluster::{ComponentName, InstallMethod, NodeName, Secrets, Version, sha256};
+use crate::message::Phrase;
 
 /// What all nodes shall hold, and the settings that live in the DCS.
 #[derive(Debug, Clone, Default)]
@@ -14,7 +15,7 @@ pub struct Desired {
     pub dcs: serde_json::Value,
     /// The lines of `pg_hba.conf`, which each Patroni's file has.
     pub hba: Vec<String>,
-    /// SQL that makes each role and database as it shall be, by `role NAME` and `database NAME`. It holds passwords.
+    /// The SQL that creates or repairs each role and database, by [`Object::key`](super::postgresql::Object::key). It holds passwords.
     pub roles: BTreeMap<String, Content>,
 }
 
@@ -192,7 +193,7 @@ impl Service {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Repository {
     /// What it is called.
-    pub name: &'static str,
+    pub name: Phrase,
     /// The file that shows that it was set up already.
     pub mark: &'static str,
     /// The script; it changes nothing where the host offers the packages anyway.

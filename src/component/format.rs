@@ -70,10 +70,10 @@ impl Format {
 /// A word that no daemon's parser splits, expands or cuts: it is written as it is, or refused.
 fn write_word(value: &str, out: &mut dyn Write) -> Result<()> {
     if let Some(bad) = value.chars().find(|&c| !(c.is_ascii_alphanumeric() || "_-./:,=+@".contains(c))) {
-        return Err(Error::other(format!("the character {bad:?} can't be written in this file format")));
+        return Err(Error::other(format!("the character {bad:?} cannot be written in this file format")));
     }
     if value.is_empty() {
-        return Err(Error::other("an empty value can't be written in this file format"));
+        return Err(Error::other("an empty value cannot be written in this file format"));
     }
     out.write_all(value.as_bytes())
 }
@@ -98,7 +98,7 @@ fn write_yaml(value: &str, out: &mut dyn Write) -> Result<()> {
 /// See [`write_yaml`].
 pub(super) fn yaml_string(value: &str) -> Result<String> {
     if let Some(bad) = value.chars().find(|&c| c != '\t' && !printable(c)) {
-        return Err(Error::other(format!("the character {bad:?} can't be written in a one-line YAML string")));
+        return Err(Error::other(format!("the character {bad:?} cannot be written in a one-line YAML string")));
     }
     Ok(format!("'{}'", value.replace('\'', "''")))
 }
@@ -113,7 +113,7 @@ fn printable(character: char) -> bool {
 /// A text in HAProxy's strong quotes, inside which nothing is expanded.
 pub(super) fn haproxy_quoted(value: &str) -> Result<String> {
     if let Some(bad) = value.chars().find(|&c| c == '\'' || !(' '..='~').contains(&c)) {
-        return Err(Error::other(format!("the character {bad:?} can't be written between HAProxy's quotes")));
+        return Err(Error::other(format!("the character {bad:?} cannot be written in a quoted HAProxy string")));
     }
     Ok(format!("'{value}'"))
 }
@@ -172,9 +172,7 @@ fn scalar(value: &serde_json::Value) -> Result<String> {
             let pairs = map.iter().map(|(key, value)| Ok(format!("{}: {}", yaml_string(key)?, scalar(value)?)));
             Ok(format!("{{{}}}", pairs.collect::<Result<Vec<_>>>()?.join(", ")))
         }
-        serde_json::Value::Array(items) if !items.is_empty() => {
-            Err(Error::other("a list inside a list is not written by quorate"))
-        }
+        serde_json::Value::Array(items) if !items.is_empty() => Err(Error::other("nested lists are not supported")),
         // Numbers, true, false, null, {} and [] are the same in JSON and in YAML 1.1.
         other => Ok(other.to_string()),
     }

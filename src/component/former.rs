@@ -4,6 +4,7 @@ use serde_json::{Map, Value, json};
 
 use super::{Desired, of, releases};
 use crate::cluster::{Cluster, Daemon, InstallMethod, Version};
+use crate::message::{Message, msg};
 
 /// Returns the versions of the programs that quorate brings, for the record of a generation. `postgresql` is the major version.
 pub fn versions(desired: &Desired, postgresql: Option<u16>) -> Value {
@@ -16,7 +17,7 @@ pub fn versions(desired: &Desired, postgresql: Option<u16>) -> Value {
 
 /// Asks for the versions of an earlier generation where its inventory names none; `then` is its record, `now` that of the current one. Returns
 /// what has no way back and stays, in a sentence each.
-pub fn ask_for_versions(cluster: &mut Cluster, then: &str, now: &str) -> Vec<String> {
+pub fn ask_for_versions(cluster: &mut Cluster, then: &str, now: &str) -> Vec<Message> {
     let [then, now] = [then, now].map(|record| serde_json::from_str::<Value>(record).unwrap_or_default());
     let version = |record: &Value, daemon: Daemon| {
         Version::parse(record.get("versions")?.get(daemon.component().as_str())?.as_str()?).ok()
@@ -32,7 +33,7 @@ pub fn ask_for_versions(cluster: &mut Cluster, then: &str, now: &str) -> Vec<Str
             .filter(|now| releases::first_step(component, method, *now, former).is_none())
             .and_then(|now| Some((now, component.no_step(now, former)?)));
         if let Some((now, why)) = way_back {
-            stays.push(format!("{daemon} stays at {now}: {why}"));
+            stays.push(msg!("{daemon} is not rolled back and stays at version {now}. {why}"));
         }
         cluster.ask_for(daemon, way_back.map_or(former, |(now, _)| now));
     }

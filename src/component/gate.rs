@@ -2,12 +2,13 @@
 
 use crate::cluster::ComponentName;
 use crate::health::Scope;
+use crate::message::Phrase;
 
 /// What is waited for.
 #[derive(Debug, Clone, Copy)]
 pub struct Gate {
-    /// Says it in words, after "waiting until".
-    pub until: &'static str,
+    /// The condition, as it follows "waiting for".
+    pub until: Phrase,
     /// How much is judged.
     pub scope: Scope,
     /// Names the findings that must be good, by the beginnings of their ids; none: all of them.
@@ -22,7 +23,7 @@ pub struct Gate {
 
 impl Gate {
     /// Returns a gate that needs the answers of all nodes.
-    pub const fn new(until: &'static str, scope: Scope, findings: &'static [&'static str], seconds: u64) -> Self {
+    pub const fn new(until: Phrase, scope: Scope, findings: &'static [&'static str], seconds: u64) -> Self {
         Self { until, scope, findings, seconds, own_answer: false, hurries: true }
     }
 

@@ -8,6 +8,7 @@ use crate::cluster::{
     Cluster, ComponentName, Daemon, Facts, InstallMethod, Interface, Node, NodeName, PackageSource, SecretName,
     Secrets, Version,
 };
+use crate::message::{Message, ToMessage, impl_error, msg};
 use crate::platform::{self, Platform, UnsupportedOs};
 
 /// Everything that [`super::desired`] reads.
@@ -22,22 +23,19 @@ pub struct Inputs<'a> {
 }
 
 /// Why the files of a cluster can't be made.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub enum RenderError {
     /// The facts of a node are missing.
-    #[error("node {node}: its facts are not known; ask the host first")]
     FactsMissing {
         /// The node.
         node: NodeName,
     },
     /// A secret is missing.
-    #[error("the secret {key} is not known; write it into the secrets file (`quorate init` makes a new one)")]
     SecretMissing {
         /// Its key in the secrets file.
         key: String,
     },
     /// An operating system that nothing here knows.
-    #[error("node {node}: {source}")]
     Os {
         /// The node.
         node: NodeName,
@@ -45,39 +43,46 @@ pub enum RenderError {
         source: UnsupportedOs,
     },
     /// A version that the operating system's archive does not have.
-    #[error("node {node}: {what} is not offered for {os}: {offered}; set {key}")]
     NotOffered {
         /// The node.
         node: NodeName,
-        /// Such as `PostgreSQL 13`.
-        what: String,
-        /// The operating system.
-        os: String,
-        /// What there is instead.
-        offered: String,
-        /// The inventory keys to change.
-        key: String,
+        /// What is not available, what is, and which keys of the inventory to change.
+        reason: Message,
     },
     /// A setting that the chosen version does not know.
-    #[error("node {node}: {what} needs {needs}, but {found} is chosen; set {key}")]
     TooOld {
         /// The node.
         node: NodeName,
-        /// Such as `durability: quorum`.
-        what: &'static str,
-        /// Such as `Patroni 4.0`.
-        needs: &'static str,
-        /// Such as `Patroni 3.3.8`.
-        found: String,
-        /// The inventory keys to change.
-        key: &'static str,
+        /// The setting, the version that it requires, and which keys of the inventory to change.
+        reason: Message,
     },
     /// A certificate.
-    #[error("the cluster's certificates can't be made: {0}")]
     Certificate(String),
     /// A template.
-    #[error(transparent)]
-    Template(#[from] TemplateError),
+    Template(TemplateError),
+}
+
+impl ToMessage for RenderError {
+    fn to_message(&self) -> Message {
+        match self {
+            Self::FactsMissing { node } => msg!("cannot render the files of {node}: its host has not been queried"),
+            Self::SecretMissing { key } => msg!(
+                "the secret `{key}` is missing; add it to the secrets file (`quorate init` creates a new secrets file)"
+            ),
+            Self::Os { node, source } => msg!("node {node}: {reason}", reason = source),
+            Self::NotOffered { node, reason } | Self::TooOld { node, reason } => msg!("node {node}: {reason}"),
+            Self::Certificate(error) => msg!("could not generate the cluster's certificates: {error}"),
+            Self::Template(error) => error.to_message(),
+        }
+    }
+}
+
+impl_error!(RenderError);
+
+impl From<TemplateError> for RenderError {
+    fn from(error: TemplateError) -> Self {
+        Self::Template(error)
+    }
 }
 
 /// One node, every default filled in.
@@ -162,10 +167,7 @@ impl<'a> Inputs<'a> {
         };
         let default = default.ok_or_else(|| RenderError::NotOffered {
             node: node.name.clone(),
-            what: format!("a package of {} that works here", daemon.component().title()),
-            os: facts.os.to_string(),
-            offered: "its archive has none, or one that is too old".to_owned(),
-            key: format!("{daemon}.install: source"),
+            reason: msg!("the package repositories of {os} have no {program} package, or only one that is too old; set `{daemon}.install: source`", os = facts.os, program = daemon.component().title()),
         })?;
         Ok(asked.unwrap_or(default))
     }
@@ -185,16 +187,16 @@ impl<'a> Inputs<'a> {
             return Ok(version);
         }
         let list = offered.iter().map(u16::to_string).collect::<Vec<_>>().join(", ");
-        Err(RenderError::NotOffered {
-            node: node.name.clone(),
-            what: format!("PostgreSQL {version}"),
-            os: facts.os.to_string(),
-            offered: match source {
-                PackageSource::Distribution => format!("the distribution has {list}"),
-                PackageSource::Pgdg => format!("the PostgreSQL project's archive has {list}"),
-            },
-            key: "postgresql.version, or postgresql.packages: pgdg".to_owned(),
-        })
+        let os = &facts.os;
+        let reason = match source {
+            PackageSource::Distribution => msg!(
+                "PostgreSQL {version} is not available for {os}: the distribution provides {list}; change `postgresql.version`, or set `postgresql.packages: pgdg`"
+            ),
+            PackageSource::Pgdg => msg!(
+                "PostgreSQL {version} is not available for {os}: the PGDG package repository provides {list}; change `postgresql.version`"
+            ),
+        };
+        Err(RenderError::NotOffered { node: node.name.clone(), reason })
     }
 }
 

@@ -6,6 +6,7 @@ mod assumed_facts;
 mod build;
 pub mod certificates;
 mod changes_table;
+mod comments;
 mod conditions;
 mod contract;
 mod desired;
@@ -16,6 +17,7 @@ mod format;
 mod former;
 mod gate;
 pub mod haproxy;
+mod hints;
 mod inputs;
 pub mod keepalived;
 mod keys;
@@ -52,7 +54,7 @@ pub use inputs::{Inputs, NodeInputs, RenderError};
 pub use keys::{changed, changes};
 pub use preflight::{Candidate, KernelFault};
 pub use sensitive::Sensitive;
-pub use templates::{Template, TemplateError, Templates};
+pub use templates::{Template, TemplateAction, TemplateError, Templates};
 
 /// The folders of data on a node, by component: what is in them must never be overwritten.
 pub type DataFolders = BTreeMap<ComponentName, String>;

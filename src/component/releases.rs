@@ -6,6 +6,7 @@ use std::fmt::Write as _;
 use super::Component;
 use crate::cluster::{Cluster, ComponentName, InstallMethod, NodeName, Version};
 use crate::health::Finding;
+use crate::message::{Message, Phrase, msg};
 
 /// The finding's id.
 const ID: &str = "version.known-bad";
@@ -20,7 +21,7 @@ pub struct Fault {
     /// Whether it harms a cluster.
     pub here: Here,
     /// What it means for a cluster, in one sentence; of a fault that no finding names, why none does.
-    pub means: &'static str,
+    pub means: Phrase,
     /// The address at which it was read.
     pub source: &'static str,
 }
@@ -92,27 +93,30 @@ fn finding(
 ) -> Option<Finding> {
     let mut faults = faults_of(component, version).filter(|fault| fault.here == Here::Harms);
     let worst = faults.next()?;
-    let mut text = format!("{} {version}", component.title());
+    let mut release = Message::verbatim(format!("{} {version}", component.title()));
     if !nodes.is_empty() {
-        let nodes: Vec<&str> = nodes.iter().map(|node| node.as_str()).collect();
-        let _ = write!(text, " on {}", nodes.join(", "));
+        release = msg!("{release} on {nodes}", nodes = super::parts::listed(nodes.iter().copied()));
     }
-    let _ = write!(text, ": {} ({})", worst.means, worst.name);
+    let text = msg!("{release} has a known bug ({bug}): {effect}", bug = worst.name, effect = worst.means);
     let others: Vec<&str> = faults.map(|fault| fault.name).collect();
-    if !others.is_empty() {
-        let _ = write!(text, "; also {}", others.join(", "));
-    }
+    let others = (!others.is_empty()).then(|| msg!("other known bugs: {bugs}", bugs = others.join(", ")));
+    let text = Message::clauses([text].into_iter().chain(others));
     let remedy =
         better(component, version).map(|better| super::of(component).upgrade(cluster, better)).unwrap_or_default();
     Some(Finding::degraded(ID, "cluster", text).naming(nodes.iter().copied()).remedy(remedy))
 }
 
+/// Returns the hint for an upgrade that takes one setting in the inventory.
+pub(super) fn upgrade_hint(setting: &str) -> Message {
+    msg!("To upgrade, set `{setting}` in the inventory and run `quorate apply`.")
+}
+
 /// Returns the faults as Markdown: those that findings name, or the others.
 pub fn table(named: bool) -> String {
-    let last = if named { "what it means for a cluster" } else { "why no finding names it" };
-    let mut text = format!("| component | releases | fault | {last} |\n|---|---|---|---|\n");
+    let last = if named { "Effect on a cluster" } else { "Why quorate does not report it" };
+    let mut text = format!("| Component | Affected releases | Bug | {last} |\n|---|---|---|---|\n");
     for (component, fault) in faults().filter(|(_, fault)| (fault.here == Here::Harms) == named) {
-        let ranges = fault.releases.iter().map(|(first, fixed)| format!("{first} to before {fixed}"));
+        let ranges = fault.releases.iter().map(|(first, fixed)| format!("≥ {first} and < {fixed}"));
         let ranges = ranges.collect::<Vec<_>>().join(", ");
         let _ = writeln!(
             text,
@@ -120,7 +124,7 @@ pub fn table(named: bool) -> String {
             component.title(),
             fault.name,
             fault.source,
-            fault.means
+            fault.means.english()
         );
     }
     text

@@ -1,9 +1,9 @@
 //! Changes that are easily made by mistake and hard to take back: whoever applies them is asked about each kind by itself.
 
 use std::collections::BTreeSet;
-use std::fmt;
 
 use crate::cluster::hba::AccessLoss;
+use crate::message::{Message, ToMessage, msg, plural};
 
 /// Such a change.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -34,25 +34,25 @@ impl Sensitive {
     }
 }
 
-impl fmt::Display for Sensitive {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+impl ToMessage for Sensitive {
+    fn to_message(&self) -> Message {
         match self {
-            Self::Durability(what) => write!(formatter, "commits wait for less ({what}): a crash may lose them"),
-            Self::Access(loss) => loss.fmt(formatter),
-            Self::Allowlist => {
-                formatter.write_str("HAProxy will refuse new connections from clients outside `haproxy.allow_from`")
+            Self::Durability(change) => {
+                msg!("durability is reduced ({change}): a crash or failover can lose committed transactions")
             }
-            Self::NoLongerAllowed(networks) => write!(
-                formatter,
-                "HAProxy will refuse new connections from {networks}, except from addresses that `haproxy.allow_from` still lists"
+            Self::Access(loss) => loss.to_message(),
+            Self::Allowlist => msg!("HAProxy will reject new connections from clients outside `haproxy.allow_from`"),
+            Self::NoLongerAllowed(networks) => msg!(
+                "HAProxy will reject new connections from {networks}, except from addresses that `haproxy.allow_from` still lists"
             ),
-            Self::UnloggedTables(1) => formatter.write_str("the switchover deletes all rows of 1 unlogged table"),
-            Self::UnloggedTables(count) => {
-                write!(formatter, "the switchover deletes all rows of {count} unlogged tables")
-            }
-            Self::Password(role) => write!(formatter, "the cluster's own role `{role}` gets another password"),
+            Self::UnloggedTables(tables) => plural!(
+                *tables,
+                "the switchover deletes all rows of {count} unlogged table",
+                "the switchover deletes all rows of {count} unlogged tables"
+            ),
+            Self::Password(role) => msg!("the password of the cluster's internal role `{role}` changes"),
             Self::Login(role) => {
-                write!(formatter, "the role `{role}` changes: if its password does, new logins need the new one")
+                msg!("the role `{role}` is altered: if its password changes, clients need the new password to connect")
             }
         }
     }

@@ -9,6 +9,7 @@ use tera::{Context, Kwargs, State, Tera, TeraResult, Value};
 use super::conditions;
 use super::contract::Component;
 use super::format::{self, Format};
+use crate::message::{Message, Phrase, ToMessage, impl_error, msg, phrase};
 
 /// A template: its name, which is its path below `templates/`, and its text.
 pub type Template = (&'static str, &'static str);
@@ -35,11 +36,19 @@ fn all() -> Vec<Template> {
     SHARED.into_iter().chain(templates).collect()
 }
 
+/// What the template engine was doing when it failed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum TemplateAction {
+    /// Parsing the template.
+    Parse,
+    /// Rendering it.
+    Render,
+}
+
 /// Why a template can't be used.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub enum TemplateError {
     /// No template has that name.
-    #[error("templates/{name}: no file is made from this template; the templates are {}", .known.join(", "))]
     Unknown {
         /// The name given.
         name: String,
@@ -47,17 +56,15 @@ pub enum TemplateError {
         known: Vec<String>,
     },
     /// The engine's own report: it has line, column and caret.
-    #[error("templates/{name} can't be {action}:\n{report}")]
     Engine {
         /// The template.
         name: String,
-        /// `read` or `rendered`.
-        action: &'static str,
+        /// What failed.
+        action: TemplateAction,
         /// The report.
         report: String,
     },
     /// A condition asks for something that the template is not given; the engine would take it for false.
-    #[error("templates/{name} asks for `{asked}` in a condition, which it is not given; it is given {}", .given.join(", "))]
     Condition {
         /// The template.
         name: String,
@@ -67,9 +74,6 @@ pub enum TemplateError {
         given: Vec<String>,
     },
     /// A custom template does not use a setting that restricts access.
-    #[error(
-        "templates/{name} ignores `{key}`, so it would not be enforced; copy the lines that use `{variable}` from the built-in template"
-    )]
     Ignores {
         /// The template.
         name: &'static str,
@@ -79,9 +83,6 @@ pub enum TemplateError {
         variable: &'static str,
     },
     /// What came out has a character that the daemon would misread.
-    #[error(
-        "templates/{name} renders the character {character:?} in line {line}, which its daemon would misread; remove it"
-    )]
     Character {
         /// The template.
         name: String,
@@ -94,8 +95,51 @@ pub enum TemplateError {
 
 impl TemplateError {
     /// What to do about any of them.
-    pub const HINT: &'static str = "fix it; `--templates DIR` takes files of the built-in names: haproxy/haproxy.cfg …";
+    pub const HINT: Phrase = phrase!(
+        "Correct the template. Each file in `--templates DIR` must have the name of a built-in template, such as haproxy/haproxy.cfg."
+    );
+
+    /// Returns the message without the engine's report.
+    pub fn headline(&self) -> Message {
+        match self {
+            Self::Unknown { name, known } => {
+                msg!("unknown template templates/{name}; the built-in templates are {known}", known = known.join(", "))
+            }
+            Self::Engine { name, action: TemplateAction::Parse, .. } => msg!("could not parse templates/{name}"),
+            Self::Engine { name, action: TemplateAction::Render, .. } => msg!("could not render templates/{name}"),
+            Self::Condition { name, asked, given } => msg!(
+                "templates/{name} uses the undefined variable `{asked}` in a condition; the available variables are {given}",
+                given = given.join(", ")
+            ),
+            Self::Ignores { name, key, variable } => msg!(
+                "templates/{name} ignores `{key}`, so the setting would not be enforced; copy the lines that use `{variable}` from the built-in template"
+            ),
+            Self::Character { name, line, character } => msg!(
+                "line {line} of the file rendered from templates/{name} contains the character {character}, which the service would misinterpret",
+                character = format!("{character:?}")
+            ),
+        }
+    }
+
+    /// Returns the engine's report, if there is one.
+    pub fn report(&self) -> Option<&str> {
+        match self {
+            Self::Engine { report, .. } => Some(report),
+            _ => None,
+        }
+    }
 }
+
+impl ToMessage for TemplateError {
+    fn to_message(&self) -> Message {
+        Message::join(
+            [self.headline(), Message::verbatim(self.report().unwrap_or_default())],
+            &Message::verbatim(":\n"),
+        )
+    }
+}
+
+impl_error!(TemplateError);
 
 /// All templates, read and ready.
 #[derive(Debug, Clone)]
@@ -151,7 +195,7 @@ impl Templates {
             if let Some(engine) = engines.get_mut(&Format::of(name)) {
                 engine.add_raw_template(name, text).map_err(|error| TemplateError::Engine {
                     name: name.to_owned(),
-                    action: "read",
+                    action: TemplateAction::Parse,
                     report: error.to_string(),
                 })?;
             }
@@ -166,7 +210,7 @@ impl Templates {
     pub fn render(&self, name: &str, context: &impl Serialize) -> Result<String, TemplateError> {
         let failed = |error: &tera::Error| TemplateError::Engine {
             name: name.to_owned(),
-            action: "rendered",
+            action: TemplateAction::Render,
             report: with_sources(error),
         };
         let format = Format::of(name);
@@ -206,7 +250,7 @@ fn with_sources(error: &tera::Error) -> String {
     while let Some(cause) = source {
         let text = cause.to_string();
         if !report.contains(&text) {
-            report.push_str("\n  because ");
+            report.push_str("\n  cause: ");
             report.push_str(&text);
         }
         source = cause.source();

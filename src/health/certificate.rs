@@ -40,3 +40,33 @@ impl Certificate {
         self.days_left.map_or(Level::Down, Self::level_at)
     }
 }
+
+/// What is wrong with the certificate that a service presents.
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum CertificateFault {
+    /// It expires in this many days.
+    Expires(i64),
+    /// The file at this path holds a certificate that the server has not loaded.
+    NotLoaded(String),
+    /// OpenSSL rejects it.
+    Rejected {
+        /// The `X509_V_ERR_*` code.
+        code: i64,
+        /// OpenSSL's text for that code.
+        reason: String,
+    },
+}
+
+impl CertificateFault {
+    /// Returns whether the certificate has expired, or is about to.
+    pub fn is_urgent(&self) -> bool {
+        /// `X509_V_ERR_CERT_HAS_EXPIRED`.
+        const EXPIRED: i64 = 10;
+        match self {
+            Self::Expires(days) => Certificate::level_at(*days) == Level::Down,
+            Self::NotLoaded(_) => false,
+            Self::Rejected { code, .. } => *code == EXPIRED,
+        }
+    }
+}

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::fmt::Display;
 
 use crate::cluster::exit;
+use crate::message::{Message, msg};
 
 /// How bad a finding is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, serde::Serialize)]
@@ -38,9 +39,9 @@ pub struct Finding {
     /// How bad.
     pub level: Level,
     /// What was found.
-    pub text: String,
+    pub text: Message,
     /// What to do about it; empty when all is well.
-    pub remedy: String,
+    pub remedy: Message,
     /// The finding that this one follows from, by its id and subject: when that is fixed, this is too.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub follows: Option<String>,
@@ -54,13 +55,13 @@ pub struct Finding {
 
 impl Finding {
     /// All is well.
-    pub fn ok(id: &'static str, subject: impl Display, text: impl Into<String>) -> Self {
+    pub fn ok(id: &'static str, subject: impl Display, text: Message) -> Self {
         Self {
             id,
             subject: subject.to_string(),
             level: Level::Ok,
-            text: text.into(),
-            remedy: String::new(),
+            text,
+            remedy: Message::default(),
             follows: None,
             nodes: BTreeSet::new(),
             unit: None,
@@ -68,12 +69,12 @@ impl Finding {
     }
 
     /// Serving, but not as it shall be.
-    pub fn degraded(id: &'static str, subject: impl Display, text: impl Into<String>) -> Self {
+    pub fn degraded(id: &'static str, subject: impl Display, text: Message) -> Self {
         Self { level: Level::Degraded, ..Self::ok(id, subject, text) }
     }
 
     /// Not serving.
-    pub fn down(id: &'static str, subject: impl Display, text: impl Into<String>) -> Self {
+    pub fn down(id: &'static str, subject: impl Display, text: Message) -> Self {
         Self { level: Level::Down, ..Self::ok(id, subject, text) }
     }
 
@@ -86,8 +87,8 @@ impl Finding {
 
     /// Adds what to do.
     #[must_use]
-    pub fn remedy(mut self, remedy: impl Into<String>) -> Self {
-        self.remedy = remedy.into();
+    pub fn remedy(mut self, remedy: Message) -> Self {
+        self.remedy = remedy;
         self
     }
 }
@@ -123,11 +124,11 @@ impl Verdict {
 }
 
 /// Says a number of seconds in its largest unit.
-pub fn age(seconds: u64) -> String {
+pub fn age(seconds: u64) -> Message {
     match seconds {
-        0..60 => format!("{seconds} s"),
-        60..3600 => format!("{} min", seconds / 60),
-        3600..172_800 => format!("{} h", seconds / 3600),
-        _ => format!("{} d", seconds / 86_400),
+        0..60 => msg!("{seconds} s"),
+        60..3600 => msg!("{minutes} min", minutes = seconds / 60),
+        3600..172_800 => msg!("{hours} h", hours = seconds / 3600),
+        _ => msg!("{days} d", days = seconds / 86_400),
     }
 }

@@ -61,8 +61,8 @@ def listens(host, port, accounts):
                         name = words[7].decode()
                     if name in accounts:
                         return
-                    raise OSError("port %d is taken by the account %s" % (port, name))
-    raise OSError("nobody listens at port %d any more" % port)
+                    raise OSError("port %d is in use by a process of the user %s" % (port, name))
+    raise OSError("no process is listening on port %d any more" % port)
 
 
 def exchange(place, text, limit, secure, accounts):
@@ -144,7 +144,7 @@ def http(url, method, body, limit, headers=(), socket=""):
     lines = head.decode("latin-1").split("\r\n")
     words = lines[0].split(" ")
     if len(words) < 2:
-        raise OSError("no HTTP answer")
+        raise OSError("no HTTP response")
     if any(line.lower().replace(" ", "") == "transfer-encoding:chunked" for line in lines):
         body = chunks(body)
     return {"status": int(words[1]), "text": body.decode("utf-8", "replace"), "secure": secure}

@@ -16,7 +16,7 @@ mod verifier;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-pub use certificate::{CERTIFICATES, Certificate};
+pub use certificate::{CERTIFICATES, Certificate, CertificateFault};
 pub use cluster_state::{ClusterState, Login, Voters};
 pub use contents::{Available, Contents, Objects, Prepared};
 pub use database::{Archive, Database, Note, Own, Transaction};
@@ -29,6 +29,7 @@ pub use survey::{Disk, Firewalls, Kernel, Listener, Survey};
 pub use verifier::Verifier;
 
 use crate::cluster::{Cluster, NodeName};
+use crate::message::{Message, msg};
 
 /// What every node of a cluster said; `Err` says why one could not be asked.
 pub type Probes = BTreeMap<NodeName, Result<Probe, Silence>>;
@@ -37,15 +38,18 @@ pub type Probes = BTreeMap<NodeName, Result<Probe, Silence>>;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Silence {
     /// What kept us out.
-    pub reason: String,
+    pub reason: Message,
     /// What to do about it.
-    pub remedy: String,
+    pub remedy: Message,
+    /// Whether `reason` already says which host it is about.
+    pub names_host: bool,
 }
 
-impl From<String> for Silence {
+impl From<Message> for Silence {
     /// For an answer that makes no sense: the host can be reached, so somebody can look there.
-    fn from(reason: String) -> Self {
-        Self { reason, remedy: "log in by hand and look there; then run the same command again".to_owned() }
+    fn from(reason: Message) -> Self {
+        let remedy = msg!("Log in to the host over SSH and check its state, then run the same command again.");
+        Self { reason, remedy, names_host: false }
     }
 }
 

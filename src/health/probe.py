@@ -162,7 +162,7 @@ def peers():
 
 
 def refusal(service, place, name, path=""):
-    """Returns why somebody who checks it refuses the certificate that a service of this host shows; nothing if he takes it, or gets none. `path`: the
+    """Returns the `CertificateFault` of the certificate that a service of this host presents; nothing if it is valid, or there is none. `path`: the
     file of one that the cluster did not make. What its name and its authority should be, only clients know."""
     import ssl
     host, _, port = place.rpartition(":")
@@ -195,14 +195,15 @@ def refusal(service, place, name, path=""):
         with open(path, encoding="latin-1") as file:
             lies_there = file.read().partition("-----BEGIN CERTIFICATE-----")[2].partition("-----END")[0]
         if "".join(lies_there.split()) != "".join(ssl.DER_cert_to_PEM_cert(shown).split("\n")[1:-2]):
-            return "another one lies in %s, and PostgreSQL has not read it yet" % path
+            return {"not_loaded": path}
         # It is its own authority here.
         context.verify_mode, context.verify_flags = ssl.CERT_REQUIRED, context.verify_flags | 0x80000
         context.load_verify_locations(cadata=ssl.DER_cert_to_PEM_cert(shown))
         left = ssl.cert_time_to_seconds(greet(context)[1]["notAfter"]) - time.time()
-        return "it expires in %d days" % (left // 86400) if left < 30 * 86400 else ""
+        return {"expires": int(left // 86400)} if left < 30 * 86400 else ""
     except OSError as error:
-        return getattr(error, "verify_message", "")
+        reason = getattr(error, "verify_message", "")
+        return reason and {"rejected": {"code": getattr(error, "verify_code", 0), "reason": reason}}
 
 
 def shown():
@@ -290,7 +291,7 @@ def patroni():
             if "pg_basebackup: " in lines[0]:
                 rejoin["failure"] = {"copy": lines[0].partition("pg_basebackup: ")[2].partition(": ")[2]}
             elif "Failed to rewind" in lines[0]:
-                rejoin["failure"] = {"rewind": lines[1].partition("pg_rewind: ")[2].partition(": ")[2] or "see the log"}
+                rejoin["failure"] = {"rewind": lines[1].partition("pg_rewind: ")[2].partition(": ")[2] or "see Patroni's log"}
     return answer
 
 
@@ -468,7 +469,7 @@ UNTIL = time.monotonic() + PATIENCE
 for done in WAITING:
     done.acquire(timeout=max(0, UNTIL - time.monotonic()))
 for name in QUESTIONS:
-    ANSWERS.setdefault(name, {"error": "no answer in %d s" % PATIENCE})
+    ANSWERS.setdefault(name, {"error": "no response within %d s" % PATIENCE})
 if PASSFILE:
     posix.unlink(PASSFILE)
 sys.stdout.buffer.write(encode(dict(ANSWERS)).encode())

@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::{Database, Disk, Rejoin};
+use super::{CertificateFault, Database, Disk, Rejoin};
+use crate::message::msg;
 
 /// The probe itself, run on the host by the interpreter of Patroni's virtual environment.
 pub const PROBE: &str = concat!(include_str!("http.py"), include_str!("contents.py"), include_str!("probe.py"));
@@ -95,7 +96,7 @@ pub struct Probe {
     pub etcd_away: Told<Vec<String>>,
     /// Why those who check them refuse the certificates that its services show, by service, if that was tried.
     #[serde(default = "not_asked")]
-    pub shown: Told<BTreeMap<String, String>>,
+    pub shown: Told<BTreeMap<String, CertificateFault>>,
     /// What its PostgreSQL says of itself, if it was asked.
     #[serde(default)]
     pub postgresql: Option<Told<Database>>,
@@ -124,7 +125,7 @@ impl Probe {
 }
 
 fn not_asked<T>() -> Told<T> {
-    Told::Error("not asked".to_owned())
+    Told::Error(msg!("not queried").english().to_owned())
 }
 
 /// What has become of the rules that close a host's ports.

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Finding, Level};
 use crate::cluster::{ClusterName, ComponentName, NodeName};
+use crate::message::{Phrase, phrase};
 
 /// One look at a cluster. What nobody could tell is `None`, never guessed.
 #[derive(Debug, Clone, PartialEq, Serialize)]
@@ -29,7 +30,7 @@ pub struct Status {
     /// How many more hosts may be lost, whichever they are, before clients can't write any more. Below 0, something is missing already.
     pub can_lose: Option<i64>,
     /// What is missing, or would be first.
-    pub limited_by: &'static str,
+    pub limited_by: Phrase,
     /// How old the last backup is, in seconds, if any are made.
     pub backup_seconds: Option<u64>,
     /// A row for each node of the inventory, in its order.
@@ -133,16 +134,25 @@ pub struct Doing {
     pub word: Cow<'static, str>,
     /// Whether that is as it should be.
     pub level: Level,
+    /// The translatable form of `word` for the screen. Names, and the states that another program reports, have none.
+    #[serde(skip)]
+    pub label: Option<Phrase>,
 }
 
 impl Doing {
     /// It does what it should.
     pub const fn well(word: &'static str) -> Self {
-        Self { word: Cow::Borrowed(word), level: Level::Ok }
+        Self { word: Cow::Borrowed(word), level: Level::Ok, label: None }
+    }
+
+    /// Adds the label for the screen.
+    #[must_use]
+    pub fn labeled(self, label: Phrase) -> Self {
+        Self { label: Some(label), ..self }
     }
 
     /// It does not serve.
-    pub const DOWN: Self = Self { word: Cow::Borrowed("DOWN"), level: Level::Down };
+    pub const DOWN: Self = Self { word: Cow::Borrowed("DOWN"), level: Level::Down, label: Some(phrase!("DOWN")) };
 }
 
 /// Where the router of one node leads clients, by the names of the nodes.

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 
 use crate::cluster::{Arch, Facts, Interface, Os, Version, netmask};
+use crate::message::{Message, msg};
 
 /// A file system.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Deserialize)]
@@ -156,25 +157,31 @@ impl Survey {
     ///
     /// # Errors
     /// What is missing, fit for a finding.
-    pub fn facts(&self, vip: Ipv4Addr, wanted: Option<&Interface>, prefix: Option<u8>) -> Result<Facts, String> {
-        let os = self.os.clone().ok_or_else(|| format!("{} is not supported", self.os_name))?;
+    pub fn facts(&self, vip: Ipv4Addr, wanted: Option<&Interface>, prefix: Option<u8>) -> Result<Facts, Message> {
+        let os =
+            self.os.clone().ok_or_else(|| msg!("the operating system {os} is not supported", os = self.os_name))?;
         let arch = Arch::from_machine(&self.machine)
-            .ok_or_else(|| format!("the architecture {} is not supported", self.machine))?;
+            .ok_or_else(|| msg!("the CPU architecture {architecture} is not supported", architecture = self.machine))?;
         let found = match wanted {
             Some(name) => {
                 let own = self.addresses.iter().find(|(found, address, _)| found == name.as_str() && *address != vip);
                 let (_, _, prefix) = own.ok_or_else(|| {
                     let names: Vec<&str> =
                         self.addresses.iter().map(|(name, ..)| name.as_str()).filter(|name| *name != "lo").collect();
-                    format!("it has no interface {name} with an IPv4 address; it has {}", names.join(", "))
+                    msg!(
+                        "the host has no network interface {name} with an IPv4 address (available: {names})",
+                        names = names.join(", ")
+                    )
                 })?;
                 (name.as_str(), *prefix)
             }
-            None => {
-                self.interface_for(vip).ok_or_else(|| format!("no interface has a subnet that holds the VIP {vip}"))?
-            }
+            None => self
+                .interface_for(vip)
+                .ok_or_else(|| msg!("no network interface is in the same subnet as the VIP {vip}"))?,
         };
-        let interface = Interface::new(found.0).map_err(|error| format!("interface {:?}: {error}", found.0))?;
+        let interface = Interface::new(found.0).map_err(|error| {
+            msg!("cannot use the network interface `{name}`: {error}", name = found.0.escape_debug())
+        })?;
         Ok(Facts {
             os,
             arch,

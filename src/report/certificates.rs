@@ -4,14 +4,16 @@ use unicode_width::UnicodeWidthStr as _;
 
 use super::{Style, plain};
 use crate::health::{Certificate, Level};
+use crate::message::msg;
 
 /// Returns the table. A terminal that is too narrow for the serial numbers does without them.
 pub fn certificates(all: &[Certificate], style: Style) -> String {
     let cells = |one: &Certificate| {
-        let days = one.days_left.map_or_else(|| "unreadable".to_owned(), |days| days.to_string());
+        let days = one.days_left.map_or_else(|| style.translate(msg!("unreadable")), |days| days.to_string());
         [&one.node, &one.purpose, &days, &one.issuer, &one.serial].map(|text| plain(text))
     };
-    let head = ["NODE", "PURPOSE", "DAYS LEFT", "ISSUER", "SERIAL"].map(str::to_owned);
+    let head = [msg!("NODE"), msg!("PURPOSE"), msg!("DAYS LEFT"), msg!("ISSUER"), msg!("SERIAL")]
+        .map(|head| style.translate(head));
     let rows: Vec<[String; 5]> = all.iter().map(cells).collect();
     let widest = |column: usize| rows.iter().chain([&head]).map(|row| row[column].width() + 2).max().unwrap_or(0);
     let mut widths: Vec<usize> = (0..head.len()).map(widest).collect();

@@ -1,13 +1,12 @@
 //! Findings as a table: what was looked at, the verdict in a word, what was found, and what to do.
 
-use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
 use unicode_width::UnicodeWidthStr as _;
 
-use super::pages::{self, Piece};
-use super::{Style, plain, translated};
+use super::{Style, plain};
 use crate::health::{Finding, Level, Verdict};
+use crate::message::{Message, msg};
 
 /// Where the lines below a finding begin.
 const INDENT: usize = 6;
@@ -19,20 +18,11 @@ pub fn table(findings: &[Finding], all: bool, style: Style) -> String {
     let mut text = String::new();
     let rows = rows(findings.iter().filter(|finding| all || finding.level != Level::Ok));
     let width = rows.iter().map(|(finding, _)| finding.id.len()).max().unwrap_or(0);
-    let subjects = rows.iter().map(|(_, subjects)| subjects.len()).max().unwrap_or(0);
-    let mut explained = BTreeSet::new();
+    let subjects = rows.iter().map(|(_, subjects)| style.translate(subjects).width()).max().unwrap_or(0);
     for (finding, subject) in rows {
         if finding.follows.is_some() {
-            if style.japanese && explained.insert("follows") {
-                let mut words = "次は、上の異常に伴う警告です。原因が直れば消えます。".to_owned();
-                if findings.iter().any(|one| one.id == "quorum.margin" && one.level == Level::Degraded) {
-                    words += "それまで、ほかのノードを止めないでください。";
-                }
-                style.lines(INDENT, &words).iter().for_each(|line| text.extend([line.as_str(), "\n"]));
-            }
-            let word = if style.japanese { "関連:" } else { "follows:" };
-            let follows = format!("{word} {}: {}", finding.id, plain(&style.said(&finding.text)));
-            for line in style.lines(INDENT, &follows) {
+            let follows = msg!("also causes {id}: {text}", id = finding.id, text = finding.text);
+            for line in style.lines(INDENT, &plain(&style.translate(follows))) {
                 let _ = writeln!(text, "{}", style.faint(line));
             }
             continue;
@@ -42,11 +32,12 @@ pub fn table(findings: &[Finding], all: bool, style: Style) -> String {
             Level::Degraded => style.warning("WARN"),
             Level::Down => style.bad("FAIL"),
         };
-        let head = format!("{word}  {:<width$}  {subject:<subjects$}", finding.id);
+        let subject = style.translate(subject);
+        let head = format!("{word}  {:<width$}  {subject}{}", finding.id, " ".repeat(subjects - subject.width()));
         let indent = 4 + 2 + width + 2 + subjects + 2;
-        let (said, remedy) = (style.said(&finding.text), style.said(&finding.remedy));
-        // A text that would be squeezed beside them has the lines below.
-        let longest = if style.japanese { 0 } else { said.split(' ').map(str::len).max().unwrap_or(0) };
+        let said = style.translate(&finding.text);
+        // A text that would be squeezed beside them has the lines below. Only ASCII words cannot be wrapped.
+        let longest = said.split(|letter: char| !letter.is_ascii_graphic()).map(str::len).max().unwrap_or(0);
         let beside = style.width.is_none_or(|columns| columns >= indent + longest.max(NARROWEST));
         let lines = style.lines(if beside { indent } else { INDENT }, &plain(&said));
         let shown = lines.join("\n");
@@ -56,23 +47,16 @@ pub fn table(findings: &[Finding], all: bool, style: Style) -> String {
             writeln!(text, "{}\n{shown}", head.trim_end())
         };
         if !finding.remedy.is_empty() && finding.level != Level::Ok {
-            text.push_str(&to_do(&remedy, style));
-        }
-        // What has no Japanese of its own, or no remedy, is explained by the page.
-        let is_told = || [&finding.text, &finding.remedy].iter().all(|text| translated(text).is_some());
-        if style.japanese && finding.level != Level::Ok && !is_told() && explained.insert(finding.id) {
-            for piece in pages::in_japanese(finding) {
-                match piece {
-                    Piece::Text(words) => {
-                        style.lines(INDENT, &words).iter().for_each(|line| text.extend([line.as_str(), "\n"]));
-                    }
-                    Piece::Command(line) => text.extend(["          ", &style.completed_line(&line), "\n"]),
-                }
-            }
+            text.push_str(&to_do(&finding.remedy, style));
         }
     }
     let verdict = Verdict::of(findings);
-    let sum = format!("{} ok, {} warn, {} fail", verdict.ok, verdict.degraded, verdict.down);
+    let sum = style.translate(msg!(
+        "{ok} ok, {warnings} warn, {failures} fail",
+        ok = verdict.ok,
+        warnings = verdict.degraded,
+        failures = verdict.down
+    ));
     let _ = writeln!(
         text,
         "{}",
@@ -82,24 +66,21 @@ pub fn table(findings: &[Finding], all: bool, style: Style) -> String {
             Level::Down => style.bad(sum),
         }
     );
-    if let Some(first) = findings.iter().find(|finding| style.japanese && finding.level != Level::Ok) {
-        let _ = writeln!(text, "各行の詳しい説明は、`quorate explain {}` のように見られます", first.id);
-    }
     text
 }
 
 /// What to do about a finding, below it.
-pub(super) fn to_do(remedy: &str, style: Style) -> String {
-    let word = if style.japanese { "対処:" } else { "do:" };
-    let lines = style.lines(INDENT + word.width() + 1, &plain(remedy)).join("\n");
+pub(super) fn to_do(remedy: &Message, style: Style) -> String {
+    let word = style.translate(msg!("hint:"));
+    let lines = style.lines(INDENT + word.width() + 1, &plain(&style.translate(remedy))).join("\n");
     format!("{:INDENT$}{} {}\n", "", style.faint(word), lines.trim_start())
 }
 
 /// The findings with their subjects, those of one kind together. What is the same of several hosts stands once.
-pub(super) fn rows<'a>(findings: impl Iterator<Item = &'a Finding>) -> Vec<(&'a Finding, String)> {
-    let mut rows: Vec<(&Finding, String)> = Vec::new();
+pub(super) fn rows<'a>(findings: impl Iterator<Item = &'a Finding>) -> Vec<(&'a Finding, Message)> {
+    let mut rows: Vec<(&Finding, Message)> = Vec::new();
     for finding in findings {
-        let row = (finding, finding.subject.clone());
+        let row = (finding, subject(finding));
         // What follows from another finding stays behind it.
         let kind = rows.iter().rposition(|(other, _)| other.id == finding.id && finding.follows.is_none());
         let Some(kind) = kind else {
@@ -108,14 +89,18 @@ pub(super) fn rows<'a>(findings: impl Iterator<Item = &'a Finding>) -> Vec<(&'a 
         };
         let says = |one: &'a Finding| (one.id, one.level, &one.text, &one.remedy);
         if let Some((_, subjects)) = rows.iter_mut().find(|(other, _)| says(other) == says(finding)) {
-            subjects.push_str(", ");
-            subjects.push_str(&finding.subject);
+            *subjects = Message::concat([subjects.clone(), Message::verbatim(", "), row.1]);
         } else {
             let behind = rows.iter().skip(kind + 1).take_while(|(other, _)| other.follows.is_some()).count();
             rows.insert(kind + 1 + behind, row);
         }
     }
     rows
+}
+
+/// Returns the label of a finding's subject.
+pub(super) fn subject(finding: &Finding) -> Message {
+    if finding.subject == "cluster" { msg!("cluster") } else { Message::verbatim(&finding.subject) }
 }
 
 #[cfg(test)]
@@ -128,7 +113,8 @@ mod tests {
         let of = |name: &NodeName| {
             let free =
                 if name.as_str() == "db02" { "no room at all on the disk that holds the data" } else { "enough room" };
-            [Finding::ok("os", name, "Debian 13"), Finding::degraded("disk", name, free).remedy("make room")]
+            let [os, free, remedy] = ["Debian 13", free, "make room"].map(Message::verbatim);
+            [Finding::ok("os", name, os), Finding::degraded("disk", name, free).remedy(remedy)]
         };
         names.iter().flat_map(of).collect()
     }
@@ -136,7 +122,7 @@ mod tests {
     #[test]
     fn hosts_that_are_alike_share_a_line_and_kinds_stand_together() {
         let text = table(&findings(), true, Style::default());
-        let lines: Vec<&str> = text.lines().filter(|line| !line.contains("do:")).collect();
+        let lines: Vec<&str> = text.lines().filter(|line| !line.contains("hint:")).collect();
         assert_eq!(lines[0], "ok    os    db01, db02, db03  Debian 13");
         assert_eq!(lines[1], "WARN  disk  db01, db03        enough room");
         assert!(lines[2].starts_with("WARN  disk  db02 "), "{text}");
@@ -148,7 +134,7 @@ mod tests {
         let text = table(&findings(), true, Style { width: Some(50), ..Style::default() });
         assert!(
             text.contains(
-                "WARN  disk  db02\n      no room at all on the disk that holds the\n      data\n      do: make room\n"
+                "WARN  disk  db02\n      no room at all on the disk that holds the\n      data\n      hint: make room\n"
             ),
             "{text}"
         );

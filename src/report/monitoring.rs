@@ -3,6 +3,7 @@
 use std::fmt::{Display, Write as _};
 
 use super::Style;
+use super::findings::subject;
 use super::status::{summary, told};
 use crate::health::{Clients, Level, NodeStatus, Role, Status};
 
@@ -19,21 +20,25 @@ pub fn prometheus(status: &Status) -> String {
     let count = |level| status.findings.iter().filter(|finding| finding.level == level).count();
     whole(
         "level",
-        "0: all is well, 1: it serves, but something is wrong, 2: it does not serve, or is about to.",
+        "Cluster health: 0 = healthy, 1 = serving but degraded, 2 = down or about to fail.",
         Some(level(status.level).into()),
     );
-    whole("warnings", "Findings at level WARN.", Some(count(Level::Degraded)));
+    whole("warnings", "Number of findings at level WARN.", Some(count(Level::Degraded)));
     // A cluster can be down without any FAIL finding, for example when no host is reachable.
     let failures = count(Level::Down).max(usize::from(status.level == Level::Down));
-    whole("failures", "Findings at level FAIL; at least 1 while the cluster is down.", Some(failures));
-    whole("takes_writes", "Whether clients that write are led to a leader.", status.takes_writes().map(usize::from));
+    whole("failures", "Number of findings at level FAIL; at least 1 while the cluster is down.", Some(failures));
+    whole(
+        "takes_writes",
+        "Whether the VIP routes writes to a leader that can commit them.",
+        status.takes_writes().map(usize::from),
+    );
     whole(
         "can_lose_hosts",
-        "How many more hosts may be lost.",
+        "Number of additional host failures that the cluster can tolerate.",
         status.can_lose.map(|hosts| usize::try_from(hosts).unwrap_or(0)),
     );
     let backup = status.backup_seconds.and_then(|seconds| usize::try_from(seconds).ok());
-    whole("backup_age_seconds", "How old the last backup is.", backup);
+    whole("backup_age_seconds", "Age of the last backup in seconds.", backup);
     let reports = |id: &str| status.findings.iter().any(|finding| finding.id == id);
     let has_backups = backup.is_some() || reports("backup.last");
     let failing = has_backups.then(|| reports("backup.last").into());
@@ -46,20 +51,20 @@ pub fn prometheus(status: &Status) -> String {
             let _ = writeln!(text, "quorate_node_{name}{{cluster=\"{cluster}\",node=\"{node}\"}} {value}");
         }
     };
-    each("answers", "Whether the host could be asked.", &|node| Some(node.answers.into()));
-    each("leads", "Whether its PostgreSQL takes writes.", &|node| Some((node.role? == Role::Leader).into()));
-    each("works", "Whether its PostgreSQL runs as the leader, or streams from it.", &|node| {
+    each("answers", "Whether the host responded to quorate over SSH.", &|node| Some(node.answers.into()));
+    each("leads", "Whether the node is the Patroni leader.", &|node| Some((node.role? == Role::Leader).into()));
+    each("works", "Whether PostgreSQL on the node is running as the leader or streaming from it.", &|node| {
         node.answers.then(|| node.works.into())
     });
-    each("timeline", "Its timeline.", &|node| node.timeline?.try_into().ok());
-    each("lag_bytes", "How far it is behind the leader.", &|node| node.lag_bytes);
-    each("offered", "Whether clients are led to it.", &|node| Some((node.clients? != Clients::Nobody).into()));
-    each("vip", "Whether it holds the VIP.", &|node| Some(node.vip?.into()));
-    each("disk_percent", "How full the fullest disk with data is.", &|node| Some(node.disk_percent?.into()));
-    let _ = writeln!(
-        text,
-        "# HELP quorate_service Whether a node's service does what it should.\n# TYPE quorate_service gauge"
-    );
+    each("timeline", "PostgreSQL timeline of the node.", &|node| node.timeline?.try_into().ok());
+    each("lag_bytes", "Replay lag of the node behind the leader in bytes.", &|node| node.lag_bytes);
+    each("offered", "Whether HAProxy routes clients to the node.", &|node| {
+        Some((node.clients? != Clients::Nobody).into())
+    });
+    each("vip", "Whether the node holds the VIP.", &|node| Some(node.vip?.into()));
+    each("disk_percent", "Usage of the node's fullest data disk in percent.", &|node| Some(node.disk_percent?.into()));
+    let _ =
+        writeln!(text, "# HELP quorate_service Whether a service on a node is healthy.\n# TYPE quorate_service gauge");
     for (node, service) in
         status.nodes.iter().flat_map(|node| node.services.iter().map(|service| (&node.node, service)))
     {
@@ -76,10 +81,9 @@ pub fn prometheus(status: &Status) -> String {
 pub fn nagios(status: &Status) -> (String, u8) {
     let word = ["OK", "WARNING", "CRITICAL"];
     let code = level(status.level);
-    let mut text =
-        format!("{} - {} {}", word.get(usize::from(code)).unwrap_or(&"UNKNOWN"), status.cluster, summary(status));
+    let mut text = format!("{} - {}", word.get(usize::from(code)).unwrap_or(&"UNKNOWN"), summary(status).english());
     if let Some(finding) = status.findings.first() {
-        let _ = write!(text, "; {}", told(finding, &finding.subject, Style::default()));
+        let _ = write!(text, "; {}", told(finding, &subject(finding), Style::default()));
     }
     // What begins at a bar are the figures.
     let mut text = text.replace(['|', '\n'], " ");

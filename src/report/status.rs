@@ -5,10 +5,11 @@ use std::fmt::Write as _;
 use unicode_width::UnicodeWidthStr as _;
 
 use super::findings::{rows, to_do};
-use super::pages::remedy_in_japanese;
 use super::removal::size;
-use super::{Style, plain, translated};
+use super::{Style, plain};
+use crate::cluster::ComponentName;
 use crate::health::{Clients, Finding, Level, NodeStatus, Role, Route, Status, age};
+use crate::message::{Message, Phrase, ToMessage, msg, phrase, plural};
 
 /// The columns of a screen that does not say.
 const SCREEN: usize = 80;
@@ -17,84 +18,91 @@ const MORE: usize = 3;
 /// Where the lines below a level's word begin.
 const INDENT: usize = 6;
 /// What leaves the table first where the screen is narrow.
-const SPARED: [&str; 4] = ["DISK", "TL", "CLIENTS", "SINCE"];
+const SPARED: [Column; 4] = [Column::Disk, Column::Timeline, Column::Clients, Column::Since];
 
 /// The screen. For three nodes it has 20 lines at most.
 pub fn status(status: &Status, style: Style) -> String {
     let style = Style { width: Some(style.width.unwrap_or(SCREEN)), ..style };
     let mut text = String::new();
-    let colon = if style.japanese { ":" } else { "" };
-    let head = format!("{}{colon} {}", status.cluster, style.said(&summary(status)));
-    let head = style.lines(INDENT, &head).join("\n");
+    let head = style.lines(INDENT, &style.translate(summary(status))).join("\n");
     let _ = writeln!(text, "{}  {}\n", word(status.level, style), style.strong(head.trim_start()));
     let causes = causes(&status.findings, style);
     if !causes.is_empty() {
         let _ = writeln!(text, "{causes}");
     }
     text.push_str(&table(&status.nodes, style));
-    for (name, what) in places(status) {
-        let lines = style.lines(8, &style.said(&what)).join("\n");
-        let _ = write!(text, "\n{name:<6}  {}", lines.trim_start());
+    let places: Vec<(String, Message)> =
+        places(status).into_iter().map(|(name, what)| (style.translate(name), what)).collect();
+    let indent = places.iter().map(|(name, _)| name.width() + 2).max().unwrap_or(0);
+    for (name, what) in places {
+        let lines = style.lines(indent, &style.translate(what)).join("\n");
+        let _ = write!(text, "\n{name}{}{}", " ".repeat(indent - name.width()), lines.trim_start());
     }
     text.push('\n');
     text
 }
 
 /// Where clients are led to, where somebody may work, and what there is to go back to, each under its name.
-pub(super) fn places(status: &Status) -> Vec<(&'static str, String)> {
+pub(super) fn places(status: &Status) -> Vec<(Phrase, Message)> {
     let spared = status.nodes.iter().filter(|node| node.may_reboot);
     let spared: Vec<&str> = spared.map(|node| node.node.as_str()).collect();
     let reboot = match spared.as_slice() {
-        [] => "no node now".to_owned(),
-        names => format!("safe now, one at a time: {}", names.join(", ")),
+        [] => msg!("no node is safe to reboot now"),
+        names => msg!("safe to reboot, one at a time: {nodes}", nodes = names.join(", ")),
     };
-    let backup = status.backup_seconds.map(|seconds| ("backup", format!("the last one is {} old", age(seconds))));
+    let backup = status
+        .backup_seconds
+        .map(|seconds| (phrase!("backup"), msg!("the last backup is {age} old", age = age(seconds))));
     // What it restarts or pauses looks like a fault.
     let run = status.run.as_ref().map(|run| {
         let since = run.since.get(11..19).unwrap_or(&run.since);
-        let text =
-            format!("{} by {}@{}, since {since} UTC: wait for its end before you act", run.command, run.who, run.host);
-        ("run", text)
+        let text = msg!("{user}@{host} has been running \"quorate {command}\" since {since} UTC; wait for it to finish before you intervene", command = run.command, user = run.who, host = run.host);
+        (phrase!("active"), text)
     });
     run.into_iter()
-        .chain([("writes", led(&status.writes)), ("reads", led(&status.reads)), ("reboot", reboot)])
+        .chain([(WRITES, route(&status.writes)), (READS, route(&status.reads)), (phrase!("reboot"), reboot)])
         .chain(backup)
         .collect()
 }
 
-/// What clients get, and what may still be lost, as the end of a sentence about the cluster.
-pub(super) fn summary(status: &Status) -> String {
-    let reads = status.reads.nodes.as_ref().is_some_and(|nodes| !nodes.is_empty());
-    let served = match (status.takes_writes(), reads) {
-        (Some(true), true) => "serves writes and reads",
-        (Some(true), false) => "serves writes and no reads",
-        (Some(false), true) => "serves reads, but takes NO WRITES",
-        (Some(false), false) => "serves NOBODY",
-        (None, _) => {
-            let silent = status.silent_leader();
-            return match silent.filter(|_| !status.is_cut_off()) {
-                Some(node) => format!("leads clients that write to {node}, which does not answer here"),
-                None if status.nodes.iter().any(|node| node.answers) && status.is_cut_off() => {
-                    "can't be judged from here: most hosts are silent, and may serve clients all the same".to_owned()
-                }
-                None => "may serve clients or not: no host says where the VIP leads".to_owned(),
-            };
-        }
+const WRITES: Phrase = phrase!("writes");
+const READS: Phrase = phrase!("reads");
+
+/// Returns the headline: what the cluster serves, and how many more hosts can fail.
+pub(super) fn summary(status: &Status) -> Message {
+    let cluster = &status.cluster;
+    let Some(writes) = status.takes_writes() else {
+        return match status.silent_leader().filter(|_| !status.is_cut_off()) {
+            Some(node) => msg!("{cluster}: status unknown; writes are routed to {node}, which did not respond"),
+            None if status.nodes.iter().all(|node| !node.answers) => {
+                msg!("{cluster}: status unknown; no host responded")
+            }
+            None if status.is_cut_off() => {
+                msg!("{cluster}: status unknown; most hosts did not respond, but they may still be serving clients")
+            }
+            None => msg!("{cluster}: status unknown; could not determine which node the VIP routes to"),
+        };
     };
-    if status.commits_wait {
-        return format!("{served}: each commit waits for a standby, and there is none");
+    let reads = status.reads.nodes.as_ref().is_some_and(|nodes| !nodes.is_empty());
+    let state = match (writes, reads) {
+        (true, true) => msg!("{cluster} is serving writes and reads"),
+        (true, false) => msg!("{cluster} is serving writes, but no node serves the read port"),
+        (false, true) => msg!("{cluster} is serving reads, but NO WRITES"),
+        (false, false) => msg!("{cluster} is DOWN"),
+    };
+    if writes && status.lets_in == Some(false) {
+        return msg!("{cluster} is serving existing sessions, but NEW CONNECTIONS are queued or rejected");
     }
-    if status.lets_in == Some(false) && status.takes_writes() == Some(true) {
-        return "serves open sessions, but NEW CLIENTS wait or are refused".to_owned();
-    }
-    match status.can_lose.unwrap_or_default() {
-        ..0 if status.takes_writes() == Some(false) => format!("{served}: {}", status.limited_by),
-        _ if status.takes_writes() == Some(false) => served.to_owned(),
-        ..0 => format!("{served}, but MAY STOP at any moment: {}", status.limited_by),
-        0 => format!("{served}, but can lose no host: {}", status.limited_by),
-        1 => format!("{served}, and can lose 1 more host"),
-        more => format!("{served}, and can lose {more} more hosts"),
-    }
+    let reason = status.limited_by;
+    let detail = match status.can_lose.unwrap_or_default() {
+        _ if status.commits_wait => msg!("commits are blocked, because there is no synchronous standby"),
+        ..0 if !writes => reason.to_message(),
+        _ if !writes => Message::default(),
+        ..0 => msg!("writes MAY STOP at any moment: {reason}"),
+        0 => msg!("it cannot tolerate a host failure: {reason}"),
+        hosts => plural!(hosts, "it can tolerate {count} host failure", "it can tolerate {count} host failures"),
+    };
+    Message::clauses([state, detail])
 }
 
 fn word(level: Level, style: Style) -> String {
@@ -106,10 +114,10 @@ fn word(level: Level, style: Style) -> String {
 }
 
 /// What was found, with whom it is about if its text does not say that.
-pub(super) fn told(finding: &Finding, subjects: &str, style: Style) -> String {
-    let text = plain(&style.said(&finding.text));
-    let says = finding.subject == "cluster" || finding.text.contains(&finding.subject);
-    if says { text } else { format!("{subjects}: {text}") }
+pub(super) fn told(finding: &Finding, subjects: &Message, style: Style) -> String {
+    let text = plain(&style.translate(&finding.text));
+    let says = finding.subject == "cluster" || text.contains(&finding.subject);
+    if says { text } else { format!("{}: {text}", style.translate(subjects)) }
 }
 
 /// The first cause in full, and a line for each of some others. What follows from them is left out: it goes with them.
@@ -121,14 +129,8 @@ fn causes(findings: &[Finding], style: Style) -> String {
         let word = word(finding.level, style);
         if at == 0 {
             let _ = writeln!(text, "{word}  {}", style.lines(INDENT, &what).join("\n").trim_start());
-            let remedy = style.said(&finding.remedy);
-            if !remedy.is_empty() {
-                text.push_str(&to_do(&remedy, style));
-            }
-            // What has no Japanese of its own is explained by the page.
-            let explained = !style.japanese || translated(&finding.remedy).is_some();
-            if let Some(words) = remedy_in_japanese(finding.id, &finding.text).filter(|_| !explained) {
-                style.lines(INDENT, &words).iter().for_each(|line| text.extend([line.as_str(), "\n"]));
+            if !finding.remedy.is_empty() {
+                text.push_str(&to_do(&finding.remedy, style));
             }
         } else if at < MORE {
             // With room for the mark of what is left out.
@@ -136,49 +138,89 @@ fn causes(findings: &[Finding], style: Style) -> String {
             let first = lines.first().map_or("", |line| line.trim_start());
             let _ = writeln!(text, "{word}  {first}{}", if lines.len() > 1 { " …" } else { "" });
         } else {
-            let more = format!("and {} more: `quorate verify` shows all", rows.len() - at);
-            let _ = writeln!(text, "{:INDENT$}{}", "", style.said(&more));
+            let more = plural!(
+                rows.len() - at,
+                "{count} more problem; run `quorate verify` to list all",
+                "{count} more problems; run `quorate verify` to list all"
+            );
+            let _ = writeln!(text, "{}", style.lines(INDENT, &style.translate(more)).join("\n"));
             break;
         }
     }
     text
 }
 
-fn led(route: &Route) -> String {
+fn route(route: &Route) -> Message {
     let to = match route.nodes.as_deref() {
-        None => "unknown".to_owned(),
-        Some([]) => "nobody".to_owned(),
-        Some(nodes) => nodes.iter().map(ToString::to_string).collect::<Vec<_>>().join(", "),
+        None => msg!("unknown"),
+        Some([]) => msg!("no node"),
+        Some(nodes) => Message::verbatim(nodes.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")),
     };
-    format!("{} → {to}", route.address)
+    Message::concat([Message::verbatim(format!("{} → ", route.address)), to])
 }
 
-/// A cell under its head, and how bad it is.
-pub(super) type Cell = (String, String, Level);
+/// A column of the table of nodes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Column {
+    Node,
+    Service(ComponentName),
+    Timeline,
+    Lag,
+    Clients,
+    Disk,
+    Since,
+}
+
+impl ToMessage for Column {
+    fn to_message(&self) -> Message {
+        match self {
+            Self::Node => msg!("NODE"),
+            Self::Service(component) => Message::verbatim(component.as_str().to_uppercase()),
+            // The abbreviation of `patronictl list`.
+            Self::Timeline => Message::verbatim("TL"),
+            Self::Lag => msg!("LAG"),
+            Self::Clients => msg!("CLIENTS"),
+            Self::Disk => msg!("DISK"),
+            Self::Since => msg!("SINCE"),
+        }
+    }
+}
+
+/// A cell with its column, and how bad it is.
+pub(super) type Cell = (Column, Message, Level);
 
 fn table(nodes: &[NodeStatus], style: Style) -> String {
-    let rows: Vec<Vec<Cell>> = nodes.iter().map(cells).collect();
-    let count = rows.first().map_or(0, Vec::len);
-    let mut columns: Vec<Vec<&Cell>> =
-        (0..count).map(|at| rows.iter().filter_map(|row| row.get(at)).collect()).collect();
-    let width = |column: &Vec<&Cell>| column.iter().map(|(head, text, _)| head.width().max(text.width())).max();
+    let mut columns: Vec<(Column, Vec<(String, String)>)> = Vec::new();
+    for (column, text, level) in nodes.iter().flat_map(cells) {
+        let text = plain(&style.translate(text));
+        let painted = match level {
+            Level::Ok => text.clone(),
+            Level::Degraded => style.warning(&text),
+            Level::Down => style.bad(&text),
+        };
+        if let Some((_, cells)) = columns.iter_mut().find(|(other, _)| *other == column) {
+            cells.push((text, painted));
+        } else {
+            let head = style.translate(column);
+            columns.push((column, vec![(head.clone(), style.strong(head)), (text, painted)]));
+        }
+    }
+    let width = |cells: &[(String, String)]| cells.iter().map(|(text, _)| text.width()).max().unwrap_or(0);
+    let fits = |columns: &[(Column, Vec<(String, String)>)], gap: usize| {
+        let whole: usize = columns.iter().map(|(_, cells)| width(cells) + gap).sum();
+        style.width.is_none_or(|screen| whole <= screen + gap)
+    };
+    // Narrow gaps are used only if they save all columns.
+    let gap = if !fits(&columns, 2) && fits(&columns, 1) { 1 } else { 2 };
     for spared in SPARED {
-        let whole: usize = columns.iter().filter_map(width).map(|width| width + 2).sum();
-        if style.width.is_some_and(|screen| whole > screen + 2) {
-            columns.retain(|column| column.first().is_none_or(|(head, ..)| head != spared));
+        if !fits(&columns, gap) {
+            columns.retain(|(column, _)| *column != spared);
         }
     }
     let mut lines = vec![String::new(); nodes.len() + 1];
-    for column in &columns {
-        let head = column.iter().take(1).map(|(head, ..)| (head, style.strong(head)));
-        let cells = column.iter().map(|(_, text, level)| match level {
-            Level::Ok => (text, text.clone()),
-            Level::Degraded => (text, style.warning(text)),
-            Level::Down => (text, style.bad(text)),
-        });
-        for (line, (text, painted)) in lines.iter_mut().zip(head.chain(cells)) {
-            let pad = width(column).unwrap_or(0) + 2 - text.width();
-            line.extend([painted, " ".repeat(pad)]);
+    for (_, cells) in &columns {
+        for (line, (text, painted)) in lines.iter_mut().zip(cells) {
+            line.extend([painted, &" ".repeat(width(cells) + gap - text.width())].map(String::as_str));
         }
     }
     lines.iter().flat_map(|line| [line.trim_end(), "\n"]).collect()
@@ -187,47 +229,48 @@ fn table(nodes: &[NodeStatus], style: Style) -> String {
 /// A node's row. `?` is what nobody could tell.
 pub(super) fn cells(node: &NodeStatus) -> Vec<Cell> {
     use Level::{Degraded, Down, Ok};
-    let known = |value: Option<String>| value.map_or(("?".to_owned(), Degraded), |text| (text, Ok));
+    let known = |value: Option<Message>| value.map_or((Message::verbatim("?"), Degraded), |text| (text, Ok));
     let lag = match node.lag_bytes {
-        _ if node.role == Some(Role::Leader) => ("-".to_owned(), Ok),
-        Some(0) => ("0".to_owned(), Ok),
-        lag => known(lag.map(size)),
+        _ if node.role == Some(Role::Leader) => (Message::verbatim("-"), Ok),
+        Some(0) => (Message::verbatim(0), Ok),
+        lag => known(lag.map(|bytes| Message::verbatim(size(bytes)))),
     };
     let clients = match node.clients {
-        Some(Clients::Nobody) => ("none".to_owned(), Degraded),
-        told => known(told.map(|clients| if clients == Clients::Writes { "writes" } else { "reads" }.to_owned())),
+        Some(Clients::Nobody) => (msg!("none"), Degraded),
+        told => known(told.map(|clients| if clients == Clients::Writes { WRITES } else { READS }.to_message())),
     };
-    let (disk, told) = known(node.disk_percent.map(|percent| format!("{percent}%")));
+    let (disk, told) = known(node.disk_percent.map(|percent| Message::verbatim(format!("{percent}%"))));
     let disk = (disk, if node.disk_is_short { Down } else { told });
-    let mut row = vec![("NODE".to_owned(), (node.node.to_string(), Ok))];
+    let mut row = vec![(Column::Node, (Message::verbatim(&node.node), Ok))];
     for (at, service) in node.services.iter().enumerate() {
         let does = match &service.does {
-            Some(does) => (plain(&does.word), does.level),
-            None => (if at == 0 { "no answer" } else { "?" }.to_owned(), Down),
+            Some(does) => {
+                (does.label.map_or_else(|| Message::verbatim(&does.word), |label| label.to_message()), does.level)
+            }
+            None if at == 0 => (msg!("no answer"), Down),
+            None => (Message::verbatim("?"), Down),
         };
-        row.push((service.component.to_string().to_uppercase(), does));
+        row.push((Column::Service(service.component), does));
     }
-    let rest = [
-        ("TL", known(node.timeline.map(|timeline| timeline.to_string()))),
-        ("LAG", lag),
-        ("CLIENTS", clients),
-        ("DISK", disk),
-        ("SINCE", known(node.since_seconds.map(age))),
-    ];
-    row.extend(rest.map(|(head, cell)| (head.to_owned(), cell)));
-    row.into_iter().map(|(head, (text, level))| (head, text, level)).collect()
+    row.extend([
+        (Column::Timeline, known(node.timeline.map(Message::verbatim))),
+        (Column::Lag, lag),
+        (Column::Clients, clients),
+        (Column::Disk, disk),
+        (Column::Since, known(node.since_seconds.map(age))),
+    ]);
+    row.into_iter().map(|(column, (text, level))| (column, text, level)).collect()
 }
 
 /// Returns what has become of the nodes between two looks, a line for each.
-pub fn changes(before: &Status, now: &Status) -> Vec<String> {
+pub fn changes(before: &Status, now: &Status) -> Vec<Message> {
     let mut changes = Vec::new();
     for (before, now) in before.nodes.iter().zip(&now.nodes) {
-        // What changes all the time is on the screen itself.
-        let lasting = |(head, ..): &&Cell| !["LAG", "DISK", "SINCE"].contains(&head.as_str());
-        let (before, cells) = (cells(before), cells(now));
-        for ((head, was, _), (_, is, _)) in before.iter().zip(&cells).filter(|(cell, _)| lasting(cell)) {
-            if was != is {
-                changes.push(format!("{} {}: {was} → {is}", now.node, head.to_lowercase()));
+        for ((column, old, _), (_, new, _)) in cells(before).into_iter().zip(cells(now)) {
+            // What changes all the time is on the screen itself.
+            if old != new && ![Column::Lag, Column::Disk, Column::Since].contains(&column) {
+                let change = msg!("{node} {column}: {old} → {new}", node = now.node);
+                changes.push(change.map_verbatim(&plain));
             }
         }
     }

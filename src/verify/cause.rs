@@ -3,6 +3,7 @@
 use crate::cluster::{Cluster, ComponentName, NodeName};
 use crate::component::{self, FindingKind, Names};
 use crate::health::{Finding, Level};
+use crate::message::Message;
 
 /// A finding that shows in others too.
 struct RootCause {
@@ -62,7 +63,7 @@ pub fn fold(cluster: &Cluster, findings: Vec<Finding>) -> Vec<Finding> {
         for other in &mut rest {
             if let Some(mut finding) = other.take_if(|other| RootCause::of(other).is_none() && follows(other, &fault)) {
                 finding.follows = Some(name.clone());
-                finding.remedy.clear();
+                finding.remedy = Message::default();
                 sorted.push(finding);
             }
         }

@@ -18,14 +18,15 @@ pub use status::status;
 use crate::cluster::{Cluster, ComponentName, NodeName};
 use crate::component;
 use crate::health::{ClusterState, Evidence, Finding, Probes, Scope, Silence, Unit, Wanted, answers};
+use crate::message::msg;
 
 /// Returns a finding for each host that could not be asked.
 pub fn silent(probes: &Probes) -> Vec<Finding> {
     let silent = probes.iter().filter_map(|(name, probe)| Some((name, probe.as_ref().err()?)));
     let finding = |(name, silence): (&NodeName, &Silence)| {
-        let said_twice = format!("{name}: ");
-        let reason = silence.reason.strip_prefix(&said_twice).unwrap_or(&silence.reason);
-        Finding::degraded("host.answers", name, format!("{name} could not be asked: {reason}")).remedy(&silence.remedy)
+        let reason = &silence.reason;
+        let text = if silence.names_host { reason.clone() } else { msg!("could not query {name}: {reason}") };
+        Finding::degraded("host.answers", name, text).remedy(silence.remedy.clone())
     };
     silent.map(finding).collect()
 }

@@ -8,13 +8,15 @@ use crate::health::{
     Answers, Clients, ClusterState, Doing, Finding, Level, NodeStatus, Probe, Probes, Role, Route, Routes, Scope,
     Service, Status, Told, Verdict, Wanted, answers,
 };
+use crate::message::{Phrase, ToMessage, msg, phrase};
 
 /// Findings about what is not asked here: settings need the secrets and the hosts' facts, and a row is written by `verify` alone.
 const NOT_ASKED: [&str; 3] = ["patroni.settings", "sql.read", "sql.write"];
 
 /// What to do first where most hosts are silent.
-const CUT_OFF: &str =
-    "look from another network before you touch a host: this machine may be cut off; on a slow line, `--timeout 30`";
+const CUT_OFF: Phrase = phrase!(
+    "Check the network connection of the control machine before you change any host. On a slow connection, retry with `--timeout 30`."
+);
 
 /// Returns how the cluster is, by answers to questions that need no secret.
 pub fn status(cluster: &Cluster, probes: &Probes) -> Status {
@@ -47,7 +49,7 @@ pub fn status(cluster: &Cluster, probes: &Probes) -> Status {
         commits_wait: strict && state.leader.is_some() && state.streaming.is_empty(),
         lets_in: (!answers.is_empty()).then(|| !findings.iter().any(shut)),
         can_lose: least.map(|(hosts, _)| hosts),
-        limited_by: least.map_or("", |(_, why)| why),
+        limited_by: least.map_or(Phrase::EMPTY, |(_, why)| why),
         backup_seconds: state.leader.as_ref().and_then(|leader| pgbackrest::age_of_last(answers.get(leader)?)),
         nodes,
         findings,
@@ -68,20 +70,20 @@ fn advise(status: &mut Status, probes: &Probes, paused: bool) {
     for finding in &mut status.findings {
         match finding.id {
             // Whoever restarts hosts that serve makes the outage that he fears.
-            "host.answers" if cut_off => CUT_OFF.clone_into(&mut finding.remedy),
+            "host.answers" if cut_off => finding.remedy = CUT_OFF.to_message(),
             // A leader that is only cut off, from here and from etcd, goes on in a pause.
             "patroni.flags" if paused && !silent.is_empty() => {
-                finding.remedy = format!(
-                    "be sure that {} is switched off, or it may still take writes; then `quorate resume{}`",
-                    silent.join(" and "),
-                    super::without(silent.iter())
+                finding.remedy = msg!(
+                    "First make sure that each unreachable host ({nodes}) is powered off, because it could still accept writes. Then run `quorate resume{options}`.",
+                    nodes = silent.join(", "),
+                    options = super::without(silent.iter())
                 );
             }
             "units" if is_stopped_for_reboot(finding, &status.nodes, probes) => {
-                finding.remedy = format!(
-                    "if you stopped it to reboot {}, reboot now: it starts at boot. Otherwise, start it with `quorate apply{}`",
-                    finding.subject,
-                    super::without(silent.iter())
+                finding.remedy = msg!(
+                    "If you stopped keepalived to reboot {node}, reboot now: keepalived starts at boot. Otherwise, run `quorate apply{options}` to start it.",
+                    node = finding.subject,
+                    options = super::without(silent.iter())
                 );
             }
             _ => {}
@@ -105,9 +107,13 @@ fn full(nodes: &[NodeStatus]) -> Option<Finding> {
     let full = nodes.iter().filter(|node| node.disk_is_short);
     let names: Vec<&str> = full.map(|node| node.node.as_str()).collect();
     (!names.is_empty()).then(|| {
-        Finding::degraded("host.room", "cluster", format!("a disk with data is nearly full on {}", names.join(", ")))
-            .naming(&names)
-            .remedy("make room or a larger disk: PostgreSQL stops when its disk is full")
+        Finding::degraded(
+            "host.room",
+            "cluster",
+            msg!("a data disk has less than 10% free space on {nodes}", nodes = names.join(", ")),
+        )
+        .naming(&names)
+        .remedy(msg!("Free up space or enlarge the disk. PostgreSQL stops when its disk is full."))
     })
 }
 

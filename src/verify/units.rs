@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use crate::cluster::{Cluster, NodeName};
 use crate::component::store;
 use crate::health::{Answers, Finding, Told};
+use crate::message::msg;
 
 /// Judges the services of all nodes that answer; `silent` are those that do not.
 pub(super) fn findings(cluster: &Cluster, answers: &Answers<'_>, silent: &BTreeSet<&NodeName>) -> Vec<Finding> {
@@ -16,8 +17,10 @@ pub(super) fn findings(cluster: &Cluster, answers: &Answers<'_>, silent: &BTreeS
         let units = match &probe.units {
             Told::Ok(units) => units,
             Told::Error(error) => {
-                let text = format!("systemd does not say which services run: {error}");
-                wrong.push(Finding::degraded(ID, name, text).remedy("on the node: `systemctl is-system-running`"));
+                let text = msg!("could not query systemd for the state of the services: {error}");
+                wrong.push(
+                    Finding::degraded(ID, name, text).remedy(msg!("Run `systemctl is-system-running` on the node.")),
+                );
                 continue;
             }
         };
@@ -25,17 +28,17 @@ pub(super) fn findings(cluster: &Cluster, answers: &Answers<'_>, silent: &BTreeS
         for (unit, state) in units {
             if state.active != "active" {
                 let service = unit.trim_end_matches(".service");
-                let remedy = format!(
-                    "`quorate apply{without}` starts it; on the node, `journalctl -u {service} -n 50 --no-pager` says why it ended"
+                let remedy = msg!(
+                    "Run `quorate apply{without}` to start the service. To see why it stopped, run `journalctl -u {service} -n 50 --no-pager` on the node."
                 );
                 let remedy = store::remedy_for_stopped(unit, cluster, answers).unwrap_or(remedy);
-                let finding = Finding::degraded(ID, name, format!("{unit} is {}", state.active)).remedy(remedy);
+                let text = msg!("{unit} is not running ({state})", state = state.active);
+                let finding = Finding::degraded(ID, name, text).remedy(remedy);
                 wrong.push(Finding { unit: Some(unit.clone()), ..finding });
             } else if state.enabled != "enabled" {
-                let remedy =
-                    format!("`quorate apply{without}` does that; by hand, on the node: `systemctl enable {unit}`");
+                let remedy = msg!("Run `quorate apply{without}`, or run `systemctl enable {unit}` on the node.");
                 // It runs: nothing else follows from that.
-                wrong.push(Finding::degraded(ID, name, format!("{unit} does not start at boot")).remedy(remedy));
+                wrong.push(Finding::degraded(ID, name, msg!("{unit} is not enabled to start at boot")).remedy(remedy));
             }
         }
     }
@@ -43,8 +46,8 @@ pub(super) fn findings(cluster: &Cluster, answers: &Answers<'_>, silent: &BTreeS
         return wrong;
     }
     vec![if told.is_empty() {
-        Finding::degraded(ID, "cluster", "no host says which services run")
+        Finding::degraded(ID, "cluster", msg!("no host reported the state of its services"))
     } else {
-        Finding::ok(ID, "cluster", format!("all services run and start at boot on {}", told.join(", ")))
+        Finding::ok(ID, "cluster", msg!("all services are running and enabled on {nodes}", nodes = told.join(", ")))
     }]
 }

@@ -8,6 +8,7 @@ use quorate::component::{
     Activation, Component, DesiredNode, Gate, Moment, NodeInputs, RenderError, Service, Template, Templates, parts,
 };
 use quorate::health::Scope;
+use quorate::message::phrase;
 
 pub(crate) struct Tiny;
 
@@ -44,6 +45,6 @@ impl Component for Tiny {
     }
 
     fn changed(&self, _: Moment) -> Gate {
-        Gate::new("tiny runs", Scope::Everything, &["units"], 30)
+        Gate::new(phrase!("tiny to be running"), Scope::Everything, &["units"], 30)
     }
 }

@@ -1,6 +1,6 @@
 //! etcd's users: `patroni`, who may use the cluster's own keys and nothing else, and `root`, who has no password.
 //!
-//! Why they are made like this: `docs/design/users-in-etcd.md`.
+//! Why they are made like this: `docs/design/security.md`.
 
 use serde_json::Value;
 
@@ -10,6 +10,7 @@ use crate::component::certificates::Purpose;
 use crate::component::inputs::NodeInputs;
 use crate::component::{Aside, DesiredNode, patroni};
 use crate::health::{Answers, Login};
+use crate::message::phrase;
 
 /// The key that members sign their tokens with.
 pub(super) const TOKEN_KEY: &str = "/etc/etcd/tls/token.key";
@@ -18,9 +19,11 @@ pub(super) const ROOT_CERTIFICATE: &str = Purpose::EtcdRoot.path();
 
 const PROGRAM: &str = concat!(include_str!("../../health/http.py"), include_str!("auth.py"));
 /// Makes the users anew, and demands a login from then on.
-pub(super) const ENABLE: Aside = Aside { title: "making etcd's users", program: PROGRAM, argument: "enable" };
+pub(super) const ENABLE: Aside =
+    Aside { title: phrase!("creating etcd users and enabling authentication"), program: PROGRAM, argument: "enable" };
 /// Lets a certificate be enough.
-pub(super) const DISABLE: Aside = Aside { title: "turning etcd's login off", program: PROGRAM, argument: "disable" };
+pub(super) const DISABLE: Aside =
+    Aside { title: phrase!("disabling etcd authentication"), program: PROGRAM, argument: "disable" };
 
 /// Returns whether a release keeps users to their roles: earlier ones let everybody compact the data and grant leases.
 pub(super) fn enforces_roles(version: Version) -> bool {

@@ -1,6 +1,7 @@
 //! etcd: the environment that names its cluster, its unit, its program.
 
 mod auth;
+mod findings;
 mod health;
 mod preflight;
 mod releases;
@@ -24,6 +25,7 @@ use crate::component::rules::Rule;
 use crate::component::templates::{Template, Templates, embedded};
 use crate::component::{Aside, Build, Candidate, Component, Data, Duty, FindingKind, Gate, Moment, Source, Votes};
 use crate::health::{Answers, Asked, ClusterState, Doing, Evidence, Finding, Probe, Scope};
+use crate::message::{Message, Phrase, msg, phrase};
 
 /// Where etcd's settings lie.
 pub const CONFIGURATION: &str = "/etc/etcd/etcd.env";
@@ -94,14 +96,14 @@ impl Component for Etcd {
         releases::on_the_way(method)
     }
 
-    fn upgrade(&self, cluster: &Cluster, to: Version) -> String {
+    fn upgrade(&self, cluster: &Cluster, to: Version) -> Message {
         // Not every version that can be built can be had as upstream's binaries.
         let released = cluster.etcd.install == Some(InstallMethod::Release);
         let install = if released { "install: source, " } else { "" };
-        format!("write etcd: {{ {install}version: {to} }} into the inventory, then `quorate apply`")
+        super::releases::upgrade_hint(&format!("etcd: {{ {install}version: {to} }}"))
     }
 
-    fn no_step(&self, from: Version, to: Version) -> Option<&'static str> {
+    fn no_step(&self, from: Version, to: Version) -> Option<Phrase> {
         step::no_step(from, to)
     }
 
@@ -134,35 +136,25 @@ impl Component for Etcd {
     fn doing(&self, node: &Node, _: &Probe, cluster_state: &ClusterState) -> Doing {
         match &cluster_state.voters {
             // It may run well: alone, none of them serves.
-            voters if voters.serving.is_empty() => Doing { word: "no quorum".into(), ..Doing::DOWN },
+            voters if voters.serving.is_empty() => {
+                Doing { word: "no quorum".into(), ..Doing::DOWN }.labeled(phrase!("no quorum"))
+            }
             voters if !voters.serving.contains(&node.name) => Doing::DOWN,
-            voters if voters.leader.as_ref() == Some(&node.name) => Doing::well("leader"),
+            voters if voters.leader.as_ref() == Some(&node.name) => Doing::well("leader").labeled(phrase!("leader")),
             _ => Doing::well("ok"),
         }
     }
 
-    fn failures_left(
-        &self,
-        cluster: &Cluster,
-        answers: &Answers<'_>,
-        state: &ClusterState,
-    ) -> Option<(i64, &'static str)> {
-        let count = |number: usize| i64::try_from(number).unwrap_or(i64::MAX);
-        let spare = count(state.voters.serving.len()) - count(health::quorum(cluster, answers));
-        Some(match spare {
-            _ if health::majority_is_elsewhere(cluster, answers) => (0, "the other members of etcd do not answer here"),
-            ..0 => (spare, "too few members of etcd serve to choose a leader"),
-            _ if state.voters.full => (0, "etcd is full, and takes no other leader or standby"),
-            _ => (spare, "etcd needs all members that are left"),
-        })
+    fn failures_left(&self, cluster: &Cluster, answers: &Answers<'_>, state: &ClusterState) -> Option<(i64, Phrase)> {
+        Some(findings::failures_left(cluster, answers, state))
     }
 
     fn findings(&self, evidence: &Evidence<'_>) -> Vec<Finding> {
-        health::findings(evidence)
+        findings::findings(evidence)
     }
 
     fn finding_kinds(&self) -> &'static [FindingKind] {
-        health::KINDS
+        findings::KINDS
     }
 
     fn symptoms(&self) -> &'static [&'static str] {
@@ -178,8 +170,8 @@ impl Component for Etcd {
 
     fn votes(&self) -> Option<Votes> {
         Some(Votes {
-            full: "etcd refuses writes: its database is full",
-            if_full: "only if etcd reports that its database is full once it has a quorum",
+            full: phrase!("etcd rejects writes because its database is full"),
+            if_full: phrase!("only if etcd reports a full database after it regains quorum"),
             recovery,
             can_log_in: auth::can_log_in,
             enable_auth: auth::ENABLE,
@@ -196,7 +188,7 @@ impl Component for Etcd {
     }
 
     fn started(&self) -> Option<Gate> {
-        Some(Gate::new("etcd has its members and a leader", Scope::Voters, HEALTHY, 60))
+        Some(Gate::new(phrase!("all etcd members to join and elect a leader"), Scope::Voters, HEALTHY, 60))
     }
 
     fn preflight(&self, host: &Candidate<'_>) -> Vec<Finding> {
@@ -204,13 +196,15 @@ impl Component for Etcd {
     }
 
     fn changed(&self, _: Moment) -> Gate {
-        Gate::new("etcd is whole", Scope::Voters, HEALTHY, 60)
+        Gate::new(phrase!("all etcd members to be healthy"), Scope::Voters, HEALTHY, 60)
     }
 }
 
 /// What to do when too few members have their data to elect a leader.
-fn recovery(survivor: &str) -> String {
-    format!("`quorate etcd recover --survivor {survivor}`; then `quorate apply` adds the others anew")
+fn recovery(survivor: &str) -> Message {
+    msg!(
+        "Run `quorate etcd recover --survivor {survivor}`, then run `quorate apply` to add the other etcd members again."
+    )
 }
 
 fn folder(cluster: &Cluster) -> String {

@@ -2,6 +2,7 @@
 
 use crate::cluster::{InstallMethod, Version};
 use crate::component::releases::{Fault, Here, line};
+use crate::message::phrase;
 
 /// The releases to go to: of each line the newest that can be installed, the oldest line first.
 pub(super) const SOUND: &[Version] = &[Version::new(3, 5, 35), Version::new(3, 6, 16), Version::new(3, 7, 3)];
@@ -19,38 +20,42 @@ pub(super) const fn on_the_way(method: InstallMethod) -> &'static [Version] {
 /// The faults.
 pub(super) const FAULTS: &[Fault] = &[
     Fault {
-        name: "pull request 20616",
+        name: "etcd#20616",
         releases: &[line(3, 5, 23), line(3, 6, 5)],
         here: Here::Harms,
-        means: "the leader may be told that its lease was renewed although the lease has ended",
+        means: phrase!("etcd can confirm the renewal of Patroni's leader lease although the lease has expired"),
         source: "https://github.com/etcd-io/etcd/pull/20616",
     },
     Fault {
-        name: "pull request 20653",
+        name: "etcd#20653",
         releases: &[line(3, 5, 23), line(3, 6, 5)],
         here: Here::Harms,
-        means: "a member's data may be damaged if it is defragmented while it catches up with the others",
+        means: phrase!("defragmenting an etcd member while it catches up with the others can corrupt its data"),
         source: "https://github.com/etcd-io/etcd/pull/20653",
     },
     Fault {
         name: "CVE-2026-33413",
         releases: &[line(3, 4, 42), line(3, 5, 28), line(3, 6, 9)],
         here: Here::Harms,
-        means: "who reaches etcd can interfere with the leader's lease, and a login for etcd would not prevent it",
+        means: phrase!(
+            "any client that can connect to etcd can interfere with Patroni's leader lease, even with etcd authentication enabled"
+        ),
         source: "https://github.com/etcd-io/etcd/security/advisories/GHSA-q8m4-xhhv-38mg",
     },
     Fault {
-        name: "pull request 22161",
+        name: "etcd#22161",
         releases: &[line(3, 5, 33), line(3, 6, 14)],
         here: Here::Harms,
-        means: "who reaches the port that members use among themselves can fill a member's memory",
+        means: phrase!("any client that can connect to etcd's peer port can exhaust a member's memory"),
         source: "https://github.com/etcd-io/etcd/pull/22161",
     },
     Fault {
         name: "CVE-2026-73499",
         releases: &[(Version::new(3, 4, 0), Version::new(3, 5, 33)), line(3, 6, 14), line(3, 7, 1)],
         here: Here::Harms,
-        means: "once etcd has accounts, one that may read one key sees the changes of all keys behind it",
+        means: phrase!(
+            "with etcd authentication enabled, a user with read access to one key can watch all keys that sort after it"
+        ),
         source: "https://github.com/etcd-io/etcd/security/advisories/GHSA-xg4h-6gfc-h4m8",
     },
 ];

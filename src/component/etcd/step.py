@@ -42,7 +42,7 @@ def wait(what, done):
     """Waits until something is so."""
     while not done():
         if time.monotonic() > UNTIL:
-            sys.exit("etcd: %s: not so after 4 minutes" % what)
+            sys.exit("timed out after 4 minutes waiting for %s" % what)
         time.sleep(0.2)
 
 
@@ -72,12 +72,12 @@ def write():
 release = line(etcd("/version")["etcdserver"])
 DONE = []
 if sys.argv[1] == "snapshot":
-    wait("all members have turned to its release", lambda: agreed() == (release, release))
+    wait("all etcd members to report the same cluster and storage version", lambda: agreed() == (release, release))
     if not has_snapshot():
         writers = [threading.Thread(target=write, daemon=True) for _ in range(8)]
         for writer in writers:
             writer.start()
-        wait("it has written a snapshot", has_snapshot)
+        wait("etcd to write a snapshot", has_snapshot)
         DONE.append(True)
         for writer in writers:
             writer.join()
@@ -86,4 +86,4 @@ else:
     target = line(sys.argv[1])
     if agreed()[0] > target:
         etcd("/v3/maintenance/downgrade", action="ENABLE", version=sys.argv[1])
-        wait("its data has the form of %s" % sys.argv[1], lambda: agreed() == (target, target))
+        wait("etcd to downgrade its storage format to %s" % sys.argv[1], lambda: agreed() == (target, target))

@@ -2,33 +2,34 @@
 
 use crate::cluster::Version;
 use crate::component::Aside;
+use crate::message::{Phrase, phrase};
 
 /// What makes a member ready.
 const PROGRAM: &str = concat!(include_str!("../../health/http.py"), include_str!("step.py"));
 
 /// Why etcd can't go from one version to the other in one step, if it can't: its members must understand each other on the way.
-pub(super) fn no_step(from: Version, to: Version) -> Option<&'static str> {
+pub(super) fn no_step(from: Version, to: Version) -> Option<Phrase> {
     let (old, new) = (line(from), line(to));
     // A member that was a learner once comes up as one again before 3.5.26, in both directions.
     let early = |version: Version| version < Version::new(3, 5, 26);
     match (old, new) {
         _ if old == new => None,
-        (_, (3, ..=4)) => Some("etcd does not go back to 3.4: its data has the newer form"),
+        (_, (3, ..=4)) => Some(phrase!("etcd cannot be downgraded to 3.4, because its data is in a newer format.")),
         ((3, 5), (3, 6)) if early(from) => {
-            Some("etcd 3.6 takes members over only from 3.5.26 on: set etcd.version to 3.5.35 first")
+            Some(phrase!("An upgrade to etcd 3.6 requires 3.5.26 or later. Set `etcd.version` to 3.5.35 first."))
         }
         ((3, 6), (3, 5)) if early(to) => {
-            Some("etcd 3.6 goes back to 3.5.26 and later: set etcd.version to 3.5.35 first")
+            Some(phrase!("etcd 3.6 can be downgraded only to 3.5.26 or later. Set `etcd.version` to 3.5.35 first."))
         }
         ((3, 6), (3, 7)) if from < Version::new(3, 6, 11) => {
-            Some("etcd 3.7 takes members over only from 3.6.11 on: set etcd.version to 3.6.16 first")
+            Some(phrase!("An upgrade to etcd 3.7 requires 3.6.11 or later. Set `etcd.version` to 3.6.16 first."))
         }
         ((3, 4), (3, 5)) | ((3, 5 | 7), (3, 6)) | ((3, 6), (3, 5 | 7)) => None,
-        ((3, ..=4), _) => Some("etcd goes one minor release at a time: set etcd.version to 3.5.35 first"),
+        ((3, ..=4), _) => Some(phrase!("etcd cannot skip a minor version. Set `etcd.version` to 3.5.35 first.")),
         ((3, 5), _) | ((3, 7), (3, 5)) => {
-            Some("etcd goes one minor release at a time: set etcd.version to 3.6.16 first")
+            Some(phrase!("etcd cannot skip a minor version. Set `etcd.version` to 3.6.16 first."))
         }
-        _ => Some("this version of quorate does not know how etcd gets there"),
+        _ => Some(phrase!("This version of quorate does not support changing between these etcd versions.")),
     }
 }
 
@@ -36,10 +37,12 @@ pub(super) fn no_step(from: Version, to: Version) -> Option<&'static str> {
 pub(super) fn before(from: Version, to: Version) -> Option<Aside> {
     let (title, argument) = match (line(from), line(to)) {
         // It fails at every start while its log has an entry of 3.5 to replay.
-        (old, new) if old < new && new >= (3, 7) => ("having etcd write a snapshot of its log", "snapshot"),
+        (old, new) if old < new && new >= (3, 7) => {
+            (phrase!("forcing an etcd snapshot before the upgrade"), "snapshot")
+        }
         (old, new) if new >= old => return None,
-        (_, (3, 5)) => ("having etcd keep its data in the form of 3.5", "3.5"),
-        _ => ("having etcd keep its data in the form of 3.6", "3.6"),
+        (_, (3, 5)) => (phrase!("downgrading etcd's storage format to 3.5"), "3.5"),
+        _ => (phrase!("downgrading etcd's storage format to 3.6"), "3.6"),
     };
     Some(Aside { title, program: PROGRAM, argument })
 }
@@ -68,13 +71,13 @@ mod tests {
             ("3.5.35", "3.7.3", Some("to 3.6.16 first")),
             ("3.6.4", "3.7.3", Some("to 3.6.16 first")),
             ("3.7.3", "3.5.35", Some("to 3.6.16 first")),
-            ("3.5.35", "3.4.23", Some("does not go back")),
-            ("3.7.3", "3.8.0", Some("does not know")),
+            ("3.5.35", "3.4.23", Some("cannot be downgraded")),
+            ("3.7.3", "3.8.0", Some("does not support")),
         ] {
             let version = |text| Version::parse(text).unwrap();
-            let why = no_step(version(from), version(to));
+            let why = no_step(version(from), version(to)).map(Phrase::english);
             assert_eq!(why.is_some(), said.is_some(), "{from} to {to}: {why:?}");
-            assert!(why.unwrap_or_default().contains(said.unwrap_or_default()), "{from} to {to}: {why:?}");
+            assert!(why.as_deref().unwrap_or_default().contains(said.unwrap_or_default()), "{from} to {to}: {why:?}");
         }
     }
 }

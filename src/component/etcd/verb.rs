@@ -2,29 +2,21 @@
 
 use crate::cluster::{Cluster, ComponentName, NodeName};
 use crate::health::{Answers, ClusterState};
+use crate::message::{Message, msg};
 
 /// The verb's name.
 pub const VERB: &str = "etcd";
-
-/// When and how to let one member go on alone.
-pub const RECOVERY: &str = "For a cluster whose etcd has lost the data of most members: none is left that could choose a leader. PostgreSQL goes on
-meanwhile if its hosts run. `quorate apply` then adds the others anew.
-If other hosts can't be reached, be sure that they are off: if they run, they could have a leader of their own.
-
-Examples:
-  quorate etcd recover --survivor db01
-  quorate etcd recover --survivor db01 --skip-unreachable db02 --skip-unreachable db03   their hosts are lost";
 
 /// The script that pins the modules of a version. Arguments: the version, a folder.
 pub const PIN: &str = include_str!("../../../scripts/pin-etcd.sh");
 
 /// Returns the remedy for a stopped unit, if it is etcd's and starting it cannot restore the quorum.
-pub fn remedy_for_stopped(unit: &str, cluster: &Cluster, answers: &Answers<'_>) -> Option<String> {
+pub fn remedy_for_stopped(unit: &str, cluster: &Cluster, answers: &Answers<'_>) -> Option<Message> {
     (unit == ComponentName::Etcd.unit()).then(|| recovery_needed(cluster, answers)).flatten()
 }
 
 /// Returns the recovery command if members have lost their data directories and the others are too few to elect a leader.
-pub(super) fn recovery_needed(cluster: &Cluster, answers: &Answers<'_>) -> Option<String> {
+pub(super) fn recovery_needed(cluster: &Cluster, answers: &Answers<'_>) -> Option<Message> {
     let with = |has_data: Option<bool>| -> Vec<&NodeName> {
         let names = cluster.nodes.iter().map(|node| &node.name);
         names.filter(|name| answers.get(*name).and_then(|probe| probe.etcd_data.ok().copied()) == has_data).collect()
@@ -38,7 +30,10 @@ pub(super) fn recovery_needed(cluster: &Cluster, answers: &Answers<'_>) -> Optio
     let recover = super::recovery(intact.iter().max_by_key(|name| state.voters.logs.get(**name))?.as_str());
     let unknown: Vec<&str> = unknown.into_iter().map(NodeName::as_str).collect();
     Some(if intact.len() + unknown.len() >= cluster.quorum() {
-        format!("bring {} back first; if that is lost for good: {recover}", unknown.join(", "))
+        msg!(
+            "First try to bring {nodes} back online. Continue only if that is impossible. {recover}",
+            nodes = unknown.join(", ")
+        )
     } else {
         recover
     })

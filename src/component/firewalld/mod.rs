@@ -14,6 +14,7 @@ use crate::component::rules::Rule;
 use crate::component::templates::{Template, Templates, embedded};
 use crate::component::{Candidate, Component, Gate, Moment, parts};
 use crate::health::{Finding, Scope};
+use crate::message::phrase;
 
 /// Where the policy lies.
 pub const POLICY: &str = "/etc/firewalld/policies/quorate.xml";
@@ -91,7 +92,7 @@ pub(super) fn nodes_reach_each_other() -> Gate {
         "vip.holder",
         "sql",
     ];
-    Gate::new("all nodes reach each other", Scope::Everything, findings, 30)
+    Gate::new(phrase!("all nodes to be able to connect to each other"), Scope::Everything, findings, 30)
 }
 
 #[derive(Serialize)]

@@ -74,7 +74,7 @@ def new():
         except OSError:
             pass  # Between two processes.
         if time.monotonic() > until:
-            sys.exit("HAProxy still runs with its former configuration: the new process did not come up")
+            sys.exit("HAProxy is still running with its previous configuration: the new worker process did not start")
         time.sleep(0.02)
     os.unlink(STATE)
 
@@ -104,7 +104,7 @@ def follow():
         if (seldom or stopped) and answers(asked["url"]):
             break
         if time.monotonic() > until:
-            sys.exit("%s did not answer with 200 within %s s" % (asked["url"], asked["seconds"]))
+            sys.exit("timed out after %s s waiting for %s to return HTTP 200" % (asked["seconds"], asked["url"]))
         turn += 1
         time.sleep(0.05)
     for name in asked["others"]:

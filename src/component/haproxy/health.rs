@@ -3,8 +3,9 @@
 use super::routes::{PRIMARY, REPLICAS, up};
 use super::sessions;
 use crate::cluster::NodeName;
-use crate::component::{Ends, FindingKind, Names, patroni};
+use crate::component::{Ends, FindingKind, Names, hints, patroni};
 use crate::health::{Evidence, Finding, Scope, Told};
+use crate::message::{Message, msg};
 
 pub(super) const KINDS: &[FindingKind] = &[
     FindingKind::new("haproxy.routes").shows_silence().names(Names::All).ends(Ends::ByItself),
@@ -39,9 +40,9 @@ fn routes(evidence: &Evidence<'_>) -> Vec<Finding> {
             Told::Ok(stats) => stats,
             Told::Error(error) => {
                 findings.push(
-                    Finding::degraded("haproxy.routes", name, format!("{name} does not tell its routes: {error}"))
+                    Finding::degraded("haproxy.routes", name, msg!("could not query HAProxy on {name}: {error}"))
                         .naming([name])
-                        .remedy("on the node: `systemctl status haproxy --no-pager`"),
+                        .remedy(hints::service_status("haproxy")),
                 );
                 continue;
             }
@@ -52,8 +53,13 @@ fn routes(evidence: &Evidence<'_>) -> Vec<Finding> {
             Some(leader) => primary == [leader.as_str()],
             None => primary.is_empty(),
         };
-        let shown = |names: &[&str]| if names.is_empty() { "nobody".to_owned() } else { names.join(", ") };
-        let text = format!("on {name}, {PRIMARY} leads to {}, {REPLICAS} to {}", shown(&primary), shown(&replicas));
+        let shown =
+            |names: &[&str]| if names.is_empty() { msg!("no node") } else { Message::verbatim(names.join(", ")) };
+        let text = msg!(
+            "HAProxy on {name} routes writes to {writers} and reads to {readers}",
+            writers = shown(&primary),
+            readers = shown(&replicas)
+        );
         // Whether one that could not be asked serves clients, nobody here knows.
         let known =
             replicas.iter().filter(|name| is_known(name)).eq(wanted_replicas.iter().filter(|name| is_known(name)));
@@ -62,13 +68,15 @@ fn routes(evidence: &Evidence<'_>) -> Vec<Finding> {
         } else {
             let named = [&primary, &replicas, &wanted_replicas].into_iter().flatten().copied();
             let named = named.chain(leader.map(NodeName::as_str)).chain([name.as_str()]);
-            let leader = leader.map_or("nobody", NodeName::as_str);
-            let text = format!("{text}; expected: {leader}, and {}", shown(&wanted_replicas));
-            Finding::degraded("haproxy.routes", name, text)
+            let writers = shown(leader.map(NodeName::as_str).as_slice());
+            let expected = if leader.is_some() {
+                msg!("with all nodes healthy, it would route writes to {writers} and reads to {readers}", readers = shown(&wanted_replicas))
+            } else {
+                msg!("the members report no common leader")
+            };
+            Finding::degraded("haproxy.routes", name, Message::clauses([text, expected]))
                 .naming(named)
-                .remedy(format!(
-                    "HAProxy asks each Patroni every few seconds: on {name}, `journalctl -u haproxy -n 20 --no-pager` shows what it heard"
-                ))
+                .remedy(msg!("HAProxy checks each Patroni every few seconds. To see the results of these health checks, run `journalctl -u haproxy -n 20 --no-pager` on {name}."))
         });
     }
     findings

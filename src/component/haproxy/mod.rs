@@ -26,6 +26,7 @@ use crate::component::{
     patroni, postgresql,
 };
 use crate::health::{Asked, ClusterState, Doing, Evidence, Finding, Probe, Routes, Scope};
+use crate::message::{Phrase, msg, phrase};
 
 /// Where HAProxy's configuration lies.
 pub const CONFIGURATION: &str = "/etc/haproxy/haproxy.cfg";
@@ -125,14 +126,17 @@ impl Component for Haproxy {
     }
 
     fn started(&self) -> Option<Gate> {
-        Some(Gate::new("HAProxy routes to the leader and the replicas", Scope::Routes, &["haproxy"], 60).patient())
+        Some(
+            Gate::new(phrase!("HAProxy to route to the leader and the replicas"), Scope::Routes, &["haproxy"], 60)
+                .patient(),
+        )
     }
 
     fn kernel_faults(&self, host: &Candidate<'_>) -> Vec<KernelFault> {
         let short = host.survey.kernel.somaxconn.filter(|length| *length < SOMAXCONN_LEAST);
         let fault = |length: u64| KernelFault {
-            text: format!(
-                "net.core.somaxconn is {length}: of a burst of new connections some are lost before HAProxy sees them"
+            text: msg!(
+                "net.core.somaxconn is {length}: in a burst of new connections, the kernel drops some before HAProxy accepts them"
             ),
             line: "net.core.somaxconn=4096".to_owned(),
             fatal: false,
@@ -141,23 +145,27 @@ impl Component for Haproxy {
     }
 
     fn changed(&self, moment: Moment) -> Gate {
-        let gate = Gate::new("its HAProxy routes right", Scope::Routes, &["haproxy"], 30);
+        let gate =
+            Gate::new(phrase!("HAProxy to route to the leader and the replicas"), Scope::Routes, &["haproxy"], 30);
         Gate { own_answer: moment == Moment::Reloaded, ..gate }
     }
 
     fn around_reload(&self) -> Option<[Aside; 2]> {
-        Some([aside("keeping the servers' states", "keep"), aside("waiting for the new HAProxy", "new")])
+        Some([
+            aside(phrase!("saving HAProxy server state"), "keep"),
+            aside(phrase!("waiting for the new HAProxy process"), "new"),
+        ])
     }
 
     fn leader_updates(&self) -> Option<LeaderUpdates> {
         Some(LeaderUpdates {
-            follow: aside("following the leader", "follow"),
-            hold: aside("keeping the leader up", "hold"),
+            follow: aside(phrase!("updating HAProxy backends"), "follow"),
+            hold: aside(phrase!("keeping the leader in HAProxy's backend while Patroni restarts"), "hold"),
         })
     }
 }
 
-const fn aside(title: &'static str, argument: &'static str) -> Aside {
+const fn aside(title: Phrase, argument: &'static str) -> Aside {
     Aside { title, program: CONTROL, argument }
 }
 

@@ -2,6 +2,7 @@
 
 use crate::cluster::{Cluster, NodeName};
 use crate::health::{Answers, Finding, Stat};
+use crate::message::{Message, msg, plural};
 
 /// Former processes on one host from which on it is said: each holds some ten megabytes for as long as its last session lasts.
 const MANY: usize = 20;
@@ -42,9 +43,13 @@ fn other_limit(answers: &Answers<'_>, ports: &[(&str, u16)]) -> Option<Finding> 
         let usual = |limit: u64| limits.iter().filter(|(_, other)| *other == limit).count() * 2 > limits.len();
         let most = limits.iter().map(|(_, limit)| *limit).find(|limit| usual(*limit))?;
         if let Some((name, limit)) = limits.iter().find(|(_, limit)| *limit != most) {
-            let text = format!("port {number_of_port} on {name} takes {limit} connections, on the other nodes {most}");
+            let text = msg!(
+                "the connection limit of port {number_of_port} is {limit} on {name}, but {most} on the other nodes"
+            );
             let finding = Finding::degraded("haproxy.sessions", name, text);
-            return Some(finding.remedy(format!("on {name}: `systemctl reload haproxy` lets it read its file anew")));
+            return Some(
+                finding.remedy(msg!("Run `systemctl reload haproxy` on {name} to restore the configured limit.")),
+            );
         }
     }
     None
@@ -63,24 +68,26 @@ pub(super) fn judge(cluster: &Cluster, answers: &Answers<'_>) -> Option<Finding>
             sessions += now;
             let waiting = probe.haproxy.ok().and_then(|stats| queued(stats, section));
             if limit > 0 && now >= limit {
-                full.push(format!("port {port_number} on {name} has {now} of {limit} connections"));
+                full.push(msg!("port {port_number} on {name} is at its connection limit ({now} of {limit})"));
                 holder_is_full |= probe.vip.ok() == Some(&true);
             } else if let Some(waiting) = waiting {
-                full.push(format!(
-                    "{waiting} clients of port {port_number} on {name} wait for a free connection of the database"
+                full.push(plural!(
+                    waiting,
+                    "{count} client of port {port_number} on {name} is queued for a free database connection",
+                    "{count} clients of port {port_number} on {name} are queued for a free database connection"
                 ));
             }
         }
-        clients.push(format!("{sessions} on port {port_number}"));
+        clients.push(msg!("{sessions} on port {port_number}"));
     }
     if let Some(finding) = other_limit(answers, &ports) {
         return Some(finding);
     }
     if !full.is_empty() {
-        let text = format!("{}: new clients wait without an answer", full.join("; "));
+        let text = msg!("new clients get no response: {reasons}", reasons = Message::clauses(full));
         let finding = if holder_is_full { Finding::down } else { Finding::degraded };
         return Some(finding(ID, "cluster", text).remedy(
-            "fewer connections in the clients' pools, or more in the inventory: postgresql.parameters.max_connections, from which HAProxy's limits follow",
+            msg!("Reduce the size of the clients' connection pools, or increase `postgresql.parameters.max_connections` in the inventory and run `quorate apply`. HAProxy's limits are derived from that parameter."),
         ));
     }
     let finishing: Vec<(&NodeName, usize)> = answers
@@ -89,18 +96,26 @@ pub(super) fn judge(cluster: &Cluster, answers: &Answers<'_>) -> Option<Finding>
         .filter(|(_, processes)| *processes > 0)
         .collect();
     if finishing.iter().any(|(_, processes)| *processes >= MANY) {
-        let told: Vec<String> = finishing.iter().map(|(name, processes)| format!("{processes} on {name}")).collect();
-        let text = format!("old processes of HAProxy that still have sessions: {}", told.join(", "));
+        let counts = finishing.iter().map(|(name, processes)| msg!("{processes} on {name}"));
+        let text = msg!(
+            "many old HAProxy processes from earlier reloads still have open sessions: {counts}",
+            counts = Message::list(counts)
+        );
         return Some(Finding::degraded(ID, "cluster", text).remedy(
-            "they end with their last session: let the clients' pools connect anew now and then (a maximum lifetime of connections)",
+            msg!("Set a maximum connection lifetime in the clients' connection pools. An old process exits when its last session closes."),
         ));
     }
+    let mut text = vec![msg!("client connections: {counts}", counts = Message::list(clients))];
     if !finishing.is_empty() {
         let processes: usize = finishing.iter().map(|(_, processes)| processes).sum();
-        clients.push(format!("and those from before a reload (former processes: {processes})"));
+        text.push(plural!(
+            processes,
+            "{count} old HAProxy process still serves sessions from before a reload",
+            "{count} old HAProxy processes still serve sessions from before a reload"
+        ));
     }
     let asked = answers.values().any(|probe| probe.haproxy.ok().is_some());
-    asked.then(|| Finding::ok(ID, "cluster", format!("clients: {}", clients.join(", "))))
+    asked.then(|| Finding::ok(ID, "cluster", Message::clauses(text)))
 }
 
 #[cfg(test)]

@@ -6,6 +6,7 @@ use super::route;
 use crate::cluster::{Cluster, NodeName};
 use crate::component::{Ends, FindingKind, Names, parts};
 use crate::health::{Answers, Claimants, Evidence, Finding, Scope, Told};
+use crate::message::msg;
 
 /// The id of the finding about connections to the VIP from other nodes.
 const REACHABLE: &str = "vip.reachable";
@@ -38,27 +39,28 @@ fn holder(cluster: &Cluster, answers: &Answers<'_>) -> Finding {
     let says = |name: &NodeName| answers.get(name).is_some_and(|probe| probe.vip.ok().is_some());
     let unknown: Vec<&str> =
         cluster.nodes.iter().map(|node| &node.name).filter(|name| !says(name)).map(NodeName::as_str).collect();
-    let ask = "on the nodes: `systemctl status keepalived --no-pager`; it holds the VIP only where HAProxy runs";
+    let ask = msg!(
+        "Run `systemctl status keepalived haproxy --no-pager` on each node. A node can hold the VIP only while both services are running."
+    );
     match holders.as_slice() {
-        [holder] if unknown.is_empty() => Finding::ok("vip.holder", holder, format!("{address} is on {holder} alone")),
+        [holder] if unknown.is_empty() => Finding::ok("vip.holder", holder, msg!("only {holder} holds the VIP {address}")),
         [holder] => {
-            let text =
-                format!("{address} is on {holder}; {} could not be asked and may hold it too", unknown.join(", "));
+            let text = msg!("{holder} holds the VIP {address}; {nodes} did not respond and may also hold it", nodes = unknown.join(", "));
             Finding::degraded("vip.holder", "cluster", text)
                 .naming(unknown)
-                .remedy("bring that host back, or see to it that it is off")
+                .remedy(msg!("Bring the unreachable host back online, or make sure that it is powered off."))
         }
         [] if unknown.is_empty() => {
-            Finding::down("vip.holder", "cluster", format!("no node holds {address}")).remedy(ask)
+            Finding::down("vip.holder", "cluster", msg!("no node holds the VIP {address}")).remedy(ask)
         }
         [] => {
-            let text = format!("nobody says it holds {address}; {} could not be asked", unknown.join(", "));
+            let text = msg!("no responding node holds the VIP {address}; {nodes} did not respond", nodes = unknown.join(", "));
             Finding::degraded("vip.holder", "cluster", text).naming(unknown).remedy(ask)
         }
-        many => Finding::down("vip.holder", "cluster", format!("{address} is on {} at once", many.join(" and ")))
+        many => Finding::down("vip.holder", "cluster", msg!("several nodes hold the VIP {address} at the same time: {nodes}", nodes = many.join(", ")))
             .naming(many)
             .remedy(
-                "the nodes do not hear each other's VRRP adverts (IP protocol 112): look at the firewall between them",
+                msg!("Allow VRRP (IP protocol 112) in the firewalls between the nodes. The nodes are not receiving each other's VRRP advertisements."),
             ),
     }
 }
@@ -77,11 +79,11 @@ fn claimants(cluster: &Cluster, answers: &Answers<'_>) -> Option<Finding> {
     }
     // A node that could not be asked may be the holder: its own address is not known then.
     Some(if strangers.len() <= cluster.nodes.len().saturating_sub(heard.len()) {
-        Finding::ok(ID, "cluster", format!("no other machine answers for {address}"))
+        Finding::ok(ID, "cluster", msg!("no machine outside the cluster uses the VIP {address}"))
     } else {
         let strangers: Vec<&str> = strangers.into_iter().map(String::as_str).collect();
-        Finding::down(ID, "cluster", format!("{address} is answered by another machine too: {}", strangers.join(", ")))
-            .remedy(format!("take {address} off that machine: some clients reach it instead of the cluster"))
+        Finding::down(ID, "cluster", msg!("a machine outside the cluster also answers ARP requests for the VIP {address} (MAC address {strangers})", strangers = strangers.join(", ")))
+            .remedy(msg!("Remove {address} from that machine. Some clients connect to it instead of the cluster."))
     })
 }
 
@@ -103,13 +105,18 @@ fn reachable(cluster: &Cluster, answers: &Answers<'_>) -> Option<Finding> {
     }
     let address = format!("{}:{}", cluster.vip.address, cluster.haproxy.primary_port);
     if failed.is_empty() {
-        let text = format!("{address} on {holder} is reachable from {}", parts::listed(reached.iter().copied()));
+        let text = msg!(
+            "the VIP {address} on {holder} is reachable from {nodes}",
+            nodes = parts::listed(reached.iter().copied())
+        );
         return (!reached.is_empty()).then(|| Finding::ok(REACHABLE, "cluster", text));
     }
-    let text =
-        format!("{address} on {holder} is not reachable from {}: {reason}", parts::listed(failed.iter().copied()));
+    let text = msg!(
+        "the VIP {address} on {holder} is not reachable from {nodes}: {reason}",
+        nodes = parts::listed(failed.iter().copied())
+    );
     let finding = if reached.is_empty() && failed.len() > 1 { Finding::down } else { Finding::degraded };
     Some(finding(REACHABLE, "cluster", text).naming(failed).remedy(
-        "check the firewalls between these nodes. Most cloud networks deliver packets only to addresses that the provider assigned to the host, so a VIP needs an allowed address pair or a route there",
+        msg!("Check the firewalls between these nodes. Most cloud networks deliver packets only to addresses that the provider assigned to the host, so the VIP needs an allowed address pair or a route there."),
     ))
 }

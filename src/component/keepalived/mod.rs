@@ -20,6 +20,7 @@ use crate::component::rules::Rule;
 use crate::component::templates::{Template, Templates, embedded};
 use crate::component::{Build, Candidate, Component, FindingKind, Gate, KeepsRunning, Moment, Source};
 use crate::health::{Answers, Asked, ClusterState, Doing, Evidence, Finding, Probe, Scope};
+use crate::message::{Phrase, phrase};
 use crate::platform::Platform;
 
 /// Where keepalived's configuration lies.
@@ -83,13 +84,16 @@ impl Component for Keepalived {
         Doing::well(if probe.vip.ok() == Some(&true) { "VIP" } else { "ok" })
     }
 
-    fn failures_left(&self, _: &Cluster, answers: &Answers<'_>, _: &ClusterState) -> Option<(i64, &'static str)> {
+    fn failures_left(&self, _: &Cluster, answers: &Answers<'_>, _: &ClusterState) -> Option<(i64, Phrase)> {
         let holds = |probe: &&&Probe| {
             let unit = probe.units.ok().and_then(|units| units.get(&self.name().unit()));
             probe.haproxy.ok().is_some() && unit.is_some_and(|unit| unit.active == "active")
         };
         let spare = i64::try_from(answers.values().filter(holds).count()).unwrap_or(i64::MAX) - 1;
-        Some((spare, if spare < 0 { "no node can hold the VIP" } else { "no other node can take the VIP" }))
+        Some((
+            spare,
+            if spare < 0 { phrase!("no node can hold the VIP") } else { phrase!("no other node can hold the VIP") },
+        ))
     }
 
     fn findings(&self, evidence: &Evidence<'_>) -> Vec<Finding> {
@@ -121,7 +125,7 @@ impl Component for Keepalived {
     }
 
     fn changed(&self, _: Moment) -> Gate {
-        Gate::new("one node holds the VIP", Scope::Everything, &["vip.holder", "units"], 30)
+        Gate::new(phrase!("exactly one node to hold the VIP"), Scope::Everything, &["vip.holder", "units"], 30)
     }
 
     fn keeps_running(&self) -> Option<KeepsRunning> {

@@ -2,6 +2,7 @@
 
 use crate::component::{Ends, FindingKind};
 use crate::health::{Closed, Evidence, Finding, Scope, Told};
+use crate::message::msg;
 
 const ID: &str = "firewall.closed";
 
@@ -17,15 +18,19 @@ pub(super) fn findings(evidence: &Evidence<'_>) -> Vec<Finding> {
     let (loaded, gone): (Vec<&str>, Vec<&str>) = (with(Closed::Loaded), with(Closed::Gone));
     let unknown: Vec<&str> = told().filter(|(_, told)| told.ok().is_none()).map(|(name, _)| name).collect();
     if !gone.is_empty() {
-        let names = gone.join(" and ");
-        let text =
-            format!("everybody reaches etcd, Patroni and PostgreSQL on {names}: the firewall rules are not loaded");
-        let remedy = "on the node: `systemctl restart quorate-firewall`; another program has deleted the rules";
+        let text = msg!(
+            "the firewall rules are not loaded on {nodes}, so any machine can connect to etcd, Patroni and PostgreSQL there",
+            nodes = gone.join(", ")
+        );
+        let remedy =
+            msg!("Run `systemctl restart quorate-firewall` on the node. Another program has deleted the rules.");
         return vec![Finding::degraded(ID, "cluster", text).naming(gone).remedy(remedy)];
     }
     if !unknown.is_empty() {
-        let text = format!("{} could not say whether strangers are refused", unknown.join(" and "));
-        return vec![Finding::degraded(ID, "cluster", text).naming(unknown).remedy("on the node: `nft list tables`")];
+        let text = msg!("could not check whether the firewall rules are loaded on {nodes}", nodes = unknown.join(", "));
+        return vec![
+            Finding::degraded(ID, "cluster", text).naming(unknown).remedy(msg!("Run `nft list tables` on the node.")),
+        ];
     }
     if loaded.is_empty() {
         return Vec::new();
@@ -33,6 +38,6 @@ pub(super) fn findings(evidence: &Evidence<'_>) -> Vec<Finding> {
     vec![Finding::ok(
         ID,
         "cluster",
-        format!("strangers are refused by etcd, Patroni and PostgreSQL on {}", loaded.join(", ")),
+        msg!("the firewall restricts access to etcd, Patroni and PostgreSQL on {nodes}", nodes = loaded.join(", ")),
     )]
 }

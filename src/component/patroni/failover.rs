@@ -6,6 +6,7 @@ use super::own::{NEAR, Own, own};
 use super::view;
 use crate::cluster::{Cluster, Durability, NodeName};
 use crate::health::{Answers, ClusterState, Probe, Role};
+use crate::message::{Phrase, phrase};
 
 /// Returns `maximum_lag_on_failover` for the dynamic configuration.
 ///
@@ -16,14 +17,15 @@ pub(super) fn maximum_lag(cluster: &Cluster) -> u64 {
 }
 
 /// Returns how many nodes can fail before no node can become the leader, and the reason for that limit.
-pub(super) fn failures_left(cluster: &Cluster, answers: &Answers<'_>, state: &ClusterState) -> (i64, &'static str) {
+pub(super) fn failures_left(cluster: &Cluster, answers: &Answers<'_>, state: &ClusterState) -> (i64, Phrase) {
+    const NO_CANDIDATE: Phrase = phrase!("no replica is eligible for promotion");
     let synchronous = cluster.durability != Durability::Async;
     let members: Vec<(&NodeName, &Probe, Own)> =
         answers.iter().filter_map(|(name, probe)| Some((*name, *probe, own(probe)?))).collect();
     let has_leader = members.iter().any(|(.., own)| own.role == Role::Leader && own.works());
     let none = if has_leader { 0 } else { -1 };
     if state.paused {
-        return (none, "it is paused, and nobody takes over");
+        return (none, phrase!("automatic failover is disabled while the cluster is paused"));
     }
     // Without a leader, no replica streams.
     let is_running = |own: &Own| matches!(own.state.as_str(), "running" | "streaming" | "in archive recovery");
@@ -42,17 +44,21 @@ pub(super) fn failures_left(cluster: &Cluster, answers: &Answers<'_>, state: &Cl
     });
     let most = if synchronous { i64::from(cluster.patroni.synchronous_node_count) } else { i64::MAX };
     match i64::try_from(candidates.count()).unwrap_or(i64::MAX).min(most) {
-        0 => (none, "no replica may take over"),
+        0 => (none, NO_CANDIDATE),
         _ if !has_leader && cluster.durability == Durability::Quorum && standbys.count() < votes_needed(cluster) => (
             none,
-            "the cluster has no leader, and Patroni may need more quorum standbys than are running to promote one",
+            phrase!(
+                "the cluster has no leader, and Patroni may need more quorum standbys than are running to promote one"
+            ),
         ),
-        _ if !has_leader => (none, "nobody leads, and a replica that may take over does so within a minute"),
+        _ if !has_leader => {
+            (none, phrase!("the cluster has no leader; Patroni should promote a replica within a minute"))
+        }
         // The new leader needs a standby too.
         _ if cluster.durability == Durability::SyncStrict && state.streaming.len() < 2 => {
-            (0, "commits would wait for a standby")
+            (0, phrase!("commits would be blocked for lack of a synchronous standby"))
         }
-        candidates => (candidates, "no replica may take over"),
+        candidates => (candidates, NO_CANDIDATE),
     }
 }
 

@@ -3,7 +3,9 @@
 use serde_json::Value;
 
 use super::health::own_words;
+use crate::component::hints;
 use crate::health::{Answers, Finding};
+use crate::message::{Message, msg};
 
 /// What a member can say of itself. If several are raised, the remedy of the greatest is shown.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -14,40 +16,70 @@ enum Flag {
     Failsafe,
 }
 
+impl Flag {
+    fn describe(self, nodes: &str) -> Message {
+        match self {
+            Self::Unwatched => {
+                msg!("the required watchdog is unavailable on {nodes}, which prevents a promotion there")
+            }
+            Self::Paused => msg!("automatic failover is disabled: Patroni is in maintenance mode (paused) on {nodes}"),
+            Self::Unlocked => msg!("no member holds the leader lock, according to {nodes}"),
+            Self::Failsafe => msg!("Patroni is in failsafe mode on {nodes}, because etcd is unavailable"),
+        }
+    }
+
+    fn remedy(self) -> Message {
+        match self {
+            Self::Unwatched => {
+                msg!("Run `modprobe softdog` and then `systemctl restart patroni` on the affected node.")
+            }
+            Self::Paused => msg!(
+                "Confirm that the maintenance is finished, then run `quorate resume`. If a host is powered off, add `--skip-unreachable NODE`."
+            ),
+            Self::Unlocked => hints::list_members(),
+            Self::Failsafe => msg!(
+                "Run `systemctl status etcd --no-pager` on each node. No failover is possible until etcd has a quorum."
+            ),
+        }
+    }
+}
+
 /// Judges whether any member says that it would not fail over.
 pub(super) fn judge(answers: &Answers<'_>) -> Finding {
     let told = own_words(answers);
     let (mut raised, mut members, mut worst) = (Vec::new(), Vec::new(), None);
-    for (field, flag, text) in [
-        ("watchdog_failed", Flag::Unwatched, "without the watchdog that they need to lead"),
-        ("pause", Flag::Paused, "paused, so that no failover happens"),
-        ("cluster_unlocked", Flag::Unlocked, "without a leader's lock"),
-        ("failsafe_mode_is_active", Flag::Failsafe, "in failsafe mode, since the DCS is lost"),
+    for (field, flag) in [
+        ("watchdog_failed", Flag::Unwatched),
+        ("pause", Flag::Paused),
+        ("cluster_unlocked", Flag::Unlocked),
+        ("failsafe_mode_is_active", Flag::Failsafe),
     ] {
         let is_set = |body: &Value| body.get(field).and_then(Value::as_bool) == Some(true);
         let names: Vec<&str> = told.iter().filter(|(_, body)| is_set(body)).map(|(name, _)| *name).collect();
         if !names.is_empty() {
-            raised.push(format!("{text}: {}", names.join(", ")));
+            raised.push(flag.describe(&names.join(", ")));
             members.extend(names);
             worst = worst.max(Some(flag));
         }
     }
     if told.is_empty() {
-        Finding::degraded("patroni.flags", "cluster", "no member says whether it is paused or in failsafe mode")
-            .remedy("on the nodes: `systemctl status patroni --no-pager`")
-    } else if raised.is_empty() {
-        let names: Vec<&str> = told.into_keys().collect();
-        Finding::ok("patroni.flags", "cluster", format!("not paused, locked, no failsafe, say {}", names.join(", ")))
+        Finding::degraded(
+            "patroni.flags",
+            "cluster",
+            msg!("no member reports whether it is in maintenance mode or failsafe mode"),
+        )
+        .remedy(hints::service_status("patroni"))
+    } else if let Some(worst) = worst {
+        Finding::degraded("patroni.flags", "cluster", Message::clauses(raised)).naming(members).remedy(worst.remedy())
     } else {
-        Finding::degraded("patroni.flags", "cluster", raised.join("; ")).naming(members).remedy(match worst {
-            Some(Flag::Failsafe) => {
-                "on the nodes: `systemctl status etcd --no-pager`; without a majority of etcd no failover happens"
-            }
-            Some(Flag::Paused) => {
-                "`quorate resume` ends a pause, when whoever paused it agrees; with a host that is off, add `--skip-unreachable NODE`"
-            }
-            Some(Flag::Unwatched) => "on that node: `modprobe softdog`, then `systemctl restart patroni`",
-            Some(Flag::Unlocked) | None => "on a node: `patronictl list`",
-        })
+        let names: Vec<&str> = told.into_keys().collect();
+        Finding::ok(
+            "patroni.flags",
+            "cluster",
+            msg!(
+                "the leader lock is held, and maintenance mode and failsafe mode are off on {nodes}",
+                nodes = names.join(", ")
+            ),
+        )
     }
 }

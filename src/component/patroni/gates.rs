@@ -2,6 +2,7 @@
 
 use crate::component::Gate;
 use crate::health::Scope;
+use crate::message::phrase;
 
 /// What must be well of the cluster's members before and after each step. Whether the settings are as wanted is asked once they were
 /// changed.
@@ -23,7 +24,7 @@ pub const OF_REPLICAS: &[&str] = &["patroni.replicas", "patroni.timeline", "patr
 
 /// Returns the gate before and after whatever concerns the whole cluster.
 pub const fn all_well(seconds: u64) -> Gate {
-    Gate::new("all members are well", Scope::Members, WELL, seconds)
+    Gate::new(phrase!("all members to be healthy"), Scope::Members, WELL, seconds)
 }
 
 /// What has to be so for a member to copy the leader's data.
@@ -31,18 +32,19 @@ pub const LEADS: &[&str] = &["etcd.health", "etcd.leader", "patroni.leader"];
 
 /// The gate behind a change of the settings in the DCS.
 pub const HAS_SETTINGS: Gate = Gate::new(
-    "every member has the new settings",
+    phrase!("all members to load the new dynamic configuration"),
     Scope::Members,
     &["etcd.health", "etcd.leader", "patroni.leader", "patroni.settings", "patroni.replicas", "patroni.sync"],
     60,
 );
 
 /// The gate behind the first start of all members.
-pub(super) const STREAMS: Gate = Gate::new("every member streams on one timeline", Scope::Members, WELL, 120).patient();
+pub(super) const STREAMS: Gate =
+    Gate::new(phrase!("all replicas to stream on the leader's timeline"), Scope::Members, WELL, 120).patient();
 
 /// The gate behind a restart while the cluster is paused, which is then no fault.
 pub(super) const ANSWERS: Gate = Gate::new(
-    "Patroni answers again",
+    phrase!("Patroni to respond again"),
     Scope::Members,
     &["etcd.health", "etcd.leader", "patroni.leader", "patroni.api", "patroni.replicas"],
     60,

@@ -4,11 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
-use super::view::{Member, fresh_view, leader, leaders, leads, view};
+use super::view::{Member, fresh_view, leader, leaders, leads};
 use super::{rejoin, scripts, settings, unexpected_settings};
 use crate::cluster::{Cluster, Durability, NodeName};
-use crate::component::{Ends, FindingKind, Names};
-use crate::health::{Answers, ClusterState, Evidence, Finding, Probe, Role, Scope};
+use crate::component::{Ends, FindingKind, Names, hints, parts};
+use crate::health::{Answers, Evidence, Finding, Probe, Role, Scope};
+use crate::message::{Message, msg, plural};
 
 pub(super) const KINDS: &[FindingKind] = &[
     FindingKind::new("patroni.api").shows_silence().names(Names::Nobody),
@@ -20,63 +21,6 @@ pub(super) const KINDS: &[FindingKind] = &[
     FindingKind::new(scripts::HELPERS).ends(Ends::Never),
     FindingKind::new("patroni.settings").shows_silence().names(Names::Nobody),
 ];
-
-/// Fills in who leads, who follows, and whether the cluster is paused.
-pub(super) fn fill_state(cluster: &Cluster, answers: &Answers<'_>, cluster_state: &mut ClusterState) {
-    let leader = leader(cluster, answers);
-    let best = leader.as_ref().and_then(|name| answers.get(name)).or_else(|| answers.values().next());
-    let api_in_the_clear = answers.iter().filter(|(_, probe)| probe.patroni.ok().is_some_and(|http| !http.secure));
-    cluster_state.api_in_the_clear = api_in_the_clear.map(|(name, _)| (*name).clone()).collect();
-    let mute = answers.iter().filter(|(_, probe)| probe.patroni.ok().is_none());
-    cluster_state.mute = mute.map(|(name, _)| (*name).clone()).collect();
-    let is_rewinding =
-        |name: &NodeName| answers.get(name).and_then(|probe| probe.rejoin.ok()).is_some_and(|rejoin| rejoin.rewinding);
-    for (name, own) in answers.iter().filter_map(|(name, probe)| Some((*name, super::own(probe)?))) {
-        cluster_state.has.extend(own.received.max(own.replayed).map(|position| (name.clone(), position)));
-        match own.state.as_str() {
-            "creating replica" => _ = cluster_state.copying.insert(name.clone()),
-            "stopping" | "starting" => _ = cluster_state.starting.insert(name.clone()),
-            _ if is_rewinding(name) => _ = cluster_state.starting.insert(name.clone()),
-            _ if own.works() => {}
-            _ => cluster_state.replaying.extend(own.replayed.map(|position| (name.clone(), position))),
-        }
-    }
-    let answering = answers.iter().filter(|(_, probe)| view(probe).is_some());
-    cluster_state.lag = super::own::lag(answers, |own| own.replayed);
-    cluster_state.lacks = super::own::lag(answers, |own| own.received.max(own.replayed));
-    cluster_state.members = answering.map(|(name, _)| (*name).clone()).collect();
-    cluster_state.settings = answers
-        .values()
-        .filter_map(|probe| probe.patroni_config.ok())
-        .find(|http| http.status == 200)
-        .map(|http| http.body.clone());
-    for member in best.and_then(|probe| fresh_view(probe, answers)).unwrap_or_default() {
-        if member.state != "stopped" {
-            cluster_state.listed.insert(member.name.clone(), member.address.clone());
-        }
-        let Some(node) = cluster.nodes.iter().find(|node| node.name.as_str() == member.name) else { continue };
-        if Some(&node.name) == leader.as_ref() {
-            cluster_state.timeline = member.timeline;
-        } else if member.state == "streaming" {
-            cluster_state.streaming.insert(node.name.clone());
-            if matches!(member.role.as_str(), "sync_standby" | "quorum_standby") {
-                cluster_state.synchronous.insert(node.name.clone());
-            }
-        }
-        if member.pending_restart {
-            cluster_state.pending.insert(node.name.clone());
-        }
-    }
-    let raised = |field: &str| {
-        answers.values().any(|probe| {
-            probe.patroni.ok().and_then(|http| http.body.get(field)).and_then(Value::as_bool) == Some(true)
-        })
-    };
-    cluster_state.paused = raised("pause")
-        || cluster_state.settings.as_ref().and_then(|body| body.get("pause")).and_then(Value::as_bool) == Some(true);
-    cluster_state.failsafe = raised("failsafe_mode_is_active");
-    cluster_state.leader = leader;
-}
 
 /// Judges the members: one leader, its replicas, and the settings that they share.
 pub(super) fn findings(evidence: &Evidence<'_>) -> Vec<Finding> {
@@ -120,7 +64,9 @@ fn one_leader(cluster: &Cluster, answers: &Answers<'_>, views: &BTreeMap<&NodeNa
         named.entry(leaders(members)).or_insert_with(Vec::new).push(*by);
         named
     });
-    let remedy = "`patronictl list` on a node; `journalctl -u patroni -n 50 --no-pager` says why nobody leads; if the former leader is lost with its synchronous standby: `quorate failover --help`";
+    let remedy = msg!(
+        "Check `patronictl list` and `journalctl -u patroni -n 50 --no-pager` on a node. If both the previous leader and its synchronous standby are lost, see `quorate failover --help`."
+    );
     match leader(cluster, answers) {
         Some(leader) => {
             let listed = || {
@@ -131,7 +77,7 @@ fn one_leader(cluster: &Cluster, answers: &Answers<'_>, views: &BTreeMap<&NodeNa
             // It takes the lock first and writes after, and the list is that of some seconds ago.
             let own = answers.get(&leader).map(|probe| super::own(probe));
             if own == Some(None) {
-                let text = format!("{leader} holds the leader's lock, but its Patroni does not answer");
+                let text = msg!("{leader} holds the leader lock, but Patroni on {leader} is not responding");
                 return Finding::down("patroni.leader", &leader, text).remedy(remedy);
             }
             let running = own.flatten().map_or_else(listed, |own| own.role == Role::Leader && own.works());
@@ -139,30 +85,49 @@ fn one_leader(cluster: &Cluster, answers: &Answers<'_>, views: &BTreeMap<&NodeNa
                 Finding::ok(
                     "patroni.leader",
                     &leader,
-                    format!("{leader} leads, agreed by {} of {}", views.len(), cluster.nodes.len()),
+                    msg!(
+                        "{leader} is the leader ({agreeing} of {all} members agree)",
+                        agreeing = views.len(),
+                        all = cluster.nodes.len()
+                    ),
                 )
             } else {
-                Finding::down("patroni.leader", &leader, format!("{leader} holds the leader's lock, but does not run"))
-                    .remedy(remedy)
+                Finding::down(
+                    "patroni.leader",
+                    &leader,
+                    msg!("{leader} holds the leader lock, but PostgreSQL on {leader} is not running as the primary"),
+                )
+                .remedy(remedy)
             }
         }
         // Its list of members is etcd's, what it says of itself is not: with its failsafe mode the leader serves on.
         None if views.is_empty() && !own_words(answers).is_empty() => {
-            let text = "no Patroni knows who leads: etcd does not answer it";
-            Finding::down("patroni.leader", "cluster", text)
-                .remedy("bring etcd back first; a restart of Patroni would stop PostgreSQL until then")
+            let text = msg!("the leader is unknown: no Patroni member can read from etcd");
+            Finding::down("patroni.leader", "cluster", text).remedy(msg!(
+                "Restore etcd first. Do not restart Patroni: PostgreSQL would stop until etcd is available again."
+            ))
         }
-        None if views.is_empty() => Finding::down("patroni.leader", "cluster", "no Patroni answers")
-            .remedy("on the nodes: `systemctl status patroni --no-pager`"),
+        None if views.is_empty() => {
+            Finding::down("patroni.leader", "cluster", msg!("Patroni is not responding on any node"))
+                .remedy(hints::service_status("patroni"))
+        }
+        None if named.keys().all(String::is_empty) => {
+            Finding::down("patroni.leader", "cluster", msg!("no member reports a leader")).remedy(remedy)
+        }
         None => {
-            let told: Vec<String> = named
-                .iter()
-                .map(|(leader, by)| {
-                    let by: Vec<&str> = by.iter().map(|name| name.as_str()).collect();
-                    format!("{} says {}", by.join(", "), if leader.is_empty() { "nobody" } else { leader })
-                })
-                .collect();
-            Finding::down("patroni.leader", "cluster", format!("no agreed leader: {}", told.join("; "))).remedy(remedy)
+            let reports = named.iter().map(|(leader, by)| {
+                let nodes = parts::listed(by.iter().copied());
+                if leader.is_empty() {
+                    msg!("no leader according to {nodes}")
+                } else {
+                    msg!("{leader} according to {nodes}")
+                }
+            });
+            let text = msg!(
+                "the members do not agree on a leader from the inventory: {reports}",
+                reports = Message::clauses(reports)
+            );
+            Finding::down("patroni.leader", "cluster", text).remedy(remedy)
         }
     }
 }
@@ -172,37 +137,42 @@ fn reachable(cluster: &Cluster, answers: &Answers<'_>, views: &BTreeMap<&NodeNam
     let answers_us = |name: &NodeName| views.contains_key(name) || own.contains_key(name.as_str());
     let silent: Vec<&str> = answers.keys().filter(|name| !answers_us(name)).map(|name| name.as_str()).collect();
     if silent.is_empty() && answers.len() == cluster.nodes.len() {
-        Finding::ok("patroni.api", "cluster", format!("all {} members answer", answers.len()))
+        Finding::ok(
+            "patroni.api",
+            "cluster",
+            msg!("Patroni's REST API responds on all {nodes} nodes", nodes = answers.len()),
+        )
     } else {
-        let hosts = if silent.is_empty() { "the hosts that could not be asked".to_owned() } else { silent.join(", ") };
-        Finding::degraded("patroni.api", "cluster", format!("no answer from {hosts}"))
-            .naming(silent)
-            .remedy("on the node: `systemctl status patroni --no-pager`")
+        let text = if silent.is_empty() {
+            msg!("could not check Patroni's REST API on the unreachable hosts")
+        } else {
+            msg!("Patroni's REST API is not responding on {nodes}", nodes = silent.join(", "))
+        };
+        Finding::degraded("patroni.api", "cluster", text).naming(silent).remedy(hints::service_status("patroni"))
     }
 }
 
 fn replicas(cluster: &Cluster, answers: &Answers<'_>, members: &[Member]) -> Finding {
     let (mut wrong, mut named) = (Vec::new(), Vec::new());
-    let mut remedy = "on that node: `journalctl -u patroni -n 50 --no-pager` says why".to_owned();
+    let mut remedy = hints::patroni_log();
     for node in &cluster.nodes {
         match members.iter().find(|member| member.name == node.name.as_str()) {
             None => {
-                wrong.push(format!("{} is no member", node.name));
+                wrong.push(msg!("{node} is not in Patroni's member list", node = node.name));
                 named.push(&node.name);
             }
             Some(member) if leads(member) => {}
             Some(member) if member.state != "streaming" => {
                 wrong.push(match member.state.as_str() {
-                    "running" => format!("{} does not receive what the leader writes", node.name),
-                    state => format!("{} is \"{state}\"", node.name),
+                    "running" => msg!("{node} is running, but is not streaming from the leader", node = node.name),
+                    state => msg!("{node} is not streaming: its state is \"{state}\"", node = node.name),
                 });
                 named.push(&node.name);
                 if matches!(member.state.as_str(), "start failed" | "running" | "stopped") {
                     // The log first: a full disk or a wrong setting would meet the copy too.
-                    remedy = format!(
-                        "on {0}: `journalctl -u patroni -n 50 --no-pager` says why; if its data can't be used any more, {1} copies the leader's",
-                        node.name,
-                        reinit(node.name.as_str())
+                    remedy = msg!(
+                        "Check `journalctl -u patroni -n 50 --no-pager` on {node}. If the replica's data is unusable, run `quorate reinit {node}` to replace it with a copy from the leader.",
+                        node = node.name
                     );
                 }
             }
@@ -211,7 +181,7 @@ fn replicas(cluster: &Cluster, answers: &Answers<'_>, members: &[Member]) -> Fin
     }
     for member in members {
         if !cluster.nodes.iter().any(|node| node.name.as_str() == member.name) {
-            wrong.push(format!("{} is a member, but not in the inventory", member.name));
+            wrong.push(msg!("{member} is a Patroni member, but is not in the inventory", member = member.name));
         }
     }
     if wrong.is_empty() {
@@ -219,16 +189,15 @@ fn replicas(cluster: &Cluster, answers: &Answers<'_>, members: &[Member]) -> Fin
         Finding::ok(
             "patroni.replicas",
             "cluster",
-            format!("{} replicas streaming, lag at most {lag} bytes", members.len().saturating_sub(1)),
+            plural!(
+                members.len().saturating_sub(1),
+                "{count} replica is streaming (maximum lag: {lag} bytes)",
+                "{count} replicas are streaming (maximum lag: {lag} bytes)"
+            ),
         )
     } else {
-        Finding::degraded("patroni.replicas", "cluster", wrong.join("; ")).naming(named).remedy(remedy)
+        Finding::degraded("patroni.replicas", "cluster", Message::clauses(wrong)).naming(named).remedy(remedy)
     }
-}
-
-/// The command that replaces a member's data by a copy of the leader's.
-fn reinit(member: &str) -> String {
-    format!("`quorate reinit {member}`")
 }
 
 /// A member that is stopped has no timeline to tell; that it is stopped is another finding.
@@ -239,29 +208,31 @@ fn timelines(members: &[Member]) -> Finding {
         members.iter().filter(|member| member.timeline.is_none()).map(|member| member.name.as_str()).collect();
     match different.first() {
         Some(timeline) if different.len() == 1 && silent.is_empty() => {
-            Finding::ok("patroni.timeline", "cluster", format!("all members on timeline {timeline}"))
+            Finding::ok("patroni.timeline", "cluster", msg!("all members are on timeline {timeline}"))
         }
         Some(timeline) if different.len() == 1 => {
-            let text = format!("timeline {timeline}; no word from {}", silent.join(", "));
+            let text = msg!(
+                "no timeline is reported by {nodes}; the other members are on timeline {timeline}",
+                nodes = silent.join(", ")
+            );
             Finding::degraded("patroni.timeline", "cluster", text).naming(silent)
         }
-        None => Finding::degraded("patroni.timeline", "cluster", "no member reports its timeline").naming(silent),
+        None => Finding::degraded("patroni.timeline", "cluster", msg!("no member reports its timeline")).naming(silent),
         Some(_) => {
             let named = told.iter().map(|(member, _)| &member.name);
-            let all: Vec<String> = told
-                .iter()
-                .map(|(member, timeline)| format!("{} on {timeline} ({})", member.name, member.role))
-                .collect();
+            let all = told.iter().map(|(member, timeline)| {
+                msg!("{member} ({role}) on timeline {timeline}", member = member.name, role = member.role)
+            });
             let behind = told.iter().filter(|(member, _)| !leads(member)).min_by_key(|(_, timeline)| *timeline);
-            let command = reinit(behind.map_or("MEMBER", |(member, _)| member.name.as_str()));
-            Finding::degraded("patroni.timeline", "cluster", format!("timelines differ: {}", all.join(", "))).naming(named).remedy(format!(
-                "right after a failover, wait until it has replayed what it has; if its log says that it can't follow the leader, {command} copies the leader's data"
-            ))
+            let node = behind.map_or("MEMBER", |(member, _)| member.name.as_str());
+            let text = msg!("the members are on different timelines: {members}", members = Message::list(all));
+            Finding::degraded("patroni.timeline", "cluster", text).naming(named).remedy(msg!("After a failover, run `quorate verify --wait` while the replica replays its WAL. If its log says that it cannot follow the leader, run `quorate reinit {node}` to replace its data with a copy from the leader."))
         }
     }
 }
 
 fn sync(cluster: &Cluster, members: &[Member]) -> Finding {
+    const ID: &str = "patroni.sync";
     let count = |role: &str| members.iter().filter(|member| member.role == role && member.state == "streaming").count();
     let names = |role: &str| -> Vec<&str> {
         members.iter().filter(|member| member.role == role).map(|member| member.name.as_str()).collect()
@@ -271,44 +242,53 @@ fn sync(cluster: &Cluster, members: &[Member]) -> Finding {
         Durability::Async => {
             let synchronous = [names("sync_standby"), names("quorum_standby")].concat();
             if synchronous.is_empty() {
-                Finding::ok("patroni.sync", "cluster", "asynchronous, as the inventory wants")
-            } else {
-                Finding::degraded(
-                    "patroni.sync",
-                    "cluster",
-                    format!("{} is synchronous, the inventory says async", synchronous.join(", ")),
-                )
-                .naming(synchronous)
+                return Finding::ok(ID, "cluster", msg!("replication is asynchronous, as set in the inventory"));
             }
+            let text = msg!(
+                "replication to {nodes} is synchronous, but the inventory sets `durability: async`",
+                nodes = synchronous.join(", ")
+            );
+            Finding::degraded(ID, "cluster", text).naming(synchronous)
         }
         Durability::Sync | Durability::SyncStrict => {
             let found = count("sync_standby");
             if found == wanted {
-                Finding::ok(
-                    "patroni.sync",
+                return Finding::ok(
+                    ID,
                     "cluster",
-                    format!("synchronous standby: {}", names("sync_standby").join(", ")),
-                )
-            } else {
-                Finding::degraded("patroni.sync", "cluster", format!("{found} synchronous standbys stream, {wanted} wanted"))
-                    .remedy("Patroni names one as soon as a replica streams; without one, commits are on the leader alone (sync) or wait (sync-strict)")
+                    plural!(
+                        found,
+                        "synchronous standby: {nodes}",
+                        "synchronous standbys: {nodes}",
+                        nodes = names("sync_standby").join(", ")
+                    ),
+                );
             }
+            let text = plural!(
+                found,
+                "{count} synchronous standby is streaming (expected: {wanted})",
+                "{count} synchronous standbys are streaming (expected: {wanted})"
+            );
+            Finding::degraded(ID, "cluster", text).remedy(msg!("Make sure that a replica is streaming; Patroni then makes it a synchronous standby. Without one, commits are stored only on the leader (`durability: sync`) or are blocked (`sync-strict`)."))
         }
         Durability::Quorum => {
             let found = count("quorum_standby");
             if found >= wanted {
-                Finding::ok(
-                    "patroni.sync",
+                return Finding::ok(
+                    ID,
                     "cluster",
-                    format!("quorum standbys: {}", names("quorum_standby").join(", ")),
-                )
-            } else {
-                Finding::degraded(
-                    "patroni.sync",
-                    "cluster",
-                    format!("{found} quorum standbys stream, at least {wanted} wanted"),
-                )
+                    msg!("quorum standbys: {nodes}", nodes = names("quorum_standby").join(", ")),
+                );
             }
+            Finding::degraded(
+                ID,
+                "cluster",
+                plural!(
+                    found,
+                    "{count} quorum standby is streaming (expected: at least {wanted})",
+                    "{count} quorum standbys are streaming (expected: at least {wanted})"
+                ),
+            )
         }
     }
 }
@@ -317,17 +297,14 @@ fn pending(members: &[Member]) -> Finding {
     let waiting: Vec<&str> =
         members.iter().filter(|member| member.pending_restart).map(|member| member.name.as_str()).collect();
     if waiting.is_empty() {
-        Finding::ok("patroni.pending_restart", "cluster", "no member waits for a restart")
+        Finding::ok("patroni.pending_restart", "cluster", msg!("no member has a pending restart"))
     } else {
         Finding::degraded(
             "patroni.pending_restart",
             "cluster",
-            format!("waiting for a restart to take settings over: {}", waiting.join(", ")),
+            msg!("PostgreSQL needs a restart on {nodes} to apply changed parameters", nodes = waiting.join(", ")),
         )
-        .remedy(format!(
-            "`quorate apply` restarts them, replicas first; one alone: `quorate restart {}`",
-            waiting.first().copied().unwrap_or_default()
-        ))
+        .remedy(msg!("Run `quorate apply` to restart these members, replicas first. To restart only one, run `quorate restart {node}`.", node = waiting.first().copied().unwrap_or_default()))
     }
 }
 
@@ -348,26 +325,21 @@ fn system(answers: &Answers<'_>) -> Finding {
             None => without.push(name),
         }
     }
-    let told: Vec<String> = ids.iter().map(|(id, names)| format!("{id} on {}", names.join(", "))).collect();
+    let identifiers = Message::clauses(
+        ids.iter().map(|(identifier, names)| msg!("{identifier} on {nodes}", nodes = names.join(", "))),
+    );
     match ids.len() {
-        0 => Finding::down("patroni.system", "cluster", "no member tells its system id")
-            .remedy("on the nodes: `systemctl status patroni --no-pager`"),
+        0 => Finding::down("patroni.system", "cluster", msg!("no member reports a database system identifier"))
+            .remedy(hints::service_status("patroni")),
         1 if without.is_empty() => {
-            Finding::ok("patroni.system", "cluster", format!("one system id, {}", told.join("")))
+            Finding::ok("patroni.system", "cluster", msg!("the database system identifiers match: {identifiers}"))
         }
-        1 => Finding::degraded(
-            "patroni.system",
-            "cluster",
-            format!("{}; {} tells none: it has no database yet", told.join(""), without.join(", ")),
-        )
-        .naming(without)
-        .remedy("on that node: `journalctl -u patroni -n 50 --no-pager`"),
-        _ => Finding::degraded(
-            "patroni.system",
-            "cluster",
-            format!("the members are not one database: {}", told.join("; ")),
-        )
+        1 => {
+            let text = msg!("no database system identifier is reported by {nodes}, so there may be no database yet (other members: {identifiers})", nodes = without.join(", "));
+            Finding::degraded("patroni.system", "cluster", text).naming(without).remedy(hints::patroni_log())
+        }
+        _ => Finding::degraded("patroni.system", "cluster", msg!("the members have different database system identifiers: {identifiers}"))
         .naming(ids.into_values().flatten())
-        .remedy("a member holds another cluster's data; never copy over it before that data is known to be worthless"),
+        .remedy(msg!("A member holds the data of another cluster. Do not overwrite that data until you are sure that it is not needed.")),
     }
 }

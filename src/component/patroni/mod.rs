@@ -15,6 +15,7 @@ mod scripts;
 mod sensitive;
 mod settings;
 mod slots;
+mod state;
 mod tls;
 mod unexpected_settings;
 mod view;
@@ -44,6 +45,7 @@ use crate::component::rules::Rule;
 use crate::component::templates::{Template, Templates, embedded};
 use crate::component::{Build, Candidate, Component, FindingKind, Gate, KeepsRunning, Moment, Sensitive, Source};
 use crate::health::{Answers, Asked, ClusterState, Doing, Evidence, Finding, Probe};
+use crate::message::Phrase;
 use crate::platform::Platform;
 
 /// The user of the REST API's changing verbs.
@@ -125,7 +127,7 @@ impl Component for Patroni {
     }
 
     fn fill_state(&self, cluster: &Cluster, answers: &Answers<'_>, cluster_state: &mut ClusterState) {
-        health::fill_state(cluster, answers, cluster_state);
+        state::fill_state(cluster, answers, cluster_state);
     }
 
     fn doing(&self, _: &Node, probe: &Probe, _: &ClusterState) -> Doing {
@@ -137,7 +139,7 @@ impl Component for Patroni {
         cluster: &Cluster,
         answers: &Answers<'_>,
         cluster_state: &ClusterState,
-    ) -> Option<(i64, &'static str)> {
+    ) -> Option<(i64, Phrase)> {
         Some(failover::failures_left(cluster, answers, cluster_state))
     }
 

@@ -7,6 +7,7 @@ use serde_json::Value;
 
 use crate::cluster::NodeName;
 use crate::health::{Answers, Doing, Level, Probe, Role};
+use crate::message::phrase;
 
 /// By how many bytes of WAL a replica may be behind to take the place of another.
 pub const NEAR: u64 = 16 << 20;
@@ -39,14 +40,14 @@ impl Own {
 pub(super) fn doing(probe: &Probe) -> Doing {
     match own(probe) {
         None => Doing::DOWN,
-        Some(own) if own.works() => Doing::well(match own.role {
-            Role::Leader => "leader",
-            Role::SyncStandby => "sync",
-            Role::QuorumStandby => "quorum",
-            Role::Replica => "replica",
-        }),
+        Some(own) if own.works() => match own.role {
+            Role::Leader => Doing::well("leader").labeled(phrase!("leader")),
+            Role::SyncStandby => Doing::well("sync").labeled(phrase!("sync")),
+            Role::QuorumStandby => Doing::well("quorum").labeled(phrase!("quorum")),
+            Role::Replica => Doing::well("replica").labeled(phrase!("replica")),
+        },
         // While nobody leads, a replica that runs has nobody to follow.
-        Some(own) => Doing { word: own.state.into(), level: Level::Degraded },
+        Some(own) => Doing { word: own.state.into(), level: Level::Degraded, label: None },
     }
 }
 

@@ -3,6 +3,7 @@
 use super::own::{self, Own};
 use crate::cluster::{Cluster, NodeName};
 use crate::health::{Answers, Evidence, Finding, Probe, RejoinFailure, Role};
+use crate::message::{Message, msg};
 
 /// The id of the finding about replicas that lag.
 pub const LAG: &str = "patroni.lag";
@@ -20,13 +21,15 @@ pub fn lagging(cluster: &Cluster, answers: &Answers<'_>) -> Vec<(NodeName, u64)>
 pub(super) fn lag(cluster: &Cluster, answers: &Answers<'_>) -> Option<Finding> {
     let lagging = lagging(cluster, answers);
     let describe = |(name, lag): &(NodeName, u64)| {
-        format!("{name} is {} MiB behind the leader, which exceeds haproxy.replica_max_lag", lag.div_ceil(1 << 20))
+        msg!(
+            "{name} is {lag} MiB behind the leader, which exceeds `haproxy.replica_max_lag`",
+            lag = lag.div_ceil(1 << 20)
+        )
     };
-    let texts: Vec<String> = lagging.iter().map(describe).collect();
-    (!texts.is_empty()).then(|| {
-        Finding::degraded(LAG, "cluster", texts.join("; "))
+    (!lagging.is_empty()).then(|| {
+        Finding::degraded(LAG, "cluster", Message::clauses(lagging.iter().map(describe)))
             .naming(lagging.iter().map(|(name, _)| name))
-            .remedy("HAProxy sends no reads to the replica until it has caught up. If the lag stays, check the replica's network and disk")
+            .remedy(msg!("HAProxy routes no reads to the replica until it has caught up. If the lag persists, check the replica's network and disk."))
     })
 }
 
@@ -36,28 +39,29 @@ pub(super) fn stuck(evidence: &Evidence<'_>) -> Vec<Finding> {
     let oldest_wal = leader.and_then(|probe| probe.postgresql.as_ref()?.ok()?.replication.oldest_wal);
     let judge = |(name, probe): (&&NodeName, &&Probe)| {
         let own = own::own(probe).filter(|own| own.role != Role::Leader && !own.works())?;
-        let reinit = format!("`quorate reinit {name}` replaces its data with a full copy from the leader");
+        let reinit =
+            msg!("Run `quorate reinit {name}` to replace the replica's data with a full copy from the leader.");
         let (text, remedy) = match probe.rejoin.ok().and_then(|rejoin| rejoin.failure.as_ref()) {
             Some(RejoinFailure::Copy(error)) => (
-                format!("the last attempt to copy the leader's data to {name} failed: {error}"),
-                "correct the cause; Patroni repeats the copy automatically".to_owned(),
+                msg!("the last attempt to copy the leader's data to {name} failed: {error}"),
+                msg!("Correct the cause of the error. Patroni retries the copy automatically."),
             ),
             _ if own.state == "creating replica" => return None,
             Some(RejoinFailure::Rewind(error)) => {
-                (format!("{name} needs a full copy to rejoin, because pg_rewind failed: {error}"), reinit)
+                (msg!("{name} needs a full copy to rejoin, because pg_rewind failed: {error}"), reinit)
             }
             None if !lacks_wal(evidence.cluster, probe, &own, oldest_wal?) => return None,
             None if evidence.cluster.backup.is_some() => (
-                format!(
-                    "{name} needs a full copy to rejoin, because the leader has removed the WAL that it needs and the backup archive does not provide it"
+                msg!(
+                    "{name} needs a full copy to rejoin, because the leader has removed the required WAL and the backup repository does not provide it"
                 ),
-                format!(
-                    "if `quorate backup check` reports a problem with the repository, correct that first; {reinit}"
+                msg!(
+                    "If `quorate backup check` reports a problem with the backup repository, correct that first. {reinit}"
                 ),
             ),
             None => (
-                format!(
-                    "{name} needs a full copy to rejoin, because the leader has removed the WAL that it needs and no backup archive is configured"
+                msg!(
+                    "{name} needs a full copy to rejoin, because the leader has removed the required WAL and no backup repository is configured"
                 ),
                 reinit,
             ),

@@ -2,6 +2,7 @@
 
 use crate::cluster::Version;
 use crate::component::releases::{Fault, Here, line};
+use crate::message::phrase;
 
 /// The releases to go to: of each line the newest that can be installed, the oldest line first.
 pub(super) const SOUND: &[Version] = &[Version::new(4, 1, 5)];
@@ -9,17 +10,17 @@ pub(super) const SOUND: &[Version] = &[Version::new(4, 1, 5)];
 /// The faults.
 pub(super) const FAULTS: &[Fault] = &[
     Fault {
-        name: "fixed in 4.0.7",
+        name: "Patroni<4.0.7",
         releases: &[line(4, 0, 7)],
         here: Here::Harms,
-        means: "the leader may stop taking writes when etcd is lost, although all members answer it",
+        means: phrase!("during an etcd outage, the leader can stop accepting writes although it can reach all members"),
         source: "https://patroni.readthedocs.io/en/latest/releases.html#version-4-0-7",
     },
     Fault {
-        name: "fixed in 4.1.1",
+        name: "Patroni<4.1.1",
         releases: &[line(4, 1, 1)],
         here: Here::Harms,
-        means: "replicas keep the old password when that of replication is changed",
+        means: phrase!("replicas keep using the old password after the replication password is changed"),
         source: "https://patroni.readthedocs.io/en/latest/releases.html#version-4-1-1",
     },
 ];

@@ -10,6 +10,7 @@ use crate::component::inputs::{NodeInputs, RenderError};
 use crate::component::parts;
 use crate::component::templates::Templates;
 use crate::health::{Answers, Finding};
+use crate::message::msg;
 use crate::platform::Platform;
 
 /// Patroni runs it before it stops PostgreSQL.
@@ -94,8 +95,8 @@ pub(super) fn stopped_helpers(answers: &Answers<'_>) -> Vec<Finding> {
     let stopped = running
         .flat_map(|(node, probe)| probe.stopped_helpers.ok().into_iter().flatten().map(move |unit| (node, unit)));
     let finding = |(node, unit): (&&NodeName, &String)| {
-        Finding::degraded(HELPERS, node, format!("{unit} is not running on {node}")).remedy(
-            "run `systemctl start quorate-slots quorate-api-guard` on the node. If the units do not exist, `quorate apply` installs them",
+        Finding::degraded(HELPERS, node, msg!("{unit} is not running on {node}")).remedy(
+            msg!("Run `systemctl start quorate-slots quorate-api-guard` on the node. If the units do not exist, run `quorate apply` to install them."),
         )
     };
     stopped.map(finding).collect()

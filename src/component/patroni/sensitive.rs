@@ -36,15 +36,22 @@ pub(super) fn sensitive(key: &str, from: &str, to: &str) -> Vec<Sensitive> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::message::ToMessage as _;
 
     #[test]
     fn less_safety_and_passwords_are_told_apart_from_the_rest() {
         let told = |key: &str, from: &str, to: &str| {
-            sensitive(key, from, to).iter().map(ToString::to_string).collect::<Vec<_>>().join("; ")
+            sensitive(key, from, to)
+                .iter()
+                .map(|one| one.to_message().english().to_owned())
+                .collect::<Vec<_>>()
+                .join("; ")
         };
         assert!(told("synchronous_mode", "true", "false").contains("synchronous_mode true → false"));
         assert!(told("synchronous_mode", "\"quorum\"", "false").contains("quorum → false"));
-        assert!(told("postgresql.parameters.synchronous_commit", "\"on\"", "\"local\"").contains("wait for less"));
+        assert!(
+            told("postgresql.parameters.synchronous_commit", "\"on\"", "\"local\"").contains("durability is reduced")
+        );
         assert!(told("postgresql.authentication.rewind.password", "1", "2").contains("`rewind_user`"));
         for (key, from, to) in [
             ("synchronous_mode", "false", "true"),

@@ -10,6 +10,7 @@ use crate::cluster::{COMMAND_PARAMETERS, Daemon, Durability, REPLICATION_ROLE};
 use crate::component::inputs::{Inputs, NodeInputs, RenderError};
 use crate::component::{DesiredNode, pgbackrest, postgresql};
 use crate::health::{Answers, Finding, plain};
+use crate::message::msg;
 
 /// Patroni's settings in the DCS. Values have the types in which `GET /config` gives them back.
 ///
@@ -22,10 +23,9 @@ pub fn dcs(inputs: Inputs) -> Result<serde_json::Value, RenderError> {
         if !cluster.durability.is_known_to(version) {
             return Err(RenderError::TooOld {
                 node: node.node.name.clone(),
-                what: "durability: quorum",
-                needs: "Patroni 4.0",
-                found: format!("Patroni {version}"),
-                key: "patroni.version, or durability: sync",
+                reason: msg!(
+                    "`durability: quorum` requires Patroni 4.0 or later, but the selected version is {version}; change `patroni.version`, or set `durability: sync`"
+                ),
             });
         }
     }
@@ -67,20 +67,31 @@ pub(super) fn judge(wanted: &Value, answers: &Answers<'_>) -> Finding {
         return Finding::degraded(
             "patroni.settings",
             "cluster",
-            "not compared: they depend on a host that could not be asked",
+            msg!("Patroni's dynamic configuration was not checked: the expected values depend on an unreachable host"),
         );
     }
     let Some(live) = answers.values().filter_map(|probe| probe.patroni_config.ok()).find(|http| http.status == 200)
     else {
-        return Finding::degraded("patroni.settings", "cluster", "no member tells the settings in the DCS");
+        return Finding::degraded(
+            "patroni.settings",
+            "cluster",
+            msg!("no member returned Patroni's dynamic configuration"),
+        );
     };
     let mut differing = Vec::new();
     differences("", wanted, &live.body, &mut differing);
     if differing.is_empty() {
-        Finding::ok("patroni.settings", "cluster", "the settings in the DCS are those of the inventory")
+        Finding::ok("patroni.settings", "cluster", msg!("Patroni's dynamic configuration matches the inventory"))
     } else {
-        Finding::degraded("patroni.settings", "cluster", format!("not as in the inventory: {}", differing.join(", ")))
-            .remedy("`quorate diff` shows both values, `quorate apply` puts the inventory's back")
+        Finding::degraded(
+            "patroni.settings",
+            "cluster",
+            msg!(
+                "Patroni's dynamic configuration differs from the inventory: {settings}",
+                settings = differing.join(", ")
+            ),
+        )
+        .remedy(msg!("Run `quorate diff` to see both values, and `quorate apply` to set the inventory's values."))
     }
 }
 

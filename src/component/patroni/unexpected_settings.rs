@@ -4,6 +4,7 @@ use serde_json::Value;
 
 use crate::cluster::COMMAND_PARAMETERS;
 use crate::health::{Answers, Finding, plain};
+use crate::message::msg;
 
 /// Keys below `postgresql` in the DCS that neither run a command nor let anybody in, and those that Patroni ignores there.
 const HARMLESS: [&str; 13] = [
@@ -76,14 +77,16 @@ pub(super) fn judge(wanted: &Value, answers: &Answers<'_>) -> Option<Finding> {
         Finding::ok(
             ID,
             "cluster",
-            "the DCS has no unexpected setting that runs a command, allows a login or weakens durability",
+            msg!(
+                "Patroni's dynamic configuration has no unexpected setting that runs a command, allows a login or weakens durability"
+            ),
         )
     } else {
-        let text = format!(
-            "the DCS has unexpected settings that run commands, allow logins or weaken durability: {}",
-            found.join(", ")
+        let text = msg!(
+            "Patroni's dynamic configuration has settings that are not in the inventory and that run commands, allow logins or weaken durability: {settings}",
+            settings = found.join(", ")
         );
-        Finding::degraded(ID, "cluster", format!("{text}; they are not in the inventory"))
-            .remedy("who wrote them there? `quorate diff` shows them, `quorate apply` takes them out")
+        Finding::degraded(ID, "cluster", text)
+            .remedy(msg!("Find out who added these settings. Run `quorate diff` to see their values, and `quorate apply` to remove them."))
     })
 }

@@ -1,6 +1,7 @@
 //! Findings about databases that cannot be used, and about forgotten prepared transactions.
 
 use crate::health::{Database, Finding, age};
+use crate::message::{Message, msg};
 
 pub(super) const UNUSABLE: &str = "postgresql.databases";
 pub(super) const PREPARED: &str = "postgresql.prepared";
@@ -13,31 +14,30 @@ pub(super) fn findings(leader: &Database) -> impl Iterator<Item = Finding> {
 }
 
 fn invalid(leader: &Database) -> Option<Finding> {
-    let describe = |name: &String| format!("database {name} is invalid, because DROP DATABASE did not finish");
-    let texts: Vec<String> = leader.invalid.iter().map(describe).collect();
-    (!texts.is_empty()).then(|| {
-        Finding::degraded(UNUSABLE, "cluster", texts.join("; "))
-            .remedy("if the database is still needed, its data must come from a backup; otherwise repeat DROP DATABASE")
+    let describe = |name: &String| msg!("database {name} is invalid, because DROP DATABASE did not finish");
+    (!leader.invalid.is_empty()).then(|| {
+        Finding::degraded(UNUSABLE, "cluster", Message::clauses(leader.invalid.iter().map(describe))).remedy(msg!(
+            "If the database is still needed, restore its data from a backup. Otherwise, run DROP DATABASE again."
+        ))
     })
 }
 
 fn failed(leader: &Database) -> Option<Finding> {
-    let describe = |(name, error): (&String, &String)| format!("a test connection to database {name} failed: {error}");
-    let texts: Vec<String> = leader.contents.failed.iter().take(5).map(describe).collect();
-    (!texts.is_empty()).then(|| {
-        Finding::degraded(UNUSABLE, "cluster", texts.join("; "))
-            .remedy(r"check the settings of the database with `quorate psql -- -c '\drds'`")
+    let describe = |(name, error): (&String, &String)| msg!("a test connection to database {name} failed: {error}");
+    (!leader.contents.failed.is_empty()).then(|| {
+        Finding::degraded(UNUSABLE, "cluster", Message::clauses(leader.contents.failed.iter().take(5).map(describe)))
+            .remedy(msg!("Check the settings of the database with `quorate psql -- -c '\\drds'`."))
     })
 }
 
 fn prepared(leader: &Database) -> Option<Finding> {
     let prepared = leader.prepared.as_ref().filter(|prepared| prepared.oldest > PREPARED_LIMIT)?;
-    let text = format!(
-        "prepared transactions hold their locks and block vacuum: {} open, the oldest for {}",
-        prepared.count,
-        age(prepared.oldest)
+    let text = msg!(
+        "prepared transactions are holding locks and blocking vacuum: {open} open, the oldest for {age}",
+        open = prepared.count,
+        age = age(prepared.oldest)
     );
     Some(Finding::degraded(PREPARED, "cluster", text).remedy(
-        "`quorate psql -- -c 'TABLE pg_prepared_xacts'` lists them. Finish each with COMMIT PREPARED or ROLLBACK PREPARED, as your transaction manager decided",
+        msg!("List the transactions with `quorate psql -- -c 'TABLE pg_prepared_xacts'`. Finish each with COMMIT PREPARED or ROLLBACK PREPARED, as your transaction manager decided."),
     ))
 }

@@ -32,29 +32,24 @@ impl Sizing {
 pub(super) fn derived(sizing: Sizing) -> Vec<Parameter> {
     let mut all = [memory(sizing), wal(sizing), fixed()].concat();
     if sizing.major >= 14 {
-        let why = "a long query of a disconnected client ends and releases its locks";
-        all.push(parameter("client_connection_check_interval", "2s", why));
+        all.push(parameter("client_connection_check_interval", "2s"));
     }
     all
 }
 
-fn parameter(name: &str, value: impl Into<Value>, why: &'static str) -> Parameter {
-    Parameter { name: name.to_owned(), value: value.into(), why }
+fn parameter(name: &str, value: impl Into<Value>) -> Parameter {
+    Parameter { name: name.to_owned(), value: value.into() }
 }
 
 fn memory(Sizing { memory, max_connections, .. }: Sizing) -> Vec<Parameter> {
     let megabytes = |bytes: u64, least: u64, most: u64| format!("{}MB", (bytes / MB).clamp(least, most));
     let work = memory / 4 / 2 / u64::try_from(max_connections.max(1)).unwrap_or(1);
     vec![
-        parameter("max_connections", max_connections, "HAProxy's limits per server are derived from it"),
-        parameter("shared_buffers", megabytes(memory / 4, 128, u64::MAX), "a quarter of the smallest node's memory"),
-        parameter(
-            "effective_cache_size",
-            megabytes(memory / 10 * 6, 256, u64::MAX),
-            "60 % of the memory, because etcd, HAProxy and Patroni run on the same host",
-        ),
-        parameter("maintenance_work_mem", megabytes(memory / 32, 64, 1024), "a few vacuums at once fit into memory"),
-        parameter("work_mem", megabytes(work, 4, 64), "two sorts of every connection fit into a quarter of the memory"),
+        parameter("max_connections", max_connections),
+        parameter("shared_buffers", megabytes(memory / 4, 128, u64::MAX)),
+        parameter("effective_cache_size", megabytes(memory / 10 * 6, 256, u64::MAX)),
+        parameter("maintenance_work_mem", megabytes(memory / 32, 64, 1024)),
+        parameter("work_mem", megabytes(work, 4, 64)),
     ]
 }
 
@@ -64,14 +59,10 @@ fn wal(sizing: Sizing) -> Vec<Parameter> {
     let (max_wal_size, slot_limit) = (max_wal_size(sizing.disk), slot_limit(sizing.disk));
     let keep = sizing.max_wal_size.unwrap_or(max_wal_size).max(max_wal_size).min(slot_limit);
     vec![
-        parameter("max_wal_size", size(max_wal_size), "about 3 % of the disk, so that time triggers most checkpoints"),
-        parameter("wal_keep_size", size(keep), "pg_rewind needs all WAL since the last common checkpoint"),
-        parameter("max_slot_wal_keep_size", size(slot_limit), "a replication slot must not fill the disk"),
-        parameter(
-            "wal_compression",
-            if sizing.major >= 15 { "lz4" } else { "on" },
-            "smaller full-page images mean less WAL to replicate and to archive",
-        ),
+        parameter("max_wal_size", size(max_wal_size)),
+        parameter("wal_keep_size", size(keep)),
+        parameter("max_slot_wal_keep_size", size(slot_limit)),
+        parameter("wal_compression", if sizing.major >= 15 { "lz4" } else { "on" }),
     ]
 }
 
@@ -93,38 +84,29 @@ fn slot_limit(disk: Option<u64>) -> u64 {
 }
 
 fn fixed() -> Vec<Parameter> {
-    const KEEPALIVE: &str = "the sessions of a dead HAProxy host end within 15 s and release their locks";
     vec![
-        parameter("wal_level", "replica", "required for streaming replication"),
-        parameter("hot_standby", "on", "replicas accept read queries"),
-        parameter("hot_standby_feedback", "on", "VACUUM on the primary does not cancel queries on the replicas"),
-        parameter("wal_log_hints", "on", "required for pg_rewind"),
-        parameter("max_wal_senders", 10, "replicas, base backups and a spare"),
-        parameter("max_replication_slots", MAX_REPLICATION_SLOTS, "one per member, and some for logical replication"),
-        parameter("checkpoint_timeout", "15min", "fewer checkpoints cause fewer full-page writes"),
-        parameter("checkpoint_completion_target", json!(0.9), "spreads the writes of a checkpoint"),
-        parameter("wal_retrieve_retry_interval", "1s", "a replica reconnects to a new primary within a second"),
-        parameter(
-            "autovacuum_vacuum_scale_factor",
-            json!(0.05),
-            "large tables are vacuumed at 5 % dead rows, not 20 %",
-        ),
-        parameter("autovacuum_analyze_scale_factor", json!(0.02), "statistics of large tables stay current"),
-        parameter(
-            "autovacuum_vacuum_cost_limit",
-            1000,
-            "with the default of 200, autovacuum falls behind on a busy server",
-        ),
-        parameter("log_autovacuum_min_duration", "1min", "logs slow autovacuum runs"),
-        parameter("password_encryption", "scram-sha-256", "md5 is insecure and deprecated"),
-        parameter("authentication_timeout", "10s", "unauthenticated connections release their slots soon"),
-        parameter("tcp_keepalives_idle", 5, KEEPALIVE),
-        parameter("tcp_keepalives_interval", 2, KEEPALIVE),
-        parameter("tcp_keepalives_count", 5, KEEPALIVE),
-        parameter("logging_collector", "off", "the log goes to Patroni's journal on every operating system"),
-        parameter("log_checkpoints", "on", "logs the duration of checkpoints"),
-        parameter("log_lock_waits", "on", "logs long waits for locks"),
-        parameter("log_line_prefix", "%m [%p] %q%u@%d ", "time, process, role and database of each line"),
+        parameter("wal_level", "replica"),
+        parameter("hot_standby", "on"),
+        parameter("hot_standby_feedback", "on"),
+        parameter("wal_log_hints", "on"),
+        parameter("max_wal_senders", 10),
+        parameter("max_replication_slots", MAX_REPLICATION_SLOTS),
+        parameter("checkpoint_timeout", "15min"),
+        parameter("checkpoint_completion_target", json!(0.9)),
+        parameter("wal_retrieve_retry_interval", "1s"),
+        parameter("autovacuum_vacuum_scale_factor", json!(0.05)),
+        parameter("autovacuum_analyze_scale_factor", json!(0.02)),
+        parameter("autovacuum_vacuum_cost_limit", 1000),
+        parameter("log_autovacuum_min_duration", "1min"),
+        parameter("password_encryption", "scram-sha-256"),
+        parameter("authentication_timeout", "10s"),
+        parameter("tcp_keepalives_idle", 5),
+        parameter("tcp_keepalives_interval", 2),
+        parameter("tcp_keepalives_count", 5),
+        parameter("logging_collector", "off"),
+        parameter("log_checkpoints", "on"),
+        parameter("log_lock_waits", "on"),
+        parameter("log_line_prefix", "%m [%p] %q%u@%d "),
     ]
 }
 

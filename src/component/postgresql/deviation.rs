@@ -4,23 +4,16 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
-use super::{clients_authority, logins, own_parameters, sessions, sql};
+use super::{Object, clients_authority, logins, own_parameters, sessions, sql};
 use crate::cluster::{
     COMMAND_PARAMETERS, Cluster, Durability, NodeName, ObjectName, PROBE_ROLE, REPLICATION_ROLE, REWIND_ROLE, SUPERUSER,
 };
 use crate::component::{masking, patroni, pgbackrest};
 use crate::health::{Database, Guc, plain};
+use crate::message::{Message, msg};
 
-/// What a role may or can do.
-const MAY: [&str; 7] = [
-    "log in",
-    "have a password",
-    "be a superuser",
-    "replicate",
-    "pass over row security",
-    "create databases",
-    "create roles",
-];
+/// The attributes of a role, in the order in which `database.sql` reports them.
+const ATTRIBUTES: [&str; 7] = ["LOGIN", "PASSWORD", "SUPERUSER", "REPLICATION", "BYPASSRLS", "CREATEDB", "CREATEROLE"];
 
 /// A parameter with which a server runs otherwise than the inventory says.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -28,9 +21,9 @@ pub struct Deviation {
     /// The parameter.
     pub name: String,
     /// What the server has, or will have once it reads its files again.
-    pub running: String,
+    pub running: Message,
     /// What the inventory says.
-    pub wanted: String,
+    pub wanted: Message,
     /// Whether `ALTER SYSTEM` set it; otherwise a file on the host did, or a hand on the command line.
     pub by_system: bool,
 }
@@ -38,7 +31,7 @@ pub struct Deviation {
 impl Deviation {
     /// Makes one that can be shown: commands and login rules may hold a password that nobody here knows.
     fn new(name: &str, running: &str, wanted: &str, by_system: bool) -> Self {
-        let shown = |text: &str| masking::text(name, text);
+        let shown = |text: &str| Message::verbatim(masking::text(name, text));
         Self { name: name.to_owned(), running: shown(running), wanted: shown(wanted), by_system }
     }
 }
@@ -119,28 +112,31 @@ pub fn deviations(
     found
 }
 
-/// The roles and databases of the inventory that are not as it says: by the names that their statements have, with what is wrong.
-pub fn roles(cluster: &Cluster, database: &Database) -> BTreeMap<String, String> {
+/// Describes the roles and databases that differ from the inventory, by [`Object::key`].
+pub fn roles(cluster: &Cluster, database: &Database) -> BTreeMap<String, Message> {
     let mut wrong = BTreeMap::new();
-    for (name, may) in expected(cluster) {
-        let found = database.roles.get(name);
-        let text = match found {
-            None => Some("is not there".to_owned()),
-            Some(found) => found.iter().zip(may).zip(MAY).find_map(|((found, wanted), what)| {
-                let wanted = wanted.filter(|wanted| wanted != found)?;
-                Some(format!("{} {what}", if wanted { "can't" } else { "may" }))
+    for (role, may) in expected(cluster) {
+        let text = match database.roles.get(role) {
+            None => Some(msg!("role {role} does not exist")),
+            Some(found) => found.iter().zip(may).zip(ATTRIBUTES).find_map(|((found, wanted), attribute)| {
+                Some(match (wanted.filter(|wanted| wanted != found)?, attribute) {
+                    (true, "LOGIN") => logins::cannot_log_in(role),
+                    (true, "PASSWORD") => logins::no_password(role),
+                    (true, _) => msg!("role {role} lacks the {attribute} attribute"),
+                    (false, _) => msg!("role {role} has the {attribute} attribute, which the inventory does not grant"),
+                })
             }),
         };
-        wrong.extend(text.map(|text| (format!("role {name}"), text)));
+        wrong.extend(text.map(|text| (Object::Role(role).key(), text)));
     }
     for wanted in &cluster.postgresql.databases {
-        let owner = wanted.owner.as_str();
-        let text = match database.databases.get(wanted.name.as_str()) {
-            None => "is not there".to_owned(),
-            Some(found) if found != owner => format!("belongs to {found}, not to {owner}"),
+        let (name, owner) = (wanted.name.as_str(), wanted.owner.as_str());
+        let text = match database.databases.get(name) {
+            None => msg!("database {name} does not exist"),
+            Some(found) if found != owner => msg!("database {name} is owned by {found} instead of {owner}"),
             Some(_) => continue,
         };
-        wrong.insert(format!("database {}", wanted.name), text);
+        wrong.insert(Object::Database(name).key(), text);
     }
     for (name, text) in logins::failures(cluster, database).into_iter().chain(sessions::deviations(cluster, database)) {
         wrong.entry(name).or_insert(text);
@@ -188,9 +184,6 @@ pub(super) fn parameter_names(cluster: &Cluster) -> String {
     parameters.into_iter().collect::<Vec<_>>().join(",")
 }
 
-/// What is shown of the server's lines and of the inventory's where only their order differs.
-pub(super) const ORDER: (&str, &str) = ("its lines in another order", "the inventory's order");
-
 /// Compares a server's `pg_hba.conf` with the wanted lines, however they are indented. Returns, if they differ, the first line that only
 /// the server has and the first that only the inventory has; neither is there if only the order differs.
 pub(super) fn login_lines(wanted: &[String], database: &Database) -> Option<(Option<String>, Option<String>)> {
@@ -208,10 +201,13 @@ pub(super) fn login_lines(wanted: &[String], database: &Database) -> Option<(Opt
 
 /// Returns that difference as a deviation.
 pub fn login_rules(wanted: &[String], database: &Database) -> Option<Deviation> {
-    let shown = |line: Option<String>| line.unwrap_or_else(|| "no such line".to_owned());
+    const NAME: &str = "pg_hba.conf";
+    let shown = |line: Option<String>| {
+        line.map_or_else(|| msg!("(no such rule)"), |line| Message::verbatim(masking::text(NAME, &line)))
+    };
     let (running, wanted) = match login_lines(wanted, database)? {
-        (None, None) => (ORDER.0.to_owned(), ORDER.1.to_owned()),
+        (None, None) => (msg!("(the rules in a different order)"), msg!("(the rules in the inventory's order)")),
         (more, less) => (shown(more), shown(less)),
     };
-    Some(Deviation::new("pg_hba.conf", &running, &wanted, false))
+    Some(Deviation { name: NAME.to_owned(), running, wanted, by_system: false })
 }

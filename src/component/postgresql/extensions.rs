@@ -4,26 +4,28 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::cluster::{NodeName, elements};
 use crate::health::{Available, Database, Finding};
+use crate::message::{Message, Phrase, ToMessage, msg, phrase};
 
 pub(super) const ID: &str = "postgresql.extensions";
 /// The query that runs in each database.
 pub(super) const QUERY: &str = include_str!("contents.sql");
 /// The remedy for a missing file.
-pub const INSTALL: &str =
-    "install the package that provides it on that node, in the same version as on the other nodes";
+pub const INSTALL: Phrase = phrase!(
+    "Install the package that provides the extension or library on that node, in the same version as on the other nodes."
+);
 
 /// Describes each extension and library that the leader's data needs and `node` lacks, by its name.
-fn missing(name: &NodeName, node: &Database, leader: &Database) -> BTreeMap<String, String> {
+fn missing(name: &NodeName, node: &Database, leader: &Database) -> BTreeMap<String, Message> {
     let Some(available) = &node.available else { return BTreeMap::new() };
-    let mut found: BTreeMap<&str, String> = BTreeMap::new();
+    let mut found: BTreeMap<&str, Message> = BTreeMap::new();
     for (database, objects) in &leader.contents.scanned {
         for (extension, version) in &objects.extensions {
             // An extension without a control file, such as one of pg_tle, is stored in the database.
             let has_files = leader.available.as_ref().is_some_and(|own| own.extensions.contains_key(extension));
             let text = match available.extensions.get(extension) {
-                None if has_files => format!("{name} lacks the extension {extension}, which database {database} uses"),
+                None if has_files => msg!("{name} lacks the extension {extension}, which database {database} uses"),
                 Some(Some(offered)) if is_older(offered, version) => {
-                    format!(
+                    msg!(
                         "{name} has version {offered} of the extension {extension}, but database {database} uses {version}"
                     )
                 }
@@ -32,26 +34,26 @@ fn missing(name: &NodeName, node: &Database, leader: &Database) -> BTreeMap<Stri
             found.entry(extension).or_insert(text);
         }
         for library in objects.libraries.iter().filter_map(|library| lacked(available, library)) {
-            let text = || format!("{name} lacks the library {library}, which database {database} uses");
+            let text = || msg!("{name} lacks the library {library}, which database {database} uses");
             found.entry(library).or_insert_with(text);
         }
     }
     let preloaded = preloaded(node, leader);
     for (library, parameter) in preloaded.iter().filter_map(|(library, by)| Some((lacked(available, library)?, by))) {
-        found.entry(library).or_insert_with(|| format!("{name} lacks the library {library}, which {parameter} loads"));
+        found.entry(library).or_insert_with(|| msg!("{name} lacks the library {library}, which {parameter} loads"));
     }
     for (slot, state) in &leader.replication.slots {
         if let Some(library) = state.plugin.as_ref().and_then(|plugin| lacked(available, plugin)) {
             found
                 .entry(library)
-                .or_insert_with(|| format!("{name} lacks the library {library}, which the slot {slot} uses"));
+                .or_insert_with(|| msg!("{name} lacks the library {library}, which the replication slot {slot} uses"));
         }
     }
     found.into_iter().map(|(file, text)| (file.to_owned(), text)).collect()
 }
 
 /// Describes each extension and library that works on the leader and would not work after the promotion of `node`.
-pub fn lost_by_promotion(name: &NodeName, node: &Database, leader: &Database) -> Vec<String> {
+pub fn lost_by_promotion(name: &NodeName, node: &Database, leader: &Database) -> Vec<Message> {
     let already = missing(name, leader, leader);
     missing(name, node, leader)
         .into_iter()
@@ -93,14 +95,14 @@ pub(super) fn findings(servers: &BTreeMap<&NodeName, &Database>, leader: &Databa
         return Vec::new();
     }
     let of_node = |(name, node): (&&NodeName, &&Database)| {
-        let missing: Vec<String> = missing(name, node, leader).into_values().collect();
-        (!missing.is_empty()).then(|| Finding::degraded(ID, name, missing.join("; ")).naming([name]).remedy(INSTALL))
+        let missing = Message::clauses(missing(name, node, leader).into_values());
+        (!missing.is_empty()).then(|| Finding::degraded(ID, name, missing).naming([name]).remedy(INSTALL.to_message()))
     };
     let found: Vec<Finding> = servers.iter().filter_map(of_node).collect();
     if !found.is_empty() {
         return found;
     }
     let text =
-        format!("the nodes have the libraries of all installed extensions ({scanned} of {total} databases checked)");
+        msg!("all nodes have the libraries of the installed extensions ({scanned} of {total} databases checked)");
     vec![Finding::ok(ID, "cluster", text)]
 }

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use super::deviation::{ORDER, deviations, login_lines, roles};
-use super::sessions::SESSION_LIMITS;
+use super::deviation::{deviations, login_lines, roles};
 use super::{databases, extensions, sessions, slots};
 use crate::cluster::{Cluster, NodeName};
-use crate::component::{Ends, FindingKind, Names, parts, patroni};
+use crate::component::{Ends, FindingKind, Names, hints, parts, patroni};
 use crate::health::{Answers, Database, Evidence, Finding, Scope, Told, Wanted};
+use crate::message::{Message, msg, plural};
 
 pub(super) const KINDS: &[FindingKind] = &[
     FindingKind::new("postgresql.primary").shows_silence().names(Names::Nobody),
@@ -25,6 +25,16 @@ pub(super) const KINDS: &[FindingKind] = &[
 
 /// The number of roles and databases that one finding names.
 const NAMED: usize = 10;
+
+/// PostgreSQL's errors for a server without a free connection. psql does not print the SQLSTATE of a failed login.
+const NO_FREE_CONNECTION: [&str; 2] = ["too many clients already", "remaining connection slots are reserved"];
+
+/// PostgreSQL's errors for a timeout that can expire during a login, each with its parameter.
+const LOGIN_TIMEOUTS: [(&str, &str); 3] = [
+    ("due to lock timeout", "lock_timeout"),
+    ("due to statement timeout", "statement_timeout"),
+    ("due to transaction timeout", "transaction_timeout"),
+];
 
 /// What each server is asked.
 pub(super) const QUESTION: &str = include_str!("database.sql");
@@ -65,12 +75,12 @@ fn dead_peers(answers: &Answers<'_>) -> Option<Finding> {
     let slow = answers.iter().filter(|(_, probe)| probe.tcp_retries.ok().is_some_and(|retries| *retries > 8));
     let slow: Vec<&NodeName> = slow.map(|(name, _)| *name).collect();
     let nodes = parts::listed(slow.iter().copied());
-    let text = format!(
+    let text = msg!(
         "net.ipv4.tcp_retries2 is above 8 on {nodes}, so the session of a dead client can hold its locks for many minutes"
     );
     (!slow.is_empty()).then(|| {
         Finding::degraded("host.tcp", "cluster", text).naming(&slow).remedy(
-            "`quorate apply` installs /etc/sysctl.d/60-quorate.conf. If the value stays, run `sysctl --system` on the host and check which file overrides it",
+            msg!("Run `quorate apply` to install /etc/sysctl.d/60-quorate.conf. If the value does not change, run `sysctl --system` on the host and check which file overrides it."),
         )
     })
 }
@@ -83,44 +93,47 @@ fn open(cluster: &Cluster, answers: &Answers<'_>, leader: Option<&NodeName>) -> 
         .iter()
         .filter_map(|(name, probe)| Some((*name, probe.postgresql.as_ref().or(probe.backups.as_ref())?)))
         .collect();
-    let (mut shut, mut named) = (Vec::new(), Vec::new());
-    for (name, told) in &asked {
-        if let Told::Error(reason) = told {
-            let reason = reason.lines().next().unwrap_or_default();
-            shut.push(format!("{name} lets no new session in: {reason}"));
-            named.push(*name);
-        }
-    }
+    let errors: BTreeMap<&NodeName, &str> = asked
+        .iter()
+        .filter_map(|(name, told)| match told {
+            Told::Ok(_) => None,
+            Told::Error(error) => Some((*name, error.lines().next().unwrap_or_default())),
+        })
+        .collect();
     if asked.is_empty() {
         return None;
     }
-    Some(if shut.is_empty() {
-        Finding::ok(ID, "cluster", format!("new sessions are let in on {}", parts::listed(asked.into_keys())))
+    if errors.is_empty() {
+        return Some(Finding::ok(
+            ID,
+            "cluster",
+            msg!("PostgreSQL is accepting connections on {nodes}", nodes = parts::listed(asked.into_keys())),
+        ));
+    }
+    let reported = |text: &str| errors.values().any(|error| error.contains(text));
+    let remedy = if NO_FREE_CONNECTION.into_iter().any(reported) {
+        msg!(
+            "Run `quorate psql -- -c 'SELECT usename, state, count(*) FROM pg_stat_activity GROUP BY 1, 2'` to see which roles use the connections. A restart would disconnect all clients."
+        )
+    } else if let Some((_, parameter)) = LOGIN_TIMEOUTS.into_iter().find(|(error, _)| reported(error)) {
+        remove_timeout(cluster, parameter)
     } else {
-        let finding =
-            if leader.is_some_and(|leader| named.contains(&leader)) { Finding::down } else { Finding::degraded };
-        // "sorry, too many clients already", "remaining connection slots are reserved …".
-        let full = shut.iter().any(|said| ["clients", "slots"].iter().any(|word| said.contains(word)));
-        let timeout =
-            SESSION_LIMITS.into_iter().find(|name| shut.iter().any(|said| said.contains(&name.replace('_', " "))));
-        finding(ID, "cluster", shut.join("; ")).naming(named).remedy(if full {
-            "`quorate psql -- -c 'SELECT usename, state, count(*) FROM pg_stat_activity GROUP BY 1, 2'` shows whose they are; a restart would cut off all".to_owned()
-        } else if let Some(name) = timeout {
-            remove_timeout(cluster, name)
-        } else {
-            "on that node: `journalctl -u patroni -n 50 --no-pager` has PostgreSQL's log too".to_owned()
-        })
-    })
+        hints::patroni_log()
+    };
+    let text = errors.iter().map(|(name, error)| msg!("{name} is not accepting connections: {error}"));
+    let finding =
+        if leader.is_some_and(|leader| errors.contains_key(leader)) { Finding::down } else { Finding::degraded };
+    Some(finding(ID, "cluster", Message::clauses(text)).naming(errors.keys()).remedy(remedy))
 }
 
 /// The remedy for a timeout that ends every session during its login. The lock file of the socket names the process and its data directory.
-fn remove_timeout(cluster: &Cluster, name: &str) -> String {
+fn remove_timeout(cluster: &Cluster, name: &str) -> Message {
     let port = cluster.postgresql.port;
     let command = format!(
         r#"{{ read -r pid; read -r data; }} </var/run/postgresql/.s.PGSQL.{port}.lock && sed -i '/^{name}/d' "$data"/postgresql*.conf && kill -HUP "$pid""#
     );
-    format!(
-        "{name} is too short for a login. Remove it on each of these nodes with `{command}`, and from the DCS if `patronictl show-config` lists it"
+    msg!(
+        "The value of {name} is too short for a login. Remove the parameter on each of these nodes with `{command}`. If `patronictl show-config` lists it, remove it from Patroni's dynamic configuration too."
     )
 }
 
@@ -130,11 +143,11 @@ fn primary(told: &BTreeMap<&NodeName, &Database>) -> Finding {
     let writable: Vec<&NodeName> =
         told.iter().filter(|(_, database)| !database.in_recovery).map(|(name, _)| *name).collect();
     match writable.as_slice() {
-        [] => Finding::degraded(ID, "cluster", "no server that answers takes writes")
-            .remedy("`patronictl list` on a node shows who leads"),
-        [one] => Finding::ok(ID, one, format!("{one} alone takes writes")),
-        many => Finding::down(ID, "cluster", format!("{} take writes at the same time", parts::listed(many.iter().copied()))).naming(many).remedy(
-            "on the one that does not lead: `systemctl restart patroni`; what was written there since is lost to the others",
+        [] => Finding::degraded(ID, "cluster", msg!("none of the responding PostgreSQL servers accepts writes"))
+            .remedy(hints::list_members()),
+        [node] => Finding::ok(ID, node, msg!("only {node} accepts writes")),
+        many => Finding::down(ID, "cluster", msg!("split brain: {nodes} accept writes at the same time", nodes = parts::listed(many.iter().copied()))).naming(many).remedy(
+            msg!("Find the leader with `patronictl list`, then run `systemctl restart patroni` on the node that is NOT the leader. Transactions committed on that node since the split are lost."),
         ),
     }
 }
@@ -146,9 +159,9 @@ fn program(told: &BTreeMap<&NodeName, &Database>) -> Option<Finding> {
     let first = replaced.first()?;
     let names = replaced.iter().map(|name| name.as_str()).collect::<Vec<_>>().join(" ");
     let nodes = parts::listed(replaced.iter().copied());
-    let text = format!("PostgreSQL still runs the former program on {nodes}, though its package was upgraded");
+    let text = msg!("PostgreSQL is still running the old binary on {nodes}, although its package was upgraded");
     let finding = Finding::degraded("postgresql.program", first, text).naming(&replaced);
-    Some(finding.remedy(format!("`quorate restart {names}` starts the installed one, replicas first")))
+    Some(finding.remedy(msg!("Run `quorate restart {names}` to start the installed version, replicas first.")))
 }
 
 fn parameters(
@@ -159,7 +172,11 @@ fn parameters(
 ) -> Finding {
     const ID: &str = "postgresql.parameters";
     if wanted.dcs.is_null() {
-        return Finding::ok(ID, "cluster", "not compared: they depend on a host that could not be asked");
+        return Finding::ok(
+            ID,
+            "cluster",
+            msg!("the PostgreSQL parameters were not checked: the expected values depend on an unreachable host"),
+        );
     }
     let mut wrong = Vec::new();
     for (name, database) in told {
@@ -167,65 +184,76 @@ fn parameters(
         let live = probe.and_then(|probe| probe.patroni_config.ok()).filter(|http| http.status == 200);
         let waits = probe.and_then(|probe| patroni::own(probe)).is_some_and(|own| own.pending_restart);
         for one in deviations(cluster, name, wanted.dcs, live.map(|http| &http.body), database, waits) {
-            let by = if one.by_system { " (by ALTER SYSTEM)" } else { "" };
-            wrong.push(format!("{name} has {} = {}{by}, the inventory {}", one.name, one.running, one.wanted));
+            let (parameter, running, wanted) = (one.name, one.running, one.wanted);
+            wrong.push(if one.by_system {
+                msg!("{name} has {parameter} = {running} from ALTER SYSTEM (expected: {wanted})")
+            } else {
+                msg!("{name} has {parameter} = {running} (expected: {wanted})")
+            });
         }
     }
     if wrong.is_empty() {
         return Finding::ok(
             ID,
             "cluster",
-            format!("{} run with what the inventory says", parts::listed(told.keys().copied())),
+            msg!(
+                "the PostgreSQL parameters match the inventory on {nodes}",
+                nodes = parts::listed(told.keys().copied())
+            ),
         );
     }
-    Finding::degraded(ID, "cluster", wrong.join("; ")).remedy("`quorate apply` puts the inventory's values back")
+    Finding::degraded(ID, "cluster", Message::clauses(wrong)).remedy(msg!(
+        "Run `quorate apply` to restore the expected values. To keep a value, add it to the inventory first."
+    ))
 }
 
 fn hba(wanted: Wanted<'_>, told: &BTreeMap<&NodeName, &Database>) -> Finding {
     const ID: &str = "postgresql.hba";
-    let wrong: Vec<String> = told
+    let wrong: Vec<Message> = told
         .iter()
         .filter_map(|(name, database)| Some((name, login_lines(wanted.hba, database)?)))
         .map(|(name, lines)| match lines {
-            (None, Some(less)) => format!("{name} lacks `{less}`"),
-            (Some(more), None) => format!("{name} has `{more}`, which the inventory does not have"),
-            (Some(more), Some(less)) => format!("{name} has `{more}` in place of `{less}`"),
-            (None, None) => format!("{name} has `{}` in place of `{}`", ORDER.0, ORDER.1),
+            (None, Some(missing)) => msg!("pg_hba.conf on {name} lacks the rule `{missing}`"),
+            (Some(extra), None) => msg!("pg_hba.conf on {name} has the rule `{extra}`, which is not in the inventory"),
+            (Some(extra), Some(missing)) => msg!("pg_hba.conf on {name} has the rule `{extra}` instead of `{missing}`"),
+            (None, None) => msg!("pg_hba.conf on {name} has its rules in a different order than the inventory"),
         })
         .collect();
     let refused = told.iter().filter_map(|(name, database)| Some((name, database.refused.as_ref()?)));
-    let refused: Vec<String> =
-        refused.map(|(name, (line, error))| format!("{name} refuses line {line} ({error})")).collect();
-    if !refused.is_empty() {
-        let text = format!(
-            "pg_hba.conf: {}: the former lines count as long as PostgreSQL runs, and it would not start again",
-            refused.join("; ")
+    let errors = Message::clauses(refused.map(|(name, (line, error))| msg!("line {line} on {name}: {error}")));
+    if !errors.is_empty() {
+        let text = msg!(
+            "pg_hba.conf is invalid ({errors}); PostgreSQL keeps using the previous rules, and would fail to restart"
         );
         return Finding::degraded(ID, "cluster", text)
-            .remedy("correct that line in the inventory's `postgresql.hba`, then `quorate apply`");
+            .remedy(msg!("Correct the rule in `postgresql.hba` in the inventory, then run `quorate apply`."));
     }
     if wrong.is_empty() {
         return Finding::ok(
             ID,
             "cluster",
-            format!("who may log in is as the inventory says on {}", parts::listed(told.keys().copied())),
+            msg!("pg_hba.conf matches the inventory on {nodes}", nodes = parts::listed(told.keys().copied())),
         );
     }
-    Finding::degraded(ID, "cluster", format!("pg_hba.conf: {}", wrong.join("; ")))
-        .remedy("`quorate apply` puts the inventory's lines back")
+    Finding::degraded(ID, "cluster", Message::clauses(wrong)).remedy(msg!(
+        "Run `quorate apply` to restore the inventory's rules. To keep a rule, add it to `postgresql.hba` first."
+    ))
 }
 
 fn role_findings(cluster: &Cluster, database: &Database) -> Finding {
     const ID: &str = "postgresql.roles";
     let all = roles(cluster, database);
-    let mut wrong: Vec<String> = all.iter().take(NAMED).map(|(name, text)| format!("{name} {text}")).collect();
-    wrong.extend((all.len() > NAMED).then(|| format!("{} more roles and databases differ", all.len() - NAMED)));
+    let mut wrong: Vec<Message> = all.values().take(NAMED).cloned().collect();
+    wrong.extend((all.len() > NAMED).then(|| {
+        plural!(all.len() - NAMED, "{count} more role or database differs", "{count} more roles or databases differ")
+    }));
     if wrong.is_empty() {
         return Finding::ok(
             ID,
             "cluster",
-            "the roles and databases match the inventory, and the passwords match the secrets",
+            msg!("the roles and databases match the inventory, and the passwords match the secrets"),
         );
     }
-    Finding::degraded(ID, "cluster", wrong.join("; ")).remedy("`quorate apply` makes them as the inventory says")
+    Finding::degraded(ID, "cluster", Message::clauses(wrong))
+        .remedy(msg!("Run `quorate apply` to repair the roles and databases."))
 }

@@ -2,8 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use super::Object;
 use crate::cluster::{Cluster, NodeName, PROBE_ROLE, REPLICATION_ROLE, REWIND_ROLE, SUPERUSER, SecretName, Secrets};
 use crate::health::{Database, Evidence, Finding, Level};
+use crate::message::{Message, msg};
 
 /// The cluster's own roles and their secrets.
 const OWN_ROLES: [(&str, SecretName); 4] = [
@@ -24,42 +26,53 @@ pub fn compare_passwords(secrets: &Secrets, database: &mut Database) {
     }
 }
 
-/// Returns why a login fails, by `role NAME` or `database NAME`. `quorate apply` repairs all of these.
-pub fn failures(cluster: &Cluster, database: &Database) -> BTreeMap<String, String> {
+/// Returns why a login fails, by [`Object::key`]. `quorate apply` repairs all of these.
+pub fn failures(cluster: &Cluster, database: &Database) -> BTreeMap<String, Message> {
     let mut found = BTreeMap::new();
     let declared = cluster.postgresql.roles.iter().map(|role| role.name.as_str());
     for role in OWN_ROLES.map(|(name, _)| name).into_iter().chain(declared) {
-        found.extend(role_failure(cluster, database, role).map(|text| (format!("role {role}"), text.to_owned())));
+        found.extend(role_failure(cluster, database, role).map(|text| (Object::Role(role).key(), text)));
     }
     for wanted in &cluster.postgresql.databases {
         let name = wanted.name.as_str();
         if database.closed.contains(name) {
-            found.insert(format!("database {name}"), "does not accept connections".to_owned());
+            found.insert(Object::Database(name).key(), msg!("database {name} does not accept connections"));
         } else if database.closed_to_owner.contains(name) {
-            found.insert(format!("database {name}"), "does not grant CONNECT to its owner".to_owned());
+            found.insert(Object::Database(name).key(), msg!("database {name} does not grant CONNECT to its owner"));
         }
     }
     found
 }
 
-fn role_failure(cluster: &Cluster, database: &Database, role: &str) -> Option<&'static str> {
+/// Describes a role that has NOLOGIN, an expired password or a connection limit of 0.
+pub(super) fn cannot_log_in(role: &str) -> Message {
+    msg!("role {role} cannot log in")
+}
+
+pub(super) fn no_password(role: &str) -> Message {
+    msg!("role {role} has no valid password")
+}
+
+fn role_failure(cluster: &Cluster, database: &Database, role: &str) -> Option<Message> {
     // The replication role connects to a database only to synchronize logical slots.
     let needs_database =
         role != REPLICATION_ROLE || cluster.postgresql.slots.iter().any(|slot| slot.decoding.is_some());
     match database.roles.get(role).map(Vec::as_slice) {
-        Some([false, ..]) => Some("can't log in"),
-        Some([_, false, ..]) => Some("can't have a password"),
-        _ if database.wrong_passwords.contains(role) => Some("has a password that differs from its secret"),
+        Some([false, ..]) => Some(cannot_log_in(role)),
+        Some([_, false, ..]) => Some(no_password(role)),
+        _ if database.wrong_passwords.contains(role) => {
+            Some(msg!("role {role} has a password that differs from its secret"))
+        }
         _ if needs_database && database.lacks_privileges.contains(role) => {
-            Some("lacks a privilege that it needs in database postgres")
+            Some(msg!("role {role} lacks a privilege that it needs in database postgres"))
         }
         _ => None,
     }
 }
 
 /// Returns why a replica cannot connect to the leader, if the cause is one of its roles.
-pub fn replication_failure(cluster: &Cluster, leader: &Database) -> Option<String> {
-    let failure = |role: &str| Some(format!("role {role} {}", role_failure(cluster, leader, role)?));
+pub fn replication_failure(cluster: &Cluster, leader: &Database) -> Option<Message> {
+    let failure = |role: &str| role_failure(cluster, leader, role);
     failure(REPLICATION_ROLE).or_else(|| failure(REWIND_ROLE))
 }
 
@@ -72,11 +85,12 @@ pub fn explain_symptoms(evidence: &Evidence<'_>, findings: &mut [Finding]) {
     let probe = role_failure(evidence.cluster, leader, PROBE_ROLE);
     for finding in findings.iter_mut().filter(|finding| finding.level != Level::Ok) {
         if let Some(cause) = replication.as_ref().filter(|_| OF_REPLICATION.contains(&finding.id)) {
-            finding.remedy = format!("{cause}; `quorate apply` repairs the role");
-        } else if let Some(cause) = probe.filter(|_| finding.id == "sql.write") {
+            finding.remedy = msg!("The cause is that {cause}. Run `quorate apply` to repair the role.");
+        } else if let Some(cause) = probe.as_ref().filter(|_| finding.id == "sql.write") {
             // Applications have other roles, so this does not show that they are down.
-            let text = format!("writes through the VIP were not tested; role {PROBE_ROLE} {cause}");
-            *finding = Finding::degraded("sql.write", "cluster", text).remedy("`quorate apply` repairs the role");
+            let text = msg!("writes through the VIP were not tested: {cause}");
+            *finding =
+                Finding::degraded("sql.write", "cluster", text).remedy(msg!("Run `quorate apply` to repair the role."));
         }
     }
 }

@@ -6,6 +6,7 @@ mod deviation;
 mod extensions;
 mod health;
 mod logins;
+mod object;
 mod preflight;
 mod rehearsal;
 mod releases;
@@ -21,6 +22,7 @@ use std::collections::BTreeMap;
 pub use deviation::{Deviation, deviations, login_rules, roles as wrong_roles};
 pub use extensions::{INSTALL as INSTALL_EXTENSION, lost_by_promotion};
 pub use logins::{compare_passwords, explain_symptoms, failures as login_failures, replication_failure};
+pub use object::Object;
 pub use rehearsal::{Changes, Rehearsal};
 pub use roles::{PROBE_TABLE, is_own_role, roles, roles_sql};
 pub use rules::ORDERED;
@@ -41,6 +43,7 @@ use crate::component::rules::Rule;
 use crate::component::templates::Templates;
 use crate::component::{Candidate, Component, Data, FindingKind, Gate, KernelFault, Moment, pgbackrest};
 use crate::health::{Answers, Asked, ClusterState, Evidence, Finding, OfDatabase, Probe};
+use crate::message::{Message, msg};
 use crate::platform::POSTGRES_HOMES;
 
 /// The database itself; it runs in Patroni's unit.
@@ -82,8 +85,8 @@ impl Component for Postgresql {
     }
 
     /// The inventory names the major version alone: minor ones come with the packages.
-    fn upgrade(&self, _: &Cluster, to: Version) -> String {
-        format!("`quorate upgrade` brings {to} or later, as soon as the nodes' archives have it")
+    fn upgrade(&self, _: &Cluster, to: Version) -> Message {
+        msg!("Run `quorate upgrade` as soon as the nodes' package repositories provide PostgreSQL {to} or later.")
     }
 
     fn questions(&self, cluster: &Cluster, node: &Node, asked: Asked<'_>) -> Vec<(&'static str, String)> {
@@ -136,11 +139,12 @@ impl Component for Postgresql {
 /// The certificate that PostgreSQL shows, with its key.
 pub const OWN_CERTIFICATE: &str = super::certificates::Purpose::Postgresql.path();
 /// What makes PostgreSQL take encrypted connections. Patroni's folder holds its certificate, because Patroni runs it.
-const ENCRYPTION: [(&str, &str, &str); 4] = [
-    ("ssl", "on", "clients can encrypt (tls)"),
-    ("ssl_cert_file", OWN_CERTIFICATE, "for the node's name and address, and for the VIP"),
-    ("ssl_key_file", OWN_CERTIFICATE, "in the same file, so that both change at once"),
-    ("ssl_min_protocol_version", "TLSv1.2", "what came before is broken"),
+const ENCRYPTION: [(&str, &str); 4] = [
+    ("ssl", "on"),
+    ("ssl_cert_file", OWN_CERTIFICATE),
+    // One file holds both, so that they change at the same time.
+    ("ssl_key_file", OWN_CERTIFICATE),
+    ("ssl_min_protocol_version", "TLSv1.2"),
 ];
 /// Whose certificates PostgreSQL takes from clients, where its login lines ask for one ([`Cluster::own_roles_are_certified`]).
 pub const CLIENTS_AUTHORITY: &str = "ssl_ca_file";
@@ -148,22 +152,17 @@ pub const CLIENTS_AUTHORITY: &str = "ssl_ca_file";
 pub const OWN_AUTHORITY: &str = "/etc/patroni/tls/ca.pem";
 /// What makes PostgreSQL keep its WAL elsewhere; the command stands in each node's own file. Not before there are backups: with it each
 /// switchover takes longer, since standbys get the rest of a segment too.
-const ARCHIVING: [(&str, &str, &str); 2] = [
-    ("archive_mode", "on", "a backup is brought up to any moment by the WAL since (backup)"),
-    ("archive_timeout", "1min", "whatever happens to all hosts at once, no more than the last minute is lost"),
-];
+const ARCHIVING: [(&str, &str); 2] = [("archive_mode", "on"), ("archive_timeout", "1min")];
 /// Connections that Patroni itself and a monitor hold at a node.
 const MANAGEMENT_CONNECTIONS: i64 = 5;
 
-/// A parameter of the whole cluster, with the reason for its value.
+/// A parameter of the whole cluster. docs/reference/defaults.md gives the reasons for the defaults.
 #[derive(Debug, Clone, PartialEq, serde::Serialize)]
 pub struct Parameter {
     /// Its name.
     pub name: String,
     /// Its value, as Patroni keeps it: numbers as numbers, switches as `on` and `off`.
     pub value: serde_json::Value,
-    /// Why this value.
-    pub why: &'static str,
 }
 
 /// The parameters for the whole cluster, by name: derived ones, replaced by the inventory's. Memory follows the smallest
@@ -186,9 +185,8 @@ pub fn parameters(inputs: Inputs) -> Result<Vec<Parameter>, RenderError> {
     };
     let mut parameters: BTreeMap<String, Parameter> =
         derived(sizing).into_iter().map(|one| (one.name.clone(), one)).collect();
-    let fixed = |(name, value, why): (&str, &str, &'static str)| {
-        (name.to_owned(), Parameter { name: name.to_owned(), value: value.into(), why })
-    };
+    let fixed =
+        |(name, value): (&str, &str)| (name.to_owned(), Parameter { name: name.to_owned(), value: value.into() });
     if inputs.cluster.tls != Tls::Off {
         parameters.extend(ENCRYPTION.map(fixed));
     }
@@ -198,7 +196,7 @@ pub fn parameters(inputs: Inputs) -> Result<Vec<Parameter>, RenderError> {
     for (name, value) in &inputs.cluster.postgresql.parameters {
         let name = name.as_str().to_owned();
         let value = serde_json::Value::from(value.clone());
-        parameters.insert(name.clone(), Parameter { name, value, why: "set in the inventory" });
+        parameters.insert(name.clone(), Parameter { name, value });
     }
     Ok(parameters.into_values().collect())
 }

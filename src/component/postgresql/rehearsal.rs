@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
-use super::{deviation, roles};
+use super::{Object, deviation, roles};
 use crate::cluster::{Cluster, Node, elements};
 use crate::component::Desired;
 use crate::health::{Database, plain};
@@ -55,8 +55,9 @@ impl Rehearsal {
             let differs = |server| deviation::login_lines(&desired.hba, server).is_some();
             rules_change = !postgresql.hba.is_empty() && server.is_none_or(differs);
         }
-        let of_roles = postgresql.roles.iter().map(|role| (format!("role {}", role.name), &role.parameters));
-        let of_databases = postgresql.databases.iter().map(|one| (format!("database {}", one.name), &one.parameters));
+        let of_roles = postgresql.roles.iter().map(|role| (Object::Role(role.name.as_str()).key(), &role.parameters));
+        let of_databases =
+            postgresql.databases.iter().map(|one| (Object::Database(one.name.as_str()).key(), &one.parameters));
         let planned = of_roles.chain(of_databases).filter(|(name, _)| changes.roles.contains(name));
         for (name, value) in planned.flat_map(|(_, parameters)| parameters) {
             let (name, value) = (name.as_str(), value.to_string());

@@ -4,6 +4,7 @@
 
 use crate::cluster::Version;
 use crate::component::releases::{Fault, Here};
+use crate::message::phrase;
 
 /// The releases to go to: of each line the newest that can be installed, the oldest line first.
 pub(super) const SOUND: &[Version] = &[
@@ -25,21 +26,23 @@ pub(super) const FAULTS: &[Fault] = &[
         name: "CVE-2026-14680",
         releases: &[major(14, 24), major(15, 19), major(16, 15), major(17, 11), major(18, 6)],
         here: Here::Harms,
-        means: "every role of the database can run commands on the host as `postgres`",
+        means: phrase!("any database role can run commands on the host as the user `postgres`"),
         source: "https://www.postgresql.org/support/security/CVE-2026-14680/",
     },
     Fault {
         name: "CVE-2026-6460",
         releases: &[major(14, 25), major(15, 20), major(16, 16), major(17, 12), major(18, 7)],
         here: Here::Harms,
-        means: "a role that may create a table, a temporary one too, can run commands on the host as `postgres`",
+        means: phrase!(
+            "any role that can create a table, even a temporary one, can run commands on the host as the user `postgres`"
+        ),
         source: "https://www.postgresql.org/support/security/CVE-2026-6460/",
     },
     Fault {
         name: "CVE-2026-6473",
         releases: &[major(14, 23), major(15, 18), major(16, 14), major(17, 10), major(18, 4)],
         here: Here::Harms,
-        means: "every role of the database can crash the server, and perhaps run commands as `postgres`",
+        means: phrase!("any database role can crash the server, and can possibly run commands as the user `postgres`"),
         source: "https://www.postgresql.org/support/security/CVE-2026-6473/",
     },
 ];

@@ -2,11 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::Object;
 use super::deviation::{fits, wanted};
 use super::roles::OWN_ROLES;
 use super::sql::pasted_identifier;
 use crate::cluster::{Cluster, NodeName, ParameterValue, elements, quantity};
 use crate::health::{Database, Finding, Own, Wanted, plain};
+use crate::message::{Message, ToMessage, msg};
 
 /// The timeouts that cancel a statement or terminate a session.
 pub(super) const SESSION_LIMITS: [&str; 5] = [
@@ -56,17 +58,21 @@ impl<'a> Given<'a> {
         (self.role, self.database, self.name)
     }
 
+    const fn object(&self) -> Object<'a> {
+        if self.role.is_empty() { Object::Database(self.database) } else { Object::Role(self.role) }
+    }
+
     /// Compares the value with the server's setting.
-    fn wrong(&self, own: Option<&Own>, database: &Database) -> Option<String> {
-        let (name, wanted) = (self.name, self.value.to_string());
+    fn wrong(&self, own: Option<&Own>, database: &Database) -> Option<Message> {
+        let (object, name, wanted) = (self.object(), self.name, self.value.to_string());
         let Some(own) = own else {
-            return Some(format!("has no {name} = {wanted} of its own"));
+            return Some(msg!("{object} lacks the setting {name} = {wanted}"));
         };
         let same = match elements(name, &wanted) {
             Some(wanted) => elements(name, &own.value) == Some(wanted),
             None => database.parameters.get(name).map_or(own.value == wanted, |guc| guc.same(&own.value, &wanted)),
         };
-        (!same).then(|| format!("begins with {name} = {}, not {wanted}", own.value))
+        (!same).then(|| msg!("{object} has the setting {name} = {value} (expected: {wanted})", value = own.value))
     }
 }
 
@@ -82,13 +88,10 @@ fn given(cluster: &Cluster) -> impl Iterator<Item = Given<'_>> {
 }
 
 /// The roles and databases whose sessions don't begin with what the inventory gives them, each with what is wrong.
-pub(super) fn deviations(cluster: &Cluster, database: &Database) -> impl Iterator<Item = (String, String)> {
+pub(super) fn deviations(cluster: &Cluster, database: &Database) -> impl Iterator<Item = (String, Message)> {
     let settings: BTreeMap<Key<'_>, &Own> = database.own.iter().map(|own| (key(own), own)).collect();
-    given(cluster).filter_map(move |one| {
-        let name =
-            if one.role.is_empty() { format!("database {}", one.database) } else { format!("role {}", one.role) };
-        Some((name, one.wrong(settings.get(&one.key()).copied(), database)?))
-    })
+    given(cluster)
+        .filter_map(move |one| Some((one.object().key(), one.wrong(settings.get(&one.key()).copied(), database)?)))
 }
 
 /// Sessions that begin with other values than the server's.
@@ -105,28 +108,32 @@ pub(super) fn judge(cluster: &Cluster, asked: Wanted<'_>, database: &Database, l
     let (mut wrong, mut back) = (Vec::new(), Vec::new());
     for own in database.own.iter().filter(other) {
         let (role, in_database) = (pasted_identifier(&own.role), pasted_identifier(&own.database));
-        let (who, statement) = match (own.role.as_str(), own.database.as_str()) {
-            ("", "") => ("role ALL".to_owned(), "ALTER ROLE ALL".to_owned()),
-            ("", database) => (format!("database {database}"), format!("ALTER DATABASE {in_database}")),
-            (name, "") => (format!("role {name}"), format!("ALTER ROLE {role}")),
+        let (object, statement) = match (own.role.as_str(), own.database.as_str()) {
+            ("", "") => (Object::Role("ALL").to_message(), "ALTER ROLE ALL".to_owned()),
+            ("", database) => (Object::Database(database).to_message(), format!("ALTER DATABASE {in_database}")),
+            (name, "") => (Object::Role(name).to_message(), format!("ALTER ROLE {role}")),
             (name, database) => {
-                (format!("role {name} in database {database}"), format!("ALTER ROLE {role} IN DATABASE {in_database}"))
+                (msg!("role {name} in database {database}"), format!("ALTER ROLE {role} IN DATABASE {in_database}"))
             }
         };
-        wrong.push(match wanted.get(&own.name).map(plain) {
-            Some(value) => format!("{who} begins with {} = {}, the inventory says {value}", own.name, own.value),
-            None => format!("{who} has {} = {}, which is too short for a login", own.name, own.value),
+        let (name, value) = (&own.name, &own.value);
+        wrong.push(match wanted.get(name).map(plain) {
+            Some(wanted) => msg!("{object} overrides the server's {name} = {wanted} with {value}"),
+            None => msg!("{object} has the setting {name} = {value}, which is too short for a login"),
         });
         back.push(format!("{statement} RESET {};", own.name));
     }
     if wrong.is_empty() {
-        return Finding::ok(ID, "cluster", "no role or database has other values than the inventory");
+        return Finding::ok(ID, "cluster", msg!("no role or database overrides a parameter of the inventory"));
     }
     // Where the statements have to be run.
     let place = leader.map_or("cluster", NodeName::as_str);
     // The superuser's own session may be read-only because of one of these settings.
     let read_only = database.parameters.get("default_transaction_read_only").is_some_and(|guc| guc.setting == "on");
     let writable = if read_only { "SET TRANSACTION READ WRITE; " } else { "" };
-    let remedy = format!("`quorate psql -- -c '{writable}{}'`", back.join(" "));
-    Finding::degraded(ID, place, wrong.join("; ")).remedy(remedy)
+    let remedy = msg!(
+        "Run `quorate psql -- -c '{writable}{statements}'` to remove the overrides. To keep a value, add it to the `parameters` of that role or database in the inventory.",
+        statements = back.join(" ")
+    );
+    Finding::degraded(ID, place, Message::clauses(wrong)).remedy(remedy)
 }

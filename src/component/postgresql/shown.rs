@@ -4,7 +4,8 @@ use serde_json::Value;
 
 use super::{OWN_AUTHORITY, OWN_CERTIFICATE, deviation};
 use crate::cluster::{Cluster, Endpoint, Node, NodeName, OwnRoles};
-use crate::health::{Certificate, Evidence, Finding, Level, Scope, plain};
+use crate::health::{CertificateFault, Evidence, Finding, Scope, plain};
+use crate::message::{Message, msg, plural};
 
 /// Returns the files of certificates, keys and authorities that a node's server reads, as `name=value`; nothing where all are the cluster's own.
 pub fn certificates(cluster: &Cluster, node: &NodeName, dcs: &Value) -> Vec<String> {
@@ -45,17 +46,27 @@ pub(super) fn refused(evidence: &Evidence<'_>) -> Vec<Finding> {
     let told = evidence.answers.iter().filter(|_| evidence.scope >= Scope::Everything);
     let told = told.filter_map(|(name, probe)| Some((name, probe.shown.ok().filter(|refused| !refused.is_empty())?)));
     told.map(|(name, refused)| {
-        let each = refused.iter().map(|(service, why)| format!("{service} on {name} shows a bad certificate: {why}"));
-        let finding = if refused.values().any(|why| is_urgent(why)) { Finding::down } else { Finding::degraded };
-        finding("tls.certificates", name, each.collect::<Vec<_>>().join("; ")).remedy(
-            "`quorate apply` puts the cluster's own back; after a new one of yours: on that node, `systemctl reload patroni`",
+        let each = refused.iter().map(|(service, fault)| describe(service, name, fault));
+        let finding = if refused.values().any(CertificateFault::is_urgent) { Finding::down } else { Finding::degraded };
+        finding("tls.certificates", name, Message::clauses(each)).remedy(
+            msg!("Run `quorate apply` to restore the cluster's certificates or to install a renewed `server_certificate`. If you manage `ssl_cert_file` yourself, replace the file and run `systemctl reload patroni` on the node."),
         )
     })
     .collect()
 }
 
-/// Returns whether the probe's words are about a certificate that has ended, or is about to.
-fn is_urgent(why: &str) -> bool {
-    let days = why.strip_suffix(" days").and_then(|rest| rest.rsplit(' ').next()?.parse().ok());
-    why.ends_with(" expired") || days.is_some_and(|days| Certificate::level_at(days) == Level::Down)
+fn describe(service: &str, node: &NodeName, fault: &CertificateFault) -> Message {
+    match fault {
+        CertificateFault::Expires(days) => plural!(
+            *days,
+            "the certificate of {service} on {node} expires in {count} day",
+            "the certificate of {service} on {node} expires in {count} days"
+        ),
+        CertificateFault::NotLoaded(path) => {
+            msg!("{service} on {node} has not loaded the new certificate in {path} yet")
+        }
+        CertificateFault::Rejected { reason, .. } => {
+            msg!("{service} on {node} presents an invalid certificate: {reason}")
+        }
+    }
 }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use crate::cluster::{Cluster, MIRROR_PREFIX, NodeName, Slot, member_slot};
 use crate::health::{Database, Finding, SlotState};
+use crate::message::{Message, msg};
 
 /// The id of the finding about permanent slots.
 pub(super) const PERMANENT: &str = "postgresql.slots";
@@ -58,9 +59,11 @@ pub(super) fn permanent(
         match usable(primary, slot) {
             // The retention finding reports a lost slot.
             None if primary.replication.slots.get(name.as_str()).is_some_and(|slot| slot.lost) => {}
-            None => problems.push(format!("the permanent slot {name} does not exist on the leader {leader}")),
+            None => problems.push(msg!("the permanent slot {name} does not exist on the leader {leader}")),
             Some(state) if !state.failover && mirror(primary, slot).is_some() => {
-                problems.push(format!("the permanent slot {name} does not wait for the standbys yet"));
+                problems.push(msg!(
+                    "the permanent slot {name} is not a failover slot yet, so it does not wait for the standbys"
+                ));
             }
             Some(_) => {}
         }
@@ -68,16 +71,20 @@ pub(super) fn permanent(
     for node in cluster.nodes.iter().filter(|node| node.name != **leader && !node.tags.nofailover) {
         let Some(replica) = databases.get(&node.name) else { continue };
         for name in unprotected_slots(cluster, primary, replica) {
-            problems.push(format!("the permanent slot {name} is not synchronized to {} yet", node.name));
+            problems.push(msg!("the permanent slot {name} is not synchronized to {node} yet", node = node.name));
             nodes.push(&node.name);
         }
     }
     if problems.is_empty() {
         let names: Vec<&str> = slots.iter().map(|slot| slot.name.as_str()).collect();
-        return Some(Finding::ok(PERMANENT, "cluster", format!("permanent slots: {}", names.join(", "))));
+        return Some(Finding::ok(
+            PERMANENT,
+            "cluster",
+            msg!("the permanent replication slots are ready for a failover: {slots}", slots = names.join(", ")),
+        ));
     }
-    Some(Finding::degraded(PERMANENT, "cluster", problems.join("; ")).naming(nodes).remedy(
-        "a logical slot is created only after all open write transactions have ended. If the problem stays, read `journalctl -u patroni -u quorate-slots` on the node",
+    Some(Finding::degraded(PERMANENT, "cluster", Message::clauses(problems)).naming(nodes).remedy(
+        msg!("A logical slot is created only after all open write transactions have ended. If the problem persists, check `journalctl -u patroni -u quorate-slots` on the node."),
     ))
 }
 
@@ -97,16 +104,16 @@ pub(super) fn retention(cluster: &Cluster, databases: &BTreeMap<&NodeName, &Data
             let drop = format!("`SELECT pg_drop_replication_slot('{name}')`");
             let (text, remedy) = if slot.lost && !is_member {
                 (
-                    format!("the replication slot {name} on {node} is invalid, and its client has missed changes"),
-                    format!("run {drop} on {node}, then initialize the client again"),
+                    msg!("the replication slot {name} on {node} is invalid, and its client has missed changes"),
+                    msg!("Run {drop} on {node}, then initialize the slot's client again."),
                 )
             } else if half_used && !slot.active && !slot.lost {
                 let size = slot.retained >> 20;
                 (
-                    format!(
+                    msg!(
                         "the inactive replication slot {name} on {node} retains {size} MiB of WAL, more than half of max_slot_wal_keep_size"
                     ),
-                    format!("start the slot's client. If the slot is no longer needed, run {drop} on {node}"),
+                    msg!("Start the slot's client. If the slot is no longer needed, run {drop} on {node}."),
                 )
             } else {
                 continue;

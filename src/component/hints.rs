@@ -1,0 +1,18 @@
+//! Hints that several findings share.
+
+use crate::message::{Message, msg};
+
+/// Returns the hint to check whether a service is running.
+pub(super) fn service_status(service: &str) -> Message {
+    msg!("Run `systemctl status {service} --no-pager` on the affected nodes.")
+}
+
+/// Returns the hint to read the log of Patroni and PostgreSQL.
+pub(super) fn patroni_log() -> Message {
+    msg!("Check the Patroni and PostgreSQL log on the affected node: `journalctl -u patroni -n 50 --no-pager`.")
+}
+
+/// Returns the hint to list Patroni's members.
+pub(super) fn list_members() -> Message {
+    msg!("Run `patronictl list` on a node to see the role and state of each member.")
+}

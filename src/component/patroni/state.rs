@@ -1,0 +1,64 @@
+//! Reads the roles and states of Patroni's members from the answers of the hosts.
+
+use serde_json::Value;
+
+use super::view::{fresh_view, leader, view};
+use crate::cluster::{Cluster, NodeName};
+use crate::health::{Answers, ClusterState};
+
+/// Fills in who leads, who follows, and whether the cluster is paused.
+pub(super) fn fill_state(cluster: &Cluster, answers: &Answers<'_>, cluster_state: &mut ClusterState) {
+    let leader = leader(cluster, answers);
+    let best = leader.as_ref().and_then(|name| answers.get(name)).or_else(|| answers.values().next());
+    let api_in_the_clear = answers.iter().filter(|(_, probe)| probe.patroni.ok().is_some_and(|http| !http.secure));
+    cluster_state.api_in_the_clear = api_in_the_clear.map(|(name, _)| (*name).clone()).collect();
+    let mute = answers.iter().filter(|(_, probe)| probe.patroni.ok().is_none());
+    cluster_state.mute = mute.map(|(name, _)| (*name).clone()).collect();
+    let is_rewinding =
+        |name: &NodeName| answers.get(name).and_then(|probe| probe.rejoin.ok()).is_some_and(|rejoin| rejoin.rewinding);
+    for (name, own) in answers.iter().filter_map(|(name, probe)| Some((*name, super::own(probe)?))) {
+        cluster_state.has.extend(own.received.max(own.replayed).map(|position| (name.clone(), position)));
+        match own.state.as_str() {
+            "creating replica" => _ = cluster_state.copying.insert(name.clone()),
+            "stopping" | "starting" => _ = cluster_state.starting.insert(name.clone()),
+            _ if is_rewinding(name) => _ = cluster_state.starting.insert(name.clone()),
+            _ if own.works() => {}
+            _ => cluster_state.replaying.extend(own.replayed.map(|position| (name.clone(), position))),
+        }
+    }
+    let answering = answers.iter().filter(|(_, probe)| view(probe).is_some());
+    cluster_state.lag = super::own::lag(answers, |own| own.replayed);
+    cluster_state.lacks = super::own::lag(answers, |own| own.received.max(own.replayed));
+    cluster_state.members = answering.map(|(name, _)| (*name).clone()).collect();
+    cluster_state.settings = answers
+        .values()
+        .filter_map(|probe| probe.patroni_config.ok())
+        .find(|http| http.status == 200)
+        .map(|http| http.body.clone());
+    for member in best.and_then(|probe| fresh_view(probe, answers)).unwrap_or_default() {
+        if member.state != "stopped" {
+            cluster_state.listed.insert(member.name.clone(), member.address.clone());
+        }
+        let Some(node) = cluster.nodes.iter().find(|node| node.name.as_str() == member.name) else { continue };
+        if Some(&node.name) == leader.as_ref() {
+            cluster_state.timeline = member.timeline;
+        } else if member.state == "streaming" {
+            cluster_state.streaming.insert(node.name.clone());
+            if matches!(member.role.as_str(), "sync_standby" | "quorum_standby") {
+                cluster_state.synchronous.insert(node.name.clone());
+            }
+        }
+        if member.pending_restart {
+            cluster_state.pending.insert(node.name.clone());
+        }
+    }
+    let raised = |field: &str| {
+        answers.values().any(|probe| {
+            probe.patroni.ok().and_then(|http| http.body.get(field)).and_then(Value::as_bool) == Some(true)
+        })
+    };
+    cluster_state.paused = raised("pause")
+        || cluster_state.settings.as_ref().and_then(|body| body.get("pause")).and_then(Value::as_bool) == Some(true);
+    cluster_state.failsafe = raised("failsafe_mode_is_active");
+    cluster_state.leader = leader;
+}

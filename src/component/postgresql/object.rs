@@ -1,0 +1,63 @@
+//! A role or database that quorate manages, and the key under which it is recorded.
+
+use crate::message::{Message, ToMessage, msg};
+
+/// A role or a database, by name.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Object<'a> {
+    /// A role.
+    Role(&'a str),
+    /// A database.
+    Database(&'a str),
+}
+
+impl<'a> Object<'a> {
+    /// Returns the key that identifies it on the hosts, in the table `quorate.given` and in saved plans. The format must not change.
+    pub fn key(self) -> String {
+        match self {
+            Self::Role(name) => format!("role {name}"),
+            Self::Database(name) => format!("database {name}"),
+        }
+    }
+
+    /// Parses a [key](Self::key).
+    pub fn from_key(key: &'a str) -> Option<Self> {
+        match key.split_once(' ')? {
+            ("role", name) => Some(Self::Role(name)),
+            ("database", name) => Some(Self::Database(name)),
+            _ => None,
+        }
+    }
+
+    /// Returns the name of a database, and `None` for a role.
+    pub(super) const fn database(self) -> Option<&'a str> {
+        match self {
+            Self::Role(_) => None,
+            Self::Database(name) => Some(name),
+        }
+    }
+}
+
+impl ToMessage for Object<'_> {
+    fn to_message(&self) -> Message {
+        match self {
+            Self::Role(name) => msg!("role {name}"),
+            Self::Database(name) => msg!("database {name}"),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn keys_keep_their_stored_format() {
+        for (object, key) in
+            [(Object::Role("database x"), "role database x"), (Object::Database("a b"), "database a b")]
+        {
+            assert_eq!((object.key().as_str(), Object::from_key(key)), (key, Some(object)));
+        }
+        assert_eq!(Object::from_key("table x"), None);
+    }
+}
