@@ -106,6 +106,44 @@ fn help_is_an_answer() {
     assert_eq!(version, format!("quorate {}\n", env!("CARGO_PKG_VERSION")));
 }
 
+/// Runs the program at a Japanese terminal of 80 columns, and returns the screen.
+fn in_japanese(folder: &Path, words: &str) -> String {
+    let shell = format!("stty cols 80 rows 24; {} {words}", env!("CARGO_BIN_EXE_quorate"));
+    let mut command = Command::new("script");
+    command.args(["-qec", &shell, "/dev/null"]).current_dir(folder).env_clear().stdin(Stdio::null());
+    command.envs([("PATH", "/usr/bin:/bin"), ("LANG", "ja_JP.UTF-8"), ("NO_COLOR", "1")]).env("HOME", folder);
+    text(&command.output().unwrap().stdout).replace('\r', "")
+}
+
+#[test]
+fn a_japanese_terminal_shows_help_and_errors_in_japanese() {
+    let folder = folder();
+    let lines = [
+        "--help",
+        "status --help",
+        "node remove --help",
+        "statu",
+        "logs -f",
+        "render",
+        "rollback 0",
+        "plan --max-impact huge",
+        "init --name 'a b'",
+        "reinit db09",
+        "destroy --confirm pg",
+        "secrets add",
+        "secrets rotate certificates",
+        "explain Q0201",
+    ];
+    let screens = lines.map(|words| format!("$ quorate {words}\n{}", in_japanese(folder.path(), words)));
+    // The secrets file is shown with its absolute path, whose length decides where lines are wrapped.
+    let (with_path, screens): (Vec<_>, Vec<_>) =
+        screens.into_iter().partition(|screen| screen.contains(".secrets.yml"));
+    assert!(with_path.iter().all(|screen| screen.contains("ヒント: ") && !screen.contains("hint:")), "{with_path:#?}");
+    insta::assert_snapshot!("japanese", screens.join("\n"));
+    let json = in_japanese(folder.path(), "reinit db09 --json");
+    assert!(json.contains("\"message\":\"node `db09` is not in the inventory\""), "{json}");
+}
+
 /// `quorate lab` is a door: behind it is the program beside this one, with the same arguments.
 #[test]
 fn the_lab_is_a_program_of_its_own() {
@@ -115,7 +153,7 @@ fn the_lab_is_a_program_of_its_own() {
     std::fs::hard_link(env!("CARGO_BIN_EXE_quorate"), &own).unwrap();
     let run = |args: &[&str]| Command::new(&own).env("PATH", folder.path()).args(args).output().unwrap();
     let (out, err) = exits(&run(&["lab", "up"]), 2);
-    assert!(out.is_empty() && err.contains("neither beside") && err.contains("-p quorate-lab"), "{err}");
+    assert!(out.is_empty() && err.contains("could not find quorate-lab") && err.contains("-p quorate-lab"), "{err}");
 
     std::os::unix::fs::symlink("/bin/echo", folder.path().join("quorate-lab")).unwrap();
     for (args, passed) in [
@@ -186,7 +224,7 @@ fn a_file_that_is_no_plan_is_named_and_never_written_over() {
     assert!(err.contains("an inventory") && err.contains("-i FILE"), "{err}");
     let before = files(folder.path());
     let (_, err) = exits(&run(folder.path(), &["plan", "-o", "quorate.yml"]), 2);
-    assert!(err.contains("exists and is no plan"), "{err}");
+    assert!(err.contains("already exists and is not a saved plan"), "{err}");
     assert_eq!(files(folder.path()), before);
     for (text, says) in [("", "empty"), ("{\"format\":\"quorate-plan/9\"}", "quorate-plan/9"), ("[1]", "JSON")] {
         std::fs::write(folder.path().join("x.plan"), text).unwrap();
@@ -201,7 +239,7 @@ fn a_plan_is_written_to_a_plain_file_alone() {
     let folder = folder();
     for place in ["/dev/stdout", "/dev/full", "."] {
         let (_, told) = exits(&run(folder.path(), &["plan", "-o", place]), 2);
-        assert!(told.contains("is no plain file"), "{place}: {told}");
+        assert!(told.contains("is not a regular file"), "{place}: {told}");
     }
 }
 
@@ -230,7 +268,7 @@ fn init_writes_an_inventory_and_guarded_secrets_once() {
     assert!(std::fs::read_to_string(folder.path().join(".gitignore")).unwrap().contains("quorate.secrets.yml"));
     let before = files(folder.path());
     let (_, err) = exits(&run(folder.path(), INIT), 2);
-    assert!(err.contains("exists already"), "{err}");
+    assert!(err.contains("already exists"), "{err}");
     assert_eq!(files(folder.path()), before);
     // Secrets without their inventory are not written over either.
     std::fs::remove_file(folder.path().join("quorate.yml")).unwrap();
@@ -352,7 +390,7 @@ fn destroy_wants_the_clusters_name() {
     assert!(err.contains("quorate destroy --keep-data --confirm ha"), "{err}");
     for name in ["", "HA", "ha ", "pg"] {
         let (_, err) = exits(&run(folder.path(), &["destroy", "--confirm", name]), 2);
-        assert!(err.contains("is not the name of this inventory's cluster, \"ha\""), "{name:?}: {err}");
+        assert!(err.contains("does not match the cluster name in the inventory, `ha`"), "{name:?}: {err}");
     }
 }
 
@@ -368,7 +406,7 @@ fn a_bundle_that_is_none_contacts_nobody() {
     let (out, _) = exits(&run(folder.path(), &["bundle", "verify", "html", "--json"]), 7);
     assert!(out.contains("\"exit\":7"), "{out}");
     let (_, err) = exits(&run(folder.path(), &["bundle", "create", "-o", "html"]), 2);
-    assert!(err.contains("is no bundle"), "{err}");
+    assert!(err.contains("is not a bundle"), "{err}");
     exits(&run(folder.path(), &["bundle", "create", "-o", "no/such/folder"]), 2);
     exits(&run(folder.path(), &["apply", "--allowed-signers", "x", "--signer", "y"]), 2);
     exits(&run(folder.path(), &["bundle", "verify", "html", "--signer", "y"]), 2);
@@ -382,10 +420,10 @@ fn words_of_other_tools_are_answered_with_what_to_type_here() {
         (&["list"], "quorate status"),
         (&["stop"], "pause"),
         (&["uninstall"], "quorate destroy --dry-run"),
-        (&["apply", "--dry-run"], "`quorate plan` is the dry run"),
-        (&["apply", "--limit=db01"], "only those that need it"),
+        (&["apply", "--dry-run"], "Use `quorate plan` as the dry run"),
+        (&["apply", "--limit=db01"], "only the nodes that differ"),
         (&["plan", "-v"], "--json"),
-        (&["verfy"], "a similar subcommand exists: 'verify'"),
+        (&["verfy"], "Did you mean 'verify'?"),
     ] {
         let (out, err) = exits(&run(folder.path(), args), 2);
         assert!(out.is_empty() && err.contains(said), "{args:?}: {err}");
@@ -436,7 +474,7 @@ fn secrets_are_replaced_by_name_and_all_else_stays() {
         (before.lines().count(), file.metadata().unwrap().permissions().mode() & 0o777),
         (after.lines().count(), 0o600)
     );
-    for (key, why) in [("backup_passphrase", "the backups"), ("nobody", "its secrets there are superuser")] {
+    for (key, why) in [("backup_passphrase", "existing backups"), ("nobody", "one of these keys: superuser")] {
         let (_, err) = exits(&run(folder.path(), &["secrets", "rotate", key]), 2);
         assert!(err.contains(why), "{err}");
     }
@@ -456,7 +494,7 @@ fn secrets_are_replaced_by_name_and_all_else_stays() {
     let (out, _) = exits(&run(folder.path(), &["certs", "ca"]), 0);
     assert_eq!(out.matches("BEGIN CERTIFICATE").count(), 2);
     let (_, err) = exits(&run(folder.path(), &["secrets", "rotate", "certificates"]), 2);
-    assert!(err.contains("replaced already"), "{err}");
+    assert!(err.contains("already in progress"), "{err}");
     exits(&run(folder.path(), &["render", "-o", "a", "--with-secrets"]), 0);
 }
 
@@ -475,7 +513,7 @@ fn without_the_secrets_file_render_shows_the_same_masked_files() {
     };
     assert!(under("with") == under("without"));
     let (_, err) = exits(&run(folder.path(), &["render", "-o", "c", "--with-secrets"]), 2);
-    assert!(err.contains("would change all its passwords"), "{err}");
+    assert!(err.contains("would change all passwords"), "{err}");
 }
 
 #[test]
@@ -488,7 +526,7 @@ fn a_command_can_give_the_whole_secrets_file() {
     exits(&run(folder.path(), &["render", "-o", "a", "--with-secrets"]), 0);
     std::fs::write(&inventory, format!("{text}\nsecrets: {{command: ['false']}}\n")).unwrap();
     let (_, err) = exits(&run(folder.path(), &["render", "-o", "a", "--with-secrets"]), 2);
-    assert!(err.contains("the command for the secrets file failed"), "{err}");
+    assert!(err.contains("the command that prints the secrets file failed"), "{err}");
 }
 
 #[test]
@@ -518,7 +556,7 @@ fn ctrl_c_at_a_question_ends_the_program() {
             said.push(byte);
         }
     };
-    reads("the cluster's name");
+    reads("Cluster name");
     child.stdin.as_mut().unwrap().write_all(b"\x03").unwrap();
     reads("ended: 130.");
     let _ = child.kill();
@@ -532,7 +570,7 @@ fn output_that_does_not_fit_on_the_disk_is_a_failure() {
         let full = std::fs::File::options().write(true).open("/dev/full").unwrap();
         let output = quorate(folder.path()).args(args).stdout(full).output().unwrap();
         let (_, err) = exits(&output, 1);
-        assert!(err.contains("standard output can't be written: No space left"), "{args:?}: {err}");
+        assert!(err.contains("could not write to standard output: No space left"), "{args:?}: {err}");
     }
 }
 
@@ -600,16 +638,16 @@ fn secrets_are_edited_where_they_are_kept_and_checked_afterwards() {
     let edit = |editor: &str, code| {
         exits(&quorate(folder).env("EDITOR", editor).args(["secrets", "edit"]).output().unwrap(), code).1
     };
-    assert!(edit("true", 0).contains("no secret has changed"));
+    assert!(edit("true", 0).contains("no secret was changed"));
     let said = edit("sed -i 's/^probe:.*/probe: a-new-canary/'", 0);
-    assert!(said.contains("new values of probe:") && !said.contains("canary"), "{said}");
+    assert!(said.contains("changed secrets: probe\n") && !said.contains("canary"), "{said}");
     assert!(edit("sed -i s/a-new-canary/short/", 2).contains("shorter than 8"));
     edit("sed -i s/short/long-enough/", 0);
     assert!(edit("false", 2).contains("the editor failed") && edit("", 2).contains("no terminal"));
     append(folder, "secrets:\n  command: [cat, quorate.secrets.yml]");
     assert!(edit("true", 2).contains("edit: [sops"));
     append(folder, "  edit: [sed, -i, s/long-enough/by-the-command/, quorate.secrets.yml]");
-    assert!(edit("false", 0).contains("new values of probe:"));
+    assert!(edit("false", 0).contains("changed secrets: probe\n"));
 }
 
 #[test]
@@ -650,14 +688,14 @@ fn a_tip_fits_the_command() {
     let folder = tempfile::tempdir().unwrap();
     for (args, right, wrong) in [
         (&["secrets", "show"][..], "`quorate secrets edit`", "quorate status"),
-        (&["logs", "-f"], "logs cannot be followed", "skips"),
+        (&["logs", "-f"], "cannot follow logs", "skips"),
         (&["logs", "-n", "20"], "`quorate logs --since 2m`", "dry run"),
-        (&["logs", "--node", "db01"], "`quorate logs NODE patroni`", "no list"),
-        (&["logs", "-x"], "unexpected argument", "-- -x"),
+        (&["logs", "--node", "db01"], "`quorate logs NODE patroni`", "cannot select nodes"),
+        (&["logs", "-x"], "unexpected argument", "after `--`"),
         (&["backup", "delete"], "unrecognized subcommand", "destroy"),
         (&["secrets", "remove"], "unrecognized subcommand", "destroy"),
         (&["restart", "--dry-run"], "unexpected argument", "quorate plan"),
-        (&["psql", "-l"], "-- -l", "no list"),
+        (&["psql", "-l"], "'-l' to the program on the node, put it after `--`", "cannot select nodes"),
     ] {
         let (_, err) = exits(&run(folder.path(), args), 2);
         assert!(err.contains(right) && !err.contains(wrong), "{args:?}: {err}");

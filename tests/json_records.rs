@@ -113,8 +113,14 @@ fn records(directory: &Path, line: &str) -> Vec<Value> {
 /// Returns the names of all commands below one, from the parser's own help.
 fn commands(directory: &Path, name: &str) -> Vec<String> {
     let help = String::from_utf8(run(directory, &format!("{name} --help")).stdout).unwrap();
-    let Some((_, list)) = help.split_once("\nCommands:\n") else { return vec![name.to_owned()] };
-    let rows = list.lines().take_while(|line| !line.is_empty()).filter(|line| !line.starts_with("   "));
+    // The lists of commands follow the usage line and precede the options.
+    let lists = help.split("\n\n").skip(2).take_while(|section| !section.starts_with("Global options:"));
+    let lists: Vec<&str> =
+        lists.filter(|section| !section.starts_with("Arguments:") && !section.starts_with("Options:")).collect();
+    if lists.is_empty() {
+        return vec![name.to_owned()];
+    }
+    let rows = lists.iter().flat_map(|list| list.lines().skip(1)).filter(|line| !line.starts_with("   "));
     // `lab` starts another program.
     let names = rows.filter_map(|row| row.split_whitespace().next()).filter(|inner| !["help", "lab"].contains(inner));
     names.flat_map(|inner| commands(directory, format!("{name} {inner}").trim())).collect()
@@ -175,9 +181,9 @@ fn a_text_result_is_the_text_that_is_printed_without_json() {
 fn a_rejected_command_line_gives_an_error_record() {
     let directory = directory();
     for (line, message) in [
-        ("verify --json --wiat", "unexpected argument '--wiat' found"),
+        ("verify --json --wiat", "unexpected argument '--wiat'"),
         ("--json aply", "unrecognized subcommand 'aply'"),
-        ("render --json", "the following required arguments were not provided: --output <DIR>"),
+        ("render --json", "required arguments were not provided: --output <DIR>"),
         ("status --format nagios --json", "cannot be used with"),
         ("--json status --format prometheus", "cannot be used with"),
         ("--json status --watch", "cannot be used with"),
@@ -223,7 +229,7 @@ fn sources(directory: &str) -> String {
     crate::modules::walk(Path::new(directory), "rs", &mut files);
     let read =
         |file| std::fs::read_to_string(file).unwrap().split("#[cfg(test)]\nmod tests").next().unwrap().to_owned();
-    files.iter().map(read).collect()
+    files.iter().filter(|file| !file.to_string_lossy().ends_with("tests.rs")).map(read).collect()
 }
 
 /// Returns the serialized fields of a struct, and of the structs in its fields. Other types have none.

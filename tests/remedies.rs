@@ -1,6 +1,7 @@
 //! Every `quorate …` command that the program can print works when it is pasted into a shell.
 //!
-//! The commands are collected from the sources, so a new remedy is tested without any change here.
+//! The commands are collected from the sources and the translations, so a new remedy is tested without any change here. The commands
+//! in the manual are parsed by `src/cli/manual_tests.rs`.
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot be set up has failed")]
 
@@ -15,6 +16,7 @@ use proptest::test_runner::{Config, RngSeed, TestRunner};
 use quorate::cluster::{shell_path, shell_word};
 use quorate::health::Finding;
 use quorate::host::HostError;
+use quorate::message::{Language, Message};
 use quorate::report::{Invocation, JsonLines, Style, table};
 use serde_json::Value;
 
@@ -31,8 +33,7 @@ const VALUES: [&str; 5] = ["db02", "", "3", "3.6.15", "-- -c 'TABLE t'"];
 const PLACEHOLDERS: [&str; 6] = ["N", "GENERATION", "RELEASE", "SECONDS", "VERSION", "秒数"];
 
 /// The reference pages that the program prints.
-const PRINTED_PAGES: [&str; 6] =
-    ["findings.md", "findings.ja.md", "checks.md", "errors.ja.md", "exit-codes.md", "exit-codes.ja.md"];
+const PRINTED_PAGES: [&str; 5] = ["findings.md", "findings.ja.md", "checks.md", "exit-codes.md", "exit-codes.ja.md"];
 
 /// Runs a line in a shell in which `quorate` is the real program with `--json`. There is no `PATH`, so the program cannot start ssh.
 fn paste(directory: &Path, line: &str) -> Output {
@@ -62,7 +63,8 @@ fn printable(path: &Path) -> String {
         |line: &str| if is_rust { line.starts_with("//") && !is_help(line) } else { line.starts_with("# ") };
     let lines: Vec<&str> = code.lines().map(str::trim).filter(|line| !is_comment(line)).collect();
     let text = lines.join("\n").replace("\\`", "`");
-    if is_rust { text.replace("\\\n", "").replace("\\\"", "\"").replace("\\\\", "\\") } else { text }
+    let has_escapes = is_rust || path.starts_with("locales");
+    if has_escapes { text.replace("\\\n", "").replace("\\\"", "\"").replace("\\\\", "\\") } else { text }
 }
 
 /// Replaces `{name}`, `{{ name }}`, `$name`, `%s`, `…` and placeholders by [`GAP`].
@@ -84,7 +86,7 @@ fn with_gaps(command: &str) -> String {
 /// Returns every command that can be printed, with a file that has it.
 fn commands() -> BTreeMap<String, String> {
     let mut files: Vec<_> = PRINTED_PAGES.iter().map(|page| Path::new("docs/reference").join(page)).collect();
-    let mut pending = vec![Path::new("src").to_owned(), Path::new("templates").to_owned()];
+    let mut pending = ["src", "templates", "locales"].map(|directory| Path::new(directory).to_owned()).to_vec();
     while let Some(path) = pending.pop() {
         match std::fs::read_dir(&path) {
             Ok(entries) => pending.extend(entries.map(|entry| entry.unwrap().path())),
@@ -92,7 +94,8 @@ fn commands() -> BTreeMap<String, String> {
         }
     }
     let mut commands = BTreeMap::new();
-    for path in files.iter().filter(|path| !path.ends_with("report/commands.rs")) {
+    let is_test = |path: &Path| path.to_string_lossy().ends_with("tests.rs");
+    for path in files.iter().filter(|path| !path.ends_with("report/commands.rs") && !is_test(path)) {
         let text = printable(path);
         let after =
             |start: &'static str, end: char| text.split(start).skip(1).filter_map(move |rest| rest.split(end).next());
@@ -146,12 +149,15 @@ fn every_printed_command_parses_with_the_intended_inventory() {
                 // The lab is another program, and its commands boot hosts.
                 return true;
             }
-            let output = paste(directory.path(), line);
-            let (records, errors) = (records(&output), String::from_utf8_lossy(&output.stderr));
+            let records = records(&paste(directory.path(), line));
             // A bare name such as `quorate node remove` refers to a command. The reader supplies its arguments.
             let is_bare = command.split(' ').count() <= 3 && !command.contains(" -");
-            if errors.contains("Usage:") || errors.contains("try '--help'") {
-                return is_bare && (errors.contains("required arguments") || errors.contains("Commands:"));
+            if let [version, error] = &records[..]
+                && version["inventory"].is_null()
+            {
+                let message = error["message"].as_str().unwrap();
+                return is_bare
+                    && (message.contains("required arguments") || message.contains("subcommand is required"));
             }
             let parsed = records.first().and_then(|version| version["inventory"].as_str());
             let needs_none = ["--help", "--version", " explain", " schema", " bundle verify", " man", " completions"];
@@ -178,9 +184,10 @@ fn a_command_stays_on_one_line_at_any_width_and_in_json() {
         for remedy in
             [format!("role a`b isn't valid: `{command}` corrects it"), format!("まず、`{command}` を実行してください")]
         {
-            let finding = Finding::degraded("units", "db01", "x").remedy(remedy);
-            for (width, japanese) in [(None, false), (Some(20), false), (Some(60), true), (Some(80), false)] {
-                let style = Style { width, japanese, invocation: Some(invocation), ..Style::default() };
+            let finding = Finding::degraded("units", "db01", Message::verbatim("x")).remedy(Message::verbatim(remedy));
+            let (english, japanese) = (Language::English, Language::Japanese);
+            for (width, language) in [(None, english), (Some(20), english), (Some(60), japanese), (Some(80), english)] {
+                let style = Style { width, language, invocation: Some(invocation), ..Style::default() };
                 let shown = table(std::slice::from_ref(&finding), true, style);
                 assert!(shown.contains(&expected), "{expected} is not in:\n{shown}");
             }
@@ -201,7 +208,7 @@ fn options_go_before_the_arguments_of_psql() {
         invocation.complete(&format!("`quorate psql -- -c {sql}`, then `quorate verify`; `patronictl list`")),
         format!("`quorate psql -i b.yml -- -c {sql}`, then `quorate verify -i b.yml`; `patronictl list`")
     );
-    let report = "aki on ws1 runs `quorate apply` since noon; see `quorate explain units`";
+    let report = "aki on ws1 is running \"quorate apply\"; see `quorate explain units`";
     assert_eq!(invocation.complete(report), report);
 }
 
@@ -289,10 +296,12 @@ fn the_sudo_hints_append_a_rule_for_the_real_login() {
         ("sudo: a password is required", "\"CORP\\tom o'n\" ALL=(root) NOPASSWD: /usr/bin/timeout, /bin/sh\n"),
     ] {
         let (host, login) = ("db01".to_owned(), r"CORP\tom o'n".to_owned());
-        let hint = HostError::Privilege { host, login, reason: reason.to_owned() }.hint();
-        assert!(quorate::report::translated(&hint).is_some(), "{hint}");
-        let (print, append) = hint.split('`').nth(1).unwrap().split_once(" | ").unwrap();
-        assert_eq!(String::from_utf8(paste(Path::new("/"), print).stdout).unwrap(), rule);
-        assert_eq!(append, "SUDO_EDITOR='tee -a' visudo");
+        let hint = HostError::Privilege { host, login, reason: Message::verbatim(reason) }.hint();
+        assert_ne!(hint.translate(Language::Japanese), hint.english());
+        for hint in [Language::English, Language::Japanese].map(|language| hint.translate(language)) {
+            let (print, append) = hint.split('`').skip(1).step_by(2).find_map(|code| code.split_once(" | ")).unwrap();
+            assert_eq!(String::from_utf8(paste(Path::new("/"), print).stdout).unwrap(), rule);
+            assert_eq!(append, "SUDO_EDITOR='tee -a' visudo");
+        }
     }
 }

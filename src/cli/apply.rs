@@ -10,6 +10,7 @@ use quorate::apply::{self, ApplyError, Outcome};
 use quorate::cluster::{Endpoint, NodeName, SecretName};
 use quorate::component::Sensitive;
 use quorate::health::{Level, Verdict};
+use quorate::message::{Message, msg, phrase};
 use quorate::observe::{Event, Events, Observation};
 use quorate::plan::{self, Impact, Plan, SavedPlan, Summary};
 use quorate::report::{Progress, table};
@@ -21,9 +22,9 @@ use super::skip::Skip;
 
 /// Options of `apply`.
 #[derive(Debug, clap::Args)]
-#[command(after_help = EXAMPLES)]
+#[command(after_help = details())]
 pub(crate) struct Apply {
-    /// Carry out this plan of `quorate plan -o FILE`, without asking; refused (6) if the inventory or the hosts moved since
+    /// Apply a plan saved by `quorate plan -o FILE` without confirmation; exit with code 6 if the inventory or the hosts have changed since
     #[arg(value_name = "FILE")]
     plan: Option<PathBuf>,
     #[command(flatten)]
@@ -32,19 +33,28 @@ pub(crate) struct Apply {
     source: super::bundle::Source,
 }
 
-const EXAMPLES: &str = "Examples:
-  quorate apply                      shows the plan, asks, does it, verifies
-  quorate apply --max-impact reload  in a job: does it only if nothing restarts, else exit code 5
-  quorate apply change.plan          does what `quorate plan -o change.plan` wrote, or nothing
-  quorate apply --bundle pg.bundle   from that file alone: no registry is asked";
+fn details() -> String {
+    super::help::details(
+        &[],
+        &[
+            ("quorate apply", phrase!("Show the plan, ask for confirmation, apply it and verify the cluster")),
+            (
+                "quorate apply --max-impact reload",
+                phrase!("In a script: apply only if no service restarts, otherwise exit with code 5"),
+            ),
+            ("quorate apply change.plan", phrase!("Apply a saved plan")),
+            ("quorate apply --bundle pg.bundle", phrase!("Install offline from a bundle")),
+        ],
+    )
+}
 
 /// What a run may do.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Limits {
-    /// Do nothing that affects clients more than this
+    /// Refuse a plan whose impact on clients is higher than this; `apply` and `rollback` run any other plan without confirmation
     #[arg(long, value_name = "CLASS", value_parser = PossibleValuesParser::new(Impact::WORDS))]
     max_impact: Option<String>,
-    /// Go on although this check of the preflight failed; can be given several times
+    /// Continue even if this preflight check fails (can be repeated)
     #[arg(long, value_name = "CHECK", value_parser = PossibleValuesParser::new(IGNORABLE))]
     ignore: Vec<String>,
     #[command(flatten)]
@@ -56,13 +66,13 @@ pub(crate) struct Limits {
 pub(crate) struct Approval {
     #[command(flatten)]
     pub(crate) limits: Limits,
-    /// Do not ask
+    /// Do not ask for confirmation
     #[arg(short, long)]
     yes: bool,
-    /// Allow all passwords that the cluster itself uses to change at once, as another secrets file has them
+    /// Allow all internal passwords of the cluster to change at once; without this option, such a change is refused because it suggests a wrong secrets file
     #[arg(long)]
     rotate_secrets: bool,
-    /// At the end, remove former passwords and keys from what the hosts keep of earlier generations
+    /// After a successful run, delete old passwords and keys from the earlier generations stored on the hosts
     #[arg(long, conflicts_with = "skip_unreachable")]
     forget_old: bool,
 }
@@ -89,11 +99,12 @@ impl Limits {
     }
 
     /// What of a plan is above the ceiling, in words.
-    pub(crate) fn above(&self, plan: &Plan) -> Option<String> {
+    pub(crate) fn above(&self, plan: &Plan) -> Option<Message> {
         let ceiling = self.ceiling()?;
         let above = plan.actions.iter().filter(|action| action.impact > ceiling);
         let ids: Vec<&str> = above.map(|action| action.id.as_str()).collect();
-        (!ids.is_empty()).then(|| format!("above --max-impact {ceiling}: {}", ids.join(", ")))
+        let (ceiling, actions) = (ceiling.to_string(), ids.join(", "));
+        (!ids.is_empty()).then(|| msg!("these actions exceed `--max-impact {ceiling}`: {actions}"))
     }
 }
 
@@ -118,14 +129,14 @@ impl Approval {
         }
         let summary = Summary::of(&plan.actions);
         let questions =
-            [question(plan, summary)].into_iter().chain(sensitive.iter().map(|one| format!("{one}; sure?")));
+            [question(plan, summary)].into_iter().chain(sensitive.iter().map(|change| msg!("{change}. Are you sure?")));
         for question in questions {
             match context.confirm(&question).await {
                 Some(false) => return Err(ApplyError::Declined),
                 None if summary.impact > Impact::Reload => {
-                    return Err(ApplyError::NotApproved(format!(
-                        "the impact is {}, and there is no terminal to ask at",
-                        summary.impact
+                    return Err(ApplyError::NotApproved(msg!(
+                        "a plan with impact `{impact}` requires confirmation, but no terminal is available",
+                        impact = summary.impact.to_string()
                     )));
                 }
                 Some(true) | None => {}
@@ -135,15 +146,15 @@ impl Approval {
     }
 }
 
-fn question(plan: &Plan, summary: Summary) -> String {
+fn question(plan: &Plan, summary: Summary) -> Message {
     if plan.bootstrap.is_some() {
         let nodes: Vec<&str> = plan.nodes.keys().map(NodeName::as_str).collect();
-        format!("this installs the cluster on {}; go on?", nodes.join(", "))
+        msg!("Install the cluster on {nodes}?", nodes = nodes.join(", "))
     } else if summary.impact == Impact::None {
-        "no connection is cut; go on?".to_owned()
+        msg!("No connection will be closed. Continue?")
     } else {
         // The line above says what clients will notice.
-        "go on?".to_owned()
+        msg!("Continue?")
     }
 }
 
@@ -178,14 +189,13 @@ pub(crate) fn drive(
     let run = Job { context, input, approval, saved };
     let outcome = Context::block_on_run(&switch, run.follow(events, received, &mut progress))?;
     if saved.is_some_and(|saved| !saved.actions.is_empty()) && !outcome.changed {
-        return Err(ApplyError::Stale("all of it is done already".to_owned()).into());
+        return Err(ApplyError::Stale(msg!("all of its actions have already been applied")).into());
     }
-    if approval.forget_old {
-        context.remark(if outcome.is_complete() {
-            "earlier generations on the hosts hold no passwords and keys any more"
-        } else {
-            "former secrets are still on the hosts: `quorate apply --forget-old` removes them once all is done and well"
-        });
+    if approval.forget_old && outcome.is_complete() {
+        context.remark(msg!("deleted the old passwords and keys from the earlier generations on the hosts"));
+    } else if approval.forget_old {
+        context.warning(msg!("the old passwords and keys are still on the hosts"));
+        context.hint(msg!("Run `quorate apply --forget-old` when all changes are applied and the cluster is healthy."));
     }
     if context.json {
         let code = super::verify::code(&outcome.findings);
@@ -194,25 +204,26 @@ pub(crate) fn drive(
         return Ok(ExitCode::from(code));
     }
     if outcome.changed {
-        Context::note(&format!("{}\n{}", context.err.strong("time"), progress.times().trim_end()));
+        let heading = context.err.strong(context.err.translate(phrase!("elapsed time")));
+        Context::note(&format!("{heading}\n{}", progress.times().trim_end()));
     } else {
         input.skip.nothing_to_do(context, outcome.goes_on);
         if let Some(generation) = outcome.generation {
-            Context::note(&format!("kept as generation {generation}: a run before this one had not come so far"));
+            context.remark(msg!("recorded the current state as generation {generation}, because an earlier run stopped before recording it"));
         }
     }
     if saved.is_some() && outcome.goes_on {
-        Context::note(&format!("this was one step of several: `{}` shows the next", context.command("plan")));
+        context.hint(msg!("This change has more stages. Run `quorate plan` to see the next stage."));
     }
     if !input.skip.is_empty() && input.secrets.get(&SecretName::FormerCertificates).is_some() {
-        Context::note("keep `certificates_former` in the secrets file until a plain `apply` has reached all hosts");
+        context.hint(msg!("Keep `certificates_former` in the secrets file until `apply` has run on all hosts without `--skip-unreachable`."));
     }
     Context::print(&table(&outcome.findings, false, context.out));
     if Verdict::of(&outcome.findings).level() == Level::Ok {
         let (vip, port) = (input.cluster.vip.address, |endpoint| input.cluster.port(endpoint));
         let (write, read) = (port(Endpoint::Primary), port(Endpoint::Replicas));
-        let up = format!("{} is up: write at {vip}:{write}, read at {vip}:{read}", input.cluster.name);
-        Context::print(&(context.out.lines(0, &context.out.said(&up)).join("\n") + "\n"));
+        let cluster = &input.cluster.name;
+        context.say(msg!("{cluster} is up: read-write at {vip}:{write}, read-only at {vip}:{read}"));
     }
     Ok(super::verify::exit(&outcome.findings))
 }
@@ -246,7 +257,7 @@ impl Job<'_> {
                 shown_so_far().await;
                 // The plan comes first, then the question.
                 for note in input.replaced() {
-                    Context::note(&note);
+                    context.remark(note);
                 }
                 super::plan::show_before_approval(context, &run, observation);
                 approval.ask(context, observation, saved.is_some()).await

@@ -8,34 +8,36 @@ use quorate::apply::{self, ApplyError, BundleOrder};
 use quorate::artifact;
 use quorate::artifact::bundle::{Manifest, Written};
 use quorate::cluster::{Cluster, Node, NodeName, Ssh};
+use quorate::message::{Message, Phrase, ToMessage, msg, phrase, plural};
 use quorate::observe::{Events, ObserveError};
 use quorate::report::Progress;
+use unicode_width::UnicodeWidthStr as _;
 
 use super::context::Context;
 use super::failure::Failure;
 use super::run_input::RunInput;
 
-/// One file with all that an installation would fetch
+/// Commands of `bundle`.
 #[derive(Debug, clap::Subcommand)]
 pub(crate) enum Bundle {
-    /// Make a bundle of all that the inventory's nodes need, on a host of their system that reaches the registries
-    #[command(after_help = CREATE_EXAMPLES)]
+    /// Create a bundle with all packages and programs that the nodes need
+    #[command(after_help = create_details())]
     Create(Create),
-    /// Read every byte of a bundle and show what it holds
-    #[command(after_help = VERIFY_EXAMPLES)]
+    /// Verify all checksums of a bundle and list its contents
+    #[command(after_help = verify_details())]
     Verify(Verify),
 }
 
 /// Options of `bundle create`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Create {
-    /// The file to write
+    /// Write the bundle to this file
     #[arg(short, long, value_name = "FILE")]
     output: PathBuf,
-    /// The host to make it on, as for ssh ([USER@]HOST[:PORT]), or a node's name; without it, the first node that answers
+    /// Build on this host, given as a node name or as `[USER@]HOST[:PORT]` (default: the first reachable node)
     #[arg(long, value_name = "DESTINATION")]
     on: Option<String>,
-    /// Sign the list of sums with this ssh key (a private key, or a public one whose private key the agent has)
+    /// Sign the checksums with this SSH key: a private key, or a public key whose private key is in ssh-agent
     #[arg(long, value_name = "KEY")]
     sign: Option<PathBuf>,
 }
@@ -43,7 +45,7 @@ pub(crate) struct Create {
 /// Options of `bundle verify`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Verify {
-    /// The bundle
+    /// The bundle to verify
     #[arg(value_name = "FILE")]
     file: PathBuf,
     #[command(flatten)]
@@ -53,10 +55,10 @@ pub(crate) struct Verify {
 /// Who has to have signed a bundle.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Signer {
-    /// Demand a signature by a key that this file allows (ssh-keygen(1), ALLOWED SIGNERS)
+    /// Require a bundle signature by a key listed in this file (see ALLOWED SIGNERS in ssh-keygen(1))
     #[arg(long, value_name = "FILE", requires = "signer")]
     allowed_signers: Option<PathBuf>,
-    /// The name that the key must be allowed for
+    /// Require the signing key to belong to this identity in the allowed signers file
     #[arg(long, value_name = "NAME", requires = "allowed_signers")]
     signer: Option<String>,
 }
@@ -64,21 +66,38 @@ pub(crate) struct Signer {
 /// Where a run takes packages and programs from.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Source {
-    /// Take packages and programs from this bundle alone: nothing asks a registry, here or on a host
+    /// Install packages and programs only from this bundle, without any download
     #[arg(long, value_name = "FILE")]
     bundle: Option<PathBuf>,
     #[command(flatten)]
     signer: Signer,
 }
 
-const CREATE_EXAMPLES: &str = "Examples:
-  quorate bundle create -o pg.bundle                  on the first node that answers
-  quorate bundle create -o pg.bundle --on root@vm13   on another host of the same system
-  quorate bundle create -o pg.bundle --sign ~/.ssh/id_ed25519";
+fn create_details() -> String {
+    super::help::details(
+        &[phrase!(
+            "The build host must run the same operating system as the nodes and must have access to the package repositories."
+        )],
+        &[
+            ("quorate bundle create -o pg.bundle", phrase!("Build on the first reachable node")),
+            ("quorate bundle create -o pg.bundle --on root@vm13", phrase!("Build on a host outside the cluster")),
+            ("quorate bundle create -o pg.bundle --sign ~/.ssh/id_ed25519", phrase!("Sign the bundle")),
+        ],
+    )
+}
 
-const VERIFY_EXAMPLES: &str = "Examples:
-  quorate bundle verify pg.bundle
-  quorate bundle verify pg.bundle --allowed-signers signers --signer ops@example.org";
+fn verify_details() -> String {
+    super::help::details(
+        &[],
+        &[
+            ("quorate bundle verify pg.bundle", Phrase::EMPTY),
+            (
+                "quorate bundle verify pg.bundle --allowed-signers signers --signer ops@example.org",
+                phrase!("Verify the signature as well"),
+            ),
+        ],
+    )
+}
 
 /// The node that a host outside of the inventory is, for the time of the making.
 const STAGING: &str = "staging";
@@ -102,12 +121,20 @@ impl Source {
         let Some(file) = &self.bundle else {
             return match self.signer.allowed_signers {
                 None => Ok(None),
-                Some(_) => Err(Failure::usage("a signer is of a bundle", "name it: --bundle FILE")),
+                Some(_) => Err(Failure::usage(
+                    msg!("`--allowed-signers` and `--signer` require a bundle"),
+                    msg!("Add `--bundle FILE`."),
+                )),
             };
         };
         let bundle = open(file, &self.signer)?;
         if !context.json {
-            Context::note(&format!("bundle {}: {} ({})", file.display(), bundle.id, size(bundle.bytes)));
+            context.remark(msg!(
+                "using bundle {file}: {id} ({size})",
+                file = file.display(),
+                id = bundle.id,
+                size = size(bundle.bytes)
+            ));
         }
         Ok(Some(bundle))
     }
@@ -170,7 +197,9 @@ fn staging(cluster: &Cluster, on: &str) -> Result<Node, Failure> {
     if let Some(node) = cluster.nodes.iter().find(|node| node.name.as_str() == on) {
         return Ok(node.clone());
     }
-    let wrong = || Failure::usage(format!("--on {on:?} is no destination"), "ssh's form: [USER@]HOST[:PORT]");
+    let wrong = || {
+        Failure::usage(msg!("invalid value `{on}` for `--on`"), msg!("Specify a node name or `[USER@]HOST[:PORT]`."))
+    };
     let (user, rest) = on.split_once('@').map_or((None, on), |(user, rest)| (Some(user.to_owned()), rest));
     let (host, port) = match rest.rsplit_once(':') {
         Some((host, port)) if !host.contains(':') => (host, Some(port.parse().map_err(|_| wrong())?)),
@@ -185,7 +214,7 @@ fn staging(cluster: &Cluster, on: &str) -> Result<Node, Failure> {
         return Err(wrong());
     }
     let like = cluster.nodes.first().ok_or_else(wrong)?;
-    let name = NodeName::new(STAGING).map_err(|error| Failure::bug(error.to_string()))?;
+    let name = NodeName::new(STAGING).map_err(|error| Failure::bug(error.to_message()))?;
     let ssh = Ssh {
         host: host.to_owned(),
         port,
@@ -201,12 +230,14 @@ fn staging(cluster: &Cluster, on: &str) -> Result<Node, Failure> {
 
 /// A bundle may be written over, anything else not: an inventory is easily named by mistake.
 fn writable(file: &Path) -> Result<(), Failure> {
-    let wrong = |problem: String, hint: &str| Err(Failure::usage(format!("{} {problem}", file.display()), hint));
     match artifact::bundle::looks_like_one(file) {
         Ok(true) => Ok(()),
-        Ok(false) => wrong("exists and is no bundle".to_owned(), "-o writes over a bundle alone; name another file"),
+        Ok(false) => Err(Failure::usage(
+            msg!("{file} already exists and is not a bundle", file = file.display()),
+            msg!("Choose another file name. `-o` overwrites only bundles."),
+        )),
         Err(error) if error.kind() == std::io::ErrorKind::NotFound && super::plan::folder(file).is_dir() => Ok(()),
-        Err(error) => wrong(format!("can't be written: {error}"), "-o takes a file in a folder that is there"),
+        Err(error) => Err(Failure::unwritable(file, &error)),
     }
 }
 
@@ -233,20 +264,32 @@ fn show(
     let programs: Vec<String> =
         manifest.programs.iter().map(|program| format!("{} {}", program.component, program.version)).collect();
     let Manifest { os, arch, made_on, cluster, inventory_sha256, created, quorate, packages, .. } = manifest;
+    let checksum = inventory_sha256.get(..12).unwrap_or_default();
+    let programs = if programs.is_empty() { msg!("none") } else { Message::verbatim(programs.join(", ")) };
     let mut lines = vec![
-        ("bundle", format!("{} ({})", file.display(), size(written.bytes))),
-        ("id", written.id.clone()),
-        ("for", format!("{os} on {arch}; made on {made_on}, {created}, by quorate {quorate}")),
-        ("cluster", format!("{cluster}, inventory {}", inventory_sha256.get(..12).unwrap_or_default())),
-        ("programs", if programs.is_empty() { "none".to_owned() } else { programs.join(", ") }),
-        ("packages", packages.join(", ")),
+        (phrase!("bundle"), Message::verbatim(format!("{} ({})", file.display(), size(written.bytes)))),
+        (phrase!("id"), Message::verbatim(&written.id)),
+        (phrase!("platform"), Message::verbatim(format!("{os}, {arch}"))),
+        (phrase!("created"), msg!("{created} on {made_on} by quorate {quorate}")),
+        (phrase!("cluster"), msg!("{cluster} (inventory checksum {checksum})")),
+        (phrase!("programs"), programs),
+        (phrase!("packages"), Message::verbatim(packages.join(", "))),
     ];
     if let Some((files, signed)) = read {
-        lines.push(("files", format!("{files} of packages, with all they depend on; every byte was read")));
-        lines.push(("signed", if signed { "yes" } else { "no" }.to_owned()));
+        lines.push((
+            phrase!("files"),
+            plural!(
+                files,
+                "{count} package file, including dependencies; all checksums are valid",
+                "{count} package files, including dependencies; all checksums are valid"
+            ),
+        ));
+        lines.push((phrase!("signed"), if signed { msg!("yes") } else { msg!("no") }));
     }
-    for (name, text) in lines {
-        Context::print(&format!("{name:<9} {}\n", quorate::report::plain(&text)));
+    let width = lines.iter().map(|(label, _)| context.out.translate(label).width()).max().unwrap_or(0);
+    for (label, text) in lines {
+        let (label, text) = (context.out.translate(label), quorate::report::plain(&context.out.translate(text)));
+        Context::print(&format!("{label}{}  {text}\n", " ".repeat(width - label.width())));
     }
     Ok(ExitCode::SUCCESS)
 }

@@ -5,6 +5,7 @@ use std::process::ExitCode;
 use quorate::cluster::{Cluster, Renewal, SecretName, Tls};
 use quorate::component::certificates;
 use quorate::health::{Certificate, Level};
+use quorate::message::msg;
 use quorate::{observe, report};
 
 use super::context::{Context, unreachable};
@@ -13,11 +14,11 @@ use super::failure::Failure;
 /// Verbs of `certs`.
 #[derive(Debug, clap::Subcommand)]
 pub(crate) enum Certs {
-    /// Print the cluster's CA certificate, by which clients check the server (sslmode=verify-full)
+    /// Print the CA certificate that clients need for `sslmode=verify-full`
     Ca,
-    /// Print a request that your company's CA signs, for `server_certificate` in the inventory
+    /// Print a certificate signing request for your own CA, for `server_certificate` in the inventory
     Request,
-    /// Show the certificates of all nodes: purpose, days left, issuer, serial number
+    /// List the certificates on all nodes with purpose, days left, issuer and serial number
     Status,
 }
 
@@ -25,7 +26,10 @@ pub(crate) enum Certs {
 pub(crate) fn run(context: &Context, verb: &Certs) -> Result<ExitCode, Failure> {
     let cluster = context.cluster()?;
     if cluster.tls == Tls::Off {
-        return Err(Failure::usage("this cluster has no certificates (tls: off)", "set tls: allow in the inventory"));
+        return Err(Failure::usage(
+            msg!("the cluster has no certificates, because the inventory sets `tls: off`"),
+            msg!("Set `tls: allow` in the inventory to enable TLS."),
+        ));
     }
     match verb {
         Certs::Ca => authority(context, cluster),
@@ -40,9 +44,9 @@ fn authority(context: &Context, cluster: Cluster) -> Result<ExitCode, Failure> {
     // Clients get both before the nodes show certificates of the new one.
     let former = secrets.get(&SecretName::FormerCertificates).is_some();
     let cluster = Cluster { renewal: if former { Renewal::Shown } else { Renewal::Done }, ..cluster };
-    let text = certificates::authority(&cluster, &secrets).map_err(|error| Failure::bug(error.to_string()))?;
+    let text = certificates::authority(&cluster, &secrets).map_err(|error| Failure::bug(msg!("{error}")))?;
     if cluster.gives("ssl_cert_file") {
-        context.remark("the inventory gives PostgreSQL a certificate of yours (ssl_cert_file): clients check it by that one's authority, not by this one");
+        context.warning(msg!("the inventory sets `ssl_cert_file`, so clients need the CA that issued that certificate instead of this one"));
     }
     context.text_result(&text)
 }
@@ -50,10 +54,10 @@ fn authority(context: &Context, cluster: Cluster) -> Result<ExitCode, Failure> {
 /// Prints what another authority signs.
 fn request(context: &Context, cluster: &Cluster) -> Result<ExitCode, Failure> {
     let text = certificates::request(cluster, &Context::secrets(cluster)?);
-    let code = context.text_result(&text.map_err(|error| Failure::bug(error.to_string()))?)?;
-    context.remark(
-        "next: have your CA sign it, write `server_certificate: FILE` into the inventory, then `quorate apply`",
-    );
+    let code = context.text_result(&text.map_err(|error| Failure::bug(msg!("{error}")))?)?;
+    context.hint(msg!(
+        "Have your CA sign this request, set `server_certificate: FILE` in the inventory, then run `quorate apply`."
+    ));
     Ok(code)
 }
 
@@ -68,7 +72,7 @@ fn status(context: &Context, cluster: &Cluster) -> Result<ExitCode, Failure> {
         silent.extend(away.into_values());
         Ok((all, silent))
     };
-    let (all, silent) = Context::block_on(context.watched("reading the certificates", ask))?;
+    let (all, silent) = Context::block_on(context.watched(msg!("reading the certificates"), ask))?;
     if context.json {
         let mut lines = context.json_lines("certs status")?;
         all.iter().try_for_each(|one| lines.record("certificate", one))?;
@@ -80,10 +84,10 @@ fn status(context: &Context, cluster: &Cluster) -> Result<ExitCode, Failure> {
     }
     let mut level = all.iter().map(Certificate::level).max().unwrap_or(Level::Ok);
     if level != Level::Ok {
-        context.remark("`quorate apply` puts the cluster's own certificates back; for a new `server_certificate`: `quorate certs request`");
+        context.hint(msg!("Run `quorate apply` to restore the certificates that quorate issues. To renew `server_certificate`, run `quorate certs request`."));
     }
     for node in cluster.nodes.iter().filter(|node| all.iter().all(|one| one.node != node.name.as_str())) {
-        context.remark(&format!("{} has no certificates: `quorate apply` brings them", node.name));
+        context.warning(msg!("{node} has no certificates; run `quorate apply` to install them", node = node.name));
         level = level.max(Level::Degraded);
     }
     Ok(ExitCode::from(level.exit_code()))

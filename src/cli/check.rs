@@ -29,7 +29,7 @@ pub(crate) fn run(context: &Context, _: &Check) -> Result<ExitCode, Failure> {
         fleet.close().await;
         Ok(findings?)
     };
-    let findings = Context::block_on(context.watched("looking at all hosts", look))?;
+    let findings = Context::block_on(context.watched(super::observe::CHECKING_HOSTS, look))?;
     if context.json {
         let mut lines = context.json_lines("check")?;
         for finding in &findings {

@@ -12,12 +12,13 @@ use quorate::cluster::{Cluster, NodeName, exit};
 use quorate::component::{TemplateError, Templates};
 use quorate::host::{Fleet, HostError};
 use quorate::inventory::Purpose;
+use quorate::message::{Message, ToMessage, msg};
 use quorate::observe::{Event, ObserveError, Operator, StopSwitch};
 use quorate::report::{Invocation, JsonLines, Progress, Style, columns};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use super::diagnostics::Warnings;
-use super::failure::Failure;
+use super::failure::{Failure, no_terminal};
 use super::{Global, terminal};
 
 /// How standard output and standard error are written to: one fact of the process, for whoever prints.
@@ -52,7 +53,7 @@ impl Context {
         // Once, for as long as the program runs.
         let invocation = &*Box::leak(Box::new(invocation));
         let [out, err] = [out, err].map(|style| Style { invocation: Some(invocation), ..style });
-        let _ = STREAMS.set((out, err));
+        Self::use_styles(out, err);
         Self {
             inventory: global.inventory,
             templates: global.templates,
@@ -85,7 +86,10 @@ impl Context {
         let names: Vec<&str> = cluster.nodes.iter().map(|node| node.name.as_str()).collect();
         let found = cluster.nodes.iter().find(|node| node.name.as_str().eq_ignore_ascii_case(name));
         found.map(|node| node.name.clone()).ok_or_else(|| {
-            Failure::usage(format!("the inventory has no node {name:?}"), format!("its nodes are {}", names.join(", ")))
+            Failure::usage(
+                msg!("node `{name}` is not in the inventory"),
+                msg!("Specify one of these nodes: {nodes}.", nodes = names.join(", ")),
+            )
         })
     }
 
@@ -103,25 +107,25 @@ impl Context {
                 .or_else(|| var("USER"))
                 .or_else(|| var("LOGNAME"))
                 .unwrap_or_else(|| "root".to_owned()),
-            machine: text("/proc/sys/kernel/hostname").unwrap_or_else(|| "an unknown machine".to_owned()),
+            machine: text("/proc/sys/kernel/hostname").unwrap_or_else(|| "unknown".to_owned()),
             command: command.to_owned(),
             inventory: inventory.to_owned(),
         }
     }
 
     /// Asks at the terminal; `None` without one.
-    pub(crate) async fn confirm(&self, question: &str) -> Option<bool> {
-        let line = self.typed(&format!("{} [y/N]", self.err.said(question))).await?;
+    pub(crate) async fn confirm(&self, question: impl ToMessage) -> Option<bool> {
+        let line = self.typed(Message::concat([question.to_message(), Message::verbatim(" [y/N]")])).await?;
         Some(matches!(line.trim(), "y" | "Y" | "yes"))
     }
 
     /// Has the cluster's name typed before something that can lose data; an empty line says no. `question` names what it is typed for.
-    pub(crate) async fn name_typed(&self, name: &str, question: &str) -> Result<(), ApplyError> {
+    pub(crate) async fn name_typed(&self, name: &str, question: impl ToMessage) -> Result<(), ApplyError> {
         match self.typed(question).await.as_deref().map(str::trim) {
             Some(typed) if typed == name => Ok(()),
             Some("") => Err(ApplyError::Declined),
-            Some(_) => Err(ApplyError::NotApproved("what was typed is not the cluster's name".to_owned())),
-            None => Err(ApplyError::NotApproved("there is no terminal to ask at".to_owned())),
+            Some(_) => Err(ApplyError::NotApproved(msg!("the name that you typed does not match the cluster name"))),
+            None => Err(ApplyError::NotApproved(no_terminal())),
         }
     }
 
@@ -131,12 +135,12 @@ impl Context {
     }
 
     /// What is typed in answer to a question; `None` without a terminal.
-    pub(crate) async fn typed(&self, question: &str) -> Option<String> {
+    pub(crate) async fn typed(&self, question: impl ToMessage) -> Option<String> {
         if !self.can_ask() {
             return None;
         }
         let mut err = std::io::stderr().lock();
-        let _ = write!(err, "{} ", self.err.strong(self.err.lines(0, &self.err.said(question)).join("\n")))
+        let _ = write!(err, "{} ", self.err.strong(self.err.lines(0, &self.err.translate(question)).join("\n")))
             .and_then(|()| err.flush());
         drop(err);
         terminal::answer().await
@@ -148,19 +152,16 @@ impl Context {
         if let Some(folder) = &self.templates {
             read_folder(folder, folder, &mut overrides)?;
         }
-        Templates::with_overrides(&overrides).map_err(|error| match error {
-            TemplateError::Engine { name, action, report } => Failure {
-                detail: Some(report),
-                ..Failure::usage(format!("templates/{name} can't be {action}:"), TemplateError::HINT)
-            },
-            other => Failure::usage(other.to_string(), TemplateError::HINT),
+        Templates::with_overrides(&overrides).map_err(|error| Failure {
+            detail: error.report().map(str::to_owned),
+            ..Failure::usage(error.headline(), TemplateError::HINT.to_message())
         })
     }
 
     /// The catalogue of pinned downloads, with the inventory's own.
     pub(crate) fn catalogue(cluster: &Cluster) -> Result<Catalogue, Failure> {
         let embedded = Catalogue::embedded()
-            .map_err(|error| Failure::bug(format!("the embedded catalogue is broken: {error}")))?;
+            .map_err(|error| Failure::bug(msg!("the built-in download catalog is invalid: {error}")))?;
         embedded.with(&cluster.artifacts.pins).map_err(|error| ApplyError::from(error).into())
     }
 
@@ -168,17 +169,21 @@ impl Context {
     pub(crate) fn store() -> Result<Store, Failure> {
         let folder = |name: &str| std::env::var_os(name).filter(|value| !value.is_empty()).map(PathBuf::from);
         let cache = folder("XDG_CACHE_HOME").or_else(|| folder("HOME").map(|home| home.join(".cache")));
-        let cache =
-            cache.ok_or_else(|| Failure::usage("there is no place for the cache", "set HOME or XDG_CACHE_HOME"))?;
+        let cache = cache.ok_or_else(|| {
+            Failure::usage(
+                msg!("could not determine the cache directory"),
+                msg!("Set the environment variable HOME or XDG_CACHE_HOME."),
+            )
+        })?;
         Ok(Store::new(cache.join("quorate")))
     }
 
     /// Shows at a terminal that something is under way, and nothing anywhere else.
-    pub(crate) async fn watched<T>(&self, what: &str, work: impl Future<Output = T>) -> T {
-        let mut progress = Progress::new(self.err, self.live, |_| ());
-        progress.show(&Event::Started { host: String::new(), step: what.to_owned() });
+    pub(crate) async fn watched<T>(&self, step: impl ToMessage, work: impl Future<Output = T>) -> T {
+        let (step, mut progress) = (step.to_message(), Progress::new(self.err, self.live, |_| ()));
+        progress.show(&Event::Started { host: String::new(), step: step.clone() });
         let result = work.await;
-        progress.show(&Event::Done { host: String::new(), step: what.to_owned(), ms: 0 });
+        progress.show(&Event::Done { host: String::new(), step, ms: 0 });
         result
     }
 
@@ -209,15 +214,24 @@ impl Context {
                 return Err(stopped(code));
             }
             switch.stop(code);
-            let (_, style) = STREAMS.get().copied().unwrap_or_default();
-            Self::note(&style.said(
-                "stopping after the action under way; once more stops at once, and the hosts put back what was not confirmed",
-            ));
+            Self::note(&Self::error_style().translate(msg!(
+                "stopping after the current action; interrupt again to stop immediately (the hosts then roll back unconfirmed changes)"
+            )));
             tokio::select! {
                 result = &mut work => result,
                 code = signals.next() => Err(stopped(code)),
             }
         })
+    }
+
+    /// Sets the styles of standard output and standard error. Only the first call has an effect.
+    pub(super) fn use_styles(out: Style, err: Style) {
+        let _ = STREAMS.set((out, err));
+    }
+
+    /// Returns the style of standard error, for code that has no context.
+    pub(super) fn error_style() -> Style {
+        STREAMS.get().map_or_else(Style::default, |(_, style)| *style)
     }
 
     /// Connects to all nodes; those that can't be reached come beside the others.
@@ -239,18 +253,21 @@ impl Context {
         let error = UNWRITTEN.get()?;
         Some(Failure::new(
             exit::BUG,
-            format!("standard output can't be written: {error}"),
-            "make room, then run the command again",
+            msg!("could not write to standard output: {error}"),
+            msg!("Check the free space at the destination of the output, then run the command again."),
         ))
     }
 
     /// Writes a line to standard error; one that has no end is cut.
     pub(crate) fn note(text: &str) {
-        let (_, style) = STREAMS.get().copied().unwrap_or_default();
+        let style = Self::error_style();
         let mut err = std::io::stderr().lock();
         for line in style.harmless(text).split('\n') {
             let _ = match line.char_indices().nth(LONGEST_LINE) {
-                Some((end, _)) => writeln!(err, "{} … ({} characters)", &line[..end], line.chars().count()),
+                Some((end, _)) => {
+                    let length = msg!("({length} characters in total)", length = line.chars().count());
+                    writeln!(err, "{} … {}", &line[..end], style.translate(length))
+                }
                 None => writeln!(err, "{line}"),
             };
         }
@@ -299,12 +316,13 @@ fn stopped(code: u8) -> Failure {
     if terminal::was_asking() {
         // Behind what was typed.
         Context::note("");
-        return Failure { code, ..Failure::bug("stopped at the question: it was not done") };
+        return Failure { code, ..Failure::bug(msg!("interrupted at the prompt; the operation was not performed")) };
     }
-    Failure {
+    Failure::new(
         code,
-        ..Failure::usage("stopped by a signal", "run the same command again: it checks the hosts and does what remains")
-    }
+        msg!("interrupted by a signal"),
+        msg!("Run the same command again. It checks the hosts and performs the remaining steps."),
+    )
 }
 
 /// Signals that ask us to stop. They are taken before work begins: one that comes at the moment in which it is first listened to is lost.
@@ -350,7 +368,10 @@ fn hangup_ends_us() -> bool {
 
 fn read_folder(root: &Path, folder: &Path, into: &mut BTreeMap<String, String>) -> Result<(), Failure> {
     let failed = |error: std::io::Error| {
-        Failure::usage(format!("{}: {error}", folder.display()), "--templates takes a folder of text files")
+        Failure::usage(
+            msg!("could not read the templates in {directory}: {error}", directory = folder.display()),
+            msg!("Pass a directory that contains only text files to `--templates`."),
+        )
     };
     for entry in std::fs::read_dir(folder).map_err(failed)? {
         let path = entry.map_err(failed)?.path();

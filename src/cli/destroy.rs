@@ -6,6 +6,7 @@ use std::process::ExitCode;
 use quorate::apply::{self, ApplyError, Destroyed};
 use quorate::cluster::NodeName;
 use quorate::host::{Fleet, HostError};
+use quorate::message::{Message, msg, phrase};
 use quorate::observe::{self, Events, ObserveError, RemovalView};
 use quorate::plan::DataFate;
 use quorate::report::{self, Progress};
@@ -18,30 +19,35 @@ use super::run_input::RunInput;
 
 /// Options of `destroy`.
 #[derive(Debug, clap::Args)]
-#[command(after_help = EXAMPLES)]
+#[command(after_help = details())]
 pub(crate) struct Destroy {
-    /// The cluster's name, for where there is no terminal to type it at
+    /// Confirm with the cluster name instead of typing it at the prompt
     #[arg(long, value_name = "NAME")]
     confirm: Option<String>,
-    /// Leave the data of PostgreSQL and etcd where it is
+    /// Keep the data directories of PostgreSQL and etcd
     #[arg(long)]
     keep_data: bool,
-    /// Go on without hosts that can't be reached; everything stays there
+    /// Skip unreachable hosts; their services and data are not removed
     #[arg(long)]
     skip_unreachable: bool,
-    /// Show what would be removed, and remove nothing
+    /// List the items that would be removed, without removing them
     #[arg(long)]
     dry_run: bool,
 }
 
-const EXAMPLES: &str =
-    "Nothing brings the data back. Packages of the operating system stay, since others may need them.
-
-Examples:
-  quorate destroy --dry-run      shows what would go from which host
-  quorate destroy                shows that, and wants the cluster's name typed
-  quorate destroy --confirm ha   the same in a job, for the cluster named ha
-  quorate destroy --keep-data    all but the databases; `apply` takes them up again";
+fn details() -> String {
+    super::help::details(
+        &[phrase!(
+            "Deleting the data cannot be undone. Operating system packages stay installed, because other software may need them."
+        )],
+        &[
+            ("quorate destroy --dry-run", phrase!("List the items to be removed from each host")),
+            ("quorate destroy", phrase!("List the items, ask for the cluster name, then remove them")),
+            ("quorate destroy --confirm ha", phrase!("In a script: destroy the cluster named ha")),
+            ("quorate destroy --keep-data", phrase!("Uninstall, but keep the data for a later `quorate apply`")),
+        ],
+    )
+}
 
 impl Destroy {
     const fn data(&self) -> DataFate {
@@ -54,12 +60,16 @@ pub(crate) fn run(context: &Context, verb: &Destroy) -> Result<ExitCode, Failure
     let words = if verb.keep_data { "destroy --keep-data" } else { "destroy" };
     let input = RunInput::read(context, words, BTreeSet::new())?;
     let name = input.cluster.name.as_str();
-    let hint = format!("type `{}`", context.command(&format!("{words} --confirm {name}")));
+    let command = context.command(&format!("{words} --confirm {name}"));
+    let hint = msg!("To destroy cluster {name}, run `{command}`.");
     if let Some(typed) = verb.confirm.as_deref().filter(|typed| *typed != name) {
-        return Err(Failure::usage(format!("{typed:?} is not the name of this inventory's cluster, {name:?}"), hint));
+        let message = msg!("`{typed}` does not match the cluster name in the inventory, `{name}`");
+        return Err(Failure::usage(message, hint));
     }
     if verb.confirm.is_none() && !verb.dry_run && !context.can_ask() {
-        return Err(Failure::usage("there is no terminal to type the cluster's name at; nothing was contacted", hint));
+        let message =
+            msg!("the cluster name must be typed to confirm, but no terminal is available; no host was contacted");
+        return Err(Failure::usage(message, hint));
     }
     if context.json {
         drop(context.json_lines("destroy")?);
@@ -86,26 +96,26 @@ pub(crate) fn run(context: &Context, verb: &Destroy) -> Result<ExitCode, Failure
 
 /// What an apply would say to do next is not what a removal's operator does.
 fn failed(context: &Context, words: &str, error: ApplyError) -> Failure {
-    let same = context.command(words);
+    let command = context.command(words);
     let hint = match &error {
         ApplyError::Observe(ObserveError::Refused(_)) => {
-            format!("nothing of it was done; fix what is named above, then run `{same}` again")
+            msg!("Nothing was removed. Fix the problems listed above, then run `{command}` again.")
         }
         ApplyError::NotApproved(_) => {
-            format!("`{}` shows what would go", context.command(&format!("{words} --dry-run")))
+            let command = context.command(&format!("{words} --dry-run"));
+            msg!("Run `{command}` to list the items that would be removed.")
         }
-        ApplyError::Stale(_) => format!("run `{same}` again: it shows what is there now"),
+        ApplyError::Stale(_) => super::operate::run_again(&command),
         ApplyError::Step(_) | ApplyError::Lost(_) => {
-            format!("fix the cause, then run `{same}` again: it goes on where this one stopped")
+            msg!("Fix the cause, then run `{command}` again to remove the rest.")
         }
-        ApplyError::Stopped(_) => format!("run `{same}` again: it goes on where this one stopped"),
+        ApplyError::Stopped(_) => msg!("Run `{command}` again to remove the rest."),
         _ => return error.into(),
     };
     let stopped = matches!(error, ApplyError::Stopped(_));
     let mut failure = Failure { hints: vec![hint], ..error.into() };
     if stopped {
-        "stopped by a signal between two steps; the rest of the cluster is there still"
-            .clone_into(&mut failure.message);
+        failure.message = msg!("interrupted by a signal between two steps; the cluster is only partly removed");
     }
     failure
 }
@@ -127,7 +137,7 @@ impl Job<'_> {
         fleet.close().await;
         let mut failure = Failure::from(ObserveError::Hosts(silent.into_values().collect()));
         if !self.verb.skip_unreachable {
-            failure.hints.push("`--skip-unreachable` goes on without it; everything stays on that host".to_owned());
+            failure.hints.push(msg!("Add `--skip-unreachable` to continue without the unreachable hosts. Their services and data are not removed."));
         }
         Err(failure)
     }
@@ -159,12 +169,12 @@ impl Job<'_> {
             return Ok(());
         }
         let name = self.input.cluster.name.as_str();
-        let what = if self.verb.keep_data {
-            "take the cluster away, and keep its data"
+        let question = if self.verb.keep_data {
+            msg!("To uninstall the cluster and keep its data, type the cluster name:")
         } else {
-            "delete all of this, data too"
+            msg!("To delete everything listed above, including the data, type the cluster name:")
         };
-        self.context.name_typed(name, &format!("to {what}, type the cluster's name:")).await
+        self.context.name_typed(name, question).await
     }
 
     fn shown(&self, removal_view: &RemovalView) -> Result<(), Failure> {
@@ -182,9 +192,12 @@ impl Job<'_> {
         } else if !removal.is_empty() {
             let databases: Vec<&str> =
                 self.input.cluster.postgresql.databases.iter().map(|database| database.name.as_str()).collect();
-            let databases =
-                if databases.is_empty() { String::new() } else { format!(", with {}", databases.join(", ")) };
-            Context::note(&format!("the cluster {}{databases}:", self.input.cluster.name));
+            let cluster = &self.input.cluster.name;
+            context.remark(if databases.is_empty() {
+                msg!("to be removed from cluster {cluster}:")
+            } else {
+                msg!("to be removed from cluster {cluster} (databases: {databases}):", databases = databases.join(", "))
+            });
             Context::note(report::removal(removal, context.err).trim_end());
         }
         Ok(())
@@ -194,12 +207,14 @@ impl Job<'_> {
     fn close(&self, done: &Destroyed, silent: &BTreeMap<NodeName, HostError>) -> Result<(), Failure> {
         let (context, removal) = (self.context, &done.removal_view.removal);
         let cluster = &self.input.cluster;
-        let left: Vec<(String, String)> = done
+        let left: Vec<(String, Message)> = done
             .folders
             .iter()
-            .map(|(node, folder)| (node.to_string(), format!("{folder}: something of others is in it")))
+            .map(|(node, directory)| {
+                (node.to_string(), msg!("{directory} (contains files that quorate did not create)"))
+            })
             .chain(removal.stays.iter().map(|(node, what)| (node.to_string(), what.clone())))
-            .chain(silent.iter().map(|(node, error)| (node.to_string(), format!("everything, data too: {error}"))))
+            .chain(silent.iter().map(|(node, error)| (node.to_string(), msg!("all services and data ({error})"))))
             .collect();
         let packages: BTreeSet<&str> = done
             .removal_view
@@ -220,24 +235,25 @@ impl Job<'_> {
             context.json_lines("destroy")?.record("result", &result)?;
             return Ok(());
         }
-        let say = |text: String| Context::print(&(context.out.lines(0, &context.out.said(&text)).join("\n") + "\n"));
+        let cluster = &cluster.name;
         if removal.is_empty() {
-            say(format!("nothing to do: no host that answers has anything of {}", cluster.name));
+            context.say(msg!("nothing to do: cluster {cluster} is not installed on any reachable host"));
         } else if done.changed {
-            say(format!("{} is gone", cluster.name));
+            context.say(msg!("cluster {cluster} was removed"));
         }
-        for (node, what) in &left {
-            say(format!("left on {node}: {}", report::plain(what)));
+        for (node, item) in &left {
+            context.say(msg!("left on {node}: {item}"));
         }
         if !packages.is_empty() && done.changed {
-            let packages: Vec<&str> = packages.into_iter().collect();
-            say(format!("packages stay, since others may need them: {}", packages.join(" ")));
+            let packages = packages.into_iter().collect::<Vec<_>>().join(" ");
+            context.say(msg!("these packages stay installed, because other software may need them: {packages}"));
         }
         if self.verb.keep_data && done.changed {
-            say("`quorate apply` takes the data up again".to_owned());
+            context.say(msg!("the data was kept; `quorate apply` reinstalls the cluster with it"));
         }
         if let Some(line) = &done.journal {
-            Context::note(&format!("the last line of the journal: {line}"));
+            let label = context.err.translate(phrase!("final record of the run history:"));
+            Context::note(&format!("{label} {line}"));
         }
         Ok(())
     }

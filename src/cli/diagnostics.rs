@@ -1,8 +1,10 @@
 //! Reads the inventory and the secrets file, and reports their errors and warnings with file, line and column.
 
 use quorate::cluster::{Cluster, Secrets};
-use quorate::inventory::{self, Diagnostics, SecretError};
+use quorate::inventory::{self, Diagnostics, Line, SecretError};
+use quorate::report::Style;
 use serde::Serialize;
+use unicode_width::UnicodeWidthStr as _;
 
 use super::context::Context;
 use super::failure::Failure;
@@ -41,9 +43,9 @@ impl FileProblem {
             file: file.display().to_string(),
             line: *line,
             column: *column,
-            message: problem.clone(),
+            message: problem.english().to_owned(),
             why: None,
-            help: error.hint(),
+            help: error.hint().map(|hint| hint.english().to_owned()),
         })
     }
 }
@@ -91,33 +93,31 @@ impl Context {
     fn warn(&self, diagnostics: &Diagnostics) {
         let (problems, mut warnings) = (FileProblem::all(diagnostics), self.warnings.borrow_mut());
         if problems.first().is_some_and(|first| !warnings.shown.contains(first)) {
-            self.show_diagnostics(&diagnostics.render());
+            print(diagnostics, self.err);
             warnings.shown.extend(problems);
         }
     }
+}
 
-    /// Shows rendered diagnostics. The explanations are wrapped; the lines from the file are not.
-    pub(super) fn show_diagnostics(&self, rendered: &str) {
-        for line in rendered.trim_end().lines() {
-            match explanation(line) {
-                Some((head, words)) => {
-                    Self::note(&format!("{head}{}", self.err.lines(head.len(), words).join("\n").trim_start()));
-                }
-                None if line.starts_with("error") || line.starts_with("warning") => Self::wrapped(self.err, line),
-                None => Self::note(line),
+/// Prints diagnostics on standard error. The explanations are wrapped; the lines from the file are not.
+pub(super) fn print(diagnostics: &Diagnostics, style: Style) {
+    for line in diagnostics.lines() {
+        match line {
+            Line::Prose { head, text } => {
+                let head = head.translate(style.language);
+                let text = style.lines(head.width(), &style.translate(text)).join("\n");
+                Context::note(&format!("{head}{}", text.trim_start()));
             }
+            Line::Source(text) => Context::note(&text.translate(style.language)),
         }
-    }
-
-    /// Completes the commands in the explanations of rendered diagnostics.
-    pub(super) fn complete_diagnostics(&self, rendered: &str) -> String {
-        let complete = |line: &str| explanation(line).map_or_else(|| line.to_owned(), |_| self.err.completed(line));
-        rendered.split_inclusive('\n').map(complete).collect()
     }
 }
 
-/// Splits a line such as `  = help: …` into its label and its text.
-fn explanation(line: &str) -> Option<(&str, &str)> {
-    let (_, words) = line.trim_start().strip_prefix("= ")?.split_once(": ")?;
-    Some(line.split_at(line.len() - words.trim_start().len()))
+/// Returns the English text of diagnostics, with the commands in the explanations completed.
+pub(super) fn english(diagnostics: &Diagnostics, style: Style) -> String {
+    let lines = diagnostics.lines().into_iter().map(|line| match line {
+        Line::Prose { head, text } => [head.english(), &style.completed(text.english()), "\n"].concat(),
+        Line::Source(text) => [text.english(), "\n"].concat(),
+    });
+    lines.collect()
 }

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::process::ExitCode;
 
 use quorate::cluster::exit;
+use quorate::message::{Message, msg, phrase, plural};
 use quorate::plan::{Difference, Plan};
 use quorate::report;
 use serde_json::json;
@@ -15,22 +16,29 @@ use super::skip::Skip;
 
 /// Options of `diff`.
 #[derive(Debug, clap::Args)]
-#[command(after_help = EXAMPLES)]
+#[command(after_help = details())]
 pub(crate) struct Diff {
-    /// One line a file: how many lines it gains and loses
+    /// Show only the number of added and removed lines for each file
     #[arg(long)]
     stat: bool,
-    /// End with exit code 3 if anything differs
+    /// Exit with code 3 if there are differences
     #[arg(long)]
     exit_code: bool,
     #[command(flatten)]
     skip: Skip,
 }
 
-const EXAMPLES: &str = "Examples:
-  quorate diff               what is live (-) against the inventory (+); secrets are masked
-  quorate diff --stat        which files on which nodes, and which of them were changed by hand
-  quorate diff --exit-code   in a nightly job: 0 nothing differs, 3 something does";
+fn details() -> String {
+    super::help::details(
+        &[phrase!(
+            "Lines with `-` are on the hosts now, and lines with `+` come from the inventory. Secrets are masked."
+        )],
+        &[
+            ("quorate diff --stat", phrase!("List the files that differ, and mark those that were edited manually")),
+            ("quorate diff --exit-code", phrase!("Detect configuration drift in a nightly job")),
+        ],
+    )
+}
 
 /// Shows what differs.
 pub(crate) fn run(context: &Context, verb: &Diff) -> Result<ExitCode, Failure> {
@@ -41,7 +49,7 @@ pub(crate) fn run(context: &Context, verb: &Diff) -> Result<ExitCode, Failure> {
     if context.json {
         records(context, &difference)?;
     } else if difference.is_empty() {
-        Context::note(&nothing(context, &observation.plan));
+        context.remark(nothing(&observation.plan));
     } else if verb.stat {
         Context::print(&report::stat(&difference, context.out));
     } else {
@@ -51,12 +59,14 @@ pub(crate) fn run(context: &Context, verb: &Diff) -> Result<ExitCode, Failure> {
 }
 
 /// Files are not all that a plan is made of: a version, a service that does not run.
-fn nothing(context: &Context, plan: &Plan) -> String {
-    let text = "no file, setting, role or database differs";
+fn nothing(plan: &Plan) -> Message {
     match plan.actions.len() {
-        0 => format!("{text}: every host matches the inventory"),
-        1 => format!("{text}, but 1 thing is to be done: `{}` shows it", context.command("plan")),
-        more => format!("{text}, but {more} things are to be done: `{}` shows them", context.command("plan")),
+        0 => msg!("no differences: all files, settings, roles and databases match the inventory"),
+        actions => plural!(
+            actions,
+            "no differences in files, settings, roles or databases, but {count} action is pending; run `quorate plan` to see it",
+            "no differences in files, settings, roles or databases, but {count} actions are pending; run `quorate plan` to see them"
+        ),
     }
 }
 

@@ -3,6 +3,7 @@
 use std::process::ExitCode;
 
 use quorate::inventory::Code;
+use quorate::message::msg;
 use quorate::report::{Style, exit_codes, explained};
 
 use super::context::Context;
@@ -11,7 +12,7 @@ use super::failure::Failure;
 /// Options of `explain`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Explain {
-    /// An error's code such as Q0101, a finding's id such as patroni.sync, or `exit-codes`
+    /// An error code such as `Q0101`, a check id such as `patroni.sync`, or `exit-codes`
     code: String,
 }
 
@@ -25,7 +26,7 @@ pub(crate) fn run(context: &Context, verb: &Explain) -> Result<ExitCode, Failure
     }
     let code = Code::parse(&verb.code);
     let id = code.map_or_else(|| verb.code.clone(), |code| code.to_string());
-    if let Some(text) = explained(&id, style.japanese) {
+    if let Some(text) = explained(&id, style.language) {
         let lines = text.lines().map(|line| {
             // Commands on a line of their own are indented by four spaces.
             (if line.starts_with("    ") { style.completed_line(line) } else { style.completed(line) }) + "\n"
@@ -34,9 +35,12 @@ pub(crate) fn run(context: &Context, verb: &Explain) -> Result<ExitCode, Failure
     }
     let Some((title, text)) = code.and_then(Code::explain) else {
         return Err(Failure::usage(
-            format!("{:?} is neither an error's code nor a finding's id", verb.code),
-            "codes look like Q0101, ids like patroni.timeline; `quorate explain exit-codes` explains exit codes",
+            msg!("`{id}` is not a known error code or check id", id = verb.code),
+            msg!(
+                "Specify an error code such as `Q0101` or a check id such as `patroni.timeline`. For exit codes, run `quorate explain exit-codes`."
+            ),
         ));
     };
-    context.text_result(&style.completed(&format!("{id}: {title}\n\n{text}\n")))
+    let text = style.translate(text).lines().flat_map(|line| style.lines(0, line)).collect::<Vec<_>>().join("\n");
+    context.text_result(&format!("{id}: {}\n\n{text}\n", style.translate(title)))
 }

@@ -1,90 +1,86 @@
-//! How a command says why it failed, and what to type next.
+//! Prints errors, warnings, hints and other messages in the user's language.
 
-use std::collections::BTreeSet;
 use std::process::ExitCode;
 
-use quorate::report::{Style, exit_code_in_japanese, explained, plain, remedy_in_japanese, table, translated};
+use quorate::message::{ToMessage, msg, phrase};
+use quorate::report::{Style, plain, table};
 
 use super::context::Context;
 use super::failure::Failure;
 
+impl Failure {
+    /// Prints the failure on standard error.
+    pub(super) fn print(&self, style: Style) {
+        if !self.findings.is_empty() {
+            Context::note(table(&self.findings, false, style).trim_end());
+        }
+        if let Some(diagnostics) = self.diagnostics() {
+            super::diagnostics::print(diagnostics, style);
+        } else {
+            let label = style.bad(style.translate(phrase!("error:")));
+            for line in plain(&style.translate(&self.message)).lines() {
+                Context::wrapped(style, &format!("{label} {line}"));
+            }
+        }
+        if let Some(detail) = &self.detail {
+            for line in plain(&style.completed(detail)).lines() {
+                Context::note(&format!("  {} {line}", style.faint("|")));
+            }
+        }
+        for hint in self.hints_in(style.language) {
+            print_hint(style, &hint);
+        }
+    }
+}
+
+fn print_hint(style: Style, hint: &str) {
+    Context::wrapped(style, &format!("{} {hint}", style.good(style.translate(phrase!("hint:")))));
+}
+
 impl Context {
     /// Shows why a command failed.
     pub(crate) fn fail(&self, failure: &Failure) -> ExitCode {
-        let style = self.err;
-        if !failure.findings.is_empty() {
-            Self::note(table(&failure.findings, false, style).trim_end());
-        }
-        if failure.codes().is_empty() {
-            for line in plain(&failure.message).lines() {
-                Self::wrapped(style, &format!("{} {}", style.bad("error:"), style.said(line)));
-            }
-        } else {
-            self.show_diagnostics(&failure.message);
-        }
-        if let Some(detail) = &failure.detail {
-            for line in plain(&style.completed(detail)).lines() {
-                Self::note(&format!("  {} {line}", style.faint("|")));
-            }
-        }
-        for hint in &failure.hints {
-            Self::wrapped(style, &format!("{} {}", style.good("hint:"), style.said(hint)));
-        }
-        // What has no Japanese of its own is explained by the pages.
-        if style.japanese && failure.message.lines().any(|line| translated(line).is_none()) {
-            Self::fail_in_japanese(style, failure);
-        }
+        failure.print(self.err);
         if self.json
             && let Ok(mut lines) = self.json_lines("error")
         {
-            let message = match failure.codes() {
-                [] => style.completed(&failure.message),
-                _ => self.complete_diagnostics(&failure.message),
+            let message = match failure.diagnostics() {
+                Some(diagnostics) => super::diagnostics::english(diagnostics, self.err),
+                None => self.err.completed(failure.message.english()),
             };
             let _ = lines.record("error", &failure.record(&message));
         }
         ExitCode::from(failure.code)
     }
 
-    /// Says something about what is done, wrapped and in the reader's language.
-    pub(crate) fn remark(&self, text: &str) {
-        Self::wrapped(self.err, &self.err.said(text));
+    /// Prints a result on standard output.
+    pub(crate) fn say(&self, message: impl ToMessage) {
+        Self::print(&(self.out.lines(0, &plain(&self.out.translate(message))).join("\n") + "\n"));
     }
 
-    /// Says what to type next.
+    /// Prints a message on standard error.
+    pub(crate) fn remark(&self, message: impl ToMessage) {
+        Self::wrapped(self.err, &self.err.translate(message));
+    }
+
+    /// Prints a warning on standard error.
+    pub(crate) fn warning(&self, message: impl ToMessage) {
+        let label = self.err.warning(self.err.translate(phrase!("warning:")));
+        Self::wrapped(self.err, &format!("{label} {}", self.err.translate(message)));
+    }
+
+    /// Prints advice on standard error.
+    pub(crate) fn hint(&self, message: impl ToMessage) {
+        print_hint(self.err, &self.err.translate(message));
+    }
+
+    /// Prints the command to run next.
     pub(crate) fn next(&self, words: &str) {
-        Self::note(&self.err.said(&format!("next: {}", self.command(words))));
+        Self::note(&self.err.translate(msg!("next: {command}", command = self.command(words))));
     }
 
-    /// Writes a line to people, as several where the terminal is narrow.
+    /// Writes a line to standard error, wrapped to the width of the terminal.
     pub(super) fn wrapped(style: Style, text: &str) {
         Self::note(&style.lines(0, text).join("\n"));
-    }
-
-    /// Says what a failure means and what to do: by the inventory's errors, by the message, or else by the exit code.
-    fn fail_in_japanese(style: Style, failure: &Failure) {
-        let errors = failure.codes().iter().filter_map(|code| explained(&code.to_string(), true));
-        for text in errors {
-            for line in text.lines().filter(|line| !line.is_empty()) {
-                // Commands are indented, and stay as they are.
-                if line.starts_with(' ') { Self::note(&style.completed_line(line)) } else { Self::wrapped(style, line) }
-            }
-        }
-        if !failure.codes().is_empty() {
-            return;
-        }
-        // Why a host could not be asked is said in one place, whatever asked it.
-        let of = |id| failure.message.lines().filter_map(move |line| remedy_in_japanese(id, line));
-        // The hints have said already what to do.
-        let is_said = !failure.hints.is_empty() && failure.hints.iter().all(|hint| translated(hint).is_some());
-        let cause = |text: &str| match text.split_once("対処: ") {
-            Some((cause, _)) if is_said => Self::wrapped(style, cause.trim_end()),
-            _ => Self::wrapped(style, text),
-        };
-        of("host.answers").collect::<BTreeSet<_>>().iter().for_each(|text| cause(text));
-        let code = || Some(format!("終了コード {}: {}", failure.code, exit_code_in_japanese(failure.code)?));
-        if let Some(text) = of("error").next().or_else(code) {
-            cause(&text);
-        }
     }
 }

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::process::ExitCode;
 
+use quorate::message::phrase;
 use quorate::plan::Operation;
 
 use super::context::Context;
@@ -12,23 +13,32 @@ use super::skip::Skip;
 
 /// Options of `failover`.
 #[derive(Debug, clap::Args)]
-#[command(after_help = EXAMPLES)]
+#[command(after_help = details())]
 pub(crate) struct Failover {
-    /// The replica that shall lead
+    /// The replica to promote
     #[arg(value_name = "NODE")]
     node: String,
-    /// Do not ask
+    /// Do not ask for confirmation
     #[arg(short, long)]
     yes: bool,
     #[command(flatten)]
     skip: Skip,
 }
 
-const EXAMPLES: &str = "A leader that dies is replaced without you. This is for the case that its synchronous standby is lost with it: Patroni lets nobody
-lead then that may lack a commit. Be sure that the former leader is off.
-
-Example:
-  quorate failover db03 --skip-unreachable db01 --skip-unreachable db02";
+fn details() -> String {
+    super::help::details(
+        &[
+            phrase!(
+                "Patroni replaces a failed leader automatically. Use this command when the synchronous standby was lost together with the leader. Patroni then does not promote any replica, because the remaining replicas may be missing commits."
+            ),
+            phrase!("Make sure that the former leader is shut down first."),
+        ],
+        &[(
+            "quorate failover db03 --skip-unreachable db01 --skip-unreachable db02",
+            phrase!("Promote db03 after losing db01 and db02"),
+        )],
+    )
+}
 
 /// Makes a replica the leader.
 pub(crate) fn run(context: &Context, verb: &Failover) -> Result<ExitCode, Failure> {

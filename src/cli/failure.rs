@@ -1,11 +1,12 @@
 //! Why a command failed, with its exit code and what to do next.
 
-use std::collections::BTreeSet;
+use std::path::Path;
 
 use quorate::apply::ApplyError;
 use quorate::cluster::{Secrets, exit};
 use quorate::health::Finding;
-use quorate::inventory::{Code, Diagnostics, SecretError};
+use quorate::inventory::{Diagnostics, SecretError};
+use quorate::message::{Language, Message, ToMessage, msg};
 use quorate::observe::ObserveError;
 
 use super::diagnostics::FileProblem;
@@ -16,13 +17,17 @@ pub(crate) struct Failure {
     /// The process's exit code.
     pub(crate) code: u8,
     /// What went wrong; may have many lines.
-    pub(crate) message: String,
+    pub(crate) message: Message,
     /// What the failing program said.
     pub(crate) detail: Option<String>,
     /// What was found, where findings are the reason.
     pub(crate) findings: Vec<Finding>,
     /// What to do next.
-    pub(crate) hints: Vec<String>,
+    pub(crate) hints: Vec<Message>,
+    /// The command, such as `rollback 6`, that the hints name instead of `apply` and `plan`.
+    pub(crate) retry_with: Option<Box<str>>,
+    /// Whether the user answered a confirmation prompt with no.
+    pub(crate) is_declined: bool,
     /// Set if the cause is in the inventory or the secrets file.
     pub(crate) in_file: Option<Box<InFile>>,
 }
@@ -30,40 +35,57 @@ pub(crate) struct Failure {
 /// The errors in an inventory or a secrets file.
 #[derive(Debug)]
 pub(crate) struct InFile {
-    /// The codes of an inventory's errors. If there are any, the failure's message is the rendered diagnostics.
-    codes: Vec<Code>,
+    /// The errors of an inventory. They are printed instead of the failure's message.
+    diagnostics: Option<Diagnostics>,
     problems: Vec<FileProblem>,
 }
 
 impl Failure {
     /// A failure with its exit code, and what to do next.
-    pub(crate) fn new(code: u8, message: impl Into<String>, hint: impl Into<String>) -> Self {
-        Self { code, hints: vec![hint.into()], ..Self::bug(message) }
+    pub(crate) fn new(code: u8, message: Message, hint: Message) -> Self {
+        Self { code, hints: vec![hint], ..Self::bug(message) }
     }
 
     /// A wrong use or input: nothing was contacted.
-    pub(crate) fn usage(message: impl Into<String>, hint: impl Into<String>) -> Self {
+    pub(crate) fn usage(message: Message, hint: Message) -> Self {
         Self::new(exit::USAGE, message, hint)
+    }
+
+    /// A file or directory on the control machine could not be written.
+    pub(crate) fn unwritable(path: &Path, error: &std::io::Error) -> Self {
+        Self::usage(
+            msg!("could not write {path}: {error}", path = path.display()),
+            msg!("Check that the directory exists and that you have permission to write to it."),
+        )
     }
 
     /// The last net: what programs on hosts said is shown only without secrets.
     pub(crate) fn redacted(mut self, secrets: &Secrets) -> Self {
-        self.message = secrets.redact(&self.message);
-        self.detail = self.detail.map(|detail| secrets.redact(&detail));
+        let redact = |text: &str| secrets.redact(text);
+        self.message = self.message.map_verbatim(&redact);
+        self.detail = self.detail.as_deref().map(redact);
         for finding in &mut self.findings {
-            finding.text = secrets.redact(&finding.text);
+            finding.text = finding.text.map_verbatim(&redact);
         }
         self
     }
 
     /// Returns whether an operator has ended it: by an answer, or by a signal. A terminal also goes away with its line.
     pub(crate) fn was_wished(&self) -> bool {
-        (self.code >= exit::SIGNALS && self.code != exit::HANGUP) || self.message == ApplyError::Declined.to_string()
+        (self.code >= exit::SIGNALS && self.code != exit::HANGUP) || self.is_declined
     }
 
-    /// Returns the codes of the inventory's errors.
-    pub(super) fn codes(&self) -> &[Code] {
-        self.in_file.as_ref().map_or(&[], |in_file| &in_file.codes)
+    /// Returns the errors of the inventory, if they are the cause.
+    pub(super) fn diagnostics(&self) -> Option<&Diagnostics> {
+        self.in_file.as_ref()?.diagnostics.as_ref()
+    }
+
+    /// Returns the hints in a language, with the command that retries this run.
+    pub(super) fn hints_in(&self, language: Language) -> Vec<String> {
+        let hints = self.hints.iter().map(|hint| hint.translate(language));
+        let Some(command) = &self.retry_with else { return hints.collect() };
+        let (apply, plan) = (format!("`quorate {command}`"), format!("`quorate {command} --dry-run`"));
+        hints.map(|hint| hint.replace("`quorate apply`", &apply).replace("`quorate plan`", &plan)).collect()
     }
 
     /// Returns the fields of the `error` record. `message` is the failure's message with its commands completed.
@@ -73,35 +95,41 @@ impl Failure {
             "exit": self.code,
             "message": message,
             "detail": self.detail,
-            "hints": self.hints,
+            "hints": self.hints_in(Language::English),
             "findings": self.findings,
             "diagnostics": diagnostics,
         })
     }
 
     /// Our own fault.
-    pub(crate) fn bug(message: impl Into<String>) -> Self {
+    pub(crate) fn bug(message: Message) -> Self {
         Self {
             code: exit::BUG,
-            message: message.into(),
+            message,
             detail: None,
             findings: Vec::new(),
             hints: Vec::new(),
+            retry_with: None,
+            is_declined: false,
             in_file: None,
         }
     }
 }
 
+/// Returns the reason why a command that needs a confirmation was refused in a script.
+pub(crate) fn no_terminal() -> Message {
+    msg!("confirmation is required, but no terminal is available")
+}
+
 impl From<ApplyError> for Failure {
     fn from(error: ApplyError) -> Self {
-        let findings = error.findings().to_vec();
         Self {
             code: error.exit_code(),
-            message: error.to_string(),
             detail: error.detail().filter(|detail| !detail.is_empty()),
-            findings,
+            findings: error.findings().to_vec(),
             hints: error.hints(),
-            in_file: None,
+            is_declined: matches!(error, ApplyError::Declined),
+            ..Self::bug(error.to_message())
         }
     }
 }
@@ -114,26 +142,47 @@ impl From<ObserveError> for Failure {
 
 impl From<Diagnostics> for Failure {
     fn from(diagnostics: Diagnostics) -> Self {
-        let codes: BTreeSet<Code> = diagnostics.findings().map(|finding| finding.code).collect();
-        let codes = codes.into_iter().collect();
-        let in_file = Some(Box::new(InFile { codes, problems: FileProblem::all(&diagnostics) }));
-        Self { code: exit::USAGE, in_file, ..Self::bug(diagnostics.render()) }
+        let (message, problems) = (diagnostics.to_message(), FileProblem::all(&diagnostics));
+        let in_file = Some(Box::new(InFile { diagnostics: Some(diagnostics), problems }));
+        Self { code: exit::USAGE, in_file, ..Self::bug(message) }
     }
 }
 
 impl From<SecretError> for Failure {
     fn from(error: SecretError) -> Self {
         let in_file = FileProblem::of_secrets(&error);
-        let in_file = in_file.map(|problem| Box::new(InFile { codes: Vec::new(), problems: vec![problem] }));
+        let in_file = in_file.map(|problem| Box::new(InFile { diagnostics: None, problems: vec![problem] }));
         match error.hint() {
-            Some(hint) => Self { in_file, ..Self::usage(error.to_string(), hint) },
-            None => Self::bug(error.to_string()),
+            Some(hint) => Self { in_file, ..Self::usage(error.to_message(), hint) },
+            None => Self::bug(error.to_message()),
         }
     }
 }
 
 impl From<std::io::Error> for Failure {
     fn from(error: std::io::Error) -> Self {
-        Self::bug(error.to_string())
+        Self::bug(Message::verbatim(error))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_declined_prompt_counts_as_the_wish_of_the_user() {
+        assert!(Failure::from(ApplyError::Declined).was_wished());
+        assert!(!Failure::bug(ApplyError::Declined.to_message()).was_wished());
+        assert!(!Failure::from(ApplyError::NotApproved(no_terminal())).was_wished());
+    }
+
+    #[test]
+    fn the_hints_of_a_rollback_name_the_rollback_in_every_language() {
+        let failure = Failure::from(ApplyError::NotApproved(no_terminal()));
+        let failure = Failure { retry_with: Some("rollback 6".into()), ..failure };
+        for language in [Language::English, Language::Japanese] {
+            let hints = failure.hints_in(language).concat();
+            assert!(hints.contains("`quorate rollback 6 --dry-run`") && !hints.contains("`quorate plan`"), "{hints}");
+        }
     }
 }

@@ -5,20 +5,22 @@ use std::process::ExitCode;
 
 use clap::CommandFactory as _;
 
+use quorate::message::Message;
+
 use super::context::Context;
 use super::failure::Failure;
 
 /// Options of `completions`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Completions {
-    /// The shell
+    /// The shell to generate completions for
     shell: clap_complete::Shell,
 }
 
 /// Options of `man`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Man {
-    /// The folder to write to
+    /// Write the pages to this directory
     #[arg(short, long, value_name = "DIR")]
     output: PathBuf,
 }
@@ -32,7 +34,7 @@ pub(crate) fn schema(context: &Context) -> Result<ExitCode, Failure> {
 /// Returns the inventory's JSON Schema as a file holds it.
 pub(crate) fn schema_text() -> Result<String, Failure> {
     let text = serde_json::to_string_pretty(&quorate::inventory::json_schema());
-    text.map(|text| format!("{text}\n")).map_err(|error| Failure::bug(error.to_string()))
+    text.map(|text| format!("{text}\n")).map_err(|error| Failure::bug(Message::verbatim(error)))
 }
 
 /// Prints shell completions.
@@ -46,8 +48,6 @@ pub(crate) fn completions(context: &Context, verb: &Completions) -> Result<ExitC
 pub(crate) fn man(context: &Context, verb: &Man) -> Result<ExitCode, Failure> {
     std::fs::create_dir_all(&verb.output)
         .and_then(|()| clap_mangen::generate_to(super::Cli::command(), &verb.output))
-        .map_err(|error| {
-            Failure::usage(format!("{}: {error}", verb.output.display()), "-o takes a folder that can be written")
-        })?;
+        .map_err(|error| Failure::unwritable(&verb.output, &error))?;
     context.result(&serde_json::json!({"directory": verb.output.to_string_lossy()}))
 }

@@ -2,9 +2,9 @@
 //!
 //! clap guesses by spelling alone, so that `restart` led to `destroy`. What is in no table gets a guess only if it changes no host.
 
-use clap::builder::StyledStr;
 use clap::error::{ContextKind, ContextValue, Error, ErrorKind};
-use quorate::report::{Style, exit_code_in_japanese, habit_in_japanese, translated};
+
+use quorate::message::{Message, Phrase, ToMessage, msg, phrase};
 
 /// Verbs that change nothing on hosts. A misspelling leads to no other: what is new is not guessed until it stands here.
 const CHANGE_NOTHING: [&str; 16] = [
@@ -27,94 +27,127 @@ const CHANGE_NOTHING: [&str; 16] = [
 ];
 
 /// Verbs of other tools, and what does the same here.
-const VERBS: &[(&[&str], &str)] = &[
+const VERBS: &[(&[&str], Phrase)] = &[
     (
         &["list", "ls", "show", "ps", "display", "members", "topology", "info", "health", "ping", "test"],
-        "`quorate status` shows roles, routes and what is wrong on one screen; `quorate verify` proves them",
+        phrase!(
+            "Run `quorate status` to show roles, routing and problems, or `quorate verify` to run all health checks."
+        ),
     ),
     (
         &["dry-run", "preview", "simulate", "whatif"],
-        "`quorate plan` shows what would be done, and what clients would notice",
+        phrase!("Run `quorate plan` to show the pending changes and their impact on clients."),
     ),
     (
         &["validate", "lint", "syntax-check", "fmt"],
-        "`quorate render -o DIR` judges the inventory without asking a host; `quorate check` asks the hosts too",
+        phrase!(
+            "Run `quorate render -o DIR` to validate the inventory offline, or `quorate check` to check the hosts as well."
+        ),
     ),
     (
         &["doctor", "preflight", "facts", "audit"],
-        "`quorate check` asks all hosts whether the cluster may be installed there",
+        phrase!("Run `quorate check` to run the preflight checks on all hosts."),
     ),
-    (&["compare", "drift"], "`quorate diff` shows what differs between the hosts and the inventory"),
+    (&["compare", "drift"], phrase!("Run `quorate diff` to show the differences between the hosts and the inventory.")),
     (
         &["create", "new", "setup", "bootstrap", "configure", "generate"],
-        "`quorate init` writes an inventory; then `quorate plan` shows what an installation would do",
+        phrase!("Run `quorate init` to create an inventory, then `quorate plan` to preview the installation."),
     ),
     (
         &["start", "up", "run", "sync", "reconcile", "reconfigure", "heal", "repair", "fix"],
-        "what does not run or differs from the inventory: `quorate plan` shows it, and `quorate apply` then fixes it",
+        phrase!(
+            "Run `quorate plan` to list stopped services and differences from the inventory, then `quorate apply` to correct them."
+        ),
     ),
     (
         &["update", "edit", "edit-config", "set", "config"],
-        "write the new value or version into the inventory; `quorate plan` then shows what it costs. PostgreSQL's minor release comes by `quorate upgrade`",
+        phrase!(
+            "Set the new value or version in the inventory, then run `quorate plan` to see the impact. For a minor version of PostgreSQL, use `quorate upgrade`."
+        ),
     ),
-    (&["reload"], "`quorate apply` makes services read what has changed, and nothing else"),
+    (&["reload"], phrase!("Run `quorate apply`. It reloads only the services whose configuration has changed.")),
     (
         &["promote"],
-        "`quorate switchover` lets another node lead; a leader that died is replaced without you, and if nobody may lead: `quorate failover --help`",
+        phrase!(
+            "Run `quorate switchover` to change the leader. A failed leader is replaced automatically; if Patroni cannot promote any replica, see `quorate failover --help`."
+        ),
     ),
     (
         &["maintenance", "stop", "down"],
-        "`quorate switchover` frees a node of the lead, and `quorate pause` keeps others from taking over while you stop something by hand",
+        phrase!(
+            "Run `quorate switchover` to move the leader role off a node, or `quorate pause` to disable automatic failover while you stop a service manually."
+        ),
     ),
-    (&["log", "journal", "events"], "`quorate logs` shows what all services say; who changed what: `quorate history`"),
-    (&["connect", "sql"], "`quorate psql`; applications connect to the VIP: `psql -h VIP -p 5000 -U ROLE DATABASE`"),
-    (&["exec", "shell", "login"], "`quorate ssh --help` shows how to log in to a node or run a command there"),
+    (
+        &["log", "journal", "events"],
+        phrase!("Run `quorate logs` for the service logs, or `quorate history` for the changes made to the cluster."),
+    ),
+    (
+        &["connect", "sql"],
+        phrase!(
+            "Run `quorate psql` for a superuser session. Applications connect to the VIP: `psql -h VIP -p 5000 -U ROLE DATABASE`."
+        ),
+    ),
+    (&["exec", "shell", "login"], phrase!("See `quorate ssh --help` to log in to a node or run a command on it.")),
     (
         &["undo", "revert"],
-        "`quorate history` shows the generations, and `quorate rollback --help` how to go back to one",
+        phrase!("Run `quorate history` to list the generations, and see `quorate rollback --help` to return to one."),
     ),
     (
         &["delete", "remove", "uninstall", "purge", "rm", "reset", "teardown", "clean"],
-        "`quorate destroy --dry-run` shows what taking the cluster away would delete, and deletes nothing",
+        phrase!("Run `quorate destroy --dry-run` to list everything that uninstalling the cluster would delete."),
     ),
     (
         &["scale-in", "scale", "evict", "drain", "remove-node"],
-        "`quorate node remove --help` takes nodes out of the running cluster",
+        phrase!("See `quorate node remove --help` to remove nodes from a running cluster."),
     ),
-    (
-        &["scale-out", "add", "join", "add-node"],
-        "write the new nodes at the end of `nodes` in the inventory; `quorate plan` shows how they join",
-    ),
+    (&["scale-out", "add", "join", "add-node"], ADD_NODE),
     (
         &["renew", "rotate-ca"],
-        "the cluster's own certificates last until 2055, and `quorate secrets rotate certificates` replaces all of them with their CA; one of your company's: `quorate certs request`",
+        phrase!(
+            "The certificates that quorate issues are valid until 2055. Run `quorate secrets rotate certificates` to replace them and their CA, or `quorate certs request` to renew a certificate from your own CA."
+        ),
     ),
-    (&["version"], "`quorate --version`"),
+    (&["version"], phrase!("Run `quorate --version`.")),
 ];
 
+const ADD_NODE: Phrase =
+    phrase!("Append the new node to `nodes` in the inventory, then run `quorate plan` to see how it will be added.");
+
 /// Options of other tools, and what does the same here.
-const OPTIONS: &[(&[&str], &str)] = &[
+const OPTIONS: &[(&[&str], Phrase)] = &[
     (
         &["--dry-run", "--check", "--noop", "--simulate", "--what-if", "-n", "-C"],
-        "`quorate plan` is the dry run: it changes nothing",
+        phrase!("Use `quorate plan` as the dry run. It changes nothing."),
     ),
-    (&["--diff", "-D"], "`quorate diff` shows the lines that differ"),
+    (&["--diff", "-D"], phrase!("Run `quorate diff` to show the lines that differ.")),
     (
         &["--limit", "--host", "--hosts", "--node", "--nodes", "--target", "--only", "-l"],
-        "nodes are changed one after the other, and only those that need it: there is no list to give",
+        phrase!(
+            "You cannot select nodes. quorate changes only the nodes that differ from the inventory, one at a time."
+        ),
     ),
-    (&["--tags", "--skip-tags", "-t"], "only what differs from the inventory is done: `quorate plan` shows it"),
+    (
+        &["--tags", "--skip-tags", "-t"],
+        phrase!(
+            "You cannot select steps. quorate applies only the differences from the inventory; run `quorate plan` to list them."
+        ),
+    ),
     (
         &["--verbose", "--debug", "-v", "-vv", "-vvv"],
-        "a step that fails shows all that its host said; `--json` prints every event",
+        phrase!(
+            "There is no verbose mode. A failed step prints the output from its host, and `--json` prints every event."
+        ),
     ),
     (
         &["--force", "-f"],
-        "nothing skips all checks: `--yes` does not ask, and `--ignore CHECK` passes over one check by its name",
+        phrase!(
+            "No option skips all checks. Use `--yes` to skip the confirmation, or `--ignore CHECK` to ignore one check."
+        ),
     ),
     (
         &["--auto-approve", "--assume-yes", "--non-interactive", "--assumeyes"],
-        "`--yes`, of `quorate apply`, does not ask",
+        phrase!("Use `quorate apply --yes` to skip the confirmation."),
     ),
     (
         &[
@@ -130,21 +163,27 @@ const OPTIONS: &[(&[&str], &str)] = &[
             "-K",
             "-k",
         ],
-        "how to log in stands in the inventory: `ssh: {user: …, key: …, port: …}`",
+        phrase!("Set the SSH options in the inventory: `ssh: {{user: …, key: …, port: …}}`."),
     ),
     (
         &["--config", "--file", "--inventory-file", "-c"],
-        "`--inventory FILE`, or `-i FILE`; options of psql come last: `quorate psql -- -c SQL`",
+        phrase!(
+            "Use `--inventory FILE` or `-i FILE` to select the inventory. Options for psql follow `--`: `quorate psql -- -c SQL`."
+        ),
     ),
     (
         &["--format", "--output-format"],
-        "`--json` prints JSON lines; `quorate status --format prometheus` or `nagios` is for monitoring systems",
+        phrase!(
+            "Use `--json` for JSON lines. For monitoring, use `quorate status --format prometheus` or `quorate status --format nagios`."
+        ),
     ),
     (
         &["--watch", "--follow", "-w"],
-        "`quorate status --watch` is live, `quorate verify --wait SECONDS` asks again until all is well, and `quorate logs --since 1m` shows the latest lines",
+        phrase!(
+            "Use `quorate status --watch` for a live view, `quorate verify --wait SECONDS` to wait until the cluster is healthy, or `quorate logs --since 1m` for recent log messages."
+        ),
     ),
-    (&["--no-color", "--no-colour"], "`--color never`"),
+    (&["--no-color", "--no-colour"], phrase!("Use `--color never`.")),
 ];
 
 /// The commands that a row of [`OPTIONS`] is true for, by the row's first word. The other rows are true for every command.
@@ -158,40 +197,40 @@ const SCOPES: &[(&str, &[&str])] = &[
 ];
 
 /// Words with a tip for one command: the command, the words, the tip. These tips take precedence.
-const OF_COMMAND: &[(&str, &[&str], &str)] = &[
+const OF_COMMAND: &[(&str, &[&str], Phrase)] = &[
     (
         "logs",
         &["-f", "--follow", "--watch", "-w"],
-        "logs cannot be followed; `quorate logs --since 1m` prints the last minute, and `quorate ssh NODE -- sudo timeout 3600 journalctl -f -u patroni` follows one node",
+        phrase!(
+            "This command cannot follow logs. Run `quorate logs --since 1m` to print the last minute, or `quorate ssh NODE -- sudo timeout 3600 journalctl -f -u patroni` to follow one node."
+        ),
     ),
     (
         "logs",
         &["-n", "--lines", "--tail", "--limit"],
-        "logs are selected by time, not by the number of lines: `quorate logs --since 2m`",
+        phrase!("Select logs by time, not by the number of lines: `quorate logs --since 2m`."),
     ),
     (
         "logs",
         &["-u", "--unit", "--node", "--nodes", "--host", "--hosts"],
-        "nodes and services are arguments: `quorate logs NODE patroni`",
+        phrase!("Pass nodes and services as arguments: `quorate logs NODE patroni`."),
     ),
     (
         "secrets",
         &["show", "list", "ls", "get", "cat", "view", "print"],
-        "no command prints passwords; they are in the secrets file, which `quorate secrets edit` opens",
+        phrase!("No command prints passwords. Run `quorate secrets edit` to open the secrets file."),
     ),
     (
         "certs",
         &["show", "list", "ls", "info"],
-        "`quorate certs status` lists the certificates, and `quorate certs ca` prints the CA certificate",
+        phrase!(
+            "Run `quorate certs status` to list the certificates, or `quorate certs ca` to print the CA certificate."
+        ),
     ),
-    ("backup", &["show", "ls", "info", "status"], "`quorate backup list` lists the backups"),
-    ("backup", &["create", "new", "run", "start"], "`quorate backup now` makes a backup"),
-    ("node", &["list", "ls", "show", "status"], "`quorate status` lists the nodes"),
-    (
-        "node",
-        &["add", "join"],
-        "add the node at the end of `nodes` in the inventory; `quorate plan` then shows how it joins",
-    ),
+    ("backup", &["show", "ls", "info", "status"], phrase!("Run `quorate backup list` to list the backups.")),
+    ("backup", &["create", "new", "run", "start"], phrase!("Run `quorate backup now` to take a backup.")),
+    ("node", &["list", "ls", "show", "status"], phrase!("Run `quorate status` to list the nodes.")),
+    ("node", &["add", "join"], ADD_NODE),
 ];
 
 /// Commands that pass the arguments after `--` to another program. clap's tip to use `--` is true for these alone.
@@ -208,28 +247,8 @@ fn word(error: &Error, kind: ContextKind) -> Option<String> {
     }
 }
 
-/// Returns what to type instead in Japanese: by the word, or else by the exit code. A help text says it all.
-pub(super) fn in_japanese(error: &Error, command: &str) -> Option<String> {
-    if error.kind() == ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand {
-        return None;
-    }
-    let (verb, option) = (word(error, ContextKind::InvalidSubcommand), word(error, ContextKind::InvalidArg));
-    let unknown = match (&verb, &option) {
-        (Some(verb), _) => Some(format!("`{verb}` というコマンドはありません。一覧は `--help` で見られます")),
-        (_, Some(option)) => Some(format!("`{option}` は指定できません。使い方は `--help` で見られます")),
-        _ => None,
-    };
-    let known = tip(error, command).and_then(|(word, tip)| {
-        if OF_COMMAND.iter().any(|(.., own)| *own == tip) { translated(tip) } else { habit_in_japanese(&word) }
-    });
-    known.or(unknown).or_else(|| exit_code_in_japanese(2))
-}
-
-/// Where clap begins what it is given as a suggestion: behind `  tip: `.
-const TIP: usize = 7;
-
-/// Returns the unknown word and the tip for it. `command` is the part of the command's name that was recognized.
-fn tip(error: &Error, command: &str) -> Option<(String, &'static str)> {
+/// Returns the tip for an unknown word. `command` is the part of the command's name that was recognized.
+fn tip(error: &Error, command: &str) -> Option<Phrase> {
     let verb = word(error, ContextKind::InvalidSubcommand);
     let is_verb = verb.is_some();
     let word = verb.or_else(|| word(error, ContextKind::InvalidArg))?;
@@ -243,30 +262,26 @@ fn tip(error: &Error, command: &str) -> Option<(String, &'static str)> {
     };
     let table = if is_verb { VERBS } else { OPTIONS };
     let general = || table.iter().find(|(words, _)| words.contains(&word) && applies(words)).map(|(_, tip)| *tip);
-    Some((word.to_owned(), own.map(|(.., tip)| *tip).or_else(general)?))
+    own.map(|(.., tip)| *tip).or_else(general)
 }
 
-/// Puts the tip for an unknown word into an error of the command line, and returns it.
-pub(super) fn answer(error: &mut Error, command: &str, style: Style) -> Option<&'static str> {
-    let instead = tip(error, command).map(|(_, tip)| tip);
-    if error.kind() == ErrorKind::UnknownArgument && !PASS_ARGUMENTS.contains(&command) {
-        error.remove(ContextKind::Suggested);
+/// Returns the hint for an unknown word or value: a tip from the tables, or else the closest spelling.
+pub(super) fn hint(error: &Error, command: &str) -> Option<Message> {
+    if let Some(tip) = tip(error, command) {
+        return Some(tip.to_message());
     }
-    if let Some(instead) = instead {
-        error.remove(ContextKind::SuggestedSubcommand);
-        error.remove(ContextKind::SuggestedArg);
-        let lines = style.lines(TIP, instead).join("\n");
-        error.insert(
-            ContextKind::Suggested,
-            ContextValue::StyledStrs(vec![StyledStr::from(lines.trim_start().to_owned())]),
-        );
-    } else if let Some(ContextValue::Strings(close)) = error.remove(ContextKind::SuggestedSubcommand) {
-        // The closest one is the last. Where that changes hosts, the others are no help.
-        if let Some(closest) = close.last().filter(|verb| CHANGE_NOTHING.contains(&verb.as_str())) {
-            error.insert(ContextKind::SuggestedSubcommand, ContextValue::Strings(vec![closest.clone()]));
-        }
+    let closest = |kind| match error.get(kind)? {
+        ContextValue::String(word) => Some(word),
+        ContextValue::Strings(words) => words.last(),
+        _ => None,
+    };
+    // If the closest command changes hosts, none is suggested.
+    let similar = closest(ContextKind::SuggestedSubcommand).filter(|verb| CHANGE_NOTHING.contains(&verb.as_str()));
+    if let Some(word) = similar.or(closest(ContextKind::SuggestedArg)).or(closest(ContextKind::SuggestedValue)) {
+        return Some(msg!("Did you mean '{word}'?"));
     }
-    instead
+    let option = word(error, ContextKind::InvalidArg).filter(|_| PASS_ARGUMENTS.contains(&command))?;
+    Some(msg!("To pass '{option}' to the program on the node, put it after `--`."))
 }
 
 #[cfg(test)]
@@ -288,10 +303,6 @@ mod tests {
         for word in VERBS.iter().chain(OPTIONS).flat_map(|(words, _)| *words) {
             assert!(seen.insert(*word), "{word} stands there twice");
             assert!(!ours.contains(word), "{word} is a verb of quorate");
-            assert!(habit_in_japanese(word).is_some(), "errors.ja.md has no answer to {word}");
-        }
-        for (.., tip) in OF_COMMAND {
-            assert!(translated(tip).is_some(), "texts.ja/commands.txt lacks: {tip}");
         }
         for verb in CHANGE_NOTHING.iter().filter(|verb| **verb != "list") {
             assert!(ours.contains(verb), "{verb} is no verb any more");
@@ -301,15 +312,14 @@ mod tests {
     #[test]
     fn a_misspelling_leads_to_nothing_that_changes_hosts() {
         let guesses = |words: &[&str]| {
-            let mut error = super::super::Cli::command().try_get_matches_from(words).unwrap_err();
-            answer(&mut error, &words[1..words.len() - 1].join(" "), Style::default());
-            error.to_string()
+            let error = super::super::Cli::command().try_get_matches_from(words).unwrap_err();
+            hint(&error, &words[1..words.len() - 1].join(" ")).unwrap_or_default().english().to_owned()
         };
         for verb in ["restart-all", "restor", "upgrad", "node-remove", "switch-over", "aply", "reinitialize"] {
             let said = guesses(&["quorate", verb]);
-            assert!(!said.contains("similar"), "{said}");
+            assert!(!said.contains("Did you mean"), "{said}");
         }
-        assert!(!guesses(&["quorate", "node", "remov"]).contains("similar"));
+        assert!(!guesses(&["quorate", "node", "remov"]).contains("Did you mean"));
         assert!(guesses(&["quorate", "statu"]).contains("'status'"));
         assert!(guesses(&["quorate", "backup", "lis"]).contains("'list'"));
     }

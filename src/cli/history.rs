@@ -7,6 +7,7 @@ use futures_util::future::join_all;
 use quorate::cluster::NodeName;
 use quorate::component;
 use quorate::host::{Fleet, Holder, HostError, Output, generations, journal, look, runs, split_answers};
+use quorate::message::{msg, phrase};
 use quorate::observe::ObserveError;
 use quorate::report::{self, KeyChanges};
 use serde_json::json;
@@ -19,12 +20,17 @@ pub(super) const LINES: u32 = 10_000;
 
 /// Options of `history`.
 #[derive(Debug, clap::Args)]
-#[command(after_help = EXAMPLES)]
+#[command(after_help = details())]
 pub(crate) struct History {}
 
-const EXAMPLES: &str = "Examples:
-  quorate history          newest first; works with hosts down
-  quorate history --json   the same for machines, with the hosts that tell of each run";
+fn details() -> String {
+    super::help::details(
+        &[phrase!(
+            "The newest run is listed first. Every host stores the history, so this command works while some hosts are down."
+        )],
+        &[("quorate history --json", phrase!("Print the runs as JSON, with the hosts that recorded each run"))],
+    )
+}
 
 /// What all hosts that answer tell.
 #[derive(Default)]
@@ -63,12 +69,12 @@ pub(crate) fn run(context: &Context, _: &History) -> Result<ExitCode, Failure> {
             lines.record("unreachable", &json!({"host": name.as_str(), "message": error.to_string()}))?;
         }
     } else if runs.is_empty() {
-        Context::note("no run has changed this cluster yet");
+        context.remark(msg!("the history is empty: no run has changed this cluster yet"));
     } else {
         Context::print(&report::history(&runs, current, &kept, &changed(&told.inventories), context.out));
     }
     for error in told.silent.values() {
-        Context::note(&format!("{} {error}; the others tell this", context.err.warning("warning:")));
+        context.warning(msg!("{error}; the history was read from the other hosts"));
     }
     Ok(ExitCode::SUCCESS)
 }

@@ -9,61 +9,70 @@ use std::process::ExitCode;
 use quorate::cluster::{ClusterName, NodeName, SecretName};
 use quorate::host::{HostKey, unknown_keys};
 use quorate::inventory::{self, Login};
+use quorate::message::{Message, ToMessage, msg, phrase};
 
 use super::context::Context;
 use super::failure::Failure;
 
 /// Options of `init`.
 #[derive(Debug, Clone, clap::Args)]
-#[command(after_help = "At a terminal it asks for what is left out.")]
+#[command(after_help = phrase!("At a terminal, this command prompts for the missing values if the nodes or the VIP are omitted. It never overwrites an inventory or a secrets file.").english())]
 pub(crate) struct Init {
-    /// The cluster's name: pg, if none is given
+    /// The name of the cluster (default: pg)
     #[arg(long, value_parser = ClusterName::new)]
     name: Option<ClusterName>,
-    /// The virtual address that clients will connect to
+    /// The virtual IP address that clients connect to
     #[arg(long, value_name = "ADDRESS")]
     vip: Option<Ipv4Addr>,
-    /// Who logs in on the hosts: root, or somebody with sudo
+    /// The SSH user: root, or a user with sudo privileges
     #[arg(long, value_name = "NAME")]
     user: Option<String>,
-    /// The private key file to log in with
+    /// The SSH private key file
     #[arg(long, value_name = "FILE")]
     key: Option<String>,
-    /// The nodes: three or five of them. Without names they are db01, db02 and so on
+    /// The addresses of three or five nodes; unnamed nodes are called db01, db02 and so on
     #[arg(value_name = "[NAME=]ADDRESS")]
     nodes: Vec<String>,
 }
 
-fn node(text: &str) -> Result<(NodeName, Ipv4Addr), String> {
-    let (name, address) = text.split_once('=').ok_or("write NAME=ADDRESS, such as db01=192.168.13.45")?;
-    let name = NodeName::new(name).map_err(|error| format!("{name:?} is no valid name: {error}"))?;
-    let address = address.parse().map_err(|_| format!("{address:?} is no IPv4 address"))?;
-    Ok((name, address))
+fn address(text: &str) -> Result<Ipv4Addr, Message> {
+    text.parse().map_err(|_| msg!("`{text}` is not a valid IPv4 address"))
+}
+
+fn node(name: &str, address_text: &str) -> Result<(NodeName, Ipv4Addr), Message> {
+    let name = NodeName::new(name).map_err(|error| msg!("invalid node name `{name}`: {error}"))?;
+    Ok((name, address(address_text)?))
 }
 
 /// Reads the nodes: addresses alone are named db01, db02 and so on.
-fn nodes(text: &str) -> Result<Vec<(NodeName, Ipv4Addr)>, String> {
+fn nodes(text: &str) -> Result<Vec<(NodeName, Ipv4Addr)>, Message> {
     let words = text.split([' ', ',', '\t']).filter(|word| !word.is_empty());
-    let named = words
-        .zip(1..)
-        .map(|(word, number)| if word.contains('=') { node(word) } else { node(&format!("db{number:02}={word}")) });
+    let named = words.zip(1..).map(|(word, number)| match word.split_once('=') {
+        Some((name, address)) => node(name, address),
+        None => node(&format!("db{number:02}"), word),
+    });
     let nodes: Vec<_> = named.collect::<Result<_, _>>()?;
-    if matches!(nodes.len(), 3 | 5) { Ok(nodes) } else { Err("three or five nodes are needed".to_owned()) }
+    if matches!(nodes.len(), 3 | 5) { Ok(nodes) } else { Err(msg!("a cluster requires three or five nodes")) }
 }
 
 /// Asks until an answer can be read.
-async fn ask<T>(context: &Context, question: &str, read: impl Fn(&str) -> Result<T, String>) -> Result<T, Failure> {
+async fn ask<T>(context: &Context, question: Message, read: impl Fn(&str) -> Result<T, Message>) -> Result<T, Failure> {
     loop {
-        let line = context.typed(question).await.filter(|line| !line.is_empty());
-        let Some(line) = line else { return Err(Failure::usage("nothing was written", EXAMPLE)) };
+        let line = context.typed(&question).await.filter(|line| !line.is_empty());
+        let Some(line) = line else { return Err(usage(msg!("the input ended; no file was created"))) };
         match read(line.trim()) {
             Ok(answer) => return Ok(answer),
-            Err(problem) => context.remark(&problem),
+            Err(problem) => context.remark(problem),
         }
     }
 }
 
-const EXAMPLE: &str = "write `quorate init --vip 192.168.13.48 db01=192.168.13.45 db02=192.168.13.46 db03=192.168.13.47`, with your addresses";
+fn usage(problem: Message) -> Failure {
+    let hint = msg!(
+        "Run `quorate init --vip 192.168.13.48 db01=192.168.13.45 db02=192.168.13.46 db03=192.168.13.47` with your own addresses."
+    );
+    Failure::usage(problem, hint)
+}
 
 /// What a starter says.
 struct Answers {
@@ -77,44 +86,44 @@ struct Answers {
 /// Asks for what was left out, if there is a terminal to ask at.
 async fn completed(context: &Context, verb: &Init) -> Result<Answers, Failure> {
     let given = (!verb.nodes.is_empty()).then(|| nodes(&verb.nodes.join(" "))).transpose();
-    let given = given.map_err(|problem| Failure::usage(problem, EXAMPLE))?;
+    let given = given.map_err(usage)?;
     let (mut name, mut user, mut key) = (verb.name.clone(), verb.user.clone(), verb.key.clone());
     let asks = given.is_none() || verb.vip.is_none();
     if asks && !context.can_ask() {
-        return Err(Failure::usage("init needs the nodes and the VIP", EXAMPLE));
+        return Err(usage(msg!("the node addresses and the VIP are required")));
     }
     let optional = |text: &str| Ok(Some(text.to_owned()).filter(|text| !text.is_empty()));
     if asks && name.is_none() {
-        let question = "the cluster's name, which stays for good (empty: pg):";
-        let read =
-            |text: &str| ClusterName::new(if text.is_empty() { "pg" } else { text }).map_err(|error| error.to_string());
+        let question = msg!("Cluster name (cannot be changed later; default: pg):");
+        let read = |text: &str| {
+            ClusterName::new(if text.is_empty() { "pg" } else { text }).map_err(|error| error.to_message())
+        };
         name = Some(ask(context, question, read).await?);
     }
     let nodes = if let Some(nodes) = given {
         nodes
     } else {
-        ask(context, "addresses of all hosts in one line (three or five, with blanks between them):", nodes).await?
+        ask(context, msg!("IP addresses of the hosts (three or five, separated by spaces):"), nodes).await?
     };
     let free = |text: &str| {
-        let vip: Ipv4Addr = text.parse().map_err(|_| format!("{text:?} is no IPv4 address"))?;
+        let vip = address(text)?;
         let taken = nodes.iter().find(|(_, address)| *address == vip);
-        taken.map_or(Ok(vip), |(name, _)| {
-            Err(format!("{vip} is the address of {name}; the VIP is one that no machine has"))
-        })
+        taken
+            .map_or(Ok(vip), |(name, _)| Err(msg!("{vip} is the address of {name}; the VIP must be an unused address")))
     };
     let vip = if let Some(vip) = verb.vip {
         vip
     } else {
-        ask(context, "the VIP (an address in the same network that no machine has):", free).await?
+        ask(context, msg!("VIP (an unused address in the same subnet):"), free).await?
     };
     if asks && user.is_none() {
-        let question = "who logs in there by ssh (root, or somebody with sudo; empty: as your ssh does):";
+        let question = msg!("SSH user (root, or a user with sudo privileges; default: from your SSH configuration):");
         user = ask(context, question, optional).await?;
     }
     if asks && key.is_none() {
-        key = ask(context, "the private key file to log in with (empty: as your ssh does):", optional).await?;
+        key = ask(context, msg!("SSH private key file (default: from your SSH configuration):"), optional).await?;
     }
-    let name = name.map_or_else(|| ClusterName::new("pg"), Ok).map_err(|error| Failure::bug(error.to_string()))?;
+    let name = name.map_or_else(|| ClusterName::new("pg"), Ok).map_err(|error| Failure::bug(error.to_message()))?;
     Ok(Answers { name, nodes, vip, user, key })
 }
 
@@ -124,20 +133,19 @@ async fn pinned(context: &Context, nodes: &[(NodeName, Ipv4Addr)]) -> BTreeMap<I
         return BTreeMap::new();
     }
     let addresses = nodes.iter().map(|(_, address)| *address);
-    let keys = context.watched("asking the hosts for their keys", unknown_keys(addresses)).await;
+    let keys = context.watched(msg!("fetching the SSH host keys"), unknown_keys(addresses)).await;
     if keys.is_empty() {
         return BTreeMap::new();
     }
-    context.remark("your ssh does not know these hosts yet; they show the keys");
+    context.remark(msg!("These hosts are not in your known_hosts file. Their host key fingerprints are:"));
     for (name, address) in nodes {
         if let Some(fingerprint) = keys.get(address).and_then(HostKey::fingerprint) {
             Context::note(&format!("  {name}  {address}  {fingerprint}"));
         }
     }
     let kind = keys.values().next().map_or("ed25519", HostKey::kind);
-    context
-        .remark(&format!("`ssh-keygen -lf /etc/ssh/ssh_host_{kind}_key.pub` on a host's console shows the right one"));
-    match context.confirm("are these right, and shall they stand in the inventory?").await {
+    context.hint(msg!("Compare each fingerprint with the output of `ssh-keygen -lf /etc/ssh/ssh_host_{kind}_key.pub` on the console of that host."));
+    match context.confirm(msg!("Trust these host keys and save them in the inventory?")).await {
         Some(true) => keys.into_iter().map(|(address, key)| (address, key.as_str().to_owned())).collect(),
         _ => BTreeMap::new(),
     }
@@ -149,8 +157,10 @@ pub(crate) fn run(context: &Context, verb: &Init) -> Result<ExitCode, Failure> {
     for path in [&context.inventory, &secrets_path] {
         if path.exists() {
             return Err(Failure::usage(
-                format!("{} exists already; init writes over nothing", path.display()),
-                "choose another file with -i, or move that one away",
+                msg!("{path} already exists", path = path.display()),
+                msg!(
+                    "Choose another inventory file with `-i FILE`, or move the existing file. This command never overwrites it."
+                ),
             ));
         }
     }
@@ -171,15 +181,14 @@ pub(crate) fn run(context: &Context, verb: &Init) -> Result<ExitCode, Failure> {
     }
     ignore(&secrets_path)?;
     let (shown, secrets) = (context.inventory.display(), secrets_path.display());
-    Context::note(&format!("wrote {shown} and {secrets} (0600, ignored by git: keep a copy in a safe place)"));
+    context.remark(msg!("created {inventory} and {secrets}", inventory = shown));
+    context.hint(msg!("Keep a copy of the secrets file in a safe place. It has mode 0600 and is ignored by git."));
     context.next("check");
     context.result(&serde_json::json!({"inventory": shown.to_string(), "secrets_file": secrets.to_string()}))
 }
 
 fn create(path: &Path, text: &str, mode: u32) -> Result<(), Failure> {
-    let failed = |error: std::io::Error| {
-        Failure::usage(format!("{}: {error}", path.display()), "init needs a folder that can be written")
-    };
+    let failed = |error: std::io::Error| Failure::unwritable(path, &error);
     let mut file = std::fs::OpenOptions::new().write(true).create_new(true).mode(mode).open(path).map_err(failed)?;
     std::io::Write::write_all(&mut file, text.as_bytes()).map_err(failed)
 }

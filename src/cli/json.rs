@@ -3,6 +3,7 @@
 use std::cell::RefMut;
 use std::process::ExitCode;
 
+use quorate::message::msg;
 use quorate::report::JsonLines;
 use serde::Serialize;
 
@@ -17,7 +18,7 @@ impl Context {
             *self.lines.borrow_mut() = Some(lines.completing(self.invocation.clone()));
         }
         let lines = RefMut::filter_map(self.lines.borrow_mut(), Option::as_mut);
-        let mut lines = lines.map_err(|_| Failure::bug("no JSON lines"))?;
+        let mut lines = lines.map_err(|_| Failure::bug(msg!("the JSON output was not started")))?;
         for warning in self.warnings.borrow_mut().unwritten() {
             lines.record("warning", warning)?;
         }
@@ -56,8 +57,9 @@ impl Context {
             return Ok(());
         }
         let command = self.invocation.command();
-        let message = format!("--json cannot be used with {command}: the output comes from a program on the node");
-        Err(Failure::usage(message, "run the command without --json"))
+        let message =
+            msg!("--json cannot be used with `{command}`, because the output comes from a program on the node");
+        Err(Failure::usage(message, msg!("Run the command without `--json`.")))
     }
 
     /// Returns the standard output for a child process. With `--json`, its text goes to standard error.

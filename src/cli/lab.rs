@@ -6,6 +6,8 @@ use std::os::unix::process::CommandExt as _;
 use std::path::PathBuf;
 use std::process::Command;
 
+use quorate::message::{msg, phrase};
+
 use super::Color;
 use super::context::Context;
 use super::failure::Failure;
@@ -15,9 +17,9 @@ const PROGRAM: &str = "quorate-lab";
 
 /// All that follows `lab`, `--help` too: it is for the other program to read.
 #[derive(Debug, clap::Args)]
-#[command(disable_help_flag = true, after_help = "`quorate lab --help` lists the commands and their options.")]
+#[command(disable_help_flag = true, after_help = phrase!("Run `quorate lab --help` to list the lab commands and their options.").english())]
 pub(crate) struct Lab {
-    /// A command of the lab, with its options
+    /// A lab command and its options
     #[arg(value_name = "COMMAND", trailing_var_arg = true, allow_hyphen_values = true)]
     words: Vec<OsString>,
 }
@@ -36,9 +38,12 @@ pub(crate) fn run(context: &Context, verb: &Lab, color: Color) -> Failure {
     let error = command.args(&verb.words).exec();
     if error.kind() == ErrorKind::NotFound {
         return Failure::usage(
-            format!("`quorate lab` starts {PROGRAM}, which is neither beside this program nor in the PATH"),
-            format!("`cargo build --release -p {PROGRAM}`, in the project's source, builds it; put it beside quorate"),
+            msg!("could not find {program} in the directory of quorate or in PATH", program = PROGRAM),
+            msg!(
+                "Run `cargo build --release -p {program}` in the source directory, then copy the program to the directory of quorate.",
+                program = PROGRAM
+            ),
         );
     }
-    Failure::bug(format!("{} can't be started: {error}", command.get_program().display()))
+    Failure::bug(msg!("could not start {program}: {error}", program = command.get_program().display()))
 }

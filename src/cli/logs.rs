@@ -6,6 +6,7 @@ use std::time::Duration;
 use quorate::cluster::{ComponentName, NodeName};
 use quorate::component::{self, Component};
 use quorate::host::{Command, Host};
+use quorate::message::{Message, msg, phrase};
 use quorate::observe::ObserveError;
 use quorate::report::{self, LogLine, log_lines};
 
@@ -14,21 +15,28 @@ use super::failure::Failure;
 
 /// Options of `logs`.
 #[derive(Debug, clap::Args)]
-#[command(after_help = EXAMPLES)]
+#[command(after_help = details())]
 pub(crate) struct Logs {
-    /// Of these nodes and components alone: etcd, patroni (which has PostgreSQL's log too), haproxy, keepalived
+    /// Show only these nodes and components: etcd, patroni (includes the PostgreSQL log), haproxy, keepalived
     #[arg(value_name = "NODE|COMPONENT")]
     of: Vec<String>,
-    /// From when on: 10m, 2h, yesterday, '2026-12-19 05:00' (UTC)
+    /// Show messages since this time, such as `2h`, `yesterday` or `'2026-12-19 05:00'` (UTC)
     #[arg(long, value_name = "TIME", default_value = "10m", allow_hyphen_values = true)]
     since: String,
 }
 
-const EXAMPLES: &str = "All hosts at once, sorted by time (UTC); the cluster's secrets are masked.
-
-Examples:
-  quorate logs                         all services of all nodes, the last ten minutes
-  quorate logs db02 patroni --since 2h";
+fn details() -> String {
+    super::help::details(
+        &[phrase!("Times are in UTC. The secrets of the cluster are masked.")],
+        &[
+            ("quorate logs", phrase!("Show the last ten minutes of all services on all nodes")),
+            (
+                "quorate logs db02 patroni --since 2h",
+                phrase!("Show two hours of the Patroni and PostgreSQL log on db02"),
+            ),
+        ],
+    )
+}
 
 /// Of each host no more than the newest so many messages are shown.
 const MOST: usize = 10_000;
@@ -63,21 +71,21 @@ pub(crate) fn run(context: &Context, verb: &Logs) -> Result<ExitCode, Failure> {
         let args = [since, MOST.to_string()].into_iter().chain(units).collect::<Vec<String>>();
         let question = |host: &Host| {
             let asked = nodes.is_empty() || nodes.contains(&host.name);
-            asked.then(|| Command::new("journal-of", "reading the journal", JOURNAL).args(args.clone()).with_files())
+            asked.then(|| Command::new("journal-of", reading(), JOURNAL).args(args.clone()).with_files())
         };
         let answers = fleet.ask_some(question).await;
         fleet.close().await;
         Ok((answers, silent))
     };
-    let (answers, mut silent) = Context::block_on(context.watched("reading the journals", ask))?;
+    let (answers, mut silent) = Context::block_on(context.watched(reading(), ask))?;
     silent.retain(|name, _| nodes.is_empty() || nodes.contains(name));
     let mut lines: Vec<LogLine> = Vec::new();
     for (name, answer) in answers {
         match answer {
             Ok(output) if !output.success() => {
                 return Err(Failure::usage(
-                    format!("{name}: {}", output.errors().trim()),
-                    "`--since 2h`, or a time as journalctl takes it",
+                    msg!("could not read the logs on {name}: {error}", error = output.errors().trim()),
+                    msg!("Pass a duration such as `--since 2h`, or a time in a format that journalctl accepts."),
                 ));
             }
             Ok(output) => {
@@ -86,7 +94,7 @@ pub(crate) fn run(context: &Context, verb: &Logs) -> Result<ExitCode, Failure> {
                     line.text = secrets.redact(&line.text);
                 }
                 if found.len() == MOST {
-                    Context::note(&format!("{name}: only its newest {MOST} messages"));
+                    context.warning(msg!("showing only the newest {limit} messages of {name}", limit = MOST));
                 }
                 lines.extend(found);
             }
@@ -108,6 +116,10 @@ pub(crate) fn run(context: &Context, verb: &Logs) -> Result<ExitCode, Failure> {
     } else {
         Err(ObserveError::Hosts(silent.into_values().collect()).into())
     }
+}
+
+fn reading() -> Message {
+    msg!("reading the service logs")
 }
 
 fn before(time: &Duration) -> String {

@@ -15,12 +15,15 @@ mod failover;
 mod failure;
 mod generate;
 mod habit;
+mod help;
 mod history;
 mod init;
 mod invocation;
 mod json;
 mod lab;
 mod logs;
+#[cfg(test)]
+mod manual_tests;
 mod node;
 mod observe;
 mod operate;
@@ -54,13 +57,14 @@ use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand, ValueEn
 
 use context::Context;
 use quorate::inventory::Purpose;
+use quorate::message::phrase;
 use quorate::report::ColorChoice;
 use rustix::fs::Mode;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit, umask};
 
-/// One inventory file to a running, proven, highly available PostgreSQL cluster
+/// Install and operate a highly available PostgreSQL cluster from one inventory file
 #[derive(Debug, Parser)]
-#[command(name = "quorate", version, max_term_width = 100, after_help = EXAMPLES, arg_required_else_help = false)]
+#[command(name = "quorate", version, after_help = details(), arg_required_else_help = false)]
 struct Cli {
     #[command(subcommand)]
     command: Command,
@@ -68,15 +72,21 @@ struct Cli {
     global: Global,
 }
 
-const EXAMPLES: &str = "Examples:
-  quorate init --name pg --vip 192.168.13.48 db01=192.168.13.45 db02=192.168.13.46 db03=192.168.13.47
-  quorate check      may this cluster be installed on these hosts?
-  quorate plan       what would apply do, and what would clients notice?
-  quorate apply      install it, or bring it to what the inventory says
-  quorate status     how is it now, and what is to be done? on one screen
-  quorate verify     prove quorum, roles, routes and a write through the VIP
-
-Exit codes: `quorate explain exit-codes`";
+fn details() -> String {
+    help::details(
+        &[phrase!("Run `quorate explain exit-codes` to list the exit codes.")],
+        &[
+            (
+                "quorate init --vip 192.168.13.48 192.168.13.45 192.168.13.46 192.168.13.47",
+                phrase!("Create an inventory for three hosts"),
+            ),
+            ("quorate check", phrase!("Check that the hosts meet the requirements")),
+            ("quorate plan", phrase!("Preview the installation")),
+            ("quorate apply", phrase!("Install the cluster")),
+            ("quorate status", phrase!("Show the state of the cluster")),
+        ],
+    )
+}
 
 /// The inventory's file, if none is named.
 const INVENTORY: &str = "quorate.yml";
@@ -84,13 +94,13 @@ const INVENTORY: &str = "quorate.yml";
 /// Options that every verb knows.
 #[derive(Debug, clap::Args)]
 struct Global {
-    /// The inventory file
+    /// Read the inventory from this file
     #[arg(short, long, global = true, env = invocation::VARIABLE, default_value = INVENTORY, value_name = "FILE")]
     inventory: PathBuf,
-    /// A folder of templates that replace the built-in ones of the same name
+    /// Override built-in templates with the files of the same name in this directory
     #[arg(long, global = true, value_name = "DIR")]
     templates: Option<PathBuf>,
-    /// When to colour
+    /// Control when to use color
     #[arg(long, global = true, value_enum, default_value_t = Color::Auto, value_name = "WHEN")]
     color: Color,
     /// Print JSON lines on standard output
@@ -117,81 +127,81 @@ impl From<Color> for ColorChoice {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Write a starter inventory and its secrets
+    /// Create an inventory and a secrets file
     Init(init::Init),
-    /// Add missing passwords to the secrets file, replace them by new ones, or edit them
+    /// Add, rotate or edit the passwords in the secrets file
     #[command(subcommand)]
     Secrets(secrets::Secrets),
-    /// Show the cluster's certificates, or ask your company's CA for one
+    /// Show TLS certificates, or create a signing request for your own CA
     #[command(subcommand)]
     Certs(certs::Certs),
-    /// Print the lines of sudoers that the logins need on the hosts
+    /// Print sudoers rules for the SSH users
     Sudoers,
-    /// Print the inventory's JSON Schema, for editors
+    /// Print the JSON Schema of the inventory, for editors
     Schema,
-    /// Write every file of every node into a folder, without asking any host
+    /// Write the configuration files of all nodes to a local directory
     Render(render::Render),
-    /// Ask all hosts whether the cluster may be installed there; changes nothing
+    /// Run the preflight checks on all hosts (changes nothing)
     Check(check::Check),
-    /// Show what differs between the hosts and the inventory, line by line; changes nothing
+    /// Show the differences between the hosts and the inventory (changes nothing)
     Diff(diff::Diff),
-    /// Show what apply would do, in order, and what clients would notice; changes nothing
+    /// Show the actions that `apply` would run and their impact (changes nothing)
     Plan(plan::Plan),
-    /// Install the cluster, or bring it to what the inventory says
+    /// Install the cluster, or update it to match the inventory
     #[command(visible_aliases = ["install", "deploy"])]
     Apply(apply::Apply),
-    /// Gather all that an installation fetches into one file, for hosts without a way to the registries
+    /// Create or verify a bundle of packages and programs for an offline installation
     #[command(subcommand)]
     Bundle(bundle::Bundle),
-    /// Show on one screen how the cluster is: what is wrong, who does what, where clients are led to
+    /// Show node roles, replication, routing and current problems
     Status(status::Status),
-    /// Prove quorum, roles, timelines, routes, the VIP's holder and a write through it
+    /// Run all health checks, including a test write through the VIP
     Verify(verify::Verify),
-    /// Hand the lead over to a standby: nobody can write for about a second
+    /// Switch over to a standby (writes stop for a few seconds)
     Switchover(switchover::Switchover),
-    /// Let a replica lead where nobody does, though it may lack commits
+    /// Promote a replica when the cluster has no leader (may lose commits)
     Failover(failover::Failover),
-    /// Restart PostgreSQL, replicas first; a leader hands over before
+    /// Restart PostgreSQL one node at a time
     Restart(restart::Restart),
-    /// Bring PostgreSQL's newest minor release, node by node
+    /// Upgrade PostgreSQL to the latest minor version, one node at a time
     Upgrade(upgrade::Upgrade),
-    /// Let no failover happen until `quorate resume`
+    /// Disable automatic failover (maintenance mode)
     Pause(pause::Pause),
-    /// End a pause
+    /// Leave maintenance mode and enable automatic failover
     Resume(pause::Resume),
-    /// Replace a replica's data by a copy of the leader's
+    /// Replace the data of a replica with a new copy from the leader
     Reinit(reinit::Reinit),
-    /// Take nodes out of the running cluster
+    /// Remove nodes from a running cluster
     #[command(subcommand)]
     Node(node::Node),
-    /// Make and list backups
+    /// Take, list and check backups
     #[command(subcommand)]
     Backup(backup::Backup),
-    /// Bring the state of an earlier moment back
+    /// Restore the cluster from a backup to a point in time
     Restore(restore::Restore),
     #[command(flatten)]
     Store(store::Store),
-    /// Run psql on the leader, on a replica or on a node
+    /// Run psql on the leader, a replica or a named node
     Psql(psql::Psql),
-    /// Log in to a node, or run a command there
+    /// Log in to a node, or run a command on it
     Ssh(ssh::Ssh),
-    /// Show what all services of all nodes have said, by time
+    /// Show the service logs of all nodes, sorted by time
     Logs(logs::Logs),
-    /// Show which runs changed the cluster: who, when, what, and how it ended
+    /// List the runs that changed the cluster, with user, time and result
     History(history::History),
-    /// Go back to the inventory of an earlier generation, as a new one, through the same plan and gates
+    /// Return to an earlier generation (a previously applied inventory)
     Rollback(rollback::Rollback),
-    /// Take the cluster away from its hosts, data too: needs its name typed
+    /// Uninstall the cluster and delete its data
     Destroy(destroy::Destroy),
-    /// Free the lock that a run left behind
+    /// Release the cluster lock that another quorate run holds
     Unlock(unlock::Unlock),
-    /// Explain an error, a finding, or the exit codes
+    /// Explain an inventory error, a check or the exit codes
     Explain(explain::Explain),
-    /// Print shell completions
+    /// Print a shell completion script
     Completions(generate::Completions),
-    /// Write manual pages into a folder
+    /// Write manual pages to a directory
     Man(generate::Man),
-    /// Boot real hosts on this machine, to try quorate on (needs root)
+    /// Start test hosts on this machine to try quorate (requires root)
     Lab(lab::Lab),
 }
 
@@ -205,7 +215,7 @@ pub(crate) fn main() -> ExitCode {
     let parsed = Cli::command().try_get_matches_from(&arguments);
     let (cli, matches) = match parsed.and_then(|matches| Ok((Cli::from_arg_matches(&matches)?, matches))) {
         Ok(parsed) => parsed,
-        Err(error) => return usage::report(error, &arguments),
+        Err(error) => return usage::report(&error, &arguments),
     };
     let color = cli.global.color;
     let invocation = invocation::parsed(&matches, &cli.global.inventory);

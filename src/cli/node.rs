@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 use std::process::ExitCode;
 
-use quorate::cluster::NodeName;
+use quorate::cluster::{InvalidName, NodeName};
+use quorate::message::{msg, phrase};
 use quorate::plan::Operation;
 
 use super::context::Context;
@@ -14,37 +15,44 @@ use super::skip::Skip;
 /// Verbs of `node`.
 #[derive(Debug, clap::Subcommand)]
 pub(crate) enum Node {
-    /// Take nodes out of the running cluster, for good or to put others in their place
+    /// Remove nodes from a running cluster, permanently or to replace them
     Remove(Remove),
 }
 
 /// Options of `node remove`.
 #[derive(Debug, clap::Args)]
-#[command(after_help = EXAMPLES)]
+#[command(after_help = details())]
 pub(crate) struct Remove {
-    /// The nodes
+    /// The nodes to remove
     #[arg(value_name = "NODE", required = true)]
     nodes: Vec<String>,
-    /// Do not ask
+    /// Do not ask for confirmation
     #[arg(short, long)]
     yes: bool,
     #[command(flatten)]
     skip: Skip,
 }
 
-const EXAMPLES: &str = "Their services stop for good, and the other members forget them; their data stays.
-Nodes join by the inventory and `quorate apply`.
-
-Examples:
-  quorate node remove db04 db05                      five nodes become three
-  quorate node remove db02 --skip-unreachable db02   its host is lost";
+fn details() -> String {
+    super::help::details(
+        &[phrase!(
+            "The services on these nodes are stopped permanently, and the nodes lose their cluster membership. Their data is not deleted. To add a node, list it in the inventory and run `quorate apply`."
+        )],
+        &[
+            ("quorate node remove db04 db05", phrase!("Reduce the cluster from five nodes to three")),
+            ("quorate node remove db02 --skip-unreachable db02", phrase!("Remove a node whose host is lost")),
+        ],
+    )
+}
 
 /// Changes which nodes belong to the cluster.
 pub(crate) fn run(context: &Context, verb: &Node) -> Result<ExitCode, Failure> {
     let Node::Remove(verb) = verb;
     let cluster = context.cluster()?;
     let name = |name: &String| {
-        let wrong = |error| Failure::usage(format!("{name:?} is no node's name: {error}"), "a name is like db02");
+        let wrong = |error: InvalidName| {
+            Failure::usage(msg!("invalid node name `{name}`: {error}"), msg!("Specify a node name such as `db02`."))
+        };
         Context::node_of(&cluster, name).or_else(|_| NodeName::new(name).map_err(wrong))
     };
     let nodes: BTreeSet<NodeName> = verb.nodes.iter().map(name).collect::<Result<_, _>>()?;
@@ -53,15 +61,13 @@ pub(crate) fn run(context: &Context, verb: &Node) -> Result<ExitCode, Failure> {
     let listed = nodes.iter().any(|name| cluster.node(name).is_some());
     let (operation, ignored, skip) = (Operation::Remove(nodes), BTreeSet::new(), &verb.skip);
     let code = operate::run(context, &Request { words: &words, operation, yes: verb.yes, ignored, skip })?;
-    let apply = context.command("apply");
-    Context::note(&if listed {
-        format!("next: in the inventory, delete {names} or write what takes its place; then `{apply}` tells the others")
+    if listed {
+        context.hint(msg!(
+            "Delete or replace {names} in the inventory, then run `quorate apply` to update the other nodes."
+        ));
     } else {
-        format!("next: `{apply}`")
-    });
-    let rotate = context.command("secrets rotate certificates");
-    context.remark(&format!(
-        "the disk of {names} keeps certificates that the cluster accepts: if others may get it, `{rotate}`, then `{apply}`, replaces all"
-    ));
+        context.next("apply");
+    }
+    context.hint(msg!("The cluster still accepts the certificates stored on {names}. If others may gain access to those disks, run `quorate secrets rotate certificates` and then `quorate apply` to replace all certificates."));
     Ok(code)
 }

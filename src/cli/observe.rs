@@ -1,10 +1,14 @@
 //! The look that `diff` and `plan` share: all hosts asked, nothing changed.
 
+use quorate::message::{Phrase, phrase};
 use quorate::observe::{self, Events, Observation, VipWrite};
 
 use super::context::Context;
 use super::failure::Failure;
 use super::run_input::RunInput;
+
+/// The step that is shown while a command collects the state of the hosts.
+pub(super) const CHECKING_HOSTS: Phrase = phrase!("checking all hosts");
 
 /// Observes the inventory's cluster.
 pub(crate) fn run(context: &Context, input: &RunInput) -> Result<Observation, Failure> {
@@ -16,5 +20,5 @@ pub(crate) fn run(context: &Context, input: &RunInput) -> Result<Observation, Fa
         fleet.close().await;
         Ok(observation?)
     };
-    Context::block_on(context.watched("looking at all hosts", look))
+    Context::block_on(context.watched(CHECKING_HOSTS, look))
 }

@@ -6,28 +6,29 @@ use std::process::ExitCode;
 use clap::builder::PossibleValuesParser;
 use quorate::apply::{self, ApplyError};
 use quorate::cluster::NodeName;
+use quorate::message::{Message, msg};
 use quorate::observe::{Events, Observation, ObserveError, RunContext};
 use quorate::plan::Operation;
 use quorate::report::{self, Progress, table};
 use serde_json::json;
 
 use super::context::Context;
-use super::failure::Failure;
+use super::failure::{Failure, no_terminal};
 use super::run_input::RunInput;
 use super::skip::Skip;
 
 /// Options of the verbs that go from node to node.
 #[derive(Debug, clap::Args)]
 pub(crate) struct NodeByNode {
-    /// On these nodes alone
+    /// Act only on these nodes (default: all nodes)
     #[arg(value_name = "NODE")]
     nodes: Vec<String>,
-    /// Do not ask
+    /// Do not ask for confirmation
     #[arg(short, long)]
     yes: bool,
     #[command(flatten)]
     skip: Skip,
-    /// Go on although this check forbids it; can be given several times
+    /// Continue even if this preflight check fails (can be repeated)
     #[arg(long, value_name = "CHECK", value_parser = PossibleValuesParser::new(IGNORABLE))]
     ignore: Vec<String>,
 }
@@ -45,8 +46,10 @@ impl NodeByNode {
         operation: impl FnOnce(BTreeSet<NodeName>) -> Operation,
     ) -> Result<ExitCode, Failure> {
         if let Some(name) = self.nodes.iter().find(|name| self.skip.leaves_out(name)) {
-            let hint = "run this once it is back, or do not name it";
-            return Err(Failure::usage(format!("{name} is named, and left out at the same time"), hint));
+            return Err(Failure::usage(
+                msg!("{name} is both a target of the command and listed in `--skip-unreachable`"),
+                msg!("Remove {name} from the targets, or run the command when {name} is reachable again."),
+            ));
         }
         let nodes = self.nodes.iter().map(|name| context.node(name)).collect::<Result<BTreeSet<_>, _>>()?;
         let words = std::iter::once(verb).chain(self.nodes.iter().map(String::as_str)).collect::<Vec<_>>().join(" ");
@@ -114,10 +117,10 @@ pub(crate) fn run(context: &Context, request: &Request<'_>) -> Result<ExitCode, 
     if !outcome.findings.is_empty() {
         Context::print(&table(&outcome.findings, true, context.out));
     }
-    Context::print(&match progress.moved() {
-        Some(moved) => format!("{}\n", context.out.said(&report::moved(moved))),
-        None if outcome.changed => format!("{}: done\n", request.words),
-        None => "nothing to do: it is so already\n".to_owned(),
+    context.say(match progress.moved() {
+        Some(moved) => report::moved(moved),
+        None if outcome.changed => msg!("{command}: done", command = request.words),
+        None => msg!("nothing to do: the cluster is already in the requested state"),
     });
     Ok(ExitCode::from(code))
 }
@@ -125,7 +128,7 @@ pub(crate) fn run(context: &Context, request: &Request<'_>) -> Result<ExitCode, 
 /// Says at once what would refuse it, and does nothing: for what is asked only after hours.
 pub(crate) fn possible(context: &Context, request: &Request<'_>) -> Result<(), Failure> {
     if !request.yes && !context.can_ask() {
-        return Err(failed(context, request, ApplyError::NotApproved("there is no terminal to ask at".to_owned())));
+        return Err(failed(context, request, ApplyError::NotApproved(no_terminal())));
     }
     let input = RunInput::read(context, request.words, request.ignored.clone())?;
     let run = input.run_context();
@@ -140,7 +143,7 @@ pub(crate) fn possible(context: &Context, request: &Request<'_>) -> Result<(), F
             Err(error) => Err(failed(context, request, error).redacted(&input.secrets)),
         }
     };
-    Context::block_on(context.watched("looking whether that can be done now", work))
+    Context::block_on(context.watched(msg!("running the preflight checks"), work))
 }
 
 /// Shows the plan, and asks at a terminal.
@@ -156,42 +159,52 @@ async fn ask(
         return Ok(());
     }
     if request.operation.gives_data_up() {
-        return context.name_typed(run.cluster.name.as_str(), "to go on, type the cluster's name:").await;
+        let question = msg!("To continue, type the cluster name:");
+        return context.name_typed(run.cluster.name.as_str(), question).await;
     }
-    match context.confirm("go on?").await {
+    match context.confirm(msg!("Continue?")).await {
         Some(true) => Ok(()),
         Some(false) => Err(ApplyError::Declined),
-        None => Err(ApplyError::NotApproved("there is no terminal to ask at".to_owned())),
+        None => Err(ApplyError::NotApproved(no_terminal())),
     }
 }
 
 /// Says how the same is done where nobody can be asked.
 pub(super) fn not_approved(context: &Context, words: &str, error: ApplyError) -> Failure {
     let hints = match &error {
-        ApplyError::NotApproved(_) => vec![format!("`{} --yes` does it without asking", context.command(words))],
+        ApplyError::NotApproved(_) => {
+            let command = context.command(&format!("{words} --yes"));
+            vec![msg!("Run `{command}` to continue without confirmation.")]
+        }
         _ => Vec::new(),
     };
     Failure { hints, ..error.into() }
 }
 
+/// Returns the hint for a command whose plan became stale before it started.
+pub(super) fn run_again(command: &str) -> Message {
+    msg!("Run `{command}` again to start from the current state of the cluster.")
+}
+
 /// What `apply` would say to do next is not what whoever typed another verb does.
 fn failed(context: &Context, request: &Request<'_>, error: ApplyError) -> Failure {
-    let again = context.command(request.words);
+    let command = context.command(request.words);
     let hint = match &error {
         ApplyError::NotApproved(_) => return not_approved(context, request.words, error),
-        ApplyError::Observe(ObserveError::Refused(_)) => format!("fix what is named above, then run `{again}` again"),
-        ApplyError::Stale(_) => format!("run `{again}` again: it looks at the cluster anew"),
+        ApplyError::Observe(ObserveError::Refused(_)) => {
+            msg!("Fix the problems listed above, then run `{command}` again.")
+        }
+        ApplyError::Stale(_) => run_again(&command),
         ApplyError::Step(_) | ApplyError::Lost(_) | ApplyError::Gate { .. } | ApplyError::Moved(_)
             if matches!(request.operation, Operation::Restore(_)) =>
         {
             // To do it again would exchange the data a second time, if it is exchanged already.
-            let (verify, apply) = (context.command("verify"), context.command("apply"));
-            format!(
-                "`{verify}` says how the cluster stands now, and `{apply}` goes on; then look at the data before anything else"
+            msg!(
+                "Run `quorate verify` to check the state of the cluster, and `quorate apply` to complete the remaining steps. Then check which data the cluster has before you do anything else."
             )
         }
         ApplyError::Step(_) | ApplyError::Lost(_) | ApplyError::Gate { .. } | ApplyError::Moved(_) => {
-            format!("`{}` says how the cluster stands now; then run `{again}` again", context.command("verify"))
+            msg!("Run `quorate verify` to check the state of the cluster, then run `{command}` again.")
         }
         _ => return error.into(),
     };

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::process::ExitCode;
 
+use quorate::message::{Phrase, phrase};
 use quorate::plan::Operation;
 
 use super::context::Context;
@@ -12,7 +13,7 @@ use super::skip::Skip;
 
 /// Options of `pause`.
 #[derive(Debug, clap::Args)]
-#[command(after_help = EXAMPLES)]
+#[command(after_help = DETAILS.english())]
 pub(crate) struct Pause {
     #[command(flatten)]
     skip: Skip,
@@ -25,8 +26,9 @@ pub(crate) struct Resume {
     skip: Skip,
 }
 
-const EXAMPLES: &str = "While it is paused, a leader that dies is replaced by nobody, and `quorate apply` changes nothing. It stays so until
-`quorate resume`.";
+const DETAILS: Phrase = phrase!(
+    "In maintenance mode, Patroni does not replace a failed leader, and `quorate apply` makes no changes. The cluster stays in this mode until you run `quorate resume`."
+);
 
 /// Stops failovers.
 pub(crate) fn pause(context: &Context, verb: &Pause) -> Result<ExitCode, Failure> {

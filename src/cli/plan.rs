@@ -8,6 +8,7 @@ use quorate::apply::ApplyError;
 use quorate::cluster::{Secrets, exit, shell_path};
 use quorate::component::Sensitive;
 use quorate::host::random_hex;
+use quorate::message::{msg, phrase};
 use quorate::observe::{Observation, ObserveError, RunContext};
 use quorate::plan::{self, Action, Difference, SavedPlan, SavedPlanError, Summary, ValueChange};
 use quorate::report::{self, JsonLines};
@@ -20,12 +21,12 @@ use super::run_input::RunInput;
 
 /// Options of `plan`.
 #[derive(Debug, clap::Args)]
-#[command(after_help = EXAMPLES)]
+#[command(after_help = details())]
 pub(crate) struct Plan {
-    /// Write the plan to a file, which `quorate apply FILE` carries out as it is or not at all
+    /// Save the plan to a file; `quorate apply FILE` runs exactly this plan or refuses
     #[arg(short, long, value_name = "FILE")]
     output: Option<PathBuf>,
-    /// End with exit code 3 if there is something to do
+    /// Exit with code 3 if the plan has any actions
     #[arg(long)]
     exit_code: bool,
     #[command(flatten)]
@@ -34,10 +35,19 @@ pub(crate) struct Plan {
     source: super::bundle::Source,
 }
 
-const EXAMPLES: &str = "Examples:
-  quorate plan                       what apply would do, why, and what clients would notice
-  quorate plan -o change.plan        the same, kept for a review; then: quorate apply change.plan
-  quorate plan --max-impact reload   exit code 5 if it would do more than reload";
+fn details() -> String {
+    super::help::details(
+        &[],
+        &[
+            ("quorate plan", phrase!("Show each action, its reason and its impact on clients")),
+            (
+                "quorate plan -o change.plan",
+                phrase!("Save the plan for review, to run later with `quorate apply change.plan`"),
+            ),
+            ("quorate plan --max-impact reload", phrase!("Exit with code 5 if the plan needs more than a reload")),
+        ],
+    )
+}
 
 /// Shows what `apply` would do.
 pub(crate) fn run(context: &Context, verb: &Plan) -> Result<ExitCode, Failure> {
@@ -53,8 +63,8 @@ pub(crate) fn run(context: &Context, verb: &Plan) -> Result<ExitCode, Failure> {
     show(context, &input, &observation)?;
     if let Some(file) = &verb.output {
         write(file, &taken_down(&input, &observation, &random_hex::<16>().map_err(ObserveError::from)?).text())?;
-        let apply = context.command(&format!("apply {}", shell_path(file)));
-        Context::note(&format!("wrote {}; next: {apply}", file.display()));
+        context.remark(msg!("saved the plan to {file}", file = file.display()));
+        context.next(&format!("apply {}", shell_path(file)));
     }
     if let Some(above) = verb.limits.above(plan) {
         return Err(ApplyError::NotApproved(above).into());
@@ -70,7 +80,7 @@ pub(crate) fn run(context: &Context, verb: &Plan) -> Result<ExitCode, Failure> {
 pub(crate) fn show(context: &Context, input: &RunInput, observation: &Observation) -> Result<(), Failure> {
     let plan = &observation.plan;
     for note in input.replaced() {
-        Context::note(&note);
+        context.remark(note);
     }
     let bad = observation.bad_versions(&input.cluster);
     if context.json {
@@ -128,34 +138,34 @@ pub(crate) fn taken_down(input: &RunInput, observation: &Observation, salt: &str
 pub(crate) fn read(file: &Path) -> Result<SavedPlan, Failure> {
     let text = std::fs::read(file).map_err(|error| {
         Failure::usage(
-            format!("{}: {error}", file.display()),
-            "`quorate plan -o FILE` writes a plan; without a FILE, `quorate apply` makes its own",
+            msg!("could not read plan file {file}: {error}", file = file.display()),
+            msg!("Create a plan file with `quorate plan -o FILE`, or run `quorate apply` without a file."),
         )
     })?;
     SavedPlan::parse(&String::from_utf8_lossy(&text)).map_err(|error| {
         Failure::usage(
-            format!("{} {error}", file.display()),
-            "`quorate plan -o FILE` writes a plan; `-i FILE` names an inventory",
+            msg!("could not read plan file {file}: {error}", file = file.display()),
+            msg!("Create a plan file with `quorate plan -o FILE`. To select an inventory, use `-i FILE`."),
         )
     })
 }
 
 /// A plan may be written over, anything else not: an inventory is easily named by mistake.
 fn writable(file: &Path) -> Result<(), Failure> {
-    let wrong = |problem: String, hint: &str| Err(Failure::usage(format!("{} {problem}", file.display()), hint));
     // Reading a pipe or a device might never end.
     if std::fs::metadata(file).is_ok_and(|found| !found.is_file()) {
-        return wrong(
-            "is no plain file".to_owned(),
-            "-o takes the name of a file; `quorate plan --json` writes to standard output",
-        );
+        return Err(Failure::usage(
+            msg!("{file} is not a regular file", file = file.display()),
+            msg!("Pass a file name to `-o`. To write the plan to standard output, use `quorate plan --json`."),
+        ));
     }
     match std::fs::read(file).map(|bytes| SavedPlan::parse(&String::from_utf8_lossy(&bytes))) {
         Err(error) if error.kind() == std::io::ErrorKind::NotFound && folder(file).is_dir() => Ok(()),
-        Err(error) => wrong(format!("can't be written: {error}"), "-o takes a file in a folder that is there"),
-        Ok(Err(SavedPlanError::Foreign(what))) => {
-            wrong(format!("exists and is no plan: it is {what}"), "-o writes over a plan alone; name another file")
-        }
+        Err(error) => Err(Failure::unwritable(file, &error)),
+        Ok(Err(SavedPlanError::Foreign(_))) => Err(Failure::usage(
+            msg!("{file} already exists and is not a saved plan", file = file.display()),
+            msg!("Choose another file name. `-o` overwrites only saved plans."),
+        )),
         Ok(_) => Ok(()),
     }
 }
@@ -167,9 +177,7 @@ pub(super) fn folder(file: &Path) -> &Path {
 
 /// Whole or not at all, for the owner alone: it says how the hosts look.
 fn write(file: &Path, text: &str) -> Result<(), Failure> {
-    let failed = |error: &dyn std::fmt::Display| {
-        Failure::usage(format!("{}: {error}", file.display()), "-o takes a file that can be written")
-    };
+    let failed = |error: &std::io::Error| Failure::unwritable(file, error);
     // Such a file is made with mode 0600.
     let mut new = tempfile::NamedTempFile::new_in(folder(file)).map_err(|error| failed(&error))?;
     new.write_all(text.as_bytes()).and_then(|()| new.as_file().sync_all()).map_err(|error| failed(&error))?;

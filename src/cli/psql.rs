@@ -4,35 +4,41 @@ use std::process::ExitCode;
 
 use quorate::cluster::{NodeName, exit};
 use quorate::host::{Command, as_root};
+use quorate::message::{Message, ToMessage, msg, phrase};
 
 use super::context::Context;
 use super::failure::Failure;
 
 /// Options of `psql`.
 #[derive(Debug, clap::Args)]
-#[command(after_help = EXAMPLES)]
+#[command(after_help = details())]
 pub(crate) struct Psql {
-    /// Ask this node, whatever it is
+    /// Connect to this node, regardless of its role
     #[arg(value_name = "NODE", conflicts_with_all = ["leader", "replica"])]
     node: Option<String>,
-    /// Ask the node that takes writes: the default
+    /// Connect to the leader (default)
     #[arg(long)]
     leader: bool,
-    /// Ask a replica
+    /// Connect to a replica
     #[arg(long, conflicts_with = "leader")]
     replica: bool,
-    /// psql's own arguments
+    /// Arguments for psql, after `--`
     #[arg(last = true, value_name = "ARGS")]
     args: Vec<String>,
 }
 
-const EXAMPLES: &str =
-    "It is the superuser `postgres` on the node's own socket, by your login there: no password, and not through the VIP.
-
-Examples:
-  quorate psql                                  a session on the leader
-  quorate psql --replica -- -d app -c 'TABLE t' one statement on a replica
-  quorate psql db03 -- -l                       the databases of db03";
+fn details() -> String {
+    super::help::details(
+        &[phrase!(
+            "psql runs on the node over SSH and connects as the superuser `postgres` through the local socket. It needs no password and does not use the VIP."
+        )],
+        &[
+            ("quorate psql", phrase!("Open a session on the leader")),
+            ("quorate psql --replica -- -d app -c 'TABLE t'", phrase!("Run one statement on a replica")),
+            ("quorate psql db03 -- -l", phrase!("List the databases on db03")),
+        ],
+    )
+}
 
 /// Arguments: the port, psql's own. Which programs are this node's, the last run has written down there.
 const PSQL: &str = include_str!("psql.sh");
@@ -77,11 +83,12 @@ fn with_literal_database(args: &[String], databases: &[&str]) -> Vec<String> {
 /// The node that takes writes, or one that does not, by its own word.
 fn find(context: &Context, port: &str, replica: bool) -> Result<NodeName, Failure> {
     let cluster = context.cluster_to_ask()?;
+    let step = msg!("checking the role of each node");
     let ask = async {
         let (fleet, silent) = Context::reachable(&cluster).await?;
         let question = |_: &quorate::host::Host| {
             let args = [port, "-XAtc", "SELECT pg_catalog.pg_is_in_recovery()"];
-            Command::new("in-recovery", "asking who takes writes", PSQL).args(args)
+            Command::new("in-recovery", step.clone(), PSQL).args(args)
         };
         let answers = fleet.ask_all(question).await;
         fleet.close().await;
@@ -91,20 +98,24 @@ fn find(context: &Context, port: &str, replica: bool) -> Result<NodeName, Failur
         let found: Vec<NodeName> = answers.into_iter().filter(|(_, one)| fits(one)).map(|(name, _)| name).collect();
         match found.as_slice() {
             [] => {
-                let who = if replica { "no replica" } else { "nobody who takes writes" };
-                let silent: Vec<String> = silent.values().map(ToString::to_string).collect();
-                let detail = (!silent.is_empty()).then(|| silent.join("\n"));
-                let hint = format!("`{}` says how the cluster stands", context.command("verify"));
-                Err(Failure { detail, ..Failure::new(exit::UNREACHABLE, format!("{who} answers"), hint) })
+                let message = if replica {
+                    msg!("could not find a running replica")
+                } else {
+                    msg!("could not find a running leader")
+                };
+                let errors = Message::lines(silent.values().map(ToMessage::to_message));
+                let detail = (!errors.is_empty()).then(|| context.err.translate(errors));
+                let hint = msg!("Run `quorate verify` to check the state of the cluster.");
+                Err(Failure { detail, ..Failure::new(exit::UNREACHABLE, message, hint) })
             }
             [first, second, ..] if !replica => {
-                let hint = format!("name one: `{}`", context.command(&format!("psql {first}")));
-                Err(Failure::new(exit::DOWN, format!("{first} and {second} both take writes"), hint))
+                let hint = msg!("Specify the node, for example `quorate psql {first}`.");
+                Err(Failure::new(exit::DOWN, msg!("both {first} and {second} accept writes"), hint))
             }
             [first, ..] => Ok(first.clone()),
         }
     };
-    Context::block_on(context.watched("asking who takes writes", ask))
+    Context::block_on(context.watched(&step, ask))
 }
 
 #[cfg(test)]

@@ -2,6 +2,7 @@
 
 use std::process::ExitCode;
 
+use quorate::message::{Phrase, phrase};
 use quorate::plan::Operation;
 
 use super::context::Context;
@@ -11,26 +12,29 @@ use super::skip::Skip;
 
 /// Options of `reinit`.
 #[derive(Debug, clap::Args)]
-#[command(after_help = EXAMPLES)]
+#[command(after_help = details())]
 pub(crate) struct Reinit {
-    /// The replica
+    /// The replica to reinitialize
     #[arg(value_name = "NODE")]
     node: String,
-    /// Do not ask
+    /// Do not ask for confirmation
     #[arg(short, long)]
     yes: bool,
     #[command(flatten)]
     skip: Skip,
-    /// Go on although this check forbids it
+    /// Continue even if this preflight check fails (can be repeated)
     #[arg(long, value_name = "CHECK", value_parser = ["change.candidate", "change.roles", "change.extensions"])]
     ignore: Vec<String>,
 }
 
-const EXAMPLES: &str =
-    "For a replica whose data can't be used any more. Never done to the leader, nor without one that is well.
-
-Example:
-  quorate reinit db03";
+fn details() -> String {
+    super::help::details(
+        &[phrase!(
+            "Use this command when the data of a replica is no longer usable. It requires a healthy leader, and it refuses to reinitialize the leader."
+        )],
+        &[("quorate reinit db03", Phrase::EMPTY)],
+    )
+}
 
 /// Replaces a replica's data.
 pub(crate) fn run(context: &Context, verb: &Reinit) -> Result<ExitCode, Failure> {

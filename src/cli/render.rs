@@ -7,6 +7,7 @@ use std::process::ExitCode;
 
 use quorate::artifact::Recipe;
 use quorate::component::{self, Inputs};
+use quorate::message::{Message, ToMessage, msg};
 
 use super::context::Context;
 use super::failure::Failure;
@@ -14,10 +15,10 @@ use super::failure::Failure;
 /// Options of `render`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Render {
-    /// The folder to write to: DIR/<node>/<path on the host>
+    /// Write the files to this directory, as `DIR/NODE/PATH`
     #[arg(short, long, value_name = "DIR")]
     output: PathBuf,
-    /// Write the secrets themselves instead of `(secret)`; the files are then readable by you alone
+    /// Write the real secrets instead of `(secret)`, in files that only you can read
     #[arg(long)]
     with_secrets: bool,
 }
@@ -27,10 +28,9 @@ pub(crate) fn run(context: &Context, verb: &Render) -> Result<ExitCode, Failure>
     let cluster = context.cluster()?;
     let secrets = match context.checked_secrets(&cluster) {
         Err(failure) if !verb.with_secrets => {
-            Context::note(&format!(
-                "{} {}; the files show `(secret)` in their place",
-                context.err.warning("note:"),
-                failure.message
+            context.warning(msg!(
+                "{error}; the files contain `(secret)` in place of each secret",
+                error = failure.message
             ));
             quorate::inventory::placeholder_secrets(&cluster)?
         }
@@ -50,25 +50,26 @@ pub(crate) fn run(context: &Context, verb: &Render) -> Result<ExitCode, Failure>
         }
     }
     let count = written.len();
-    let dcs = serde_json::to_string_pretty(&desired.dcs).map_err(|error| Failure::bug(error.to_string()))?;
+    let dcs = serde_json::to_string_pretty(&desired.dcs).map_err(|error| Failure::bug(Message::verbatim(error)))?;
     write(&verb.output.join("dcs.json"), &format!("{dcs}\n"), false)?;
     forget(&verb.output, &written)?;
     let catalogue = Context::catalogue(&cluster)?;
-    let programs: BTreeSet<String> = desired
+    let programs: BTreeSet<Message> = desired
         .nodes
         .iter()
         .filter_map(|(name, node)| Some((assumed.facts.get(name)?, &node.programs)))
         .flat_map(|(facts, programs)| programs.iter().map(move |program| (facts, program)))
         .filter_map(|(facts, program)| Recipe::of(program, &facts.os, facts.arch, &catalogue).err())
-        .map(|error| error.to_string())
+        .map(|error| error.to_message())
         .collect();
     for problem in programs {
-        Context::note(&format!("{} {}", context.err.warning("warning:"), context.err.completed(&problem)));
+        context.warning(problem);
     }
-    for note in &assumed.assumptions {
-        Context::note(&format!("{} {note}", context.err.warning("assumed:")));
+    for assumption in &assumed.assumptions {
+        context.remark(msg!("assumed: {assumption}"));
     }
-    Context::note(&format!("{} files of {} nodes in {}", count, desired.nodes.len(), verb.output.display()));
+    let (nodes, directory) = (desired.nodes.len(), verb.output.display());
+    context.remark(msg!("wrote {count} files for {nodes} nodes to {directory}"));
     written.insert("dcs.json".to_owned());
     context.result(&serde_json::json!({"directory": verb.output.to_string_lossy(), "files": written, "assumptions": assumed.assumptions}))
 }
@@ -90,9 +91,7 @@ fn forget(folder: &Path, written: &BTreeSet<String>) -> Result<(), Failure> {
 }
 
 fn write(path: &Path, text: &str, private: bool) -> Result<(), Failure> {
-    let failed = |error: std::io::Error| {
-        Failure::usage(format!("{}: {error}", path.display()), "-o takes a folder that can be written")
-    };
+    let failed = |error: std::io::Error| Failure::unwritable(path, &error);
     if let Some(folder) = path.parent() {
         std::fs::create_dir_all(folder).map_err(failed)?;
     }

@@ -2,6 +2,7 @@
 
 use std::process::ExitCode;
 
+use quorate::message::phrase;
 use quorate::plan::Operation;
 
 use super::context::Context;
@@ -10,17 +11,23 @@ use super::operate::NodeByNode;
 
 /// Options of `restart`.
 #[derive(Debug, clap::Args)]
-#[command(after_help = EXAMPLES)]
+#[command(after_help = details())]
 pub(crate) struct Restart {
     #[command(flatten)]
     on: NodeByNode,
 }
 
-const EXAMPLES: &str = "Replicas restart one at a time, each once all others are well. A leader hands over to one of them first, and stays a replica.
-
-Examples:
-  quorate restart        all of them
-  quorate restart db02   this one";
+fn details() -> String {
+    super::help::details(
+        &[phrase!(
+            "Replicas restart first, each one only when all other members are healthy. Before the leader restarts, quorate switches over to a replica. The former leader then stays a replica."
+        )],
+        &[
+            ("quorate restart", phrase!("Restart PostgreSQL on all nodes")),
+            ("quorate restart db02", phrase!("Restart PostgreSQL on db02 only")),
+        ],
+    )
+}
 
 /// Restarts PostgreSQL.
 pub(crate) fn run(context: &Context, verb: &Restart) -> Result<ExitCode, Failure> {

@@ -7,6 +7,7 @@ use std::process::ExitCode;
 use quorate::cluster::{Cluster, Daemon, NodeName, exit};
 use quorate::component;
 use quorate::host::{Fleet, Output, PastRun, generations, journal, last_change, runs};
+use quorate::message::{Message, msg, phrase};
 use quorate::observe;
 use quorate::report::{painted, text_diff};
 
@@ -17,12 +18,12 @@ use super::run_input::RunInput;
 
 /// Options of `rollback`.
 #[derive(Debug, clap::Args)]
-#[command(after_help = EXAMPLES)]
+#[command(after_help = details())]
 pub(crate) struct Rollback {
-    /// The generation to go back to; without it, the one before the current one, or the current one if a run since has not ended well
-    #[arg(value_name = "GENERATION", value_parser = clap::value_parser!(u32).range(1..))]
+    /// The generation to return to (default: the previous generation, or the current one if a later run did not complete)
+    #[arg(value_name = "GENERATION", value_parser = |text: &str| super::usage::number(text, 1..=u32::MAX))]
     generation: Option<u32>,
-    /// Show what it would do, and do nothing
+    /// Show the plan without applying it
     #[arg(long)]
     dry_run: bool,
     #[command(flatten)]
@@ -31,15 +32,23 @@ pub(crate) struct Rollback {
     source: super::bundle::Source,
 }
 
-const EXAMPLES: &str =
-    "The hosts keep the inventories of the last five generations (`quorate history`). Passwords are not in
-them and stay as they are now. Roles and databases that were made since are not dropped. Logins,
-sources of secrets and of downloads are always those of the inventory file, which is not touched.
-
-Examples:
-  quorate rollback             takes the last change back, whether it ended well or was stopped
-  quorate rollback 6           another one that is kept
-  quorate rollback 6 --dry-run shows what that would do";
+fn details() -> String {
+    super::help::details(
+        &[
+            phrase!(
+                "The hosts store the inventories of the last five generations; `quorate history` lists them. A rollback applies one of them as a new generation, with the same plan and health checks as `quorate apply`."
+            ),
+            phrase!(
+                "A rollback does not change passwords, drop roles or databases, or edit the inventory file. SSH settings and the sources of secrets and downloads always come from the current inventory file."
+            ),
+        ],
+        &[
+            ("quorate rollback", phrase!("Undo the last change, whether it completed or was interrupted")),
+            ("quorate rollback 6 --dry-run", phrase!("Preview a rollback to generation 6")),
+            ("quorate rollback 6", phrase!("Roll back to generation 6")),
+        ],
+    )
+}
 
 /// An earlier generation, as all hosts have it.
 struct Former {
@@ -56,17 +65,17 @@ pub(crate) fn run(context: &Context, verb: &Rollback) -> Result<ExitCode, Failur
     let skip = &verb.approval.limits.skip;
     let former = Context::block_on(async {
         let fleet = skip.fleet(&cluster).await?;
-        let former = former(context, &fleet, verb.generation).await;
+        let former = former(&fleet, verb.generation).await;
         fleet.close().await;
         former
     })?;
     let (number, command) = (former.number, format!("rollback {}", former.number));
-    let shown = format!("the inventory of generation {number}");
+    let shown = context.err.translate(msg!("inventory of generation {number}"));
     let mut then = quorate::inventory::load_former(&former.inventory, Path::new(&shown), &cluster)?;
     same_nodes(&cluster, &then, number)?;
     let [record, current] = &former.records;
     for stays in component::ask_for_versions(&mut then, record, current) {
-        context.remark(&stays);
+        context.remark(stays);
     }
     let later = later_versions(&cluster, &then, record);
     let mut input = RunInput::of(context, &former.inventory, then, &command, verb.approval.ignored())?;
@@ -79,28 +88,21 @@ pub(crate) fn run(context: &Context, verb: &Rollback) -> Result<ExitCode, Failur
         return Ok(ExitCode::SUCCESS);
     }
     let name = context.inventory.display().to_string();
-    context.remark(&format!("back to generation {number}, as a new one; passwords and {name} stay as they are now"));
-    let (again, dry_run) = (context.command(&command), context.command(&format!("{command} --dry-run")));
-    let code = super::apply::drive(context, &input, &verb.approval, None).map_err(|mut failure| {
-        for hint in &mut failure.hints {
-            *hint = hint.replace("`quorate apply`", &format!("`{again}`"));
-            *hint = hint.replace("`quorate plan`", &format!("`{dry_run}`"));
-        }
-        failure
-    })?;
+    context
+        .remark(msg!("rolling back to generation {number} as a new generation; passwords and {name} are not changed"));
+    let code = super::apply::drive(context, &input, &verb.approval, None)
+        .map_err(|failure| Failure { retry_with: Some(command.into()), ..failure })?;
     if file != former.inventory {
-        context.remark(&format!(
-            "{name} says something else than what runs now: the next `quorate apply` would bring that back"
-        ));
-        for line in text_diff(&file, &former.inventory, &name, &format!("generation {number}, which runs now")).lines()
-        {
+        context.warning(msg!("{name} differs from the running configuration; unless you edit it as follows, the next `quorate apply` undoes this rollback"));
+        let running = context.err.translate(msg!("generation {number} (running)"));
+        for line in text_diff(&file, &former.inventory, &name, &running).lines() {
             Context::note(&painted(line, context.err));
         }
     }
     if !later.is_empty() {
-        context.remark(&format!(
-            "{name} names no version of what runs now, and the next `quorate apply` may bring a later one; to keep it, write into {name}: {}",
-            later.join(", ")
+        context.hint(msg!(
+            "{name} does not pin the running versions, so the next `quorate apply` may upgrade them. To keep these versions, add to {name}: {keys}",
+            keys = later.join(", ")
         ));
     }
     Ok(code)
@@ -118,13 +120,13 @@ fn later_versions(own: &Cluster, then: &Cluster, record: &str) -> Vec<String> {
 }
 
 /// Reads an earlier generation from all hosts, which must agree on it.
-async fn former(context: &Context, fleet: &Fleet, wanted: Option<u32>) -> Result<Former, Failure> {
+async fn former(fleet: &Fleet, wanted: Option<u32>) -> Result<Former, Failure> {
     let answers = observe::all_or_error(fleet.ask_all(|_| generations::current()).await)?;
     let all: Vec<generations::Generation> =
         answers.values().filter_map(|output| generations::parse(&output.stdout)).collect();
     let kept = if all.len() == answers.len() { super::history::kept(all.iter()) } else { Vec::new() };
     let Some(current) = all.iter().map(|generation| generation.number).max() else {
-        return Err(refused("no host has a generation yet: no run of this cluster has ended well", context));
+        return Err(refused(&msg!("no generation exists yet, because no run has completed on this cluster")));
     };
     // What a run left that did not end well is no generation: to take that back is to go to the current one.
     let journals = observe::all_or_error(fleet.ask_all(|_| journal::last(super::history::LINES)).await)?;
@@ -133,11 +135,14 @@ async fn former(context: &Context, fleet: &Fleet, wanted: Option<u32>) -> Result
     if let Some(run) =
         last_change(&runs).filter(|run| wanted.is_none() && run.generation.is_none() && !run.command.contains("--undo"))
     {
-        let text = format!("the last change was `quorate {}`, which a rollback does not take back", run.command);
+        let text =
+            msg!("the last change was \"quorate {command}\", which a rollback cannot undo", command = run.command);
         let hint = if run.command.starts_with("restore") {
-            "`quorate restore --undo` takes it back"
+            msg!("Run `quorate restore --undo` to undo the restore.")
         } else {
-            "`quorate upgrade --to RELEASE` brings an earlier release of PostgreSQL back; `quorate rollback N` goes back to a generation"
+            msg!(
+                "Run `quorate upgrade --to RELEASE` to return to an earlier minor version of PostgreSQL, or `quorate rollback N` to return to generation N."
+            )
         };
         return Err(Failure::new(exit::REFUSED, text, hint));
     }
@@ -150,19 +155,15 @@ async fn former(context: &Context, fleet: &Fleet, wanted: Option<u32>) -> Result
         Some(number) if kept.contains(&number) => number,
         Some(number) => {
             let kept: Vec<String> = kept.iter().map(u32::to_string).collect();
-            let text = format!(
-                "generation {number} is not kept on all hosts; {} is current, and kept are {}",
-                current,
-                kept.join(", ")
+            let text = msg!(
+                "generation {number} is not stored on all hosts (current generation: {current}; available: {kept})",
+                kept = kept.join(", ")
             );
-            let hint = format!("`{}` lists them", context.command("history"));
+            let hint = msg!("Run `quorate history` to list the generations.");
             return Err(Failure::new(exit::REFUSED, text, hint));
         }
         None => {
-            return Err(refused(
-                &format!("generation {current} is current, and the hosts keep none before it"),
-                context,
-            ));
+            return Err(refused(&msg!("the hosts store no generation before the current generation {current}")));
         }
     };
     let texts = observe::all_or_error(fleet.ask_all(|_| generations::inventory(number)).await)?;
@@ -174,7 +175,7 @@ async fn former(context: &Context, fleet: &Fleet, wanted: Option<u32>) -> Result
     let different: BTreeSet<&String> = texts.values().collect();
     match different.first() {
         Some(inventory) if different.len() == 1 => Ok(Former { number, inventory: (*inventory).clone(), records }),
-        _ => Err(refused(&format!("the hosts have different inventories of generation {number}"), context)),
+        _ => Err(refused(&msg!("the hosts store different inventories for generation {number}"))),
     }
 }
 
@@ -185,15 +186,15 @@ fn same_nodes(now: &Cluster, then: &Cluster, number: u32) -> Result<(), Failure>
     if names(now) == names(then) && now.name == then.name {
         return Ok(());
     }
-    let text = format!("generation {number} has other nodes, or another cluster's name, than the inventory");
-    let hint = "name the inventory of that cluster with `-i FILE`; nodes are not added or removed by a rollback";
+    let text = msg!("the nodes or the cluster name of generation {number} differ from the inventory");
+    let hint =
+        msg!("A rollback cannot add or remove nodes. Check that `-i FILE` selects the inventory of this cluster.");
     Err(Failure::new(exit::REFUSED, text, hint))
 }
 
-fn refused(text: &str, context: &Context) -> Failure {
-    let hint = format!(
-        "`{}` shows what there is; an inventory from your version control, applied, does the same",
-        context.command("history")
+fn refused(reason: &Message) -> Failure {
+    let hint = msg!(
+        "Run `quorate history` to list the generations. You can also apply an earlier inventory from your version control system."
     );
-    Failure::new(exit::REFUSED, format!("{text}; nothing was changed"), hint)
+    Failure::new(exit::REFUSED, msg!("{reason}; nothing was changed"), hint)
 }

@@ -6,6 +6,7 @@ use quorate::artifact::{Bundle, Catalogue, Store};
 use quorate::cluster::{Cluster, Secrets};
 use quorate::component::Templates;
 use quorate::inventory;
+use quorate::message::{Message, msg};
 use quorate::observe::{Operator, RunContext};
 
 use super::context::Context;
@@ -58,10 +59,10 @@ impl RunInput {
     }
 
     /// Own versions that are used instead of the catalogue's: said with every plan.
-    pub(crate) fn replaced(&self) -> Vec<String> {
+    pub(crate) fn replaced(&self) -> Vec<Message> {
         let note = |pin: &String| {
-            format!(
-                "note: the inventory's own {pin} is used instead of the catalogue's, where that version is not installed yet"
+            msg!(
+                "note: the pin for {pin} in the inventory overrides the built-in pin on hosts that do not have this version yet"
             )
         };
         self.catalogue.replaced().iter().map(note).collect()

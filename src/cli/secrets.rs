@@ -7,6 +7,7 @@ use std::process::ExitCode;
 
 use quorate::cluster::{Cluster, Secret, SecretName};
 use quorate::inventory::{self, SecretError};
+use quorate::message::{Message, msg};
 use serde_json::json;
 
 use super::context::Context;
@@ -15,18 +16,18 @@ use super::failure::Failure;
 /// Verbs of `secrets`.
 #[derive(Debug, clap::Subcommand)]
 pub(crate) enum Secrets {
-    /// Write random secrets for all that the inventory needs and the secrets file lacks
+    /// Generate random values for the secrets that are missing from the secrets file
     Add(Add),
-    /// Write new random values in place of secrets; `apply` then gives them to the cluster
+    /// Replace secrets with new random values, which the next `quorate apply` sets in the cluster
     Rotate(Rotate),
-    /// Open the secrets in your editor, or by the inventory's `secrets.edit`, and check them afterwards
+    /// Edit the secrets with your editor or the `secrets.edit` command of the inventory, then validate them
     Edit,
 }
 
 /// Options of `secrets add`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Add {
-    /// Only these, by their keys in the secrets file, such as `role_app`
+    /// Add only these keys, such as `role_app` (default: all missing keys)
     #[arg(value_name = "KEY")]
     keys: Vec<String>,
 }
@@ -34,22 +35,24 @@ pub(crate) struct Add {
 /// Options of `secrets rotate`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Rotate {
-    /// Which, by their keys in the secrets file, such as `role_app`
+    /// The keys to rotate, such as `role_app`
     #[arg(value_name = "KEY", required_unless_present = "all")]
     keys: Vec<String>,
-    /// All passwords of the cluster and of its roles
+    /// Rotate the internal passwords of the cluster and the passwords of all roles
     #[arg(long, conflicts_with = "keys")]
     all: bool,
 }
 
 /// Why a secret can't be replaced by a random value, if it can't.
-fn stays(key: &str) -> Option<&'static str> {
+fn stays(key: &str) -> Option<Message> {
     if key == SecretName::Backup.key() {
-        Some("nobody could read the backups any more that are there: see docs/guides/backup.md")
+        Some(msg!("A new value would make the existing backups unreadable. See docs/guides/backup.md."))
     } else if key == SecretName::BackupLogin.key() {
-        Some("it is your login at the bucket: write the new one yourself, then `quorate apply`")
+        Some(msg!(
+            "This secret holds your credentials for the backup bucket. Enter the new credentials manually, then run `quorate apply`."
+        ))
     } else if key == SecretName::Sudo.key() {
-        Some("it is your own password on the hosts")
+        Some(msg!("This secret is your own sudo password. Change it on the hosts, then update it manually."))
     } else {
         None
     }
@@ -64,8 +67,7 @@ fn is_password(key: &str) -> bool {
 /// Says where a public key belongs that follows from one of these, before anything needs it.
 fn tell_key(context: &Context, keys: &[String]) {
     if keys.contains(&SecretName::BackupKey.key()) {
-        let command = context.command("backup key");
-        Context::note(&format!("first: add the line that `{command}` prints to the SFTP server's authorized_keys"));
+        context.hint(msg!("Before you apply this change, add the output of `quorate backup key` to authorized_keys on the SFTP server."));
     }
 }
 
@@ -88,13 +90,16 @@ fn edit(context: &Context) -> Result<ExitCode, Failure> {
         // The variables may hold options too, as for git.
         editor.args(["-c", include_str!("edit.sh"), "sh"]).arg(&cluster.secrets_file);
     } else {
-        let hint = "name the command that edits them too, such as `secrets: {edit: [sops, edit, FILE]}`";
-        return Err(Failure::usage("a command gives the secrets", hint));
+        return Err(Failure::usage(
+            msg!("cannot edit secrets that come from `secrets.command`"),
+            msg!("Set an edit command in the inventory, such as `secrets: {{edit: [sops, edit, FILE]}}`."),
+        ));
     }
     // What can't be read may be just what is to be fixed.
     let before = inventory::read_secrets(&cluster).unwrap_or_default();
-    let failed =
-        |why: String| Failure::usage(format!("the editor failed: {why}"), "run it by hand and see what it says");
+    let failed = |error: String| {
+        Failure::usage(msg!("the editor failed: {error}"), msg!("Run the editor manually to see its error message."))
+    };
     let status = editor.stdout(context.child_output()).status().map_err(|error| failed(error.to_string()))?;
     // sops ends with 200 where nothing was changed.
     if !matches!(status.code(), Some(0 | 200)) {
@@ -103,11 +108,12 @@ fn edit(context: &Context) -> Result<ExitCode, Failure> {
     let after = inventory::read_secrets(&cluster)?;
     let changed = after.iter().filter(|(name, new)| before.get(name).map(Secret::expose) != Some(new.expose()));
     let keys: Vec<String> = changed.filter(|(name, _)| **name != SecretName::Dcs).map(|(name, _)| name.key()).collect();
-    context.remark(&if keys.is_empty() {
-        "no secret has changed".to_owned()
+    if keys.is_empty() {
+        context.remark(msg!("no secret was changed"));
     } else {
-        format!("new values of {}: `quorate plan` shows what they change", keys.join(", "))
-    });
+        context.remark(msg!("changed secrets: {keys}", keys = keys.join(", ")));
+        context.next("plan");
+    }
     result(context, &cluster, &keys)
 }
 
@@ -115,8 +121,12 @@ fn edit(context: &Context) -> Result<ExitCode, Failure> {
 fn rotate(context: &Context, verb: &Rotate) -> Result<ExitCode, Failure> {
     let cluster = context.cluster()?;
     if !cluster.secrets_command.is_empty() {
-        let hint = "change them where that command reads them from, then `quorate apply`; keep the old `certificates` there as `certificates_former`";
-        return Err(Failure::usage("a command gives the secrets", hint));
+        return Err(Failure::usage(
+            msg!("cannot rotate secrets that come from `secrets.command`"),
+            msg!(
+                "Change the secrets in the store that the command reads, then run `quorate apply`. If you change `certificates`, keep its old value as `certificates_former`."
+            ),
+        ));
     }
     // Whatever is wrong with the file is said before it is written to.
     let before = inventory::read_secrets(&cluster)?;
@@ -126,43 +136,42 @@ fn rotate(context: &Context, verb: &Rotate) -> Result<ExitCode, Failure> {
     let keys: Vec<String> =
         if verb.all { there.iter().filter(|key| is_password(key)).cloned().collect() } else { verb.keys.clone() };
     let (certificates, former) = (SecretName::Certificates.key(), SecretName::FormerCertificates.key());
+    let file = path.display();
+    let complete_rotation =
+        msg!("Run `quorate apply` to complete the certificate rotation, then delete the key `{former}` from {file}.");
     if keys.contains(&certificates) && before.get(&SecretName::FormerCertificates).is_some() {
-        let hint = format!("`quorate apply` ends that; then delete the line `{former}` from {}", path.display());
-        return Err(Failure::usage("the certificates are being replaced already", hint));
+        return Err(Failure::usage(msg!("a certificate rotation is already in progress"), complete_rotation));
     }
     let known: BTreeSet<&String> = there.iter().collect();
     for key in &keys {
         if let Some(why) = stays(key) {
-            return Err(Failure::usage(format!("`{key}` can't be replaced like this"), why));
+            return Err(Failure::usage(msg!("`{key}` cannot be replaced with a random value"), why));
         }
         if !known.contains(key) {
-            let hint = format!("its secrets there are {}", there.join(", "));
-            return Err(Failure::usage(format!("this inventory has no secret `{key}` in {}", path.display()), hint));
+            let hint = msg!("Specify one of these keys: {keys}.", keys = there.join(", "));
+            return Err(Failure::usage(msg!("this inventory uses no secret `{key}` in {file}"), hint));
         }
     }
     write_new_values(path, &keys)?;
-    Context::note(&format!("new values in {}: {}", path.display(), keys.join(", ")));
+    context.remark(msg!("wrote new values to {file}: {keys}", keys = keys.join(", ")));
     tell_key(context, &keys);
-    let apply = context.command(if verb.all { "apply --rotate-secrets" } else { "apply" });
     if keys.contains(&certificates) {
-        let ca = context.command("certs ca");
-        Context::note(&format!("first: give what `{ca}` prints to all clients that check the server's certificate"));
+        context.hint(msg!("Before you apply this change, distribute the output of `quorate certs ca` to all clients that verify the server certificate."));
         if cluster.server_certificate.is_some() {
-            context.remark("the key of `server_certificate` changes too: keep `certificates_former` until your CA has signed what `quorate certs request` prints now");
+            context.hint(msg!("The private key of `server_certificate` changes too. Keep `certificates_former` until your CA has signed the new request from `quorate certs request`."));
         }
-        Context::note(&format!("next: `{apply}`; then delete the line `{former}` from {}", path.display()));
+        context.hint(complete_rotation);
         return result(context, &cluster, &keys);
     }
-    Context::note(&format!(
-        "next: `{apply}` gives them to the cluster; then whoever logs in with one needs the new one"
-    ));
+    let command = context.command(if verb.all { "apply --rotate-secrets" } else { "apply" });
+    context
+        .hint(msg!("Run `{command}` to set the new values in the cluster. Clients must then use the new passwords."));
     result(context, &cluster, &keys)
 }
 
 /// Writes random values for the keys. The file is replaced atomically, so that a failed write loses no secret.
 fn write_new_values(path: &Path, keys: &[String]) -> Result<(), Failure> {
-    let failed =
-        |error: std::io::Error| Failure::usage(format!("{}: {error}", path.display()), "make it writable for you");
+    let failed = |error: std::io::Error| Failure::unwritable(path, &error);
     // If the file is a symbolic link, its target is replaced.
     let target: PathBuf = path.canonicalize().map_err(failed)?;
     let content = inventory::with_new_secrets(&target, keys)?;
@@ -188,35 +197,39 @@ fn add(context: &Context, verb: &Add) -> Result<ExitCode, Failure> {
     };
     if let Some(other) = asked.iter().find(|key| !missing.contains(*key)) {
         let hint = if missing.is_empty() {
-            "nothing is missing".to_owned()
+            msg!("No secret is missing.")
         } else {
-            format!("missing: {}", missing.join(", "))
+            msg!("Specify one of the missing keys: {keys}.", keys = missing.join(", "))
         };
-        return Err(Failure::usage(format!("`{other}` is there already, or no secret of this inventory"), hint));
+        return Err(Failure::usage(msg!("secret `{other}` already exists or is not used by this inventory"), hint));
     }
     let mut keys = if asked.is_empty() { missing } else { asked.clone() };
     // Only the bucket knows it.
     let login = SecretName::BackupLogin.key();
     if keys.contains(&login) {
         keys.retain(|key| *key != login);
-        let hint = format!("add it to {} by hand: `{login}: \"KEY:SECRET\"`", cluster.secrets_file.display());
-        let why = format!("`{login}` is your login at the bucket, and no random value");
+        let hint = msg!("Add `{login}: \"KEY:SECRET\"` to {file} manually.", file = cluster.secrets_file.display());
+        let why = msg!("cannot generate `{login}`, because it holds your credentials for the backup bucket");
         if keys.is_empty() {
             return Err(Failure::usage(why, hint));
         }
-        Context::note(&format!("{why}: {hint}"));
+        context.warning(why);
+        context.hint(hint);
     }
     if keys.is_empty() {
-        Context::note("nothing to add: every secret of the inventory is there");
+        context.remark(msg!("nothing to add: all secrets that the inventory needs already exist"));
         return result(context, &cluster, &keys);
     }
+    let names = keys.join(", ");
     if !cluster.secrets_command.is_empty() {
-        let hint = "add them where that command reads them from, each as `KEY: \"…\"`";
-        return Err(Failure::usage(format!("a command gives the secrets, and it lacks {}", keys.join(", ")), hint));
+        return Err(Failure::usage(
+            msg!("the output of `secrets.command` is missing these secrets: {names}"),
+            msg!("Add each of them as `KEY: \"…\"` to the store that the command reads."),
+        ));
     }
     let path = &cluster.secrets_file;
     write_new_values(path, &keys)?;
-    Context::note(&format!("added to {}: {}", path.display(), keys.join(", ")));
+    context.remark(msg!("added to {file}: {names}", file = path.display()));
     tell_key(context, &keys);
     result(context, &cluster, &keys)
 }

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use quorate::cluster::{Cluster, NodeName};
 use quorate::host::{Command, Fleet, Host, HostError};
+use quorate::message::msg;
 
 use super::context::{Context, unreachable};
 use super::failure::Failure;
@@ -11,7 +12,7 @@ use super::failure::Failure;
 /// The option of all commands that can do something without a host that is down.
 #[derive(Debug, Clone, Default, clap::Args)]
 pub(crate) struct Skip {
-    /// Go on without this node if it can't be reached; can be given several times. What it owes then, `apply` does once it is back
+    /// Skip this node if it is unreachable (can be repeated); a later `apply` updates the skipped node
     #[arg(long, value_name = "NODE")]
     skip_unreachable: Vec<String>,
 }
@@ -46,13 +47,13 @@ impl Skip {
 
     /// Says that nothing is to be done, as far as the hosts were asked. `waits`: there is more, for which all of them are needed.
     pub(crate) fn nothing_to_do(&self, context: &Context, waits: bool) {
-        Context::note(&context.err.said(if waits {
-            "nothing to do now: the next step of this change needs all hosts"
+        context.remark(if waits {
+            msg!("nothing to do now: the next stage of this change requires all hosts")
         } else if self.is_empty() {
-            "nothing to do: every host matches the inventory"
+            msg!("nothing to do: every host matches the inventory")
         } else {
-            "nothing to do: every host that was asked matches the inventory"
-        }));
+            msg!("nothing to do: every reachable host matches the inventory")
+        });
     }
 
     /// Connects to all nodes; any that can't be reached and was not named ends the command.
@@ -64,13 +65,13 @@ impl Skip {
         let named = |name: &NodeName| self.leaves_out(name.as_str());
         // sshd may live on where nothing can be written any more, or nothing ends.
         let tries = |host: &Host| {
-            named(&host.name).then(|| Command::new("try", "trying the host's disk", TRY).timeout(PATIENCE))
+            named(&host.name).then(|| Command::new("try", msg!("testing a write to the disk"), TRY).timeout(PATIENCE))
         };
         for (name, answer) in fleet.ask_some(tries).await {
             match answer {
                 Ok(output) if output.success() => {}
                 Ok(output) => {
-                    let reason = format!("its disk takes nothing: {}", output.errors().trim());
+                    let reason = msg!("could not write to the disk: {error}", error = output.errors().trim());
                     failures.insert(name.clone(), HostError::Shell { host: name.to_string(), reason });
                 }
                 Err(error) => drop(failures.insert(name, error)),
@@ -84,7 +85,10 @@ impl Skip {
         let mut failure = unreachable(missing.iter().map(|(_, error)| (*error).clone()).collect());
         if fleet.hosts().count() >= cluster.quorum() {
             let options: Vec<String> = failures.keys().map(|name| format!("--skip-unreachable {name}")).collect();
-            failure.hints.push(format!("`{}` goes on without it, where that can be done", options.join(" ")));
+            let options = options.join(" ");
+            failure
+                .hints
+                .push(msg!("Add `{options}` to continue with the reachable hosts only, if the operation allows it."));
         }
         fleet.close().await;
         Err(failure)

@@ -7,6 +7,7 @@ use std::time::{Duration, SystemTime};
 use clap::ValueEnum;
 use quorate::cluster::{Cluster, exit};
 use quorate::health::Status as Look;
+use quorate::message::msg;
 use quorate::observe::Watch;
 use quorate::report::{Style, changes, columns, nagios, page, prometheus, status};
 use quorate::verify;
@@ -27,25 +28,25 @@ const UNKNOWN: u8 = 3;
 /// Options of `status`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Status {
-    /// Show it live, at a terminal, until q is typed
+    /// Refresh the status continuously until you press q
     #[arg(short, long, conflicts_with_all = ["format", "json"])]
     watch: bool,
-    /// Print it for a monitoring system, or for a browser
+    /// Print the status for a monitoring system or a browser
     #[arg(long, value_enum, value_name = "FORMAT", conflicts_with = "json")]
     format: Option<Format>,
-    /// How many seconds a host may take to accept the login, and again to answer (at least 4)
-    #[arg(long, value_name = "SECONDS", default_value_t = 2, value_parser = clap::value_parser!(u64).range(1..=60))]
+    /// Wait this many seconds for the SSH connection to a host, and as long for its response (at least 4 seconds for the response)
+    #[arg(long, value_name = "SECONDS", default_value_t = 2, value_parser = |text: &str| super::usage::number(text, 1..=60).map(u64::from))]
     timeout: u64,
 }
 
 /// What monitoring systems read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum Format {
-    /// Metrics, for the textfile collector of its node exporter
+    /// Metrics for the textfile collector of the Prometheus node exporter
     Prometheus,
-    /// A line and an exit code, as of a Nagios plugin
+    /// The output and exit code of a Nagios plugin
     Nagios,
-    /// A page for a browser, with all that it needs in it
+    /// A self-contained HTML page
     Html,
 }
 
@@ -53,7 +54,10 @@ enum Format {
 pub(crate) fn run(context: &Context, verb: &Status) -> Result<ExitCode, Failure> {
     // The parser finds this conflict only if `--json` follows the command's name.
     if context.json && (verb.watch || verb.format.is_some()) {
-        return Err(Failure::usage("--json cannot be used with --format or --watch", "use only one of these options"));
+        return Err(Failure::usage(
+            msg!("--json cannot be used with --format or --watch"),
+            msg!("Use only one of these options."),
+        ));
     }
     if verb.watch {
         return live(context, &context.cluster_to_ask()?, Duration::from_secs(verb.timeout));
@@ -88,20 +92,20 @@ fn look(context: &Context, cluster: &Cluster, patience: Duration) -> Result<Look
         let mut watch = Watch::start(cluster, patience, patience);
         Ok(verify::status(cluster, watch.next().await))
     };
-    Context::block_on(context.watched("looking at all hosts", ask))
+    Context::block_on(context.watched(super::observe::CHECKING_HOSTS, ask))
 }
 
 /// Shows each answer as it comes.
 fn live(context: &Context, cluster: &Cluster, patience: Duration) -> Result<ExitCode, Failure> {
     if context.out.width.is_none() || !std::io::stdin().is_terminal() {
-        let hint = "elsewhere ask again and again: `quorate status`, with `--json` or `--format` for machines";
-        return Err(Failure::usage("--watch needs a terminal", hint));
+        let hint = msg!("In a script, run `quorate status` repeatedly with `--json` or `--format`.");
+        return Err(Failure::usage(msg!("--watch requires a terminal"), hint));
     }
     Context::block_on(async {
         let mut screen = Screen::open()?;
         let mut watch = Watch::start(cluster, patience, EVERY);
         let (mut last, mut past): (Option<Look>, Vec<String>) = (None, Vec::new());
-        Screen::draw("looking at all hosts; q ends it", context.out);
+        Screen::draw(&context.out.translate(msg!("checking all hosts; press q to quit")), context.out);
         loop {
             let look = tokio::select! {
                 probes = watch.next() => verify::status(cluster, probes),
@@ -110,10 +114,10 @@ fn live(context: &Context, cluster: &Cluster, patience: Duration) -> Result<Exit
             let now = humantime::format_rfc3339_seconds(SystemTime::now()).to_string();
             let now = now.get(11..19).unwrap_or_default();
             let news = last.iter().flat_map(|last| changes(last, &look));
-            past.extend(news.map(|change| format!("{now}  {change}")));
+            past.extend(news.map(|change| format!("{now}  {}", context.out.translate(change))));
             // The terminal may have another size by now.
             let style = Style { width: columns(std::io::stdout()), ..context.out };
-            let foot = style.faint(format!("{now} UTC, live; q ends it"));
+            let foot = style.faint(style.translate(msg!("updated at {now} UTC; press q to quit")));
             let latest: Vec<&str> = past.iter().rev().take(PAST).map(String::as_str).collect();
             Screen::draw(&format!("{}\n{foot}\n{}", status(&look, style), latest.join("\n")), style);
             last = Some(look);
@@ -144,5 +148,5 @@ fn exit(look: &Look) -> ExitCode {
 
 /// The line of a plugin that can't tell.
 fn unknown(failure: &Failure) -> String {
-    format!("UNKNOWN - {}\n", failure.message.replace(['|', '\n'], " "))
+    format!("UNKNOWN - {}\n", failure.message.english().replace(['|', '\n'], " "))
 }

@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 use std::process::ExitCode;
 
 use quorate::cluster::{Version, exit};
-use quorate::component::store::{PIN, RECOVERY, VERB};
+use quorate::component::store::{PIN, VERB};
+use quorate::message::{Phrase, msg, phrase};
 use quorate::plan::Operation;
 
 use super::context::Context;
@@ -15,7 +16,7 @@ use super::skip::Skip;
 /// The verb.
 #[derive(Debug, clap::Subcommand)]
 pub(crate) enum Store {
-    /// Bring etcd back when most of its members have lost their data, or pin another version of it
+    /// Recover etcd after a loss of quorum, or pin another etcd version
     #[command(subcommand, name = VERB)]
     Verb(Verb),
 }
@@ -23,11 +24,11 @@ pub(crate) enum Store {
 /// Verbs of `etcd`.
 #[derive(Debug, clap::Subcommand)]
 pub(crate) enum Verb {
-    /// Let one member go on with the data that it has, without the others
+    /// Force a new etcd cluster from the data of one member
     Recover(Recover),
-    /// Pin the source of a version that quorate does not know, in a folder beside the inventory; needs Go
+    /// Pin the sources of an etcd version that is not built in, in a directory next to the inventory (requires Go)
     Pin {
-        /// The version, such as 3.6.15
+        /// The etcd version, such as 3.6.15
         #[arg(value_parser = Version::parse)]
         version: Version,
     },
@@ -35,16 +36,36 @@ pub(crate) enum Verb {
 
 /// Options of `etcd recover`.
 #[derive(Debug, clap::Args)]
-#[command(after_help = RECOVERY)]
+#[command(after_help = recover_details())]
 pub(crate) struct Recover {
-    /// The node that still has etcd's data
+    /// The node that still has its etcd data
     #[arg(long, value_name = "NODE")]
     survivor: String,
-    /// Do not ask
+    /// Do not ask for confirmation
     #[arg(short, long)]
     yes: bool,
     #[command(flatten)]
     skip: Skip,
+}
+
+fn recover_details() -> String {
+    super::help::details(
+        &[
+            phrase!(
+                "Use this command when a majority of the etcd members have lost their data, so that etcd cannot elect a leader. PostgreSQL keeps running meanwhile if its hosts are up. Afterwards, `quorate apply` adds the other members again."
+            ),
+            phrase!(
+                "Make sure that any unreachable hosts are shut down. If they are still running, they could have a leader of their own."
+            ),
+        ],
+        &[
+            ("quorate etcd recover --survivor db01", Phrase::EMPTY),
+            (
+                "quorate etcd recover --survivor db01 --skip-unreachable db02 --skip-unreachable db03",
+                phrase!("Recover after losing the hosts of db02 and db03"),
+            ),
+        ],
+    )
 }
 
 /// Runs one of them.
@@ -60,9 +81,7 @@ fn pin(context: &Context, version: Version) -> Result<ExitCode, Failure> {
     let (beside, name) = (super::plan::folder(&context.inventory), format!("{VERB}-{version}"));
     let folder = beside.join(&name);
     if !folder.exists() {
-        let failed = |error: std::io::Error| {
-            Failure::usage(format!("{}: {error}", folder.display()), "make it writable for you")
-        };
+        let failed = |error: std::io::Error| Failure::unwritable(&folder, &error);
         let new = tempfile::tempdir_in(beside).map_err(failed)?;
         let mut script = std::process::Command::new("sh");
         // Ctrl-C ends us before the folder is dropped.
@@ -72,12 +91,17 @@ fn pin(context: &Context, version: Version) -> Result<ExitCode, Failure> {
             .arg(new.path())
             .stdout(context.child_output());
         if !script.status().map_err(failed)?.success() {
-            let hint = "it needs curl, Go 1.24 or later, and a module proxy (GOPROXY) that has this version";
-            return Err(Failure::new(exit::ARTIFACT, format!("{VERB} {version} can't be pinned"), hint));
+            let hint = msg!(
+                "Check that curl and Go 1.24 or later are installed, and that the module proxy (GOPROXY) has this version."
+            );
+            return Err(Failure::new(exit::ARTIFACT, msg!("could not pin etcd {version}"), hint));
         }
         std::fs::rename(new.path(), &folder).map_err(failed)?;
     }
-    context.remark(&format!("pinned in {}: keep it with the inventory, and add these lines there", folder.display()));
+    context.remark(msg!(
+        "The pins are in {directory}. Keep this directory with the inventory, and add these lines to the inventory:",
+        directory = folder.display()
+    ));
     let pin = format!("{{component: {VERB}, version: {version}, kind: modules, file: {name}}}");
     context.text_result(&format!("{VERB}:\n  version: {version}\nartifacts:\n  pins:\n    - {pin}\n"))
 }
@@ -88,7 +112,10 @@ fn recover(context: &Context, verb: &Recover) -> Result<ExitCode, Failure> {
     let words = format!("{VERB} recover --survivor {survivor}");
     let (operation, ignored, skip) = (Operation::Recover(survivor), BTreeSet::new(), &verb.skip);
     let code = operate::run(context, &Request { words: &words, operation, yes: verb.yes, ignored, skip })?;
-    let first = if verb.skip.is_empty() { "" } else { "replace or repair the lost hosts; then " };
-    Context::note(&format!("next: {first}`{}` adds the other members", context.command("apply")));
+    context.hint(if verb.skip.is_empty() {
+        msg!("Run `quorate apply` to add the other etcd members.")
+    } else {
+        msg!("Replace or repair the lost hosts, then run `quorate apply` to add the other etcd members.")
+    });
     Ok(code)
 }

@@ -5,6 +5,7 @@ use std::io::{IsTerminal as _, Write as _};
 use std::process::ExitCode;
 
 use quorate::cluster::{Cluster, Secret, Sudo};
+use quorate::message::{msg, phrase};
 use quorate::{host, inventory};
 use rustix::termios::LocalModes;
 
@@ -17,13 +18,13 @@ pub(crate) fn sudoers(context: &Context) -> Result<ExitCode, Failure> {
     let mut rules = BTreeSet::new();
     for node in context.cluster()?.nodes {
         let Some(user) = node.ssh.user else {
-            let why = format!("the inventory names no login for {}", node.name);
-            return Err(Failure::usage(why, "write `ssh: {user: NAME}` into the inventory"));
+            let why = msg!("the inventory does not set an SSH user for {node}", node = node.name);
+            return Err(Failure::usage(why, msg!("Add `ssh: {{user: NAME}}` to the inventory.")));
         };
         rules.extend((user != "root").then(|| host::sudoers(&user, node.ssh.sudo)));
     }
     if rules.is_empty() {
-        context.remark("all logins are root: no sudo is needed");
+        context.remark(msg!("no sudoers rules are needed: the SSH user is root on all nodes"));
         return context.text_result("");
     }
     context.text_result(&(include_str!("sudoers").to_owned() + &rules.into_iter().collect::<String>()))
@@ -39,8 +40,8 @@ pub(super) fn ready(cluster: &Cluster) -> Result<(), Failure> {
         Some(password) => password,
         None => Context::block_on(async { Ok(typed().await) })?.ok_or_else(|| {
             Failure::usage(
-                "sudo asks for a password on the hosts (`ssh.sudo`), and none was given",
-                "type it at a terminal, add `sudo_password` to the secrets file, or name where it is read from: `secrets: {sudo_password: {command: [pass, show, ops]}}`",
+                msg!("sudo on the hosts requires a password (`ssh.sudo`), but none was provided"),
+                msg!("Type the password at a terminal, add `sudo_password` to the secrets file, or set a command that prints it: `secrets: {{sudo_password: {{command: [pass, show, ops]}}}}`."),
             )
         })?,
     };
@@ -55,7 +56,8 @@ async fn typed() -> Option<Secret> {
     }
     // Dropped too when Ctrl-C ends the question.
     let silent = Terminal::without(LocalModes::ECHO).ok()?;
-    let _ = write!(std::io::stderr(), "your password for sudo on the hosts: ");
+    let prompt = Context::error_style().translate(phrase!("Password for sudo on the hosts:"));
+    let _ = write!(std::io::stderr(), "{prompt} ");
     let line = terminal::answer().await?;
     drop(silent);
     let _ = writeln!(std::io::stderr());

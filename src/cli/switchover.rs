@@ -3,6 +3,7 @@
 use std::process::ExitCode;
 
 use clap::builder::PossibleValuesParser;
+use quorate::message::phrase;
 use quorate::plan::Operation;
 
 use super::context::Context;
@@ -12,28 +13,32 @@ use super::skip::Skip;
 
 /// Options of `switchover`.
 #[derive(Debug, clap::Args)]
-#[command(after_help = EXAMPLES)]
+#[command(after_help = details())]
 pub(crate) struct Switchover {
-    /// Who shall lead; if nobody is named, a standby that has every commit
+    /// The node to promote (default: a standby that has all commits)
     #[arg(long, value_name = "NODE")]
     to: Option<String>,
-    /// Do not ask
+    /// Do not ask for confirmation
     #[arg(short, long)]
     yes: bool,
     #[command(flatten)]
     skip: Skip,
-    /// Go on although this check forbids it; can be given several times
+    /// Continue even if this preflight check fails (can be repeated)
     #[arg(long, value_name = "CHECK", value_parser = PossibleValuesParser::new(operate::IGNORABLE))]
     ignore: Vec<String>,
 }
 
-const EXAMPLES: &str =
-    "Sessions of the leader end, and nobody can write for about a second. The former leader stays as a replica.
-
-Examples:
-  quorate switchover                 shows who takes over, and asks
-  quorate switchover --to db02       db02 and nobody else
-  quorate switchover --to db02 --yes the same in a job";
+fn details() -> String {
+    super::help::details(
+        &[phrase!(
+            "Sessions on the current leader are closed, and writes stop for a few seconds. The former leader becomes a replica."
+        )],
+        &[
+            ("quorate switchover", phrase!("Show the candidate, ask for confirmation and switch over")),
+            ("quorate switchover --to db02 --yes", phrase!("In a script: switch over to db02")),
+        ],
+    )
+}
 
 /// Hands the lead over.
 pub(crate) fn run(context: &Context, verb: &Switchover) -> Result<ExitCode, Failure> {

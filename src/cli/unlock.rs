@@ -5,26 +5,33 @@ use std::process::ExitCode;
 
 use quorate::cluster::{NodeName, exit};
 use quorate::host::{Fleet, Holder, HostError, Output, break_lock, look};
+use quorate::message::{Message, msg, phrase};
 use quorate::observe::ObserveError;
 use serde_json::json;
 
 use super::context::Context;
-use super::failure::Failure;
+use super::failure::{Failure, no_terminal};
 
 /// Options of `unlock`.
 #[derive(Debug, clap::Args)]
-#[command(after_help = EXAMPLES)]
+#[command(after_help = details())]
 pub(crate) struct Unlock {
-    /// Do not ask
+    /// Do not ask for confirmation
     #[arg(short, long)]
     yes: bool,
 }
 
-const EXAMPLES: &str = "A run that died frees its lock by itself within 30 seconds. A run whose lock is taken away does not begin its next step.
-
-Examples:
-  quorate unlock         shows who has the lock, from where and since when, and asks
-  quorate unlock --yes   the same without asking";
+fn details() -> String {
+    super::help::details(
+        &[phrase!(
+            "The lock of a run that was killed is released automatically within 30 seconds. If you release the lock of an active run, that run stops before its next step."
+        )],
+        &[
+            ("quorate unlock", phrase!("Show the lock holder, then ask for confirmation")),
+            ("quorate unlock --yes", phrase!("Release the lock without confirmation")),
+        ],
+    )
+}
 
 /// Shows who has the lock, asks, and frees it.
 pub(crate) fn run(context: &Context, verb: &Unlock) -> Result<ExitCode, Failure> {
@@ -57,17 +64,17 @@ async fn free(
         }
     }
     if holders.is_empty() {
-        Context::note("no host that answers is locked");
+        context.remark(msg!("no reachable host is locked"));
         return Ok(());
     }
     for (name, holder) in &holders {
-        Context::note(&format!("{name}: {}", words(holder.as_ref())));
+        context.remark(describe(name, holder.as_ref()));
     }
     if !verb.yes {
-        match context.confirm("that run will not begin its next step; free the lock?").await {
+        match context.confirm(msg!("That run will stop before its next step. Release the lock?")).await {
             Some(true) => {}
-            Some(false) => return Err(refused(context, "you said no")),
-            None => return Err(refused(context, "there is no terminal to ask at")),
+            Some(false) => return Err(refused(&msg!("you declined the confirmation"))),
+            None => return Err(refused(&no_terminal())),
         }
     }
     let freed = answers(fleet.ask_some(|host| holders.contains_key(&host.name).then(break_lock)).await, silent)?;
@@ -80,8 +87,11 @@ async fn free(
     }
     for name in holders.keys() {
         // The run may have ended while we asked.
-        let text = if freed.contains_key(name) { "freed" } else { "was free already" };
-        Context::print(&format!("{name}: {text}\n"));
+        context.say(if freed.contains_key(name) {
+            msg!("{name}: lock released")
+        } else {
+            msg!("{name}: the lock was already released")
+        });
     }
     Ok(())
 }
@@ -95,11 +105,11 @@ fn answers(
     for (name, answer) in answers {
         match answer {
             Ok(output) if !output.success() => {
-                let message = format!("{name}: {}", output.errors().trim());
-                return Err(Failure {
-                    code: exit::HALF_WAY,
-                    ..Failure::usage(message, format!("on {name}: `fuser -v /run/quorate/lock`"))
-                });
+                return Err(Failure::new(
+                    exit::HALF_WAY,
+                    msg!("could not read or release the lock on {name}: {error}", error = output.errors().trim()),
+                    msg!("Run `fuser -v /run/quorate/lock` on {name} to find the process that holds the lock."),
+                ));
             }
             Ok(output) if output.text().is_empty() => {}
             Ok(output) => drop(holders.insert(name, serde_json::from_slice(&output.stdout).ok())),
@@ -109,12 +119,12 @@ fn answers(
     Ok(holders)
 }
 
-fn words(holder: Option<&Holder>) -> String {
+fn describe(node: &NodeName, holder: Option<&Holder>) -> Message {
     match holder {
         Some(Holder { who, host, since, command, .. }) => {
-            format!("{who} on {host} runs `quorate {command}` since {since}")
+            msg!("{node}: locked since {since} by {who} on {host}, running \"quorate {command}\"")
         }
-        None => "somebody has the lock and did not leave a name".to_owned(),
+        None => msg!("{node}: locked by an unknown process"),
     }
 }
 
@@ -128,7 +138,7 @@ fn record(name: &NodeName, holder: Option<&Holder>) -> serde_json::Value {
     record
 }
 
-fn refused(context: &Context, why: &str) -> Failure {
-    let hint = format!("`{}` frees it without asking", context.command("unlock --yes"));
-    Failure::new(exit::REFUSED, format!("not done: {why}; the lock is as before"), hint)
+fn refused(reason: &Message) -> Failure {
+    let hint = msg!("Run `quorate unlock --yes` to release the lock without confirmation.");
+    Failure::new(exit::REFUSED, msg!("the lock was not released: {reason}"), hint)
 }

@@ -5,38 +5,53 @@ use std::process::ExitCode;
 
 use quorate::cluster::{ComponentName, Version};
 use quorate::component::releases;
+use quorate::message::{msg, phrase};
 use quorate::plan::{self, Offer, Operation};
 
 use super::context::Context;
 use super::failure::Failure;
 use super::operate::NodeByNode;
+use super::usage::InvalidValue;
 
 /// Options of `upgrade`.
 #[derive(Debug, clap::Args)]
-#[command(after_help = EXAMPLES)]
+#[command(after_help = details())]
 pub(crate) struct Upgrade {
-    /// Bring this release of its packages, as 17.5, instead of the newest: also an earlier one
+    /// Install this package version, such as 17.5, instead of the latest; an older version is allowed
     #[arg(long, value_name = "RELEASE", value_parser = release)]
     to: Option<String>,
     #[command(flatten)]
     on: NodeByNode,
 }
 
-const EXAMPLES: &str =
-    "Replicas come first, one at a time, each once all others are well; then the leader hands over to one of them.
-For another version of any other service, write it into the inventory, then `quorate apply`.
-
-Examples:
-  quorate upgrade        asks the hosts' archives, shows what they offer, and asks
-  quorate upgrade db02   this one first, to see how it does
-  quorate upgrade --to 17.5                 the way back from a newer one
-  quorate upgrade --skip-unreachable db03   the others; run it again once db03 is back";
+fn details() -> String {
+    super::help::details(
+        &[
+            phrase!(
+                "Replicas are upgraded first, each one only when all other members are healthy. Then quorate switches over to an upgraded replica and upgrades the former leader."
+            ),
+            phrase!("To change the version of another service, set it in the inventory and run `quorate apply`."),
+        ],
+        &[
+            (
+                "quorate upgrade",
+                phrase!("Show the version in the package repositories, ask for confirmation and upgrade"),
+            ),
+            ("quorate upgrade db02", phrase!("Try the new version on db02 first")),
+            ("quorate upgrade --to 17.5", phrase!("Downgrade from a newer minor version")),
+            (
+                "quorate upgrade --skip-unreachable db03",
+                phrase!("Upgrade while db03 is down; run the command again when db03 is back"),
+            ),
+        ],
+    )
+}
 
 /// Takes what can be a release of a package, to name it to a host.
-fn release(text: &str) -> Result<String, String> {
+fn release(text: &str) -> Result<String, InvalidValue> {
     let fits = |byte: u8| byte.is_ascii_alphanumeric() || b".-+~_:^".contains(&byte);
     let is_one = text.starts_with(|first: char| first.is_ascii_digit()) && text.bytes().all(fits);
-    is_one.then(|| text.to_owned()).ok_or_else(|| "a release begins with a number, as 17.5".to_owned())
+    is_one.then(|| text.to_owned()).ok_or_else(|| InvalidValue(msg!("expected a package version such as 17.5")))
 }
 
 /// Says beforehand what the release that is asked for is known for.
@@ -47,7 +62,7 @@ fn warn_of_faults(context: &Context, verb: &Upgrade) -> Result<(), Failure> {
     let version = verb.to.as_ref().and_then(numbers).and_then(|numbers| Version::parse(&numbers).ok());
     let versions = version.map(|version| ((ComponentName::Postgresql, version), BTreeSet::new())).into_iter().collect();
     for finding in releases::judge(&context.cluster()?, &versions) {
-        context.remark(&format!("{} {}", context.err.warning("warning:"), context.err.said(&finding.text)));
+        context.warning(&finding.text);
     }
     Ok(())
 }

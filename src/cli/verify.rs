@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use quorate::health::{Finding, Level, Verdict};
 use quorate::host::Fleet;
+use quorate::message::phrase;
 use quorate::observe::{self, ObserveError, RunContext, pause_after};
 use quorate::report::table;
 use tokio::time::Instant;
@@ -17,7 +18,7 @@ use super::run_input::RunInput;
 /// Options of `verify`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Verify {
-    /// Wait up to this many seconds until all is well
+    /// Repeat the checks until the cluster is healthy, for at most this many seconds (120 if no number is given)
     #[arg(long, value_name = "SECONDS", num_args = 0..=1, default_missing_value = "120")]
     wait: Option<u64>,
 }
@@ -45,7 +46,11 @@ pub(crate) fn run(context: &Context, verb: &Verify) -> Result<ExitCode, Failure>
             pause_after(asked).await;
         }
     };
-    let what = if verb.wait.is_some() { "waiting until all is well" } else { "looking at all hosts" };
+    let what = if verb.wait.is_some() {
+        phrase!("waiting for the cluster to be healthy")
+    } else {
+        super::observe::CHECKING_HOSTS
+    };
     let findings = Context::block_on(context.watched(what, look))?;
     if context.json {
         let mut lines = context.json_lines("verify")?;

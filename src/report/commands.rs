@@ -1,7 +1,7 @@
 //! Completes the `quorate …` commands in messages, so that they can be pasted into a shell.
 //!
 //! Messages name a command between backticks, without the inventory. [`Invocation`] adds the inventory and the other options of the
-//! current run that the command needs.
+//! current run that the command needs. A message that only reports another run's command puts it in double quotes instead.
 
 use std::ops::Range;
 
@@ -26,9 +26,6 @@ const SKIP_NODES: [&str; 12] = [
     "switchover",
     "upgrade",
 ];
-
-/// A command after one of these words is part of a report about another run. It is not a remedy.
-const REPORTED_AFTER: [&str; 4] = [" runs ", " ran ", " was ", "another "];
 
 /// The current command, and the options that the commands in its messages may need.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -61,9 +58,7 @@ impl Invocation {
         let (mut completed, mut copied) = (String::new(), 0);
         for span in code_spans(text) {
             let (before, code) = (&text[copied..span.start], &text[span.start + 1..span.end - 1]);
-            let is_report = REPORTED_AFTER.iter().any(|word| before.ends_with(word));
-            let code = if is_report { code.to_owned() } else { self.command_line(code) };
-            completed.extend([before, "`", &code, "`"]);
+            completed.extend([before, "`", &self.command_line(code), "`"]);
             copied = span.end;
         }
         completed + &text[copied..]

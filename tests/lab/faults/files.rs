@@ -41,7 +41,7 @@ pub(super) fn all(bench: &Bench) {
         let flag = templates.to_str().expect("a path of ours");
         let run = bench.run(&variant.inventory(), &["apply", "--templates", flag], &[]).exits(8);
         bench.says(&run, said);
-        bench.says(&run, &["db0", "refused by its own", "nothing was activated", "quorate apply"]);
+        bench.says(&run, &["db0", "failed validation", "no service was started or reconfigured", "quorate apply"]);
         for node in NODES {
             assert_eq!(bench.root(node, LIVE), "", "{name}: {node} has something live or staged");
         }

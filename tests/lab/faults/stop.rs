@@ -54,7 +54,7 @@ fn stopped(bench: &Bench, inventory: &Path, verb: &str, signal: &str, code: i32)
     assert!(asked.elapsed() < Duration::from_secs(3), "it took {:?} to stop", asked.elapsed());
     let said = String::from_utf8_lossy(&output.stderr).into_owned();
     assert_eq!(output.status.code(), Some(code), "{said}");
-    assert!(said.contains("stopped by a signal") && said.contains("run the same command again"), "{said}");
+    assert!(said.contains("interrupted by a signal") && said.contains("Run the same command again"), "{said}");
     until("the connections end", Duration::from_secs(5), || (connections(bench) == 0).then_some(()));
     // What was being asked on a host ends by itself, and cleans up.
     let mut left = Vec::new();

@@ -26,7 +26,7 @@ fn misused(bench: &Bench, args: &[&str], said: &[&str]) {
 }
 
 fn command_line(bench: &Bench) {
-    misused(bench, &[], &["requires a subcommand", "Usage:"]);
+    misused(bench, &[], &["a subcommand is required", "Usage:"]);
     misused(bench, &["chekc"], &["unrecognized subcommand 'chekc'", "check"]);
     misused(bench, &["check", "--inventroy", "x"], &["--inventroy", "--inventory"]);
     misused(bench, &["apply", "one", "two"], &["unexpected argument"]);
@@ -64,7 +64,7 @@ fn secrets(bench: &Bench) {
     let (inventory, file) = (variant.inventory(), variant.path("inventory.secrets.yml"));
     let mode = |mode| fs::set_permissions(&file, fs::Permissions::from_mode(mode)).expect("a file of ours");
     mode(0o644);
-    let said = ["inventory.secrets.yml holds secrets and may be read by others (mode 0644)", "chmod 600"];
+    let said = ["inventory.secrets.yml contains secrets, but other users have access to it (mode 0644)", "chmod 600"];
     misused(bench, &["apply", "-i", path(&inventory)], &said);
     mode(0o600);
     let text = fs::read_to_string(&file).expect("a file of ours");
@@ -72,7 +72,11 @@ fn secrets(bench: &Bench) {
         text.lines().filter(|line| !line.starts_with("superuser")).map(|line| format!("{line}\n")).collect();
     assert_ne!(text, without);
     fs::write(&file, without).expect("a file of ours");
-    misused(bench, &["apply", "-i", path(&inventory)], &["inventory.secrets.yml has no superuser"]);
+    misused(
+        bench,
+        &["apply", "-i", path(&inventory)],
+        &["a secret is missing from", "inventory.secrets.yml: superuser"],
+    );
     fs::remove_file(&file).expect("a file of ours");
     misused(bench, &["apply", "-i", path(&inventory)], &["inventory.secrets.yml", "quorate secrets add"]);
 }
