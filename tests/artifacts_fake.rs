@@ -90,8 +90,8 @@ fn a_program_that_does_not_run_on_a_host_ends_the_run_before_anything_is_live() 
 #[test]
 fn hosts_of_two_releases_or_architectures_are_refused_by_name() {
     for (from, to, said) in [
-        ("VERSION_ID=\"13\"", "VERSION_ID=\"12\"", "db01, db03 debian-13 on x86_64"),
-        ("=machine 0 6\nx86_64", "=machine 0 7\naarch64", "db02 debian-13 on aarch64"),
+        ("VERSION_ID=\"13\"", "VERSION_ID=\"12\"", "db01, db03: debian-13 (x86_64)"),
+        ("=machine 0 6\nx86_64", "=machine 0 7\naarch64", "db02: debian-13 (aarch64)"),
     ] {
         let bench = Bench::new();
         let world = bench.world();
