@@ -1,19 +1,20 @@
-# What can be done here: `make`.
+# Run `make` for a list of targets.
 .NOTPARALLEL:
-.PHONY: help setup build lint unit root quick test test-full demo bench clean-lab
+.PHONY: help setup build docs lint unit root quick test test-full demo bench clean-lab
 export PATH := $(HOME)/.cargo/bin:$(PATH)
 
 help:
-	@echo 'make build      the release binaries: quorate, and quorate-lab for `quorate lab`, in target/release'
-	@echo 'make quick      between two commits: lint, unit but for the longest, one install with its proof (root on Debian)'
-	@echo 'make test       everything, the lab included (root on Debian): setup, lint, unit, the lab suite'
-	@echo 'make test-full  that, more of it, bundles, destroy, package archives, other Debian releases, RHEL 8, five nodes, the pools of applications, and the lab itself'
-	@echo 'make demo       from nothing to a verified cluster of three hosts on this machine (root on Debian)'
-	@echo 'make lint       format, clippy, documentation, shell scripts, Python, dependencies'
-	@echo 'make unit       the tests that need neither root nor hosts'
-	@echo 'make bench      how long installs, checks and changes take, how large the program is (root on Debian)'
-	@echo 'make setup      what building and testing needs; installs what is missing (Debian)'
-	@echo 'make clean-lab  removes the labs that tests, demo and benches made (root)'
+	@echo 'make build      build the release binaries quorate and quorate-lab in target/release'
+	@echo 'make docs       build the manual as a web site in target/book'
+	@echo 'make demo       install a three-node cluster in a lab on this machine (root on Debian)'
+	@echo 'make lint       check formatting, Rust, shell, Python and dependencies'
+	@echo 'make unit       run the tests that need neither root nor hosts'
+	@echo 'make quick      run lint, the fast unit tests and one lab installation (root on Debian)'
+	@echo 'make test       run lint, the unit tests and the lab tests (root on Debian)'
+	@echo 'make test-full  also run the long lab tests and other OS releases (root on Debian)'
+	@echo 'make bench      run the benchmarks (root on Debian)'
+	@echo 'make setup      install the packages needed for building and testing (Debian)'
+	@echo 'make clean-lab  remove the labs of the tests, the demo and the benchmarks (root)'
 
 setup:
 	@scripts/setup.sh test
@@ -22,6 +23,9 @@ setup:
 build:
 	@scripts/setup.sh build
 	cargo build --release --locked
+
+docs:
+	@scripts/docs.sh
 
 lint:
 	@scripts/stage.sh lint scripts/lint.sh

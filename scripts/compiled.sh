@@ -17,7 +17,7 @@ take)
     [ ! -e target/debug ] && [ -f "$kept" ] || exit 0
     # What was cut or changed since is no help, and no harm.
     if ! (cd "$cache" && sha256sum --quiet --check "$key.sum") >/dev/null 2>&1; then
-        echo "compiled: $kept is not what was kept; it is made anew"
+        echo "compiled: $kept has a wrong checksum and will be rebuilt"
         rm -f "$kept"
         exit 0
     fi

@@ -22,9 +22,9 @@ grep -q '^postgresql:' "$inventory" ||
 grep -q '^role_app:' "$secrets" ||
     printf 'role_app: "%s"\n' "$(od -An -N16 -tx1 /dev/urandom | tr -d ' \n')" >>"$secrets"
 
-echo "== installing the cluster (the first time builds from source: some minutes)"
+echo "== installing the cluster (the first run builds from source and takes several minutes)"
 "$quorate" apply -i "$inventory" --yes
-echo "== verifying it once more"
+echo "== verifying the cluster"
 "$quorate" verify -i "$inventory"
 
 vip=$(sed -n 's/^vip: *//p' "$inventory")
@@ -39,13 +39,13 @@ sed -n 's/^role_app: "\(.*\)"$/\1/p' "$secrets" | "$quorate" lab ssh --name "$la
     done'
 
 cat <<END
-The cluster runs. To look around (from this folder):
+The cluster is running. To check it or log in, run from this directory:
   target/release/quorate verify -i $inventory
   target/release/quorate lab ssh --name $lab db01
-To connect, on any of its hosts, or on this machine behind \`ip netns exec ql-$lab\` if it has psql:
+To connect, run psql on a lab host, or on this machine with the prefix \`ip netns exec ql-$lab\`:
   psql -h $vip -p 5000 -U app app    # reads and writes: the leader
   psql -h $vip -p 5001 -U app app    # reads: the replicas
 The password of app is role_app in $secrets
-To remove all of it:
+To remove the lab:
   target/release/quorate lab down --name $lab
 END

@@ -22,5 +22,5 @@ scripts/lint-python.sh
 if command -v cargo-deny >/dev/null; then
     cargo deny --workspace --locked --offline check bans licenses sources
 else
-    echo "lint: cargo-deny is not installed, deny.toml was not looked at" >&2
+    echo "lint: cargo-deny is not installed, so deny.toml was not checked" >&2
 fi

@@ -17,7 +17,7 @@ older() { [ "$1" != "$2" ] && [ "$(printf '%s\n%s\n' "$1" "$2" | sort -V | head 
 # Rust is not taken from the distribution: Debian 12 has 1.63.
 wanted=$(sed -n 's/^rust-version = "\(.*\)"$/\1/p' Cargo.toml)
 command -v rustc >/dev/null ||
-    die "there is no Rust on this machine; quorate needs $wanted or later. Install it (https://rustup.rs), then run this again."
+    die "Rust is not installed; quorate needs $wanted or later. Install it (https://rustup.rs), then run this again."
 have=$(rustc --version | cut -d' ' -f2)
 older "${have%%-*}" "$wanted" && die "this machine has Rust $have, quorate needs $wanted or later: \`rustup update\`"
 if [ "$for_what" != build ]; then
@@ -60,8 +60,8 @@ if [ "$for_what" = full ]; then
     python3 -m pip --version >/dev/null 2>&1 || packages="$packages python3-pip"
 fi
 [ -n "$packages" ] || exit 0
-command -v apt-get >/dev/null || die "these Debian packages, or what they are called here, are missing:$packages"
-[ "$(id -u)" = 0 ] || die "run this as root, or install by hand: apt-get install$packages"
+command -v apt-get >/dev/null || die "install these Debian packages, or their equivalents:$packages"
+[ "$(id -u)" = 0 ] || die "run this as root, or install the packages yourself: apt-get install$packages"
 echo "setup: installing$packages"
 export DEBIAN_FRONTEND=noninteractive
 # shellcheck disable=SC2086 # a list of names

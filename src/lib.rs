@@ -1,4 +1,4 @@
-//! quorate: one inventory file to a running, proven, highly available PostgreSQL cluster.
+//! quorate: one inventory file to a running, verified, highly available PostgreSQL cluster.
 //!
 //! How one command works:
 //!
@@ -10,6 +10,9 @@
 //!
 //! Who may import whom is a table in `ARCHITECTURE.md`; `tests/modules.rs` holds the code against it.
 
+// The message macros name this crate by its absolute path.
+extern crate self as quorate;
+
 pub mod apply;
 pub mod artifact;
 pub mod cluster;
@@ -17,6 +20,7 @@ pub mod component;
 pub mod health;
 pub mod host;
 pub mod inventory;
+pub mod message;
 pub mod observe;
 pub mod plan;
 pub mod platform;

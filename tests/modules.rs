@@ -8,8 +8,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-/// Each module and the modules it may import; itself it may always.
+/// Each module and the modules it may import, besides itself and `message`.
 const MAY_IMPORT: &[(&str, &[&str])] = &[
+    ("message", &[]),
     ("cluster", &[]),
     ("inventory", &["cluster"]),
     ("platform", &["cluster"]),
@@ -43,7 +44,7 @@ const MAY_IMPORT: &[(&str, &[&str])] = &[
 ];
 
 /// Modules that compute and nothing else.
-const PURE: &[&str] = &["cluster", "inventory", "platform", "health", "component", "verify", "plan"];
+const PURE: &[&str] = &["message", "cluster", "inventory", "platform", "health", "component", "verify", "plan"];
 
 /// What a pure module must not name: clocks, files, processes, sockets, the environment, other tasks.
 const IMPURE: &[&str] = &[
@@ -69,9 +70,10 @@ const IMPURE: &[&str] = &[
 const EXCEPTIONS: &[(&str, &[&str], &str)] = &[
     (
         "inventory/loader.rs",
-        &["std::fs", "std::io", "std::process", "std::env", "getrandom"],
+        &["std::fs", "std::io", "std::process", "std::env"],
         "the one file that reads the inventory and its secrets",
     ),
+    ("inventory/secret_error.rs", &["std::io", "getrandom"], "names the error types of the loader and of new secrets"),
     ("inventory/secrets_file.rs", &["getrandom"], "new secrets come from the operating system"),
     ("component/format.rs", &["std::io"], "tera's escape function writes to a std::io::Write; here it is a buffer"),
 ];
@@ -113,7 +115,7 @@ pub(crate) fn sources() -> Vec<Source> {
 
 /// The files that a file declares for its tests alone.
 fn tests_of(source: &Source) -> Vec<String> {
-    let folder = source.path.rsplit_once('/').map_or("", |(folder, _)| folder);
+    let folder = source.path.trim_end_matches(".rs").trim_end_matches("/mod");
     let declared = source.whole.split("#[cfg(test)]\nmod ").skip(1);
     declared.map(|rest| format!("{folder}/{}.rs", word(rest))).collect()
 }
@@ -192,7 +194,7 @@ fn modules_import_only_whom_they_may() {
         // These two are other crates than the library: they reach it by its name, and themselves by `crate`.
         let root = if matches!(source.module.as_str(), "cli" | "lab") { "quorate" } else { "crate" };
         for name in named(&source.code, root) {
-            if name != source.module && !may.contains(&name.as_str()) {
+            if name != source.module && name != "message" && !may.contains(&name.as_str()) {
                 wrong.push(format!("{} imports {name}", source.path));
             }
         }
@@ -257,11 +259,19 @@ fn hosts_know_no_component() {
     }
 }
 
+/// Removes the templates of messages, which may name any component.
+fn without_messages(code: &str) -> String {
+    let parts: Vec<&str> = code.split('"').collect();
+    let follows_macro = |before: &str| ["msg!(", "phrase!("].iter().any(|call| before.trim_end().ends_with(call));
+    let kept = parts.iter().enumerate().filter(|(index, _)| *index == 0 || !follows_macro(parts[index - 1]));
+    kept.map(|(_, part)| *part).collect()
+}
+
 /// How many files may name a component besides its own: fewer is better, since each is a place to look at when the component changes.
-/// Its folder, the keys of the inventory, and what a system's packages are called do not count.
+/// Its folder, the keys of the inventory, what a system's packages are called, and the labels of a saved plan's keys do not count.
 #[test]
 fn few_files_name_a_component() {
-    let own = ["component/", "platform/", "inventory/schema/", "artifact/catalogue.rs"];
+    let own = ["component/", "platform/", "inventory/schema/", "artifact/catalogue.rs", "plan/saved/labels.rs"];
     let sources = sources();
     let others = || {
         sources
@@ -270,7 +280,7 @@ fn few_files_name_a_component() {
     };
     for (name, most) in [("keepalived", 5), ("haproxy", 8), ("etcd", 8)] {
         let named: Vec<&str> = others()
-            .filter(|source| source.code.to_lowercase().contains(name))
+            .filter(|source| without_messages(&source.code).to_lowercase().contains(name))
             .map(|source| source.path.as_str())
             .collect();
         assert!(named.len() <= most, "{} files name {name}: {named:#?}", named.len());

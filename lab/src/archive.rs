@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use super::error::file;
+use super::error::{FileOperation, file};
 use super::spec::Suite;
 use super::{Error, program};
 
@@ -61,7 +61,7 @@ impl Archive {
     /// What does not answer is reported to `left_out`.
     pub(super) fn sources(&self, suite: Suite, left_out: &dyn Fn(String)) -> Result<Vec<String>, Error> {
         let release = suite.as_str();
-        let scratch = tempfile::tempdir().map_err(file("cannot make a folder in", std::env::temp_dir()))?;
+        let scratch = tempfile::tempdir().map_err(file(FileOperation::CreateIn, std::env::temp_dir()))?;
         let downloaded = scratch.path().join("InRelease");
         let downloaded = downloaded.to_string_lossy();
         let mut lines = vec![format!("deb {} {release} main", self.root)];

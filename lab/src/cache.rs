@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use sha2::{Digest, Sha256};
 
-use super::error::file;
+use super::error::{FileOperation, file};
 use super::lock::Lock;
 use super::spec::{Like, Suite, all_labs};
 use super::{Error, Event, files, repository, seal, wait};
@@ -42,7 +42,7 @@ pub(super) fn ensure(
     remove_unused(&folder)?;
     let building = folder.join("building");
     build(&building)?;
-    fs::rename(&building, &whole).map_err(file("cannot rename what was built to", &whole))?;
+    fs::rename(&building, &whole).map_err(file(FileOperation::RenameTo, &whole))?;
     seal::put(&whole)?;
     Ok(whole)
 }
@@ -105,7 +105,7 @@ fn in_use() -> Vec<PathBuf> {
 fn remove_unused(folder: &Path) -> Result<bool, Error> {
     let used = in_use();
     let mut removed = false;
-    for entry in fs::read_dir(folder).map_err(file("cannot read", folder))?.flatten() {
+    for entry in fs::read_dir(folder).map_err(file(FileOperation::Read, folder))?.flatten() {
         let path = entry.path();
         if path.is_dir() && !used.contains(&path) {
             clear(&path)?;

@@ -9,7 +9,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use super::error::file;
+use super::error::{FileOperation, file};
 use super::process::Process;
 use super::spec::LabName;
 use super::{Error, wait};
@@ -58,10 +58,10 @@ pub(super) fn of_host(name: &LabName, node: &str) -> Result<Vec<PathBuf>, Error>
     let mut groups = Vec::new();
     for hierarchy in hierarchies() {
         let group = group(&hierarchy, name, Some(node));
-        fs::create_dir_all(&group).map_err(file("cannot make the cgroup", &group))?;
+        fs::create_dir_all(&group).map_err(file(FileOperation::Create, &group))?;
         let weight = hierarchy.join(TOP).join(WEIGHT.0);
         if weight.exists() {
-            fs::write(&weight, WEIGHT.1).map_err(file("cannot write", &weight))?;
+            fs::write(&weight, WEIGHT.1).map_err(file(FileOperation::Write, &weight))?;
         }
         groups.push(group);
     }
@@ -72,9 +72,9 @@ pub(super) fn of_host(name: &LabName, node: &str) -> Result<Vec<PathBuf>, Error>
 pub(super) fn join_supervisors(name: &LabName) -> Result<(), Error> {
     for hierarchy in hierarchies() {
         let group = group(&hierarchy, name, Some(SUPERVISORS));
-        fs::create_dir_all(&group).map_err(file("cannot make the cgroup", &group))?;
+        fs::create_dir_all(&group).map_err(file(FileOperation::Create, &group))?;
         let members = group.join("cgroup.procs");
-        fs::write(&members, "0").map_err(file("cannot join the cgroup", &members))?;
+        fs::write(&members, "0").map_err(file(FileOperation::Write, &members))?;
     }
     Ok(())
 }
@@ -127,7 +127,7 @@ pub(super) fn remove(name: &LabName, node: Option<&str>) -> Result<bool, Error> 
             visit(&group(&hierarchy, name, node), &mut |group| {
                 removed = true;
                 if let Err(error) = fs::remove_dir(group) {
-                    failure = Some(file("cannot remove the cgroup", group)(error));
+                    failure = Some(file(FileOperation::Remove, group)(error));
                 }
             });
             failure.is_none().then_some(())

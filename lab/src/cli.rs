@@ -7,79 +7,79 @@ use std::time::Duration;
 
 use anyhow::Result;
 use clap::{Args, Subcommand, ValueEnum};
-use quorate::report::JsonLines;
+use quorate::report::{JsonLines, Style};
 use quorate_lab::{self as lab, Event, LabName, Like, Suite, UpRequest};
 
 /// A command of the lab.
 #[derive(Debug, Subcommand)]
 pub(crate) enum LabCommand {
-    /// Boot a lab, or what is missing of it, and wait until its hosts answer
+    /// Create a lab or boot its stopped hosts, and wait until they accept SSH connections
     Up(Up),
-    /// Shut the hosts of a lab down and wait until they are; `up` boots them again
+    /// Shut down the hosts of a lab; `up` boots them again
     Stop {
         #[command(flatten)]
         lab: Name,
     },
-    /// Copy a lab whose hosts are shut down under another name; `up` boots the copy
+    /// Copy a stopped lab; `up` boots the copy
     Copy {
         #[command(flatten)]
         lab: Name,
-        /// The name of the copy
+        /// Name of the copy
         to: LabName,
     },
-    /// Remove a lab and everything it made
+    /// Remove a lab with its hosts, network and files
     Down {
         #[command(flatten)]
         lab: Name,
-        /// Remove the cached base images and package repositories too
+        /// Also remove the cached base images and package repositories
         #[arg(long)]
         purge: bool,
     },
-    /// Show the hosts of a lab
+    /// List the hosts of a lab
     Ps {
         #[command(flatten)]
         lab: Name,
-        /// Print JSON lines
+        /// Print the hosts as JSON lines
         #[arg(long)]
         json: bool,
     },
-    /// Open a shell on a host, or run a command there
+    /// Open a shell or run a command on a lab host
     Ssh {
         #[command(flatten)]
         lab: Name,
-        /// The host: db01, db02, …
+        /// Name of the lab host, such as db01
         node: String,
-        /// The command to run in place of a shell
+        /// Command to run on the lab host instead of a shell
         #[arg(last = true)]
         command: Vec<String>,
     },
-    /// Print the folder that holds a lab's inventory, key and ssh configuration
+    /// Print the directory that holds the lab's inventory, SSH key and SSH configuration
     Path {
         #[command(flatten)]
         lab: Name,
     },
-    /// Relay standard input and output to a host's port (what the lab's ssh configuration runs)
+    /// Connect standard input and output to a port of a lab host (the lab's SSH ProxyCommand)
     #[command(hide = true)]
     Relay {
         #[command(flatten)]
         lab: Name,
-        /// The host's address
+        /// Address of the lab host
         host: Ipv4Addr,
-        /// The port
+        /// TCP port on the lab host
         port: u16,
     },
-    /// Serve a lab's package archives (what `up` starts in the background)
+    /// Serve the lab's package repositories (started by `up`)
     #[command(hide = true)]
     Serve {
         #[command(flatten)]
         lab: Name,
     },
-    /// Keep a host running (what `up` starts in the background)
+    /// Run and supervise a lab host (started by `up`)
     #[command(hide = true)]
     Supervise {
         #[command(flatten)]
         lab: Name,
-        /// The host
+        /// Name of the lab host, such as db01
         node: String,
     },
 }
@@ -94,7 +94,7 @@ impl LabCommand {
 /// Which lab.
 #[derive(Debug, Args)]
 pub(crate) struct Name {
-    /// The lab's name; labs of different names live side by side
+    /// Name of the lab; several labs can run at the same time
     #[arg(long, default_value = "lab")]
     name: LabName,
 }
@@ -104,22 +104,22 @@ pub(crate) struct Name {
 pub(crate) struct Up {
     #[command(flatten)]
     lab: Name,
-    /// The Debian release of the hosts [default: trixie]
+    /// Debian release of the hosts [default: trixie]
     #[arg(long, value_enum)]
     suite: Option<SuiteArgument>,
-    /// What the hosts look like in place of a Debian release: RPM packages, firewalld, that system's names and paths
+    /// Simulate another system, with its RPM packages, firewalld, names and paths
     #[arg(long, value_enum, conflicts_with = "suite")]
     like: Option<LikeArgument>,
-    /// How many hosts [default: 3]
+    /// Number of hosts [default: 3]
     #[arg(long, value_name = "N")]
     nodes: Option<usize>,
-    /// The Debian archive to build from [default: the one of this machine's apt sources]
+    /// Debian mirror to build the image from [default: the one in this machine's apt sources]
     #[arg(long, value_name = "URL")]
     archive: Option<String>,
-    /// Boot this host alone and leave the others as they are; can be given several times
+    /// Boot only this host; can be repeated
     #[arg(long, value_name = "NODE")]
     only: Vec<String>,
-    /// New hosts never wait for the disk; what they write may be lost if this machine crashes
+    /// Skip fsync on new hosts; their data can be lost if this machine crashes
     #[arg(long)]
     volatile: bool,
 }
@@ -164,7 +164,9 @@ impl From<SuiteArgument> for Suite {
 }
 
 /// Runs a command to its end. With `json`, it prints a `result` record that names the lab.
-pub(crate) fn run(command: LabCommand, json: bool) -> Result<()> {
+pub(crate) fn run(command: LabCommand, json: bool, style: Style) -> Result<()> {
+    // A closed standard error is no reason to stop the work.
+    let progress = |event: &Event| drop(writeln!(io::stderr(), "{}", style.translate(event)));
     let (command, name) = match command {
         LabCommand::Up(Up { lab, suite, like, nodes, archive, only, volatile }) => {
             let (suite, like) = (suite.map(Suite::from), like.map(Like::from));
@@ -202,12 +204,6 @@ fn print(text: &str) -> io::Result<()> {
         Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
         written => written,
     }
-}
-
-/// Shows progress, a line each.
-fn progress(event: &Event) {
-    // Nobody reads it: no reason to stop the work.
-    let _ = writeln!(io::stderr(), "{event}");
 }
 
 /// Hosts as a table for people.

@@ -7,7 +7,7 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 
-use super::error::file;
+use super::error::{FileOperation, file};
 use super::lock::Lock;
 use super::ps::{self, HostState};
 use super::spec::{Lab, LabName, RECORD, copies_of, node_folder};
@@ -43,7 +43,7 @@ pub fn copy(from: &LabName, to: &LabName, event: &dyn Fn(&Event)) -> Result<(), 
     }
     let copy = Lab { name: to.clone(), uplink: network::choose_uplink(to)?, base: Some(from.clone()), ..base };
     copy.save_in(&folder)?;
-    fs::rename(&folder, to.folder()).map_err(file("cannot rename", &folder))?;
+    fs::rename(&folder, to.folder()).map_err(file(FileOperation::Rename, &folder))?;
     event(&Event::Copied { from: from.to_string(), to: to.to_string() });
     Ok(())
 }
@@ -59,14 +59,14 @@ pub(super) fn refuse_copied(name: &LabName) -> Result<(), Error> {
 
 /// Copies the files of a folder that are the lab's: keys, inventory, secrets, marks. What tells of processes and the record stay.
 fn copy_files(from: &Path, to: &Path, change: &dyn Fn(&str) -> String) -> Result<(), Error> {
-    for entry in fs::read_dir(from).map_err(file("cannot read", from))?.flatten() {
+    for entry in fs::read_dir(from).map_err(file(FileOperation::Read, from))?.flatten() {
         let (path, name) = (entry.path(), entry.file_name());
         let stays = |ending: &str| path.extension().is_some_and(|extension| extension == ending);
         if !path.is_file() || name == RECORD || ["pid", "ready", "log"].into_iter().any(stays) {
             continue;
         }
-        let mode = entry.metadata().map_err(file("cannot read", &path))?.permissions().mode() & 0o777;
-        let text = fs::read_to_string(&path).map_err(file("cannot read", &path))?;
+        let mode = entry.metadata().map_err(file(FileOperation::Read, &path))?.permissions().mode() & 0o777;
+        let text = fs::read_to_string(&path).map_err(file(FileOperation::Read, &path))?;
         files::write(&to.join(name), mode, &change(&text))?;
     }
     Ok(())

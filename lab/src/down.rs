@@ -1,7 +1,9 @@
 //! Removes a lab, whole or half-built: processes, mounts, network, cgroups, folder. What isn't there is passed over.
 
+use quorate::message::{Message, msg};
+
 use super::copy::refuse_copied;
-use super::error::file;
+use super::error::{FileOperation, file};
 use super::lock::Lock;
 use super::process;
 use super::spec::{LabName, all_labs, labs_folder};
@@ -11,28 +13,28 @@ use super::{Error, Event, cache, cgroup, files, machine, network};
 pub fn down(name: &LabName, purge: bool, event: &dyn Fn(&Event)) -> Result<(), Error> {
     machine::need_root()?;
     let mut removed = false;
-    let mut told = |there: bool, what: &str| {
+    let mut told = |there: bool, what: Message| {
         if there {
             removed = true;
-            event(&Event::Removed { what: what.to_owned() });
+            event(&Event::Removed { what });
         }
     };
     if labs_folder().is_dir() {
         let _lock = Lock::take(&name.lock_file())?;
         refuse_copied(name)?;
         let relays = || process::relays_in(&name.namespace_file());
-        told(cgroup::end(name, None, &relays)?, "processes");
+        told(cgroup::end(name, None, &relays)?, msg!("the lab's processes"));
         let folder = name.folder();
         let mounted = !files::mounts_below(&folder)?.is_empty();
         files::unmount_below(&folder)?;
-        told(mounted, "mounts");
-        told(network::remove(name)?, "network");
-        told(cgroup::remove(name, None)?, "cgroups");
-        told(remove_folder(name)?, &folder.display().to_string());
+        told(mounted, msg!("the lab's mounts"));
+        told(network::remove(name)?, msg!("the lab's network"));
+        told(cgroup::remove(name, None)?, msg!("the lab's cgroups"));
+        told(remove_folder(name)?, Message::verbatim(folder.display()));
         network::restore_forwarding()?;
     }
     if purge {
-        told(cache::purge()?, "image cache");
+        told(cache::purge()?, msg!("the image cache"));
     }
     if all_labs().is_empty() {
         // Not if somebody is about to make a lab: then a lock stands in it.
@@ -54,6 +56,6 @@ fn remove_folder(name: &LabName) -> Result<bool, Error> {
     match std::fs::rename(&folder, &removed) {
         Ok(()) => files::remove_folder(&removed).map(|()| true),
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(false),
-        Err(error) => Err(file("cannot rename", &folder)(error)),
+        Err(error) => Err(file(FileOperation::Rename, &folder)(error)),
     }
 }

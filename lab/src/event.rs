@@ -1,10 +1,11 @@
 //! What `up` and `down` tell while they work; whoever called them decides how it is shown.
 
-use std::fmt;
 use std::path::PathBuf;
 use std::time::Duration;
 
-/// One thing that happened. Its `Display` is a plain English line.
+use quorate::message::{Message, ToMessage, msg};
+
+/// One thing that happened.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Event {
@@ -96,7 +97,7 @@ pub enum Event {
     /// A part of the lab was removed.
     Removed {
         /// What it was.
-        what: String,
+        what: Message,
     },
     /// There was nothing to remove.
     NothingThere {
@@ -105,44 +106,49 @@ pub enum Event {
     },
 }
 
-impl fmt::Display for Event {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+impl ToMessage for Event {
+    fn to_message(&self) -> Message {
+        let seconds = |took: &Duration| format!("{:.1}", took.as_secs_f64());
         match self {
             Self::Installing { packages } => {
-                write!(formatter, "installing what this machine misses: {}", packages.join(" "))
+                msg!("installing missing packages on this machine: {packages}", packages = packages.join(" "))
             }
-            Self::WaitingForImage => {
-                write!(formatter, "another lab command is building an image or a repository; waiting for it")
-            }
-            Self::SealBroken { kind } => write!(formatter, "the cached {kind} was changed since it was built"),
+            Self::WaitingForImage => msg!("waiting for another lab command that is building an image or a repository"),
+            Self::SealBroken { kind } => msg!("rebuilding the cached {kind}, because it was modified"),
             Self::BuildingImage { suite, archive } => {
-                write!(formatter, "building the {suite} image from {archive} (once; about a minute)")
+                msg!("building the {suite} image from {archive} (only once; takes about a minute)")
             }
             Self::SuiteLeftOut { suite } => {
-                write!(formatter, "the archive does not serve {suite}; going on without it")
+                msg!("the mirror does not provide {suite}-updates or {suite}-security; continuing without them")
             }
-            Self::ImageBuilt { suite, took } => write!(formatter, "{suite} image built in {:.1} s", took.as_secs_f64()),
+            Self::ImageBuilt { suite, took } => msg!("{suite} image built in {seconds} s", seconds = seconds(took)),
             Self::BuildingRepository { like } => {
-                write!(formatter, "building the {like} package repository (once; about a minute)")
+                msg!("building the {like} package repository (only once; takes about a minute)")
             }
             Self::RepositoryBuilt { like, took } => {
-                write!(formatter, "{like} package repository built in {:.1} s", took.as_secs_f64())
+                msg!("{like} package repository built in {seconds} s", seconds = seconds(took))
             }
-            Self::Booting { node } => write!(formatter, "{node}: booting"),
+            Self::Booting { node } => msg!("{node}: booting"),
             Self::HostReady { node, state, took } => {
-                write!(formatter, "{node}: {state}, ssh answers ({:.1} s)", took.as_secs_f64())
+                msg!("{node}: {state}, accepts SSH connections ({seconds} s)", seconds = seconds(took))
             }
-            Self::Ready { folder, changed, took } => {
-                let done = if *changed { "is up" } else { "was up already" };
-                write!(formatter, "the lab in {} {done} ({:.1} s)", folder.display(), took.as_secs_f64())
-            }
-            Self::HostDown { node, took } => write!(formatter, "{node}: down ({:.1} s)", took.as_secs_f64()),
-            Self::AlreadyDown { name } => write!(formatter, "no host of lab {name:?} runs: nothing to shut down"),
+            Self::Ready { folder, changed: true, took } => msg!(
+                "the lab in {directory} is up ({seconds} s)",
+                directory = folder.display(),
+                seconds = seconds(took)
+            ),
+            Self::Ready { folder, changed: false, took } => msg!(
+                "the lab in {directory} was up already ({seconds} s)",
+                directory = folder.display(),
+                seconds = seconds(took)
+            ),
+            Self::HostDown { node, took } => msg!("{node}: down ({seconds} s)", seconds = seconds(took)),
+            Self::AlreadyDown { name } => msg!("no host of lab `{name}` is running: nothing to shut down"),
             Self::Copied { from, to } => {
-                write!(formatter, "lab {to:?} is a copy of {from:?}; boot it with `quorate lab up --name {to}`")
+                msg!("copied lab `{from}` to `{to}`; boot the copy with `quorate lab up --name {to}`")
             }
-            Self::Removed { what } => write!(formatter, "removed {what}"),
-            Self::NothingThere { name } => write!(formatter, "there is no lab {name:?}: nothing to remove"),
+            Self::Removed { what } => msg!("removed {resource}", resource = what),
+            Self::NothingThere { name } => msg!("lab `{name}` does not exist: nothing to remove"),
         }
     }
 }

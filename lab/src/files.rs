@@ -6,7 +6,7 @@ use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt, PermissionsExt};
 use std::path::Path;
 
 use super::Error;
-use super::error::file;
+use super::error::{FileOperation, file};
 
 /// Writes a file of this mode, replacing what was there (a symbolic link too).
 pub(super) fn write(path: &Path, mode: u32, content: &str) -> Result<(), Error> {
@@ -20,13 +20,13 @@ pub(super) fn write(path: &Path, mode: u32, content: &str) -> Result<(), Error> 
         file.set_permissions(Permissions::from_mode(mode))?;
         fs::rename(&temporary, path)
     })();
-    written.map_err(file("cannot write", path))
+    written.map_err(file(FileOperation::Write, path))
 }
 
 /// Makes a folder and its parents; the folder itself gets this mode.
 pub(super) fn make_folder(path: &Path, mode: u32) -> Result<(), Error> {
-    DirBuilder::new().recursive(true).mode(0o755).create(path).map_err(file("cannot make", path))?;
-    fs::set_permissions(path, Permissions::from_mode(mode)).map_err(file("cannot set the mode of", path))
+    DirBuilder::new().recursive(true).mode(0o755).create(path).map_err(file(FileOperation::Create, path))?;
+    fs::set_permissions(path, Permissions::from_mode(mode)).map_err(file(FileOperation::SetMode, path))
 }
 
 /// Reads a text; `None` when there is no such file.
@@ -34,7 +34,7 @@ pub(super) fn read(path: &Path) -> Result<Option<String>, Error> {
     match fs::read_to_string(path) {
         Ok(text) => Ok(Some(text)),
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(None),
-        Err(error) => Err(file("cannot read", path)(error)),
+        Err(error) => Err(file(FileOperation::Read, path)(error)),
     }
 }
 
@@ -44,7 +44,7 @@ pub(super) fn remove_folder(path: &Path) -> Result<(), Error> {
         return Err(Error::StillMounted { path });
     }
     match fs::remove_dir_all(path) {
-        Err(error) if error.kind() != std::io::ErrorKind::NotFound => Err(file("cannot remove", path)(error)),
+        Err(error) if error.kind() != std::io::ErrorKind::NotFound => Err(file(FileOperation::Remove, path)(error)),
         _ => Ok(()),
     }
 }
@@ -52,7 +52,7 @@ pub(super) fn remove_folder(path: &Path) -> Result<(), Error> {
 /// The mount points at or below a folder, the latest first: the order to unmount them in.
 pub(super) fn mounts_below(folder: &Path) -> Result<Vec<std::path::PathBuf>, Error> {
     let table = Path::new("/proc/self/mountinfo");
-    let text = fs::read_to_string(table).map_err(file("cannot read", table))?;
+    let text = fs::read_to_string(table).map_err(file(FileOperation::Read, table))?;
     let mut mounts: Vec<_> = text
         .lines()
         .filter_map(|line| line.split(' ').nth(4))
@@ -70,7 +70,7 @@ pub(super) fn unmount_below(folder: &Path) -> Result<(), Error> {
         if unmount(&point, UnmountFlags::NOFOLLOW).is_err() {
             // Somebody stands in it (a shell, a log viewer): it goes away with them.
             unmount(&point, UnmountFlags::NOFOLLOW | UnmountFlags::DETACH)
-                .map_err(|error| file("cannot unmount", &point)(error.into()))?;
+                .map_err(|error| file(FileOperation::Unmount, &point)(error.into()))?;
         }
     }
     Ok(())

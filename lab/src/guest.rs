@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use rustix::mount::{MountFlags, mount};
 
-use super::error::file;
+use super::error::{FileOperation, file};
 use super::spec::{Lab, LabNode};
 use super::{Error, files, repository, ssh};
 
@@ -44,7 +44,7 @@ pub(super) fn ensure(lab: &Lab, node: &LabNode, volatile: bool) -> Result<(), Er
         }
         let options = std::ffi::CString::new(options).unwrap_or_default();
         mount("overlay", &root, "overlay", MountFlags::empty(), options.as_c_str())
-            .map_err(|error| file("cannot mount an overlay at", &root)(error.into()))?;
+            .map_err(|error| file(FileOperation::Mount, &root)(error.into()))?;
     }
     let made = folder.join(MADE);
     if !made.exists() {
@@ -80,7 +80,7 @@ fn personalize(lab: &Lab, node: &LabNode, root: &Path) -> Result<(), Error> {
     }
     files::write(&etc.join("hosts"), 0o644, &hosts)?;
     let random = Path::new("/proc/sys/kernel/random/uuid");
-    let id = fs::read_to_string(random).map_err(file("cannot read", random))?.replace('-', "");
+    let id = fs::read_to_string(random).map_err(file(FileOperation::Read, random))?.replace('-', "");
     files::write(&etc.join("machine-id"), 0o444, &id)?;
     let network =
         format!("[Match]\nName=eth0\n\n[Network]\nAddress={address}/24\nGateway={}\nIPv6AcceptRA=no\n", lab.gateway);
@@ -89,13 +89,17 @@ fn personalize(lab: &Lab, node: &LabNode, root: &Path) -> Result<(), Error> {
     let key = ssh::host_key(lab, node);
     let public = key.with_extension("pub");
     for (from, name, mode) in [(&key, "ssh_host_ed25519_key", 0o600), (&public, "ssh_host_ed25519_key.pub", 0o644)] {
-        files::write(&etc.join("ssh").join(name), mode, &fs::read_to_string(from).map_err(file("cannot read", from))?)?;
+        files::write(
+            &etc.join("ssh").join(name),
+            mode,
+            &fs::read_to_string(from).map_err(file(FileOperation::Read, from))?,
+        )?;
     }
     let operator = ssh::key(&lab.name).with_extension("pub");
     let authorized = root.join("home").join(ssh::USER).join(".ssh/authorized_keys");
-    let operator_key = fs::read_to_string(&operator).map_err(file("cannot read", &operator))?;
+    let operator_key = fs::read_to_string(&operator).map_err(file(FileOperation::Read, &operator))?;
     files::write(&authorized, 0o600, &operator_key)?;
-    chown(&authorized, Some(OPS), Some(OPS)).map_err(file("cannot give away", &authorized))
+    chown(&authorized, Some(OPS), Some(OPS)).map_err(file(FileOperation::SetOwner, &authorized))
 }
 
 /// The name servers for the hosts: this machine's own, but not one that only this machine can ask.

@@ -6,6 +6,8 @@
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
+use quorate::message::phrase;
+
 use super::archive::Archive;
 use super::spec::{Like, Suite};
 use super::{Error, Event, cache, el, program};
@@ -60,7 +62,7 @@ fn ensure(recipe: &Recipe, key: &str, archive: &Archive, event: &(dyn Fn(&Event)
             if sources.len() == 1 {
                 return Err(error);
             }
-            event(&Event::SuiteLeftOut { suite: format!("{0}-updates or {0}-security", recipe.suite.as_str()) });
+            event(&Event::SuiteLeftOut { suite: recipe.suite.as_str().to_owned() });
             build(recipe, &sources[..1], building)?;
         }
         event(&Event::ImageBuilt { suite: name, took: start.elapsed() });
@@ -81,6 +83,6 @@ fn build(recipe: &Recipe, sources: &[String], folder: &Path) -> Result<(), Error
     }
     arguments.extend([recipe.suite.as_str(), &folder_name]);
     arguments.extend(sources.iter().map(String::as_str));
-    program::run("building the base image", "nice", &arguments)?;
+    program::run(phrase!("building the base image"), "nice", &arguments)?;
     recipe.look.map_or(Ok(()), |like| el::disguise(like, folder))
 }

@@ -14,7 +14,7 @@ pub(super) fn path(name: &LabName) -> PathBuf {
 /// The inventory's text. Names and addresses are the lab's own; what comes from outside is quoted.
 pub(super) fn render(lab: &Lab) -> String {
     let mut text = format!(
-        "# The cluster of lab {name}. `quorate lab up` writes this file once; change it as you like.\n\
+        "# The inventory of lab {name}. You can edit it: `quorate lab up` does not overwrite it.\n\
          cluster: lab\nvip: {vip}\n\nssh:\n  user: {user}\n  key: {key}\n  config: {config}\n\nnodes:\n",
         name = lab.name,
         vip = lab.vip,
@@ -35,7 +35,7 @@ pub(super) fn render(lab: &Lab) -> String {
     }
     let _ = write!(
         text,
-        "\n# Upstream's own source tarballs, from the archive this machine's apt uses.\nartifacts:\n  debian_archive: {}\n",
+        "\n# Download the upstream source tarballs from the Debian mirror that this machine uses.\nartifacts:\n  debian_archive: {}\n",
         quoted(&lab.archive)
     );
     // The first of a list; Go's words for no proxy are none.

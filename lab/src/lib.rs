@@ -36,7 +36,7 @@ mod wait;
 
 pub use copy::copy;
 pub use down::down;
-pub use error::Error;
+pub use error::{Error, FileOperation};
 pub use event::Event;
 pub use ps::{HostState, HostStatus, ps};
 pub use relay::relay;

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use rustix::fs::{FlockOperation, flock};
 
-use super::error::file;
+use super::error::{FileOperation, file};
 use super::{Error, wait};
 
 /// How long a lock is waited for that is held only for a moment.
@@ -36,15 +36,15 @@ impl Lock {
                     let _ = DirBuilder::new().recursive(true).mode(0o700).create(folder);
                     continue;
                 }
-                Err(error) => return Err(file("cannot open the lock", path)(error)),
+                Err(error) => return Err(file(FileOperation::Open, path)(error)),
             };
             match flock(&file_handle, FlockOperation::NonBlockingLockExclusive) {
                 Ok(()) => {}
                 Err(rustix::io::Errno::WOULDBLOCK) => return Ok(None),
-                Err(error) => return Err(file("cannot lock", path)(error.into())),
+                Err(error) => return Err(file(FileOperation::Lock, path)(error.into())),
             }
             // The former holder removed the file between our open and our lock: then ours is a lock on nothing.
-            let ours = file_handle.metadata().map_err(file("cannot read", path))?;
+            let ours = file_handle.metadata().map_err(file(FileOperation::Read, path))?;
             if fs::metadata(path).is_ok_and(|there| there.ino() == ours.ino() && there.dev() == ours.dev()) {
                 return Ok(Some(Self { path: path.to_owned(), _file: file_handle }));
             }

@@ -2,6 +2,8 @@
 
 use std::path::Path;
 
+use quorate::message::phrase;
+
 use super::{Error, Event, program};
 
 /// The programs the lab runs, and the Debian packages that hold them.
@@ -58,8 +60,8 @@ pub(super) fn need_programs(server: bool, event: &(dyn Fn(&Event) + Sync)) -> Re
     install.extend(packages.iter().map(String::as_str));
     if !program::succeeds("apt-get", &install) {
         // The lists are old or were never fetched.
-        program::run("refreshing apt's lists", "apt-get", &["update"])?;
-        program::run("installing what the lab needs", "apt-get", &install)?;
+        program::run(phrase!("updating the apt package lists"), "apt-get", &["update"])?;
+        program::run(phrase!("installing the packages that the lab needs"), "apt-get", &install)?;
     }
     Ok(())
 }

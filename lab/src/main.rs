@@ -6,12 +6,13 @@ use std::io::{self, Write as _};
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-use clap::Parser;
-use quorate::report::{ColorChoice, JsonLines, Style, columns, plain};
+use clap::{CommandFactory as _, Parser};
+use quorate::message::{Message, ToMessage, msg};
+use quorate::report::{ColorChoice, JsonLines, Style, columns, plain, translate_help};
 use rustix::fs::Mode;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit, umask};
 
-/// Boot real hosts on this machine, to try quorate on (needs root)
+/// Run test hosts as containers on this machine (requires root)
 #[derive(Debug, Parser)]
 #[command(name = "quorate-lab", bin_name = "quorate lab", max_term_width = 100)]
 struct Cli {
@@ -24,16 +25,16 @@ struct Cli {
 /// The options that every `quorate …` takes. The first two are taken and not read: a lab has an inventory of its own.
 #[derive(Debug, clap::Args)]
 struct Global {
-    /// The inventory file
+    /// Not used: a lab has its own inventory
     #[arg(short, long, global = true, env = "QUORATE_INVENTORY", default_value = "quorate.yml", value_name = "FILE")]
     inventory: PathBuf,
-    /// A folder of templates that replace the built-in ones of the same name
+    /// Not used by the lab
     #[arg(long, global = true, value_name = "DIR")]
     templates: Option<PathBuf>,
-    /// When to colour
+    /// When to use color in the lab's output
     #[arg(long, global = true, value_parser = ["auto", "always", "never"], default_value = "auto", value_name = "WHEN")]
     color: String,
-    /// Print JSON lines on standard output
+    /// Print the result as JSON lines on standard output
     #[arg(long, global = true)]
     json: bool,
 }
@@ -45,7 +46,7 @@ fn main() -> ExitCode {
     // As in `quorate`: no core dump holds the secrets, and nobody else may write to what is made here.
     let _ = setrlimit(Resource::Core, Rlimit { current: Some(0), ..getrlimit(Resource::Core) });
     umask(umask(Mode::from_bits_truncate(0o077)) | Mode::from_bits_truncate(0o022));
-    let Cli { command, global } = match Cli::try_parse() {
+    let Cli { command, global } = match parse() {
         Ok(cli) => cli,
         Err(error) => {
             let _ = error.print();
@@ -58,31 +59,51 @@ fn main() -> ExitCode {
         }
     };
     if global.json && command.relays_output() {
-        fail(&global, USAGE, "--json cannot be used with this command: its output comes from another program");
+        fail(
+            &global,
+            USAGE,
+            &msg!("`--json` cannot be used with this lab command, because its output comes from another program"),
+        );
         return ExitCode::from(USAGE);
     }
-    match cli::run(command, global.json) {
+    match cli::run(command, global.json, global.style()) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            fail(&global, 1, &format!("{error:#}"));
+            let message = error.downcast_ref::<quorate_lab::Error>().map(ToMessage::to_message);
+            fail(&global, 1, &message.unwrap_or_else(|| Message::verbatim(format!("{error:#}"))));
             ExitCode::FAILURE
         }
     }
 }
 
-/// Shows why a command failed, in the form that every `quorate …` has for it.
-fn fail(global: &Global, exit: u8, message: &str) {
-    let choice = match global.color.as_str() {
-        "always" => ColorChoice::Always,
-        "never" => ColorChoice::Never,
-        _ => ColorChoice::Auto,
-    };
-    let style = Style::decide(choice, columns(io::stderr()), |name| std::env::var(name).ok());
-    for line in plain(message).lines() {
-        let _ = writeln!(io::stderr(), "{} {line}", style.bad("error:"));
+/// Parses the command line. Help is shown in the terminal's language.
+fn parse() -> Result<Cli, clap::Error> {
+    Cli::try_parse().map_err(|error| {
+        let style = Style::decide(ColorChoice::Auto, columns(io::stdout()), |name| std::env::var(name).ok());
+        translate_help(Cli::command(), style.language).try_get_matches().err().unwrap_or(error)
+    })
+}
+
+impl Global {
+    /// Returns the style of standard error.
+    fn style(&self) -> Style {
+        let choice = match self.color.as_str() {
+            "always" => ColorChoice::Always,
+            "never" => ColorChoice::Never,
+            _ => ColorChoice::Auto,
+        };
+        Style::decide(choice, columns(io::stderr()), |name| std::env::var(name).ok())
+    }
+}
+
+/// Prints an error in the same form as the other `quorate` commands.
+fn fail(global: &Global, exit: u8, message: &Message) {
+    let style = global.style();
+    for line in plain(&style.translate(message)).lines() {
+        let _ = writeln!(io::stderr(), "{} {line}", style.bad(style.translate(msg!("error:"))));
     }
     if global.json {
-        print_error(exit, message);
+        print_error(exit, message.english());
     }
 }
 
@@ -90,4 +111,18 @@ fn fail(global: &Global, exit: u8, message: &str) {
 fn print_error(exit: u8, message: &str) {
     let record = serde_json::json!({"exit": exit, "message": message, "detail": null, "hints": [], "findings": [], "diagnostics": []});
     let _ = JsonLines::begin(io::stdout(), "error").and_then(|mut lines| lines.record("error", &record));
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate::message::Language;
+
+    use super::*;
+
+    #[test]
+    fn every_help_text_has_a_translation() {
+        let texts = quorate::report::help_texts(&Cli::command());
+        let missing: Vec<_> = texts.iter().filter(|text| Language::Japanese.lookup(text).is_none()).collect();
+        assert!(texts.len() > 20 && missing.is_empty(), "locales/ja/help.po lacks {missing:#?}");
+    }
 }

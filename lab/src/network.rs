@@ -6,7 +6,9 @@ use std::fs;
 use std::net::Ipv4Addr;
 use std::path::Path;
 
-use super::error::file;
+use quorate::message::phrase;
+
+use super::error::{FileOperation, file};
 use super::lock::Lock;
 use super::spec::{Lab, LabName, all_labs, labs_folder};
 use super::{Error, files, program};
@@ -55,11 +57,15 @@ pub(super) fn ensure(lab: &Lab) -> Result<(), Error> {
 
     let net = format!("--net={}", lab.name.namespace_file().display());
     let inside = masquerade("quorate_lab", &format!("oifname \"{UPLINK}\""));
-    program::feed("masquerading in the lab", "nsenter", &[&net, "nft", "-f", "-"], &inside)?;
+    program::feed(phrase!("setting up NAT in the lab"), "nsenter", &[&net, "nft", "-f", "-"], &inside)?;
     let outside = masquerade(&table(&lab.name), &format!("ip saddr {lab_end} oifname != \"{outer}\""));
-    program::feed("masquerading on this machine", "nft", &["-f", "-"], &outside)?;
+    program::feed(phrase!("setting up NAT on this machine"), "nft", &["-f", "-"], &outside)?;
     let forward = ["-c", "echo 1 >/proc/sys/net/ipv4/ip_forward"];
-    program::run("forwarding in the lab", "nsenter", &[&[net.as_str(), "sh"], &forward[..]].concat())?;
+    program::run(
+        phrase!("enabling IP forwarding in the lab"),
+        "nsenter",
+        &[&[net.as_str(), "sh"], &forward[..]].concat(),
+    )?;
     forward_here()
 }
 
@@ -73,12 +79,12 @@ pub(super) fn remove(name: &LabName) -> Result<bool, Error> {
     let outer = outer(name);
     if program::succeeds("ip", &["link", "show", &outer]) {
         // The kernel takes it away with the namespace, a moment later; then there is nothing left to delete.
-        let _ = program::run("removing the way out", "ip", &["link", "del", &outer]);
+        let _ = program::run(phrase!("removing the lab's uplink"), "ip", &["link", "del", &outer]);
         removed = true;
     }
     let table = table(name);
     if program::succeeds("nft", &["list", "table", "ip", &table]) {
-        program::run("removing the masquerade", "nft", &["delete", "table", "ip", &table])?;
+        program::run(phrase!("removing the NAT rules"), "nft", &["delete", "table", "ip", &table])?;
         removed = true;
     }
     Ok(removed)
@@ -89,8 +95,8 @@ pub(super) fn restore_forwarding() -> Result<(), Error> {
     let _lock = forwarding_lock()?;
     let note = forwarding_note();
     if all_labs().is_empty() && note.exists() {
-        fs::write(FORWARD, "0").map_err(file("cannot write", FORWARD))?;
-        fs::remove_file(&note).map_err(file("cannot remove", &note))?;
+        fs::write(FORWARD, "0").map_err(file(FileOperation::Write, FORWARD))?;
+        fs::remove_file(&note).map_err(file(FileOperation::Remove, &note))?;
     }
     Ok(())
 }
@@ -156,14 +162,14 @@ fn forward_here() -> Result<(), Error> {
     let _lock = forwarding_lock()?;
     if files::read(Path::new(FORWARD))?.is_some_and(|value| value.trim() == "0") {
         files::write(&forwarding_note(), 0o600, "")?;
-        fs::write(FORWARD, "1").map_err(file("cannot write", FORWARD))?;
+        fs::write(FORWARD, "1").map_err(file(FileOperation::Write, FORWARD))?;
     }
     Ok(())
 }
 
 /// Runs `ip`.
 fn ip(arguments: &[&str]) -> Result<String, Error> {
-    program::run("setting up the lab's network", "ip", arguments)
+    program::run(phrase!("setting up the lab's network"), "ip", arguments)
 }
 
 #[cfg(test)]

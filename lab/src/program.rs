@@ -4,6 +4,8 @@ use std::ffi::OsStr;
 use std::io::Write;
 use std::process::{Command, Output, Stdio};
 
+use quorate::message::Phrase;
+
 use super::Error;
 
 /// How many lines of a failed program's output an error carries.
@@ -17,7 +19,7 @@ pub(super) fn command<S: AsRef<OsStr>>(program: &str, arguments: &[S]) -> Comman
 }
 
 /// Runs a program to its end; its standard output if it succeeded.
-pub(super) fn run<S: AsRef<OsStr>>(what: &str, program: &str, arguments: &[S]) -> Result<String, Error> {
+pub(super) fn run<S: AsRef<OsStr>>(what: Phrase, program: &str, arguments: &[S]) -> Result<String, Error> {
     let mut command = command(program, arguments);
     let output = command.output();
     finish(what, &command, output)
@@ -29,7 +31,7 @@ pub(super) fn succeeds<S: AsRef<OsStr>>(program: &str, arguments: &[S]) -> bool 
 }
 
 /// Runs a program with a text on its standard input.
-pub(super) fn feed<S: AsRef<OsStr>>(what: &str, program: &str, arguments: &[S], text: &str) -> Result<String, Error> {
+pub(super) fn feed<S: AsRef<OsStr>>(what: Phrase, program: &str, arguments: &[S], text: &str) -> Result<String, Error> {
     let mut command = command(program, arguments);
     command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
     let output = command.spawn().and_then(|mut child| {
@@ -49,9 +51,9 @@ pub(super) fn last_lines(text: &str) -> String {
 }
 
 /// Turns what became of a program into its output or an error.
-pub(super) fn finish(what: &str, command: &Command, output: std::io::Result<Output>) -> Result<String, Error> {
+pub(super) fn finish(what: Phrase, command: &Command, output: std::io::Result<Output>) -> Result<String, Error> {
     let failure = |status: String, output: &str| Error::Program {
-        what: what.to_owned(),
+        what,
         command: shown(command),
         status,
         output: last_lines(output),
@@ -79,8 +81,10 @@ mod tests {
 
     #[test]
     fn a_failure_carries_command_status_and_last_lines() {
-        let error = run("asking sh", "sh", &["-c", "seq 1 100; echo why >&2; exit 3"]).unwrap_err().to_string();
-        assert!(error.contains("asking sh: `sh -c"), "{error}");
+        let error = run(quorate::message::phrase!("asking sh"), "sh", &["-c", "seq 1 100; echo why >&2; exit 3"])
+            .unwrap_err()
+            .to_string();
+        assert!(error.contains("asking sh failed: `sh -c"), "{error}");
         assert!(error.contains("exit status: 3"), "{error}");
         assert!(error.contains("  why"), "{error}");
         assert!(!error.contains("\n  80\n"), "{error}");
@@ -88,6 +92,6 @@ mod tests {
 
     #[test]
     fn text_reaches_standard_input() {
-        assert_eq!(feed("echoing", "cat", &[] as &[&str], "text").unwrap(), "text");
+        assert_eq!(feed(Phrase::EMPTY, "cat", &[] as &[&str], "text").unwrap(), "text");
     }
 }

@@ -5,8 +5,10 @@
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
+use quorate::message::phrase;
+
 use super::archive::Archive;
-use super::error::file;
+use super::error::{FileOperation, file};
 use super::spec::Like;
 use super::{Error, Event, cache, el, files, program};
 
@@ -23,7 +25,7 @@ pub(super) fn layer(repository: &Path) -> PathBuf {
 /// The names under which it is served, separated by spaces.
 pub(super) fn names(repository: &Path) -> Result<String, Error> {
     let path = repository.join("names");
-    std::fs::read_to_string(&path).map(|text| text.trim().to_owned()).map_err(file("cannot read", path))
+    std::fs::read_to_string(&path).map(|text| text.trim().to_owned()).map_err(file(FileOperation::Read, path))
 }
 
 /// The repository for such hosts, built if it isn't there.
@@ -61,6 +63,6 @@ fn build(like: Like, image: &Path, archive: &Archive, folder: &Path) -> Result<(
     let mut arguments = vec!["-n", "10", "unshare", "--mount", "--pid", "--fork", "--kill-child", "--", "sh"];
     arguments.extend(paths.iter().map(String::as_str));
     arguments.extend([major, minor, later.as_str()]);
-    program::run("building the package repository", "nice", &arguments)?;
+    program::run(phrase!("building the package repository"), "nice", &arguments)?;
     files::remove_folder(&work)
 }

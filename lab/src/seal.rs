@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 use quorate::cluster::hex;
 use sha2::{Digest, Sha256};
 
-use super::error::file;
+use super::error::{FileOperation, file};
 use super::{Error, files};
 
 /// The seal's file, beside what is sealed.
@@ -48,11 +48,11 @@ fn sum(folder: &Path) -> Result<String, Error> {
 fn add(root: &Path, below: &Path, hash: &mut Sha256) -> Result<(), Error> {
     let folder = root.join(below);
     let entries = fs::read_dir(&folder).and_then(Iterator::collect::<Result<Vec<_>, _>>);
-    let mut entries = entries.map_err(file("cannot read", &folder))?;
+    let mut entries = entries.map_err(file(FileOperation::Read, &folder))?;
     entries.sort_by_key(fs::DirEntry::file_name);
     for entry in entries {
         let path = entry.path();
-        let metadata = entry.metadata().map_err(file("cannot read", &path))?;
+        let metadata = entry.metadata().map_err(file(FileOperation::Read, &path))?;
         let name = below.join(entry.file_name());
         hash.update(name.as_os_str().as_bytes());
         let (size, date) =
@@ -65,7 +65,7 @@ fn add(root: &Path, below: &Path, hash: &mut Sha256) -> Result<(), Error> {
         hash.update(date.0.to_be_bytes());
         hash.update(date.1.to_be_bytes());
         if metadata.is_symlink() {
-            hash.update(fs::read_link(&path).map_err(file("cannot read", &path))?.as_os_str().as_bytes());
+            hash.update(fs::read_link(&path).map_err(file(FileOperation::Read, &path))?.as_os_str().as_bytes());
         }
         if metadata.is_dir() {
             add(root, &name, hash)?;

@@ -8,7 +8,9 @@ use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::{Duration, Instant};
 
-use super::error::file;
+use quorate::message::phrase;
+
+use super::error::{FileOperation, file};
 use super::process::Process;
 use super::spec::{Lab, LabName};
 use super::{Error, cgroup, el, machine, program, ssh, wait};
@@ -54,8 +56,8 @@ pub(super) fn ensure(lab: &Lab) -> Result<bool, Error> {
 /// Starts the supervisor in the background.
 fn start(lab: &Lab, log: &Path) -> Result<(), Error> {
     let mut options = OpenOptions::new();
-    let log_file = options.append(true).create(true).mode(0o600).open(log).map_err(file("cannot open", log))?;
-    let copy = log_file.try_clone().map_err(file("cannot open", log))?;
+    let log_file = options.append(true).create(true).mode(0o600).open(log).map_err(file(FileOperation::Open, log))?;
+    let copy = log_file.try_clone().map_err(file(FileOperation::Open, log))?;
     // What a machine that was switched off left must not speak for the new one.
     let _ = std::fs::remove_file(ready(lab));
     let own = ssh::own_program()?;
@@ -63,7 +65,7 @@ fn start(lab: &Lab, log: &Path) -> Result<(), Error> {
     command.args(["serve", "--name", &lab.name.to_string()]);
     let child = command.current_dir("/").stdout(log_file).stderr(copy).spawn();
     let Err(error) = child.map(drop) else { return Ok(()) };
-    program::finish("starting the server of the package archives", &command, Err(error)).map(|_| ())
+    program::finish(phrase!("starting the package repository server"), &command, Err(error)).map(|_| ())
 }
 
 /// Serves a lab's package archives until the lab goes down.
@@ -89,8 +91,11 @@ pub fn serve(name: &LabName) -> Result<(), Error> {
         command.args(["--", "python3", "-I", "-B"]).arg(repository.join(el::SERVER.0));
         command.arg(lab.gateway.to_string()).arg(repository).arg(&ready).stdin(Stdio::null());
         match command.spawn() {
-            Ok(mut child) => child.wait().map(drop).map_err(file("cannot wait for", &ready))?,
-            Err(error) => return program::finish("serving packages", &command, Err(error)).map(|_| ()),
+            Ok(mut child) => child.wait().map(drop).map_err(file(FileOperation::Wait, &ready))?,
+            Err(error) => {
+                return program::finish(phrase!("starting the package repository server"), &command, Err(error))
+                    .map(|_| ());
+            }
         }
     }
 }

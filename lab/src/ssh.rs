@@ -4,6 +4,9 @@ use std::fmt::Write;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 
+use quorate::message::phrase;
+
+use super::error::FileOperation;
 use super::spec::{Lab, LabName, LabNode};
 use super::{Error, files, machine, program};
 
@@ -50,12 +53,12 @@ pub fn ssh(name: &LabName, node: &str, command: &[String]) -> Result<std::conver
     let mut ssh = std::process::Command::new("ssh");
     ssh.arg("-F").arg(config(name)).arg(&node.name).args((!command.is_empty()).then_some("--")).args(command);
     let error = ssh.exec();
-    program::finish("starting ssh", &ssh, Err(error)).map(|_| unreachable!("an error stays one"))
+    program::finish(phrase!("starting ssh"), &ssh, Err(error)).map(|_| unreachable!("an error stays one"))
 }
 
 /// The path of this very program, for those who start it later.
 pub(super) fn own_program() -> Result<PathBuf, Error> {
-    std::env::current_exe().map_err(super::error::file("cannot find", "/proc/self/exe"))
+    std::env::current_exe().map_err(super::error::file(FileOperation::Read, "/proc/self/exe"))
 }
 
 /// Makes an ed25519 key, if it isn't there.
@@ -66,8 +69,12 @@ fn make_key(path: &Path, comment: &str) -> Result<(), Error> {
     // ssh-keygen would ask whether to overwrite the half of a pair that an interrupted run left.
     let _ = std::fs::remove_file(path);
     let path = path.to_string_lossy();
-    program::run("making a key", "ssh-keygen", &["-q", "-t", "ed25519", "-N", "", "-C", comment, "-f", &path])
-        .map(|_| ())
+    program::run(
+        phrase!("generating an SSH key"),
+        "ssh-keygen",
+        &["-q", "-t", "ed25519", "-N", "", "-C", comment, "-f", &path],
+    )
+    .map(|_| ())
 }
 
 /// The ssh configuration.

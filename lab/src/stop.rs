@@ -2,6 +2,8 @@
 
 use std::time::{Duration, Instant};
 
+use quorate::message::phrase;
+
 use super::lock::Lock;
 use super::ps::{self, HostState};
 use super::spec::{Lab, LabName};
@@ -23,7 +25,7 @@ pub fn stop(name: &LabName, event: &dyn Fn(&Event)) -> Result<(), Error> {
         let Some(pid) = ps::status(&lab, node).pid else { continue };
         let pid = pid.to_string();
         let words = ["-t", &pid, "-a", "systemctl", "--no-block", "poweroff"];
-        program::run("shutting a host down", "nsenter", &words)?;
+        program::run(phrase!("shutting down a host"), "nsenter", &words)?;
         running.push(node);
     }
     if running.is_empty() {

@@ -8,7 +8,9 @@ use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
-use super::error::file;
+use quorate::message::phrase;
+
+use super::error::{FileOperation, file};
 use super::process::Process;
 use super::spec::{Lab, LabName, LabNode, SHARED};
 use super::{Error, cgroup, guest, machine, network, program, ssh};
@@ -49,14 +51,14 @@ impl Traces {
 pub(super) fn start(lab: &Lab, node: &LabNode) -> Result<(), Error> {
     let log = Traces::of(lab, node).log;
     let mut options = OpenOptions::new();
-    let log_file = options.append(true).create(true).mode(0o600).open(&log).map_err(file("cannot open", &log))?;
-    let copy = log_file.try_clone().map_err(file("cannot open", &log))?;
+    let log_file = options.append(true).create(true).mode(0o600).open(&log).map_err(file(FileOperation::Open, &log))?;
+    let copy = log_file.try_clone().map_err(file(FileOperation::Open, &log))?;
     let program = ssh::own_program()?;
     let mut command = program::command("setsid", &[program.as_os_str()]);
     command.args(["supervise", "--name", &lab.name.to_string(), &node.name]);
     let child = command.current_dir("/").stdout(log_file).stderr(copy).spawn();
     let Err(error) = child.map(drop) else { return Ok(()) };
-    program::finish("starting a supervisor", &command, Err(error)).map(|_| ())
+    program::finish(phrase!("starting a host's supervisor process"), &command, Err(error)).map(|_| ())
 }
 
 /// Supervises a host until it stops for good.
@@ -85,17 +87,21 @@ pub fn supervise(name: &LabName, node: &str) -> Result<(), Error> {
 /// Boots the host and waits for its end; the container's exit code, if it had one.
 fn boot(lab: &Lab, node: &LabNode, traces: &Traces) -> Result<Option<i32>, Error> {
     // A container that was killed may leave its interface to the kernel for a moment.
-    let _ = program::run("clearing the link", "ip", &["-n", &lab.name.namespace(), "link", "del", &node.name]);
+    let _ = program::run(
+        phrase!("removing a stale network interface"),
+        "ip",
+        &["-n", &lab.name.namespace(), "link", "del", &node.name],
+    );
     let mut command = container(lab, node)?;
     let mut child = match command.spawn() {
         Ok(child) => child,
-        Err(error) => return program::finish("booting", &command, Err(error)).map(|_| None),
+        Err(error) => return program::finish(phrase!("booting a host"), &command, Err(error)).map(|_| None),
     };
     if let Some(container) = i32::try_from(child.id()).ok().and_then(Process::of) {
         container.record(&traces.container)?;
     }
     connect(lab, node, &mut child)?;
-    let status = child.wait().map_err(file("cannot wait for", &traces.container))?;
+    let status = child.wait().map_err(file(FileOperation::Wait, &traces.container))?;
     // A container that is killed leaves its guest running; here that means that the power went off.
     cgroup::end(&lab.name, Some(&node.name), &Vec::new)?;
     Ok(status.code())
@@ -106,7 +112,7 @@ fn connect(lab: &Lab, node: &LabNode, child: &mut Child) -> Result<(), Error> {
     let space = lab.name.namespace();
     let link = ["-n", space.as_str(), "link", "set", &node.name, "master", network::BRIDGE, "up"];
     while !program::succeeds("ip", &link) {
-        if child.try_wait().map_err(file("cannot wait for", "the container"))?.is_some() {
+        if child.try_wait().map_err(file(FileOperation::Wait, "the container"))?.is_some() {
             return Ok(());
         }
         std::thread::sleep(LINK_INTERVAL);

@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use quorate::cluster::SecretName;
 use quorate::inventory::new_secrets_file;
+use quorate::message::{Message, ToMessage, msg, phrase, plural};
 
 use super::archive::Archive;
 use super::copy::refuse_copied;
@@ -106,13 +107,14 @@ fn record(request: &UpRequest, known: Option<Lab>, event: &(dyn Fn(&Event) + Syn
 
 /// The recorded lab, if it is what is asked for.
 fn same_shape(request: &UpRequest, lab: Lab) -> Result<Lab, Error> {
-    let other = |has: String, asked: String| Error::OtherShape { name: lab.name.to_string(), has, asked };
+    let other = |has: Message, asked: Message| Error::OtherShape { name: lab.name.to_string(), has, asked };
     let asked = request.like.map(Like::as_str).or(request.suite.map(Suite::as_str));
     if let Some(asked) = asked.filter(|asked| *asked != lab.kind()) {
-        return Err(other(lab.kind().to_owned(), asked.to_owned()));
+        return Err(other(Message::verbatim(lab.kind()), Message::verbatim(asked)));
     }
     if let Some(count) = request.nodes.filter(|count| *count != lab.nodes.len()) {
-        return Err(other(format!("{} nodes", lab.nodes.len()), format!("{count} nodes")));
+        let nodes = |count: usize| plural!(count, "{count} node", "{count} nodes");
+        return Err(other(nodes(lab.nodes.len()), nodes(count)));
     }
     Ok(lab)
 }
@@ -181,7 +183,7 @@ fn clear_remains(lab: &Lab, node: &LabNode) -> Result<(), Error> {
 /// Waits until the host's boot is finished and it answers over ssh; systemd's word for how it went.
 fn wait_ready(lab: &Lab, node: &LabNode) -> Result<String, Error> {
     let start = Instant::now();
-    let mut seen = "its systemd has not started".to_owned();
+    let mut seen = msg!("systemd has not started");
     let mut started = false;
     let state = wait::until(BOOT_LIMIT, INTERVAL, || {
         let status = ps::status(lab, node);
@@ -192,8 +194,7 @@ fn wait_ready(lab: &Lab, node: &LabNode) -> Result<String, Error> {
         // Looked at from outside first: sshd counts a refused login (as long as the boot lasts, all are) against the caller.
         let run = Path::new("/proc").join(status.pid?.to_string()).join("root").join("run");
         if !run.join("sshd.pid").exists() || run.join("nologin").exists() {
-            seen.clear();
-            seen.push_str("its sshd has not started");
+            seen = msg!("sshd has not started");
             return None;
         }
         match ask(lab, node) {
@@ -218,13 +219,17 @@ fn wait_ready(lab: &Lab, node: &LabNode) -> Result<String, Error> {
 }
 
 /// Asks the host's systemd over ssh; what stands in the way, if it gives no final answer.
-fn ask(lab: &Lab, node: &LabNode) -> Result<String, String> {
+fn ask(lab: &Lab, node: &LabNode) -> Result<String, Message> {
     let config = ssh::config(&lab.name);
     let config = config.to_string_lossy();
     let options = ["-F", &config, "-o", "BatchMode=yes", "-o", "ConnectTimeout=5", "-o", "ControlPath=none"];
     // Its exit status tells `degraded` apart, which is good enough here; the word on its output tells more.
     let question = [node.name.as_str(), "timeout 60 systemctl is-system-running --wait || true"];
-    let answer = program::run("asking over ssh", "ssh", &[&options[..], &question[..]].concat());
-    let word = answer.map_err(|error| error.to_string())?.trim().to_owned();
-    if matches!(word.as_str(), "running" | "degraded") { Ok(word) } else { Err(format!("its systemd is {word:?}")) }
+    let answer = program::run(phrase!("querying systemd over SSH"), "ssh", &[&options[..], &question[..]].concat());
+    let word = answer.map_err(|error| error.to_message())?.trim().to_owned();
+    if matches!(word.as_str(), "running" | "degraded") {
+        Ok(word)
+    } else {
+        Err(msg!("systemd reports the state `{word}`"))
+    }
 }

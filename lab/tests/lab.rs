@@ -33,7 +33,7 @@ fn wrong_use_ends_with_2_and_a_failure_with_1() {
     for (arguments, code, says) in [
         (&[][..], 2, "Usage: quorate lab"),
         (&["upp"], 2, "a similar subcommand exists: 'up'"),
-        (&["ps", "--name", "A_B"], 2, "can't name a lab"),
+        (&["ps", "--name", "A_B"], 2, "invalid lab name"),
         (&["ssh", "--name", "no-such-lab", "db01"], 1, "error: "),
     ] {
         let output = lab(arguments);

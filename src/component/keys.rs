@@ -95,13 +95,13 @@ fn same_port(live: &[String], wanted: &[String]) -> bool {
 /// A file's keys; a key may stand several times.
 fn keys(path: &str, text: &str) -> BTreeMap<String, Vec<String>> {
     let mut keys: BTreeMap<String, Vec<String>> = BTreeMap::new();
+    let text = &super::comments::strip(path, text);
     let pairs = match path.rsplit_once('.').map(|(_, ending)| ending) {
         Some("env") => environment(text),
         Some("yml") => yaml(text),
         Some("service") => unit(text),
         Some("cfg") => sections(text),
         Some("conf") => blocks(text),
-        Some("py") => vec![("text".to_owned(), lines(text).collect::<Vec<_>>().join("\n"))],
         Some("pem") => certificates(text),
         _ => vec![("text".to_owned(), text.to_owned())],
     };

@@ -6,9 +6,9 @@ use std::os::fd::AsFd;
 
 use textwrap::WordSeparator;
 use textwrap::core::Word;
-use unicode_width::UnicodeWidthStr as _;
 
 use super::commands::{Invocation, code_spans};
+use crate::message::{Language, ToMessage};
 
 /// Returns the columns of a stream's terminal, if it is one.
 pub fn columns(stream: impl IsTerminal + AsFd) -> Option<usize> {
@@ -35,8 +35,8 @@ pub struct Style {
     pub color: bool,
     /// The columns of the terminal; none where nothing is wrapped.
     pub width: Option<usize>,
-    /// Whether texts are shown in Japanese: at a terminal, where that is the locale.
-    pub japanese: bool,
+    /// The language of messages. It follows the locale at a terminal, and is English in pipes and files.
+    pub language: Language,
     /// The current run. The commands in texts are completed with its inventory and options.
     pub invocation: Option<&'static Invocation>,
 }
@@ -61,7 +61,14 @@ impl Style {
         // The first that is set counts, as in the C library.
         let locale = ["LC_ALL", "LC_MESSAGES", "LANG"].into_iter().filter_map(var).find(|locale| !locale.is_empty());
         let japanese = width.is_some() && locale.is_some_and(|locale| locale.starts_with("ja"));
-        Self { color, width, japanese, invocation: None }
+        let language = if japanese { Language::Japanese } else { Language::English };
+        Self { color, width, language, invocation: None }
+    }
+
+    /// Returns a message in the stream's language, with its `quorate …` commands completed.
+    #[expect(clippy::needless_pass_by_value, reason = "callers pass messages, phrases and references to them")]
+    pub fn translate(self, message: impl ToMessage) -> String {
+        self.completed(&message.to_message().translate(self.language))
     }
 
     fn paint(self, code: &str, text: impl Display) -> String {
@@ -102,13 +109,12 @@ impl Style {
         let Some(width) = self.width else { return vec![format!("{first}{text}").replace(NO_BREAK, " ")] };
         // A terminal that is narrower than this wraps by itself as well.
         let width = width.max(indent + 20);
-        // A line break inside a command would be pasted too. A long command overflows instead, and the terminal wraps it.
-        let has_long_code = code_spans(&text).into_iter().any(|span| indent + text[span].width() + 2 > width);
+        // A line break inside a command or a path would be pasted too. A long one overflows instead, and the terminal wraps it.
         let options = textwrap::Options::new(width)
             .word_separator(WordSeparator::Custom(words))
             // An option or a file's name stays whole.
             .word_splitter(textwrap::WordSplitter::NoHyphenation)
-            .break_words(!has_long_code)
+            .break_words(false)
             .initial_indent(&first)
             .subsequent_indent(&blanks);
         textwrap::wrap(&text, options).into_iter().map(|line| line.replace(NO_BREAK, " ")).collect()
@@ -149,17 +155,39 @@ impl Style {
 /// A blank at which no line ends.
 pub(super) const NO_BREAK: char = '\u{a0}';
 
-/// Splits a line where it may be wrapped, which is never between a pair of backticks.
+/// Splits a line where it may be wrapped: never between a pair of backticks, and never inside a path, an option or an address.
 fn words(line: &str) -> Box<dyn Iterator<Item = Word<'_>> + '_> {
     // Japanese has no blanks to break at. In other texts a path or an address stays whole.
-    let is_japanese = line.contains(|c| matches!(c, '\u{3040}'..='\u{30ff}'));
+    let is_japanese = line.contains(|c| matches!(c, '\u{3040}'..='\u{30ff}' | '\u{4e00}'..='\u{9fff}'));
     let separator = if is_japanese { WordSeparator::UnicodeBreakProperties } else { WordSeparator::AsciiSpace };
     let (spans, mut start, mut end) = (code_spans(line), 0, 0);
     Box::new(separator.find_words(line).filter_map(move |word| {
         end += word.word.len() + word.whitespace.len();
         let is_in_code = spans.iter().any(|span| span.start < end && end < span.end);
-        (!is_in_code).then(|| Word::from(&line[std::mem::replace(&mut start, end)..end]))
+        (!is_in_code && !is_in_word(line, end)).then(|| Word::from(&line[std::mem::replace(&mut start, end)..end]))
     }))
+}
+
+/// Returns whether a position is inside a word that the Unicode line breaking rules would split.
+///
+/// In Japanese text these are runs of ASCII characters, paths with Japanese names, and words written in katakana or in kanji with their
+/// hiragana endings.
+fn is_in_word(line: &str, position: usize) -> bool {
+    /// A longer run of hiragana may be split, so that it fits into a narrow terminal.
+    const LONGEST_ENDING: usize = 8;
+    let (head, tail) = line.split_at(position);
+    let (Some(before), Some(after)) = (head.chars().next_back(), tail.chars().next()) else { return false };
+    let is_hiragana = |c: &char| matches!(c, '\u{3041}'..='\u{309f}');
+    let is_katakana = |c: char| matches!(c, '\u{30a1}'..='\u{30fa}' | 'ー');
+    let is_kanji = |c: char| matches!(c, '\u{4e00}'..='\u{9fff}');
+    let ends_path = |c: char| c.is_whitespace() || "、。（）「」".contains(c);
+    let is_in_path = !ends_path(after) && head.rsplit(ends_path).next().is_some_and(|word| word.contains('/'));
+    let ending = head.chars().rev().take_while(is_hiragana).count();
+    is_in_path
+        || (before.is_ascii_graphic() && after.is_ascii_graphic())
+        || (is_katakana(before) && is_katakana(after))
+        || (is_kanji(before) && is_kanji(after))
+        || (is_hiragana(&after) && !before.is_whitespace() && !"、。".contains(before) && ending < LONGEST_ENDING)
 }
 
 /// Text from a host without anything that could steer a terminal or turn its direction.
@@ -210,8 +238,9 @@ mod tests {
     fn japanese_is_for_terminals_with_that_locale() {
         let japanese = |name: &str| (name == "LANG").then(|| "ja_JP.UTF-8".to_owned());
         let overruled = |name: &str| Some(if name == "LANG" { "ja_JP.UTF-8" } else { "C" }.to_owned());
-        let decide =
-            |width, var: &dyn Fn(&str) -> Option<String>| Style::decide(ColorChoice::Auto, width, var).japanese;
+        let decide = |width, var: &dyn Fn(&str) -> Option<String>| {
+            Style::decide(ColorChoice::Auto, width, var).language == Language::Japanese
+        };
         assert!(decide(Some(80), &japanese));
         assert!(!decide(None, &japanese) && !decide(Some(80), &overruled) && !decide(Some(80), &|_| None));
     }
@@ -223,6 +252,30 @@ mod tests {
         assert_eq!(lines, ["first look, then type", "`quorate verify --wait`, and", "wait"]);
         let long = style.lines(0, "`install -m 600 /dev/null inventory.secrets.yml`");
         assert_eq!(long, ["`install -m 600 /dev/null inventory.secrets.yml`"]);
+    }
+
+    #[test]
+    fn japanese_is_not_broken_inside_a_command_a_path_or_a_word() {
+        let whole = [
+            "`quorate apply --ignore 検査の名前 -i /var/lib/a-b.yml`",
+            "/var/lib/postgresql/17/data-old",
+            "/srv/本番環境/設定.yml",
+            "--skip-unreachable",
+            "192.0.2.10:5432",
+            "スイッチオーバー",
+            "自動復旧",
+        ];
+        let text = format!("先に {} を確認してから、もう一度やり直してください。", whole.join(" と "));
+        for width in 20..100 {
+            let lines = Style { width: Some(width), ..Style::default() }.lines(0, &text);
+            assert!(lines.len() > 1);
+            for word in whole {
+                assert!(
+                    lines.iter().any(|line| line.contains(word)),
+                    "{word} is broken at {width} columns: {lines:#?}"
+                );
+            }
+        }
     }
 
     #[test]

@@ -1,13 +1,13 @@
 <?xml version="1.0" encoding="utf-8"?>
-<!-- Managed by quorate (cluster {{ cluster }}): the next `quorate apply` puts an edit back. Rules of your own belong into a zone. -->
-<!-- A policy counts before every zone, whatever interface a packet comes by; what it does not accept goes on to the zones. -->
+<!-- Managed by quorate (cluster {{ cluster }}). Do not edit: `quorate apply` overwrites this file. Add your own rules to a zone. -->
+<!-- firewalld evaluates this policy before all zones, on every interface. Packets that it does not accept continue to the zones. -->
 <policy target="CONTINUE">
   <short>quorate</short>
-  <description>What the PostgreSQL cluster {{ cluster }} needs: its nodes reach each other, clients reach HAProxy.</description>
+  <description>PostgreSQL cluster {{ cluster }}: allows connections between the nodes, and from clients to HAProxy.</description>
   <ingress-zone name="ANY"/>
   <egress-zone name="HOST"/>
 {%- for address in nodes %}
-  <!-- From the node {{ address }}: etcd (clients, members), Patroni, PostgreSQL, and VRRP. -->
+  <!-- From node {{ address }}: etcd (client and peer ports), Patroni, PostgreSQL and VRRP. -->
 {%- for port in ports %}
   <rule family="ipv4">
     <source address="{{ address }}"/>
@@ -22,7 +22,7 @@
   </rule>
 {%- endfor %}
 {%- for network in allow_from %}
-  <!-- The inventory's `firewall.allow_from`. -->
+  <!-- From `firewall.allow_from` in the inventory. -->
 {%- for port in ports %}
   <rule family="ipv4">
     <source address="{{ network }}"/>
@@ -31,7 +31,7 @@
   </rule>
 {%- endfor %}
 {%- endfor %}
-  <!-- From everywhere: HAProxy, to the leader and to the replicas. PostgreSQL itself judges who may log in. -->
+  <!-- From any address: HAProxy's primary and replica ports. pg_hba.conf decides which clients can log in. -->
   <port port="{{ primary_port }}" protocol="tcp"/>
   <port port="{{ replica_port }}" protocol="tcp"/>
 </policy>

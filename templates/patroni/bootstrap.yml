@@ -1,15 +1,15 @@
 
-# Only during the first installation and only on this node: the section's presence is what lets a node create a cluster.
-# quorate takes it away as soon as the cluster exists.
+# This section allows the node to initialize a cluster. It exists only on this node and only during the first installation.
+# quorate removes it when the cluster has been created.
 bootstrap:
   dcs:
 {{ dcs | yaml_block(indent=4) }}
   initdb:
     - encoding: 'UTF8'
-    # The order of code points: an upgrade of the operating system's C library does not reorder an index.
+    # Sorts by code point, so an upgrade of the C library cannot change the order of an index.
     - locale: 'C.UTF-8'
-    # A flipped bit on disk is an error, not an answer. pg_rewind needs this or wal_log_hints.
+    # Detects corrupt pages. pg_rewind requires data checksums or wal_log_hints.
     - 'data-checksums'
-    # Without these two initdb writes lines that trust every local user.
+    # Without these two options, initdb writes `trust` rules for all local users.
     - auth-local: 'peer'
     - auth-host: 'scram-sha-256'

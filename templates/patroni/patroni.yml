@@ -1,7 +1,7 @@
-# Managed by quorate: the next `quorate apply` puts an edit back.
-# To change it: the inventory's keys patroni.*, postgresql.* and nodes[]; then `quorate apply`.
-# PostgreSQL's parameters and Patroni's timings are not here: they live in etcd, the same for all nodes (`patronictl show-config`),
-# and come from the inventory too. What is named here wins over what is there.
+# Managed by quorate. Do not edit: `quorate apply` overwrites this file.
+# To change a setting, edit patroni.*, postgresql.* or nodes[] in the inventory and run `quorate apply`.
+# PostgreSQL parameters and Patroni's timings are in the dynamic configuration in etcd (`patronictl show-config`), which quorate
+# also writes from the inventory. Settings in this file override the dynamic configuration.
 
 scope: {{ cluster }}
 namespace: {{ namespace }}
@@ -11,17 +11,17 @@ log:
   level: 'INFO'
 
 restapi:
-  # HAProxy's checks, the other members and patronictl come here.
+  # Used by HAProxy's health checks, the other members and patronictl.
   listen: {{ restapi_address }}
   connect_address: {{ restapi_address }}
   # Each open connection occupies a thread. quorate-api-guard.service closes idle ones before the threads run out.
   thread_pool_size: {{ restapi_threads }}
   request_queue_size: 1024
 {%- if restapi_encrypted %}
-  # Its key is in the same file.
+  # This file also contains the private key.
   certfile: '/etc/patroni/tls/postgresql.pem'
 {%- endif %}
-  # Reading is open to all who reach the port; whatever changes something needs the password and one of these addresses.
+  # Read requests need no authentication. Other requests need the password and must come from an address in the allowlist.
   authentication:
     username: {{ restapi_username }}
     password: {{ restapi_password }}
@@ -33,17 +33,17 @@ restapi:
 
 {%- if restapi_encrypted %}
 
-# How this Patroni, and patronictl, ask the other members.
+# TLS settings for requests from Patroni and patronictl to the other members.
 ctl:
   cacert: '/etc/patroni/tls/ca.pem'
 {%- endif %}
 {%- if patroni_certified %}
-  # Patroni checks whom it tells the password above only if it has a certificate to show itself.
+  # Patroni verifies the server's certificate, before it sends the password, only if it has a client certificate.
   certfile: '/etc/patroni/tls/etcd.pem'
   keyfile: '/etc/patroni/tls/etcd.pem'
 {%- endif %}
 
-# The v3 API; the older one is off in every etcd that is still maintained.
+# Uses the v3 API. The v2 API is disabled in all maintained etcd versions.
 etcd3:
   protocol: {{ etcd_protocol }}
 {%- if certificates %}
@@ -52,7 +52,7 @@ etcd3:
   key: '/etc/patroni/tls/etcd.pem'
 {%- endif %}
 {%- if etcd_password %}
-  # This user may read and write the cluster's own keys, and nothing else.
+  # This user can read and write only the keys of this cluster.
   username: {{ etcd_username }}
   password: {{ etcd_password }}
 {%- endif %}
@@ -62,13 +62,13 @@ etcd3:
 {%- endfor %}
 
 postgresql:
-  # One address, not 127.0.0.1 too: PostgreSQL also starts with a part of its addresses, and another account could have taken the other one.
+  # Only one address. With 127.0.0.1 as well, PostgreSQL would still start if another user's process had taken one of the two.
   listen: {{ postgresql_listen }}
   connect_address: {{ postgresql_address }}
   data_dir: {{ data_dir }}
   bin_dir: {{ bin_dir }}
   pgpass: {{ pgpass }}
-  # Patroni itself logs in through the socket as the account postgres: no password on that way.
+  # Patroni connects through the Unix socket as the OS user postgres, with peer authentication.
   use_unix_socket: true
   use_unix_socket_repl: true
   authentication:
@@ -79,16 +79,16 @@ postgresql:
       username: {{ replication }}
       password: {{ replication_password }}
 {%- if own_certificate %}
-      # The leader lets nobody copy its data by a password alone, unless the inventory's `ssl_ca_file` says whose certificates it takes.
+      # Replication connections need this client certificate as well as the password, unless the inventory sets `ssl_ca_file`.
       sslcert: {{ own_certificate }}
       sslkey: {{ own_certificate }}
 {%- endif %}
 {%- if checks_leader %}
-      # Whoever stands in the leader's place without its certificate gets no login, and no copy of the data.
+      # The replica verifies the leader's certificate before it logs in.
       sslmode: {{ sslmode }}
       sslrootcert: '/etc/patroni/tls/ca.pem'
 {%- endif %}
-    # pg_rewind has a role of its own, so that no superuser connects over the network.
+    # pg_rewind has its own role, so that no superuser connects over the network.
     rewind:
       username: {{ rewind }}
       password: {{ rewind_password }}
@@ -100,7 +100,7 @@ postgresql:
       sslmode: {{ sslmode }}
       sslrootcert: '/etc/patroni/tls/ca.pem'
 {%- endif %}
-  # From here on: whatever runs a command or lets somebody in. It is named here, empty or not, so that nobody can set it by way of etcd.
+  # The following settings run commands or grant access. They are set here, even if empty, so that a value in etcd cannot override them.
   pg_hba:
 {%- for line in hba %}
     - {{ line }}
@@ -111,7 +111,7 @@ postgresql:
   recovery_conf: {}
   bin_name: {}
   pre_promote: ''
-  # Lets a planned switchover stop PostgreSQL without waiting for Patroni's next look.
+  # Shortens a planned switchover: stops PostgreSQL without waiting for Patroni's next poll.
   before_stop: {{ handover }}
   create_replica_methods:
     - 'copy'
@@ -125,7 +125,7 @@ postgresql:
     {{ parameter.name }}: {{ parameter.value }}
 {%- endfor %}
 
-# Unless it is off, the kernel resets this host when Patroni stalls while it holds the leader's lease (patroni.watchdog).
+# Unless the mode is off, the kernel resets this host if Patroni hangs while it holds the leader lock (patroni.watchdog).
 watchdog:
   mode: {{ watchdog }}
   device: '/dev/watchdog'

@@ -4,6 +4,9 @@
 
 use std::path::Path;
 
+use quorate::message::phrase;
+
+use super::error::FileOperation;
 use super::spec::Like;
 use super::{Error, files, program};
 
@@ -71,12 +74,12 @@ pub(super) fn disguise(like: Like, root: &Path) -> Result<(), Error> {
     let (script, root) = (folder.path().join("image.sh"), root.to_string_lossy());
     let folder = folder.path().to_string_lossy();
     let arguments = [&script.to_string_lossy(), &*root, &*folder, major, minor];
-    program::run("making the image look like Enterprise Linux", "sh", &arguments).map(|_| ())
+    program::run(phrase!("converting the image to simulate Enterprise Linux"), "sh", &arguments).map(|_| ())
 }
 
 /// Writes files into a temporary folder.
 pub(super) fn unpack(list: &[File]) -> Result<tempfile::TempDir, Error> {
-    let folder = tempfile::tempdir().map_err(super::error::file("cannot make a folder in", std::env::temp_dir()))?;
+    let folder = tempfile::tempdir().map_err(super::error::file(FileOperation::CreateIn, std::env::temp_dir()))?;
     for (name, text) in list {
         files::write(&folder.path().join(name), 0o644, text)?;
     }
