@@ -257,7 +257,7 @@ fn a_plan_of_another_inventory_is_stale_before_any_host_is_asked() {
     let version = env!("CARGO_PKG_VERSION");
     assert!(plan("other", version, "").contains("the cluster other"));
     let err = plan("ha", version, "0123");
-    assert!(err.contains("the inventory was changed") && err.contains("`quorate plan`"), "{err}");
+    assert!(err.contains("the inventory has changed") && err.contains("`quorate plan`"), "{err}");
 }
 
 #[test]
@@ -399,7 +399,7 @@ fn a_bundle_that_is_none_contacts_nobody() {
     let folder = tempfile::tempdir().unwrap();
     let place = |name: &str| folder.path().join(name);
     std::fs::write(place("html"), "<html>".repeat(400)).unwrap();
-    for (file, entry) in [("html", "is no bundle"), ("missing", "No such file")] {
+    for (file, entry) in [("html", "is not a bundle"), ("missing", "No such file")] {
         let (_, err) = exits(&run(folder.path(), &["bundle", "verify", file]), 7);
         assert!(err.contains(file) && err.contains(entry) && err.contains("hint:"), "{err}");
     }
@@ -481,7 +481,7 @@ fn secrets_are_replaced_by_name_and_all_else_stays() {
     let on_two_lines = before.replace("replication: ", "replication: >-\n  ");
     std::fs::write(&file, &on_two_lines).unwrap();
     let (_, err) = exits(&run(folder.path(), &["secrets", "rotate", "replication"]), 2);
-    assert!(err.contains("on a line of its own") && read() == on_two_lines, "{err}");
+    assert!(err.contains("does not have one secret per line") && read() == on_two_lines, "{err}");
     std::fs::write(&file, &after).unwrap();
     let certificates = |text: &str| text.lines().find(|line| line.starts_with("certificates:")).unwrap().to_owned();
     let (_, err) = exits(&run(folder.path(), &["secrets", "rotate", "--all"]), 0);
@@ -621,8 +621,8 @@ fn render_says_what_could_not_be_installed() {
     let text = std::fs::read_to_string(&inventory).unwrap().replace("192.168.13.48", "10.0.0.5");
     std::fs::write(&inventory, format!("{text}\nhaproxy: {{ version: 9.9.9 }}\n")).unwrap();
     let (_, err) = exits(&run(folder.path(), &["render", "-o", "out"]), 0);
-    assert!(err.contains("haproxy 9.9.9 (source) is not in the catalogue"), "{err}");
-    assert!(err.contains("db01, db02, db03 can hold the VIP 10.0.0.5"), "{err}");
+    assert!(err.contains("haproxy 9.9.9 (source) is not in the catalog of pinned downloads"), "{err}");
+    assert!(err.contains("10.0.0.5 is not in the same /24 subnet as db01, db02, db03"), "{err}");
 }
 
 /// Adds lines to a folder's inventory.
@@ -659,9 +659,9 @@ fn a_server_certificate_that_is_none_is_refused_with_its_line() {
     let refused = || exits(&run(folder, &["render", "-o", "out"]), 2).1;
     assert!(refused().contains("No such file"), "{}", refused());
     std::fs::write(folder.join("server.crt"), request).unwrap();
-    assert!(refused().contains("it holds no certificate"), "{}", refused());
+    assert!(refused().contains("the file contains no certificate"), "{}", refused());
     append(folder, "postgresql: {parameters: {ssl_cert_file: /etc/a.pem, ssl_key_file: /etc/a.pem}}");
-    assert!(refused().contains("does not go with the parameter"), "{}", refused());
+    assert!(refused().contains("cannot be combined with `ssl_cert_file`"), "{}", refused());
 }
 
 #[test]
@@ -679,7 +679,7 @@ fn pinned_modules_must_be_whole_and_of_their_version() {
         for name in ["go.mod", "go.sum", "toolchains.txt"] {
             std::fs::write(pinned.join(name), version).unwrap();
         }
-        assert_eq!(render(code).contains("pins another version"), code == 2);
+        assert_eq!(render(code).contains("are not for version 3.6.15"), code == 2);
     }
 }
 

@@ -268,7 +268,9 @@ fn events() -> BTreeMap<String, BTreeSet<String>> {
     let source = include_str!("../src/observe/event.rs");
     let body = source.split_once("pub enum Event {\n").unwrap().1.split("\n}").next().unwrap();
     let mut events: Vec<(String, BTreeSet<String>)> = Vec::new();
-    for line in body.lines().map(str::trim).filter(|line| line.starts_with(char::is_alphabetic)) {
+    let lines: Vec<&str> = body.lines().map(str::trim).collect();
+    let serialized = lines.windows(2).filter(|pair| pair[0] != "#[serde(skip)]").map(|pair| pair[1]);
+    for line in serialized.filter(|line| line.starts_with(char::is_alphabetic)) {
         let name = line.split([' ', '(', ':', ',']).next().unwrap();
         if name.starts_with(char::is_uppercase) {
             let words = name.replace(char::is_uppercase, "_");

@@ -29,7 +29,7 @@ pub(crate) fn run(context: &Context, verb: &Explain) -> Result<ExitCode, Failure
     if let Some(text) = explained(&id, style.language) {
         let lines = text.lines().map(|line| {
             // Commands on a line of their own are indented by four spaces.
-            (if line.starts_with("    ") { style.completed_line(line) } else { style.completed(line) }) + "\n"
+            (if line.starts_with("    ") { style.completed_line(line) } else { style.hanging(4, line) }) + "\n"
         });
         return context.text_result(&lines.collect::<String>());
     }

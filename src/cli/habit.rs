@@ -265,7 +265,7 @@ fn tip(error: &Error, command: &str) -> Option<Phrase> {
     own.map(|(.., tip)| *tip).or_else(general)
 }
 
-/// Returns the hint for an unknown word or value: a tip from the tables, or else the closest spelling.
+/// Returns the hint for an unknown word: a tip from the tables, or else the closest spelling.
 pub(super) fn hint(error: &Error, command: &str) -> Option<Message> {
     if let Some(tip) = tip(error, command) {
         return Some(tip.to_message());
@@ -277,7 +277,7 @@ pub(super) fn hint(error: &Error, command: &str) -> Option<Message> {
     };
     // If the closest command changes hosts, none is suggested.
     let similar = closest(ContextKind::SuggestedSubcommand).filter(|verb| CHANGE_NOTHING.contains(&verb.as_str()));
-    if let Some(word) = similar.or(closest(ContextKind::SuggestedArg)).or(closest(ContextKind::SuggestedValue)) {
+    if let Some(word) = similar.or_else(|| closest(ContextKind::SuggestedArg)) {
         return Some(msg!("Did you mean '{word}'?"));
     }
     let option = word(error, ContextKind::InvalidArg).filter(|_| PASS_ARGUMENTS.contains(&command))?;

@@ -7,7 +7,7 @@ use std::process::ExitCode;
 
 use quorate::artifact::Recipe;
 use quorate::component::{self, Inputs};
-use quorate::message::{Message, ToMessage, msg};
+use quorate::message::{Message, ToMessage, msg, phrase};
 
 use super::context::Context;
 use super::failure::Failure;
@@ -65,8 +65,9 @@ pub(crate) fn run(context: &Context, verb: &Render) -> Result<ExitCode, Failure>
     for problem in programs {
         context.warning(problem);
     }
+    let label = context.err.warning(context.err.translate(phrase!("assumed:")));
     for assumption in &assumed.assumptions {
-        context.remark(msg!("assumed: {assumption}"));
+        Context::wrapped(context.err, &format!("{label} {}", context.err.translate(assumption)));
     }
     let (nodes, directory) = (desired.nodes.len(), verb.output.display());
     context.remark(msg!("wrote {count} files for {nodes} nodes to {directory}"));

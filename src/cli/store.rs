@@ -49,6 +49,7 @@ pub(crate) struct Recover {
 }
 
 fn recover_details() -> String {
+    let command = format!("quorate {VERB} recover --survivor db01");
     super::help::details(
         &[
             phrase!(
@@ -59,9 +60,9 @@ fn recover_details() -> String {
             ),
         ],
         &[
-            ("quorate etcd recover --survivor db01", Phrase::EMPTY),
+            (&command, Phrase::EMPTY),
             (
-                "quorate etcd recover --survivor db01 --skip-unreachable db02 --skip-unreachable db03",
+                &format!("{command} --skip-unreachable db02 --skip-unreachable db03"),
                 phrase!("Recover after losing the hosts of db02 and db03"),
             ),
         ],

@@ -10,6 +10,7 @@ use clap::builder::PossibleValue;
 use clap::{Arg, ArgAction, Command};
 use unicode_width::UnicodeWidthStr as _;
 
+use super::style::NO_BREAK;
 use super::{Style, columns};
 use crate::message::{Language, Phrase, msg, phrase};
 
@@ -154,6 +155,10 @@ fn row(argument: &Arg, style: Style) -> Row {
         if let Some(name) = argument.get_env() {
             text.push(style.translate(msg!("[environment: {name}]", name = name.display())));
         }
+    }
+    // A label such as `[default:` stays on the line of its value.
+    for note in &mut text[1..] {
+        *note = note.replacen(": ", &format!(":{NO_BREAK}"), 1);
     }
     (name, [vec![text.join(" ")], value_lines].concat())
 }
