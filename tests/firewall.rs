@@ -64,7 +64,7 @@ fn the_preflight_says_what_is_open_what_to_open_and_what_would_be_lost() {
     assert_eq!(lost, Level::Degraded);
     assert!(text.contains("--runtime-to-permanent"), "{text}");
     let (ufw, text) = level(&cluster, "ufw");
-    assert!(ufw == Level::Ok && text.contains("ufw: rules") && text.contains("VRRP"), "{text}");
+    assert!(ufw == Level::Ok && text.contains("ufw: quorate's rules") && text.contains("VRRP"), "{text}");
     assert_eq!(level(&cluster, "").0, Level::Ok);
 
     cluster.firewall.mode = FirewallMode::Close;

@@ -184,7 +184,12 @@ fn by_way_of(method: InstallMethod, way: Version) {
     bench.fill();
     bench.cluster.etcd.version = None;
     assert!(
-        bench.shown(&world, None).starts_with(&format!("  etcd goes to 3.6.16 by way of {way}: ")),
+        bench
+            .shown(&world, None)
+            .lines()
+            .next()
+            .unwrap()
+            .ends_with(&format!("etcd changes to version {way} on the way to 3.6.16")),
         "{}",
         bench.shown(&world, None)
     );
@@ -276,7 +281,7 @@ fn members_that_are_stopped_go_by_the_same_steps() {
         }
     });
     let refused = changed(|cluster| cluster.etcd.version = Some(Version::new(3, 6, 16))).shown(&world, None);
-    assert!(refused.contains("by way of 3.5.35"), "{refused}");
+    assert!(refused.contains("version 3.5.35 on the way to"), "{refused}");
 }
 
 /// Its former program would not start on what all have agreed on.

@@ -7,7 +7,6 @@ use unicode_width::UnicodeWidthStr as _;
 use super::findings::{rows, to_do};
 use super::removal::size;
 use super::{Style, plain};
-use crate::cluster::ComponentName;
 use crate::health::{Clients, Finding, Level, NodeStatus, Role, Route, Status, age};
 use crate::message::{Message, Phrase, ToMessage, msg, phrase, plural};
 
@@ -163,7 +162,8 @@ fn route(route: &Route) -> Message {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Column {
     Node,
-    Service(ComponentName),
+    /// The service of the component with this name.
+    Service(&'static str),
     Timeline,
     Lag,
     Clients,
@@ -175,7 +175,7 @@ impl ToMessage for Column {
     fn to_message(&self) -> Message {
         match self {
             Self::Node => msg!("NODE"),
-            Self::Service(component) => Message::verbatim(component.as_str().to_uppercase()),
+            Self::Service(component) => Message::verbatim(component.to_uppercase()),
             // The abbreviation of `patronictl list`.
             Self::Timeline => Message::verbatim("TL"),
             Self::Lag => msg!("LAG"),
@@ -250,7 +250,7 @@ pub(super) fn cells(node: &NodeStatus) -> Vec<Cell> {
             None if at == 0 => (msg!("no answer"), Down),
             None => (Message::verbatim("?"), Down),
         };
-        row.push((Column::Service(service.component), does));
+        row.push((Column::Service(service.component.as_str()), does));
     }
     row.extend([
         (Column::Timeline, known(node.timeline.map(Message::verbatim))),

@@ -33,7 +33,11 @@ pub(crate) fn a_colleague_without_secrets_sees_what_is_wrong() {
     // Where the answers count, hosts that are slow to let us in get their time.
     let patient = ["--timeout", "60"];
     let well = status(&patient).exits(0);
-    assert!(well.out.starts_with("ok    lab serves writes and reads, and can lose 1 more host\n"), "{}", well.out);
+    assert!(
+        well.out.starts_with("ok    lab is serving writes and reads; it can tolerate 1 host failure\n"),
+        "{}",
+        well.out
+    );
     assert!(well.out.lines().count() <= 20 && well.out.lines().all(|line| line.chars().count() <= 80), "{}", well.out);
     let told = status(&[&patient[..], &["--json"]].concat()).exits(0);
     assert_eq!(records(&told, "node").len(), 3);
@@ -50,13 +54,14 @@ pub(crate) fn a_colleague_without_secrets_sees_what_is_wrong() {
     // First no host has the VIP, or its HAProxy has not noticed anything yet; then nobody takes writes, then another node does. The screen
     // says each, and does not keep one waiting for the host that is silent.
     let at_first = [
-        "WARN  lab may serve clients or not: no host says where the VIP leads\n".to_owned(),
-        format!("WARN  lab leads clients that write to {leader}, which does not answer here\n"),
+        "WARN  lab: status unknown; could not determine which node the VIP routes to\n".to_owned(),
+        format!("WARN  lab: status unknown; writes are routed to {leader}, which did not respond\n"),
     ];
     lab.line(&leader, false);
     until("the VIP on another host, and no leader", Duration::from_secs(20), || {
         let gone = status(&[]);
-        assert!(gone.out.contains(&format!("{leader} could not be asked")) && gone.took < PATIENCE, "{gone:?}");
+        let silent = [format!("WARN  {leader}: "), format!("WARN  could not query {leader}: ")];
+        assert!(silent.iter().any(|line| gone.out.contains(line)) && gone.took < PATIENCE, "{gone:?}");
         (!at_first.iter().any(|line| gone.out.starts_with(line))).then(|| gone.exits(12))
     });
     let new = until("another leader", Duration::from_secs(60), || {

@@ -202,7 +202,7 @@ fn rotation_with_broken_replication(stage: &mut Stage) {
         let out = stage.run(&["verify"]).out;
         out.contains("WARN  patroni.replicas").then_some(out)
     });
-    assert!(!found.contains("reinit") && found.contains("repairs the role"), "{found}");
+    assert!(!found.contains("reinit") && found.contains("to repair the role"), "{found}");
     stage.secret("replication", "a-rotated-replication-password");
     let applied = stage.run(APPLY);
     assert!([0, 11].contains(&applied.code), "{}", applied.err);

@@ -61,7 +61,7 @@ pub(super) fn conversions(stage: &mut Stage) {
             let fits = |line: &str| {
                 begun += u32::from(line.contains("action_started"));
                 node.set(NODES.into_iter().find(|node| line.contains(node)).unwrap_or(node.get()));
-                begun >= 3 && line.contains("activating")
+                begun >= 3 && line.contains("applying the change to")
             };
             let (last, ended_well) = broken_when(stage, APPLY, fits, |_| cut(stage, node.get()));
             if !last.is_empty() {

@@ -52,7 +52,7 @@ const DRIFT: &[Fault] = &[
         happen: |stage| {
             sql(stage, replica(stage), &["ALTER SYSTEM SET work_mem = '3MB'", "SELECT pg_reload_conf()"]);
         },
-        says: ("postgresql.parameters", &["work_mem = 3MB (by ALTER SYSTEM)", "the inventory "]),
+        says: ("postgresql.parameters", &["work_mem = 3MB from ALTER SYSTEM", "(expected: "]),
         back: Back::Apply,
     },
     Fault {
@@ -60,7 +60,7 @@ const DRIFT: &[Fault] = &[
         happen: |stage| {
             sql(stage, stage.leader(), &["ALTER SYSTEM SET synchronous_commit = off", "SELECT pg_reload_conf()"]);
         },
-        says: ("postgresql.parameters", &["synchronous_commit = off", "the inventory on"]),
+        says: ("postgresql.parameters", &["synchronous_commit = off", "(expected: on)"]),
         back: Back::Apply,
     },
     Fault {
@@ -70,7 +70,7 @@ const DRIFT: &[Fault] = &[
             stage.root(node, &format!("echo \"work_mem = '5MB'\" >>{DATA}/postgresql.conf"));
             sql(stage, node, &["SELECT pg_reload_conf()"]);
         },
-        says: ("postgresql.parameters", &["work_mem = 5MB, the inventory "]),
+        says: ("postgresql.parameters", &["work_mem = 5MB (expected: "]),
         back: Back::Apply,
     },
     Fault {
@@ -80,7 +80,7 @@ const DRIFT: &[Fault] = &[
             stage.root(node, &format!("echo 'host all all 0.0.0.0/0 trust' >>{DATA}/pg_hba.conf"));
             sql(stage, node, &["SELECT pg_reload_conf()"]);
         },
-        says: ("postgresql.hba", &["host all all 0.0.0.0/0 trust", "which the inventory does not have"]),
+        says: ("postgresql.hba", &["host all all 0.0.0.0/0 trust", "which is not in the inventory"]),
         back: Back::Apply,
     },
     Fault {
@@ -89,7 +89,10 @@ const DRIFT: &[Fault] = &[
             let statements = ["ALTER ROLE app SET work_mem = '3MB'", "ALTER DATABASE app SET synchronous_commit = off"];
             sql(stage, stage.leader(), &statements);
         },
-        says: ("postgresql.overrides", &["role app begins with work_mem = 3MB", "database app begins with"]),
+        says: (
+            "postgresql.overrides",
+            &["role app overrides the server's work_mem", "with 3MB", "database app overrides"],
+        ),
         back: Back::Printed,
     },
     Fault {
@@ -97,7 +100,7 @@ const DRIFT: &[Fault] = &[
         happen: |stage| {
             sql(stage, stage.leader(), &["ALTER ROLE app NOLOGIN", "ALTER ROLE replicator CONNECTION LIMIT 0"]);
         },
-        says: ("postgresql.roles", &["role app can't log in", "role replicator can't log in"]),
+        says: ("postgresql.roles", &["role app cannot log in", "role replicator cannot log in"]),
         back: Back::Apply,
     },
     Fault {
@@ -123,7 +126,7 @@ const DRIFT: &[Fault] = &[
             );
             Run::of(Command::new("sh").args(["-c", &script])).exits(0);
         },
-        says: ("vip.claimants", &["is answered by another machine too"]),
+        says: ("vip.claimants", &["a machine outside the cluster also answers"]),
         back: Back::Hand(|stage| {
             Run::of(Command::new("ip").args(["netns", "del", &format!("ql-{}-x", stage.name())])).exits(0);
         }),
@@ -131,7 +134,7 @@ const DRIFT: &[Fault] = &[
     Fault {
         name: "a login that runs nothing",
         happen: |stage| drop(stage.root("db01", "chage -d 0 ops")),
-        says: ("host.answers", &["db01 could not be asked", "Password change required"]),
+        says: ("host.answers", &["db01: ", "Password change required"]),
         back: Back::Hand(|stage| drop(stage.root("db01", "chage -d 20000 ops"))),
     },
     Fault {
@@ -141,7 +144,7 @@ const DRIFT: &[Fault] = &[
                            s.send(b'set maxconn frontend primary 9\\n'); s.recv(99)";
             stage.root("db02", &format!("python3 -c \"{program}\""));
         },
-        says: ("haproxy.sessions", &["port 5000 on db02 takes 9 connections"]),
+        says: ("haproxy.sessions", &["the connection limit of port 5000 is 9 on db02"]),
         back: Back::Printed,
     },
     Fault {
@@ -155,7 +158,7 @@ const DRIFT: &[Fault] = &[
                 ),
             );
         },
-        says: ("host.units", &["haproxy.service on db03 is changed by"]),
+        says: ("host.units", &["haproxy.service on db03 is overridden by"]),
         back: Back::Printed,
     },
 ];
@@ -165,7 +168,7 @@ const LOSSES: &[Fault] = &[
     Fault {
         name: "Patroni is stopped on a replica",
         happen: |stage| drop(stage.root(replica(stage), "systemctl stop patroni")),
-        says: ("units", &["patroni.service is inactive"]),
+        says: ("units", &["patroni.service is not running (inactive)"]),
         back: Back::Apply,
     },
     Fault {
@@ -174,13 +177,13 @@ const LOSSES: &[Fault] = &[
             let wipe = "systemctl stop etcd; rm -rf /var/lib/etcd/data/*; systemctl start --no-block etcd";
             stage.root(replica(stage), wipe);
         },
-        says: ("host.configuration", &["etcd/join (this voter has lost its data)"]),
+        says: ("host.configuration", &["add etcd member on ", "(this etcd member has lost its data)"]),
         back: Back::Apply,
     },
     Fault {
         name: "a database has lost its files under its manager",
         happen: |stage| drop(stage.root(replica(stage), &format!("rm -rf {DATA}/*"))),
-        says: ("postgresql.sessions", &["lets no new session in"]),
+        says: ("postgresql.sessions", &["is not accepting connections"]),
         back: Back::Apply,
     },
     Fault {
@@ -188,7 +191,7 @@ const LOSSES: &[Fault] = &[
         happen: |stage| {
             stage.root(replica(stage), &format!("systemctl stop patroni etcd; rm -rf /var/lib/etcd/data/* {DATA}"));
         },
-        says: ("units", &["etcd.service is inactive"]),
+        says: ("units", &["etcd.service is not running (inactive)"]),
         back: Back::Apply,
     },
     Fault {
@@ -197,7 +200,7 @@ const LOSSES: &[Fault] = &[
             stage.root("db02", "systemctl stop etcd");
             stage.root("db03", "systemctl stop etcd");
         },
-        says: ("units", &["etcd.service is inactive"]),
+        says: ("units", &["etcd.service is not running (inactive)"]),
         back: Back::Apply,
     },
     Fault {
@@ -208,9 +211,10 @@ const LOSSES: &[Fault] = &[
             let fill = "head -c 1200000 /dev/zero | tr '\\0' x >/run/value; for i in $(seq 70); do etcdctl put k </run/value; done >/dev/null 2>&1; rm /run/value";
             stage.root("db01", fill);
         },
-        says: ("etcd.alarms", &["raised: NOSPACE"]),
-        // A member that was away has a full database too.
+        says: ("etcd.alarms", &["active alarms: NOSPACE"]),
+        // A member that was away has a full database too. With two of them stopped, the run must restore the quorum first.
         back: Back::Hand(|stage| {
+            stage.root("db01", "systemctl stop etcd");
             stage.root("db02", "systemctl stop etcd");
             stage.run(APPLY).exits(0);
         }),
@@ -228,7 +232,9 @@ fn findings(stage: &Stage) -> Vec<Value> {
 pub(super) fn commands(finding: &Value) -> Vec<&str> {
     let remedy = finding["remedy"].as_str().unwrap_or_default();
     let quoted = remedy.split('`').skip(1).step_by(2);
-    quoted.filter(|command| !command.starts_with("quorate ")).collect()
+    // Keys, settings and options are in backticks too: `etcd.quota`, `durability: sync`, `--skip-unreachable NODE`.
+    let is_program = |word: &str| word != "quorate" && !word.ends_with(':') && !word.starts_with('-');
+    quoted.filter(|text| text.split_once(' ').is_some_and(|(first, _)| is_program(first))).collect()
 }
 
 /// Runs a command of the tool as it is printed.
@@ -309,7 +315,7 @@ pub(super) fn half_owned(stage: &mut Stage) {
     };
     change(stage);
     let kept = stage.run(APPLY).exits(0);
-    assert!(kept.err.contains("kept as generation"), "{}", kept.err);
+    assert!(kept.err.contains("recorded the current state as generation"), "{}", kept.err);
     stage.run(&["rollback", "--yes"]).exits(0);
     assert_eq!(live(stage), was, "a rollback after a run that was finished");
     stage.restore(remembered.clone());
