@@ -37,11 +37,11 @@ fn a_member_goes_on_alone_only_where_no_majority_is_left() {
         (|_| (), ""),
         // Without a leader too: with two hosts lost there is none.
         (|state| state.leader = None, ""),
-        (|state| _ = state.voters.serving.insert(name("db01")), "nothing is lost"),
-        (|state| state.voters.logs = [(name("db02"), 1)].into(), "db02 knows more than db01"),
+        (|state| _ = state.voters.serving.insert(name("db01")), "etcd has not lost its quorum"),
+        (|state| state.voters.logs = [(name("db02"), 1)].into(), "on db02 has newer data than the one on db01"),
         (
             |state| state.databases = [(name("db01"), Database::default()), (name("db02"), Database::default())].into(),
-            "db01 and db02 take writes",
+            "accepts writes (split brain): db01, db02",
         ),
     ];
     for (change, said) in cases {
@@ -50,7 +50,7 @@ fn a_member_goes_on_alone_only_where_no_majority_is_left() {
         change(&mut state);
         let refusals = Operation::Recover(name("db01")).refusals(&common::cluster(3), &state, &[]);
         assert_eq!(refusals.len(), usize::from(!said.is_empty()), "{said}: {refusals:?}");
-        assert!(refusals.iter().all(|refusal| refusal.text.contains(said)), "{said}: {refusals:?}");
+        assert!(refusals.iter().all(|refusal| refusal.text.english().contains(said)), "{said}: {refusals:?}");
     }
 }
 
@@ -69,7 +69,7 @@ fn whoever_is_needed_stays() {
         (&FIVE, &["db04", "db05"], |_| (), &[], ""),
         (&FIVE[..3], &["db03"], |_| (), &[], ""),
         (&FIVE[..3], &["db01"], |_| (), &["change.leader"], "quorate switchover"),
-        (&FIVE[..3], &["db02", "db03"], |_| (), &["change.quorum"], "1 of 3 members would be left"),
+        (&FIVE[..3], &["db02", "db03"], |_| (), &["change.quorum"], "1 of 3 etcd members would remain"),
         (&FIVE, &["db03", "db04", "db05"], |_| (), &["change.quorum"], "2 of 5"),
         (&FIVE, &["db09"], |_| (), &["change.refused"], "neither in the inventory nor a member"),
         // Another one is dead.
@@ -81,7 +81,7 @@ fn whoever_is_needed_stays() {
             &["db03"],
             |state| _ = state.members.remove(&name("db03")),
             &["host.answers"],
-            "db03 is listed as running",
+            "Patroni lists db03 as running",
         ),
         // The inventory has another one in its place already.
         (
@@ -100,7 +100,7 @@ fn whoever_is_needed_stays() {
             &["db09"],
             |state| _ = state.listed.insert("db09".to_owned(), "192.168.13.99".to_owned()),
             &["host.answers"],
-            "put it back into the inventory",
+            "Add the node to the inventory again",
         ),
         (&FIVE[..3], &["db03"], |state| state.leader = None, &["change.leader"], "quorate verify"),
     ];
@@ -109,7 +109,8 @@ fn whoever_is_needed_stays() {
         change(&mut state);
         let found =
             Operation::Remove(names(out)).refusals(&common::cluster(u8::try_from(nodes.len()).unwrap()), &state, &[]);
-        let text = found.iter().map(|one| [one.text.as_str(), &one.remedy].join(" ")).collect::<Vec<_>>().join("\n");
+        let text =
+            found.iter().map(|one| [one.text.english(), one.remedy.english()].join(" ")).collect::<Vec<_>>().join("\n");
         assert_eq!(found.iter().map(|one| one.id).collect::<Vec<_>>(), ids, "{out:?} of {nodes:?}: {text}");
         assert!(text.contains(said), "{out:?} of {nodes:?}: {text}");
     }

@@ -8,6 +8,7 @@ use quorate::cluster::{NodeName, PackageSource, Version};
 use quorate::health::{ClusterState, Database, Finding, Transaction};
 use quorate::host::Command;
 use quorate::host::journal::Record;
+use quorate::message::Message;
 use quorate::observe::Event;
 use quorate::plan::{Offer, Operation, Upgrade};
 
@@ -38,7 +39,8 @@ fn refused(operation: &Operation, state: &ClusterState, health: &[Finding]) -> (
     let mut cluster = common::cluster(3);
     cluster.nodes[2].tags.nofailover = state.pending.contains(&name("db03"));
     let found = operation.refusals(&cluster, state, health);
-    let text: Vec<String> = found.iter().map(|one| format!("{} {}", one.text, one.remedy)).collect();
+    let text: Vec<String> =
+        found.iter().map(|one| format!("{} {}", one.text.english(), one.remedy.english())).collect();
     (found.iter().map(|one| one.id).collect(), text.join("\n"))
 }
 
@@ -64,18 +66,22 @@ fn a_moment_at_which_it_would_harm_is_refused() {
         (&anyone, state(), none.clone()),
         (&to("db02"), state(), none.clone()),
         (&to("db01"), state(), none.clone()),
-        (&to("db03"), state(), (vec!["change.candidate"], "db03 is no synchronous standby")),
+        (&to("db03"), state(), (vec!["change.candidate"], "db03 is not a synchronous standby")),
         (&to("db03"), changed(|state| state.synchronous.clear()), none.clone()),
         (
             &to("db03"),
             changed(|state| _ = state.pending.insert(name("db03"))),
             (vec!["change.candidate"], "nofailover"),
         ),
-        (&to("db02"), changed(|state| state.streaming.clear()), (vec!["change.candidate"], "does not stream")),
-        (&anyone, changed(|state| state.synchronous = [name("db09")].into()), (vec!["change.candidate"], "no member")),
+        (&to("db02"), changed(|state| state.streaming.clear()), (vec!["change.candidate"], "is not streaming")),
+        (
+            &anyone,
+            changed(|state| state.synchronous = [name("db09")].into()),
+            (vec!["change.candidate"], "no replica can be promoted"),
+        ),
         (&to("db02"), changed(|state| _ = state.lag.insert(name("db02"), 99 << 20)), (vec!["change.lag"], "99 MiB")),
         (&to("db02"), changed(|state| _ = state.lag.insert(name("db02"), 9 << 20)), none.clone()),
-        (&anyone, long.clone(), (vec!["change.transaction"], "of app is open for 16 s")),
+        (&anyone, long.clone(), (vec!["change.transaction"], "of role app has been open for 16 s")),
         (&anyone, short, none.clone()),
         (&all, long.clone(), (vec!["change.transaction"], "")),
         // A replica's restart cuts nobody who writes.
@@ -85,7 +91,7 @@ fn a_moment_at_which_it_would_harm_is_refused() {
         (
             &Operation::Reinit(name("db02")),
             changed(|state| _ = state.streaming.remove(&name("db03"))),
-            (vec!["change.candidate"], "the only replica that streams"),
+            (vec!["change.candidate"], "the only streaming replica"),
         ),
         (&Operation::Reinit(name("db03")), changed(|state| _ = state.streaming.remove(&name("db03"))), none.clone()),
         (&Operation::Restore(String::new()), state(), none.clone()),
@@ -103,8 +109,8 @@ fn a_moment_at_which_it_would_harm_is_refused() {
 #[test]
 fn members_that_are_not_well_forbid_what_takes_another_away() {
     let health = [
-        Finding::degraded("patroni.replicas", "cluster", "db03 is \"stopped\""),
-        Finding::degraded("host.configuration", "cluster", "something differs"),
+        Finding::degraded("patroni.replicas", "cluster", Message::verbatim("db03 is stopped")),
+        Finding::degraded("host.configuration", "cluster", Message::verbatim("something differs")),
     ];
     for (operation, ids) in [
         (to("db02"), vec!["patroni.replicas"]),
@@ -203,7 +209,7 @@ fn newer_packages_come_right_before_each_restart() {
     assert!(bench.operate(&world, &to("17.6-1")).outcome.is_ok_and(|outcome| !outcome.changed));
     let ran = bench.operate(&world, &to("17.2"));
     let said = format!("{:?}", ran.outcome);
-    assert!(ran.code() == 5 && said.contains("17.2") && said.contains("name one of 17.7-1, 17.6-1"), "{said}");
+    assert!(ran.code() == 5 && said.contains("17.2") && said.contains("available versions: 17.7-1, 17.6-1"), "{said}");
 }
 
 /// `apply` sets it up only where a package is missing.
@@ -340,4 +346,16 @@ fn a_switchover_that_breaks_anywhere_is_no_trouble_to_the_next() {
             assert!(bench.plan(&world).unwrap().is_empty(), "{after}");
         }
     }
+}
+
+#[test]
+fn only_the_actions_of_an_operation_count_as_requested() {
+    let mut look = common::look::Look::settled();
+    let restarts = Operation::Restart(BTreeSet::new()).actions(&look.cluster, &look.cluster_state);
+    assert!(restarts.len() == 3 && restarts.iter().all(|one| one.requested && !one.expects_pending_restart()));
+    look.cluster_state.pending.insert(name("db03"));
+    let mut planned = common::look::only(&look.plan()).clone();
+    assert!(!planned.requested && planned.expects_pending_restart());
+    planned.why = vec![quorate::plan::Reason::setting("wal_sender_timeout")];
+    assert!(!planned.expects_pending_restart(), "Patroni does not see an option in the environment");
 }

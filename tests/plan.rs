@@ -8,8 +8,10 @@ use proptest::prelude::*;
 use quorate::cluster::{ComponentName, FirewallMode, sha256};
 use quorate::component::{Account, Activation, DesiredNode, Directory, postgresql};
 use quorate::health::ClusterState;
+use quorate::message::{Message, phrase};
 use quorate::plan::{
-    Action, Applied, Impact, LiveFile, ObservedNode, Part, Plan, Reason, SettingChange, Summary, Verb,
+    Action, Applied, Impact, LiveFile, ObservedNode, Part, Plan, Reason, SavedPlan, SettingChange, Situation, Summary,
+    Verb,
 };
 use serde_json::{Value, json};
 
@@ -139,9 +141,9 @@ fn what_the_inventory_does_not_ask_for_any_more_is_removed_last() {
     let action = &plan.actions[1];
     let gone: Vec<&str> = action.parts[&name("db01")].files.iter().map(|file| file.path.as_str()).collect();
     assert_eq!((gone, action.impact), (files.to_vec(), Impact::None));
-    assert_eq!(reasons(action), ["not in the inventory any more: pgbackrest.conf, quorate-backup.timer"]);
+    assert_eq!(reasons(action), ["no longer required by the inventory: pgbackrest.conf, quorate-backup.timer"]);
     look.live.get_mut(&name("db01")).unwrap().insert(files[0].to_owned(), "edited".to_owned());
-    assert!(reasons(&look.plan().actions[1])[0].contains("pgbackrest.conf (changed by hand)"));
+    assert!(reasons(&look.plan().actions[1])[0].contains("pgbackrest.conf (changed manually)"));
     let mut units = ["quorate-backup.service", "quorate-backup.timer"].map(str::to_owned);
     quorate::plan::stop_order(&mut units);
     assert_eq!(units, ["quorate-backup.timer", "quorate-backup.service"]);
@@ -155,36 +157,38 @@ fn each_missing_thing_is_named_alone() {
         assert_eq!((action.id.as_str(), action.impact), ("db01/host/prepare", Impact::None));
         // A program may have to be built.
         let reasons = if why.starts_with("etcd") { 2 } else { 1 };
-        assert!(action.why.len() == reasons && action.why[0].text.contains(why), "{why}: {:?}", action.why);
+        assert!(action.why.len() == reasons && action.why[0].text.english().contains(why), "{why}: {:?}", action.why);
     };
     prepares("1 package", |node, host| assert!(host.packages.remove(&node.packages[0])));
     prepares("1 account", |node, host| assert!(host.accounts.remove(&node.accounts[0].name)));
-    prepares("1 unit to mask", |node, host| {
+    prepares("mask 1 systemd unit", |node, host| {
         "loaded".clone_into(&mut host.units.get_mut(&node.masked[0]).unwrap().load);
     });
-    prepares("1 folder", |node, host| drop(host.entries.remove(&node.directories[0].path)));
-    prepares("1 folder", |node, host| host.entries.get_mut(&node.directories[0].path).unwrap().mode = 0o777);
-    prepares("1 folder", |node, host| host.entries.get_mut(&node.directories[0].path).unwrap().folder = false);
+    prepares("1 directory", |node, host| drop(host.entries.remove(&node.directories[0].path)));
+    prepares("1 directory", |node, host| host.entries.get_mut(&node.directories[0].path).unwrap().mode = 0o777);
+    prepares("1 directory", |node, host| host.entries.get_mut(&node.directories[0].path).unwrap().folder = false);
     prepares("etcd ", |node, host| drop(host.programs.remove(&node.programs[0].root)));
-    prepares("1 link", |node, host| drop(host.links.insert(node.programs[0].links[0].0.clone(), "/old".to_owned())));
+    prepares("1 symbolic link", |node, host| {
+        drop(host.links.insert(node.programs[0].links[0].0.clone(), "/old".to_owned()))
+    });
     let unit = |node: &DesiredNode| node.services[0].unit.clone();
     let plan = after(|node, host| "failed".clone_into(&mut host.units.get_mut(&unit(node)).unwrap().active));
     assert_eq!(
         (ids(&plan), reasons(only(&plan)).as_slice()),
-        (vec!["db01/etcd/start"], ["etcd.service is failed".to_owned()].as_slice())
+        (vec!["db01/etcd/start"], ["etcd.service is in the state `failed`".to_owned()].as_slice())
     );
     let plan = after(|node, host| drop(host.units.remove(&unit(node))));
     assert_eq!(reasons(only(&plan)), ["etcd.service is not installed yet"]);
     let plan = after(|node, host| "disabled".clone_into(&mut host.units.get_mut(&unit(node)).unwrap().enabled));
     assert_eq!(
         (ids(&plan), reasons(only(&plan)).as_slice()),
-        (vec!["db01/etcd/start"], ["etcd.service is not enabled for the boot".to_owned()].as_slice())
+        (vec!["db01/etcd/start"], ["etcd.service is not enabled at boot".to_owned()].as_slice())
     );
     assert!(only(&plan).parts.is_empty());
     let plan = after(|node, host| host.units.get_mut(&unit(node)).unwrap().stale = true);
     assert_eq!(
         (ids(&plan), reasons(only(&plan)).as_slice()),
-        (vec!["db01/etcd/write"], ["systemd has an older unit".to_owned()].as_slice())
+        (vec!["db01/etcd/write"], ["systemd has not loaded the current unit file".to_owned()].as_slice())
     );
 }
 
@@ -283,7 +287,17 @@ fn a_restart_that_was_begun_stays_due_until_the_process_is_newer() {
         let due = |at: f64| after(|_, host| host.units.get_mut(unit).unwrap().restart_due = at);
         let plan = due(STARTED + 0.5);
         assert_eq!(ids(&plan), [id]);
-        assert!(only(&plan).why[0].to_string().ends_with("a restart that was begun"), "{:?}", only(&plan).why);
+        assert!(
+            only(&plan).why[0].to_string().ends_with("did not finish restarting the service"),
+            "{:?}",
+            only(&plan).why
+        );
+        let action = only(&plan);
+        assert_eq!(
+            action.effect.english().contains("the VIP moves"),
+            action.impact == Impact::Switchover,
+            "{action:?}"
+        );
         assert!(due(STARTED - 0.5).is_empty(), "{unit} was restarted since");
         let plan = after(|_, host| {
             let unit = host.units.get_mut(unit).unwrap();
@@ -299,7 +313,7 @@ fn a_change_that_nobody_confirmed_is_gone_through_once_more() {
         let plan = after(|_, host| assert!(host.undo.insert(format!("{component}.service"))));
         let action = only(&plan);
         assert_eq!((action.id.clone(), action.impact), (format!("db01/{component}/write"), Impact::None));
-        assert_eq!(reasons(action), ["a run that died did not confirm its change"]);
+        assert_eq!(reasons(action), ["an earlier run ended without confirming its change"]);
     }
 }
 
@@ -334,9 +348,10 @@ fn only_a_pause_of_ours_is_ended() {
         look.plan()
     };
     assert!(look(true, &[]).is_empty());
-    for (paused, why) in
-        [(true, "a run that died left the cluster paused"), (false, "a run that died left the mark of a pause")]
-    {
+    for (paused, why) in [
+        (true, "an interrupted run left the cluster in maintenance mode"),
+        (false, "an interrupted run left its maintenance mode marker on a host"),
+    ] {
         let plan = look(paused, &["pause"]);
         assert_eq!(
             (ids(&plan), reasons(only(&plan)).as_slice()),
@@ -403,7 +418,11 @@ fn a_package_of_an_older_etcd_is_refused() {
     let look = settled().wants(|look| look.cluster.etcd.install = Some(quorate::cluster::InstallMethod::Package));
     let plan = look.plan();
     assert_eq!(plan.refused.len(), 3);
-    assert!(plan.refused.iter().all(|refusal| refusal.instead.contains("3.5.26 and later")), "{:?}", plan.refused);
+    assert!(
+        plan.refused.iter().all(|refusal| refusal.instead.english().contains("3.5.26 or later")),
+        "{:?}",
+        plan.refused
+    );
 }
 
 #[test]
@@ -426,7 +445,7 @@ fn a_package_replaced_under_its_process_is_a_restart() {
     assert_eq!(ids(&plan), ["db03/haproxy/restart"]);
     assert_eq!(
         (only(&plan).impact, reasons(only(&plan)).as_slice()),
-        (Impact::RestartReplica, ["its package was replaced".to_owned()].as_slice())
+        (Impact::RestartReplica, ["the package was replaced after the service started".to_owned()].as_slice())
     );
 }
 
@@ -448,27 +467,13 @@ fn comments_go_live_with_the_date_of_the_former_file() {
             assert_eq!(action.rules, ["etcd.tokens"], "all its bytes are the key");
             continue;
         }
-        if file.content.expose().starts_with("#!") {
-            let scripts = [
-                "haproxy.question",
-                "etcd.client",
-                "etcd.member",
-                "patroni.handover",
-                "patroni.copy",
-                "patroni.control",
-                "patroni.api_guard",
-                "haproxy.release",
-            ];
-            assert!(scripts.contains(&action.rules[0]), "a script has no keys");
-            continue;
-        }
         assert_eq!(
             (action.id.clone(), action.impact),
             (format!("db02/{}/write", file.component), Impact::None),
             "{}",
             file.path
         );
-        assert!(action.why[0].text == "comments only" && action.rules.is_empty(), "{:?}", action.why);
+        assert!(action.why[0].text.english() == "comments only" && action.rules.is_empty(), "{:?}", action.why);
         assert_eq!(action.parts[&name("db02")].files, [LiveFile { path: file.path.clone(), keep_date: true }]);
     }
 }
@@ -527,7 +532,7 @@ fn what_can_not_be_compared_takes_the_files_own_way() {
         let plan = unread.plan();
         assert_eq!(only(&plan).id, usual(file.component, file.activation), "{}", file.path);
         assert!(
-            only(&plan).why[0].to_string().ends_with(": could not be read, so it is written anew"),
+            only(&plan).why[0].to_string().ends_with(": the file could not be read and is rewritten"),
             "{:?}",
             only(&plan).why
         );
@@ -546,9 +551,13 @@ fn every_field_of_an_action_is_told() {
             node: Some(name("db01")),
             component: ComponentName::Etcd,
             verb: Verb::Restart,
-            why: vec![Reason::in_file("etcd.env", "ETCD_HEARTBEAT_INTERVAL")],
+            why: vec![Reason::in_file("etcd.env", Reason::setting("ETCD_HEARTBEAT_INTERVAL"))],
             impact: Impact::RestartReplica,
-            effect: "no client notices: a majority of etcd serves all along".to_owned(),
+            effect: Message::verbatim("clients are not affected: etcd keeps its quorum"),
+            affects_clients: false,
+            requested: false,
+            second_pass: false,
+            local_slots: Vec::new(),
             to: None,
             moment: None,
             release: None,
@@ -566,7 +575,7 @@ fn every_field_of_an_action_is_told() {
         Some(json!({
             "id": "db01/etcd/restart", "node": "db01", "component": "etcd", "verb": "restart", "impact": "restart-replica",
             "why": ["etcd.env: ETCD_HEARTBEAT_INTERVAL"], "rules": ["etcd.runtime"],
-            "effect": "no client notices: a majority of etcd serves all along",
+            "effect": "clients are not affected: etcd keeps its quorum",
         }))
     );
     let whole = settled().wants(|look| {
@@ -663,7 +672,7 @@ fn restarts_that_members_wait_for_are_planned() {
         ids(&waits(&["db01", "db02", "db03"])),
         ["db02/postgresql/restart-database", "db03/postgresql/restart-database", "db01/postgresql/switchover"]
     );
-    assert_eq!(reasons(only(&waits(&["db03"]))), ["a restart that Patroni waits for"]);
+    assert_eq!(reasons(only(&waits(&["db03"]))), ["Patroni reports a pending restart"]);
 }
 
 /// What was patched by a run that died, and not restarted for yet, is seen by what PostgreSQL runs with.
@@ -833,7 +842,7 @@ fn rules_that_are_not_loaded_are_loaded_again() {
     });
     let plan = stopped.plan();
     assert_eq!(ids(&plan), ["db02/nftables/reload"]);
-    assert_eq!(reasons(&plan.actions[0]), ["quorate-firewall.service is inactive"]);
+    assert_eq!(reasons(&plan.actions[0]), ["quorate-firewall.service is in the state `inactive`"]);
 }
 
 /// The firewall opens before anything needs it; once a cluster serves, it follows what it belongs to.
@@ -887,7 +896,7 @@ fn labels_and_booleans_of_selinux_are_part_of_preparing() {
     let plan = look.plan();
     let action = common::look::only(&plan);
     assert_eq!((action.id.as_str(), action.impact), ("db01/host/prepare", Impact::None));
-    assert_eq!(reasons(action), ["SELinux: haproxy_connect_any on", "2 labels of SELinux"]);
+    assert_eq!(reasons(action), ["enable SELinux booleans (haproxy_connect_any)", "set 2 SELinux labels"]);
     let root = look.desired.nodes[&name("db01")].programs[0].root.clone();
     assert_eq!(plan.nodes[&name("db01")].labels, ["/etc/etcd/etcd.env".to_owned(), root]);
 }
@@ -897,18 +906,21 @@ fn labels_and_booleans_of_selinux_are_part_of_preparing() {
 fn an_archive_is_set_up_only_for_packages_that_are_missing() {
     let mut look = settled();
     let archive =
-        quorate::component::Repository { name: "the archive", mark: "/etc/mark", script: "", args: Vec::new() };
+        quorate::component::Repository { name: phrase!("PGDG"), mark: "/etc/mark", script: "", args: Vec::new() };
     for node in look.desired.nodes.values_mut() {
         node.repositories.push(archive.clone());
     }
     assert!(look.plan().is_empty(), "a host that has the packages needs no archive");
     let look = look.has("db03", |wanted, host| assert!(host.packages.remove(&wanted.packages[0])));
-    assert_eq!(reasons(common::look::only(&look.plan())), ["the archive", "1 package (postgresql-common)"]);
+    assert_eq!(
+        reasons(common::look::only(&look.plan())),
+        ["add the package repository PGDG", "install 1 package (postgresql-common)"]
+    );
     let mark =
         quorate::plan::Entry { owner: "root".into(), group: "root".into(), mode: 0o644, folder: false, modified: 1.0 };
     let look = look.has("db03", |_, host| drop(host.entries.insert("/etc/mark".to_owned(), mark)));
     let plan = look.plan();
-    assert_eq!(reasons(common::look::only(&plan)), ["1 package (postgresql-common)"]);
+    assert_eq!(reasons(common::look::only(&plan)), ["install 1 package (postgresql-common)"]);
     assert_eq!(plan.nodes[&name("db03")].repositories, [archive]);
 }
 
@@ -923,4 +935,62 @@ fn links_that_are_not_there_come_before_the_unit_that_names_them() {
     let plan = look.plan();
     assert_eq!(ids(&plan), ["db01/host/prepare", "db01/etcd/restart"]);
     assert!(plan.actions[1].parts[&name("db01")].links.is_empty());
+}
+
+fn saved(look: &Look) -> SavedPlan {
+    let Look { cluster, desired, cluster_state, .. } = look;
+    let situation = Situation { cluster, desired, hosts: &look.hosts(), cluster_state };
+    SavedPlan::of(situation, &look.plan().actions, "cluster: ha\n", "salt")
+}
+
+/// The actions and the cluster's observations are spelled as the previous release saved them.
+#[test]
+fn a_plan_saved_in_the_old_wording_is_still_valid() {
+    let mut look = settled().has("db02", |_, host| host.units.get_mut("etcd.service").unwrap().stale = true);
+    look.cluster_state.pending.insert(name("db03"));
+    look.cluster_state.vip_holder = None;
+    let mut file = serde_json::to_value(saved(&look)).unwrap();
+    file.as_object_mut().unwrap().remove("subjects").unwrap();
+    file["actions"] = json!([
+        {"id": "db02/etcd/write", "node": "db02", "component": "etcd", "verb": "write", "impact": "none", "rules": [],
+         "why": ["systemd has an older unit"], "effect": "no client notices"},
+        {"id": "db03/postgresql/restart-database", "node": "db03", "component": "postgresql", "verb": "restart-database",
+         "impact": "restart-replica", "rules": [],
+         "why": ["a restart that Patroni waits for"], "effect": "reads on this replica are cut; writes go on"},
+    ]);
+    let state = &look.cluster_state;
+    file["observed"]["cluster"] = json!({
+        "the leader": "db01", "the timeline": state.timeline.map_or("unknown".to_owned(), |number| number.to_string()),
+        "who waits for a restart": "db03", "the pause": "off", "the holder of the VIP": "nobody",
+        "what the DCS holds": sha256(state.settings.as_ref().unwrap().to_string().as_bytes()),
+        "the leader of etcd": state.voters.leader, "who serves etcd": "db01 db02 db03",
+    });
+    assert_eq!((&file["format"], &file["observed"]["db01"]["the generation"]), (&json!("quorate-plan/1"), &json!("1")));
+    let old = SavedPlan::parse(&file.to_string()).unwrap();
+    assert_eq!((old.moved_here("ha", "cluster: ha\n"), old.moved(&saved(&look))), (None, None));
+
+    let why_outdated = |now: &SavedPlan| old.moved(now).unwrap().english().to_owned();
+    let mut stronger = saved(&look);
+    stronger.actions[1]["impact"] = json!("switchover");
+    assert!(why_outdated(&stronger).contains("different actions"));
+    let mut rendered = look.clone();
+    let file = &mut rendered.desired.nodes.get_mut(&name("db01")).unwrap().files[0];
+    file.content = quorate::component::Content::new(format!("# a new comment\n{}", file.content.expose()));
+    assert!(why_outdated(&saved(&rendered)).starts_with("the generated configuration has changed"));
+    look.cluster_state.vip_holder = Some(name("db02"));
+    assert_eq!(why_outdated(&saved(&look)), "cluster: the node that holds the VIP changed from (none) to db02");
+}
+
+#[test]
+fn a_saved_plan_is_outdated_when_an_action_covers_another_parameter() {
+    let altered = |parameters: &[&str]| {
+        let mut look = settled();
+        let system = &mut look.cluster_state.databases.get_mut(&name("db02")).unwrap().system;
+        system.extend(parameters.iter().map(|parameter| ((*parameter).to_owned(), "77MB".to_owned())));
+        assert_eq!(ids(&look.plan()), ["db02/postgresql/reset"]);
+        SavedPlan::parse(&saved(&look).text()).unwrap()
+    };
+    let plan = altered(&["work_mem"]);
+    assert_eq!(plan.moved(&altered(&["work_mem"])), None);
+    assert!(plan.moved(&altered(&["work_mem", "maintenance_work_mem"])).is_some());
 }

@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorate::cluster::{Cluster, HbaRule, Identifier, ParameterValue};
 use quorate::component::changes;
 use quorate::host::{Ending, PastRun};
+use quorate::message::{Language, ToMessage};
 use quorate::plan::{Action, Difference, Offer, Operation, Upgrade, Verb, sensitive};
 use quorate::report::{self, Style};
 use serde_json::{Value, json};
@@ -24,7 +25,7 @@ fn with_rules(rules: &[&str]) -> Bench {
 }
 
 fn notes(look: &Look) -> Vec<String> {
-    sensitive(&look.plan(), &look.hosts()).iter().map(ToString::to_string).collect()
+    sensitive(&look.plan(), &look.hosts()).iter().map(|note| note.to_message().english().to_owned()).collect()
 }
 
 /// Returns the trimmed lines of a text that contain a word.
@@ -43,7 +44,7 @@ fn edited_by_hand(edit: impl FnOnce(&mut Value)) -> Look {
 #[test]
 fn every_switchover_names_the_unlogged_tables() {
     let mut look = Look::settled().wants(|look| set(&mut look.cluster, "shared_buffers", "300MB"));
-    assert!(look.plan().actions.iter().all(|action| !action.effect.contains("unlogged")));
+    assert!(look.plan().actions.iter().all(|action| !action.effect.english().contains("unlogged")));
     let leader = look.cluster_state.databases.get_mut(&name(LEADER)).unwrap();
     (leader.unlogged, leader.unlogged_count) = (vec!["shop.public.staging".to_owned(), "a.b.c".to_owned()], 25);
     let offer = Offer { installed: "17.5".to_owned(), offered: "17.6".to_owned(), ..Offer::default() };
@@ -51,10 +52,19 @@ fn every_switchover_names_the_unlogged_tables() {
     let operations = [Operation::Switchover(None), Operation::Restart(BTreeSet::new()), upgrade];
     let plans = operations.iter().map(|operation| operation.actions(&look.cluster, &look.cluster_state));
     for actions in plans.chain([look.plan().actions]) {
-        let named: Vec<&Action> = actions.iter().filter(|action| action.effect.contains("unlogged")).collect();
+        let named: Vec<&Action> =
+            actions.iter().filter(|action| action.effect.english().contains("unlogged")).collect();
         assert_eq!(named.iter().map(|action| action.verb).collect::<Vec<_>>(), [Verb::Switchover]);
-        assert!(named[0].effect.ends_with("rows: shop.public.staging, a.b.c (and 23 more)"), "{}", named[0].effect);
-        assert!(report::translated(&named[0].effect).is_some(), "{}", named[0].effect);
+        assert!(
+            named[0].effect.english().ends_with("rows: shop.public.staging, a.b.c (and 23 more)"),
+            "{:?}",
+            named[0].effect
+        );
+        assert!(
+            named[0].effect.translate(Language::Japanese).ends_with("a.b.c（ほか 23 件）"),
+            "{:?}",
+            named[0].effect
+        );
         assert_eq!(json!(named[0])["unlogged"]["count"], 25);
     }
     assert_eq!(notes(&look), ["the switchover deletes all rows of 25 unlogged tables"]);
@@ -65,7 +75,11 @@ fn a_value_that_is_already_running_needs_no_restart() {
     let look = edited_by_hand(|postgresql| postgresql["parameters"]["max_connections"] = json!(150));
     let plan = look.plan();
     assert_eq!(ids(&plan), ["cluster/patroni/patch"]);
-    assert!(only(&plan).effect.starts_with("no restart"), "{}", only(&plan).effect);
+    assert!(
+        only(&plan).effect.english().starts_with("PostgreSQL is already running with the new values"),
+        "{:?}",
+        only(&plan).effect
+    );
     // One replica was restarted with the edited value.
     let mut restarted = look.clone();
     let replica = restarted.cluster_state.databases.get_mut(&name("db03")).unwrap();
@@ -110,10 +124,10 @@ fn the_plan_shows_each_rule_that_changes() {
         ("host shop shop samenet pam", "host shop author samenet pam", "host shop all all reject");
     let world = with_rules(&[shop, author, reject]).install();
     let removed = with_rules(&[shop, author]).shown(&world, None);
-    assert_eq!(lines(&removed, "hba"), [format!("pg_hba.conf: - {reject}")], "{removed}");
+    assert_eq!(lines(&removed, "pg_hba.conf:"), [format!("pg_hba.conf: - {reject}")], "{removed}");
     assert!(!removed.contains("note:"), "{removed}");
     let moved = with_rules(&[author, reject, shop]).shown(&world, None);
-    assert_eq!(lines(&moved, "hba"), ["-", "+"].map(|sign| format!("pg_hba.conf: {sign} {shop} (moved)")));
+    assert_eq!(lines(&moved, "pg_hba.conf:"), ["-", "+"].map(|sign| format!("pg_hba.conf: {sign} {shop} (moved)")));
     assert_eq!(lines(&moved, "note:"), [format!("note: `{reject}` will reject clients that can connect now")]);
     let many: Vec<String> = (0..30).map(|n| format!("host author{n} all all reject")).collect();
     let added = with_rules(&many.iter().map(String::as_str).collect::<Vec<_>>()).shown(&world, None);
@@ -126,7 +140,7 @@ fn diff_and_history_show_each_rule_that_changes() {
     let live = &mut look.cluster_state.databases.get_mut(&name("db02")).unwrap().hba;
     live.splice(..0, ["host a a all trust", "host b b all trust"].map(str::to_owned));
     let diff = report::diff(&Difference::of(&look.plan(), &look.hosts(), &look.secrets), Style::default());
-    let expected = ["a a", "b b"].map(|login| format!("-pg_hba.conf: host {login} all trust    (changed by hand)"));
+    let expected = ["a a", "b b"].map(|login| format!("-pg_hba.conf: host {login} all trust    (changed manually)"));
     assert_eq!(lines(&diff, "trust"), expected);
 
     let inventory = |rules: &[&str]| json!({"postgresql": {"hba": rules}}).to_string();
@@ -161,10 +175,12 @@ fn the_plan_says_whom_the_allowlist_refuses() {
     };
     let first = Look::settled().wants(|look| allowing(look, &["10.1.0.0/16", "10.2.0.1"]));
     assert_eq!(ids(&first.plan()), ["db02", "db03", "db01"].map(|node| format!("{node}/haproxy/reload")));
-    assert!(first.plan().actions.iter().all(|action| action.effect.contains("open sessions continue")));
+    assert!(
+        first.plan().actions.iter().all(|action| action.effect.english().contains("existing sessions stay connected"))
+    );
     assert!(notes(&first).concat().contains("from clients outside `haproxy.allow_from`"));
     let then = |list: &[&str]| notes(&Look::of(first.cluster.clone()).wants(|look| allowing(look, list))).concat();
-    assert!(then(&["10.1.0.0/16"]).contains("refuse new connections from 10.2.0.1/32,"));
+    assert!(then(&["10.1.0.0/16"]).contains("reject new connections from 10.2.0.1/32,"));
     assert_eq!(then(&["10.0.0.0/8"]) + &then(&[]), "");
     let shown =
         changed(|cluster| cluster.haproxy.allow_from = vec!["10.1.0.0/16".to_owned()]).shown(&Bench::installed(), None);

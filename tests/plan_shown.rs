@@ -3,7 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "a test that can't be set up has failed")]
 
 use quorate::cluster::{Durability, HbaRule, Identifier, ParameterValue, Secret, SecretName};
-
+use quorate::message::Language;
 use quorate::report::Style;
 
 use crate::fake::bench::{Bench, changed};
@@ -24,10 +24,12 @@ fn a_change_shows_old_and_new_values_and_equal_nodes_once() {
     });
     let text = bench.shown(&world, None);
     insta::assert_snapshot!(text);
-    insta::assert_snapshot!(bench.shown_as(&world, Style { japanese: true, ..Style::default() }));
+    insta::assert_snapshot!(bench.shown_as(&world, Style { language: Language::Japanese, ..Style::default() }));
     let narrow = bench.shown(&world, Some(60));
     assert!(narrow.lines().all(|line| unicode_width::UnicodeWidthStr::width(line) <= 60), "{narrow}");
-    assert_eq!(narrow.split_whitespace().collect::<Vec<_>>(), text.split_whitespace().collect::<Vec<_>>());
+    // A narrow terminal loses only the column of ids.
+    let without_ids = text.split_whitespace().filter(|word| !["ID", "patroni/patch", "haproxy/reload"].contains(word));
+    assert_eq!(narrow.split_whitespace().collect::<Vec<_>>(), without_ids.collect::<Vec<_>>());
 }
 
 #[test]
@@ -51,6 +53,34 @@ fn what_is_hard_to_take_back_is_named_by_itself() {
     let notes: Vec<&str> = text.lines().filter(|line| line.starts_with("  note: ")).collect();
     assert!(notes[0].contains("synchronous_mode true → false"), "{text}");
     assert!(notes[1].contains(" one ") && notes[1].contains("direct connections"), "{text}");
-    assert_eq!(notes.iter().filter(|note| note.ends_with("gets another password")).count(), 3, "{text}");
+    assert_eq!(notes.iter().filter(|note| note.starts_with("  note: the password of ")).count(), 3, "{text}");
     assert!(!text.contains("another-password"));
+}
+
+fn with_parameters(parameters: &[(&str, &str)]) -> Bench {
+    let parsed =
+        |(name, value): &(&str, &str)| (Identifier::new(name).unwrap(), ParameterValue::Text((*value).to_owned()));
+    changed(|cluster| cluster.postgresql.parameters.extend(parameters.iter().map(parsed)))
+}
+
+#[test]
+fn a_second_restart_is_described_as_such() {
+    let bench = with_parameters(&[("shared_buffers", "300MB"), ("max_worker_processes", "4")]);
+    let shown = |language| bench.shown_as(&Bench::installed(), Style { language, ..Style::default() });
+    let text = [Language::English, Language::Japanese].map(shown).join("\n");
+    assert!(text.contains("restart PostgreSQL (second pass)"), "{text}");
+    insta::assert_snapshot!(text);
+}
+
+#[test]
+fn a_new_limit_explains_its_impact_class() {
+    let text = with_parameters(&[("statement_timeout", "30s"), ("work_mem", "9MB")]).shown(&Bench::installed(), None);
+    assert!(text.contains("impact: restart-replica") && text.contains("exceed the new limit are terminated"), "{text}");
+    assert!(!text.contains("no restart") && text.contains("(some sessions may be terminated)"), "{text}");
+}
+
+#[test]
+fn the_summary_does_not_contradict_a_harmless_restart() {
+    let text = changed(|cluster| cluster.etcd.heartbeat_ms += 50).shown(&Bench::installed(), None);
+    assert!(text.ends_with("impact: restart-replica (services restart without interrupting clients)\n"), "{text}");
 }

@@ -47,7 +47,7 @@ fn said_of(cluster: &Cluster, survey: &Survey, id: &str, level: Level, words: &[
     assert_eq!(found.level, level, "{found:?}");
     assert_eq!(found.remedy.is_empty(), level == Level::Ok, "{found:?}");
     for word in words {
-        assert!(found.text.contains(word) || found.remedy.contains(word), "no {word:?}: {found:?}");
+        assert!(found.text.english().contains(word) || found.remedy.english().contains(word), "no {word:?}: {found:?}");
     }
 }
 
@@ -93,9 +93,9 @@ fn room_is_needed_where_data_will_lie() {
         survey.disks.insert(folder.to_owned(), disk);
     }
     (survey.database, survey.store) = ("/srv".to_owned(), "/ssd".to_owned());
-    said(&survey, "disk.space", Level::Down, &["/srv has 100 MiB free, 2048 are needed"]);
+    said(&survey, "disk.space", Level::Down, &["/srv has 100 MiB of free space, but 2048 MiB is required"]);
     (survey.database, survey.store) = ("/ssd".to_owned(), "/srv".to_owned());
-    said(&survey, "disk.space", Level::Down, &["/srv has 100 MiB free, 512 are needed"]);
+    said(&survey, "disk.space", Level::Down, &["/srv has 100 MiB of free space, but 512 MiB is required"]);
 }
 
 #[test]
@@ -104,7 +104,7 @@ fn a_full_state_directory_is_named() {
     let mut disk = survey.disks["/opt"];
     disk.free = 0;
     survey.disks.insert("/var/lib/quorate".to_owned(), disk);
-    said(&survey, "disk.space", Level::Down, &["/var/lib/quorate has 0 MiB free, 16 are needed"]);
+    said(&survey, "disk.space", Level::Down, &["/var/lib/quorate has 0 MiB of free space, but 16 MiB is required"]);
 }
 
 /// A disk that is slow now and then makes elections, however fast it is on average.
@@ -149,7 +149,7 @@ fn a_kernel_that_hurts_a_database_is_named_with_the_lines_to_paste() {
     let on = set("huge_pages", ParameterValue::Bool(true));
     said_of(&on, &pages(600), "kernel.settings", Level::Ok, &[]);
     // 1 GiB, a thirty-second of it and 64 MiB, in pages of 2 MiB.
-    said_of(&on, &pages(511), "kernel.settings", Level::Down, &["511 huge pages", "vm.nr_hugepages=560"]);
+    said_of(&on, &pages(511), "kernel.settings", Level::Down, &["huge pages (511)", "vm.nr_hugepages=560"]);
 }
 
 /// A port is in use by whoever it is for, or by a stranger.
@@ -284,9 +284,9 @@ fn a_watchdog_that_is_asked_for_has_to_be_there() {
     assert!(!findings(&cluster, &lacks, &BTreeMap::new()).contains_key("host.watchdog"));
     cluster.patroni.watchdog = Watchdog::Automatic;
     said_of(&cluster, &host(), "host.watchdog", Level::Ok, &[]);
-    said_of(&cluster, &lacks, "host.watchdog", Level::Degraded, &["not reset"]);
+    said_of(&cluster, &lacks, "host.watchdog", Level::Degraded, &["not be reset"]);
     cluster.patroni.watchdog = Watchdog::Required;
-    said_of(&cluster, &lacks, "host.watchdog", Level::Down, &["never lead"]);
+    said_of(&cluster, &lacks, "host.watchdog", Level::Down, &["never become the leader"]);
 }
 
 /// What a host says of its data folders.
@@ -331,8 +331,11 @@ fn a_mounted_disk_is_not_taken_for_somebodys_data() {
     let found = findings(&common::cluster(3), &host(), &[("db01".to_owned(), node)].into());
     let (mounted, foreign) = (&found["data.postgresql"], &found["data.etcd"]);
     assert_eq!((mounted.level, foreign.level), (Level::Down, Level::Down));
-    assert!(mounted.text.contains("lost+found") && mounted.remedy.contains("/srv/pg/data"), "{mounted:?}");
-    assert!(foreign.text.contains("did not make"), "{foreign:?}");
+    assert!(
+        mounted.text.english().contains("lost+found") && mounted.remedy.english().contains("/srv/pg/data"),
+        "{mounted:?}"
+    );
+    assert!(foreign.text.english().contains("does not belong to this cluster"), "{foreign:?}");
 }
 
 /// A host is seldom new: accounts, limits and clusters that were there before are told with what to do.
@@ -340,12 +343,29 @@ fn a_mounted_disk_is_not_taken_for_somebodys_data() {
 fn what_a_host_was_before_is_told() {
     said(&host(), "host.ipc", Level::Ok, &[]);
     let account = Survey { removed_ipc: Some(1001), ..host() };
-    said(&account, "host.ipc", Level::Degraded, &["user id 1001", "RemoveIPC=no"]);
+    said(&account, "host.ipc", Level::Degraded, &["UID 1001", "RemoveIPC=no"]);
     assert!(!findings(&common::cluster(3), &host(), &BTreeMap::new()).contains_key("ssh.sessions"));
-    said(&Survey { sessions: Some(2), ..host() }, "ssh.sessions", Level::Down, &["MaxSessions", "3 are needed"]);
+    said(&Survey { sessions: Some(2), ..host() }, "ssh.sessions", Level::Down, &["MaxSessions", "needs 3"]);
     let others = Survey { others: vec!["/var/lib/postgresql/17/main".to_owned()], ..host() };
     let nodes = BTreeMap::from([("db01".to_owned(), ObservedNode::default())]);
     let found = &findings(&common::cluster(3), &others, &nodes)["data.others"];
-    assert!(found.level == Level::Down && found.text.contains("17/main"), "{found:?}");
-    assert!(found.remedy.contains("does not take over"), "{found:?}");
+    assert!(found.level == Level::Down && found.text.english().contains("17/main"), "{found:?}");
+    assert!(found.remedy.english().contains("cannot adopt"), "{found:?}");
+}
+
+#[test]
+fn a_skipped_vrrp_check_names_its_cause() {
+    let skipped = |vip_answers| Survey { vip_answers, foreign_vrrp: None, ..host() };
+    said(&skipped(None), "net.vrrp", Level::Ok, &["keepalived is already installed"]);
+    said(&skipped(Some(Vec::new())), "net.vrrp", Level::Ok, &["perl is required"]);
+}
+
+#[test]
+fn a_tiny_clock_offset_is_not_shown_as_negative_zero() {
+    let cluster = common::cluster(3);
+    let mut hosts = common::look::all_like(&cluster, &host());
+    hosts.values_mut().next().unwrap().survey.as_mut().unwrap().clock -= 0.01;
+    let preflight = Preflight { cluster: &cluster, hosts: &hosts, desired: None, plan: None, cluster_state: None };
+    let found = preflight.clocks();
+    assert!(found.len() == 3 && found.iter().all(|one| one.text.english().ends_with(" +0.0 s")), "{found:?}");
 }

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorate::cluster::{Cluster, ComponentName, NodeName};
 use quorate::component::{Activation, Content, Desired, DesiredNode, File, Service};
+use quorate::message::{Language, Message};
 use quorate::plan::{
     DataFate, DataKind, DataMark, FoundData, FoundFile, FoundUnit, HostView, Hosts, Impact, Leftovers, Removal,
     RemovalInput, RemovalStage, Thing, ThingKind,
@@ -62,7 +63,7 @@ fn things(removal: &Removal, stage: RemovalStage) -> Vec<&Thing> {
 #[track_caller]
 fn refused(removal: &Removal, id: &str, why: &str) {
     let found: Vec<_> = removal.refused.iter().filter(|finding| finding.id == id).collect();
-    assert!(found.iter().any(|finding| finding.text.contains(why)), "{:?}", removal.refused);
+    assert!(found.iter().any(|finding| finding.text.english().contains(why)), "{:?}", removal.refused);
 }
 
 #[test]
@@ -76,12 +77,12 @@ fn what_a_link_leads_to_is_data_and_named() {
     let shown = quorate::report::removal(&removal, Style::default());
     assert!(shown.lines().all(|line| !line.ends_with(' ')), "{shown}");
     assert!(
-        shown.contains("/srv/pg  postgresql data, really /mnt/fast/pg, 1024 KiB, last written 2026-11-22T"),
+        shown.contains("/srv/pg  PostgreSQL data, resolves to /mnt/fast/pg, 1024 KiB, last written 2026-11-22T"),
         "{shown}"
     );
-    let japanese = Style { japanese: true, ..Style::default() };
+    let japanese = Style { language: Language::Japanese, ..Style::default() };
     let shown = quorate::report::removal(&removal, japanese);
-    assert!(shown.ends_with("データベースのデータが、すべて消えます\n"), "{shown}");
+    assert!(shown.ends_with("（上記のデータはすべて削除され、元に戻せません）\n"), "{shown}");
 }
 
 #[test]
@@ -90,10 +91,11 @@ fn data_without_a_link_is_named_once_and_what_moves_is_no_part_of_the_shape() {
     case.holds("/srv/pg", DataMark::Known);
     let mut removal = case.make(DataFate::Goes);
     let shown = quorate::report::removal(&removal, Style::default());
-    assert!(shown.contains("/srv/pg") && !shown.contains("really"), "{shown}");
+    assert!(shown.contains("/srv/pg") && !shown.contains("resolves to"), "{shown}");
     let before = removal.shape();
     assert!(before.iter().any(|(_, things)| things.iter().any(|(_, name)| name.contains("/srv/pg"))), "{before:?}");
-    let address = Thing { kind: ThingKind::Address, name: "192.0.2.1".to_owned(), note: String::new(), data: None };
+    let address =
+        Thing { kind: ThingKind::Address, name: "192.0.2.1".to_owned(), note: Message::default(), data: None };
     removal.steps[0].things.push(address);
     assert_eq!(removal.shape(), before);
 }
@@ -107,12 +109,12 @@ fn a_mount_below_and_a_folder_of_the_system_refuse_it_all() {
     assert!(case.make(DataFate::Stays).refused.is_empty(), "nothing of it is removed then");
     let mut case = Case::new();
     case.holds("/var/lib", DataMark::Known);
-    refused(&case.make(DataFate::Goes), "destroy.folder", "a folder of the system");
+    refused(&case.make(DataFate::Goes), "destroy.folder", "a system directory");
     // Whoever is `postgres` may put a link to anything where a tablespace stands.
     let mut case = Case::new();
     case.holds("/srv/precious", DataMark::Known);
     case.leftovers.data[0].owner = "root".to_owned();
-    refused(&case.make(DataFate::Goes), "destroy.folder", "it belongs to root, not to postgres");
+    refused(&case.make(DataFate::Goes), "destroy.folder", "owned by root, not by postgres");
     // A file system of its own is emptied.
     let mut case = Case::new();
     case.holds("/srv/pg", DataMark::Known);
@@ -126,7 +128,11 @@ fn what_is_no_data_stays() {
     case.holds("/srv/pg", DataMark::Strange);
     let removal = case.make(DataFate::Goes);
     assert!(things(&removal, RemovalStage::Data).is_empty() && removal.refused.is_empty());
-    assert!(removal.stays[0].1.contains("holds something else"), "{:?}", removal.stays);
+    assert!(
+        removal.stays[0].1.english().contains("does not contain the expected PostgreSQL data"),
+        "{:?}",
+        removal.stays
+    );
 }
 
 #[test]
@@ -168,7 +174,8 @@ fn a_unit_of_a_package_stays_and_ours_goes_even_without_its_file() {
     ]);
     let removal = case.make(DataFate::Goes);
     assert!(things(&removal, RemovalStage::of(ComponentName::Haproxy)).is_empty());
-    assert_eq!(things(&removal, RemovalStage::of(ComponentName::Etcd))[0].note, "stops");
+    let etcd = things(&removal, RemovalStage::of(ComponentName::Etcd))[0];
+    assert_eq!((etcd.kind, etcd.note.english(), removal.impact()), (ThingKind::Service, "", Impact::Outage));
 }
 
 #[test]
@@ -181,8 +188,8 @@ fn files_of_earlier_settings_go_and_hand_changed_ones_are_named() {
     let removal = case.make(DataFate::Goes);
     let files = things(&removal, RemovalStage::Files);
     assert_eq!((files.len(), files[0].name.as_str()), (1, old.as_str()));
-    assert!(files[0].note.contains("by hand"));
-    assert_eq!(removal.stays[0].1, format!("{other} is not quorate's"));
+    assert!(files[0].note.english().contains("changed manually"));
+    assert_eq!(removal.stays[0].1.english(), format!("{other} is not managed by quorate"));
 }
 
 #[test]
@@ -225,4 +232,28 @@ fn a_timer_of_earlier_settings_stops_before_its_file_goes() {
     let found: Vec<(ThingKind, &str)> =
         things(&removal, RemovalStage::Files).iter().map(|thing| (thing.kind, thing.name.as_str())).collect();
     assert_eq!(found, [(ThingKind::Service, "quorate-backup.timer"), (ThingKind::File, timer)]);
+}
+
+#[test]
+fn a_dry_run_says_what_happens_to_each_thing_in_both_languages() {
+    let mut case = Case::new();
+    case.holds("/mnt/fast/pg", DataMark::Known);
+    case.node.services.push(Service::of(ComponentName::Patroni));
+    let (leftovers, file) = (&mut case.leftovers, "/etc/systemd/system/patroni.service".to_owned());
+    let unit = FoundUnit { active: "inactive".to_owned(), file: file.clone(), ..FoundUnit::default() };
+    leftovers.units.insert("patroni.service".to_owned(), unit);
+    leftovers.files.insert(file.clone(), FoundFile { sum: "b".to_owned(), managed: true });
+    leftovers.applied.insert(file, ["a".to_owned()].into());
+    leftovers.files.insert("/etc/haproxy/other.cfg".to_owned(), FoundFile::default());
+    leftovers.links.insert("/usr/local/bin/etcd".to_owned(), "/opt/quorate/etcd-3.6.16/bin/etcd".to_owned());
+    leftovers.programs.insert("/opt/quorate/etcd-3.6.16".to_owned());
+    leftovers.leftovers.insert("/var/tmp/quorate-build-1".to_owned());
+    leftovers.made =
+        [("account", "etcd"), ("folder", "/etc/etcd")].map(|(kind, name)| (kind.to_owned(), name.to_owned())).into();
+    leftovers.memory.insert("generations".to_owned());
+    leftovers.addresses = format!(" {}/24", case.cluster.vip.address);
+    (leftovers.serving, leftovers.programs_folder, leftovers.clients) = (true, true, 3);
+    let shown = |language, data| quorate::report::removal(&case.make(data), Style { language, ..Style::default() });
+    let both = |data| [Language::English, Language::Japanese].map(|language| shown(language, data)).join("\n");
+    insta::assert_snapshot!([DataFate::Goes, DataFate::Stays].map(both).join("\n"));
 }

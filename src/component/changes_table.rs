@@ -6,11 +6,11 @@ use super::rules::{self, Cost, Place, Rule};
 
 /// The table in Markdown.
 pub fn changes_table() -> String {
-    let mut text = "| row | what changed | what `apply` does | what clients notice |\n|---|---|---|---|\n".to_owned();
+    let mut text = "| rule | what changed | what `apply` does | effect on clients |\n|---|---|---|---|\n".to_owned();
     for rule in rules::all() {
         let effect = match rule.cost {
-            Cost::Refused => format!("nothing changes; {}", rule.effect),
-            _ => rule.effect.to_owned(),
+            Cost::Refused => format!("None. {}", rule.effect.english()),
+            _ => rule.effect.english(),
         };
         let _ = writeln!(text, "| `{}` | {} | {} | {effect} |", rule.id, what(rule), does(rule.cost));
     }
@@ -29,14 +29,16 @@ fn what(rule: &Rule) -> String {
         keys.join(", ")
     };
     let (place, rest) = match rule.place {
-        Place::File(path) => (format!("`{}`", path.rsplit('/').next().unwrap_or(path)), "anything else"),
-        Place::Settings => ("settings in the DCS".to_owned(), "anything else"),
+        Place::File(path) => (format!("`{}`", path.rsplit('/').next().unwrap_or(path)), "any other change"),
+        Place::Settings => ("Patroni's dynamic configuration".to_owned(), "any other setting"),
         Place::Parameter { postmaster: true } => {
-            ("parameters of PostgreSQL that only a start takes over".to_owned(), "all others")
+            ("PostgreSQL parameters that require a restart".to_owned(), "all others")
         }
-        Place::Parameter { postmaster: false } => ("parameters of PostgreSQL".to_owned(), "all others"),
-        Place::Program => (format!("the version of {}", rule.component.title()), ""),
-        Place::Roles => ("roles and databases, their passwords too".to_owned(), ""),
+        Place::Parameter { postmaster: false } => {
+            ("PostgreSQL parameters that require a reload".to_owned(), "all others")
+        }
+        Place::Program => (format!("the {} version", rule.component.title()), ""),
+        Place::Roles => ("roles, passwords and databases".to_owned(), ""),
     };
     match (rule.keys, rest) {
         ([], "") => place,
@@ -51,18 +53,22 @@ fn what(rule: &Rule) -> String {
 
 fn does(cost: Cost) -> &'static str {
     match cost {
-        Cost::Inert => "nothing: it is read only while a cluster is made",
+        Cost::Inert => "nothing: the value is read only when the cluster is created",
         Cost::Write => "writes the file",
-        Cost::Reload => "reloads, node by node",
-        Cost::ReloadTogether => "reloads all nodes at once",
-        Cost::Restart => "restarts, node by node, the one that leads or holds the VIP last",
-        Cost::RestartPaused => "restarts Patroni, node by node, while the cluster is paused",
-        Cost::Patch => "changes the settings",
-        Cost::PatchRestart => "changes the settings; restarts PostgreSQL on the replicas, then moves the leader",
-        Cost::PatchRestartOrdered => {
-            "changes the settings; restarts PostgreSQL in the order that a standby demands: for a larger value the replicas first, for a smaller one the leader first"
+        Cost::Reload => "reloads the service, one node at a time",
+        Cost::ReloadTogether => "reloads the service on all nodes at once",
+        Cost::Restart => {
+            "restarts the service, one node at a time; the etcd leader or the node that holds the VIP is last"
         }
-        Cost::Sql => "SQL on the leader",
-        Cost::Refused => "refuses (exit code 5)",
+        Cost::RestartPaused => "restarts Patroni in maintenance mode, one node at a time",
+        Cost::Patch => "updates the dynamic configuration",
+        Cost::PatchRestart => {
+            "updates the dynamic configuration, restarts PostgreSQL on the replicas, then switches over"
+        }
+        Cost::PatchRestartOrdered => {
+            "updates the dynamic configuration and restarts PostgreSQL: the replicas first for a larger value, the leader first for a smaller value"
+        }
+        Cost::Sql => "runs SQL on the leader",
+        Cost::Refused => "refuses the change (exit code 5)",
     }
 }

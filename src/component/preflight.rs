@@ -1,9 +1,12 @@
 //! What a component is shown of a host before anything is installed or changed there.
 
+use std::collections::BTreeMap;
+
 use serde_json::Value;
 
 use crate::cluster::{Cluster, Identifier, Node, ParameterValue};
 use crate::health::Survey;
+use crate::message::{Message, msg};
 
 /// A host that a cluster may be installed on.
 #[derive(Clone, Copy)]
@@ -18,9 +21,16 @@ pub struct Candidate<'a> {
     pub settings: Option<&'a Value>,
     /// Whether a node of this cluster holds the VIP: what is heard of it on the network is then the cluster's own.
     pub is_announced: bool,
+    /// The checksums of the managed files that exist on the host, by path, if they are known.
+    pub checksums: Option<&'a BTreeMap<String, String>>,
 }
 
 impl<'a> Candidate<'a> {
+    /// Returns the hint to run a command on the host of a finding.
+    pub(crate) fn run_as_root(command: &str) -> Message {
+        msg!("Run this as root on the host: `{command}`")
+    }
+
     /// Returns what the inventory says of a parameter of PostgreSQL on the node.
     pub fn parameter(&self, name: &str) -> Option<&'a ParameterValue> {
         let name = Identifier::new(name).ok()?;
@@ -32,7 +42,7 @@ impl<'a> Candidate<'a> {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct KernelFault {
     /// What is wrong with it.
-    pub text: String,
+    pub text: Message,
     /// The line for `/etc/sysctl.d` that fixes it.
     pub line: String,
     /// Whether the component does not even start with it.

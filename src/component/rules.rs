@@ -4,6 +4,7 @@
 //! stand before the wide ones. Sources: the daemons' own documents, and what the lab showed.
 
 use crate::cluster::ComponentName;
+use crate::message::{Phrase, phrase};
 
 /// What makes a running daemon take a change over, and in which order it may be done.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -64,9 +65,37 @@ pub struct Rule {
     /// What it takes.
     pub cost: Cost,
     /// What clients notice, or for a refusal what to do instead.
-    pub effect: &'static str,
+    pub effect: Phrase,
+    /// Whether clients can notice the effect.
+    pub noticed: bool,
+    /// Whether the effect says more than [`NOTHING`].
+    pub has_details: bool,
     /// What it does to clients beside what follows from its cost.
     pub clients: ClientEffect,
+}
+
+/// The effect of a row, with the facts about it that planning needs.
+#[derive(Debug, Clone, Copy)]
+pub struct Effect {
+    /// The text for users.
+    pub text: Phrase,
+    noticed: bool,
+    has_details: bool,
+}
+
+/// Returns an effect that clients can notice.
+pub const fn noticed(text: Phrase) -> Effect {
+    Effect { text, noticed: true, has_details: true }
+}
+
+/// Returns an effect that explains why clients notice nothing.
+pub const fn unnoticed(text: Phrase) -> Effect {
+    Effect { text, noticed: false, has_details: true }
+}
+
+/// Returns the hint of a refused change, in complete sentences.
+pub const fn hint(text: Phrase) -> Effect {
+    unnoticed(text)
 }
 
 /// What a change does to clients beside what follows from its cost.
@@ -92,10 +121,14 @@ pub const TURNS_API: &str = "patroni.tls";
 pub const LOGS_IN: &str = "patroni.login";
 
 /// What to do where a template of the operator's own would have Patroni asked in a way that it does not speak.
-pub const OLDER_TEMPLATE: &str = "of your own templates, `haproxy/haproxy.cfg` or `patroni/patroni.yml` is older than the other; take over what the built-in one does with `patroni_certified`, `patroni_turns` and `restapi_encrypted`";
+pub const OLDER_TEMPLATE: Phrase = phrase!(
+    "Your custom template `haproxy/haproxy.cfg` or `patroni/patroni.yml` is outdated, so HAProxy and Patroni would disagree about TLS. Copy the parts that use `patroni_certified`, `patroni_turns` and `restapi_encrypted` from the built-in template."
+);
 
 /// What to do where an operator's own template has PostgreSQL demand a certificate that nobody shows.
-pub const OLDER_LOGINS: &str = "your own template `patroni/patroni.yml` is older than this quorate: take over what the built-in one does with `own_certificate`";
+pub const OLDER_LOGINS: Phrase = phrase!(
+    "Your custom template `patroni/patroni.yml` was written for an older quorate. Copy the parts that use `own_certificate` from the built-in template."
+);
 
 /// The row by which PostgreSQL takes certificates of another authority, or of any.
 pub const CLIENTS: &str = "patroni.clients";
@@ -107,7 +140,16 @@ pub const SHOWN: &str = "patroni.shown";
 pub const OTHER_AUTHORITY: &str = "etcd.authority";
 
 /// What most changes do to clients.
-pub const NOTHING: &str = "no client notices";
+pub const NOTHING: Effect = Effect { text: phrase!("clients are not affected"), noticed: false, has_details: false };
+
+/// The effect of a new timeout or limit.
+pub const NEW_LIMIT: Effect = noticed(phrase!(
+    "sessions and statements that exceed the new limit are terminated, so this change has the same impact class as a replica restart"
+));
+
+/// The effect of stopping keepalived on the node that holds the VIP.
+pub const VIP_MOVES: Effect =
+    noticed(phrase!("the VIP moves to another node once, and sessions through the VIP are terminated"));
 
 /// Builds a row.
 pub const fn rule(
@@ -116,9 +158,10 @@ pub const fn rule(
     place: Place,
     keys: &'static [&'static str],
     cost: Cost,
-    effect: &'static str,
+    effect: Effect,
 ) -> Rule {
-    Rule { id, component, place, keys, cost, effect, clients: ClientEffect::NothingMore }
+    let Effect { text, noticed, has_details } = effect;
+    Rule { id, component, place, keys, cost, effect: text, noticed, has_details, clients: ClientEffect::NothingMore }
 }
 
 impl Rule {

@@ -6,7 +6,8 @@ use serde::Serialize;
 
 use super::Reason;
 use crate::cluster::{ComponentName, NodeName, words};
-use crate::component::rules;
+use crate::component::{patroni, rules};
+use crate::message::{Message, ToMessage};
 
 words! {
     /// What an action does to clients, from nothing to the worst. The order is the order of a ceiling.
@@ -114,7 +115,19 @@ pub struct Action {
     /// What it does to clients.
     pub impact: Impact,
     /// That in words.
-    pub effect: String,
+    pub effect: Message,
+    /// Whether the effect is one that clients can notice.
+    #[serde(skip)]
+    pub affects_clients: bool,
+    /// Whether an operator's command asked for it, and not a difference from the inventory.
+    #[serde(skip)]
+    pub requested: bool,
+    /// Whether it restarts a replica for the second time in one plan.
+    #[serde(skip)]
+    pub second_pass: bool,
+    /// The replication slots that a switchover leaves behind on the old leader.
+    #[serde(skip)]
+    pub local_slots: Vec<String>,
     /// The rows of the table of changes that demand it.
     pub rules: Vec<&'static str>,
     /// Who shall lead after a switchover; if nobody is named, whoever fits then.
@@ -170,7 +183,11 @@ impl Action {
             verb,
             why: Vec::new(),
             impact,
-            effect: rules::NOTHING.to_owned(),
+            effect: rules::NOTHING.text.to_message(),
+            affects_clients: false,
+            requested: false,
+            second_pass: false,
+            local_slots: Vec::new(),
             rules: Vec::new(),
             to: None,
             moment: None,
@@ -187,11 +204,22 @@ impl Action {
         self
     }
 
-    /// Says what clients notice.
+    /// Sets an effect that clients can notice.
     #[must_use]
-    pub fn effect(mut self, effect: impl Into<String>) -> Self {
-        self.effect = effect.into();
-        self
+    pub fn effect(self, effect: Message) -> Self {
+        Self { effect, affects_clients: true, ..self }
+    }
+
+    /// Sets an effect that explains why clients notice nothing.
+    #[must_use]
+    pub fn harmless_effect(self, effect: Message) -> Self {
+        Self { effect, affects_clients: false, ..self }
+    }
+
+    /// Returns whether Patroni reports a pending restart before this action. It does not for a restart that an operator requested, nor
+    /// for an option in the server's environment.
+    pub fn expects_pending_restart(&self) -> bool {
+        !self.requested && self.why.iter().any(|why| why.key.as_deref() != Some(patroni::SENDER_TIMEOUT))
     }
 
     /// Returns whether it is one of these actions, or what is left of one: a service that was to be started runs by now, and only its change
@@ -210,7 +238,7 @@ impl Action {
 
     /// Returns whether clients may notice it.
     pub fn is_noticed(&self) -> bool {
-        self.impact > Impact::Reload || (self.impact == Impact::Reload && !self.effect.starts_with(rules::NOTHING))
+        self.impact > Impact::Reload || (self.impact == Impact::Reload && self.affects_clients)
     }
 }
 

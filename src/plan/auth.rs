@@ -5,6 +5,7 @@ use super::{Action, Impact, Plan, Situation, Verb};
 use crate::cluster::Tls;
 use crate::component::{self, patroni, rules};
 use crate::health::Login;
+use crate::message::{Message, msg};
 
 /// Puts both around the other changes of a plan.
 pub(super) fn add(plan: &mut Plan, situation: Situation<'_>) {
@@ -21,19 +22,29 @@ pub(super) fn add(plan: &mut Plan, situation: Situation<'_>) {
     let may_change = plan.touches(rules::LOGS_IN) || (stopped && rewritten);
     let first = plan.actions.len() - plan.serving().count();
     let disable = match login {
-        Some(Login::Accepted | Login::Refused) if !wanted => Some((first, "Patroni will not log in any more")),
-        Some(Login::Refused) => Some((first, "Patroni gets another password")),
+        Some(Login::Accepted | Login::Refused) if !wanted => {
+            Some((first, msg!("Patroni will no longer log in to etcd with a password")))
+        }
+        Some(Login::Refused) => {
+            Some((first, msg!("Patroni's etcd password changes; client certificates are still required")))
+        }
         // Without a majority nobody could say.
-        None => may_change.then_some((started.unwrap_or(first), "Patroni may get another password")),
+        None => may_change.then(|| {
+            (
+                started.unwrap_or(first),
+                msg!("Patroni's etcd password may change; client certificates are still required"),
+            )
+        }),
         Some(_) => None,
     };
-    let action = |verb, why| Action::new(None, name, verb, Impact::None).because(why);
+    let action = |verb, why: Message| Action::new(None, name, verb, Impact::None).because(why);
+    let disables = disable.is_some();
     if let Some((at, why)) = disable {
         plan.actions.insert(at, action(Verb::DisableAuth, why));
     }
     // The Patroni of a host that is away may not have the password.
     let all_here = nodes.keys().all(|name| situation.host(name).is_some());
-    if wanted && all_here && (disable.is_some() || login == Some(Login::NotDemanded)) {
-        plan.actions.push(action(Verb::EnableAuth, "Patroni is not limited to its own keys yet"));
+    if wanted && all_here && (disables || login == Some(Login::NotDemanded)) {
+        plan.actions.push(action(Verb::EnableAuth, msg!("Patroni is not yet restricted to its own keys in etcd")));
     }
 }

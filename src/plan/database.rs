@@ -12,6 +12,7 @@ use crate::cluster::{Cluster, ComponentName, Durability, Node, NodeName};
 use crate::component::patroni;
 use crate::component::postgresql::{self, ORDERED};
 use crate::health::{ClusterState, Database};
+use crate::message::{Message, Phrase, ToMessage, msg, phrase};
 
 /// What one member waits for.
 #[derive(Debug, Default)]
@@ -20,6 +21,21 @@ struct Waits {
     now: BTreeSet<String>,
     /// Limits that shrink: a standby takes them over only once its leader has.
     shrinking: BTreeSet<String>,
+    /// Whether Patroni reports a pending restart that none of these parameters explains.
+    unexplained: bool,
+}
+
+impl Waits {
+    /// Returns whether a restart is useful before the leader has restarted.
+    fn is_due_now(&self) -> bool {
+        self.unexplained || !self.now.is_empty()
+    }
+
+    /// Returns the reasons for such a restart.
+    fn reasons_now(&self) -> Vec<Reason> {
+        let pending = self.unexplained.then(|| msg!("Patroni reports a pending restart").into());
+        texts(&self.now).into_iter().chain(pending).collect()
+    }
 }
 
 /// The restarts of PostgreSQL, in order.
@@ -55,10 +71,10 @@ pub(super) fn restarts(
             let mut rewritten = patched.chain(local.map(String::as_str)).chain(reset.iter().copied());
             // The flag is cleared when the plan sets the parameter that raised it back to its running value.
             if !rewritten.any(is_running) || server.is_some_and(|server| stays_pending(server, change, &reset)) {
-                one.now.insert("a restart that Patroni waits for".to_owned());
+                one.unexplained = true;
             }
         }
-        if !one.now.is_empty() || !one.shrinking.is_empty() {
+        if one.is_due_now() || !one.shrinking.is_empty() {
             waits.insert(&node.name, one);
         }
     }
@@ -68,14 +84,14 @@ pub(super) fn restarts(
         let action = match impact {
             Impact::RestartReplica => of_replica(situation.cluster, cluster_state, name),
             _ => Action::new(Some(name), ComponentName::Postgresql, Verb::RestartDatabase, impact)
-                .effect("one write pause of seconds; all sessions of the leader end"),
+                .effect(msg!("writes stop for a few seconds, and all sessions on the leader are terminated")),
         };
         Action { why, ..action }
     };
-    let reasons = |waits: &Waits| texts(waits.now.iter().chain(&waits.shrinking));
+    let reasons = |waits: &Waits| [waits.reasons_now(), texts(&waits.shrinking)].concat();
     for name in replicas() {
-        if let Some(waits) = waits.get(name).filter(|waits| !waits.now.is_empty()) {
-            actions.push(restart(name, Impact::RestartReplica, texts(&waits.now)));
+        if let Some(waits) = waits.get(name).filter(|waits| waits.is_due_now()) {
+            actions.push(restart(name, Impact::RestartReplica, waits.reasons_now()));
         }
     }
     let Some(of_leader) = waits.get(leader) else {
@@ -91,7 +107,7 @@ pub(super) fn restarts(
     let candidate = candidate(situation.cluster, cluster_state, leader).filter(|_| of_leader.shrinking.is_empty());
     if candidate.is_some() {
         let mut action = Action::new(Some(leader), ComponentName::Postgresql, Verb::Switchover, Impact::Switchover)
-            .effect("one write pause of seconds while a standby takes over; sessions of the leader end");
+            .effect(switchover_effect(None));
         action.why = reasons(of_leader);
         actions.push(with_local_slots(action, situation.cluster, cluster_state, leader));
     } else {
@@ -101,8 +117,9 @@ pub(super) fn restarts(
         .filter_map(|name| {
             let waits = waits.get(name).filter(|waits| !waits.shrinking.is_empty())?;
             let mut action = restart(name, Impact::RestartReplica, texts(&waits.shrinking));
-            if !waits.now.is_empty() {
+            if waits.is_due_now() {
                 action.id.push_str("-2");
+                action.second_pass = true;
             }
             Some(action)
         })
@@ -111,15 +128,35 @@ pub(super) fn restarts(
     actions
 }
 
+/// The effect of stopping a replica that no commit waits for.
+pub(super) const REPLICA_STOPS: Phrase = phrase!("sessions on this replica are terminated; writes continue");
+
+/// Returns the effect of a switchover, with the candidate if it is known.
+pub(super) fn switchover_effect(candidate: Option<&NodeName>) -> Message {
+    match candidate {
+        Some(node) => msg!(
+            "writes stop for a few seconds while {node} is promoted, and sessions on the old leader are terminated"
+        ),
+        None => msg!(
+            "writes stop for a few seconds while a standby is promoted, and sessions on the old leader are terminated"
+        ),
+    }
+}
+
 /// The restart of a replica's PostgreSQL, and what clients notice of it: where each commit waits for a standby and no other one streams, writes too.
 pub(super) fn of_replica(cluster: &Cluster, cluster_state: &ClusterState, name: &NodeName) -> Action {
     let others = cluster_state.streaming.iter().filter(|other| *other != name).count();
     let needed = usize::try_from(cluster.patroni.synchronous_node_count).unwrap_or(usize::MAX);
     let waits = cluster.durability == Durability::SyncStrict && others < needed;
     let (impact, effect) = if waits {
-        (Impact::Switchover, "writes wait until it is back: no other standby streams that they could be sure by")
+        (
+            Impact::Switchover,
+            msg!(
+                "writes block until this replica is back, because too few other standbys are streaming for synchronous replication"
+            ),
+        )
     } else {
-        (Impact::RestartReplica, "reads on this replica are cut; writes go on")
+        (Impact::RestartReplica, REPLICA_STOPS.to_message())
     };
     Action::new(Some(name), ComponentName::Postgresql, Verb::RestartDatabase, impact).effect(effect)
 }
@@ -133,16 +170,20 @@ pub(super) fn with_local_slots(
 ) -> Action {
     let slots = state.databases.get(leader).map(|database| postgresql::local_slots(cluster, database));
     if let Some(slots) = slots.filter(|slots| !slots.is_empty()) {
-        let note =
-            format!("these replication slots are not in `postgresql.slots` and stay on {leader}: {}", slots.join(", "));
-        action.effect = format!("{}; {note}", action.effect);
+        let note = msg!(
+            "these replication slots are not in `postgresql.slots` and stay on {leader}: {slots}",
+            slots = slots.join(", ")
+        );
+        action.effect = Message::clauses([action.effect, note]);
+        action.local_slots = slots.iter().map(ToString::to_string).collect();
     }
     if let Some(database) = state.databases.get(leader).filter(|database| !database.unlogged.is_empty()) {
         let tables = database.unlogged.clone();
         let count = database.unlogged_count.max(tables.len());
-        let more = if count > tables.len() { format!(" (and {} more)", count - tables.len()) } else { String::new() };
-        let note = format!("these unlogged tables are not replicated and lose all their rows: {}", tables.join(", "));
-        action.effect = format!("{}; {note}{more}", action.effect);
+        let (names, more) = (Message::verbatim(tables.join(", ")), count - tables.len());
+        let names = if more > 0 { msg!("{names} (and {more} more)") } else { names };
+        let note = msg!("these unlogged tables are not replicated and lose all their rows: {names}");
+        action.effect = Message::clauses([action.effect, note]);
         action.unlogged = Some(UnloggedTables { count, tables });
     }
     action
@@ -166,7 +207,7 @@ fn stays_pending(database: &Database, change: &SettingsChange, reset: &BTreeSet<
 }
 
 fn texts<'a>(texts: impl IntoIterator<Item = &'a String>) -> Vec<Reason> {
-    texts.into_iter().cloned().map(Reason::from).collect()
+    texts.into_iter().map(|name| Reason::setting(name)).collect()
 }
 
 /// Who may take over from the leader: a synchronous standby if there is one, else any that streams; never one that may not lead. Of several it is

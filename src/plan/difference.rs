@@ -9,6 +9,7 @@ use similar::{ChangeTag, TextDiff};
 use super::{Entry, HBA_FILE, HBA_KEY, HostView, Hosts, ObservedNode, Plan, Verb, host};
 use crate::cluster::{NodeName, Secrets};
 use crate::component::{File, changes, masking};
+use crate::message::Message;
 
 /// How many lines around a change are shown.
 const CONTEXT: usize = 3;
@@ -78,9 +79,9 @@ pub struct RunningDifference {
     /// The parameter, or `pg_hba.conf`.
     pub name: String,
     /// What it has.
-    pub from: String,
+    pub from: Message,
     /// What the inventory says.
-    pub to: String,
+    pub to: Message,
     /// Whether `ALTER SYSTEM` set it.
     pub by_system: bool,
 }

@@ -7,6 +7,7 @@ use crate::cluster::{ComponentName, NodeName};
 use crate::component::rules::{self, Cost, Rule};
 use crate::component::{Account, Activation, DesiredNode, Directory, File, Program, Repository, Service, changed};
 use crate::health::{ClusterState, Database};
+use crate::message::{Message, Phrase, ToMessage, msg, plural};
 
 /// What one node lacks, in the order in which it is brought.
 #[derive(Debug, Clone, Default)]
@@ -14,7 +15,7 @@ pub struct NodePlan {
     /// Archives to set up before packages are installed; none if no package is.
     pub repositories: Vec<Repository>,
     /// Those of them that were not there.
-    pub new_repositories: Vec<&'static str>,
+    pub new_repositories: Vec<Phrase>,
     /// Packages to install.
     pub packages: Vec<String>,
     /// Units to mask.
@@ -54,27 +55,39 @@ impl NodePlan {
     pub(super) fn prepare(&self, node: &NodeName) -> Option<Action> {
         let mut action = Action::new(Some(node), ComponentName::Postgresql, Verb::Prepare, Impact::None);
         action.id = format!("{node}/host/prepare");
-        let count = |count: usize, one: &str, many: &str| match count {
-            0 => None,
-            1 => Some(format!("1 {one}")),
-            more => Some(format!("{more} {many}")),
-        };
+        let programs = self.programs.iter().map(|program| format!("{} {}", program.component, program.version));
+        let programs = programs.collect::<Vec<_>>().join(", ");
+        let counted = |count: usize, text: Message| (count > 0).then_some(text);
+        let (packages, masks, accounts) = (self.packages.len(), self.mask.len(), self.accounts.len());
+        let (directories, links, labels) = (self.directories.len(), self.links.len(), self.labels.len());
         action.why = [
-            (!self.new_repositories.is_empty()).then(|| self.new_repositories.join(", ")),
-            count(self.packages.len(), "package", "packages")
-                .map(|count| format!("{count} ({})", self.packages.join(", "))),
-            count(self.mask.len(), "unit to mask", "units to mask"),
-            count(self.accounts.len(), "account", "accounts"),
-            count(self.directories.len(), "folder", "folders"),
-            (!self.programs.is_empty()).then(|| {
-                let names = self.programs.iter().map(|program| format!("{} {}", program.component, program.version));
-                names.collect::<Vec<_>>().join(", ")
-            }),
-            (!self.programs.is_empty())
-                .then(|| "build tools and a build account if this host has to build a program".to_owned()),
-            count(self.links.len(), "link", "links"),
-            (!self.booleans.is_empty()).then(|| format!("SELinux: {} on", self.booleans.join(", "))),
-            count(self.labels.len(), "label of SELinux", "labels of SELinux"),
+            counted(
+                self.new_repositories.len(),
+                msg!(
+                    "add the package repository {names}",
+                    names = Message::list(self.new_repositories.iter().map(ToMessage::to_message))
+                ),
+            ),
+            counted(
+                packages,
+                plural!(
+                    packages,
+                    "install {count} package ({names})",
+                    "install {count} packages ({names})",
+                    names = self.packages.join(", ")
+                ),
+            ),
+            counted(masks, plural!(masks, "mask {count} systemd unit", "mask {count} systemd units")),
+            counted(accounts, plural!(accounts, "create {count} account", "create {count} accounts")),
+            counted(directories, plural!(directories, "set up {count} directory", "set up {count} directories")),
+            counted(self.programs.len(), msg!("install programs ({programs})")),
+            counted(
+                self.programs.len(),
+                msg!("add build tools and a build account if this host has to build a program"),
+            ),
+            counted(links, plural!(links, "create {count} symbolic link", "create {count} symbolic links")),
+            counted(self.booleans.len(), msg!("enable SELinux booleans ({names})", names = self.booleans.join(", "))),
+            counted(labels, plural!(labels, "set {count} SELinux label", "set {count} SELinux labels")),
         ]
         .into_iter()
         .flatten()
@@ -173,23 +186,24 @@ pub(super) fn of(
         let mut need = Need {
             stopped: ours && unit.active != "active",
             disabled: (ours && unit.enabled != "enabled")
-                .then(|| format!("{} is not enabled for the boot", service.unit).into()),
+                .then(|| msg!("{unit} is not enabled at boot", unit = service.unit).into()),
             ..Need::default()
         };
+        let unit_state = || msg!("{unit} is in the state `{state}`", unit = service.unit, state = unit.active);
         if need.stopped {
             let is_new = unit.active.is_empty() || unit.load == "not-found";
-            let state = if is_new { "not installed yet" } else { &unit.active };
-            need.why.push(format!("{} is {state}", service.unit).into());
+            let why = if is_new { msg!("{unit} is not installed yet", unit = service.unit) } else { unit_state() };
+            need.why.push(why.into());
         } else {
             need.why.extend(need.disabled.clone());
         }
         // A oneshot unit of ours.
         let written = wanted.files.iter().any(|file| super::retired::unit(&file.path) == Some(&service.unit));
         if !ours && written && unit.load == "loaded" && matches!(unit.active.as_str(), "inactive" | "failed") {
-            need.takes(Cost::Reload, None, format!("{} is {}", service.unit, unit.active));
+            need.takes(Cost::Reload, None, unit_state());
         }
         if node.undo.contains(&service.unit) {
-            need.takes(Cost::Write, None, "a run that died did not confirm its change");
+            need.takes(Cost::Write, None, msg!("an earlier run ended without confirming its change"));
         }
         for file in wanted.files.iter().filter(|file| file.component == service.component) {
             let live = node.sums.get(&file.path);
@@ -205,7 +219,7 @@ pub(super) fn of(
                 });
             } else if !node.has_attributes(&file.path, &file.owner, &file.group, file.mode) {
                 need.file(file, true);
-                need.takes(Cost::Write, None, Reason::in_file(base(&file.path), "owner and mode"));
+                need.takes(Cost::Write, None, Reason::in_file(base(&file.path), msg!("the owner or mode differs")));
             } else {
                 need.unread(file, node, &unit);
             }
@@ -215,11 +229,11 @@ pub(super) fn of(
             refused.extend(step::refusal(name, service, wanted, node, &unit, cluster_state));
         }
         if ours && unit.restart_due > unit.started && !need.stopped {
-            need.takes(restart(service.component), None, "a restart that was begun");
+            need.takes(restart(service.component), None, msg!("an earlier run did not finish restarting the service"));
         }
         if ours && unit.stale && need.cost.is_none() {
             // Only systemd has to read it: not every service can be told to reload.
-            need.takes(Cost::Write, None, "systemd has an older unit");
+            need.takes(Cost::Write, None, msg!("systemd has not loaded the current unit file"));
         }
         plan.files.extend(
             wanted.files.iter().filter(|file| need.part.files.iter().any(|live| live.path == file.path)).cloned(),
@@ -255,13 +269,13 @@ impl Need {
         edited: bool,
         live: Option<&String>,
         database: Option<&Database>,
-        refuse: &mut dyn FnMut(String, &'static Rule) -> bool,
+        refuse: &mut dyn FnMut(Message, &'static Rule) -> bool,
     ) {
         let name = base(&file.path);
         let Some(live) = live else {
             // Not there yet; or it could not be read, and then the file's own way is the safe one.
             self.file(file, false);
-            let why = if there { "could not be read, so it is written anew" } else { "a new file" };
+            let why = if there { msg!("the file could not be read and is rewritten") } else { msg!("new file") };
             // The row that takes all keys of the file says what clients notice.
             let rule = rules::of_file(&file.path, "").filter(|rule| rule.cost == usual(file));
             self.takes(usual(file), rule, Reason::in_file(name, why));
@@ -276,23 +290,24 @@ impl Need {
         }
         let mut keep_date = true;
         for (key, rule) in rows {
-            let rule = rule.filter(|rule| rule.cost != Cost::Refused || refuse(format!("{name}: {key}"), rule));
+            let rule = rule
+                .filter(|rule| rule.cost != Cost::Refused || refuse(Message::verbatim(format!("{name}: {key}")), rule));
             let cost = rule.map_or_else(|| usual(file), |rule| rule.cost);
             match cost {
                 Cost::Inert | Cost::Refused => {}
                 _ => {
                     keep_date &= cost == Cost::Write;
-                    self.takes(cost, rule, Reason::in_file(name, key));
+                    self.takes(cost, rule, Reason::in_file(name, Reason::setting(key)));
                     self.parameter(key, database);
                 }
             }
         }
         if keys.is_empty() {
-            self.takes(Cost::Write, None, Reason::in_file(name, "comments only"));
+            self.takes(Cost::Write, None, Reason::in_file(name, msg!("comments only")));
         }
         if keep_date && edited && !self.stopped {
             // Somebody has had it open since the process read it: only the process itself could tell what it has.
-            self.takes(usual(file), None, Reason::in_file(name, "edited since it was read"));
+            self.takes(usual(file), None, Reason::in_file(name, msg!("modified after the service loaded it")));
             keep_date = false;
         }
         self.file(file, keep_date);
@@ -310,7 +325,11 @@ impl Need {
     /// A file that is as wanted, but newer than what the process can have read.
     fn unread(&mut self, file: &File, node: &ObservedNode, unit: &UnitState) {
         if newer(file, node, unit) && !self.stopped {
-            self.takes(usual(file), None, format!("{} is newer than what runs", base(&file.path)));
+            self.takes(
+                usual(file),
+                None,
+                msg!("the running service has not loaded the current {file}", file = base(&file.path)),
+            );
         }
     }
 
@@ -335,8 +354,10 @@ impl Need {
             None => unit.program.ends_with(" (deleted)"),
         };
         if other && !self.stopped {
-            let why =
-                program.map_or_else(|| "its package was replaced".to_owned(), |one| format!("version {}", one.version));
+            let why = match program {
+                Some(program) => msg!("the version changes to {version}", version = program.version),
+                None => msg!("the package was replaced after the service started"),
+            };
             let rule = rules::of_program(service.component);
             self.takes(restart(service.component), rule, why);
             // One that is not there yet is read by nobody, and the new unit's own check wants to find it.

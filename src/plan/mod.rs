@@ -7,6 +7,7 @@
 mod action;
 mod auth;
 mod database;
+mod description;
 mod difference;
 mod host;
 mod missing;
@@ -35,6 +36,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 pub use action::{Action, Impact, LiveFile, Part, Summary, UnloggedTables, Verb};
 pub use database::candidate;
+pub use description::object_label;
 pub use difference::{Cause, Difference, FileDifference, ObjectDifference, RunningDifference, SettingDifference};
 pub use host::{HostView, Hosts, applied, left_out};
 pub use missing::{NodePlan, unclear};
@@ -64,6 +66,7 @@ use crate::component::postgresql::Deviation;
 use crate::component::rules;
 use crate::component::{self, Desired, patroni};
 use crate::health::ClusterState;
+use crate::message::{Phrase, ToMessage, msg};
 
 /// All that a plan is made from.
 #[derive(Clone, Copy)]
@@ -238,9 +241,9 @@ impl Plan {
         if !self.roles.is_empty() {
             let rule = rules::of_roles();
             let mut action = Action::new(None, ComponentName::Postgresql, Verb::Sql, Impact::None)
-                .effect(rule.map_or("", |rule| rule.effect));
+                .effect(rule.map_or(Phrase::EMPTY, |rule| rule.effect).to_message());
             action.rules.extend(rule.map(|rule| rule.id));
-            action.why = self.roles.iter().cloned().map(Reason::from).collect();
+            action.why = self.roles.iter().map(|key| Reason::about(key, object_label(key))).collect();
             self.actions.push(action);
         }
         self.actions.extend(situation.unmanaged());
@@ -339,7 +342,10 @@ impl<'a> Situation<'a> {
         let last = applied(self.hosts).filter(|_| !self.desired.roles.is_empty() && self.bootstrap().is_none())?;
         let removed = last.roles.keys().filter(|name| !self.desired.roles.contains_key(*name));
         let mut action = Action::new(None, ComponentName::Postgresql, Verb::Unmanage, Impact::None);
-        action.why = removed.map(|name| format!("{name} is no longer managed and is not dropped").into()).collect();
+        let reason = |key: &String| {
+            Reason::about(key, msg!("{object} is no longer managed and is not dropped", object = object_label(key)))
+        };
+        action.why = removed.map(reason).collect();
         (!action.why.is_empty()).then_some(action)
     }
 }

@@ -4,14 +4,14 @@ use std::collections::BTreeSet;
 
 use super::{Action, Impact, Upgrade, Verb, upgrade};
 use crate::cluster::{Cluster, ComponentName, Durability, NodeName};
-use crate::component::rules::NOTHING;
 use crate::component::{patroni, postgresql};
-use crate::health::{ClusterState, Database, Finding, Level};
+use crate::health::{ClusterState, Finding, Level};
+use crate::message::{Message, ToMessage, msg};
 
-/// By how many bytes whoever takes over may be behind: so much it has to replay while nobody can write.
-const LAG: u64 = patroni::NEAR;
-/// How many seconds a transaction may be open that a change of the leader would cut.
-const TRANSACTION: u64 = 15;
+mod guards;
+
+use guards::{candidate, is_last, needed, no_failover, transaction};
+pub use guards::{no_candidate, not_ready};
 
 /// What is asked.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -46,6 +46,11 @@ impl Operation {
 
     /// Returns what is to be done for it; nothing where it is so already.
     pub fn actions(&self, cluster: &Cluster, cluster_state: &ClusterState) -> Vec<Action> {
+        let actions = self.steps(cluster, cluster_state).into_iter();
+        actions.map(|action| Action { requested: true, ..action }).collect()
+    }
+
+    fn steps(&self, cluster: &Cluster, cluster_state: &ClusterState) -> Vec<Action> {
         if let Self::Recover(survivor) = self {
             return super::recovery::action(cluster, cluster_state, survivor).into_iter().collect();
         }
@@ -80,14 +85,18 @@ impl Operation {
             Self::Pause if cluster_state.paused => Vec::new(),
             Self::Pause => vec![
                 Action::new(None, ComponentName::Patroni, Verb::Pause, Impact::None)
-                    .because("no failover and no change until `quorate resume`"),
+                    .because(msg!("automatic failover and changes are disabled until `quorate resume`")),
             ],
             Self::Reinit(node) => {
                 let others = cluster_state.streaming.iter().any(|other| other != node && other != leader);
                 let effect = if others {
-                    "its data is deleted and copied from the leader anew; it serves nobody until then"
+                    msg!(
+                        "the replica's data is deleted and copied from the leader again; the replica serves no clients until then"
+                    )
                 } else {
-                    "its data is deleted and copied from the leader anew; until then nobody can take over from the leader"
+                    msg!(
+                        "the replica's data is deleted and copied from the leader again; no failover is possible until then"
+                    )
                 };
                 let action = Action::new(Some(node), ComponentName::Postgresql, Verb::Reinit, Impact::RestartReplica);
                 vec![action.effect(effect)]
@@ -119,21 +128,26 @@ impl Operation {
         match self {
             Self::Pause | Self::Resume => return Vec::new(),
             Self::Reinit(node) if node == leader => {
-                let text = format!("{node} leads: its data is what the others are copied from");
-                let remedy = "`quorate switchover` lets another node lead first";
-                return vec![Finding::down("change.leader", node, text).remedy(remedy)];
+                let text = msg!("cannot reinitialize {node}: it is the leader");
+                return vec![Finding::down("change.leader", node, text).remedy(guards::SWITCH_OVER_FIRST.to_message())];
             }
             Self::Reinit(node) if is_last(cluster_state, leader, node) => {
-                let text = format!(
-                    "{node} is the only replica that streams: nobody could take over until it has copied everything anew"
+                let text = msg!(
+                    "{node} is the only streaming replica, so no failover would be possible until it is reinitialized"
                 );
-                let remedy = "if another one is ill, name that; else add `--ignore change.candidate`";
+                let remedy = msg!(
+                    "If another replica is the broken one, reinitialize that replica instead. To continue anyway, add `--ignore change.candidate`."
+                );
                 return vec![Finding::down("change.candidate", node, text).remedy(remedy)];
             }
             // Patroni leaves PostgreSQL running then, whatever happens to itself.
             Self::Restore(_) if cluster_state.paused => {
-                let finding = Finding::down("change.paused", "cluster", "the cluster is paused");
-                return vec![finding.remedy("`quorate resume`, when whoever paused it agrees")];
+                let finding = Finding::down(
+                    "change.paused",
+                    "cluster",
+                    msg!("cannot restore while the cluster is in maintenance mode (paused)"),
+                );
+                return vec![finding.remedy(super::preflight::RESUME_FIRST.to_message())];
             }
             Self::Reinit(_) | Self::Restore(_) => return ill(health, patroni::LEADS),
             Self::Remove(nodes) => return needed(cluster, cluster_state, leader, nodes),
@@ -171,12 +185,6 @@ fn complete_candidate(cluster: &Cluster, state: &ClusterState, leader: &NodeName
     complete.next().or_else(|| super::candidate(cluster, state, leader)).cloned()
 }
 
-/// Whether a node is the only one that streams.
-fn is_last(state: &ClusterState, leader: &NodeName, node: &NodeName) -> bool {
-    let mut others = state.streaming.iter().filter(|name| *name != leader);
-    others.next() == Some(node) && others.next().is_none()
-}
-
 /// Returns the findings for which a member may not be taken away from the others now.
 pub fn not_well(health: &[Finding]) -> Vec<Finding> {
     ill(health, patroni::all_well(0).findings)
@@ -189,10 +197,8 @@ fn ill(health: &[Finding], ids: &[&str]) -> Vec<Finding> {
 }
 
 fn switchover(cluster: &Cluster, state: &ClusterState, leader: &NodeName, to: Option<&NodeName>) -> Action {
-    let who = to.map_or("a standby", NodeName::as_str);
     let action = Action::new(Some(leader), ComponentName::Postgresql, Verb::Switchover, Impact::Switchover);
-    let effect = format!("{who} takes over: nobody can write for about a second, and sessions of the leader end");
-    super::database::with_local_slots(action.effect(effect), cluster, state, leader)
+    super::database::with_local_slots(action.effect(super::database::switchover_effect(to)), cluster, state, leader)
 }
 
 /// The action that makes a replica the leader; none if it leads already.
@@ -201,151 +207,37 @@ fn failover(state: &ClusterState, node: &NodeName) -> Option<Action> {
         return None;
     }
     let action = Action::new(Some(node), ComponentName::Postgresql, Verb::Failover, Impact::DestroysData);
-    let effect = format!("{node} takes writes; commits that it lacks are lost, also when the former leader comes back");
+    let effect = msg!(
+        "{node} starts accepting writes; commits that it has not received are lost, even if the old leader comes back"
+    );
     Some(action.effect(effect))
-}
-
-/// Says why a replica shall not become the leader by force.
-fn no_failover(cluster: &Cluster, state: &ClusterState, node: &NodeName) -> Option<Finding> {
-    let refuse = |id, text: String, remedy: String| Some(Finding::down(id, node, text).remedy(remedy));
-    if state.voters.serving.is_empty() {
-        let remedy = "`quorate check` names the command that brings it back".to_owned();
-        return refuse("change.quorum", "the store of the leader's lease has no majority".to_owned(), remedy);
-    }
-    if let Some(leader) = state.leader.as_ref().filter(|leader| *leader != node) {
-        let remedy = format!("`quorate switchover --to {node}` hands the lead over, and nothing is lost");
-        return refuse("change.leader", format!("{leader} leads"), remedy);
-    }
-    if cluster.node(node).is_some_and(|node| node.tags.nofailover) {
-        let remedy = "name another one, or take `nofailover` out of the inventory".to_owned();
-        return refuse("change.candidate", format!("{node} never leads: the inventory says nofailover"), remedy);
-    }
-    let own = state.has.get(node);
-    let ahead = state.has.iter().filter(|(_, position)| own.is_none_or(|own| *position > own));
-    let ahead = ahead.max_by_key(|(_, position)| **position).map(|(name, _)| name);
-    let remedy = |name: &NodeName| format!("`quorate failover {name}` loses less");
-    ahead.and_then(|name| refuse("change.candidate", format!("{name} has more of the data than {node}"), remedy(name)))
 }
 
 fn restore(cluster: &Cluster, leader: &NodeName, moment: &str) -> Action {
     let action = Action::new(Some(leader), ComponentName::Postgresql, Verb::Restore, Impact::Outage);
     let away = if cluster.durability == Durability::SyncStrict {
-        "nobody can read for some seconds, and nobody can write until a replica has copied the database again"
+        msg!("reads stop for a few seconds, and writes block until a replica has been reinitialized")
     } else {
-        "nobody can read or write for some seconds, and no replica can be read until it has copied the database again"
+        msg!("reads and writes stop for a few seconds, and each replica is unavailable until it has been reinitialized")
     };
-    let effect = format!("{away}; what was written since {moment} is gone from the database, and kept on {leader}");
+    let lost = msg!(
+        "changes made after {moment} are removed from the database, but the previous data directory is kept on {leader}"
+    );
+    let effect = Message::clauses([away, lost]);
     Action { moment: Some(moment.to_owned()), ..action.effect(effect) }
 }
 
 fn leave(name: &NodeName, cluster_state: &ClusterState) -> Action {
-    let (impact, effect) = if cluster_state.vip_holder.as_ref() == Some(name) {
-        (Impact::Switchover, "the VIP moves once; sessions through it end")
+    let action = |impact| Action::new(Some(name), ComponentName::Postgresql, Verb::Leave, impact);
+    let action = if cluster_state.vip_holder.as_ref() == Some(name) {
+        action(Impact::Switchover).effect(crate::component::rules::VIP_MOVES.text.to_message())
     } else if cluster_state.streaming.contains(name) {
-        (Impact::RestartReplica, "reads on this replica are cut; writes go on")
+        action(Impact::RestartReplica).effect(super::database::REPLICA_STOPS.to_message())
     } else {
-        (Impact::None, NOTHING)
+        action(Impact::None)
     };
-    let action = Action::new(Some(name), ComponentName::Postgresql, Verb::Leave, impact).effect(effect);
-    let why = "its services stop for good, and the other members forget it; its data stays";
-    Action { id: format!("{name}/host/leave"), ..action.because(why) }
-}
-
-/// Says why these nodes can't be taken out now. Those that stay have to be a majority of what there is, and every one of them has to serve.
-fn needed(cluster: &Cluster, state: &ClusterState, leader: &NodeName, nodes: &BTreeSet<NodeName>) -> Vec<Finding> {
-    let mut refusals: Vec<Finding> = nodes.iter().filter_map(|name| stays(cluster, state, leader, name)).collect();
-    let stay = || {
-        let names = cluster.nodes.iter().map(|node| &node.name);
-        names.filter(|name| !nodes.contains(*name) && !state.voters.removed.contains(*name))
-    };
-    let silent: Vec<&str> = stay().filter(|name| !state.voters.serving.contains(*name)).map(NodeName::as_str).collect();
-    let refuse = |text: String| Finding::down("change.quorum", "cluster", text);
-    if !silent.is_empty() {
-        let text = format!("{} would be needed, and does not vote now", silent.join(" and "));
-        refusals.push(refuse(text).remedy("bring it back first, or name it too if it is gone for good"));
-    } else if stay().count() < cluster.quorum() {
-        let text = format!("{} of {} members would be left", stay().count(), cluster.nodes.len());
-        refusals.push(refuse(text).remedy("take out fewer, and put others in their place before the next"));
-    } else if !stay().any(|name| state.streaming.contains(name)) {
-        let text = format!("nobody would be left to take over from {leader}");
-        refusals.push(Finding::down("change.candidate", "cluster", text).remedy("wait until another replica streams"));
-    }
-    refusals
-}
-
-/// Says why one node can't be taken out, whatever the others do.
-fn stays(cluster: &Cluster, state: &ClusterState, leader: &NodeName, name: &NodeName) -> Option<Finding> {
-    let (ours, listed) = (cluster.node(name).is_some(), state.listed.contains_key(name.as_str()));
-    if name == leader {
-        let remedy = "`quorate switchover` lets another node lead first";
-        return Some(Finding::down("change.leader", name, format!("{name} leads")).remedy(remedy));
-    }
-    if !ours && !listed && !state.voters.others.contains(name.as_str()) && !state.voters.unstarted {
-        let names: Vec<&str> = cluster.nodes.iter().map(|node| node.name.as_str()).collect();
-        let text = format!("{name} is neither in the inventory nor a member of the cluster");
-        let remedy = format!("the inventory has {}", names.join(", "));
-        return Some(Finding::down("change.refused", name, text).remedy(remedy));
-    }
-    // Who can't be stopped must not run: it would go on as if it belonged, and take the VIP.
-    (listed && !state.members.contains(name)).then(|| {
-        let text = format!("{name} is listed as running, and can't be reached from here to stop it");
-        let remedy = if ours { "bring the way to it back" } else { "put it back into the inventory until it is out" };
-        let remedy =
-            format!("{remedy}; if its host is off, try again in half a minute: the others have noticed by then");
-        Finding::down("host.answers", name, text).remedy(remedy)
-    })
-}
-
-/// Reports that no replica can be promoted.
-pub fn no_candidate(leader: &NodeName) -> Finding {
-    Finding::down("change.candidate", "cluster", format!("no member can take over from {leader} now"))
-        .remedy("`quorate verify` says what the replicas lack")
-}
-
-/// Returns why a replica cannot be promoted.
-fn candidate(cluster: &Cluster, state: &ClusterState, leader: &NodeName, to: &NodeName) -> Option<Finding> {
-    const ID: &str = "change.candidate";
-    let fits = super::candidate(cluster, state, leader);
-    let instead = fits.map_or_else(String::new, |fits| format!("; {fits} can take over now"));
-    let refuse = |text: String| Some(Finding::down(ID, to, text));
-    if cluster.node(to).is_some_and(|node| node.tags.nofailover) {
-        return refuse(format!("{to} never leads: the inventory says nofailover{instead}"));
-    }
-    if !state.streaming.contains(to) {
-        return refuse(format!("{to} does not stream from {leader}{instead}"));
-    }
-    if !state.synchronous.is_empty() && !state.synchronous.contains(to) {
-        let finding = refuse(format!("{to} is no synchronous standby, and might lack a commit{instead}"));
-        let restart = fits.map(|fits| format!("`quorate restart {fits}` makes Patroni choose another one"));
-        return finding.map(|finding| finding.remedy(restart.unwrap_or_default()));
-    }
-    None
-}
-
-/// Returns what a replica must still catch up on before a switchover: WAL, and permanent slots.
-pub fn not_ready(cluster: &Cluster, state: &ClusterState, leader: &NodeName, to: &NodeName) -> Vec<Finding> {
-    let lag = state.lag.get(to).filter(|lag| **lag > LAG).map(|lag| {
-        let text = format!("{to} is {} MiB behind: nobody could write until it has replayed that", lag >> 20);
-        Finding::down("change.lag", to, text).remedy("wait until it has caught up: `quorate verify` shows the lag")
-    });
-    // A replica that does not answer may be restarting to copy a slot.
-    let unknown = Database::default();
-    let replica = state.databases.get(to).unwrap_or(&unknown);
-    let slots = state.databases.get(leader).map(|leader| postgresql::unprotected_slots(cluster, leader, replica));
-    let slots = slots.into_iter().flatten().map(|name| {
-        Finding::down("change.slot_sync", to, format!("the permanent slot {name} is not synchronized to {to} yet"))
-            .remedy("wait until `quorate verify` reports `postgresql.slots` as ok")
-    });
-    lag.into_iter().chain(slots).collect()
-}
-
-/// The leader's transaction that would be lost after much work.
-fn transaction(state: &ClusterState, leader: &NodeName) -> Option<Finding> {
-    let oldest = state.databases.get(leader)?.oldest.as_ref().filter(|oldest| oldest.seconds > TRANSACTION)?;
-    let text = format!("a transaction of {} is open for {} s, and would be cut", oldest.role, oldest.seconds);
-    let remedy = format!(
-        "wait for its end, or cut it now with `--ignore change.transaction`; on {leader} its process is {}",
-        oldest.pid
+    let why = msg!(
+        "the node's services are stopped and disabled, and the node is removed from etcd and Patroni; its data is kept"
     );
-    Some(Finding::down("change.transaction", leader, text).remedy(remedy))
+    Action { id: format!("{name}/host/leave"), ..action.because(why) }
 }

@@ -1,8 +1,9 @@
 //! The action that changes the settings in the DCS, and its effect on clients.
 
-use super::{Action, Impact, SettingChange, SettingsChange, Situation, Verb};
+use super::{Action, Impact, Reason, SettingChange, SettingsChange, Situation, Verb};
 use crate::cluster::ComponentName;
-use crate::component::rules::{self, ClientEffect, Cost, NOTHING, Rule};
+use crate::component::rules::{self, ClientEffect, Cost, Rule};
+use crate::message::{Message, Phrase, ToMessage, phrase};
 
 /// Returns the action, if any setting changes. `restarts` says whether the plan restarts PostgreSQL afterwards.
 pub(super) fn action(situation: Situation<'_>, settings: &SettingsChange, restarts: bool) -> Option<Action> {
@@ -15,36 +16,41 @@ pub(super) fn action(situation: Situation<'_>, settings: &SettingsChange, restar
     let copies_slot = settings.adds_logical_slot();
     let impact = if ends || copies_slot { Impact::RestartReplica } else { Impact::None };
     let mut action = Action::new(None, ComponentName::Patroni, Verb::Patch, impact);
+    action.affects_clients = ends || copies_slot;
     let is_running =
         !restarts && situation.cluster_state.leader.is_some() && !situation.cluster_state.databases.is_empty();
     let effect = |rule: &&Rule| match rule.cost {
         Cost::Patch => rule.effect,
-        _ if is_running => "no restart: PostgreSQL already runs with the values that would require one",
-        _ => "no client notices; PostgreSQL takes some of it over at its restart below",
+        _ if is_running => {
+            phrase!("PostgreSQL is already running with the new values of the parameters that require a restart")
+        }
+        _ => phrase!("some parameters take effect only after PostgreSQL restarts"),
     };
-    let mut effects: Vec<&str> = Vec::new();
+    let mut effects: Vec<Phrase> = Vec::new();
     // "No restart" is true of one setting, but not of a plan that restarts for another.
     let needs_restart = !is_running && rules.iter().any(|rule| rule.cost > Cost::Patch);
     if needs_restart && ends {
-        effects.push("sessions and statements that a new limit does not allow end");
+        effects.push(rules::NEW_LIMIT.text);
     } else {
-        for effect in rules.iter().filter(|rule| !needs_restart || rule.cost > Cost::Patch).map(effect) {
-            effects.extend((effect != NOTHING && !effects.contains(&effect)).then_some(effect));
+        // "Clients are not affected" is said only if no setting has anything else to say.
+        let relevant = |rule: &&&Rule| rule.cost > Cost::Patch || (!needs_restart && rule.has_details);
+        for effect in rules.iter().filter(relevant).map(effect) {
+            effects.extend((!effects.contains(&effect)).then_some(effect));
         }
     }
     if copies_slot {
         effects.retain(|_| ends);
-        effects.push("Patroni restarts the replicas to copy the new logical slot, so their sessions end and commits may wait for a few seconds");
+        effects.push(phrase!("Patroni restarts the replicas to copy the new logical slot, so their sessions are terminated and commits may wait for a few seconds"));
     }
     if !effects.is_empty() {
-        action.effect = effects.join("; ");
+        action.effect = Message::clauses(effects.iter().map(ToMessage::to_message));
     }
     for rule in rules {
         if !action.rules.contains(&rule.id) {
             action.rules.push(rule.id);
         }
     }
-    action.why = settings.changes.iter().map(|one| one.path.clone().into()).collect();
+    action.why = settings.changes.iter().map(|one| Reason::setting(&one.path)).collect();
     Some(action)
 }
 

@@ -4,6 +4,7 @@ use super::{Hosts, Plan, Verb, host};
 use crate::cluster::{NodeName, shell_path};
 use crate::component::parts;
 use crate::health::Finding;
+use crate::message::{Message, msg};
 
 /// How many things to do are named.
 const NAMED: usize = 4;
@@ -20,12 +21,12 @@ fn additions(hosts: &Hosts) -> Option<Finding> {
     let changed: Vec<(&NodeName, &String, &String)> =
         units.filter_map(|(name, unit, state)| Some((name, unit, state.additions.first()?))).collect();
     let (node, unit, path) = changed.first()?;
-    let texts: Vec<String> =
-        changed.iter().map(|(name, unit, path)| format!("{unit} on {name} is changed by {path}")).collect();
+    let texts =
+        changed.iter().map(|(name, unit, path)| msg!("{unit} on {name} is overridden by the drop-in file {path}"));
     let (file, disabled) = (shell_path(path), shell_path(format!("{path}.disabled")));
     // The unit's own file, newer than its process, makes the next run restart it in the right order.
-    Some(Finding::degraded("host.units", node, texts.join("; ")).remedy(format!(
-        "if all nodes need this change, put it into a template (`quorate render --help`); if not, on that node: `mv {file} {disabled} && touch /etc/systemd/system/{unit}`, then `quorate apply` restarts it in the right order"
+    Some(Finding::degraded("host.units", node, Message::clauses(texts)).remedy(msg!(
+        "If all nodes need this change, move it into a template (see `quorate render --help`). Otherwise run `mv {file} {disabled} && touch /etc/systemd/system/{unit}` on that node, then run `quorate apply` to restart the service safely."
     )))
 }
 
@@ -36,26 +37,31 @@ fn configuration(plan: &Plan, hosts: &Hosts) -> Finding {
         return Finding::ok(
             ID,
             "cluster",
-            format!(
-                "files, programs and services are as the inventory says on {}",
-                parts::listed(host::states(hosts).map(|(name, _)| name))
+            msg!(
+                "files, programs and services match the inventory on {nodes}",
+                nodes = parts::listed(host::states(hosts).map(|(name, _)| name))
             ),
         );
     }
-    let refused = plan.refused.iter().map(|one| (format!("{}: {}", one.node, one.key), Some(one.node.to_string())));
+    let refused = plan
+        .refused
+        .iter()
+        .map(|one| (msg!("{node}: {change}", node = one.node, change = one.key), Some(one.node.to_string())));
     let actions = plan.actions.iter().map(|action| {
         let why = action.why.first();
-        let text = why.map_or_else(|| action.id.clone(), |why| format!("{} ({why})", action.id));
+        let what = action.description();
+        let what = action.node.as_ref().map_or_else(|| what.clone(), |node| msg!("{what} on {node}"));
+        let text = why.map_or_else(|| what.clone(), |why| msg!("{what} ({why})"));
         // An action on the whole cluster names the node that its first reason is about.
         let node = action.node.as_ref().map(ToString::to_string);
         (text, node.or_else(|| why?.node.clone()))
     });
-    let (all, nodes): (Vec<String>, Vec<Option<String>>) = refused.chain(actions).take(NAMED).unzip();
-    let more = (plan.refused.len() + plan.actions.len()).saturating_sub(NAMED);
-    let more = if more > 0 { format!(" and {more} more") } else { String::new() };
-    Finding::degraded(ID, "cluster", format!("differs from the inventory: {}{more}", all.join(", ")))
+    let (all, nodes): (Vec<Message>, Vec<Option<String>>) = refused.chain(actions).take(NAMED).unzip();
+    let (names, more) = (Message::list(all), (plan.refused.len() + plan.actions.len()).saturating_sub(NAMED));
+    let changes = if more > 0 { msg!("{names} (and {more} more)") } else { names };
+    Finding::degraded(ID, "cluster", msg!("the cluster differs from the inventory; pending changes: {changes}"))
         .naming(nodes.into_iter().flatten())
-        .remedy("`quorate plan` shows what is to be done, `quorate apply` does it")
+        .remedy(msg!("Run `quorate plan` to review the changes and `quorate apply` to apply them."))
 }
 
 fn room(hosts: &Hosts) -> Finding {
@@ -65,17 +71,23 @@ fn room(hosts: &Hosts) -> Finding {
         for folder in std::collections::BTreeSet::from([&survey.database, &survey.store]) {
             let Some(disk) = survey.disks.get(folder).filter(|disk| disk.is_short()) else { continue };
             let percent = disk.free * 100 / disk.total.max(1);
-            short.push(format!("{name} has {} MiB free at {folder}, {percent} %", disk.free >> 20));
+            short.push(msg!(
+                "{name} has only {free} MiB ({percent}%) of free space in {folder}",
+                free = disk.free >> 20
+            ));
         }
     }
     if short.is_empty() {
         return Finding::ok(
             ID,
             "cluster",
-            format!("the disks with data have room on {}", parts::listed(host::surveys(hosts).map(|(name, _)| name))),
+            msg!(
+                "the data disks have enough free space on {nodes}",
+                nodes = parts::listed(host::surveys(hosts).map(|(name, _)| name))
+            ),
         );
     }
-    Finding::degraded(ID, "cluster", short.join("; ")).remedy(
-        "make room or a larger disk: PostgreSQL stops when its disk is full. `du -xsh /var/lib/postgresql/*/*/pg_wal` on the node shows whether it is WAL",
-    )
+    Finding::degraded(ID, "cluster", Message::clauses(short)).remedy(msg!(
+        "Free up space or enlarge the disk, because PostgreSQL stops when its disk is full. Run `du -xsh /var/lib/postgresql/*/*/pg_wal` on the node to see whether WAL uses the space."
+    ))
 }

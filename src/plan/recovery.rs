@@ -5,6 +5,7 @@ use super::{Action, Impact, Verb};
 use crate::cluster::{Cluster, ComponentName, NodeName};
 use crate::component::{self, Votes};
 use crate::health::{ClusterState, Finding};
+use crate::message::{Message, ToMessage, msg};
 
 /// The store, and what to say of its voters.
 fn store() -> Option<(ComponentName, Votes)> {
@@ -15,15 +16,17 @@ fn store() -> Option<(ComponentName, Votes)> {
 pub(super) fn action(cluster: &Cluster, state: &ClusterState, survivor: &NodeName) -> Option<Action> {
     let (store, _) = store()?;
     let action = Action::new(Some(survivor), store, Verb::Recover, Impact::None);
-    let why = "it goes on alone with the data that it has; the others join it by the next `quorate apply`";
+    let why = msg!(
+        "etcd restarts as a single-member cluster with this node's data; the next `quorate apply` adds the other members"
+    );
     let silent = names(
         cluster.nodes.iter().map(|node| &node.name).filter(|name| *name != survivor && !state.members.contains(*name)),
     );
-    let action = action.because(why).effect("PostgreSQL goes on as it is");
+    let action = action.because(why).harmless_effect(msg!("PostgreSQL keeps running"));
     Some(if silent.is_empty() {
         action
     } else {
-        action.because(format!("be sure that no PostgreSQL runs on {silent}: two nodes would take writes"))
+        action.because(msg!("make sure that PostgreSQL is not running on {silent}, or two nodes could accept writes"))
     })
 }
 
@@ -31,16 +34,23 @@ pub(super) fn action(cluster: &Cluster, state: &ClusterState, survivor: &NodeNam
 /// [`super::Preflight`] looks at.
 pub(super) fn refusals(state: &ClusterState, survivor: &NodeName) -> Vec<Finding> {
     let voters = &state.voters;
-    let refuse = |id, text: String, remedy: &str| vec![Finding::down(id, "cluster", text).remedy(remedy)];
+    let refuse = |id, text: Message, remedy: Message| vec![Finding::down(id, "cluster", text).remedy(remedy)];
     if !voters.serving.is_empty() {
-        let text = format!("nothing is lost: {} can read and write", names(&voters.serving));
-        return refuse("change.quorum", text, "`quorate apply` takes members in that have lost their data");
+        let text = msg!(
+            "etcd has not lost its quorum: it accepts reads and writes on {nodes}",
+            nodes = names(&voters.serving)
+        );
+        return refuse(
+            "change.quorum",
+            text,
+            msg!("Run `quorate apply` to add the members that have lost their data again."),
+        );
     }
     let primaries = state.databases.iter().filter(|(_, database)| !database.in_recovery).map(|(name, _)| name);
     let primaries: Vec<&NodeName> = primaries.collect();
     if primaries.len() > 1 {
-        let text = format!("{} take writes, each for itself", names(primaries));
-        return refuse("change.leader", text, "`quorate verify` says what to do about it");
+        let text = msg!("more than one node accepts writes (split brain): {nodes}", nodes = names(primaries));
+        return refuse("change.leader", text, super::preflight::VERIFY_FIRST.to_message());
     }
     let own = voters.logs.get(survivor);
     let ahead =
@@ -48,12 +58,9 @@ pub(super) fn refusals(state: &ClusterState, survivor: &NodeName) -> Vec<Finding
     let ahead = ahead.max_by_key(|(_, log)| **log);
     match ahead {
         Some((name, _)) => {
-            let text = format!("{name} knows more than {survivor}");
-            refuse(
-                "change.candidate",
-                text,
-                &store().map_or_else(String::new, |(_, votes)| (votes.recovery)(name.as_str())),
-            )
+            let text = msg!("the etcd member on {name} has newer data than the one on {survivor}");
+            let remedy = store().map(|(_, votes)| (votes.recovery)(name.as_str()));
+            refuse("change.candidate", text, remedy.unwrap_or_default())
         }
         None => Vec::new(),
     }

@@ -1,6 +1,7 @@
 //! Changes that can't be made at once: those that are refused, and those that take several steps.
 
 use crate::cluster::{ComponentName, NodeName, Version};
+use crate::message::{Message, Phrase};
 
 /// A change that no re-deploy makes.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -8,11 +9,11 @@ pub struct Refusal {
     /// Where.
     pub node: NodeName,
     /// The keys that changed: `patroni.yml: scope`.
-    pub key: String,
+    pub key: Message,
     /// The row of the table of changes.
     pub rule: &'static str,
-    /// What to do instead.
-    pub instead: &'static str,
+    /// Why it is refused and what to do instead, in complete sentences.
+    pub instead: Phrase,
     /// The version to go to first, where another one can't be reached in one step.
     pub by_way_of: Option<Detour>,
 }

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use super::{Action, Impact, LiveFile, ObservedNode, Part, Situation, Verb};
 use crate::cluster::{ComponentName, sha256};
 use crate::component::{self, Component, DesiredNode};
+use crate::message::{Message, msg};
 
 /// Where systemd has the units of a host's own.
 pub(super) const UNITS: &str = "/etc/systemd/system/";
@@ -34,11 +35,10 @@ pub(super) fn actions(situation: Situation<'_>) -> Vec<Action> {
         };
         let names = there.iter().map(|(path, text)| {
             let name = path.rsplit('/').next().unwrap_or(path);
-            if was_edited(path, text) { format!("{name} (changed by hand)") } else { name.to_owned() }
+            if was_edited(path, text) { msg!("{name} (changed manually)") } else { Message::verbatim(name) }
         });
-        let names = names.collect::<Vec<_>>().join(", ");
         let mut action = Action::new(Some(name), ComponentName::Postgresql, Verb::Remove, Impact::None)
-            .because(format!("not in the inventory any more: {names}"));
+            .because(msg!("no longer required by the inventory: {files}", files = Message::list(names)));
         action.id = format!("{name}/host/remove");
         let files = there.into_keys().map(|path| LiveFile { path: path.clone(), keep_date: false }).collect();
         action.parts.insert(name.clone(), Part { files, links: Vec::new() });

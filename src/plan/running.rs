@@ -4,12 +4,13 @@
 use std::collections::BTreeMap;
 
 use super::missing::Parts;
-use super::{Action, HBA_KEY, Impact, Situation, Verb};
+use super::{Action, HBA_KEY, Impact, Reason, Situation, Verb};
 use crate::cluster::hba::normalized;
 use crate::cluster::{ComponentName, NodeName};
 use crate::component::postgresql::{Deviation, deviations, login_rules};
 use crate::component::rules::Cost;
 use crate::component::{changes, patroni};
+use crate::message::msg;
 
 /// By node, all of it.
 pub(super) type Running = BTreeMap<NodeName, Vec<Deviation>>;
@@ -21,7 +22,7 @@ pub(super) fn of(situation: Situation<'_>, parts: &mut BTreeMap<NodeName, Parts>
     for name in cluster_state.mute.iter().filter(|_| cluster_state.voters.leader.is_some()) {
         let need = parts.get_mut(name).and_then(|parts| parts.get_mut(&ComponentName::Patroni));
         if let Some(need) = need.filter(|need| !need.stopped) {
-            need.takes(Cost::Reload, None, "its REST API does not answer");
+            need.takes(Cost::Reload, None, msg!("Patroni's REST API does not respond"));
         }
     }
     let mut all = Running::new();
@@ -36,14 +37,16 @@ pub(super) fn of(situation: Situation<'_>, parts: &mut BTreeMap<NodeName, Parts>
         if !need.part.files.iter().any(|file| file.path == patroni::CONFIGURATION) {
             found.extend(login_rules(&desired.hba, database));
         }
-        // What the file's own change names is said already.
-        let said = need.why.iter().map(ToString::to_string).collect::<String>();
-        for one in found.iter().filter(|one| !one.by_system && !said.contains(&one.name)) {
-            need.takes(Cost::Reload, None, format!("PostgreSQL has {} = {}", one.name, one.running));
+        // A parameter that changes in Patroni's file has its reason already.
+        let keys = need.why.iter().filter_map(|why| why.key.as_deref()?.strip_prefix("postgresql.parameters."));
+        let in_file: Vec<String> = keys.map(str::to_owned).collect();
+        for one in found.iter().filter(|one| !one.by_system && !in_file.contains(&one.name)) {
+            let text = msg!("PostgreSQL is running with {name} = {value}", name = one.name, value = one.running);
+            need.takes(Cost::Reload, None, Reason::about(&one.name, text));
         }
         // Patroni updates its `pending_restart` flag only when it reloads.
         if waits && found.iter().any(|one| one.by_system && database.needs_start(&one.name)) {
-            need.takes(Cost::Reload, None, "Patroni reports a pending restart");
+            need.takes(Cost::Reload, None, msg!("Patroni reports a pending restart"));
         }
         if !found.is_empty() {
             all.insert(name.clone(), found);
@@ -78,9 +81,11 @@ pub(super) fn resets(running: &Running) -> impl Iterator<Item = Action> {
     running.iter().filter_map(|(name, found)| {
         let mut action = Action::new(Some(name), ComponentName::Postgresql, Verb::Reset, Impact::None);
         let by_system = found.iter().filter(|one| one.by_system);
-        action.why = by_system
-            .map(|one| format!("takes back {} = {}, which ALTER SYSTEM has set", one.name, one.running).into())
-            .collect();
+        let reason = |one: &Deviation| {
+            let text = msg!("{name} = {value} was set with ALTER SYSTEM", name = one.name, value = one.running);
+            Reason::about(&one.name, text)
+        };
+        action.why = by_system.map(reason).collect();
         (!action.why.is_empty()).then_some(action)
     })
 }

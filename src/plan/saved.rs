@@ -4,6 +4,8 @@
 //! of everything together. Process ids, clocks and lags are not in it: they move all the time and change no plan.
 
 use std::collections::{BTreeMap, BTreeSet};
+mod labels;
+
 use std::fmt::Write as _;
 
 use serde::{Deserialize, Serialize};
@@ -12,6 +14,7 @@ use serde_json::Value;
 use super::{Action, ObservedNode, Situation, host};
 use crate::cluster::{NodeName, sha256};
 use crate::component;
+use crate::message::{Message, Phrase, ToMessage, impl_error, msg, phrase};
 
 /// What the file is; a reader of another number does not read it.
 const FORMAT: &str = "quorate-plan/1";
@@ -40,21 +43,36 @@ pub struct SavedPlan {
     pub observed: BTreeMap<String, Seen>,
     /// What is to be done, as `plan --json` shows it.
     pub actions: Vec<Value>,
+    /// The settings, roles, databases and slots that each action is about, by its id. Plans of earlier releases do not have this field.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub subjects: Option<BTreeMap<String, BTreeSet<String>>>,
 }
 
 /// Why a text is no plan.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub enum SavedPlanError {
-    /// Something else altogether.
-    #[error("is no plan of quorate: it is {0}")]
-    Foreign(String),
+    /// Something else altogether; a clause says what.
+    Foreign(Phrase),
     /// A plan in another form.
-    #[error("is a plan in the form {0:?}, and this version reads {FORMAT:?}")]
     Form(String),
     /// It was cut off or edited.
-    #[error("is a plan of quorate, but a broken one: {0}")]
-    Broken(String),
+    Broken(Message),
 }
+
+impl ToMessage for SavedPlanError {
+    fn to_message(&self) -> Message {
+        match self {
+            Self::Foreign(what) => what.to_message(),
+            Self::Form(format) => msg!(
+                "the plan has the format `{format}`, but this version of quorate reads `{expected}`",
+                expected = FORMAT
+            ),
+            Self::Broken(error) => msg!("the plan file is damaged: {error}"),
+        }
+    }
+}
+
+impl_error!(SavedPlanError);
 
 impl SavedPlan {
     /// Takes down a plan. `inventory` is the inventory's text, `salt` some random word.
@@ -73,6 +91,7 @@ impl SavedPlan {
             desired: salted(&desired(situation)),
             observed,
             actions: actions.iter().filter_map(|action| serde_json::to_value(action).ok()).collect(),
+            subjects: Some(actions.iter().map(|action| (action.id.clone(), subjects(action))).collect()),
         }
     }
 
@@ -81,25 +100,29 @@ impl SavedPlan {
     /// # Errors
     /// [`SavedPlanError`] says what the text is instead.
     pub fn parse(text: &str) -> Result<Self, SavedPlanError> {
-        let foreign = |what: &str| SavedPlanError::Foreign(what.to_owned());
+        let foreign = SavedPlanError::Foreign;
         let value: Value = match serde_json::from_str(text) {
             Ok(value) => value,
-            Err(_) if text.trim().is_empty() => return Err(foreign("empty")),
+            Err(_) if text.trim().is_empty() => return Err(foreign(phrase!("the file is empty"))),
             Err(_) if text.contains("\"quorate-plan/") => {
-                return Err(SavedPlanError::Broken("it ends too early".to_owned()));
+                return Err(SavedPlanError::Broken(msg!("unexpected end of file")));
             }
             Err(_) if text.lines().any(|line| line.starts_with("cluster:")) => {
-                return Err(foreign("an inventory, which `-i FILE` takes"));
+                return Err(foreign(phrase!("the file is an inventory (for `-i FILE`), not a plan")));
             }
             Err(_) if text.contains("\"format_version\"") => {
-                return Err(foreign("what --json prints; `quorate plan -o FILE` writes a plan"));
+                return Err(foreign(phrase!(
+                    "the file contains `--json` output, not a plan saved with `quorate plan -o FILE`"
+                )));
             }
-            Err(_) => return Err(foreign("no JSON")),
+            Err(_) => return Err(foreign(phrase!("the file is not a plan: it is not valid JSON"))),
         };
         match value.get("format").and_then(Value::as_str) {
-            Some(FORMAT) => serde_json::from_value(value).map_err(|error| SavedPlanError::Broken(error.to_string())),
+            Some(FORMAT) => {
+                serde_json::from_value(value).map_err(|error| SavedPlanError::Broken(Message::verbatim(error)))
+            }
             Some(other) if other.starts_with("quorate-plan/") => Err(SavedPlanError::Form(other.to_owned())),
-            _ => Err(foreign("some other JSON")),
+            _ => Err(foreign(phrase!("the file is JSON, but not a quorate plan"))),
         }
     }
 
@@ -109,19 +132,35 @@ impl SavedPlan {
     }
 
     /// What of the operator's side has moved, which can be said before any host is asked.
-    pub fn moved_here(&self, cluster: &str, inventory: &str) -> Option<String> {
+    pub fn moved_here(&self, cluster: &str, inventory: &str) -> Option<Message> {
         if self.cluster != cluster {
-            return Some(format!("it is for the cluster {}, and the inventory's is {cluster}", self.cluster));
+            return Some(msg!(
+                "the plan is for the cluster {planned}, but the inventory describes {cluster}",
+                planned = self.cluster
+            ));
         }
         if self.inventory != sha256(inventory.as_bytes()) {
-            return Some("the inventory was changed since".to_owned());
+            return Some(msg!("the inventory has changed since the plan was saved"));
         }
         let version = env!("CARGO_PKG_VERSION");
-        (self.quorate != version).then(|| format!("quorate {} made it, and this is {version}", self.quorate))
+        (self.quorate != version).then(|| {
+            msg!("the plan was saved by quorate {planned}, but this is quorate {version}", planned = self.quorate)
+        })
+    }
+
+    /// Returns whether another plan has the same actions. The wording of reasons and effects is ignored.
+    fn has_actions_of(&self, other: &Self) -> bool {
+        let without_prose = |action: &Value| {
+            let mut fields = action.as_object().cloned().unwrap_or_default();
+            fields.retain(|name, _| name != "why" && name != "effect");
+            fields
+        };
+        self.actions.iter().map(without_prose).eq(other.actions.iter().map(without_prose))
+            && self.subjects.as_ref().zip(other.subjects.as_ref()).is_none_or(|(own, others)| own == others)
     }
 
     /// What has moved since, by the same plan made `now` with the same salt; `None` if nothing has.
-    pub fn moved(&self, now: &Self) -> Option<String> {
+    pub fn moved(&self, now: &Self) -> Option<Message> {
         let nothing = Seen::new();
         let mut moved = Vec::new();
         let places: BTreeSet<&String> = self.observed.keys().chain(now.observed.keys()).collect();
@@ -132,34 +171,26 @@ impl SavedPlan {
             for subject in subjects {
                 let (before, after) = (before.get(subject), after.get(subject));
                 if before != after {
-                    let word = |seen: Option<&String>| seen.map_or_else(|| "nothing".to_owned(), |seen| short(seen));
-                    moved.push(format!("{place}: {subject} was {}, and is {}", word(before), word(after)));
+                    moved.push(labels::change(place, subject, before, after));
                 }
             }
         }
         if moved.is_empty() && self.desired != now.desired {
-            moved.push("what the nodes shall hold is another: secrets or templates were changed".to_owned());
+            moved.push(msg!("the generated configuration has changed since the plan was saved, because the secrets, the templates or quorate itself changed"));
         }
-        if moved.is_empty() && self.actions != now.actions {
-            moved.push("other things are to be done now".to_owned());
+        if moved.is_empty() && !self.has_actions_of(now) {
+            moved.push(msg!("the cluster now needs different actions than the plan contains"));
         }
         let more = moved.len().saturating_sub(NAMED);
         moved.truncate(NAMED);
-        let mut text = moved.join("; ");
-        if more > 0 {
-            let _ = write!(text, "; and {more} more");
-        }
-        (!text.is_empty()).then_some(text)
+        moved.extend((more > 0).then(|| msg!("and {more} more")));
+        (!moved.is_empty()).then(|| Message::clauses(moved))
     }
 }
 
-/// A sum is told by its beginning.
-fn short(seen: &str) -> String {
-    let words = seen.split(' ').map(|word| {
-        let sum = word.len() == 64 && word.bytes().all(|byte| byte.is_ascii_hexdigit());
-        if sum { format!("{}…", word.get(..8).unwrap_or(word)) } else { word.to_owned() }
-    });
-    words.collect::<Vec<_>>().join(" ")
+/// Returns the names that the reasons and the effect of an action mention.
+fn subjects(action: &Action) -> BTreeSet<String> {
+    action.why.iter().filter_map(|why| why.key.clone()).chain(action.local_slots.iter().cloned()).collect()
 }
 
 /// Everything that all nodes shall hold, as text. It depends on secrets, so it is kept as a sum alone.
@@ -180,6 +211,7 @@ fn desired(situation: Situation<'_>) -> String {
     text
 }
 
+/// The subjects and values are part of the file format and must not be reworded. [`labels`] has their text for users.
 fn of_node(situation: Situation<'_>, name: &NodeName, node: &ObservedNode, salted: &impl Fn(&str) -> String) -> Seen {
     let mut seen = Seen::new();
     let mut see = |subject: String, what: String| drop(seen.insert(subject, what));
@@ -249,6 +281,7 @@ mod tests {
                 ("cluster".to_owned(), seen(&[("the leader", "db01")])),
             ]),
             actions: vec![serde_json::json!({"id": "db02/haproxy/reload"})],
+            subjects: None,
         }
     }
 
@@ -265,11 +298,11 @@ mod tests {
         for (text, says) in [
             ("", "empty"),
             ("cluster: ha\nnodes: []\n", "an inventory"),
-            ("{\"a\": 1}", "some other JSON"),
+            ("{\"a\": 1}", "not a quorate plan"),
             ("{\"type\":\"version\",\"format_version\":\"1.0\"}\n{}\n", "--json"),
-            ("hello", "no JSON"),
-            ("{\"format\":\"quorate-plan/1\"}", "broken"),
-            (&cut, "broken"),
+            ("hello", "not valid JSON"),
+            ("{\"format\":\"quorate-plan/1\"}", "damaged"),
+            (&cut, "damaged"),
             (&other, "quorate-plan/2"),
         ] {
             let said = SavedPlan::parse(text).unwrap_err().to_string();
@@ -280,10 +313,10 @@ mod tests {
     #[test]
     fn the_operators_side_is_looked_at_first() {
         assert_eq!(plan().moved_here("ha", "cluster: ha\n"), None);
-        assert!(plan().moved_here("other", "cluster: ha\n").unwrap().contains("other"));
-        assert!(plan().moved_here("ha", "cluster: ha \n").unwrap().contains("inventory"));
+        assert!(plan().moved_here("other", "cluster: ha\n").unwrap().english().contains("other"));
+        assert!(plan().moved_here("ha", "cluster: ha \n").unwrap().english().contains("inventory"));
         let old = SavedPlan { quorate: "0.0.1".to_owned(), ..plan() };
-        assert!(old.moved_here("ha", "cluster: ha\n").unwrap().contains("0.0.1"));
+        assert!(old.moved_here("ha", "cluster: ha\n").unwrap().english().contains("0.0.1"));
     }
 
     #[test]
@@ -295,13 +328,13 @@ mod tests {
         let sum = "cd".repeat(32);
         now.observed.get_mut("db02").unwrap().insert("/etc/x".to_owned(), format!("root:root 0600 {sum}"));
         assert_eq!(
-            plan().moved(&now).unwrap(),
-            "cluster: the leader was db01, and is db03; db02: /etc/x was root:root 0600 abababab…, and is root:root 0600 cdcdcdcd…; \
-             db02: x.service was active enabled, and is nothing"
+            plan().moved(&now).unwrap().english(),
+            "cluster: the leader changed from db01 to db03; db02: /etc/x changed from root:root 0600 abababab… to root:root 0600 cdcdcdcd…; \
+             db02: x.service changed from active enabled to (none)"
         );
         let secrets = SavedPlan { desired: "e".to_owned(), ..plan() };
-        assert!(plan().moved(&secrets).unwrap().contains("secrets"));
+        assert!(plan().moved(&secrets).unwrap().english().contains("secrets"));
         let actions = SavedPlan { actions: Vec::new(), ..plan() };
-        assert!(plan().moved(&actions).unwrap().contains("to be done"));
+        assert!(plan().moved(&actions).unwrap().english().contains("different actions"));
     }
 }

@@ -30,7 +30,10 @@ pub fn sensitive(plan: &Plan, hosts: &Hosts) -> BTreeSet<Sensitive> {
     found.extend(emptied.map(|tables| Sensitive::UnloggedTables(tables.count)));
     // Of a role only a mark is kept: which part of it changes, nobody knows.
     let applied = |name: &&String| applied(hosts).is_some_and(|last| last.roles.contains_key(*name));
-    let roles = plan.roles.iter().filter(applied).filter_map(|name| name.strip_prefix("role "));
+    let roles = plan.roles.iter().filter(applied).filter_map(|key| match postgresql::Object::from_key(key)? {
+        postgresql::Object::Role(name) => Some(name),
+        postgresql::Object::Database(_) => None,
+    });
     let of_clients = roles.filter(|role| !postgresql::is_own_role(role));
     found.extend(of_clients.map(|role| Sensitive::Login(role.to_owned())));
     found

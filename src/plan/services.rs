@@ -5,8 +5,9 @@ use std::collections::BTreeMap;
 use super::missing::{Need, Parts};
 use super::{Action, Impact, Reason, Refusal, Situation, Verb};
 use crate::cluster::{ComponentName, NodeName};
-use crate::component::rules::{ClientEffect, Cost, NOTHING, Rule};
+use crate::component::rules::{ClientEffect, Cost, Rule, VIP_MOVES};
 use crate::component::{self, Component};
+use crate::message::{ToMessage, msg, phrase};
 
 type Needs<'a> = Vec<(&'a NodeName, &'a Need)>;
 
@@ -25,9 +26,9 @@ pub(super) fn actions(
     // Also when only the marker file is left: otherwise a later pause by an operator would be taken for one by quorate.
     if component == ComponentName::Patroni && ours(situation) {
         let why = if situation.cluster_state.paused {
-            "a run that died left the cluster paused"
+            msg!("an interrupted run left the cluster in maintenance mode")
         } else {
-            "a run that died left the mark of a pause"
+            msg!("an interrupted run left its maintenance mode marker on a host")
         };
         actions.push(Action::new(None, component, Verb::Resume, Impact::None).because(why));
     }
@@ -80,12 +81,12 @@ pub(super) fn torn<'a>(name: &'a NodeName, parts: &'a Parts) -> impl Iterator<It
     needs.filter(|need| !need.stopped && need.cost == Some(Cost::Restart)).flat_map(move |need| {
         let together = need.rules.iter().filter(|rule| rule.cost == Cost::ReloadTogether);
         together.filter_map(move |rule| {
-            let of_rule = |why: &&Reason| rule.keys.iter().any(|key| why.text.starts_with(key));
+            let of_rule = |why: &&Reason| why.key.as_ref().is_some_and(|changed| rule.keys.iter().any(|key| changed.starts_with(key)));
             Some(Refusal {
                 node: name.clone(),
-                key: need.why.iter().find(of_rule)?.to_string(),
+                key: need.why.iter().find(of_rule)?.to_message(),
                 rule: rule.id,
-                instead: "it has to reach all nodes at once, and something else restarts them one by one: apply that first, and this after it",
+                instead: phrase!("This setting must change on all nodes at once, but another change restarts the service node by node. Apply the other change first, and this one in a second run."),
                 by_way_of: None,
             })
         })
@@ -108,7 +109,11 @@ fn running(component: ComponentName, needs: &Needs<'_>, last: Option<&NodeName>)
             let mut action = Action::new(Some(*name), component, verb, impact);
             fill(&mut action, name, need);
             if verb == Verb::Restart && impact == Impact::RestartReplica && component::of(component).holds_the_vip() {
-                "no client notices: the VIP is on another node".clone_into(&mut action.effect);
+                action = action.harmless_effect(msg!("clients are not affected: the VIP is on another node"));
+            }
+            // No rule describes a restart that an earlier run left unfinished.
+            if impact == Impact::Switchover && !action.affects_clients {
+                action = action.effect(VIP_MOVES.text.to_message());
             }
             actions.push(action);
         }
@@ -143,10 +148,10 @@ fn fill(action: &mut Action, name: &NodeName, need: &Need) {
         }
     }
     // What clients have to do themselves is said before what they notice, and that before nothing.
-    let weight =
-        |rule: &&&Rule| (rule.cost, rule.clients == ClientEffect::MustChange, !rule.effect.starts_with(NOTHING));
+    let weight = |rule: &&&Rule| (rule.cost, rule.clients == ClientEffect::MustChange, rule.noticed);
     if let Some(rule) = need.rules.iter().max_by_key(weight) {
-        rule.effect.clone_into(&mut action.effect);
+        action.effect = rule.effect.to_message();
+        action.affects_clients = rule.noticed;
     }
 }
 

@@ -4,9 +4,12 @@ use super::{Detour, ObservedNode, Refusal, UnitState};
 use crate::cluster::{NodeName, Version};
 use crate::component::{self, DesiredNode, Service, parts, releases, rules};
 use crate::health::ClusterState;
+use crate::message::{Phrase, msg, phrase};
 
 /// What to do where a member does not run that has to.
-const STOPPED: &str = "its members have to run before they can go there: put the former version back, `quorate apply`, then write the new one again";
+const STOPPED: Phrase = phrase!(
+    "The members must be running before this version change. Run `quorate apply` with the previous version first, then set the new version again."
+);
 
 /// The refusal of another version that a component can't go to in one step.
 pub(super) fn refusal(
@@ -35,7 +38,7 @@ pub(super) fn refusal(
     if wanted < runs && voters.is_some_and(|voters| voters.values().any(is_former)) {
         return None;
     }
-    let key = format!("{}.version: {runs} runs, {wanted} is asked for", service.component);
+    let key = msg!("{component}.version from {runs} to {wanted}", component = service.component.as_str());
     let by_way_of = program.and_then(|program| releases::first_step(component, program.method, runs, wanted));
     let by_way_of = by_way_of.map(|first| Detour::Version { component: service.component, first, then: wanted });
     Some(Refusal { node: name.clone(), key, rule: rules::of_program(service.component)?.id, instead, by_way_of })

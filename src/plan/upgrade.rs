@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::{Action, Impact, Operation, Verb};
 use crate::cluster::{Cluster, ComponentName, NodeName};
 use crate::health::{ClusterState, Finding};
+use crate::message::{Message, msg};
 
 /// What an operator asks of PostgreSQL's packages.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -59,8 +60,8 @@ pub(super) fn actions(cluster: &Cluster, state: &ClusterState, Upgrade { release
     for restart in Operation::Restart(due).actions(cluster, state) {
         if let Some((name, offer)) = restart.node.as_ref().and_then(|name| Some((name, another(name)?))) {
             let mut packages = Action::new(Some(name), ComponentName::Postgresql, Verb::Upgrade, Impact::None)
-                .because(format!("{} → {}", offer.installed, offer.offered))
-                .effect("no client notices: the server that runs goes on until its restart");
+                .because(Message::verbatim(format!("{} → {}", offer.installed, offer.offered)))
+                .harmless_effect(msg!("clients are not affected: the server keeps running until its restart"));
             packages.release = release.as_ref().map(|_| offer.offered.clone());
             actions.push(packages);
         }
@@ -74,15 +75,18 @@ pub(super) fn refusals(Upgrade { release, offers }: &Upgrade) -> Vec<Finding> {
     let refusal = |(name, offer): (&NodeName, &Offer)| {
         if offer.offered.is_empty() {
             let wanted = release.as_deref().unwrap_or_default();
-            let text = format!("release {wanted} of PostgreSQL is neither offered nor kept there");
-            return Some(
-                Finding::down("change.release", name, text).remedy(format!("name one of {}", offer.all.join(", "))),
-            );
+            let text = msg!("PostgreSQL {wanted} is neither in the package repositories nor cached on this host");
+            let remedy = msg!("Choose one of the available versions: {versions}.", versions = offer.all.join(", "));
+            return Some(Finding::down("change.release", name, text).remedy(remedy));
         }
-        let text =
-            format!("PostgreSQL's package is on hold at {}, so {} can't be installed", offer.installed, offer.offered);
-        let remedy =
-            "`apt-mark showhold` on that node names it; `apt-mark unhold` lets it change, if whoever holds it agrees";
+        let text = msg!(
+            "the PostgreSQL package is on hold at {installed}, so {offered} cannot be installed",
+            installed = offer.installed,
+            offered = offer.offered
+        );
+        let remedy = msg!(
+            "Run `apt-mark showhold` on that node to list the held packages. If the hold is no longer needed, release it with `apt-mark unhold`."
+        );
         (offer.held && offer.is_another()).then(|| Finding::down("change.held", name, text).remedy(remedy))
     };
     offers.iter().filter_map(refusal).collect()

@@ -146,8 +146,8 @@ impl Difference {
             nodes: vec![one.node.clone()],
             file: None,
             key: one.name.clone(),
-            from: one.from.as_str().into(),
-            to: one.to.as_str().into(),
+            from: one.from.english().into(),
+            to: one.to.english().into(),
             derived: false,
         }));
         changes

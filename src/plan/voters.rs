@@ -5,15 +5,22 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::{Action, Hosts, Impact, Situation, Verb};
 use crate::cluster::{Cluster, ComponentName, NodeName};
 use crate::component::Component;
+use crate::message::{Phrase, msg, phrase};
 
 /// Those of a component that have to join the others anew, each with the reason; none if its members don't vote.
-pub(super) fn gone(situation: Situation<'_>, component: &dyn Component) -> BTreeMap<NodeName, &'static str> {
+pub(super) fn gone(situation: Situation<'_>, component: &dyn Component) -> BTreeMap<NodeName, Phrase> {
     if component.votes().is_none() {
         return BTreeMap::new();
     }
     let removed = &situation.cluster_state.voters.removed;
-    let taken_out = removed.iter().map(|name| (name.clone(), "the others have taken it out"));
-    let why = |name: &NodeName| if removed.contains(name) { "a new voter" } else { "this voter has lost its data" };
+    let taken_out = removed.iter().map(|name| (name.clone(), phrase!("this node was removed from the etcd cluster")));
+    let why = |name: &NodeName| {
+        if removed.contains(name) {
+            phrase!("this node is a new etcd member")
+        } else {
+            phrase!("this etcd member has lost its data")
+        }
+    };
     let lost = lost(situation.cluster, situation.hosts, component.name()).into_iter();
     taken_out.chain(lost.map(|name| (name.clone(), why(&name)))).collect()
 }
@@ -31,7 +38,7 @@ pub(super) fn compaction(situation: Situation<'_>, component: &dyn Component, st
         return None;
     };
     let action = Action::new(None, component.name(), Verb::Compact, Impact::None);
-    Some(action.because(condition).because("discards old revisions and defragments each member"))
+    Some(action.because(condition).because(msg!("old revisions are discarded and each member is defragmented")))
 }
 
 /// Those whose folder is empty although the cluster exists. A host that was installed anew has lost our mark too, so the mark is asked of a

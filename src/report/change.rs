@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
+use crate::message::{Message, msg};
 use crate::plan::{ItemChange, item_changes, key_value};
 
 /// How many characters of a value are shown.
@@ -13,14 +14,14 @@ const VALUE: usize = 60;
 pub type KeyChanges = BTreeMap<String, [Vec<String>; 2]>;
 
 /// Returns the lines for one key of a file: `defaults timeout client 30m → 22m`, or one line for each changed item of a list.
-pub(super) fn key(key: &str, [from, to]: &[Vec<String>; 2]) -> Vec<String> {
+pub(super) fn key(key: &str, [from, to]: &[Vec<String>; 2]) -> Vec<Message> {
     items(key, &key_value(key, from), &key_value(key, to))
-        .unwrap_or_else(|| vec![format!("{key} {}", arrow(&without(key, from), &without(key, to)))])
+        .unwrap_or_else(|| vec![msg!("{key} {change}", change = arrow(&without(key, from), &without(key, to)))])
 }
 
 /// Returns `KEY: + ITEM` or `KEY: - ITEM` for each changed item, or `None` if the values are not lists.
-pub(super) fn items(key: &str, from: &Value, to: &Value) -> Option<Vec<String>> {
-    let line = |change: &ItemChange| format!("{key}: {} {}", sign(change), item(change));
+pub(super) fn items(key: &str, from: &Value, to: &Value) -> Option<Vec<Message>> {
+    let line = |change: &ItemChange| msg!("{key}: {sign} {item}", sign = sign(change), item = item(change));
     Some(item_changes(key, from, to)?.iter().map(line).collect())
 }
 
@@ -28,8 +29,8 @@ pub(super) const fn sign(change: &ItemChange) -> char {
     if change.added { '+' } else { '-' }
 }
 
-pub(super) fn item(change: &ItemChange) -> String {
-    format!("{}{}", change.item, if change.moved { " (moved)" } else { "" })
+pub(super) fn item(change: &ItemChange) -> Message {
+    if change.moved { msg!("{item} (moved)", item = change.item) } else { Message::verbatim(&change.item) }
 }
 
 /// Returns whether a key controls who may connect. Its changes are never abbreviated.
@@ -42,21 +43,21 @@ const SHORT: usize = 40;
 
 /// Returns `16MB → 64MB`, or `changed` where that would not show the difference: in a text of several lines, or behind the same long beginning.
 /// Of two long lines only the words are shown in which they differ, and the one before them.
-pub(super) fn arrow(from: &str, to: &str) -> String {
+pub(super) fn arrow(from: &str, to: &str) -> Message {
     let shown = |value: &str| {
         let value = value.trim_matches('"');
         match value.char_indices().nth(VALUE) {
-            _ if value.is_empty() => "(none)".to_owned(),
-            Some((end, _)) => format!("{}…", value.get(..end).unwrap_or(value)),
-            None => value.to_owned(),
+            _ if value.is_empty() => msg!("(none)"),
+            Some((end, _)) => Message::verbatim(format!("{}…", value.get(..end).unwrap_or(value))),
+            None => Message::verbatim(value),
         }
     };
     let ([from_part, to_part], [before, after]) = without_shared_words(from, to);
     let (old, new) = (shown(&from_part), shown(&to_part));
     if old == new || [from, to].iter().any(|value| value.trim_end().contains('\n')) {
-        return "changed".to_owned();
+        return msg!("(changed)");
     }
-    format!("{before}{old} → {new}{after}")
+    msg!("{before}{old} → {new}{after}")
 }
 
 /// Cuts off what two long values begin and end with alike; with the marks for what is missing before and after.
@@ -94,7 +95,7 @@ mod tests {
     fn a_change_shows_its_key_once_and_both_values_short() {
         let shown = |key: &str, from: &[&str], to: &[&str]| {
             let owned = |values: &[&str]| values.iter().map(|value| (*value).to_owned()).collect();
-            key_lines(key, &[owned(from), owned(to)]).join("\n")
+            crate::message::Message::lines(key_lines(key, &[owned(from), owned(to)])).english().to_owned()
         };
         assert_eq!(
             shown("defaults timeout client", &["timeout client 30m"], &["timeout client 22m"]),
@@ -108,8 +109,8 @@ mod tests {
         let first = |word: &str| format!("{word}a-first-word and many others that stay as they were");
         assert_eq!(shown("x", &[&first("")], &[&first("new ")]), "x a-first-word → new a-first-word …");
         assert_eq!(shown("a", &[&server("")], &[&server("inter 3s ")]), "a … 8008 → 8008 inter 3s …");
-        assert_eq!(shown("text", &["#!/bin/sh\na"], &["#!/bin/sh\nb"]), "text changed");
-        assert_eq!(shown("a", &[&"x".repeat(99)], &[&"x".repeat(98)]), "a changed");
+        assert_eq!(shown("text", &["#!/bin/sh\na"], &["#!/bin/sh\nb"]), "text (changed)");
+        assert_eq!(shown("a", &[&"x".repeat(99)], &[&"x".repeat(98)]), "a (changed)");
         assert!(shown("a", &["1"], &[&"名".repeat(99)]).ends_with(&format!("{}…", "名".repeat(60))));
     }
 }

@@ -4,103 +4,117 @@ use std::fmt::Write as _;
 
 use serde_json::Value;
 use similar::TextDiff;
+use unicode_width::UnicodeWidthStr as _;
 
 use super::change::{item, sign};
 use super::{Style, plain};
-use crate::plan::{Cause, Difference, FileDifference, HBA_FILE, SettingDifference, item_changes};
+use crate::message::{Message, Phrase, ToMessage, msg, phrase, plural};
+use crate::plan::{Cause, Difference, FileDifference, HBA_FILE, SettingDifference, item_changes, object_label};
 
 /// What the settings in the DCS are called among the files.
-pub const SETTINGS: &str = "settings in the DCS (patronictl show-config)";
+pub const SETTINGS: Phrase = phrase!("Patroni's dynamic configuration (patronictl show-config)");
 
 /// What PostgreSQL has of its own is called.
-const RUNNING: &str = "PostgreSQL as it runs";
+const RUNNING: Phrase = phrase!("running PostgreSQL configuration");
 
 /// What the cluster holds for its applications is called.
-const OBJECTS: &str = "roles and databases";
+const OBJECTS: Phrase = phrase!("roles and databases");
+
+/// The remark for a value that was changed on the host.
+const MANUAL: Phrase = phrase!("changed manually");
 
 /// The whole of it.
 pub fn diff(difference: &Difference, style: Style) -> String {
     let mut text = String::new();
-    for file in &difference.files {
-        let _ = writeln!(text, "{}", style.strong(head(file)));
-        for line in unified(file).lines() {
-            let _ = writeln!(text, "{}", painted(line, style));
+    let mut section = |heading: Message, lines: Vec<String>| {
+        let _ = writeln!(text, "{}", style.strong(style.translate(heading)));
+        for line in lines {
+            let _ = writeln!(text, "{}", painted(&line, style));
         }
         text.push('\n');
+    };
+    for file in &difference.files {
+        section(head(file), unified(file).lines().map(str::to_owned).collect());
     }
     if !difference.settings.is_empty() {
-        let _ = writeln!(text, "{}", style.strong(SETTINGS));
-        for setting in &difference.settings {
-            for line in setting_lines(setting, difference.derived.contains(&setting.path)) {
-                let _ = writeln!(text, "{}", painted(&line, style));
-            }
-        }
-        text.push('\n');
+        let lines =
+            |setting: &SettingDifference| setting_lines(setting, difference.derived.contains(&setting.path), style);
+        section(SETTINGS.to_message(), difference.settings.iter().flat_map(lines).collect());
     }
     for node in difference.running.chunk_by(|one, other| one.node == other.node) {
         let Some(first) = node.first() else { continue };
-        let _ = writeln!(text, "{}", style.strong(format!("{RUNNING} on {}", first.node)));
-        for one in node {
-            let by = if one.by_system { "    (by ALTER SYSTEM)" } else { "    (changed by hand)" };
+        let lines = node.iter().flat_map(|one| {
+            let by = remark(if one.by_system { phrase!("set with ALTER SYSTEM") } else { MANUAL }, style);
             let rules = difference.hba.get(&one.node).filter(|_| one.name == HBA_FILE);
-            let rules = rules.and_then(|[from, to]| list_lines(HBA_FILE, &from.clone().into(), &to.clone().into(), by));
-            let values =
-                [format!("-{} = {}{by}", one.name, plain(&one.from)), format!("+{} = {}", one.name, plain(&one.to))];
-            for line in rules.unwrap_or_else(|| values.into()) {
-                let _ = writeln!(text, "{}", painted(&line, style));
-            }
-        }
-        text.push('\n');
+            let rules =
+                rules.and_then(|[from, to]| list_lines(HBA_FILE, &from.clone().into(), &to.clone().into(), &by, style));
+            let [from, to] = [&one.from, &one.to].map(|value| plain(&value.translate(style.language)));
+            rules.unwrap_or_else(|| vec![format!("-{} = {from}{by}", one.name), format!("+{} = {to}", one.name)])
+        });
+        section(located(&RUNNING.to_message(), first.node.as_str()), lines.collect());
     }
     if !difference.objects.is_empty() {
-        let _ = writeln!(text, "{}", style.strong(OBJECTS));
-        for one in &difference.objects {
-            let remark = if one.new { "" } else { "    (set again)" };
-            let _ = writeln!(text, "{}", painted(&format!("+{}{remark}", plain(&one.name)), style));
-        }
-        text.push('\n');
+        let lines = difference.objects.iter().map(|one| {
+            let remark = if one.new { String::new() } else { remark(phrase!("updated"), style) };
+            format!("+{}{remark}", plain(&style.translate(object_label(&one.name))))
+        });
+        section(OBJECTS.to_message(), lines.collect());
     }
-    let _ = writeln!(text, "{}", style.strong(style.lines(0, &sum(difference)).join("\n")));
-    text
+    text + &sum(difference, style)
+}
+
+/// Returns a remark for the end of a line.
+fn remark(text: Phrase, style: Style) -> String {
+    format!("    ({})", style.translate(text))
+}
+
+fn located(subject: &Message, nodes: &str) -> Message {
+    msg!("{subject} on {nodes}")
 }
 
 /// Path, nodes, lines gained and lost, remarks.
-type Row = (String, String, (usize, usize), String);
+type Row = (String, String, (usize, usize), Message);
 
 /// One line a file.
 pub fn stat(difference: &Difference, style: Style) -> String {
+    let cluster = || style.translate(msg!("cluster"));
+    let manual = |count: usize| if count > 0 { msg!("{count} changed manually") } else { Message::default() };
     let rows: Vec<Row> = difference
         .files
         .iter()
-        .map(|file| (file.path.clone(), nodes(file), (file.added, file.removed), remarks(file).join(", ")))
+        .map(|file| (file.path.clone(), nodes(file), (file.added, file.removed), Message::list(remarks(file))))
         .chain((!difference.settings.is_empty()).then(|| {
             let count = |value: fn(&SettingDifference) -> &Option<String>| {
                 difference.settings.iter().filter(|setting| value(setting).is_some()).count()
             };
             let hand = difference.settings.iter().filter(|setting| setting.cause == Cause::Hand).count();
-            let remark = if hand > 0 { format!("{hand} changed by hand") } else { String::new() };
-            (SETTINGS.to_owned(), "cluster".to_owned(), (count(|one| &one.to), count(|one| &one.from)), remark)
+            (style.translate(SETTINGS), cluster(), (count(|one| &one.to), count(|one| &one.from)), manual(hand))
         }))
         .chain(difference.running.chunk_by(|one, other| one.node == other.node).filter_map(|node| {
             let (count, name) = (node.len(), node.first()?.node.to_string());
-            Some((RUNNING.to_owned(), name, (count, count), format!("{count} changed by hand")))
+            Some((style.translate(RUNNING), name, (count, count), manual(count)))
         }))
         .chain(
             (!difference.objects.is_empty())
-                .then(|| (OBJECTS.to_owned(), "cluster".to_owned(), (difference.objects.len(), 0), String::new())),
+                .then(|| (style.translate(OBJECTS), cluster(), (difference.objects.len(), 0), Message::default())),
         )
         .collect();
     let width = |of: fn(&Row) -> usize| rows.iter().map(of).max().unwrap_or(0);
-    let (paths, names) = (width(|row| row.0.len()), width(|row| row.1.len()));
+    let (paths, names) = (width(|row| row.0.width()), width(|row| row.1.width()));
+    let padded = |cell: &str, width: usize| format!("{cell}{}", " ".repeat(width - cell.width()));
     let mut text = String::new();
     for (path, nodes, (added, removed), remark) in &rows {
         let added = style.good(format!("{:>5}", format!("+{added}")));
         let removed = style.bad(format!("{:<5}", format!("-{removed}")));
-        let line = format!("{path:<paths$}  {nodes:<names$}  {added} {removed}  {remark}");
+        let line = format!(
+            "{}  {}  {added} {removed}  {}",
+            padded(path, paths),
+            padded(nodes, names),
+            style.translate(remark)
+        );
         let _ = writeln!(text, "{}", line.trim_end());
     }
-    let _ = writeln!(text, "{}", style.strong(style.lines(0, &sum(difference)).join("\n")));
-    text
+    text + &sum(difference, style)
 }
 
 /// A file's difference with its two heads; empty if no line differs.
@@ -129,59 +143,62 @@ pub fn painted(line: &str, style: Style) -> String {
     }
 }
 
-fn head(file: &FileDifference) -> String {
-    let mut text = format!("{} on {}", file.path, nodes(file));
-    for remark in remarks(file) {
-        let _ = write!(text, " ({remark})");
-    }
-    text
+fn head(file: &FileDifference) -> Message {
+    let heading = located(&Message::verbatim(&file.path), &nodes(file));
+    remarks(file).into_iter().fold(heading, |heading, remark| msg!("{heading} ({remark})"))
 }
 
 fn nodes(file: &FileDifference) -> String {
     file.nodes.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
 }
 
-fn remarks(file: &FileDifference) -> Vec<String> {
+fn remarks(file: &FileDifference) -> Vec<Message> {
     let mut remarks = Vec::new();
     match (file.cause, file.created) {
-        (Cause::Hand, true) => remarks.push("removed by hand".to_owned()),
-        (_, true) => remarks.push("new".to_owned()),
-        (Cause::Hand, false) => remarks.push("changed by hand".to_owned()),
-        (Cause::Both, false) => remarks.push("changed by hand, and in the inventory".to_owned()),
+        (Cause::Hand, true) => remarks.push(msg!("deleted manually")),
+        (_, true) => remarks.push(msg!("new file")),
+        (Cause::Hand, false) => remarks.push(MANUAL.to_message()),
+        (Cause::Both, false) => remarks.push(msg!("changed both manually and in the inventory")),
         _ => {}
     }
     if file.comments_only {
-        remarks.push("comments only".to_owned());
+        remarks.push(msg!("comments only"));
     }
     if let Some((from, to)) = &file.attributes {
-        remarks.push(format!("{from} becomes {to}"));
+        remarks.push(msg!("owner and mode: {from} → {to}"));
     }
     if file.retired {
-        remarks.push("removed: not in the inventory any more".to_owned());
+        remarks.push(msg!("to be removed: no longer required by the inventory"));
     } else if file.unread {
-        remarks.push("the live file could not be read".to_owned());
+        remarks.push(msg!("could not read the file on the host"));
     } else if file.hunks.is_empty() && file.attributes.is_none() {
-        remarks.push("no line differs to the eye: blanks or line ends at the end".to_owned());
+        remarks.push(msg!("only trailing whitespace or line endings differ"));
     }
     remarks
 }
 
 /// Returns one line for each changed item, or `None` if the values are not lists.
-fn list_lines(key: &str, from: &Value, to: &Value, remark: &str) -> Option<Vec<String>> {
+fn list_lines(key: &str, from: &Value, to: &Value, remark: &str, style: Style) -> Option<Vec<String>> {
     let changes = item_changes(key, from, to)?;
-    Some(changes.iter().map(|change| format!("{}{key}: {}{remark}", sign(change), plain(&item(change)))).collect())
+    Some(
+        changes
+            .iter()
+            .map(|change| format!("{}{key}: {}{remark}", sign(change), plain(&item(change).translate(style.language))))
+            .collect(),
+    )
 }
 
-fn setting_lines(setting: &SettingDifference, derived: bool) -> Vec<String> {
+fn setting_lines(setting: &SettingDifference, derived: bool, style: Style) -> Vec<String> {
     let remark = match setting.cause {
-        Cause::Hand => "    (changed by hand)",
-        _ if derived => "    (derived)",
-        _ => "",
+        Cause::Hand => remark(MANUAL, style),
+        _ if derived => remark(phrase!("derived"), style),
+        _ => String::new(),
     };
+    let remark = remark.as_str();
     let json =
         |text: &Option<String>| text.as_deref().map_or(Some(Value::Null), |text| serde_json::from_str(text).ok());
     let lists = json(&setting.from).zip(json(&setting.to));
-    if let Some(lines) = lists.and_then(|(from, to)| list_lines(&setting.path, &from, &to, remark)) {
+    if let Some(lines) = lists.and_then(|(from, to)| list_lines(&setting.path, &from, &to, remark, style)) {
         return lines;
     }
     let line = |sign: char, value: &Option<String>, remark: &str| {
@@ -191,21 +208,24 @@ fn setting_lines(setting: &SettingDifference, derived: bool) -> Vec<String> {
     line('-', &setting.from, last.0).into_iter().chain(line('+', &setting.to, last.1)).collect()
 }
 
-fn sum(difference: &Difference) -> String {
-    let count = |number: usize, one: &str| format!("{number} {one}{}", if number == 1 { "" } else { "s" });
+/// Returns the last line.
+fn sum(difference: &Difference, style: Style) -> String {
     let files: usize = difference.files.iter().map(|file| file.nodes.len()).sum();
-    let settings = difference.settings.len() + difference.running.len();
-    let objects = match difference.objects.len() {
-        0 => String::new(),
-        1 => ", 1 role or database".to_owned(),
-        more => format!(", {more} roles and databases"),
-    };
-    let mut text = format!("{}, {}{objects} differ", count(files, "file"), count(settings, "setting"));
-    let hand = difference.by_hand();
-    if hand > 0 {
-        let _ = write!(text, "; {hand} of them changed by hand, which `quorate apply` puts back");
-    }
-    text
+    let (settings, objects) = (difference.settings.len() + difference.running.len(), difference.objects.len());
+    let mut counts =
+        vec![plural!(files, "{count} file", "{count} files"), plural!(settings, "{count} setting", "{count} settings")];
+    counts.extend((objects > 0).then(|| plural!(objects, "{count} role or database", "{count} roles and databases")));
+    let total = msg!("{counts} differ from the inventory", counts = Message::list(counts));
+    let manual = difference.by_hand();
+    let manual = (manual > 0).then(|| {
+        plural!(
+            manual,
+            "`quorate apply` will overwrite {count} manual change",
+            "`quorate apply` will overwrite {count} manual changes"
+        )
+    });
+    let text = style.translate(Message::clauses([total].into_iter().chain(manual)));
+    format!("{}\n", style.strong(style.lines(0, &text).join("\n")))
 }
 
 #[cfg(test)]
@@ -260,13 +280,13 @@ mod tests {
         let text = diff(&whole(), Style::default());
         assert_eq!(
             text,
-            "/etc/haproxy/haproxy.cfg on db01, db02 (changed by hand)\n--- a/etc/haproxy/haproxy.cfg\n+++ b/etc/haproxy/haproxy.cfg\n\
+            "/etc/haproxy/haproxy.cfg on db01, db02 (changed manually)\n--- a/etc/haproxy/haproxy.cfg\n+++ b/etc/haproxy/haproxy.cfg\n\
              @@ -1,3 +1,3 @@\n a\n-  b 1\n+  b 2\n   c\n\n\
-             /etc/x.service on db01, db02 (new)\n--- /dev/null\n+++ b/etc/x.service\n@@ -0,0 +1,2 @@\n+x\n+y\n\n\
-             /etc/haproxy/haproxy.cfg on db01, db02 (changed by hand) (root:root 0600 becomes root:root 0640)\n\n\
-             settings in the DCS (patronictl show-config)\n-ttl: 40\n+ttl: 30    (changed by hand)\n-x: 1\n\n\
-             roles and databases\n+role app    (set again)\n+role shop\n\n\
-             6 files, 2 settings, 2 roles and databases differ; 5 of them changed by hand, which `quorate apply` puts back\n"
+             /etc/x.service on db01, db02 (new file)\n--- /dev/null\n+++ b/etc/x.service\n@@ -0,0 +1,2 @@\n+x\n+y\n\n\
+             /etc/haproxy/haproxy.cfg on db01, db02 (changed manually) (owner and mode: root:root 0600 → root:root 0640)\n\n\
+             Patroni's dynamic configuration (patronictl show-config)\n-ttl: 40\n+ttl: 30    (changed manually)\n-x: 1\n\n\
+             roles and databases\n+role app    (updated)\n+role shop\n\n\
+             6 files, 2 settings, 2 roles and databases differ from the inventory; `quorate apply` will overwrite 5 manual changes\n"
         );
         assert!(diff(&whole(), Style { color: true, ..Style::default() }).contains("\u{1b}[32m+  b 2\u{1b}[0m"));
     }
@@ -276,8 +296,8 @@ mod tests {
         let text = stat(&whole(), Style::default());
         let lines: Vec<&str> = text.lines().collect();
         assert_eq!(lines.len(), 6);
-        assert!(lines[0].ends_with("db01, db02     +1 -1     changed by hand"), "{}", lines[0]);
-        assert!(lines[1].contains("+2 -0     new"), "{}", lines[1]);
-        assert!(lines[3].ends_with("cluster        +1 -2     1 changed by hand"), "{}", lines[3]);
+        assert!(lines[0].ends_with("db01, db02     +1 -1     changed manually"), "{}", lines[0]);
+        assert!(lines[1].contains("+2 -0     new file"), "{}", lines[1]);
+        assert!(lines[3].ends_with("cluster        +1 -2     1 changed manually"), "{}", lines[3]);
     }
 }

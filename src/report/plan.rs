@@ -3,8 +3,11 @@
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
+use unicode_width::UnicodeWidthStr as _;
+
 use super::change::{arrow, controls_access, items, key};
-use super::{Style, japanese, plain};
+use super::{Style, plain};
+use crate::message::{Message, Phrase, ToMessage, msg, phrase, plural};
 use crate::observe::{Observation, RunContext};
 use crate::plan::{
     Action, Detour, Difference, FileDifference, HBA_FILE, HBA_KEY, HostView, Impact, Reason, Summary, Verb, sensitive,
@@ -12,8 +15,8 @@ use crate::plan::{
 
 /// How many changes of an action are shown.
 const CHANGES: usize = 12;
-/// What the columns are called.
-const HEAD: [&str; 3] = ["ACTION", "ON", "IMPACT"];
+/// The headings of the columns.
+const HEAD: [Phrase; 4] = [phrase!("ACTION"), phrase!("ON"), phrase!("IMPACT"), phrase!("ID")];
 /// Where the lines below an action begin.
 const INDENT: usize = 6;
 
@@ -24,97 +27,120 @@ pub fn plan(context: &RunContext<'_>, observation: &Observation, style: Style) -
     let mut text = String::new();
     if plan.bootstrap.is_some() {
         for line in installed(context, observation) {
-            paragraph(&mut text, 2, &style.said(&line), style, |line| line);
+            paragraph(&mut text, 2, &line, style, |line| line);
         }
         text.push('\n');
     }
     if let Some(detour) = observation.detour {
-        let rest = ": this is the first part, and the rest follows";
-        let way = match detour {
-            Detour::Version { component, first, then } => {
-                format!("{} goes to {then} by way of {first}{rest}", component.title())
-            }
-            Detour::Certificates => format!("connections with and without a certificate are taken first{rest}"),
-            Detour::Checks => format!("Patroni is asked with and without TLS first{rest}"),
-            Detour::Logins => {
-                format!("the cluster's own roles log in with and without a certificate first{rest}")
-            }
-            Detour::Servers => format!("every PostgreSQL shows the cluster's certificate first{rest}"),
-            Detour::Authorities => {
-                "new certificates, step 1 of 3: all nodes accept the old and the new ones".to_owned()
-            }
-            Detour::NewCertificates => {
-                "new certificates, step 2 of 3: all nodes show the new ones; clients that check them need the new CA certificate by now"
-                    .to_owned()
-            }
-        };
-        paragraph(&mut text, 2, &style.said(&way), style, |line| line);
+        paragraph(&mut text, 2, &stage(detour), style, |line| line);
     }
     let mut rows: Vec<Row<'_>> = Vec::new();
     for action in &plan.actions {
-        let row = Row::of(action, &difference, style);
+        let row = Row::of(action, &difference);
         match rows.last_mut() {
             Some(last) if last.is_like(&row) => last.places.extend(row.places),
             _ => rows.push(row),
         }
     }
-    let widest = |of: fn(&Row<'_>) -> usize| rows.iter().map(of).max().unwrap_or(0);
-    let whats = widest(|row| row.what.len()).max(HEAD[0].len());
-    let places = widest(|row| row.places.join(", ").len()).max(HEAD[1].len());
-    // Without room for all columns, rows are not aligned and have no headings.
-    let impacts = widest(|row| row.impact.as_str().len());
-    let fits = style.width.is_none_or(|width| 2 + whats + 2 + places + 2 + impacts <= width);
-    let (whats, places) = if fits { (whats, places) } else { (0, 0) };
+    let head = HEAD.map(|heading| style.translate(heading));
+    let cells: Vec<Cells> = rows.iter().map(|row| row.cells(style)).collect();
+    let columns = Columns::of(&head, &cells, style);
     if !rows.is_empty() {
-        let [what, place, impact] = HEAD;
-        let _ = writeln!(text, "{}", style.faint(format!("  {what:<whats$}  {place:<places$}  {impact}")));
+        let _ = writeln!(text, "{}", style.faint(columns.line(&head, str::to_owned, str::to_owned)));
     }
-    for row in &rows {
-        let impact = row.impact.as_str();
-        let impact = match row.impact {
+    for (row, cells) in rows.iter().zip(&cells) {
+        let impact = |impact: &str| match row.impact {
             Impact::None | Impact::Reload => style.faint(impact),
             Impact::RestartReplica => style.warning(impact),
             _ => style.bad(impact),
         };
-        let _ = writeln!(text, "  {:<whats$}  {:<places$}  {impact}", row.what, row.places.join(", "));
+        let _ = writeln!(text, "{}", columns.line(cells, impact, |id| style.faint(id)));
         // Every changed setting is shown, because a new release can change many defaults at once.
         let limit = if matches!(row.verb, Verb::Patch | Verb::Unmanage) { usize::MAX } else { CHANGES };
         for change in row.access.iter().chain(row.changes.iter().take(limit)) {
             paragraph(&mut text, INDENT, change, style, |line| line);
         }
         if let Some(more) = row.changes.len().checked_sub(limit).filter(|more| *more > 0) {
-            // That compares with the inventory's file, which a rollback leaves as it is.
-            let all = if context.operator.command.starts_with("rollback") { "" } else { ": `quorate diff` shows all" };
-            let more = format!("and {more} more{all}");
-            let _ = writeln!(text, "{:INDENT$}{}", "", style.said(&more));
+            // `diff` compares with the inventory's file, which a rollback leaves as it is.
+            let more = if context.operator.command.starts_with("rollback") {
+                msg!("and {more} more")
+            } else {
+                msg!("and {more} more; `quorate diff` shows all changes")
+            };
+            paragraph(&mut text, INDENT, &more, style, |line| line);
         }
-        let mut words: Vec<String> = Vec::new();
-        words.extend(style.japanese.then(|| japanese::verb(row.verb).to_owned()));
-        words.extend(row.noticed.then(|| style.said(row.effect)));
-        if !words.is_empty() {
-            paragraph(&mut text, INDENT, &words.join("。"), style, |line| style.faint(line));
+        if row.noticed {
+            paragraph(&mut text, INDENT, row.effect, style, |line| style.faint(line));
         }
     }
-    for one in sensitive(plan, &observation.hosts) {
-        let word = if style.japanese { "注意" } else { "note" };
-        let note = format!("{word}: {}", style.said(&one.to_string()));
-        paragraph(&mut text, 2, &note, style, |line| style.warning(line));
+    for note in sensitive(plan, &observation.hosts) {
+        paragraph(&mut text, 2, &msg!("note: {note}"), style, |line| style.warning(line));
     }
-    let summary = Summary::of(&plan.actions);
-    let sum = if style.japanese { japanese::sum(&summary) } else { sum(&summary) };
-    paragraph(&mut text, 0, &sum, style, |line| style.strong(line));
+    paragraph(&mut text, 0, &sum(&plan.actions), style, |line| style.strong(line));
     text
 }
 
-/// Adds a text, wrapped and indented.
-fn paragraph(whole: &mut String, indent: usize, text: &str, style: Style, painted: impl Fn(String) -> String) {
-    for line in style.lines(indent, &plain(text)) {
+/// Describes the first stage of a change that needs several.
+fn stage(detour: Detour) -> Message {
+    let first = match detour {
+        Detour::Version { component, first, then } => {
+            msg!("{component} changes to version {first} on the way to {then}", component = component.title())
+        }
+        Detour::Certificates => msg!("etcd accepts connections both with and without a certificate"),
+        Detour::Checks => msg!("HAProxy checks Patroni both with and without TLS"),
+        Detour::Logins => msg!("the cluster's internal roles can log in both with and without a certificate"),
+        Detour::Servers => msg!("every PostgreSQL server gets a certificate from the cluster's CA"),
+        Detour::Authorities => {
+            return msg!("certificate rotation, step 1 of 3: all nodes trust both the old and the new CA");
+        }
+        Detour::NewCertificates => {
+            return msg!(
+                "certificate rotation, step 2 of 3: all nodes present the new certificates; clients that verify them must already trust the new CA"
+            );
+        }
+    };
+    msg!("this change takes several stages, and this plan shows the first: {first}")
+}
+
+/// The description, nodes, impact and id of a row.
+type Cells = [String; 4];
+
+/// The layout of the table of actions.
+struct Columns {
+    widths: [usize; 3],
+    shows_ids: bool,
+}
+
+impl Columns {
+    /// Aligns the columns. A narrow terminal loses the ids first, then the alignment.
+    fn of(head: &Cells, rows: &[Cells], style: Style) -> Self {
+        let widest = |column: usize| {
+            let cells = rows.iter().chain([head]).filter_map(|cells| cells.get(column));
+            cells.map(|cell| cell.width()).max().unwrap_or(0)
+        };
+        let fits = |columns: usize| {
+            style.width.is_none_or(|width| (0..columns).map(|column| 2 + widest(column)).sum::<usize>() <= width)
+        };
+        Self { widths: if fits(3) { [0, 1, 2].map(widest) } else { [0; 3] }, shows_ids: fits(4) }
+    }
+
+    fn line(&self, cells: &Cells, paint_impact: impl Fn(&str) -> String, paint_id: impl Fn(&str) -> String) -> String {
+        let ([what, places, impact, id], [first, second, third]) = (cells, self.widths);
+        let gap = |cell: &str, width: usize| " ".repeat(2 + width.saturating_sub(cell.width()));
+        let id = if self.shows_ids { gap(impact, third) + &paint_id(id) } else { String::new() };
+        format!("  {what}{}{places}{}{}{id}", gap(what, first), gap(places, second), paint_impact(impact))
+    }
+}
+
+/// Adds a text, translated, wrapped and indented.
+fn paragraph(whole: &mut String, indent: usize, text: &Message, style: Style, painted: impl Fn(String) -> String) {
+    for line in style.lines(indent, &plain(&style.translate(text))) {
         let _ = writeln!(whole, "{}", painted(line));
     }
 }
 
 /// What a new cluster consists of, and what was worked out for it.
-fn installed(context: &RunContext<'_>, observation: &Observation) -> Vec<String> {
+fn installed(context: &RunContext<'_>, observation: &Observation) -> Vec<Message> {
     let cluster = context.cluster;
     let nodes: Vec<String> = cluster.nodes.iter().map(|node| node.name.to_string()).collect();
     let first = cluster.nodes.first().and_then(|node| Some((node, observation.hosts.get(&node.name)?)));
@@ -128,128 +154,148 @@ fn installed(context: &RunContext<'_>, observation: &Observation) -> Vec<String>
     let parameters: Vec<String> =
         ["shared_buffers", "effective_cache_size", "max_connections"].into_iter().filter_map(parameter).collect();
     vec![
-        format!("a new cluster, {}, on {} ({})", cluster.name, nodes.join(", "), facts.os),
-        format!("PostgreSQL {postgresql}{}", programs.collect::<String>()),
-        format!("VIP {}/{} on {}; {}", cluster.vip.address, facts.prefix, facts.interface, parameters.join(", ")),
+        msg!("new cluster {name} on {nodes} ({os})", name = cluster.name, nodes = nodes.join(", "), os = facts.os),
+        Message::verbatim(format!("PostgreSQL {postgresql}{}", programs.collect::<String>())),
+        msg!(
+            "VIP {address}/{prefix} on {interface}; {parameters}",
+            address = cluster.vip.address,
+            prefix = facts.prefix,
+            interface = facts.interface,
+            parameters = parameters.join(", ")
+        ),
     ]
 }
 
 /// The same action on one or several nodes.
 struct Row<'a> {
-    what: &'a str,
+    /// The action's id without its node.
+    id: &'a str,
+    description: Message,
     verb: Verb,
-    places: Vec<&'a str>,
+    places: Vec<Message>,
     impact: Impact,
-    effect: &'a str,
+    effect: &'a Message,
     noticed: bool,
     /// Changes of who may connect. These are never abbreviated.
-    access: Vec<String>,
-    changes: Vec<String>,
+    access: Vec<Message>,
+    changes: Vec<Message>,
 }
 
 impl<'a> Row<'a> {
-    fn of(action: &'a Action, difference: &Difference, style: Style) -> Self {
-        let (place, what) = action.id.split_once('/').unwrap_or(("", &action.id));
+    fn of(action: &'a Action, difference: &Difference) -> Self {
         Self {
-            what,
+            id: action.id.split_once('/').map_or(&action.id, |(_, id)| id),
+            description: action.description(),
             verb: action.verb,
-            places: vec![place],
+            places: vec![action.node.as_ref().map_or_else(|| msg!("cluster"), Message::verbatim)],
             impact: action.impact,
             effect: &action.effect,
             noticed: action.is_noticed(),
             access: access(action, difference),
-            changes: changes(action, difference, style),
+            changes: changes(action, difference),
         }
     }
 
     fn is_like(&self, other: &Self) -> bool {
-        (self.what, self.impact, self.effect) == (other.what, other.impact, other.effect)
+        (self.id, self.impact, self.effect) == (other.id, other.impact, other.effect)
             && (&self.access, &self.changes) == (&other.access, &other.changes)
+    }
+
+    fn cells(&self, style: Style) -> Cells {
+        let places: Vec<String> = self.places.iter().map(|place| style.translate(place)).collect();
+        [style.translate(&self.description), places.join(", "), self.impact.to_string(), self.id.to_owned()]
     }
 }
 
 /// Returns the rules of `pg_hba.conf` and the entries of HAProxy's allowlist that an action adds or removes.
-fn access(action: &Action, difference: &Difference) -> Vec<String> {
+fn access(action: &Action, difference: &Difference) -> Vec<Message> {
     let rules = difference.hba_of(action);
-    let mut lines: Vec<String> = rules.iter().filter_map(|one| items(HBA_FILE, &one.from, &one.to)).flatten().collect();
+    let mut lines: Vec<Message> =
+        rules.iter().filter_map(|one| items(HBA_FILE, &one.from, &one.to)).flatten().collect();
     for file in difference.files_of(action) {
         let keys = file.keys.iter().filter(|(name, _)| controls_access(name) && (rules.is_empty() || *name != HBA_KEY));
         let changes = keys.flat_map(|(name, values)| key(name, values));
-        lines.extend(changes.map(|change| format!("{}: {change}", name(file))));
+        lines.extend(changes.map(|change| Reason::in_file(name(file), change).to_message()));
     }
     lines
 }
 
 /// Returns the lines for the settings in the DCS.
-fn settings(action: &Action, difference: &Difference, style: Style) -> Vec<String> {
+fn settings(action: &Action, difference: &Difference) -> Vec<Message> {
     let mut lines = Vec::new();
     for (setting, value) in difference.settings.iter().zip(difference.values(action)) {
-        let name = setting.path.strip_prefix("postgresql.parameters.").unwrap_or(&setting.path);
+        let key = setting.path.strip_prefix("postgresql.parameters.").unwrap_or(&setting.path);
         let change = arrow(setting.from.as_deref().unwrap_or_default(), setting.to.as_deref().unwrap_or_default());
-        let line = || vec![format!("{name} {change}{}", derived(value.derived, style))];
-        lines.extend(items(name, &value.from, &value.to).unwrap_or_else(line));
+        let line = || vec![derived(msg!("{key} {change}"), value.derived)];
+        lines.extend(items(key, &value.from, &value.to).unwrap_or_else(line));
         if setting.path == HBA_KEY {
-            lines.push(style.said("these rules in the DCS have no effect, because patroni.yml overrides them"));
+            lines.push(msg!(
+                "these rules in the dynamic configuration have no effect, because patroni.yml overrides them"
+            ));
         }
     }
     lines
 }
 
 /// What an action is about, a line each: what is wrong with a service, and what changes in files and settings.
-fn changes(action: &Action, difference: &Difference, style: Style) -> Vec<String> {
+fn changes(action: &Action, difference: &Difference) -> Vec<Message> {
     if action.verb == Verb::Patch {
-        return settings(action, difference, style);
+        return settings(action, difference);
     }
     let files: Vec<&FileDifference> = difference.files_of(action).collect();
     let shown: BTreeSet<&str> =
         files.iter().filter(|file| file.created || !file.keys.is_empty()).map(|file| name(file)).collect();
     let others = action.why.iter().filter(|why| why.file.as_deref().is_none_or(|file| !shown.contains(file)));
-    let mut lines: Vec<String> = Vec::new();
-    let others: Vec<String> =
-        others.map(|why| Reason { text: style.said(&why.text), ..why.clone() }.to_string()).collect();
-    if !others.is_empty() {
-        let joint = if style.japanese { "、" } else { ", " };
-        lines.extend(if action.verb == Verb::Unmanage { others } else { vec![others.join(joint)] });
-    }
+    let others = others.map(ToMessage::to_message);
+    let mut lines: Vec<Message> = match action.verb {
+        Verb::Unmanage | Verb::Prepare | Verb::Recover => others.collect(),
+        Verb::Sql | Verb::RestartDatabase | Verb::Switchover => vec![Message::list(others)],
+        _ => vec![Message::clauses(others)],
+    };
+    lines.retain(|line| !line.is_empty());
     let new: BTreeSet<&str> = files.iter().filter(|file| file.created).map(|file| name(file)).collect();
     if !new.is_empty() {
-        let word = if style.japanese { "新規" } else { "new" };
-        lines.push(format!("{word}: {}", new.into_iter().collect::<Vec<_>>().join(", ")));
+        let (count, files) = (new.len(), new.into_iter().collect::<Vec<_>>().join(", "));
+        lines.push(plural!(count, "new file: {files}", "new files: {files}"));
     }
     for file in files.into_iter().filter(|file| !file.created) {
         for (changed, values) in file.keys.iter().filter(|(changed, _)| !controls_access(changed)) {
-            let mark = derived(difference.is_derived(changed, values), style);
-            lines.extend(key(changed, values).into_iter().map(|change| format!("{}: {change}{mark}", name(file))));
+            let is_derived = difference.is_derived(changed, values);
+            let line = |change: Message| derived(Reason::in_file(name(file), change).to_message(), is_derived);
+            lines.extend(key(changed, values).into_iter().map(line));
         }
     }
     lines
 }
 
-fn derived(is_derived: bool, style: Style) -> &'static str {
-    match (is_derived, style.japanese) {
-        (false, _) => "",
-        (true, false) => " (derived)",
-        (true, true) => "（自動算出）",
-    }
+/// Marks a change whose new value quorate chose.
+fn derived(change: Message, is_derived: bool) -> Message {
+    if is_derived { msg!("{change} (derived)") } else { change }
 }
 
 fn name(file: &FileDifference) -> &str {
     file.path.rsplit('/').next().unwrap_or(&file.path)
 }
 
-fn sum(summary: &Summary) -> String {
-    let count = |number: usize, one: &str, many: &str| format!("{number} {}", if number == 1 { one } else { many });
-    let mut text = format!(
-        "{}, {}, {}, {}, {}; impact: {}",
-        count(summary.actions, "action", "actions"),
-        count(summary.files, "file", "files"),
-        count(summary.reloads, "reload", "reloads"),
-        count(summary.restarts, "restart", "restarts"),
-        count(summary.switchovers, "switchover", "switchovers"),
-        summary.impact
-    );
-    if let Some((least, most)) = summary.write_pause_s {
-        let _ = write!(text, "; writes pause for about {least} to {most} s");
-    }
-    text
+fn sum(actions: &[Action]) -> Message {
+    let summary = Summary::of(actions);
+    let affects_clients = actions.iter().any(|action| action.impact == summary.impact && action.affects_clients);
+    let meaning = match summary.impact {
+        Impact::RestartReplica if !affects_clients => msg!("services restart without interrupting clients"),
+        impact => impact.description(),
+    };
+    let counts = Message::list([
+        plural!(summary.actions, "{count} action", "{count} actions"),
+        plural!(summary.files, "{count} file", "{count} files"),
+        plural!(summary.reloads, "{count} reload", "{count} reloads"),
+        plural!(summary.restarts, "{count} restart", "{count} restarts"),
+        plural!(summary.switchovers, "{count} switchover", "{count} switchovers"),
+    ]);
+    let impact = msg!("impact: {class} ({meaning})", class = summary.impact.as_str());
+    // The lower bound is one second for each pause.
+    let pauses = summary.write_pause_s.map(|(pauses, _)| match pauses {
+        1 => msg!("writes stop for a few seconds"),
+        _ => msg!("writes stop {pauses} times, for a few seconds each"),
+    });
+    Message::clauses([counts, impact].into_iter().chain(pauses))
 }

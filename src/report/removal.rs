@@ -3,43 +3,79 @@
 use std::fmt::Write as _;
 use std::time::{Duration, UNIX_EPOCH};
 
-use super::{Style, plain};
-use crate::plan::{Removal, Thing, ThingKind};
+use unicode_width::UnicodeWidthStr as _;
 
-/// Where the names begin, behind the word that says what a thing is.
-const WORD: usize = 12;
+use super::{Style, plain};
+use crate::message::{Message, msg, plural};
+use crate::plan::{Removal, Thing, ThingKind};
 
 /// What goes, once for all hosts that have it; then what stays, the data of each host, who is connected, and the sum.
 pub fn removal(removal: &Removal, style: Style) -> String {
     let mut nodes: Vec<&str> = removal.steps.iter().map(|step| step.node.as_str()).collect();
     nodes.sort_unstable();
     nodes.dedup();
-    let mut text = format!("{}\n", style.strong(format!("on {}", nodes.join(", "))));
-    let mut row = |word: String, name: &str, about: String, places: &[&str]| {
-        let about = if about.is_empty() { about } else { format!("  {about}") };
+    let mut rows: Vec<(String, Paint, String)> = Vec::new();
+    let mut row = |label: Message, paint: Paint, name: &str, about: &Message, places: &[&str]| {
+        let about = if about.is_empty() { String::new() } else { format!("  {}", style.translate(about)) };
         let places = if places.len() < nodes.len() { format!("  ({})", places.join(", ")) } else { String::new() };
-        let lines = style.lines(WORD, &format!("{}{about}{places}", plain(name))).join("\n");
-        let _ = writeln!(text, "  {word}  {}", lines.trim_start());
+        rows.push((style.translate(label), paint, plain(&format!("{name}{about}{places}"))));
     };
     let things = removal.steps.iter().flat_map(|step| step.things.iter().map(|thing| (step.node.as_str(), thing)));
     let (data, others): (Vec<_>, Vec<_>) = things.partition(|(_, thing)| thing.data.is_some());
     for Row { kind, names, note, places } in folded(&grouped(others)) {
-        row(style.faint(format!("{:<8}", kind.as_str())), &names, plain(&style.said(note)), &places);
+        row(label(kind), Style::faint, &names, note, &places);
     }
     for (what, places) in grouped(removal.stays.iter().map(|(node, what)| (node.as_str(), what))) {
-        row(style.good("stays   "), &style.said(what), String::new(), &places);
+        row(msg!("keep"), Style::good, &style.translate(what), &Message::default(), &places);
     }
     for (node, thing) in data {
-        row(style.bad("data    "), &thing.name, about(thing), &[node]);
+        row(label(thing.kind), Style::bad, &thing.name, &about(thing), &[node]);
+    }
+    let nodes = nodes.join(", ");
+    let mut text = String::new();
+    let paragraph = |text: &mut String, indent: usize, message: Message, paint: Paint| {
+        for line in style.lines(indent, &style.translate(message)) {
+            let _ = writeln!(text, "{}", paint(style, line));
+        }
+    };
+    paragraph(&mut text, 0, msg!("steps to remove the cluster from {nodes}:"), Style::strong);
+    let width = rows.iter().map(|(label, ..)| label.width()).max().unwrap_or(0);
+    for (label, paint, what) in rows {
+        let (gap, lines) = (" ".repeat(width - label.width()), style.lines(width + 4, &what).join("\n"));
+        let _ = writeln!(text, "  {}{gap}  {}", paint(style, label), lines.trim_start());
     }
     if removal.clients > 0 {
-        let clients = format!("connections of clients that end: {}", removal.clients);
-        let _ = writeln!(text, "  {}", style.bad(style.said(&clients)));
+        let clients = plural!(
+            removal.clients,
+            "{count} client connection will be closed",
+            "{count} client connections will be closed"
+        );
+        paragraph(&mut text, 2, clients, Style::bad);
     }
-    for line in style.lines(0, &format!("{}: {}", nodes.join(", "), sum(removal, style))) {
-        let _ = writeln!(text, "{}", style.strong(line));
-    }
+    paragraph(&mut text, 0, sum(removal), Style::strong);
     text
+}
+
+/// Colors a text.
+type Paint = fn(Style, String) -> String;
+
+/// Returns what `destroy` does with a thing of this kind.
+fn label(kind: ThingKind) -> Message {
+    match kind {
+        ThingKind::Service => msg!("remove service"),
+        ThingKind::Process => msg!("stop PostgreSQL"),
+        ThingKind::Address => msg!("release VIP"),
+        ThingKind::File => msg!("delete file"),
+        ThingKind::Reload => msg!("reload service"),
+        ThingKind::Data => msg!("DELETE DATA"),
+        ThingKind::Link => msg!("delete link"),
+        ThingKind::Program => msg!("delete programs"),
+        ThingKind::Mask => msg!("unmask unit"),
+        ThingKind::Account => msg!("delete account"),
+        ThingKind::Folder => msg!("delete directory"),
+        ThingKind::Leftover => msg!("delete temp file"),
+        ThingKind::Memory => msg!("delete state"),
+    }
 }
 
 /// What is the same on several hosts, once, in the order in which it first comes.
@@ -61,7 +97,7 @@ fn grouped<'a, T: PartialEq>(all: impl IntoIterator<Item = (&'a str, &'a T)>) ->
 struct Row<'a> {
     kind: ThingKind,
     names: String,
-    note: &'a str,
+    note: &'a Message,
     places: Vec<&'a str>,
 }
 
@@ -75,7 +111,7 @@ fn folded<'a>(things: &[(&'a Thing, Vec<&'a str>)]) -> Vec<Row<'a>> {
             ThingKind::Folder => whole,
             _ => thing.name.rsplit_once('/').unwrap_or(whole),
         };
-        let like = |row: &Row<'_>| (row.kind, row.note, &row.places) == (thing.kind, thing.note.as_str(), places);
+        let like = |row: &Row<'_>| (row.kind, row.note, &row.places) == (thing.kind, &thing.note, places);
         if let Some((_, row)) = rows.iter_mut().find(|(beside, row)| *beside == folder && like(row)) {
             row.names.extend([", ", name]);
         } else {
@@ -86,26 +122,25 @@ fn folded<'a>(things: &[(&'a Thing, Vec<&'a str>)]) -> Vec<Row<'a>> {
     rows.into_iter().map(|(_, row)| row).collect()
 }
 
-fn about(thing: &Thing) -> String {
-    let Some(data) = &thing.data else { return String::new() };
-    let mut text = format!("{} data, ", data.kind.as_str());
-    if !data.real.is_empty() {
-        let _ = write!(text, "really {}, ", plain(&data.real));
-    }
+fn about(thing: &Thing) -> Message {
+    let Some(data) = &thing.data else { return Message::default() };
+    let mut facts = vec![data.kind.label()];
+    facts.extend((!data.real.is_empty()).then(|| msg!("resolves to {target}", target = data.real)));
     if data.written == 0 {
-        text.push_str("empty");
-        return text;
+        facts.push(msg!("empty directory"));
+    } else {
+        let size = size(data.bytes);
+        let time = humantime::format_rfc3339_seconds(UNIX_EPOCH + Duration::from_secs(data.written));
+        facts.push(if data.whole { Message::verbatim(size) } else { msg!("more than {size}") });
+        facts.push(msg!("last written {time}"));
     }
-    let more = if data.whole { "" } else { "more than " };
-    let written = humantime::format_rfc3339_seconds(UNIX_EPOCH + Duration::from_secs(data.written));
-    let _ = write!(text, "{more}{}, last written {written}", size(data.bytes));
-    text
+    Message::list(facts)
 }
 
 /// Bytes in the unit that gives them two to four digits.
 pub(super) fn size(bytes: u64) -> String {
     let mut number = bytes;
-    for unit in ["bytes", "KiB", "MiB", "GiB"] {
+    for unit in ["B", "KiB", "MiB", "GiB"] {
         if number < 10_000 {
             return format!("{number} {unit}");
         }
@@ -114,27 +149,20 @@ pub(super) fn size(bytes: u64) -> String {
     format!("{number} TiB")
 }
 
-fn sum(removal: &Removal, style: Style) -> String {
+fn sum(removal: &Removal) -> Message {
     let all = || removal.steps.iter().flat_map(|step| &step.things);
     let count = |kind: ThingKind| all().filter(|thing| thing.kind == kind).count();
     let [services, files, folders] = [ThingKind::Service, ThingKind::File, ThingKind::Data].map(count);
-    let bytes = size(all().filter_map(|thing| thing.data.as_ref()).map(|data| data.bytes).sum());
-    if style.japanese {
-        let end = if folders > 0 {
-            "データベースのデータが、すべて消えます"
-        } else {
-            "データは残ります"
-        };
-        return format!("サービス {services}、ファイル {files}、データのディレクトリ {folders}（{bytes}）。{end}");
-    }
-    let counted = |number: usize, one: &str| format!("{number} {one}{}", if number == 1 { "" } else { "s" });
-    format!(
-        "{}, {}, {} ({bytes}); impact: {}",
-        counted(services, "service"),
-        counted(files, "file"),
-        counted(folders, "data folder"),
-        removal.impact()
-    )
+    let size = size(all().filter_map(|thing| thing.data.as_ref()).map(|data| data.bytes).sum());
+    let counts = Message::list([
+        plural!(services, "{count} service", "{count} services"),
+        plural!(files, "{count} file", "{count} files"),
+        plural!(folders, "{count} data directory ({size})", "{count} data directories ({size})"),
+    ]);
+    let meaning =
+        if folders > 0 { msg!("the data listed above is deleted permanently") } else { msg!("no data is deleted") };
+    let impact = msg!("impact: {class} ({meaning})", class = removal.impact().as_str());
+    Message::clauses([msg!("to be removed: {counts}"), impact])
 }
 
 #[cfg(test)]
@@ -143,8 +171,8 @@ mod tests {
 
     #[test]
     fn sizes_are_short() {
-        assert_eq!(size(0), "0 bytes");
-        assert_eq!(size(9_999), "9999 bytes");
+        assert_eq!(size(0), "0 B");
+        assert_eq!(size(9_999), "9999 B");
         assert_eq!(size(41 << 20), "41 MiB");
         assert_eq!(size(u64::MAX), "16777215 TiB");
     }

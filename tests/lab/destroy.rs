@@ -116,19 +116,19 @@ pub(crate) fn a_cluster_is_gone_and_comes_again() {
     assert!(nobody.err.contains("--confirm lab"), "{}", nobody.err);
     lab.verb(&["destroy", "--confirm", "other"]).exits(2);
     let shown = lab.verb(&["destroy", "--dry-run"]).exits(0);
-    assert!(shown.out.contains("postgresql data, ") && shown.out.contains("impact: destroys-data"), "{}", shown.out);
+    assert!(shown.out.contains("PostgreSQL data, ") && shown.out.contains("impact: destroys-data"), "{}", shown.out);
     lab.verb(&["verify"]).exits(0);
 
     // Another cluster's host refuses it all.
     lab.root("db02", "echo other >/var/lib/quorate/cluster").exits(0);
     let refused = lab.verb(&["destroy", "--confirm", "lab"]).exits(5);
-    assert!(refused.err.contains("belongs to the cluster \"other\""), "{}", refused.err);
+    assert!(refused.err.contains("belongs to the cluster other,"), "{}", refused.err);
     lab.root("db02", "echo lab >/var/lib/quorate/cluster").exits(0);
     lab.verb(&["verify"]).exits(0);
 
     // The data stays, and is taken up again.
     let kept = lab.verb(&["destroy", "--keep-data", "--confirm", "lab"]).exits(0);
-    assert!(kept.out.contains("/var/lib/etcd/data: data, kept"), "{}", kept.out);
+    assert!(kept.out.contains("/var/lib/etcd/data is a data directory"), "{}", kept.out);
     for node in lab.nodes() {
         let state = "/usr/lib/postgresql/*/bin/pg_controldata /var/lib/postgresql/*/* | grep \"cluster state\"";
         let state = lab.root(&node, state).exits(0).out;
@@ -149,7 +149,7 @@ pub(crate) fn a_cluster_is_gone_and_comes_again() {
     // What is mounted in a data folder is not ours.
     lab.root("db01", "mkdir /var/lib/etcd/data/other && mount -t tmpfs none /var/lib/etcd/data/other").exits(0);
     let refused = lab.verb(&["destroy", "--confirm", "lab"]).exits(5);
-    assert!(refused.err.contains("mounted in it, at /var/lib/etcd/data/other"), "{}", refused.err);
+    assert!(refused.err.contains("mounted inside it, at /var/lib/etcd/data/other"), "{}", refused.err);
     lab.root("db01", "umount /var/lib/etcd/data/other && rmdir /var/lib/etcd/data/other").exits(0);
     lab.verb(&["verify"]).exits(0);
 
@@ -200,7 +200,7 @@ pub(crate) fn a_cluster_is_gone_and_comes_again() {
     assert!(down.err.contains("--skip-unreachable"), "{}", down.err);
     assert_eq!(typing(&lab, "no").code, 5);
     let typed = typing(&lab, "lab").exits(0);
-    assert!(typed.out.contains("left on db03: everything, data too"), "{}", typed.out);
+    assert!(typed.out.contains("left on db03: all services and data"), "{}", typed.out);
     assert!(!typed.out.contains("/0 "), "of how many steps it did one: {}", typed.out);
     nothing_is_left(&lab, &before[..2]);
     // It comes up with an etcd that waits for the others, who are gone; the host is not done booting before that ends.

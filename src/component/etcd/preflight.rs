@@ -2,6 +2,7 @@
 
 use crate::component::Candidate;
 use crate::health::Finding;
+use crate::message::msg;
 
 /// etcd's own advice: the 99th percentile of a synchronous write below 10 ms.
 const SYNC_WRITE_LIMIT: f64 = 10.0;
@@ -11,15 +12,19 @@ pub(super) fn sync_write(host: &Candidate<'_>) -> Finding {
     let (name, store) = (&host.node.name, &host.survey.store);
     match host.survey.sync_write_ms {
         Some(ms) if ms > SYNC_WRITE_LIMIT => {
-            let text = format!(
-                "1 of 100 small synchronous writes takes {ms:.1} ms or more at {store}, etcd wants less than 10"
+            let text = msg!(
+                "synchronous writes in {store} are slow: the 99th percentile is {latency} ms, but etcd needs less than 10 ms",
+                latency = format!("{ms:.1}")
             );
-            Finding::degraded(ID, name, text)
-                .remedy("slow disks make elections; give etcd a disk of its own (etcd.data_dir)")
+            Finding::degraded(ID, name, text).remedy(msg!(
+                "Put `etcd.data_dir` on a dedicated disk. A slow disk causes unnecessary etcd leader elections."
+            ))
         }
-        Some(ms) => {
-            Finding::ok(ID, name, format!("99 of 100 small synchronous writes take at most {ms:.1} ms at {store}"))
-        }
-        None => Finding::ok(ID, name, "not measured: etcd is installed already"),
+        Some(ms) => Finding::ok(
+            ID,
+            name,
+            msg!("the 99th percentile of synchronous writes in {store} is {latency} ms", latency = format!("{ms:.1}")),
+        ),
+        None => Finding::ok(ID, name, msg!("not measured: etcd is already installed")),
     }
 }

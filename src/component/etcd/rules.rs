@@ -6,9 +6,12 @@ use crate::cluster::ComponentName;
 use crate::component::parts::MEMBER;
 use crate::component::rules::Cost::{Inert, Refused, Restart, Write};
 use crate::component::rules::Place::{File, Program};
-use crate::component::rules::{DEMANDS_CERTIFICATES, NOTHING, OTHER_AUTHORITY, Rule, rule};
+use crate::component::rules::{DEMANDS_CERTIFICATES, Effect, NOTHING, OTHER_AUTHORITY, Rule, hint, rule, unnoticed};
+use crate::message::phrase;
 
 const ETCD: ComponentName = ComponentName::Etcd;
+/// The effect of a rolling restart.
+const KEEPS_QUORUM: Effect = unnoticed(phrase!("clients are not affected: etcd keeps its quorum"));
 
 /// The rows, the narrow ones before the wide ones.
 pub(super) const RULES: &[Rule] = &[
@@ -28,7 +31,9 @@ pub(super) const RULES: &[Rule] = &[
         File(CONFIGURATION),
         &["ETCD_NAME", "ETCD_DATA_DIR"],
         Refused,
-        "a member keeps its name and its data; another one is a new member: remove the node and add it again",
+        hint(phrase!(
+            "The name and data directory of an etcd member are fixed. To change them, remove the node and add it again."
+        )),
     ),
     rule(
         DEMANDS_CERTIFICATES,
@@ -36,36 +41,24 @@ pub(super) const RULES: &[Rule] = &[
         File(CONFIGURATION),
         &["ETCD_LISTEN_PEER_URLS scheme", "ETCD_LISTEN_CLIENT_URLS scheme", "ETCD_ADVERTISE_CLIENT_URLS scheme"],
         Restart,
-        "no client notices: a majority of etcd serves all along",
+        KEEPS_QUORUM,
     ),
     // By which root of the host asks it.
-    rule(
-        "etcd.socket",
-        ETCD,
-        File(CONFIGURATION),
-        &["ETCD_LISTEN_CLIENT_URLS socket"],
-        Restart,
-        "no client notices: a majority of etcd serves all along",
-    ),
-    rule(
-        "etcd.trusted",
-        ETCD,
-        File("/etc/etcd/tls/ca.pem"),
-        &["second certificate"],
-        Restart,
-        "no client notices: a majority of etcd serves all along",
-    ),
+    rule("etcd.socket", ETCD, File(CONFIGURATION), &["ETCD_LISTEN_CLIENT_URLS socket"], Restart, KEEPS_QUORUM),
+    rule("etcd.trusted", ETCD, File("/etc/etcd/tls/ca.pem"), &["second certificate"], Restart, KEEPS_QUORUM),
     rule(
         OTHER_AUTHORITY,
         ETCD,
         File("/etc/etcd/tls/ca.pem"),
         &[],
         Refused,
-        "add the previous value of `certificates` to the secrets file too, under the name `certificates_former`: members of two authorities would not talk to each other",
+        hint(phrase!(
+            "Add the previous value of `certificates` to the secrets file under the name `certificates_former`. Otherwise etcd members with certificates from different CAs would reject each other."
+        )),
     ),
     rule("etcd.certificate", ETCD, File("/etc/etcd/tls/etcd.pem"), &[], Write, NOTHING),
     rule("etcd.root", ETCD, File(ROOT_CERTIFICATE), &[], Write, NOTHING),
-    rule("etcd.tokens", ETCD, File(TOKEN_KEY), &[], Restart, "no client notices: a majority of etcd serves all along"),
+    rule("etcd.tokens", ETCD, File(TOKEN_KEY), &[], Restart, KEEPS_QUORUM),
     rule("etcd.client", ETCD, File(CLIENT), &[], Write, NOTHING),
     rule("etcd.member", ETCD, File(MEMBER), &[], Write, NOTHING),
     rule(
@@ -74,17 +67,12 @@ pub(super) const RULES: &[Rule] = &[
         File(CONFIGURATION),
         &["ETCD_LISTEN_", "ETCD_ADVERTISE_"],
         Refused,
-        "members and Patroni know each other by these addresses; a running cluster keeps them",
+        hint(phrase!(
+            "The addresses and ports of etcd are fixed, because the other members and Patroni connect to them."
+        )),
     ),
     // etcd reads its configuration when it starts, and never again.
-    rule(
-        "etcd.runtime",
-        ETCD,
-        File(CONFIGURATION),
-        &[],
-        Restart,
-        "no client notices: a majority of etcd serves all along",
-    ),
-    rule("etcd.unit", ETCD, File(UNIT), &[], Restart, "no client notices: a majority of etcd serves all along"),
-    rule("etcd.program", ETCD, Program, &[], Restart, "no client notices: a majority of etcd serves all along"),
+    rule("etcd.runtime", ETCD, File(CONFIGURATION), &[], Restart, KEEPS_QUORUM),
+    rule("etcd.unit", ETCD, File(UNIT), &[], Restart, KEEPS_QUORUM),
+    rule("etcd.program", ETCD, Program, &[], Restart, KEEPS_QUORUM),
 ];

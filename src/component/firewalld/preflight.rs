@@ -4,6 +4,7 @@ use super::OLDEST;
 use crate::cluster::{Endpoint, FirewallMode};
 use crate::component::Candidate;
 use crate::health::Finding;
+use crate::message::{Message, msg};
 
 /// What the hosts' firewall lets through is tried by nothing here: it is opened, or said what to open.
 pub(super) fn firewall(host: &Candidate<'_>) -> Finding {
@@ -11,42 +12,37 @@ pub(super) fn firewall(host: &Candidate<'_>) -> Finding {
     let Candidate { cluster, node, survey, .. } = *host;
     let [client, peer, patroni, postgresql] = Endpoint::BETWEEN_NODES.map(|endpoint| cluster.port(endpoint));
     let [primary, replicas] = [Endpoint::Primary, Endpoint::Replicas].map(|endpoint| cluster.port(endpoint));
-    let needed = format!(
-        "tcp {client}, {peer}, {patroni} and {postgresql} and VRRP (protocol 112) from the other nodes, tcp {primary} and {replicas} from clients"
+    let needed = msg!(
+        "TCP {client}, {peer}, {patroni}, {postgresql} and VRRP (IP protocol 112) from the other nodes, and TCP {primary}, {replicas} from clients"
     );
-    let by_hand = format!("let in {needed}");
+    let unmanaged = |firewall: &str| {
+        Finding::ok(ID, &node.name, msg!("quorate does not manage {firewall}; your rules must allow {needed}"))
+    };
     match &survey.firewall.firewalld {
-        Some(_) if cluster.firewall.mode == FirewallMode::Leave => {
-            Finding::ok(ID, &node.name, format!("firewalld is left to you; it has to let in {needed}"))
-        }
+        Some(_) if cluster.firewall.mode == FirewallMode::Leave => unmanaged("firewalld"),
         Some(said) if survey.firewall.version() < Some(OLDEST) => {
-            let version = if said.is_empty() { "of an unknown version" } else { said };
-            Finding::down(
-                ID,
-                &node.name,
-                format!("firewalld {version} runs, and knows no policies: they came with {OLDEST}"),
-            )
-            .remedy(format!(
-                "update firewalld (`dnf upgrade firewalld`); or {by_hand} yourself, and write `firewall: leave`"
+            let version = if said.is_empty() { msg!("(unknown version)") } else { Message::verbatim(said) };
+            let text = msg!(
+                "firewalld {version} does not support policies; version {oldest} or later is required",
+                oldest = OLDEST
+            );
+            Finding::down(ID, &node.name, text).remedy(msg!(
+                "Upgrade firewalld with `dnf upgrade firewalld`. Alternatively, set `firewall: leave` and add your own rules that allow {needed}."
             ))
         }
-        Some(_) if survey.firewall.runtime_rules => Finding::degraded(
-            ID,
-            &node.name,
-            "firewalld has rules that it would forget at a reload, and `apply` makes it reload",
-        )
-        .remedy("`firewall-cmd --runtime-to-permanent` keeps them"),
-        Some(said) => Finding::ok(ID, &node.name, format!("firewalld {said}: a policy of quorate's lets in {needed}")),
-        None if survey.firewall.ufw && cluster.firewall.mode == FirewallMode::Leave => {
-            Finding::ok(ID, &node.name, format!("ufw is left to you; it has to let in {needed}"))
+        Some(_) if survey.firewall.runtime_rules => {
+            Finding::degraded(ID, &node.name, msg!("firewalld has runtime rules that are lost when quorate reloads it"))
+                .remedy(msg!("Run `firewall-cmd --runtime-to-permanent` on that host to keep the rules."))
         }
-        None if survey.firewall.ufw => Finding::ok(ID, &node.name, format!("ufw: rules of quorate's let in {needed}")),
+        Some(version) => Finding::ok(ID, &node.name, msg!("firewalld {version}: quorate's policy allows {needed}")),
+        None if survey.firewall.ufw && cluster.firewall.mode == FirewallMode::Leave => unmanaged("ufw"),
+        None if survey.firewall.ufw => Finding::ok(ID, &node.name, msg!("ufw: quorate's rules allow {needed}")),
         None if cluster.firewall.mode == FirewallMode::Close => {
-            let text = format!(
-                "no firewalld runs: rules of quorate's in nftables refuse tcp {client}, {peer}, {patroni} and {postgresql} to strangers"
+            let text = msg!(
+                "firewalld is not running; quorate's nftables rules restrict TCP {client}, {peer}, {patroni}, {postgresql} to the nodes and `firewall.allow_from`"
             );
             Finding::ok(ID, &node.name, text)
         }
-        None => Finding::ok(ID, &node.name, "no firewall that quorate knows of runs"),
+        None => Finding::ok(ID, &node.name, msg!("neither firewalld nor ufw is active")),
     }
 }

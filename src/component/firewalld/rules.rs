@@ -4,7 +4,8 @@ use super::POLICY;
 use crate::cluster::ComponentName;
 use crate::component::rules::Cost::Reload;
 use crate::component::rules::Place::File;
-use crate::component::rules::{Rule, rule};
+use crate::component::rules::{Rule, noticed, rule};
+use crate::message::phrase;
 
 const FIREWALLD: ComponentName = ComponentName::Firewalld;
 
@@ -15,5 +16,5 @@ pub(super) const RULES: &[Rule] = &[rule(
     File(POLICY),
     &[],
     Reload,
-    "open connections go on; firewalld forgets rules that it has only as it runs, as at every reload",
+    noticed(phrase!("existing connections stay open; the reload discards firewalld rules that are not permanent")),
 )];

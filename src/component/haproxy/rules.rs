@@ -4,11 +4,15 @@ use super::{AUTHORITY, CONFIGURATION, allowlist};
 use crate::cluster::ComponentName;
 use crate::component::rules::Cost::{Reload, ReloadTogether, Restart, Write};
 use crate::component::rules::Place::{File, Program};
-use crate::component::rules::{CLIENTS_PORTS, ClientEffect, NOTHING, Rule, rule};
+use crate::component::rules::{CLIENTS_PORTS, ClientEffect, Effect, NOTHING, Rule, noticed, rule, unnoticed};
+use crate::message::phrase;
 
 const HAPROXY: ComponentName = ComponentName::Haproxy;
 /// Where the unit lies.
 const UNIT: &str = "/etc/systemd/system/haproxy.service";
+/// The effect of a restart.
+const RESTARTS: Effect =
+    noticed(phrase!("the VIP moves to another node first, and sessions through this node are terminated"));
 
 /// The rows, the narrow ones before the wide ones.
 pub(super) const RULES: &[Rule] = &[
@@ -18,7 +22,7 @@ pub(super) const RULES: &[Rule] = &[
         File(CONFIGURATION),
         &["listen primary bind", "listen replicas bind"],
         ReloadTogether,
-        "clients must come by the new port",
+        noticed(phrase!("clients must connect to the new port")),
     )
     .clients(ClientEffect::MustChange),
     rule(
@@ -27,7 +31,9 @@ pub(super) const RULES: &[Rule] = &[
         File(CONFIGURATION),
         &allowlist::KEYS,
         Reload,
-        "the new `haproxy.allow_from` applies to new connections only; open sessions continue, even from an address that is no longer allowed",
+        noticed(phrase!(
+            "the new `haproxy.allow_from` applies to new connections only; existing sessions stay connected, even from an address that is no longer allowed"
+        )),
     ),
     rule(
         "haproxy.configuration",
@@ -35,11 +41,11 @@ pub(super) const RULES: &[Rule] = &[
         File(CONFIGURATION),
         &[],
         Reload,
-        "no client notices: open sessions stay with the process that began them",
+        unnoticed(phrase!("clients are not affected: the old HAProxy process keeps serving existing sessions")),
     ),
     rule("haproxy.trusted", HAPROXY, File(AUTHORITY), &[], Reload, NOTHING),
-    rule("haproxy.unit", HAPROXY, File(UNIT), &[], Restart, "the VIP moves away first; sessions through this node end"),
-    rule("haproxy.program", HAPROXY, Program, &[], Restart, "the VIP moves away first; sessions through this node end"),
+    rule("haproxy.unit", HAPROXY, File(UNIT), &[], Restart, RESTARTS),
+    rule("haproxy.program", HAPROXY, Program, &[], Restart, RESTARTS),
     // It asks HAProxy, so it goes live with HAProxy's files: with another statistics port either alone would cost the VIP.
     rule("haproxy.question", HAPROXY, File("/usr/libexec/keepalived/quorate-check"), &[], Write, NOTHING),
     rule("haproxy.release", HAPROXY, File("/usr/libexec/keepalived/quorate-release"), &[], Write, NOTHING),

@@ -4,7 +4,8 @@ use super::CONFIGURATION;
 use crate::cluster::ComponentName;
 use crate::component::rules::Cost::{Reload, ReloadTogether, Restart, Write};
 use crate::component::rules::Place::{File, Program};
-use crate::component::rules::{ClientEffect, NOTHING, Rule, rule};
+use crate::component::rules::{ClientEffect, NOTHING, Rule, VIP_MOVES, noticed, rule, unnoticed};
+use crate::message::phrase;
 
 const KEEPALIVED: ComponentName = ComponentName::Keepalived;
 /// Where the unit lies.
@@ -18,7 +19,7 @@ pub(super) const RULES: &[Rule] = &[
         File(CONFIGURATION),
         &["vrrp_instance virtual_ipaddress"],
         ReloadTogether,
-        "the VIP's address, interface or network is another: clients must come to it anew",
+        noticed(phrase!("the VIP's address, interface or prefix changes, so clients must reconnect to the new VIP")),
     )
     .clients(ClientEffect::MustChange),
     rule(
@@ -27,7 +28,7 @@ pub(super) const RULES: &[Rule] = &[
         File(CONFIGURATION),
         &["vrrp_instance virtual_router_id", "vrrp_instance advert_int", "vrrp_instance authentication"],
         ReloadTogether,
-        "the VIP may move once; sessions through it end",
+        noticed(phrase!("the VIP may move to another node once, which terminates the sessions through it")),
     ),
     // With it, keepalived 2.3.4 reads its former configuration again at a reload: what checks the new one can't hand it over.
     rule(
@@ -36,9 +37,16 @@ pub(super) const RULES: &[Rule] = &[
         File(CONFIGURATION),
         &["global_defs reload_check_config"],
         Restart,
-        "the VIP moves once, from its holder; sessions through it end",
+        VIP_MOVES,
     ),
-    rule("keepalived.configuration", KEEPALIVED, File(CONFIGURATION), &[], Reload, "no client notices: the VIP stays"),
+    rule(
+        "keepalived.configuration",
+        KEEPALIVED,
+        File(CONFIGURATION),
+        &[],
+        Reload,
+        unnoticed(phrase!("clients are not affected: the VIP does not move")),
+    ),
     rule(
         "keepalived.member",
         KEEPALIVED,
@@ -47,20 +55,6 @@ pub(super) const RULES: &[Rule] = &[
         Write,
         NOTHING,
     ),
-    rule(
-        "keepalived.unit",
-        KEEPALIVED,
-        File(UNIT),
-        &[],
-        Restart,
-        "the VIP moves once, from its holder; sessions through it end",
-    ),
-    rule(
-        "keepalived.program",
-        KEEPALIVED,
-        Program,
-        &[],
-        Restart,
-        "the VIP moves once, from its holder; sessions through it end",
-    ),
+    rule("keepalived.unit", KEEPALIVED, File(UNIT), &[], Restart, VIP_MOVES),
+    rule("keepalived.program", KEEPALIVED, Program, &[], Restart, VIP_MOVES),
 ];

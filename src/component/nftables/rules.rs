@@ -4,10 +4,13 @@ use super::{RELOADED, TABLE, UNIT, WANTED};
 use crate::cluster::ComponentName;
 use crate::component::rules::Cost::Reload;
 use crate::component::rules::Place::File;
-use crate::component::rules::{NOTHING, Rule, rule};
+use crate::component::rules::{Effect, NOTHING, Rule, noticed, rule};
+use crate::message::phrase;
 
 const NFTABLES: ComponentName = ComponentName::Nftables;
-const CLOSES: &str = "open connections go on; only the nodes and `firewall.allow_from` can open new ones to etcd, Patroni and PostgreSQL's own port";
+const CLOSES: Effect = noticed(phrase!(
+    "existing connections stay open; only the nodes and `firewall.allow_from` can open new connections to etcd, Patroni and PostgreSQL's own port"
+));
 
 /// The rows, the narrow ones before the wide ones.
 pub(super) const RULES: &[Rule] = &[

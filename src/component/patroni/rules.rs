@@ -7,13 +7,18 @@ use super::scripts::{
 use crate::cluster::{ComponentName, SERVER_CERTIFICATE};
 use crate::component::rules::Cost::{Patch, Refused, Reload, RestartPaused, Write};
 use crate::component::rules::Place::{File, Program, Settings};
-use crate::component::rules::{CLIENTS, ClientEffect, LOGS_IN, NOTHING, Rule, SHOWN, TURNS_API, rule};
+use crate::component::rules::{
+    CLIENTS, ClientEffect, Effect, LOGS_IN, NEW_LIMIT, NOTHING, Rule, SHOWN, TURNS_API, hint, noticed, rule, unnoticed,
+};
+use crate::message::phrase;
 
 const PATRONI: ComponentName = ComponentName::Patroni;
 /// Where the unit lies.
 const UNIT: &str = "/etc/systemd/system/patroni.service";
 /// The effect of a restart of Patroni.
-const PAUSED: &str = "no client notices: PostgreSQL runs on; no failover while the cluster is paused";
+const PAUSED: Effect = unnoticed(phrase!(
+    "clients are not affected: PostgreSQL keeps running, but automatic failover is disabled during the restart (maintenance mode)"
+));
 
 /// The rows, the narrow ones before the wide ones.
 pub(super) const RULES: &[Rule] = &[
@@ -23,7 +28,9 @@ pub(super) const RULES: &[Rule] = &[
         File(CONFIGURATION),
         &["scope", "namespace", "name", "postgresql.data_dir", "postgresql.bin_dir"],
         Refused,
-        "a database keeps its cluster, its member's name, its release and its folder",
+        hint(phrase!(
+            "The cluster name, namespace, member name, PostgreSQL major version and data directory are fixed when the database is created."
+        )),
     ),
     rule(
         "patroni.loopback",
@@ -31,7 +38,9 @@ pub(super) const RULES: &[Rule] = &[
         File(CONFIGURATION),
         &["postgresql.listen loopback"],
         Reload,
-        "tools on a node that connect to 127.0.0.1 must use the node's address or the socket",
+        noticed(phrase!(
+            "local tools that connect to 127.0.0.1 must use the node's address or the Unix socket instead"
+        )),
     ),
     rule(
         "patroni.addresses",
@@ -39,7 +48,9 @@ pub(super) const RULES: &[Rule] = &[
         File(CONFIGURATION),
         &["restapi.listen", "restapi.connect_address", "postgresql.listen", "postgresql.connect_address"],
         Refused,
-        "members, HAProxy and clients find each other by these; a running cluster keeps its addresses and ports",
+        hint(phrase!(
+            "The addresses and ports of Patroni and PostgreSQL are fixed, because the other members, HAProxy and clients connect to them."
+        )),
     ),
     rule(
         TURNS_API,
@@ -47,7 +58,9 @@ pub(super) const RULES: &[Rule] = &[
         File(CONFIGURATION),
         &["restapi.certfile"],
         Reload,
-        "no client notices; monitoring that asks Patroni's port must switch to https (to http with `tls: off`)",
+        unnoticed(phrase!(
+            "clients are not affected, but monitoring that queries Patroni's REST API must switch to https (to http with `tls: off`)"
+        )),
     ),
     // Never wanted: an installation that died, or somebody, left what could create a second database. Nothing reads it now.
     rule("patroni.bootstrap", PATRONI, File(CONFIGURATION), &["bootstrap"], Write, NOTHING),
@@ -69,7 +82,9 @@ pub(super) const RULES: &[Rule] = &[
         File("/etc/patroni/tls/ca.pem"),
         &[],
         Refused,
-        "add the previous value of `certificates` to the secrets file too, under the name `certificates_former`: Patroni would not get into etcd with another one's certificate",
+        hint(phrase!(
+            "Add the previous value of `certificates` to the secrets file under the name `certificates_former`. Otherwise etcd would reject Patroni's certificate from the new CA."
+        )),
     ),
     rule("patroni.client", PATRONI, File("/etc/patroni/tls/etcd.pem"), &[], Reload, NOTHING),
     rule("patroni.server", PATRONI, File("/etc/patroni/tls/postgresql.pem"), &[], Reload, NOTHING),
@@ -79,7 +94,9 @@ pub(super) const RULES: &[Rule] = &[
         File(SERVER_CERTIFICATE),
         &[],
         Reload,
-        "no restart; clients that check the server's certificate must know its new authority before; replicas do not check it",
+        noticed(phrase!(
+            "clients that verify the server certificate must already trust its new CA; replicas do not verify it"
+        )),
     ),
     rule("patroni.handover", PATRONI, File(HANDOVER), &[], Write, NOTHING),
     rule("patroni.copy", PATRONI, File(COPY), &[], Write, NOTHING),
@@ -113,7 +130,7 @@ pub(super) const RULES: &[Rule] = &[
         File(CONFIGURATION),
         &["postgresql.pg_hba"],
         Reload,
-        "open sessions go on; new ones are judged anew",
+        noticed(phrase!("existing sessions stay connected; new connections use the new pg_hba.conf rules")),
     ),
     rule(
         CLIENTS,
@@ -121,7 +138,9 @@ pub(super) const RULES: &[Rule] = &[
         File(CONFIGURATION),
         &["postgresql.parameters.ssl_ca_file"],
         Reload,
-        "clients that show a certificate of another authority are refused: they must show none (sslcertmode=disable)",
+        noticed(phrase!(
+            "clients that present a certificate from another CA are rejected; they must connect without one (sslcertmode=disable)"
+        )),
     ),
     rule(SHOWN, PATRONI, File(CONFIGURATION), &["postgresql.authentication.replication.sslcert"], Reload, NOTHING),
     // Those that a node has of its own: `settings.limits` are the cluster's.
@@ -140,7 +159,7 @@ pub(super) const RULES: &[Rule] = &[
             "postgresql.parameters.transaction_timeout",
         ],
         Reload,
-        "no restart; sessions and statements that the new limit does not allow end",
+        NEW_LIMIT,
     )
     .clients(ClientEffect::SessionsEnd),
     rule("patroni.parameters", PATRONI, File(CONFIGURATION), &["postgresql.parameters"], Reload, NOTHING),
@@ -153,7 +172,9 @@ pub(super) const RULES: &[Rule] = &[
         Settings,
         &["synchronous_mode", "synchronous_mode_strict", "synchronous_node_count"],
         Patch,
-        "no client notices now; how many standbys a commit waits for decides what a failover may lose, and when writes wait",
+        unnoticed(phrase!(
+            "clients are not interrupted, but the number of synchronous standbys determines which commits a failover can lose and when writes block"
+        )),
     ),
     rule("settings.dynamic", PATRONI, Settings, &[], Patch, NOTHING),
 ];

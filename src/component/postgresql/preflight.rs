@@ -3,17 +3,22 @@
 use crate::cluster::ParameterValue;
 use crate::component::{Candidate, KernelFault};
 use crate::health::Finding;
+use crate::message::msg;
 
 pub(super) fn memory(host: &Candidate<'_>) -> Finding {
     const ID: &str = "memory.shared_buffers";
     let memory = host.survey.memory_bytes;
     match host.parameter("shared_buffers").and_then(ParameterValue::bytes_of_pages) {
         Some(wanted) if wanted > memory / 10 * 6 => {
-            let text = format!("shared_buffers is {} MiB of {} MiB of memory", wanted >> 20, memory >> 20);
+            let text = msg!(
+                "shared_buffers ({wanted} MiB) is more than 60% of the host's memory ({memory} MiB)",
+                wanted = wanted >> 20,
+                memory = memory >> 20
+            );
             Finding::down(ID, &host.node.name, text)
-                .remedy("take about a quarter of the memory, or leave it out: it is derived from the smallest node")
+                .remedy(msg!("Set `shared_buffers` to about a quarter of the memory, or omit it to have it derived from the smallest node."))
         }
-        _ => Finding::ok(ID, &host.node.name, format!("{} MiB of memory", memory >> 20)),
+        _ => Finding::ok(ID, &host.node.name, msg!("the host has {memory} MiB of memory", memory = memory >> 20)),
     }
 }
 
@@ -21,15 +26,15 @@ pub(super) fn memory(host: &Candidate<'_>) -> Finding {
 pub(super) fn shared_memory(host: &Candidate<'_>) -> Finding {
     const ID: &str = "host.ipc";
     match host.survey.removed_ipc {
-        None => Finding::ok(ID, &host.node.name, "systemd leaves PostgreSQL's shared memory alone"),
+        None => Finding::ok(ID, &host.node.name, msg!("systemd does not remove PostgreSQL's shared memory")),
         Some(id) => Finding::degraded(
             ID,
             &host.node.name,
-            format!("postgres is a login account (user id {id}): when its last session ends, systemd removes the database's shared memory, and no new session is let in"),
+            msg!("postgres is a login account (UID {id}), so systemd removes PostgreSQL's shared memory when that user logs out, and new connections then fail"),
         )
-        .remedy(
-            "on that host, as root: `mkdir -p /etc/systemd/logind.conf.d && printf '[Login]\\nRemoveIPC=no\\n' >/etc/systemd/logind.conf.d/postgresql.conf && systemctl restart systemd-logind`",
-        ),
+        .remedy(Candidate::run_as_root(
+            "mkdir -p /etc/systemd/logind.conf.d && printf '[Login]\\nRemoveIPC=no\\n' >/etc/systemd/logind.conf.d/postgresql.conf && systemctl restart systemd-logind",
+        )),
     }
 }
 
@@ -39,10 +44,10 @@ pub(super) fn journal(host: &Candidate<'_>) -> Option<Finding> {
         .parameter("logging_collector")
         .is_some_and(|value| matches!(value.to_string().to_ascii_lowercase().as_str(), "on" | "true" | "yes" | "1"));
     (host.survey.volatile_journal && !has_log_files).then(|| {
-        let text = "the systemd journal is not persistent, so the logs of PostgreSQL and Patroni are lost at a reboot";
-        Finding::degraded("host.journal", &host.node.name, text).remedy(
-            "on that host, as root: `mkdir -p /etc/systemd/journald.conf.d && printf '[Journal]\\nStorage=persistent\\n' >/etc/systemd/journald.conf.d/zz-persistent.conf && systemctl restart systemd-journald && journalctl --flush`",
-        )
+        let text = msg!("the systemd journal is not persistent, so the logs of PostgreSQL and Patroni are lost at a reboot");
+        Finding::degraded("host.journal", &host.node.name, text).remedy(Candidate::run_as_root(
+            "mkdir -p /etc/systemd/journald.conf.d && printf '[Journal]\\nStorage=persistent\\n' >/etc/systemd/journald.conf.d/zz-persistent.conf && systemctl restart systemd-journald && journalctl --flush",
+        ))
     })
 }
 
@@ -52,15 +57,15 @@ pub(super) fn kernel(host: &Candidate<'_>) -> Vec<KernelFault> {
     let mut faults = Vec::new();
     if let Some(needed) = lacking_pages(host) {
         let there = kernel.huge_pages.unwrap_or_default();
-        let text =
-            format!("huge_pages is on, and {there} huge pages do not hold shared_buffers: PostgreSQL would not start");
+        let text = msg!(
+            "PostgreSQL would not start: huge_pages is on, but the reserved huge pages ({there}) cannot hold shared_buffers"
+        );
         faults.push(KernelFault { text, line: format!("vm.nr_hugepages={needed}"), fatal: true });
     }
     if kernel.overcommit == Some(1) {
-        let text =
-            "vm.overcommit_memory is 1: instead of refusing memory, the kernel kills a process when there is none left";
+        let text = msg!("vm.overcommit_memory is 1, so the OOM killer may terminate PostgreSQL when memory runs out");
         let line = "vm.overcommit_memory=0".to_owned();
-        faults.push(KernelFault { text: text.to_owned(), line, fatal: false });
+        faults.push(KernelFault { text, line, fatal: false });
     }
     faults
 }

@@ -3,9 +3,13 @@
 use crate::cluster::ComponentName;
 use crate::component::rules::Cost::{Patch, PatchRestart, PatchRestartOrdered, Sql};
 use crate::component::rules::Place::{Parameter, Roles};
-use crate::component::rules::{ClientEffect, Rule, rule};
+use crate::component::rules::{ClientEffect, Effect, NEW_LIMIT, Rule, noticed, rule, unnoticed};
+use crate::message::phrase;
 
 const POSTGRESQL: ComponentName = ComponentName::Postgresql;
+/// The effect of restarting PostgreSQL on all nodes.
+const RESTARTS: Effect =
+    noticed(phrase!("writes stop for a few seconds, and sessions are terminated when their server restarts"));
 
 /// The parameters that a standby must not have smaller than its leader had: their order is mandatory.
 pub const ORDERED: &[&str] = &[
@@ -31,39 +35,25 @@ const LIMITS: &[&str] = &[
 
 /// The rows, the narrow ones before the wide ones.
 pub(super) const RULES: &[Rule] = &[
-    rule("roles", POSTGRESQL, Roles, &[], Sql, "open connections go on; a new password counts for new ones"),
     rule(
-        "settings.ordered",
+        "roles",
         POSTGRESQL,
-        Parameter { postmaster: true },
-        ORDERED,
-        PatchRestartOrdered,
-        "one write pause of seconds; sessions are cut when their server restarts",
-    ),
-    rule(
-        "settings.restart",
-        POSTGRESQL,
-        Parameter { postmaster: true },
+        Roles,
         &[],
-        PatchRestart,
-        "one write pause of seconds; sessions are cut when their server restarts",
+        Sql,
+        noticed(phrase!("existing sessions stay connected; a new password applies to new connections")),
     ),
-    rule(
-        "settings.limits",
-        POSTGRESQL,
-        Parameter { postmaster: false },
-        LIMITS,
-        Patch,
-        "no restart; sessions and statements that the new limit does not allow end",
-    )
-    .clients(ClientEffect::SessionsEnd),
+    rule("settings.ordered", POSTGRESQL, Parameter { postmaster: true }, ORDERED, PatchRestartOrdered, RESTARTS),
+    rule("settings.restart", POSTGRESQL, Parameter { postmaster: true }, &[], PatchRestart, RESTARTS),
+    rule("settings.limits", POSTGRESQL, Parameter { postmaster: false }, LIMITS, Patch, NEW_LIMIT)
+        .clients(ClientEffect::SessionsEnd),
     rule(
         "settings.certificate",
         POSTGRESQL,
         Parameter { postmaster: false },
         &["ssl_cert_file"],
         Patch,
-        "no restart; clients that check the server's certificate must know its new authority before",
+        noticed(phrase!("clients that verify the server certificate must already trust its new CA")),
     ),
     rule(
         "settings.parameter",
@@ -71,6 +61,6 @@ pub(super) const RULES: &[Rule] = &[
         Parameter { postmaster: false },
         &[],
         Patch,
-        "no restart: PostgreSQL takes it over as it runs",
+        unnoticed(phrase!("PostgreSQL applies the new value with a reload")),
     ),
 ];

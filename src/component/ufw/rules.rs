@@ -4,11 +4,13 @@ use super::{SCRIPT, UNIT, WANTED};
 use crate::cluster::ComponentName;
 use crate::component::rules::Cost::Reload;
 use crate::component::rules::Place::File;
-use crate::component::rules::{NOTHING, Rule, rule};
+use crate::component::rules::{Effect, NOTHING, Rule, noticed, rule};
+use crate::message::phrase;
 
 const UFW: ComponentName = ComponentName::Ufw;
-const OPENS: &str =
-    "open connections go on; on a new node everybody reaches HAProxy's ports, unless a rule of yours in ufw names them";
+const OPENS: Effect = noticed(phrase!(
+    "existing connections stay open; on a new node, HAProxy's ports are open to all addresses unless one of your own ufw rules covers these ports"
+));
 
 /// The rows, the narrow ones before the wide ones.
 pub(super) const RULES: &[Rule] = &[

@@ -8,6 +8,7 @@ use std::net::Ipv4Addr;
 use crate::cluster::{Node, NodeName, Version};
 use crate::component::{self, Component, patroni, rules};
 use crate::health::{ClusterState, Finding};
+use crate::message::{Message, ToMessage, msg};
 use crate::plan::{Action, Part, Plan, Preflight, Verb};
 
 impl Preflight<'_> {
@@ -20,14 +21,14 @@ impl Preflight<'_> {
         // A disk of before, perhaps from an image: its store would have forgotten how it voted.
         let is_older = is_away && refused.iter().all(|refusal| refusal.node == node.name);
         here.map(|refusal| {
-            let text = format!("{} changed, which no re-deploy does", refusal.key);
+            let text = msg!("cannot apply this change to an existing cluster: {change}", change = refusal.key);
             Finding::down("change.refused", &node.name, text).remedy(if is_older {
-                format!(
-                    "only this host has another value. If the file was edited there, restore the inventory's value. If the host was restored from an older image, run `quorate node remove {}`, then `quorate apply`",
-                    node.name
+                msg!(
+                    "Only this host has a different value. If the file was edited there, restore the inventory's value. If the host was restored from an older image, run `quorate node remove {node}`, then `quorate apply`.",
+                    node = node.name
                 )
             } else {
-                format!("{}; or put the former value back", refusal.instead)
+                Message::sentences([refusal.instead.to_message(), msg!("To cancel the change, restore the previous value.")])
             })
         })
         .collect()
@@ -41,16 +42,18 @@ impl Preflight<'_> {
         let file = files.iter().find(|file| file.path == patroni::CONFIGURATION)?;
         let wanted = crate::plan::questions::identity(file.content.expose());
         let is_new = self.cluster_state.is_some_and(|state| state.lacks_patroni(&node.name));
-        let changed: Vec<String> = wanted
+        let changed: Vec<Message> = wanted
             .iter()
             .filter(|(key, _)| !is_new || *key != "name")
             .filter_map(|(key, wanted)| Some((key, wanted, live.get(key).filter(|live| *live != wanted)?)))
-            .map(|(key, wanted, live)| format!("{key} {wanted}, but its database was made with {live}"))
+            .map(|(key, wanted, live)| {
+                msg!("the inventory requires {key} {wanted}, but the database was created with {live}")
+            })
             .collect();
         (!changed.is_empty()).then(|| {
-            Finding::down("change.identity", &node.name, format!("the inventory asks for {}", changed.join("; "))).remedy(
-                "put the former value back (postgresql.version, postgresql.data_dir, patroni.namespace); this version moves no database",
-            )
+            Finding::down("change.identity", &node.name, Message::clauses(changed)).remedy(msg!(
+                "Restore the previous value of `postgresql.version`, `postgresql.data_dir` or `patroni.namespace`. quorate cannot move a database or change its major version."
+            ))
         })
     }
 
@@ -59,7 +62,7 @@ impl Preflight<'_> {
         let (Some(plan), Some(cluster_state)) = (self.plan, self.cluster_state) else { return Vec::new() };
         let touching: Vec<&str> = plan.serving().map(|action| action.id.as_str()).collect();
         // An operator ends a pause whatever else is wrong: without a leader, it is what keeps another one from taking over.
-        let resumes_only = plan.actions.iter().all(|action| action.verb == Verb::Resume && action.why.is_empty());
+        let resumes_only = plan.actions.iter().all(|action| action.verb == Verb::Resume && action.requested);
         if touching.is_empty() || resumes_only {
             return Vec::new();
         }
@@ -82,14 +85,11 @@ impl Preflight<'_> {
         let mut findings = readiness::refusals(self.cluster, plan, cluster_state);
         let resumes = plan.actions.iter().any(|action| action.verb == Verb::Resume);
         if cluster_state.paused && !resumes {
-            let text = format!(
-                "the cluster is paused, so no failover would help if one of these went wrong: {}",
-                touching.join(", ")
+            let text = msg!(
+                "the cluster is in maintenance mode (paused), so Patroni would not fail over if one of these actions failed: {actions}",
+                actions = touching.join(", ")
             );
-            findings.push(
-                Finding::down("change.paused", "cluster", text)
-                    .remedy("`quorate resume`, when whoever paused it agrees"),
-            );
+            findings.push(Finding::down("change.paused", "cluster", text).remedy(super::RESUME_FIRST.to_message()));
         }
         let away: Vec<&NodeName> = crate::plan::left_out(self.cluster, self.hosts).collect();
         let shuts_out = self.shuts_out(plan, cluster_state);
@@ -113,9 +113,14 @@ impl Preflight<'_> {
         // Without a majority, all that can start does, and then the others.
         let one_too_many = voters >= quorum && !spare && plan.actions.iter().any(stops);
         if voters <= quorum && !starting && !harmless || one_too_many {
-            let text = format!("{voters} voters serve and {quorum} are needed: nothing is changed at such a moment");
-            let phantom = "`quorate node remove NAME` takes a member out that was added and never started, and brings the quorum down";
-            let remedy = if cluster_state.voters.unstarted { phantom } else { "bring the missing voters back first" };
+            let text = msg!("too few etcd members are healthy for a safe change (healthy: {voters}, quorum: {quorum})");
+            let remedy = if cluster_state.voters.unstarted {
+                msg!(
+                    "An etcd member was added but never started. Run `quorate node remove NAME` to remove it, which lowers the quorum."
+                )
+            } else {
+                msg!("Recover the unavailable etcd members first.")
+            };
             findings.push(Finding::down("change.quorum", "cluster", text).remedy(remedy));
         }
         // A Patroni that is refused the login which it has already can't lead before this.
@@ -127,8 +132,8 @@ impl Preflight<'_> {
                 action.component == store && matches!(action.verb, Verb::Start | Verb::Join)
             };
             if !plan.actions.iter().any(starts) {
-                let text = "Patroni runs in failsafe mode: the store of its lease is lost";
-                let remedy = format!("on the nodes: `systemctl status {store}`");
+                let text = msg!("Patroni is in failsafe mode because it cannot reach etcd");
+                let remedy = msg!("Run `systemctl status {service}` on the nodes.", service = store.as_str());
                 findings.push(Finding::down("change.failsafe", "cluster", text).remedy(remedy));
             }
         }
@@ -164,12 +169,12 @@ impl Preflight<'_> {
         let listed = cluster_state.listed.iter().filter(|(name, address)| !ours(name) && was_peer(address));
         let listed: BTreeSet<&String> = listed.map(|(name, _)| name).collect();
         let finding = |name: &String| {
-            let text = format!("{name} is a member of the cluster, and the inventory has it no more");
+            let text = msg!("{name} is still a member of the cluster, but is missing from the inventory");
             let remedy = if listed.contains(name) {
-                format!("put it back into the inventory; `quorate node remove {name}` then takes it out in order")
+                msg!("Add the node to the inventory again, then run `quorate node remove {name}` to remove it safely.")
             } else {
-                format!(
-                    "`quorate node remove {name}` if its host is gone for good; else put it back into the inventory"
+                msg!(
+                    "If the host is permanently lost, run `quorate node remove {name}`. Otherwise add the node to the inventory again."
                 )
             };
             Finding::down("change.refused", name, text).remedy(remedy)
@@ -183,10 +188,14 @@ impl Preflight<'_> {
         let listed = self.cluster_state.map(|state| &state.listed);
         let moved = |node: &Node| {
             let address: Ipv4Addr = listed?.get(node.name.as_str())?.parse().ok()?;
-            let text = format!("{} still runs at {address}, and the inventory has it at {}", node.name, node.address);
-            let remedy = format!(
-                "switch the former host off first, or give the new one another name and then take the former one out by `quorate node remove {}`",
-                node.name
+            let text = msg!(
+                "{node} is still running at {address}, but its address in the inventory is {wanted}",
+                node = node.name,
+                wanted = node.address
+            );
+            let remedy = msg!(
+                "Power off the old host first. Alternatively, give the new host another name, then remove the old one with `quorate node remove {node}`.",
+                node = node.name
             );
             (address != node.address).then(|| Finding::down("change.refused", &node.name, text).remedy(remedy))
         };
@@ -196,8 +205,8 @@ impl Preflight<'_> {
 
 /// Says that nobody leads, or that not all name the same one.
 pub(in crate::plan) fn no_leader() -> Finding {
-    Finding::down("change.leader", "cluster", "no leader on which all members agree")
-        .remedy("`quorate verify` says what is wrong; fix that first")
+    Finding::down("change.leader", "cluster", msg!("the cluster has no leader that all members agree on"))
+        .remedy(super::VERIFY_FIRST.to_message())
 }
 
 /// Why a plan can't be carried out without a host that is away.
@@ -211,23 +220,23 @@ fn needed(
     let mut there = plan.actions.iter().filter(|action| action.node.as_ref() == Some(name));
     let why = match &cluster_state.leader {
         None if only_starts => return None,
-        None => "a cluster is installed or started with all its hosts",
-        Some(leader) if leader == name => "it leads",
-        Some(_) if there.any(|action| action.verb != Verb::Leave) => "this is to be done there",
+        None => msg!("all hosts are needed to install or start a cluster"),
+        Some(leader) if leader == name => msg!("it is the leader"),
+        Some(_) if there.any(|action| action.verb != Verb::Leave) => msg!("the plan has actions for this node"),
         // One that etcd has taken out counts no more among those that would have to agree.
         Some(_)
             if !cluster_state.voters.removed.contains(name)
                 && plan.actions.iter().any(|action| action.verb == Verb::Join) =>
         {
-            "no voter joins while another one is away"
+            msg!("an etcd member cannot be added while another one is unavailable")
         }
         // Until all have it, they do not understand each other: a host that comes back with the former values would take the VIP, too.
         Some(_) if plan.actions.iter().any(|action| action.node.is_none() && action.verb == Verb::Reload) => {
-            "some of it has to reach all hosts at the same moment"
+            msg!("part of the change must reach all hosts at the same time")
         }
-        Some(_) if shuts_out => "one that comes back with the former state would not understand the others",
+        Some(_) if shuts_out => msg!("with its old configuration it could not rejoin etcd after this change"),
         Some(_) => return None,
     };
-    let text = format!("{name} could not be asked, and is needed: {why}");
-    Some(Finding::down("host.answers", name, text).remedy("bring it back first"))
+    let text = msg!("{name} is unreachable and cannot be skipped: {why}");
+    Some(Finding::down("host.answers", name, text).remedy(msg!("Make the host reachable first.")))
 }

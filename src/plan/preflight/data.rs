@@ -3,6 +3,7 @@
 use crate::cluster::{ComponentName, Node, NodeName};
 use crate::component::{self, DataFolders, Votes};
 use crate::health::{Finding, Voters};
+use crate::message::{Message, msg, plural};
 use crate::plan::{Action, HostView, Preflight};
 
 impl Preflight<'_> {
@@ -13,15 +14,17 @@ impl Preflight<'_> {
         let mut findings = Vec::new();
         if let Some(other) = seen.owner.as_deref().filter(|owner| *owner != cluster) {
             // That explains its services and its data too.
-            let text = format!("the host belongs to the cluster {other:?}, and this inventory is of {cluster:?}");
-            return vec![Finding::down("data.owner", &node.name, text).remedy(
-                "is it the right inventory, and the right host? A cluster keeps its name, and a host is in one cluster only",
-            )];
+            let text = msg!("the host belongs to the cluster {other}, but the inventory describes {cluster}");
+            return vec![Finding::down("data.owner", &node.name, text).remedy(msg!(
+                "Check that the inventory and the host are the right ones. A cluster cannot be renamed, and a host can belong to only one cluster."
+            ))];
         }
         if seen.owner.is_none() && self.has_our_units(node) {
-            let text = "its services are this cluster's, but /var/lib/quorate, where that stands, is empty";
-            return vec![Finding::down("data.owner", &node.name, text).remedy(format!(
-                "is a disk not mounted there? If the folder is lost for good, on that host: `mkdir -p -m 0700 /var/lib/quorate && echo {cluster} >/var/lib/quorate/cluster`"
+            let text = msg!(
+                "the host has this cluster's systemd units, but /var/lib/quorate does not record which cluster the host belongs to"
+            );
+            return vec![Finding::down("data.owner", &node.name, text).remedy(msg!(
+                "Check whether a disk should be mounted there. If the directory is permanently lost, run `mkdir -p -m 0700 /var/lib/quorate && echo {cluster} >/var/lib/quorate/cluster` on that host."
             ))];
         }
         let ours = seen.owner.as_deref() == Some(cluster);
@@ -29,13 +32,13 @@ impl Preflight<'_> {
         for (component, folder) in folders.iter().rev() {
             let Some(id) = component::of(*component).data().map(|data| data.finding) else { continue };
             findings.push(if seen.mounts.contains(folder) && !ours {
-                Finding::down(id, &node.name, format!("a file system is mounted at {folder} itself: `lost+found` is in it"))
-                    .remedy(format!("a data folder begins empty: name one below it in the inventory, such as {folder}/data"))
+                Finding::down(id, &node.name, msg!("{folder} is a mount point and contains `lost+found`"))
+                    .remedy(msg!("A data directory must be empty at first. Set a subdirectory such as {folder}/data in the inventory."))
             } else if seen.data.contains(folder) && !ours {
-                Finding::down(id, &node.name, format!("{folder} holds data that this cluster did not make"))
-                    .remedy("quorate never deletes data: move it away by hand if it is worthless, or choose another folder in the inventory")
+                Finding::down(id, &node.name, msg!("{folder} contains data that does not belong to this cluster"))
+                    .remedy(msg!("Move the data away manually, or set another directory in the inventory. `quorate apply` never deletes data."))
             } else {
-                Finding::ok(id, &node.name, format!("no foreign data of {}", component.title()))
+                Finding::ok(id, &node.name, msg!("the {component} data directory contains no foreign data", component = component.title()))
             });
         }
         findings.extend(self.others(node, folders));
@@ -64,15 +67,17 @@ impl Preflight<'_> {
             .map(|(unit, _)| unit.as_str())
             .collect();
         findings.push(if foreign.is_empty() {
-            Finding::ok("units.conflict", &node.name, "no service of that name runs")
+            Finding::ok("units.conflict", &node.name, msg!("no conflicting service is running"))
         } else {
-            let text = match foreign.as_slice() {
-                [one] => format!("{one} runs already and is not ours"),
-                many => format!("{} run already and are not ours", many.join(", ")),
-            };
-            Finding::down("units.conflict", &node.name, text).remedy(format!(
-                "move what it serves elsewhere, then `systemctl disable --now {}` on that host",
-                foreign.join(" ")
+            let text = plural!(
+                foreign.len(),
+                "{units} is already running and is not managed by quorate",
+                "{units} are already running and are not managed by quorate",
+                units = foreign.join(", ")
+            );
+            Finding::down("units.conflict", &node.name, text).remedy(msg!(
+                "Move the workload elsewhere, then run `systemctl disable --now {units}` on that host.",
+                units = foreign.join(" ")
             ))
         });
         findings
@@ -96,20 +101,21 @@ impl Preflight<'_> {
     /// A voter without its data. As long as a majority has its own, they take it in anew.
     fn lost_voter(&self, node: &Node, folder: &str, of: ComponentName, voters: &Voters, words: Votes) -> Finding {
         const ID: &str = "data.lost";
-        let text = format!("{folder} is empty, though the cluster exists: this voter has lost its data");
+        let text = msg!("this etcd member has lost its data: {folder} is empty");
         // Whose log goes furthest, where they say so.
         let survivor = self.holders(of, None).0.into_iter().max_by_key(|name| voters.logs.get(*name));
         let (holders, unknown, majority) = self.holders(of, survivor);
         if !voters.serving.is_empty() || holders.len() >= majority {
-            return Finding::degraded(ID, &node.name, text).remedy("`quorate apply` adds it to the others anew");
+            return Finding::degraded(ID, &node.name, text)
+                .remedy(msg!("Run `quorate apply` to add the member to etcd again."));
         }
-        let text = format!("{text}, and too few others have theirs to elect a leader");
+        let text = Message::clauses([text, msg!("too few other members have their data to form a quorum")]);
         let recover = survivor.map_or_else(
-            || "bring a member's data back from a backup".to_owned(),
+            || msg!("Restore the etcd data directory of one member from a backup."),
             |survivor| (words.recovery)(survivor.as_str()),
         );
         Finding::down(ID, &node.name, text).remedy(if holders.len() + unknown.len() >= majority {
-            format!("bring {} back first; if that is lost for good: {recover}", names(unknown))
+            msg!("Recover {nodes} first. If that is not possible: {recover}", nodes = names(unknown))
         } else {
             recover
         })
@@ -120,14 +126,14 @@ impl Preflight<'_> {
         let survivor = action.node.as_ref()?;
         let (holders, _, majority) = self.holders(action.component, Some(survivor));
         if !holders.contains(&survivor) {
-            let text = format!("nothing is known of data of {} on {survivor}", action.component);
-            let remedy = format!("name a node that has it: {}", names(holders.iter().copied()));
+            let text = msg!("no {component} data was found on {survivor}", component = action.component.title());
+            let remedy =
+                msg!("Choose a node that still has its data: {nodes}.", nodes = names(holders.iter().copied()));
             return Some(Finding::down("change.candidate", survivor, text).remedy(remedy));
         }
         (holders.len() >= majority).then(|| {
-            let text = format!("{} have their data, and are a majority", names(holders.iter().copied()));
-            let remedy =
-                "`quorate apply` starts them; if they run, `quorate verify` says why they do not hear each other";
+            let text = msg!("a majority of the etcd members still have their data: {nodes}", nodes = names(holders.iter().copied()));
+            let remedy = msg!("Run `quorate apply` to start these members. If they are already running, `quorate verify` shows why they cannot reach each other.");
             Finding::down("change.quorum", "cluster", text).remedy(remedy)
         })
     }
@@ -149,17 +155,16 @@ impl Preflight<'_> {
         let others: Vec<&str> = survey.others.iter().map(String::as_str).collect();
         let others: Vec<&str> = others.into_iter().filter(|path| !own.values().any(|folder| folder == path)).collect();
         if others.is_empty() {
-            return Some(Finding::ok(ID, &node.name, "no data of another cluster"));
+            return Some(Finding::ok(ID, &node.name, msg!("the host has no data of another cluster")));
         }
-        let text = format!("data of another cluster is here: {}", others.join(", "));
-        Some(Finding::down(ID, &node.name, text).remedy(
-            "quorate does not take over a cluster that exists: install on other hosts and bring the data over (`pg_dumpall`, or logical replication). \
-             If it is worthless or saved, remove it, or go on beside it with `--ignore data.others`",
-        ))
+        let text = msg!("the host has data of another cluster: {paths}", paths = others.join(", "));
+        Some(Finding::down(ID, &node.name, text).remedy(msg!(
+            "quorate cannot adopt an existing cluster. Install on other hosts and migrate the data with `pg_dumpall` or logical replication. If the data is no longer needed, remove it, or add `--ignore data.others` to install next to it."
+        )))
     }
 }
 
 /// Returns some nodes as they stand in a sentence.
 pub(in crate::plan) fn names<'a>(names: impl IntoIterator<Item = &'a NodeName>) -> String {
-    names.into_iter().map(NodeName::as_str).collect::<Vec<_>>().join(" and ")
+    component::parts::listed(names)
 }

@@ -2,6 +2,7 @@
 
 mod changes;
 mod data;
+mod ports;
 mod slots;
 mod system;
 
@@ -11,10 +12,16 @@ pub(super) use data::names;
 use std::collections::BTreeMap;
 
 use super::{Hosts, Plan, host};
-use crate::cluster::{Cluster, ComponentName, Endpoint, Node, NodeName};
-use crate::component::{self, Candidate, Desired, File};
-use crate::health::{ClusterState, Finding, Level, Listener, Survey};
+use crate::cluster::{Cluster, Node, NodeName};
+use crate::component::{self, Candidate, Desired};
+use crate::health::{ClusterState, Finding, Level, Survey};
+use crate::message::{Message, Phrase, ToMessage, msg, phrase};
 use crate::platform;
+
+/// The hint for a cluster in maintenance mode.
+pub(super) const RESUME_FIRST: Phrase = phrase!("Confirm that the maintenance is finished, then run `quorate resume`.");
+/// The hint for a cluster that has to be repaired first.
+pub(super) const VERIFY_FIRST: Phrase = phrase!("Run `quorate verify` and fix the problems that it reports first.");
 
 /// Clocks may differ by this before it is said.
 const CLOCK_WARNING: f64 = 0.5;
@@ -71,6 +78,7 @@ impl Preflight<'_> {
                 survey,
                 settings: self.desired.map(|desired| &desired.dcs),
                 is_announced: self.cluster_state.is_some_and(|cluster_state| cluster_state.vip_holder.is_some()),
+                checksums: self.hosts.get(&node.name).and_then(|host| Some(&host.state.as_ref()?.sums)),
             };
             let mut of_host = vec![
                 self.system(node, survey),
@@ -120,46 +128,42 @@ impl Preflight<'_> {
     }
 
     fn system(&self, node: &Node, survey: &Survey) -> Finding {
+        let refuse = |text: Message, remedy: Message| Finding::down("os.supported", &node.name, text).remedy(remedy);
+        let use_supported = msg!("Use one of the supported systems: {systems}.", systems = platform::KNOWN);
         let Some(os) = &survey.os else {
-            return Finding::down(
-                "os.supported",
-                &node.name,
-                format!("{} is no system that quorate knows", survey.os_name),
-            )
-            .remedy(format!("use {}", platform::KNOWN));
+            return refuse(msg!("the operating system is not supported: {name}", name = survey.os_name), use_supported);
         };
         let platform = match platform::of(os) {
             Ok(platform) => platform,
-            Err(error) => {
-                return Finding::down("os.supported", &node.name, error.to_string())
-                    .remedy(format!("use {}", platform::KNOWN));
-            }
+            Err(error) => return refuse(error.to_message(), use_supported),
         };
         if !survey.systemd {
-            return Finding::down("os.supported", &node.name, "systemd does not run this host")
-                .remedy("quorate starts all services by systemd");
+            return refuse(
+                msg!("this host was not booted with systemd"),
+                msg!("Use a host that runs systemd, because quorate manages all services with it."),
+            );
         }
         if crate::cluster::Arch::from_machine(&survey.machine).is_none() {
-            return Finding::down(
-                "os.supported",
-                &node.name,
-                format!("the architecture {} is not supported", survey.machine),
-            )
-            .remedy("use amd64 or arm64");
+            return refuse(
+                msg!("the architecture {machine} is not supported", machine = survey.machine),
+                msg!("Use an amd64 or arm64 host."),
+            );
         }
         let wanted = &self.cluster.postgresql;
         let offered = platform.postgresql_versions(wanted.packages);
         match wanted.version {
-            Some(version) if !offered.contains(&version) => {
-                let offered: Vec<String> = offered.iter().map(ToString::to_string).collect();
-                Finding::down(
-                    "os.supported",
-                    &node.name,
-                    format!("{os} has no PostgreSQL {version}; it has {}", offered.join(", ")),
-                )
-                .remedy("set postgresql.version to one of those, or postgresql.packages: pgdg")
-            }
-            _ => Finding::ok("os.supported", &node.name, format!("{}, {}", survey.os_name, survey.machine)),
+            Some(version) if !offered.contains(&version) => refuse(
+                msg!(
+                    "PostgreSQL {version} is not available for {os}; available versions: {versions}",
+                    versions = Message::list(offered.iter().map(Message::verbatim))
+                ),
+                msg!("Set `postgresql.version` to an available version, or set `postgresql.packages: pgdg`."),
+            ),
+            _ => Finding::ok(
+                "os.supported",
+                &node.name,
+                Message::verbatim(format!("{}, {}", survey.os_name, survey.machine)),
+            ),
         }
     }
 
@@ -170,25 +174,33 @@ impl Preflight<'_> {
         match survey.facts(vip.address, wanted, vip.prefix) {
             Ok(facts) if own.is_some_and(|own| own != facts.interface.as_str()) => {
                 let own = own.map(String::as_str).unwrap_or_default();
-                let text = format!(
-                    "the VIP's subnet is on {}, and {} on {own}: there the nodes would not hear who has the VIP",
-                    facts.interface, node.address
+                let text = msg!(
+                    "the VIP's subnet is on {interface}, but the node's address {address} is on {own}, so the nodes would not receive each other's VRRP advertisements",
+                    interface = facts.interface,
+                    address = node.address
                 );
-                Finding::down("net.interface", &node.name, text).remedy(
-                    "choose a VIP in the subnet of the nodes, or give the nodes' addresses in the subnet of the VIP",
-                )
+                Finding::down("net.interface", &node.name, text)
+                    .remedy(msg!("Choose a VIP in the nodes' subnet, or use node addresses in the VIP's subnet."))
             }
             Ok(facts) => Finding::ok(
                 "net.interface",
                 &node.name,
-                format!("{} carries the VIP's subnet, prefix {}", facts.interface, facts.prefix),
+                msg!(
+                    "the VIP's subnet (/{prefix}) is on {interface}",
+                    interface = facts.interface,
+                    prefix = facts.prefix
+                ),
             ),
-            Err(_) if survey.os.is_none() => Finding::ok("net.interface", &node.name, "not looked at"),
+            Err(_) if survey.os.is_none() => {
+                Finding::ok("net.interface", &node.name, msg!("not checked: the operating system is not supported"))
+            }
             Err(reason) => {
                 let fitting = survey.interface_for(vip.address).map(|(name, _)| name.to_owned());
                 let remedy = fitting.map_or_else(
-                    || "choose a VIP in the subnet of the nodes".to_owned(),
-                    |name| format!("write interface: {name}, or leave it out: it is found by the VIP's subnet"),
+                    || msg!("Choose a VIP in the nodes' subnet."),
+                    |name| {
+                        msg!("Set `interface: {name}`, or omit `interface` to have it detected from the VIP's subnet.")
+                    },
                 );
                 Finding::down("net.interface", &node.name, reason).remedy(remedy)
             }
@@ -197,7 +209,11 @@ impl Preflight<'_> {
 
     fn address(node: &Node, survey: &Survey) -> Finding {
         if survey.addresses.iter().any(|(_, address, _)| *address == node.address) {
-            return Finding::ok("net.address", &node.name, format!("has {}", node.address));
+            return Finding::ok(
+                "net.address",
+                &node.name,
+                msg!("the host has the address {address}", address = node.address),
+            );
         }
         let has: Vec<String> = survey
             .addresses
@@ -205,8 +221,12 @@ impl Preflight<'_> {
             .filter(|(name, ..)| name != "lo")
             .map(|(_, address, _)| address.to_string())
             .collect();
-        Finding::down("net.address", &node.name, format!("it does not have the address {}; it has {}", node.address, has.join(", ")))
-            .remedy("is this the right host? nodes: address is the address the hosts talk to each other on, ssh: host the one you log in to")
+        let text = msg!(
+            "the host does not have the address {address}; its addresses are {found}",
+            address = node.address,
+            found = has.join(", ")
+        );
+        Finding::down("net.address", &node.name, text).remedy(msg!("Check that this is the right host. A node's `address` is for traffic between the nodes; set `ssh.host` if you log in through another address."))
     }
 
     fn disk(node: &Node, survey: &Survey) -> Finding {
@@ -215,86 +235,25 @@ impl Preflight<'_> {
             let most = needed.entry(folder).or_default();
             *most = bytes.max(*most);
         }
-        let short: Vec<String> = needed
+        let short: Vec<Message> = needed
             .into_iter()
             .filter_map(|(folder, needed)| {
                 let free = survey.disks.get(folder)?.free;
-                (free < needed).then(|| format!("{folder} has {} MiB free, {} are needed", free >> 20, needed >> 20))
+                (free < needed).then(|| {
+                    msg!(
+                        "{folder} has {free} MiB of free space, but {needed} MiB is required",
+                        free = free >> 20,
+                        needed = needed >> 20
+                    )
+                })
             })
             .collect();
         if short.is_empty() {
-            Finding::ok("disk.space", &node.name, "enough room")
+            Finding::ok("disk.space", &node.name, msg!("there is enough free space"))
         } else {
-            Finding::down("disk.space", &node.name, short.join("; ")).remedy("make room, or mount a larger disk there")
+            Finding::down("disk.space", &node.name, Message::clauses(short))
+                .remedy(msg!("Free up space, or mount a larger disk there."))
         }
-    }
-
-    fn ports(&self, node: &Node, survey: &Survey) -> Finding {
-        let cluster = self.cluster;
-        let state = self.hosts.get(&node.name).and_then(|host| host.state.as_ref());
-        // A host that has a cluster does not say who listens. Whether it is ours is in its state, which a look that ended early lacks.
-        let unclear = |listener: &Listener| state.is_none() && listener.program.is_empty();
-        let ours = |component: ComponentName| {
-            let unit = component.unit();
-            state
-                .filter(|seen| seen.owner.as_deref() == Some(cluster.name.as_str()))
-                .and_then(|seen| seen.units.get(&unit))
-                // One that is just stopping, by a run that has broken off, has its port still.
-                .is_some_and(|state| !matches!(&*state.active, "inactive" | "failed"))
-        };
-        let taken: Vec<String> = Endpoint::ALL
-            .into_iter()
-            .filter_map(|endpoint| {
-                let port = cluster.port(endpoint);
-                let for_what = match endpoint {
-                    Endpoint::Postgresql => "postgres",
-                    other => other.component().as_str(),
-                };
-                let listener = survey.listeners.iter().find(|listener| listener.port == port && !unclear(listener))?;
-                if ours(endpoint.component()) && !self.comes_to(node, endpoint) {
-                    return None;
-                }
-                let by = if listener.program.is_empty() {
-                    "an unknown program".to_owned()
-                } else {
-                    listener.program.clone()
-                };
-                let pid = listener.pid.map_or_else(String::new, |pid| format!(" (pid {pid})"));
-                Some(format!("port {port}, wanted for {for_what}, is taken by {by}{pid}"))
-            })
-            .collect();
-        if taken.is_empty() {
-            let looked = !survey.listeners.iter().any(unclear);
-            let text = if looked { "all ports are free, or ours" } else { "not known yet whose services listen" };
-            Finding::ok("net.ports", &node.name, text)
-        } else {
-            Finding::down("net.ports", &node.name, taken.join("; "))
-                .remedy("stop that program, or give the component another port in the inventory")
-        }
-    }
-
-    /// Whether a service that runs is to listen at a port that its present files do not name.
-    fn comes_to(&self, node: &Node, endpoint: Endpoint) -> bool {
-        let (Some(host), Some(wanted)) =
-            (self.hosts.get(&node.name), self.desired.and_then(|desired| desired.nodes.get(&node.name)))
-        else {
-            return false;
-        };
-        let Some((state, unit)) =
-            host.state.as_ref().and_then(|state| Some((state, state.units.get(&endpoint.component().unit())?)))
-        else {
-            return false;
-        };
-        let port = self.cluster.port(endpoint).to_string();
-        let names = |text: &str| text.split(|letter: char| !letter.is_ascii_digit()).any(|number| number == port);
-        let files = wanted.files.iter().filter(|file| file.component == endpoint.component());
-        let mut of_port = files.filter(|file| names(file.content.expose())).peekable();
-        // A file that is as wanted was not read here, and one that was edited since says nothing of what the service has.
-        let is_new = |file: &File| {
-            let live = host.live.get(&file.path).filter(|_| !super::missing::newer(file, state, unit));
-            live.is_some_and(|text| !names(text))
-        };
-        of_port.peek().is_some() && of_port.all(is_new)
     }
 
     /// Returns how far each host's clock is from the others'.
@@ -309,8 +268,11 @@ impl Preflight<'_> {
             .into_iter()
             .map(|(name, offset)| {
                 let apart = offset - median;
-                let text = format!("{apart:+.1} s from the other hosts");
-                let remedy = "let a time service run on all hosts: install chrony, or `timedatectl set-ntp true`";
+                // Adding zero turns a negative zero into a positive one.
+                let seconds = format!("{:+.1}", (apart * 10.0).round() / 10.0 + 0.0);
+                let text = msg!("the clock differs from the other hosts by {seconds} s");
+                let remedy =
+                    msg!("Synchronize the clocks of all hosts: install chrony, or run `timedatectl set-ntp true`.");
                 if apart.abs() > CLOCK_LIMIT {
                     Finding::down("clock.offset", name, text).remedy(remedy)
                 } else if apart.abs() > CLOCK_WARNING {
@@ -329,16 +291,17 @@ impl Preflight<'_> {
         for node in &self.cluster.nodes {
             let Some(survey) = self.survey(node) else { continue };
             let Some(os) = &survey.os else { continue };
-            systems.entry(format!("{os} on {}", survey.machine)).or_default().push(node.name.as_str());
+            systems.entry(format!("{os} ({})", survey.machine)).or_default().push(node.name.as_str());
         }
         if systems.len() <= 1 {
             return Vec::new();
         }
-        let list: Vec<String> =
-            systems.iter().map(|(system, nodes)| format!("{} {system}", nodes.join(", "))).collect();
+        let list = Message::clauses(
+            systems.iter().map(|(system, nodes)| Message::verbatim(format!("{}: {system}", nodes.join(", ")))),
+        );
         vec![
-            Finding::down("os.mixed", "cluster", format!("the nodes run different systems: {}", list.join("; ")))
-                .remedy("use one release and one architecture for all nodes: each release's C library sorts text by its own rules, so that indexes made on one node are corrupt on another"),
+            Finding::down("os.mixed", "cluster", msg!("the nodes run different operating systems or architectures: {list}"))
+                .remedy(msg!("Use the same OS release and architecture on all nodes. Collation order depends on the C library, so an index built on one node can be corrupt on another.")),
         ]
     }
 }

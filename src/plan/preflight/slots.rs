@@ -4,6 +4,7 @@ use serde_json::Value;
 
 use crate::cluster::{Decoding, MIRROR_PREFIX, NodeName, member_slot};
 use crate::health::{Database, Finding, SlotState, plain};
+use crate::message::msg;
 use crate::plan::Preflight;
 
 const ID: &str = "change.slots";
@@ -31,10 +32,10 @@ impl Preflight<'_> {
             .chain(declared)
             .filter(|(name, wanted)| database.replication.slots.get(name).is_some_and(|state| !matches(state, *wanted)))
             .map(|(name, _)| {
-                let text = format!("the replication slot {name} exists on {node} with another type, database or plugin");
-                Finding::down(ID, node, text).remedy(
-                    "declare the slot as it exists, or choose another name. To replace a slot, remove it from the inventory, apply, and drop it first",
-                )
+                let text = msg!("the replication slot {name} exists on {node} with a different type, database or plugin");
+                Finding::down(ID, node, text).remedy(msg!(
+                    "Declare the slot as it exists, or choose another name. To replace a slot, first remove it from the inventory, apply the change, and drop the slot."
+                ))
             })
             .collect()
     }
@@ -45,12 +46,12 @@ impl Preflight<'_> {
         let logical = database.replication.slots.iter().filter(|(_, slot)| slot.database.is_some());
         let names: Vec<&str> = logical.map(|(name, _)| name.as_str()).collect();
         (!names.is_empty() && !plain(wanted).eq_ignore_ascii_case("logical")).then(|| {
-            let text = format!(
-                "PostgreSQL on {node} would not start without `wal_level: logical`, because it has logical slots: {}",
-                names.join(", ")
+            let text = msg!(
+                "PostgreSQL on {node} would not start without `wal_level: logical`, because it has logical slots: {slots}",
+                slots = names.join(", ")
             );
             Finding::down(ID, node, text)
-                .remedy("keep `wal_level: logical` in the inventory until these slots are dropped")
+                .remedy(msg!("Keep `wal_level: logical` in the inventory until these slots are dropped."))
         })
     }
 
@@ -73,9 +74,9 @@ impl Preflight<'_> {
                 Finding::down(
                     ID,
                     "cluster",
-                    format!("the database {database} of the replication slot {name} does not exist"),
+                    msg!("the database {database} of the replication slot {name} does not exist"),
                 )
-                .remedy("correct the name, or add the database to `postgresql.databases`")
+                .remedy(msg!("Correct the name, or add the database to `postgresql.databases`."))
             })
             .collect()
     }

@@ -3,17 +3,20 @@
 use crate::cluster::Node;
 use crate::component::{self, Candidate, KernelFault};
 use crate::health::{Finding, Level, Survey};
+use crate::message::{Message, msg};
 
 /// Whether anything keeps the clock right. `clock.offset` says how it is now, this how it will be.
 pub(in crate::plan) fn clock(node: &Node, survey: &Survey) -> Finding {
     const ID: &str = "clock.service";
     match survey.timekeeper.as_deref() {
-        Some("container") => Finding::ok(ID, &node.name, "a container has the clock of its host"),
-        Some(service) => Finding::ok(ID, &node.name, format!("{service} keeps the clock right")),
-        None => {
-            Finding::degraded(ID, &node.name, "no time service runs: the clock will drift away from the other hosts'")
-                .remedy("install chrony, or `timedatectl set-ntp true`")
-        }
+        Some("container") => Finding::ok(ID, &node.name, msg!("this container uses the clock of its host")),
+        Some(service) => Finding::ok(ID, &node.name, msg!("{service} synchronizes the clock")),
+        None => Finding::degraded(
+            ID,
+            &node.name,
+            msg!("no time synchronization service is running, so the clock will drift"),
+        )
+        .remedy(msg!("Install chrony, or run `timedatectl set-ntp true`.")),
     }
 }
 
@@ -24,11 +27,13 @@ const SESSIONS: u32 = 3;
 pub(in crate::plan) fn sessions(node: &Node, survey: &Survey) -> Option<Finding> {
     const ID: &str = "ssh.sessions";
     let allowed = survey.sessions.filter(|allowed| *allowed < SESSIONS)?;
-    let text =
-        format!("its sshd lets a connection run {allowed} commands at once (MaxSessions), and {SESSIONS} are needed");
-    Some(Finding::down(ID, &node.name, text).remedy(
-        "on that host, as root: `sed -i 's/^ *MaxSessions.*/MaxSessions 4/I' /etc/ssh/sshd_config /etc/ssh/sshd_config.d/*.conf; systemctl reload ssh || systemctl reload sshd`",
-    ))
+    let text = msg!(
+        "sshd limits the sessions per connection to {allowed} (MaxSessions), but quorate needs {needed}",
+        needed = SESSIONS
+    );
+    Some(Finding::down(ID, &node.name, text).remedy(Candidate::run_as_root(
+        "sed -i 's/^ *MaxSessions.*/MaxSessions 4/I' /etc/ssh/sshd_config /etc/ssh/sshd_config.d/*.conf; systemctl reload ssh || systemctl reload sshd",
+    )))
 }
 
 /// Settings of the kernel that any component suffers from, with one command that fixes them all.
@@ -36,12 +41,11 @@ pub(in crate::plan) fn kernel(host: &Candidate<'_>) -> Finding {
     const ID: &str = "kernel.settings";
     let faults: Vec<KernelFault> = component::all().flat_map(|component| component.kernel_faults(host)).collect();
     if faults.is_empty() {
-        return Finding::ok(ID, &host.node.name, "the kernel's settings suit a database");
+        return Finding::ok(ID, &host.node.name, msg!("the kernel settings are suitable for PostgreSQL"));
     }
     let level = if faults.iter().any(|fault| fault.fatal) { Level::Down } else { Level::Degraded };
-    let (texts, lines): (Vec<String>, Vec<String>) = faults.into_iter().map(|one| (one.text, one.line)).unzip();
-    Finding { level, ..Finding::ok(ID, &host.node.name, texts.join("; ")) }.remedy(format!(
-        "on that host, as root: `printf '%s\\n' {} >>/etc/sysctl.d/90-postgresql.conf; sysctl --system`",
-        lines.join(" ")
-    ))
+    let (texts, lines): (Vec<Message>, Vec<String>) = faults.into_iter().map(|one| (one.text, one.line)).unzip();
+    let command = format!("printf '%s\\n' {} >>/etc/sysctl.d/90-postgresql.conf; sysctl --system", lines.join(" "));
+    Finding { level, ..Finding::ok(ID, &host.node.name, Message::clauses(texts)) }
+        .remedy(Candidate::run_as_root(&command))
 }

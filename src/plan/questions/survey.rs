@@ -72,7 +72,7 @@ impl Survey {
         let release = assignments(text("os"));
         Some(Self {
             os: os(&release),
-            os_name: release.get("PRETTY_NAME").cloned().unwrap_or_else(|| "an unknown system".to_owned()),
+            os_name: release.get("PRETTY_NAME").cloned().unwrap_or_else(|| "unknown".to_owned()),
             machine: text("machine").to_owned(),
             memory_bytes: memory(text("memory"), text("memory_limit")),
             cpus: cpus(text("process")).unwrap_or(1),

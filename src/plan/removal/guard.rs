@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use crate::message::{Message, msg};
+
 /// First parts of paths below which the system itself lives.
 const SYSTEM: [&str; 12] =
     ["bin", "boot", "dev", "etc", "lib", "lib32", "lib64", "libx32", "proc", "sbin", "sys", "usr"];
@@ -32,25 +34,25 @@ const SHARED: [&str; 21] = [
 ];
 
 /// Why the folder at that real path must not be removed; `None` if it may.
-pub(in crate::plan) fn forbids(path: &str, mounts: &BTreeSet<String>) -> Option<String> {
+pub(in crate::plan) fn forbids(path: &str, mounts: &BTreeSet<String>) -> Option<Message> {
     let plain = path.starts_with('/')
         && !path.contains(['\n', '\0'])
         && path.split('/').skip(1).all(|part| !part.is_empty() && part != "." && part != "..");
     if !plain && path != "/" {
-        return Some("it is no plain absolute path".to_owned());
+        return Some(msg!("the path is not a normalized absolute path"));
     }
     let parts: Vec<&str> = path.split('/').skip(1).collect();
     if parts.first().is_some_and(|first| SYSTEM.contains(first)) || SHARED.contains(&path) {
-        return Some("it is a folder of the system".to_owned());
+        return Some(msg!("it is a system directory"));
     }
     if parts.first() == Some(&"home") && parts.len() == 2 {
-        return Some("it is somebody's home".to_owned());
+        return Some(msg!("it is a user's home directory"));
     }
     let below = |mount: &&String| mount.strip_prefix(path).is_some_and(|rest| rest.starts_with('/') && rest.len() > 1);
     if let Some(shared) = SHARED.iter().find(|shared| below(&&(**shared).to_owned())) {
-        return Some(format!("{shared} lies in it"));
+        return Some(msg!("it contains the system directory {shared}"));
     }
-    mounts.iter().find(below).map(|mount| format!("another file system is mounted in it, at {mount}"))
+    mounts.iter().find(below).map(|mount| msg!("another file system is mounted inside it, at {mount}"))
 }
 
 #[cfg(test)]

@@ -7,6 +7,7 @@ use serde::{Serialize, Serializer};
 
 use crate::cluster::{Cluster, ComponentName, Endpoint};
 use crate::component::{self, Component, DataFolders, DesiredNode, Trace};
+use crate::message::{Message, msg};
 use crate::plan::questions::sections;
 use crate::platform::Platform;
 
@@ -68,6 +69,16 @@ impl DataKind {
             Self::Wal => "wal",
             Self::Failed => "failed",
             Self::Folder(Reverse(component)) => component.as_str(),
+        }
+    }
+
+    /// Returns its name for users.
+    pub fn label(self) -> Message {
+        match self {
+            Self::Tablespace => msg!("PostgreSQL tablespace"),
+            Self::Wal => msg!("PostgreSQL WAL"),
+            Self::Failed => msg!("PostgreSQL data left by a restore or a failed initialization"),
+            Self::Folder(Reverse(component)) => msg!("{component} data", component = component.title()),
         }
     }
 

@@ -18,6 +18,7 @@ use super::{Hosts, Impact, retired};
 use crate::cluster::{Cluster, ComponentName, NodeName};
 use crate::component::{self, Activation, DataFolders, Desired, DesiredNode, KeepsRunning};
 use crate::health::Finding;
+use crate::message::{Message, msg};
 
 /// All that a removal is made from.
 #[derive(Clone, Copy)]
@@ -40,7 +41,7 @@ pub struct Removal {
     /// What forbids it all.
     pub refused: Vec<Finding>,
     /// What stays on a host though one might look for it here, and why.
-    pub stays: Vec<(NodeName, String)>,
+    pub stays: Vec<(NodeName, Message)>,
     /// How many connections clients have now.
     pub clients: usize,
 }
@@ -97,8 +98,8 @@ impl One<'_> {
         let cluster = self.input.cluster.name.as_str();
         match self.leftovers.owner.as_deref() {
             Some(owner) if owner != cluster => {
-                let text = format!("the host belongs to the cluster {owner:?}, not to {cluster:?}");
-                let remedy = "use the inventory of that cluster, or take the host out of this one";
+                let text = msg!("the host belongs to the cluster {owner}, not to {cluster}");
+                let remedy = msg!("Use the inventory of that cluster, or remove the host from this inventory.");
                 removal.refused.push(Finding::down("destroy.owner", self.name, text).remedy(remedy));
                 false
             }
@@ -113,17 +114,22 @@ impl One<'_> {
 
     /// What the host's files say of the cluster must be what the inventory says: a folder of another name is not ours to guess at.
     fn identity(&self, removal: &mut Removal) {
-        let mut differs = |what: String| {
-            let remedy = "use the inventory that was applied last: every generation on a host keeps its own, /var/lib/quorate/generations/current/inventory.yml";
+        let mut differs = |what: Message| {
+            let remedy = msg!(
+                "Use the inventory that was applied last. Each host has a copy in /var/lib/quorate/generations/current/inventory.yml."
+            );
             removal.refused.push(Finding::down("destroy.inventory", self.name, what).remedy(remedy));
         };
         let said = |key: &str| self.leftovers.identity.get(key);
         if let Some(name) = said("name").filter(|name| *name != self.name.as_str()) {
-            differs(format!("the host is the member {name:?} of its cluster"));
+            differs(msg!("the host's Patroni member name is {name}, which does not match the inventory"));
         }
         for (component, wanted) in self.folders {
             if let Some(folder) = said(component.as_str()).filter(|folder| *folder != wanted) {
-                differs(format!("{}'s data is in {folder}, the inventory says {wanted}", component.title()));
+                differs(msg!(
+                    "the {component} data directory is {folder} on the host, but {wanted} in the inventory",
+                    component = component.title()
+                ));
             }
         }
         let Some(members) = said("members") else { return };
@@ -140,7 +146,11 @@ impl One<'_> {
             let words = |set: &BTreeSet<(&str, &str)>| {
                 set.iter().map(|(name, address)| format!("{name}={address}")).collect::<Vec<_>>().join(", ")
             };
-            differs(format!("its cluster has the nodes {}; the inventory has {}", words(&live), words(&wanted)));
+            differs(msg!(
+                "the host's cluster has the nodes {live}, but the inventory has {wanted}",
+                live = words(&live),
+                wanted = words(&wanted)
+            ));
         }
     }
 
@@ -152,9 +162,9 @@ impl One<'_> {
         for service in &wanted.services {
             if self.leftovers.units.get(&service.unit).is_some_and(|unit| ours(&service.unit, unit)) {
                 let runs = self.leftovers.units.get(&service.unit).is_some_and(FoundUnit::runs);
-                let note = if runs { "stops" } else { "does not run" };
+                let note = if runs { Message::default() } else { msg!("already stopped") };
                 let things = stages.entry(RemovalStage::of(service.component)).or_default();
-                things.push(thing(ThingKind::Service, &service.unit, note));
+                things.push(thing(ThingKind::Service, &service.unit).with_note(note));
             }
         }
         for component in component::all() {
@@ -182,11 +192,11 @@ impl One<'_> {
         match one {
             KeepsRunning::Vip => {
                 let vip = self.input.cluster.vip.address.to_string();
-                self.holds_the_vip().then(|| thing(ThingKind::Address, &vip, "leaves"))
+                self.holds_the_vip().then(|| thing(ThingKind::Address, &vip))
             }
             KeepsRunning::Database => {
                 let folder = self.folders.get(&ComponentName::Postgresql).filter(|_| self.leftovers.serving)?;
-                Some(thing(ThingKind::Process, &format!("PostgreSQL in {folder}"), "stops"))
+                Some(thing(ThingKind::Process, folder))
             }
         }
     }
@@ -226,11 +236,11 @@ impl One<'_> {
             let known =
                 found.managed || applied.is_some() || file.is_some_and(|file| file.content.sha256() == found.sum);
             if !known {
-                removal.stays.push((self.name.clone(), format!("{path} is not quorate's")));
+                removal.stays.push((self.name.clone(), msg!("{path} is not managed by quorate")));
                 continue;
             }
             let changed = applied.is_some_and(|sums| !sums.contains(&found.sum));
-            let note = if changed { "changed by hand since it was applied" } else { "" };
+            let note = if changed { msg!("changed manually since it was applied") } else { Message::default() };
             // A file of earlier settings goes with the service that its name tells of.
             let unit = retired::unit(path);
             let service = wanted.services.iter().find(|service| Some(service.unit.as_str()) == unit);
@@ -247,10 +257,10 @@ impl One<'_> {
             }
             let things = stages.entry(stage).or_default();
             // A timer of earlier settings, or what one starts: systemd would go on with it without its file.
-            things.extend(unit.filter(|_| service.is_none()).map(|unit| thing(ThingKind::Service, unit, "stops")));
-            things.push(thing(ThingKind::File, path, note));
+            things.extend(unit.filter(|_| service.is_none()).map(|unit| thing(ThingKind::Service, unit)));
+            things.push(thing(ThingKind::File, path).with_note(note));
         }
-        let after = reloads.iter().map(|unit| thing(ThingKind::Reload, unit, "reads its files anew"));
+        let after = reloads.iter().map(|unit| thing(ThingKind::Reload, unit));
         if !reloads.is_empty() {
             stages.entry(RemovalStage::Files).or_default().extend(after);
         }
@@ -260,20 +270,29 @@ impl One<'_> {
         for found in &self.leftovers.data {
             let named = named(found);
             if self.input.data == DataFate::Stays {
-                removal.stays.push((self.name.clone(), format!("{named}: data, kept")));
+                removal.stays.push((
+                    self.name.clone(),
+                    msg!("{directory} is a data directory (`--keep-data`)", directory = named),
+                ));
             } else if found.mark == DataMark::Strange {
-                let text = format!("{named} holds something else than data of {}", found.kind.as_str());
+                let text = msg!(
+                    "{directory} does not contain the expected {kind}",
+                    directory = named,
+                    kind = found.kind.label()
+                );
                 removal.stays.push((self.name.clone(), text));
             } else if let Some(why) = foreign(found).or_else(|| guard::forbids(&found.real, &self.leftovers.mounts)) {
-                let text = format!("{named} must not be removed: {why}");
-                let remedy = "move the data by hand, or unmount what is mounted there; or leave it: --keep-data";
+                let text = msg!("cannot safely delete {directory}: {why}", directory = named);
+                let remedy = msg!(
+                    "Move the data manually, or unmount the file system inside the directory. To leave the data in place, add `--keep-data`."
+                );
                 removal.refused.push(Finding::down("destroy.folder", self.name, text).remedy(remedy));
             } else {
                 let real = if found.real == found.path { String::new() } else { found.real.clone() };
                 let (kind, bytes, whole, written) = (found.kind, found.bytes, found.whole, found.written);
                 let data = DataThing { kind, real, bytes, whole, written };
-                let note = if found.mark == DataMark::Empty { "empty" } else { "" };
-                let thing = Thing { data: Some(data), ..thing(ThingKind::Data, &found.path, note) };
+                let note = if found.mark == DataMark::Empty { msg!("empty directory") } else { Message::default() };
+                let thing = Thing { data: Some(data), note, ..thing(ThingKind::Data, &found.path) };
                 stages.entry(RemovalStage::Data).or_default().push(thing);
             }
         }
@@ -282,19 +301,24 @@ impl One<'_> {
     fn rest(&self, stages: &mut BTreeMap<RemovalStage, Vec<Thing>>) {
         let mut rest = Vec::new();
         let (leftovers, keeps) = (self.leftovers, self.input.data == DataFate::Stays);
-        rest.extend(leftovers.links.iter().map(|(link, to)| thing(ThingKind::Link, link, &format!("to {to}"))));
+        rest.extend(
+            leftovers
+                .links
+                .iter()
+                .map(|(link, to)| thing(ThingKind::Link, link).with_note(Message::verbatim(format!("→ {to}")))),
+        );
         if leftovers.programs_folder {
             let names: Vec<&str> = leftovers.programs.iter().filter_map(|path| path.rsplit('/').next()).collect();
-            rest.push(thing(ThingKind::Program, "/opt/quorate", &names.join(", ")));
+            rest.push(thing(ThingKind::Program, "/opt/quorate").with_note(Message::verbatim(names.join(", "))));
         }
         let made =
             |kind: &'static str| leftovers.made.iter().filter(move |(known, _)| known == kind).map(|(_, name)| name);
         let masked = |unit: &&String| leftovers.units.get(*unit).is_some_and(|unit| unit.load == "masked");
-        rest.extend(made("mask").filter(masked).map(|unit| thing(ThingKind::Mask, unit, "")));
-        rest.extend(leftovers.scripts.iter().map(|path| thing(ThingKind::File, path, "")));
-        rest.extend(leftovers.leftovers.iter().map(|path| thing(ThingKind::Leftover, path, "")));
+        rest.extend(made("mask").filter(masked).map(|unit| thing(ThingKind::Mask, unit)));
+        rest.extend(leftovers.scripts.iter().map(|path| thing(ThingKind::File, path)));
+        rest.extend(leftovers.leftovers.iter().map(|path| thing(ThingKind::Leftover, path)));
         let kept = |name: &&String| keeps && leftovers.data.iter().any(|data| data.owner == **name);
-        rest.extend(made("account").filter(|name| !kept(name)).map(|name| thing(ThingKind::Account, name, "")));
+        rest.extend(made("account").filter(|name| !kept(name)).map(|name| thing(ThingKind::Account, name)));
         // What lies deepest goes first.
         let mut folders: Vec<&String> = made("folder")
             .chain(&leftovers.alone)
@@ -302,13 +326,18 @@ impl One<'_> {
             .filter(|folder| !keeps || !leftovers.data.iter().any(|data| data.path.starts_with(&format!("{folder}/"))))
             .collect();
         folders.sort_by(|a, b| b.cmp(a));
-        rest.extend(folders.into_iter().map(|folder| thing(ThingKind::Folder, folder, "if nothing else is in it")));
+        let if_empty = msg!("only if empty");
+        rest.extend(folders.into_iter().map(|folder| thing(ThingKind::Folder, folder).with_note(if_empty.clone())));
         stages.insert(RemovalStage::Rest, rest);
         let stays: &[&str] = if keeps { &KEPT } else { &[] };
         let goes = leftovers.memory.iter().any(|name| !stays.contains(&name.as_str()));
         if goes {
-            let note = if keeps { "but whose data this is, and the journal" } else { "the journal, the generations" };
-            stages.insert(RemovalStage::Memory, vec![thing(ThingKind::Memory, "/var/lib/quorate", note)]);
+            let note = if keeps {
+                msg!("except the cluster name and the run history")
+            } else {
+                msg!("including the run history and all generations")
+            };
+            stages.insert(RemovalStage::Memory, vec![thing(ThingKind::Memory, "/var/lib/quorate").with_note(note)]);
         }
     }
 }
@@ -329,16 +358,20 @@ fn ours(unit: &str, found: &FoundUnit) -> bool {
 }
 
 /// Why a folder is no data of the cluster's, whatever link led there; an empty one is nobody's data.
-fn foreign(found: &FoundData) -> Option<String> {
+fn foreign(found: &FoundData) -> Option<Message> {
     let account = found.kind.account();
     (found.mark != DataMark::Empty && found.owner != account)
-        .then(|| format!("it belongs to {}, not to {account}", found.owner))
+        .then(|| msg!("the directory is owned by {owner}, not by {account}", owner = found.owner))
 }
 
-fn named(found: &FoundData) -> String {
-    if found.real == found.path { found.path.clone() } else { format!("{} (really {})", found.path, found.real) }
+fn named(found: &FoundData) -> Message {
+    if found.real == found.path {
+        Message::verbatim(&found.path)
+    } else {
+        msg!("{path} (resolves to {target})", path = found.path, target = found.real)
+    }
 }
 
-fn thing(kind: ThingKind, name: &str, note: &str) -> Thing {
-    Thing { kind, name: name.to_owned(), note: note.to_owned(), data: None }
+fn thing(kind: ThingKind, name: &str) -> Thing {
+    Thing { kind, name: name.to_owned(), note: Message::default(), data: None }
 }

@@ -7,6 +7,7 @@ use serde::{Serialize, Serializer};
 use super::leftovers::DataKind;
 use crate::cluster::{ComponentName, NodeName, words};
 use crate::component::{self, KeepsRunning};
+use crate::message::Message;
 use crate::plan::Impact;
 
 /// What becomes of the data.
@@ -107,11 +108,17 @@ pub struct Thing {
     /// Its path or name.
     pub name: String,
     /// What there is to know about it before it goes.
-    #[serde(skip_serializing_if = "String::is_empty")]
-    pub note: String,
+    #[serde(skip_serializing_if = "Message::is_empty")]
+    pub note: Message,
     /// Of data: what it holds.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub data: Option<DataThing>,
+}
+
+impl Thing {
+    pub(super) fn with_note(self, note: Message) -> Self {
+        Self { note, ..self }
+    }
 }
 
 /// What there is to know about a data folder.

@@ -81,7 +81,7 @@ fn join(stage: &mut Stage, five: &Value) {
     assert!(stage.run(&["plan"]).exits(0).err.contains("nothing to do"));
     // Whoever is taken out of the inventory alone would go on without the others.
     stage.set("nodes", first(five, 3));
-    assert!(stage.run(APPLY).exits(5).err.contains("db05 is a member of the cluster"));
+    assert!(stage.run(APPLY).exits(5).err.contains("db05 is still a member of the cluster"));
     stage.set("nodes", five.clone());
     // None of the new ones ever took the address for its own.
     for node in ["db04", "db05"] {
@@ -139,7 +139,7 @@ fn keeps_out(stage: &mut Stage, lost: &str) {
     for unit in ["keepalived", "patroni"] {
         until("it keeps out of the way", Duration::from_secs(60), || {
             let said = stage.root(lost, &format!("journalctl -b -u {unit} -o cat; systemctl is-active {unit} || true"));
-            (said.contains("was taken out of the cluster") && said.ends_with("inactive")).then_some(())
+            (said.contains("was removed from the cluster") && said.ends_with("inactive")).then_some(())
         });
     }
     stage.run(&["verify"]).exits(0);

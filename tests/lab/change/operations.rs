@@ -107,9 +107,7 @@ pub(super) fn members(stage: &mut Stage) {
     let replica = &until("a replica that no commit waits for", Duration::from_secs(30), || {
         stage.sql(leader, waits_for_none).filter(|name| !name.is_empty())
     });
-    assert!(
-        stage.run(&["reinit", leader, "--yes"]).exits(5).err.contains("its data is what the others are copied from")
-    );
+    assert!(stage.run(&["reinit", leader, "--yes"]).exits(5).err.contains(": it is the leader"));
 
     let told = |what: &str, mark: Mark| eprintln!("members: {what}: {:?}", Figures::of(&writer.since(mark)));
     let before = Processes::of(stage);
@@ -173,7 +171,7 @@ pub(super) fn members(stage: &mut Stage) {
     let data = stage.sql(leader, "SHOW data_directory").expect("a leader");
     stage.root(leader, &format!("kill -INT $(head -n 1 {data}/postmaster.pid)"));
     until("nobody leads", Duration::from_secs(60), || {
-        stage.run(&["switchover", "--yes"]).err.contains("no leader on which all members agree").then_some(())
+        stage.run(&["switchover", "--yes"]).err.contains("no leader that all members agree on").then_some(())
     });
     stage.run(&["resume"]).exits(0);
     stage.run(&["verify", "--wait", "60"]).exits(0);
@@ -259,7 +257,7 @@ pub(super) fn a_host_away(stage: &mut Stage) {
     let other = NODES.into_iter().find(|node| ![leader, away].contains(node)).expect("a healthy replica");
     let (before, members) = (Processes::of(stage), stage.root(leader, "etcdctl member list"));
     let refused = stage.run(&[&["node", "remove", other, "--yes"][..], &skip].concat()).exits(5);
-    assert!(refused.err.contains(&format!("{away} would be needed")), "{}", refused.err);
+    assert!(refused.err.contains(&format!("etcd is unavailable on {away}")), "{}", refused.err);
     assert!(Processes::of(stage).restarted(&before).is_empty());
     assert_eq!(stage.root(leader, "etcdctl member list"), members);
     let done = stage.run(&[APPLY, &skip].concat()).exits(11);
@@ -315,7 +313,7 @@ pub(super) fn an_ill_replica(stage: &mut Stage) {
     let refuse = "nft add rule inet ill out tcp dport 5432 fib daddr type != local reject with tcp reset";
     let chain = "nft 'add chain inet ill out { type filter hook output priority 0; }'";
     stage.root(ill, &format!("nft add table inet ill && {chain} && {refuse}"));
-    let said = format!("{ill} does not receive what the leader writes");
+    let said = format!("{ill} is running, but is not streaming from the leader");
     until("it does not stream", Duration::from_secs(30), || stage.run(&["verify"]).out.contains(&said).then_some(()));
     let rules = stage.remembered();
     stage.set("postgresql.hba", json!(["host all all 10.9.0.0/16 scram-sha-256"]));

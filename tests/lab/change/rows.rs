@@ -216,7 +216,10 @@ const FILES: &[Row] = &[
         change: |stage| {
             stage.root("db02", "echo '# by hand' >>/etc/haproxy/haproxy.cfg");
             let shown = stage.run(&["diff"]).exits(0).out;
-            assert!(shown.contains("by hand") && shown.contains("db02") && !shown.contains("db01"), "{shown}");
+            assert!(
+                shown.contains("(changed manually)") && shown.contains("db02") && !shown.contains("db01"),
+                "{shown}"
+            );
         },
         plan: "haproxy/reload@db02",
         reloaded: "db02",

@@ -17,7 +17,7 @@ pub(super) fn all(bench: &Bench) {
 /// Demands exactly these failed findings (`id subject`), and these words, of an `apply` that is refused.
 #[track_caller]
 fn refused(bench: &Bench, inventory: &Path, expected: &[&str], said: &[&str]) {
-    let reasons = format!("the preflight found {} reason", expected.len());
+    let reasons = format!("{} preflight check", expected.len());
     let said: Vec<String> = [&[reasons.as_str(), "nothing was changed"], said].concat().into_iter().map(json).collect();
     let said: Vec<&str> = said.iter().map(String::as_str).collect();
     let run = bench.refuses(inventory, &["apply", "--json"], 5, &said);
@@ -63,17 +63,21 @@ fn what_is_there_already(bench: &Bench) {
         &variant.inventory(),
         &["net.ports db01", "data.postgresql db02", "data.etcd db03", "net.vip db01", "net.vip db02", "net.vip db03"],
         &[
-            "port 5432, wanted for postgres, is taken by perl (pid ",
-            "/var/lib/postgresql/17/lab holds data that this cluster did not make",
-            "/var/lib/etcd/data holds data that this cluster did not make",
-            "quorate never deletes data",
-            "192.168.13.48 is taken: ",
-            "choose another VIP",
+            "port 5432 is needed for PostgreSQL, but is in use by perl (PID ",
+            "/var/lib/postgresql/17/lab contains data that does not belong to this cluster",
+            "/var/lib/etcd/data contains data that does not belong to this cluster",
+            "never deletes data",
+            "192.168.13.48 is already in use by the host with MAC address ",
+            "Choose another VIP",
         ],
     );
     // `check` finds the same, in words.
-    let check =
-        bench.refuses(&variant.inventory(), &["check"], 5, &["taken by perl", "FAIL  data.etcd", "do: quorate never"]);
+    let check = bench.refuses(
+        &variant.inventory(),
+        &["check"],
+        5,
+        &["in use by perl", "FAIL  data.etcd", "hint: Move the data away"],
+    );
     // The VIP's is the same on all hosts, and stands once.
     assert_eq!(check.out.matches("FAIL").count(), 4, "{}", check.out);
     bridge("del").exits(0);
@@ -98,10 +102,10 @@ fn what_belongs_to_others(bench: &Bench) {
         &variant.inventory(),
         &["data.owner db01", "units.conflict db02", "disk.space db03"],
         &[
-            "the host belongs to the cluster \"billing\"",
-            "haproxy.service runs already and is not ours",
+            "the host belongs to the cluster billing,",
+            "haproxy.service is already running and is not managed by quorate",
             "systemctl disable --now haproxy.service",
-            "/var/tmp has 20 MiB free, 1024 are needed",
+            "/var/tmp has 20 MiB of free space, but 1024 MiB is required",
         ],
     );
     bench.root("db01", "rm -r /var/lib/quorate");
@@ -119,10 +123,10 @@ fn two_releases(bench: &Bench) {
         &variant.inventory(),
         &["os.mixed cluster"],
         &[
-            "the nodes run different systems: ",
-            "db03 debian-12 on ",
-            "db01, db02 debian-13 on ",
-            "use one release and one architecture for all nodes",
+            "the nodes run different operating systems or architectures: ",
+            "db03: debian-12 (",
+            "db01, db02: debian-13 (",
+            "Use the same OS release and architecture on all nodes",
         ],
     );
     bench.root("db03", "umount /usr/lib/os-release && rm /run/os-release");
@@ -136,7 +140,7 @@ fn what_the_inventory_has_wrong(bench: &Bench) {
         bench,
         &interface.inventory(),
         &["net.interface db02"],
-        &["it has no interface ens192 with an IPv4 address; it has eth0", "write interface: eth0"],
+        &["has no network interface ens192 with an IPv4 address (available: eth0", "Set `interface: eth0`"],
     );
 
     let subnet = bench.variant("subnet");
@@ -145,7 +149,7 @@ fn what_the_inventory_has_wrong(bench: &Bench) {
         bench,
         &subnet.inventory(),
         &["net.interface db01", "net.interface db02", "net.interface db03"],
-        &["no interface has a subnet that holds the VIP 192.168.99.48", "choose a VIP in the subnet of the nodes"],
+        &["no network interface is in the same subnet as the VIP 192.168.99.48", "Choose a VIP in the nodes' subnet"],
     );
 
     // The inventory takes db02 for another host: it says so before anything is installed on the wrong one.
@@ -155,6 +159,9 @@ fn what_the_inventory_has_wrong(bench: &Bench) {
         bench,
         &address.inventory(),
         &["net.address db02"],
-        &["it does not have the address 192.168.13.99; it has 192.168.13.46", "is this the right host?"],
+        &[
+            "does not have the address 192.168.13.99; its addresses are 192.168.13.46",
+            "Check that this is the right host.",
+        ],
     );
 }

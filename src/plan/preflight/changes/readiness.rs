@@ -3,32 +3,36 @@
 use crate::cluster::{Cluster, NodeName};
 use crate::component::postgresql;
 use crate::health::{ClusterState, Finding};
+use crate::message::{Message, ToMessage, msg};
 use crate::plan::{Action, Plan, Verb};
 
 /// Returns the refusals for a plan.
 pub(super) fn refusals(cluster: &Cluster, plan: &Plan, state: &ClusterState) -> Vec<Finding> {
     let Some(leader) = state.leader.as_ref().and_then(|leader| state.databases.get(leader)) else { return Vec::new() };
     let has = |verb| plan.actions.iter().any(|action| action.verb == verb);
-    let failures: Vec<String> = if has(Verb::Sql) {
+    let failures: Vec<Message> = if has(Verb::Sql) {
         // The plan repairs the roles first.
         Vec::new()
     } else if has(Verb::Switchover) {
-        let failures = postgresql::login_failures(cluster, leader).into_iter().take(10);
-        failures.map(|(name, text)| format!("{name} {text}")).collect()
+        postgresql::login_failures(cluster, leader).into_values().take(10).collect()
     } else if has(Verb::RestartDatabase) || has(Verb::Reinit) {
         postgresql::replication_failure(cluster, leader).into_iter().collect()
     } else {
         Vec::new()
     };
     let roles = (!failures.is_empty()).then(|| {
-        let text = format!("sessions could not reconnect after this operation; {}", failures.join("; "));
-        Finding::down("change.roles", "cluster", text).remedy("`quorate apply` repairs the role")
+        let text = msg!(
+            "sessions could not reconnect after this operation: {failures}",
+            failures = Message::clauses(failures)
+        );
+        Finding::down("change.roles", "cluster", text)
+            .remedy(msg!("Run `quorate apply` first to repair the roles and databases."))
     });
     let switchovers = plan.actions.iter().filter(|action| action.verb == Verb::Switchover);
     let extensions = switchovers.flat_map(|action| candidates(cluster, action)).filter_map(|name| {
         let missing = postgresql::lost_by_promotion(name, state.databases.get(name)?, leader);
-        let finding = || Finding::down("change.extensions", name, missing.join("; "));
-        (!missing.is_empty()).then(|| finding().remedy(postgresql::INSTALL_EXTENSION))
+        let finding = || Finding::down("change.extensions", name, Message::clauses(missing.clone()));
+        (!missing.is_empty()).then(|| finding().remedy(postgresql::INSTALL_EXTENSION.to_message()))
     });
     roles.into_iter().chain(extensions).collect()
 }

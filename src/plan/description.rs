@@ -1,0 +1,60 @@
+//! Readable names for actions, impact classes, roles and databases.
+
+use super::{Action, Impact, Verb};
+use crate::component::postgresql::Object;
+use crate::message::{Message, ToMessage, msg};
+
+impl Action {
+    /// Returns what the action does, without its node: `restart PostgreSQL (second pass)`.
+    pub fn description(&self) -> Message {
+        let component = self.component.title();
+        match self.verb {
+            Verb::Prepare => msg!("prepare the host"),
+            Verb::Write => msg!("update {component} files"),
+            Verb::Start => msg!("start {component}"),
+            Verb::Join => msg!("add {component} member"),
+            Verb::Bootstrap => msg!("initialize PostgreSQL"),
+            Verb::Sql => msg!("update roles and databases"),
+            Verb::Unmanage => msg!("stop managing roles or databases"),
+            Verb::Compact => msg!("compact the {component} database"),
+            Verb::EnableAuth => msg!("enable {component} authentication"),
+            Verb::DisableAuth => msg!("disable {component} authentication"),
+            Verb::Reset => msg!("reset ALTER SYSTEM values"),
+            Verb::Reload => msg!("reload {component}"),
+            Verb::RestartDatabase if self.second_pass => msg!("restart PostgreSQL (second pass)"),
+            Verb::Restart | Verb::RestartDatabase => msg!("restart {component}"),
+            Verb::Patch => msg!("update dynamic configuration"),
+            Verb::PauseRestart => msg!("restart Patroni only"),
+            Verb::Resume => msg!("leave maintenance mode"),
+            Verb::Pause => msg!("enter maintenance mode"),
+            Verb::Reinit => msg!("reinitialize the replica"),
+            Verb::Upgrade => msg!("install PostgreSQL packages"),
+            Verb::Switchover => msg!("switch over to a standby"),
+            Verb::Failover => msg!("promote the replica"),
+            Verb::Leave => msg!("remove the node"),
+            Verb::Recover => msg!("force a new {component} cluster"),
+            Verb::Restore => msg!("restore from backup"),
+            Verb::Remove => msg!("remove obsolete files"),
+        }
+    }
+}
+
+impl Impact {
+    /// Returns what the class means for clients at worst.
+    pub fn description(self) -> Message {
+        match self {
+            Self::None => msg!("clients are not interrupted"),
+            Self::Reload => msg!("existing sessions stay connected"),
+            Self::RestartReplica => msg!("some sessions may be terminated"),
+            Self::Switchover => msg!("sessions may be terminated and must then reconnect"),
+            Self::RestartLeader => msg!("all sessions on the leader are terminated"),
+            Self::Outage => msg!("the service is interrupted, or clients must use a new address or port"),
+            Self::DestroysData => msg!("data can be lost permanently"),
+        }
+    }
+}
+
+/// Returns the label for a key such as `role app` or `database shop`. Generations store these keys.
+pub fn object_label(key: &str) -> Message {
+    Object::from_key(key).map_or_else(|| Message::verbatim(key), |object| object.to_message())
+}

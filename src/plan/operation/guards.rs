@@ -1,0 +1,175 @@
+//! The checks that refuse a switchover, a failover or the removal of a node.
+
+use std::collections::BTreeSet;
+
+use crate::cluster::{Cluster, NodeName};
+use crate::component::{parts, patroni, postgresql};
+use crate::health::{ClusterState, Database, Finding};
+use crate::message::{Message, Phrase, ToMessage, msg, phrase};
+
+/// The largest lag of a candidate, in bytes. Writes stop while it replays this much.
+const LAG: u64 = patroni::NEAR;
+/// The age in seconds above which an open transaction refuses a switchover.
+const TRANSACTION: u64 = 15;
+
+/// The hint for an operation that cannot be done on the leader.
+pub(super) const SWITCH_OVER_FIRST: Phrase = phrase!("Run `quorate switchover` first to make another node the leader.");
+
+/// Returns whether a node is the only streaming replica.
+pub(super) fn is_last(state: &ClusterState, leader: &NodeName, node: &NodeName) -> bool {
+    let mut others = state.streaming.iter().filter(|name| *name != leader);
+    others.next() == Some(node) && others.next().is_none()
+}
+
+fn has_nofailover(node: &NodeName) -> Message {
+    msg!("{node} cannot be promoted: it has the `nofailover` tag in the inventory")
+}
+
+/// Returns why a replica must not be promoted by force.
+pub(super) fn no_failover(cluster: &Cluster, state: &ClusterState, node: &NodeName) -> Option<Finding> {
+    let refuse = |id, text: Message, remedy: Message| Some(Finding::down(id, node, text).remedy(remedy));
+    if state.voters.serving.is_empty() {
+        let remedy = msg!("Run `quorate check` to see the command that restores the quorum.");
+        return refuse("change.quorum", msg!("cannot promote a replica while etcd has no quorum"), remedy);
+    }
+    if let Some(leader) = state.leader.as_ref().filter(|leader| *leader != node) {
+        let remedy = msg!("Run `quorate switchover --to {node}` to change the leader without losing data.");
+        return refuse("change.leader", msg!("no failover is needed: {leader} is the leader"), remedy);
+    }
+    if cluster.node(node).is_some_and(|node| node.tags.nofailover) {
+        let remedy = msg!("Choose another replica, or remove `nofailover` from the inventory.");
+        return refuse("change.candidate", has_nofailover(node), remedy);
+    }
+    let own = state.has.get(node);
+    let ahead = state.has.iter().filter(|(_, position)| own.is_none_or(|own| *position > own));
+    let (name, _) = ahead.max_by_key(|(_, position)| **position)?;
+    let remedy = msg!("Run `quorate failover {name}` to lose fewer commits.");
+    refuse("change.candidate", msg!("{name} has received more WAL than {node}"), remedy)
+}
+
+/// Returns why these nodes cannot be removed now. The remaining nodes must be a majority, and all of them must be healthy.
+pub(super) fn needed(
+    cluster: &Cluster,
+    state: &ClusterState,
+    leader: &NodeName,
+    nodes: &BTreeSet<NodeName>,
+) -> Vec<Finding> {
+    let mut refusals: Vec<Finding> = nodes.iter().filter_map(|name| stays(cluster, state, leader, name)).collect();
+    let stay = || {
+        let names = cluster.nodes.iter().map(|node| &node.name);
+        names.filter(|name| !nodes.contains(*name) && !state.voters.removed.contains(*name))
+    };
+    let silent = parts::listed(stay().filter(|name| !state.voters.serving.contains(*name)));
+    let refuse = |text: Message| Finding::down("change.quorum", "cluster", text);
+    if !silent.is_empty() {
+        let text = msg!("all remaining etcd members must be healthy, but etcd is unavailable on {silent}");
+        refusals.push(
+            refuse(text).remedy(msg!(
+                "Recover each unavailable node first, or add it to this command if it is permanently lost."
+            )),
+        );
+    } else if stay().count() < cluster.quorum() {
+        let text = msg!(
+            "only {remaining} of {total} etcd members would remain, which is not a quorum",
+            remaining = stay().count(),
+            total = cluster.nodes.len()
+        );
+        refusals.push(
+            refuse(text)
+                .remedy(msg!("Remove fewer nodes at a time, and add their replacements before you remove more.")),
+        );
+    } else if !stay().any(|name| state.streaming.contains(name)) {
+        let text = msg!("no streaming replica would remain for a failover from {leader}");
+        refusals.push(
+            Finding::down("change.candidate", "cluster", text).remedy(msg!("Wait until another replica is streaming.")),
+        );
+    }
+    refusals
+}
+
+/// Returns why one node cannot be removed, regardless of the others.
+fn stays(cluster: &Cluster, state: &ClusterState, leader: &NodeName, name: &NodeName) -> Option<Finding> {
+    let (ours, listed) = (cluster.node(name).is_some(), state.listed.contains_key(name.as_str()));
+    if name == leader {
+        let text = msg!("cannot remove {name}: it is the leader");
+        return Some(Finding::down("change.leader", name, text).remedy(SWITCH_OVER_FIRST.to_message()));
+    }
+    if !ours && !listed && !state.voters.others.contains(name.as_str()) && !state.voters.unstarted {
+        let nodes = parts::listed(cluster.nodes.iter().map(|node| &node.name));
+        let text = msg!("{name} is neither in the inventory nor a member of the cluster");
+        let remedy = msg!("Check the name. The nodes in the inventory are {nodes}.");
+        return Some(Finding::down("change.refused", name, text).remedy(remedy));
+    }
+    // A node that cannot be stopped would keep acting as a member, and could take the VIP.
+    (listed && !state.members.contains(name)).then(|| {
+        let text = msg!("Patroni lists {name} as running, but quorate cannot reach the host to stop its services");
+        let remedy = if ours {
+            msg!("Restore SSH access to the host.")
+        } else {
+            msg!("Add the node to the inventory again until it has been removed from the cluster.")
+        };
+        let wait =
+            msg!("If the host is powered off, try again in 30 seconds, when its member key in etcd has expired.");
+        Finding::down("host.answers", name, text).remedy(Message::sentences([remedy, wait]))
+    })
+}
+
+/// Reports that no replica can be promoted.
+pub fn no_candidate(leader: &NodeName) -> Finding {
+    Finding::down("change.candidate", "cluster", msg!("no replica can be promoted to replace {leader} now"))
+        .remedy(msg!("Run `quorate verify` to see what is wrong with the replicas."))
+}
+
+/// Returns why a replica cannot be promoted.
+pub(super) fn candidate(cluster: &Cluster, state: &ClusterState, leader: &NodeName, to: &NodeName) -> Option<Finding> {
+    let fits = crate::plan::candidate(cluster, state, leader);
+    let instead = fits.map(|node| msg!("{node} can be promoted instead")).unwrap_or_default();
+    let refuse = |text: Message| Finding::down("change.candidate", to, Message::clauses([text, instead.clone()]));
+    if cluster.node(to).is_some_and(|node| node.tags.nofailover) {
+        return Some(refuse(has_nofailover(to)));
+    }
+    if !state.streaming.contains(to) {
+        return Some(refuse(msg!("{to} is not streaming from {leader}")));
+    }
+    (!state.synchronous.is_empty() && !state.synchronous.contains(to)).then(|| {
+        let restart =
+            fits.map(|node| msg!("Run `quorate restart {node}` to make Patroni choose another synchronous standby."));
+        refuse(msg!("{to} is not a synchronous standby and may be missing commits")).remedy(restart.unwrap_or_default())
+    })
+}
+
+/// Returns what a replica must still catch up on before a switchover: WAL, and permanent slots.
+pub fn not_ready(cluster: &Cluster, state: &ClusterState, leader: &NodeName, to: &NodeName) -> Vec<Finding> {
+    let lag = state.lag.get(to).filter(|lag| **lag > LAG).map(|lag| {
+        let text = msg!(
+            "{to} is {lag} MiB behind the leader; writes would stop until it has replayed that WAL",
+            lag = lag >> 20
+        );
+        Finding::down("change.lag", to, text)
+            .remedy(msg!("Wait until the replica has caught up. `quorate verify` shows the lag."))
+    });
+    // A replica that does not answer may be restarting to copy a slot.
+    let unknown = Database::default();
+    let replica = state.databases.get(to).unwrap_or(&unknown);
+    let slots = state.databases.get(leader).map(|leader| postgresql::unprotected_slots(cluster, leader, replica));
+    let slots = slots.into_iter().flatten().map(|name| {
+        Finding::down("change.slot_sync", to, msg!("the permanent slot {name} is not synchronized to {to} yet"))
+            .remedy(msg!("Wait until `quorate verify` reports `postgresql.slots` as ok."))
+    });
+    lag.into_iter().chain(slots).collect()
+}
+
+/// Reports a long transaction on the leader, which a switchover would abort.
+pub(super) fn transaction(state: &ClusterState, leader: &NodeName) -> Option<Finding> {
+    let oldest = state.databases.get(leader)?.oldest.as_ref().filter(|oldest| oldest.seconds > TRANSACTION)?;
+    let text = msg!(
+        "a transaction of role {role} has been open for {seconds} s and would be aborted",
+        role = oldest.role,
+        seconds = oldest.seconds
+    );
+    let remedy = msg!(
+        "Wait for the transaction to finish (PID {pid} on {leader}), or add `--ignore change.transaction` to abort it.",
+        pid = oldest.pid
+    );
+    Some(Finding::down("change.transaction", leader, text).remedy(remedy))
+}

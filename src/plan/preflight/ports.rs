@@ -1,0 +1,80 @@
+//! Checks that no other program listens on a port that the cluster needs.
+
+use crate::cluster::{ComponentName, Endpoint, Node};
+use crate::component::File;
+use crate::health::{Finding, Listener, Survey};
+use crate::message::{Message, msg};
+use crate::plan::{Preflight, missing};
+
+const ID: &str = "net.ports";
+
+impl Preflight<'_> {
+    pub(super) fn ports(&self, node: &Node, survey: &Survey) -> Finding {
+        let cluster = self.cluster;
+        let state = self.hosts.get(&node.name).and_then(|host| host.state.as_ref());
+        // A host that has a cluster does not say who listens. Whether it is ours is in its state, which a look that ended early lacks.
+        let unclear = |listener: &Listener| state.is_none() && listener.program.is_empty();
+        let ours = |component: ComponentName| {
+            let unit = component.unit();
+            state
+                .filter(|seen| seen.owner.as_deref() == Some(cluster.name.as_str()))
+                .and_then(|seen| seen.units.get(&unit))
+                // One that is just stopping, by a run that has broken off, has its port still.
+                .is_some_and(|state| !matches!(&*state.active, "inactive" | "failed"))
+        };
+        let taken: Vec<Message> = Endpoint::ALL
+            .into_iter()
+            .filter_map(|endpoint| {
+                let (port, component) = (cluster.port(endpoint), endpoint.component());
+                let listener = survey.listeners.iter().find(|listener| listener.port == port && !unclear(listener))?;
+                if ours(component) && !self.comes_to(node, endpoint) {
+                    return None;
+                }
+                let component =
+                    if endpoint == Endpoint::Postgresql { ComponentName::Postgresql } else { component }.title();
+                let program = if listener.program.is_empty() {
+                    msg!("an unknown program")
+                } else {
+                    Message::verbatim(&listener.program)
+                };
+                let pid = listener.pid.map(|pid| Message::verbatim(format!(" (PID {pid})"))).unwrap_or_default();
+                let program = Message::concat([program, pid]);
+                Some(msg!("port {port} is needed for {component}, but is in use by {program}"))
+            })
+            .collect();
+        if !taken.is_empty() {
+            return Finding::down(ID, &node.name, Message::clauses(taken))
+                .remedy(msg!("Stop that program, or set another port in the inventory."));
+        }
+        let text = if survey.listeners.iter().any(unclear) {
+            msg!("not checked: the listening programs could not be identified yet")
+        } else {
+            msg!("all required ports are free or used by this cluster")
+        };
+        Finding::ok(ID, &node.name, text)
+    }
+
+    /// Whether a service that runs is to listen at a port that its present files do not name.
+    fn comes_to(&self, node: &Node, endpoint: Endpoint) -> bool {
+        let (Some(host), Some(wanted)) =
+            (self.hosts.get(&node.name), self.desired.and_then(|desired| desired.nodes.get(&node.name)))
+        else {
+            return false;
+        };
+        let Some((state, unit)) =
+            host.state.as_ref().and_then(|state| Some((state, state.units.get(&endpoint.component().unit())?)))
+        else {
+            return false;
+        };
+        let port = self.cluster.port(endpoint).to_string();
+        let names = |text: &str| text.split(|letter: char| !letter.is_ascii_digit()).any(|number| number == port);
+        let files = wanted.files.iter().filter(|file| file.component == endpoint.component());
+        let mut of_port = files.filter(|file| names(file.content.expose())).peekable();
+        // A file that is as wanted was not read here, and one that was edited since says nothing of what the service has.
+        let is_new = |file: &File| {
+            let live = host.live.get(&file.path).filter(|_| !missing::newer(file, state, unit));
+            live.is_some_and(|text| !names(text))
+        };
+        of_port.peek().is_some() && of_port.all(is_new)
+    }
+}
