@@ -10,6 +10,7 @@ use quorate::cluster::hba::{access_losses, fields, normalized};
 use quorate::cluster::{Cluster, HbaRule};
 use quorate::component::{Desired, Inputs, Templates, desired, haproxy, patroni, postgresql};
 use quorate::inventory::{Diagnostics, load_with_warnings};
+use quorate::message::{Message, ToMessage};
 use serde_json::{Value, json};
 
 use crate::common::look::{Look, ids, name};
@@ -54,7 +55,7 @@ fn the_sample_inventories_get_the_right_verdict() {
         ("warned/hba_ldap_by_address", true, "Q0625", "they authenticate with `scram-sha-256`"),
         ("invalid/hba_ldap_unquoted", false, "Q0610", "ldapbasedn=\"dc=example,dc=com\""),
         ("invalid/hba_reject_by_address", false, "Q0625", "can still log in"),
-        ("invalid/hba_accept_then_reject", false, "Q0623", "write `host shop shop samenet scram-sha-256`"),
+        ("invalid/hba_accept_then_reject", false, "Q0623", "Write `host shop shop samenet scram-sha-256`"),
     ] {
         let path = Path::new("tests/inventories").join(file).with_extension("yml");
         let loaded = load_with_warnings(&std::fs::read_to_string(&path).unwrap(), &path);
@@ -108,21 +109,21 @@ fn invalid_rules_are_refused_with_the_cause() {
             "ldapbasedn=\"ou=Sales Team,dc=com\"",
         ),
         ("host a a all ldap ldapserver=x ldapprefix=cn= ldapsuffix=,dc=a", "ldapsuffix=\",dc=a\""),
-        ("host a a all ldap ldapserver=x ldapbasdn=a", "the options of this rule are ldapserver"),
+        ("host a a all ldap ldapserver=x ldapbasdn=a", "Available options: ldapserver"),
         ("host a a all ldap ldapserver=x", "requires ldapbasedn"),
         ("host a a all ldap ldapprefix=cn=", "requires ldapserver"),
         ("host a a all ldap ldapserver=x ldapbasedn=a ldapsuffix=b", "cannot be combined"),
         ("host a a all ldap ldapurl=ldap://x/a?uid ldapsearchfilter=(b)", "cannot be combined"),
         ("host a a all ldap ldapurl=http://x/a", "not a valid value for `ldapurl`"),
         ("host a a all ldap ldapserver=x ldapbasedn=a ldapport=ldap", "port number"),
-        ("host a a all ldap ldapserver=x ldapbasedn=a ldaptls=on", "write 1 or 0"),
+        ("host a a all ldap ldapserver=x ldapbasedn=a ldaptls=on", "Write `1` or `0`"),
         ("host a a all scram-sha-256 ldapserver=x", "not an option of the method"),
-        ("host a a all scram-sha-256 clientcert=verify-ca", "`hostssl` rules only"),
-        ("hostssl a a all scram-sha-256 clientcert=1", "verify-ca or verify-full"),
-        ("hostssl a a all cert clientcert=verify-ca", "write verify-full"),
-        ("host a a all scram-sha-256,ldap", "write one of"),
+        ("host a a all scram-sha-256 clientcert=verify-ca", "only in `hostssl` rules"),
+        ("hostssl a a all scram-sha-256 clientcert=1", "`verify-ca` or `verify-full`"),
+        ("hostssl a a all cert clientcert=verify-ca", "Write `verify-full`"),
+        ("host a a all scram-sha-256,ldap", "Available methods: scram-sha-256"),
         ("host a a all radius radiusservers=x", "radiussecrets"),
-        ("local a a gss", "`host` rules only"),
+        ("local a a gss", "only in `host` rules"),
         ("host a my role samenet scram-sha-256", "double quotes"),
         ("host a \"b samenet reject", "not closed"),
         ("host a @admins all reject", "includes a file"),
@@ -230,7 +231,8 @@ fn a_change_of_rules_is_described_by_its_effect() {
             cluster.postgresql.hba = rules.iter().map(|rule| HbaRule::parse(rule).unwrap()).collect();
             postgresql::hba(&cluster)
         };
-        access_losses(&lines(from), &lines(to), Some(24)).iter().map(ToString::to_string).collect::<Vec<_>>().join("; ")
+        let losses = access_losses(&lines(from), &lines(to), Some(24));
+        Message::clauses(losses.iter().map(ToMessage::to_message)).english().to_owned()
     };
     let (accept, reject) = ("host shop shop samenet scram-sha-256", "host shop all all reject");
     assert_eq!(losses(&[accept, reject], &[accept]), "");
@@ -241,11 +243,14 @@ fn a_change_of_rules_is_described_by_its_effect() {
     assert_eq!(losses(&[accept, reject], &[reject]), format!("clients that `{accept}` accepts now will be rejected"));
     assert!(losses(&["host a a 10.0.0.0/8 pam"], &[]).starts_with("direct connections that `host a a 10.0.0.0/8 pam`"));
     assert_eq!(losses(&["host a a 10.0.0.0/16 pam"], &["host a a 10.0.0.0/8 pam"]), "");
-    assert!(losses(&["host a a samenet pam"], &[]).ends_with("matches will need `scram-sha-256` instead of `pam`"));
+    assert!(
+        losses(&["host a a samenet pam"], &[])
+            .ends_with("will have to authenticate with `scram-sha-256` instead of `pam`")
+    );
     let of = |cluster: Cluster| postgresql::hba(&cluster);
     assert!(access_losses(&of(cluster(5)), &of(cluster(3)), Some(24)).is_empty());
     let required = access_losses(&of(cluster(3)), &of(load(&["local a a peer"], "tls: require").unwrap().0), None);
-    assert!(required.iter().any(|loss| loss.to_string().contains("without TLS")), "{required:?}");
+    assert!(required.iter().any(|loss| loss.to_message().english().contains("without TLS")), "{required:?}");
 }
 
 #[test]
@@ -270,7 +275,7 @@ fn haproxy_enforces_the_allowlist_on_both_ports() {
     let open = file(&cluster, haproxy::CONFIGURATION);
     cluster.haproxy.allow_from = vec!["10.1.0.0/16".to_owned(), "192.168.13.1".to_owned()];
     let restricted = file(&cluster, haproxy::CONFIGURATION);
-    let block = "    # Only these clients may connect (haproxy.allow_from). The nodes themselves always may.
+    let block = "    # Only these clients can connect (haproxy.allow_from). The nodes are always allowed.
     acl cluster_node src 127.0.0.0/8 192.168.13.48 192.168.13.45 192.168.13.46 192.168.13.47
     acl allowed_client src 10.1.0.0/16
     acl allowed_client src 192.168.13.1

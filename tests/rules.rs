@@ -313,7 +313,7 @@ fn case(id: &str) -> Option<(Look, Promise)> {
             (wants(|look| look.cluster.patroni.namespace = Namespace::new("other").unwrap()), Refuses)
         }
         "patroni.loopback" => {
-            let listen = "have taken the other one.\n  listen: '";
+            let listen = "had taken one of the two.\n  listen: '";
             let patroni = live(PATRONI_YML, listen, &format!("{listen}127.0.0.1,"));
             let restarts =
                 ["db02/postgresql/restart-database", "db03/postgresql/restart-database", "db01/postgresql/switchover"];
@@ -425,9 +425,10 @@ fn every_row_does_what_it_says() {
                 assert_eq!(worst, impact, "{}", rule.id);
                 assert!(told, "{} is not told as the reason: {:?}", rule.id, plan.actions);
                 assert!(plan.refused.is_empty(), "{}: {:?}", rule.id, plan.refused);
-                let effects: Vec<&str> = plan.actions.iter().map(|action| action.effect.as_str()).collect();
+                let effects: Vec<&str> = plan.actions.iter().map(|action| action.effect.english()).collect();
                 assert!(
-                    effects.contains(&rule.effect) || rule.cost > Cost::Patch && rule.cost < Cost::Sql,
+                    effects.contains(&rule.effect.english().as_str())
+                        || rule.cost > Cost::Patch && rule.cost < Cost::Sql,
                     "{}: {effects:?}",
                     rule.id
                 );
@@ -523,7 +524,10 @@ fn haproxy_learns_of_fewer_connections_first_and_of_more_last() {
 /// A limit that ends sessions is told, though the restart for another setting is told below it.
 #[test]
 fn what_ends_sessions_is_told_beside_a_restart() {
-    for (timeout, told) in [(None, "no client notices"), (Some(5000), "sessions and statements that a new limit")] {
+    for (timeout, told) in [
+        (None, "some parameters take effect only after"),
+        (Some(5000), "sessions and statements that exceed the new limit"),
+    ] {
         let look = wants(|look| {
             set(look, "max_files_per_process", 2000);
             if let Some(timeout) = timeout {
@@ -531,7 +535,7 @@ fn what_ends_sessions_is_told_beside_a_restart() {
             }
         });
         let patch = look.plan().actions.into_iter().find(|action| action.verb == quorate::plan::Verb::Patch).unwrap();
-        assert!(patch.effect.starts_with(told), "{}", patch.effect);
+        assert!(patch.effect.english().starts_with(told), "{:?}", patch.effect);
     }
 }
 
@@ -650,7 +654,7 @@ fn holds(look: &Look, plan: &Plan) -> Result<(), TestCaseError> {
         if let (Some(leads), Some(first)) = (leads, first) {
             let why = &plan.actions[first].why;
             let ordered = |parameter: &quorate::plan::Reason| {
-                quorate::component::postgresql::ORDERED.contains(&parameter.text.as_str())
+                quorate::component::postgresql::ORDERED.contains(&parameter.text.english())
             };
             let shrinks = why.iter().all(ordered);
             prop_assert!(first < leads || shrinks, "{:?}", ids(plan));

@@ -5,6 +5,7 @@ use std::fmt;
 use serde::{Serialize, Serializer};
 
 use super::{PinKind, words};
+use crate::message::{Phrase, phrase};
 
 /// A system that a cluster consists of, or a firewall between its nodes and others. The order is that in which a cluster is built.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -122,26 +123,36 @@ impl Daemon {
     }
 
     /// Returns the oldest version that files are rendered for, and why not for older ones.
-    pub const fn oldest(self) -> (u16, u16, &'static str) {
-        let directives = "older releases lack directives that the rendered configuration uses";
+    pub const fn oldest(self) -> (u16, u16, Phrase) {
         match self {
-            Self::Etcd => (3, 4, "before 3.4 the v3 API that Patroni uses lies under another address"),
-            Self::Patroni => (3, 3, "older releases name settings differently and lack fixes for failover"),
-            Self::Haproxy | Self::Keepalived => (2, 2, directives),
+            Self::Etcd => {
+                (3, 4, phrase!("Before 3.4, etcd serves the v3 API that Patroni uses under a different URL."))
+            }
+            Self::Patroni => {
+                (3, 3, phrase!("Older releases use different names for some settings and lack failover fixes."))
+            }
+            Self::Haproxy | Self::Keepalived => {
+                (2, 2, phrase!("Older releases lack directives that the generated configuration uses."))
+            }
         }
     }
 
     /// Returns what can be pinned of it, and why nothing else.
-    pub const fn pinned(self) -> (&'static [PinKind], &'static str) {
+    pub const fn pinned(self) -> (&'static [PinKind], Phrase) {
         match self {
-            Self::Patroni => {
-                (&[PinKind::Requirements], "Patroni is a virtual environment of packages, each with its own sum")
-            }
+            Self::Patroni => (
+                &[PinKind::Requirements],
+                phrase!("Patroni is installed as a Python virtual environment, with a checksum for each package."),
+            ),
             Self::Etcd => (
                 &[PinKind::Modules, PinKind::Release],
-                "etcd is built from Go modules, which `quorate etcd pin VERSION` pins",
+                phrase!(
+                    "quorate builds etcd from Go modules, which `quorate etcd pin VERSION` pins, or installs release binaries."
+                ),
             ),
-            Self::Haproxy | Self::Keepalived => (&[PinKind::Source], "upstream publishes source alone"),
+            Self::Haproxy | Self::Keepalived => {
+                (&[PinKind::Source], phrase!("The upstream project publishes only source code."))
+            }
         }
     }
 

@@ -3,6 +3,7 @@
 use std::net::Ipv4Addr;
 
 use super::{Cluster, ComponentName, Node, Tls};
+use crate::message::{Phrase, phrase};
 
 /// The folder of PostgreSQL's socket.
 pub const POSTGRESQL_SOCKET_FOLDER: &str = "/var/run/postgresql";
@@ -77,16 +78,16 @@ impl Endpoint {
         }
     }
 
-    /// Returns who listens there, for people.
-    pub const fn title(self) -> &'static str {
+    /// Returns the name of the port in messages.
+    pub const fn title(self) -> Phrase {
         match self {
-            Self::EtcdClient => "etcd's clients",
-            Self::EtcdPeer => "etcd's members",
-            Self::Postgresql => "PostgreSQL",
-            Self::Patroni => "Patroni's REST API",
-            Self::Primary => "HAProxy to the leader",
-            Self::Replicas => "HAProxy to the replicas",
-            Self::Statistics => "HAProxy's statistics",
+            Self::EtcdClient => phrase!("the etcd client port"),
+            Self::EtcdPeer => phrase!("the etcd peer port"),
+            Self::Postgresql => phrase!("the PostgreSQL port"),
+            Self::Patroni => phrase!("the Patroni REST API port"),
+            Self::Primary => phrase!("the HAProxy primary port"),
+            Self::Replicas => phrase!("the HAProxy replica port"),
+            Self::Statistics => phrase!("the HAProxy statistics port"),
         }
     }
 }

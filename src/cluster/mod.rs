@@ -1,4 +1,4 @@
-//! The model: what a cluster is, once its inventory was read. Pure; imports no other module.
+//! The model: what a cluster is, once its inventory was read. Pure; imports no other module except `message`.
 //!
 //! Every value that could be wrong on its own is a newtype that can't hold a bad one ([`name`], [`version`]);
 //! rules that need two values to judge live in `inventory::rules`. What only a host can tell (its memory, the interface

@@ -2,10 +2,21 @@
 
 use std::fmt;
 
-/// Why a text is no such name; fit to follow "… is not a valid name: ".
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{0}")]
-pub struct InvalidName(pub String);
+use crate::message::{Message, Phrase, ToMessage, impl_error, msg, phrase};
+
+/// The reason why a text is not a valid name. It follows a colon, as in "invalid node name: …".
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct InvalidName(pub Message);
+
+impl ToMessage for InvalidName {
+    fn to_message(&self) -> Message {
+        self.0.clone()
+    }
+}
+
+impl_error!(InvalidName);
+
+const LETTER_OR_DIGIT: Phrase = phrase!("an ASCII letter or a digit");
 
 /// Declares a newtype over `String` that only its checked constructor can make.
 macro_rules! name {
@@ -49,9 +60,9 @@ name!(
     /// PostgreSQL truncates `application_name` and slot names after 63 characters.
     NodeName,
     |text| {
-        checked(text, 63, "a letter or digit", |c| c.is_ascii_alphanumeric(), |c| matches!(c, '-' | '_' | '.'))?;
+        checked(text, 63, LETTER_OR_DIGIT, |c| c.is_ascii_alphanumeric(), |c| matches!(c, '-' | '_' | '.'))?;
         if text.split('.').any(|label| label.is_empty() || label.starts_with('-') || label.ends_with('-')) {
-            return Err(InvalidName("it must not end with '-' or '.', or have one of them next to a '.'".to_owned()));
+            return Err(InvalidName(msg!("the name must not end with '-' or '.', and must not contain '..', '.-' or '-.'")));
         }
         Ok(())
     }
@@ -60,14 +71,15 @@ name!(
 name!(
     /// The cluster's name: Patroni's scope and etcd's cluster token.
     ClusterName,
-    |text| checked(text, 63, "a letter or digit", |c| c.is_ascii_alphanumeric(), |c| c == '-' || c == '_')
+    |text| checked(text, 63, LETTER_OR_DIGIT, |c| c.is_ascii_alphanumeric(), |c| c == '-' || c == '_')
 );
 
 name!(
     /// A PostgreSQL identifier that needs no quoting: a parameter, a replication slot or an output plugin.
     Identifier,
     |text| {
-        checked(text, 63, "a lower-case letter or '_'", |c| c.is_ascii_lowercase() || c == '_', |c| c.is_ascii_digit() || c == '$')
+        let allowed = phrase!("a lower-case ASCII letter or '_'");
+        checked(text, 63, allowed, |c| c.is_ascii_lowercase() || c == '_', |c| c.is_ascii_digit() || c == '$')
     }
 );
 
@@ -75,9 +87,14 @@ name!(
     /// The name of a role or a database: any 1 to 63 bytes of UTF-8 without control characters. It must be quoted wherever it is used.
     ObjectName,
     |text| match (text.len(), text.chars().find(|c| c.is_control())) {
-        (0, _) => Err(InvalidName("it is empty".to_owned())),
-        (_, Some(bad)) => Err(InvalidName(format!("it contains the control character {bad:?}"))),
-        (bytes @ 64.., _) => Err(InvalidName(format!("it has {bytes} bytes in UTF-8, and PostgreSQL allows at most 63"))),
+        (0, _) => Err(InvalidName(msg!("the name is empty"))),
+        (_, Some(bad)) => Err(InvalidName(msg!(
+            "the name contains the control character {character}",
+            character = format!("{bad:?}")
+        ))),
+        (bytes @ 64.., _) => {
+            Err(InvalidName(msg!("the name has {bytes} bytes in UTF-8, but PostgreSQL allows at most 63")))
+        }
         _ => Ok(()),
     }
 );
@@ -85,13 +102,13 @@ name!(
 name!(
     /// A network interface as the kernel names it (at most 15 bytes).
     Interface,
-    |text| checked(text, 15, "a letter or digit", |c| c.is_ascii_alphanumeric(), |c| matches!(c, '-' | '_' | '.' | '@'))
+    |text| checked(text, 15, LETTER_OR_DIGIT, |c| c.is_ascii_alphanumeric(), |c| matches!(c, '-' | '_' | '.' | '@'))
 );
 
 name!(
     /// The DCS prefix under which Patroni keeps its keys, without slashes at the ends.
     Namespace,
-    |text| checked(text, 63, "a letter or digit", |c| c.is_ascii_alphanumeric(), |c| matches!(c, '-' | '_'))
+    |text| checked(text, 63, LETTER_OR_DIGIT, |c| c.is_ascii_alphanumeric(), |c| matches!(c, '-' | '_'))
 );
 
 impl Identifier {
@@ -115,21 +132,26 @@ impl Identifier {
 fn checked(
     text: &str,
     max: usize,
-    what: &str,
+    allowed: Phrase,
     first: fn(char) -> bool,
     more: fn(char) -> bool,
 ) -> Result<(), InvalidName> {
     let mut chars = text.chars();
     match chars.next() {
-        None => return Err(InvalidName("it is empty".to_owned())),
-        Some(c) if !first(c) => return Err(InvalidName(format!("it must begin with {what}, not with {c:?}"))),
+        None => return Err(InvalidName(msg!("the name is empty"))),
+        Some(bad) if !first(bad) => {
+            let character = format!("{bad:?}");
+            return Err(InvalidName(msg!("the name must begin with {allowed}, not with {character}")));
+        }
         Some(_) => {}
     }
     if let Some(bad) = chars.find(|&c| !first(c) && !more(c)) {
-        return Err(InvalidName(format!("the character {bad:?} is not allowed in it")));
+        let character = format!("{bad:?}");
+        return Err(InvalidName(msg!("the name must not contain the character {character}")));
     }
-    if text.len() > max {
-        return Err(InvalidName(format!("it has {} characters, at most {max} are allowed", text.len())));
+    let length = text.len();
+    if length > max {
+        return Err(InvalidName(msg!("the name has {length} characters, but at most {max} are allowed")));
     }
     Ok(())
 }

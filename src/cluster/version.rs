@@ -2,10 +2,20 @@
 
 use std::fmt;
 
+use crate::message::{Message, ToMessage, impl_error, msg};
+
 /// Why a text is no version.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{0:?} is not a version; write up to three numbers, such as 3.5.16")]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct InvalidVersion(pub String);
+
+impl ToMessage for InvalidVersion {
+    fn to_message(&self) -> Message {
+        let text = self.0.escape_debug();
+        msg!("invalid version `{text}`: expected up to three numbers, such as 3.5.16")
+    }
+}
+
+impl_error!(InvalidVersion);
 
 /// A version of one to three numbers; what is not written counts as 0 when compared and is not shown.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]

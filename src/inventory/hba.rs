@@ -4,16 +4,17 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use crate::cluster::HbaRule;
 use crate::cluster::hba::{Field, Network, fields};
+use crate::message::{Message, msg};
 
 /// Reads a rule. The error says what is wrong with it.
-pub(super) fn parse(line: &str) -> Result<HbaRule, String> {
+pub(super) fn parse(line: &str) -> Result<HbaRule, Message> {
     let fields = fields(line)?;
     for field in &fields {
         check_field(field)?;
     }
     let rule = HbaRule::parse(line)?;
     if rule.method.ends_with('\\') {
-        return Err("it ends with a backslash, which would join it to the next rule".to_owned());
+        return Err(msg!("the rule ends with a backslash, which would join it to the next rule"));
     }
     if let Some(address) = &rule.address {
         check_address(address)?;
@@ -21,28 +22,29 @@ pub(super) fn parse(line: &str) -> Result<HbaRule, String> {
     Ok(rule)
 }
 
-fn check_field(field: &Field<'_>) -> Result<(), String> {
+fn check_field(field: &Field<'_>) -> Result<(), Message> {
     let mut unquoted = field.written.split('"').step_by(2).flat_map(str::chars);
     if let Some(bad) = unquoted.find(|c| !c.is_ascii() && (c.is_whitespace() || "“”，".contains(*c))) {
-        return Err(format!("PostgreSQL reads {bad:?} as part of a name; use an ASCII space, comma or double quote"));
+        let character = format!("{bad:?}");
+        return Err(msg!("PostgreSQL reads {character} as part of a name; use an ASCII space, comma or double quote"));
     }
     for token in &field.tokens {
         if token.text.is_empty() {
-            return Err("it contains an empty name".to_owned());
+            return Err(msg!("the rule contains an empty name"));
         }
         if !token.quoted && token.text.len() > 1 && token.text.starts_with('@') {
             let name = &token.text;
-            return Err(format!(
-                "`{name}` includes a file, which is not supported; list the names, or write \"{name}\""
+            return Err(msg!(
+                "`{name}` includes a file, which is not supported; list the names, or write \"{name}\" if it is a name"
             ));
         }
     }
     Ok(())
 }
 
-fn check_address(written: &str) -> Result<(), String> {
+fn check_address(written: &str) -> Result<(), Message> {
     if written.contains(',') {
-        return Err(format!("`{written}` is a list; write one rule for each address"));
+        return Err(msg!("the address `{written}` is a list; write one rule for each address"));
     }
     let address = written.replace('"', "");
     let (first, mask) =
@@ -50,27 +52,27 @@ fn check_address(written: &str) -> Result<(), String> {
     match (first.parse::<IpAddr>(), mask) {
         (Ok(ip), None) => {
             let prefix = if ip.is_ipv4() { 32 } else { 128 };
-            Err(format!("`{ip}` has no prefix length; write {ip}/{prefix} for a single address"))
+            Err(msg!("`{ip}` has no prefix length; write {ip}/{prefix} for a single address"))
         }
         (Ok(IpAddr::V4(ip)), Some(_)) => check_network(&address, ip),
         (Ok(IpAddr::V6(_)), Some(mask)) => {
             let is_prefix = mask.parse::<u8>().is_ok_and(|prefix| prefix <= 128);
             let is_valid = if address.contains('/') { is_prefix } else { mask.parse::<Ipv6Addr>().is_ok() };
-            if is_valid { Ok(()) } else { Err(format!("`{address}` is not an IPv6 network, such as 2001:db8::/32")) }
+            if is_valid { Ok(()) } else { Err(msg!("`{address}` is not an IPv6 network, such as 2001:db8::/32")) }
         }
         (Err(_), None) if is_host_name(first) => Ok(()),
         (Err(_), _) => match first.strip_prefix('*').filter(|domain| domain.starts_with('.') && is_host_name(domain)) {
-            Some(domain) => Err(format!("`{address}` is not a host name; write {domain} for all hosts of the domain")),
-            None => Err(format!("`{address}` is not a network or a host name")),
+            Some(domain) => Err(msg!("`{address}` is not a host name; write {domain} for all hosts of the domain")),
+            None => Err(msg!("`{address}` is not a network or a host name")),
         },
     }
 }
 
-fn check_network(address: &str, ip: Ipv4Addr) -> Result<(), String> {
+fn check_network(address: &str, ip: Ipv4Addr) -> Result<(), Message> {
     match Network::parse(address) {
-        None => Err(format!("`{address}` is not a network, such as 10.0.0.0/8 or 10.0.0.0 255.0.0.0")),
+        None => Err(msg!("`{address}` is not a network, such as 10.0.0.0/8 or 10.0.0.0 255.0.0.0")),
         Some(network) if network.start() != ip => {
-            Err(format!("`{address}` has host bits set; write {network} for the network, or {ip}/32 for the host"))
+            Err(msg!("`{address}` has host bits set; write {network} for the network, or {ip}/32 for the host"))
         }
         Some(_) => Ok(()),
     }

@@ -6,6 +6,7 @@ use super::syntax;
 use super::text::{forbidden_in_value, swallowed_separator};
 use super::tree::{Entry, Node, Span, show};
 use crate::cluster::{Identifier, ParameterValue};
+use crate::message::msg;
 
 /// A parameter with its places.
 #[derive(Debug, Clone)]
@@ -31,42 +32,45 @@ fn check(entry: &Entry, path: &str) -> Result<Parameter, Diagnostic> {
         if let Some(yaml) = syntax::as_yaml(name) {
             return syntax::assignment(entry.key_span, yaml);
         }
-        let title = format!("`{}` is not the name of a parameter: {error}", show(&entry.key));
+        let title = msg!("invalid parameter name `{name}`: {error}", name = show(&entry.key));
         Diagnostic::new(Code::PARAMETER_NAME, entry.key_span, title)
-            .help("write the name as `SHOW ALL` lists it, such as work_mem or pg_stat_statements.max")
+            .help(msg!("Write the name as `SHOW ALL` lists it, such as `work_mem` or `pg_stat_statements.max`."))
     })?;
     let span = entry.value.span;
     if entry.value.is_empty() {
-        return Err(Diagnostic::new(Code::NO_VALUE, span, format!("`{path}` has no value"))
-            .help("write one behind the colon (`''` for empty text), or delete the key"));
+        return Err(Diagnostic::new(Code::NO_VALUE, span, msg!("`{path}` has no value"))
+            .help(msg!("Write a value after the colon (`''` for an empty string), or remove the key.")));
     }
     let Node::Scalar { text, plain } = &entry.value.node else {
-        let title = format!("`{path}` takes one value, not {}", entry.value.kind());
+        let title = msg!("`{path}` must be a single value, not {found}", found = entry.value.kind());
         return Err(Diagnostic::new(Code::PARAMETER_VALUE, span, title)
-            .why("a parameter that takes several takes them as one text, with commas")
-            .help(
-                "write them in one line: 'pg_stat_statements, auto_explain'; quote a value that begins with `[` or `{`",
-            ));
+            .why(msg!("PostgreSQL expects a list as one comma-separated string."))
+            .help(msg!(
+                "Write one string, such as 'pg_stat_statements, auto_explain'. Quote a value that begins with `[` or `{{`."
+            )));
     };
     if is_secret_parameter(name) || holds_password(text) {
         return Err(Diagnostic::new(
             Code::LITERAL_SECRET,
             span,
-            format!("`{path}` seems to hold a secret in clear text"),
+            msg!("`{path}` appears to contain a secret in clear text"),
         )
         .hide()
-        .why("inventories are shared and committed, and every login role can read parameters")
-        .help("keep it in a file that only postgres may read, such as a pgpass or service file, and name that file"));
+        .why(msg!("Inventories are shared and kept in version control, and any role that can log in can read most parameters."))
+        .help(msg!("Store the secret in a file that only the user postgres can read, such as a password file or a connection service file, and refer to that file.")));
     }
     if let Some(bad) = forbidden_in_value(text) {
-        return Err(Diagnostic::new(Code::PARAMETER_VALUE, span, format!("the value of `{path}` holds {bad:?}"))
-            .why("postgresql.conf keeps one parameter in one line; what follows would be read as another one")
-            .help("write it in one line; a long command goes into a script on the hosts"));
+        let title =
+            msg!("the value of `{path}` must not contain the character {character}", character = format!("{bad:?}"));
+        return Err(Diagnostic::new(Code::PARAMETER_VALUE, span, title)
+            .why(msg!("In postgresql.conf, each parameter is one line of visible text. Text after a line break would be read as another parameter."))
+            .help(msg!("Remove the character and write the value on one line. Put a long command in a script on the hosts.")));
     }
     if let Some(why) = swallowed_separator(text).filter(|_| *plain) {
-        return Err(Diagnostic::new(Code::PARAMETER_VALUE, span, format!("the value of `{path}` is `{}`", show(text)))
-            .why(why)
-            .help("write an ASCII space and `#`; if the character belongs to the value, quote the value"));
+        let title = msg!("the value of `{path}` is read as `{value}`", value = show(text));
+        return Err(Diagnostic::new(Code::PARAMETER_VALUE, span, title).why(why).help(msg!(
+            "Use an ASCII space and an ASCII `#`. If the character is part of the value, quote the value."
+        )));
     }
     let value = super::rules::plain(name, text).unwrap_or_else(|| value(text, *plain));
     Ok(Parameter { name: identifier, name_span: entry.key_span, value, span, is_quoted: !plain })

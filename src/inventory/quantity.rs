@@ -1,14 +1,15 @@
 //! Numbers with units: sizes (1024 each, as PostgreSQL counts), durations, and whole numbers.
 
 use crate::cluster::quantity::{DURATIONS, SIZES, Units};
+use crate::message::{Message, msg};
 
 /// Why a text is no number of its kind.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Wrong {
-    /// The reason.
-    pub(super) reason: String,
-    /// What to write, if it is known better than in general.
-    pub(super) help: String,
+    /// The reason, as a clause.
+    pub(super) reason: Message,
+    /// What to write, as complete sentences. Empty if there is no specific advice.
+    pub(super) help: Message,
 }
 
 /// Microseconds, which durations are counted in.
@@ -20,7 +21,7 @@ pub(super) fn bytes(text: &str) -> Result<i64, Wrong> {
     let lower = unit.to_ascii_lowercase().replace("ib", "b");
     let is_unit = |name: &str| [lower.clone(), format!("{lower}b")].contains(&name.to_ascii_lowercase());
     let factor = SIZES.iter().find(|(name, _)| is_unit(name)).map(|(_, factor)| *factor);
-    scaled(text, number, unit, factor, "sizes end in kB, MB, GB or TB")
+    scaled(text, number, unit, factor, msg!("Write a whole number with the unit kB, MB, GB or TB."))
 }
 
 /// A duration in seconds.
@@ -32,62 +33,65 @@ pub(super) fn seconds(text: &str) -> Result<i64, Wrong> {
         "mins" | "minute" | "minutes" => "min",
         "hr" | "hrs" | "hour" | "hours" => "h",
         "day" | "days" => "d",
-        "w" | "week" | "weeks" => return scaled(text, number, unit, Some(7 * 86_400), ""),
+        "w" | "week" | "weeks" => return scaled(text, number, unit, Some(7 * 86_400), Message::default()),
         "ms" if number % 1000 == 0 => return Ok(number / 1000),
         other => other,
     };
     if unit == "ms" {
-        let help = "write whole seconds".to_owned();
-        return Err(Wrong { reason: "milliseconds are too fine for it".to_owned(), help });
+        let help = msg!("Write a whole number of seconds.");
+        return Err(Wrong { reason: msg!("fractions of a second are not allowed"), help });
     }
     if unit == "m" {
-        let help = format!("write {number}min");
-        return Err(Wrong { reason: "`m` could be minutes or months".to_owned(), help });
+        let help = msg!("For minutes, write `{number}min`.");
+        return Err(Wrong { reason: msg!("the unit `m` could mean minutes or months"), help });
     }
     let factor = DURATIONS.iter().find(|(name, size)| *name == unit && *size >= SECOND).map(|(_, size)| size / SECOND);
-    scaled(text, number, unit, factor, "durations end in s, min, h or d")
+    scaled(text, number, unit, factor, msg!("Write a whole number with the unit s, min, h or d."))
 }
 
 /// A whole number.
 pub(super) fn integer(text: &str) -> Result<i64, Wrong> {
     let digits = text.strip_prefix('-').unwrap_or(text);
-    let wrong = |reason: &str| Err(Wrong { reason: reason.to_owned(), help: String::new() });
     if digits.is_empty() || !digits.bytes().all(|byte| byte.is_ascii_digit()) {
-        return wrong("it holds more than digits");
+        return Err(wrong(msg!("the value must consist of digits")));
     }
     if digits.len() > 1 && digits.starts_with('0') {
-        return wrong("it begins with 0, which some readers of YAML take for octal");
+        return Err(wrong(msg!("the number begins with 0, which some YAML parsers read as octal")));
     }
-    text.parse().or_else(|_| wrong("it has too many digits"))
+    text.parse().map_err(|_| too_large())
+}
+
+fn wrong(reason: Message) -> Wrong {
+    Wrong { reason, help: Message::default() }
+}
+
+fn too_large() -> Wrong {
+    wrong(msg!("the number is too large"))
 }
 
 fn split(text: &str) -> Result<(i64, &str), Wrong> {
-    let wrong = |reason: &str| Wrong { reason: reason.to_owned(), help: String::new() };
     let end = text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len());
-    let (digits, unit) = text.split_at_checked(end).ok_or_else(|| wrong("it does not begin with digits"))?;
-    if digits.is_empty() {
-        return Err(wrong("it does not begin with digits"));
-    }
+    let Some((digits, unit)) = text.split_at_checked(end).filter(|(digits, _)| !digits.is_empty()) else {
+        return Err(wrong(msg!("the value does not begin with a digit")));
+    };
     if digits.len() > 1 && digits.starts_with('0') {
-        return Err(wrong("it begins with 0"));
+        return Err(wrong(msg!("the number has a leading 0")));
     }
-    let number = digits.parse().map_err(|_| wrong("it has too many digits"))?;
+    let number = digits.parse().map_err(|_| too_large())?;
     Ok((number, unit.strip_prefix(' ').unwrap_or(unit)))
 }
 
-fn scaled(text: &str, number: i64, unit: &str, factor: Option<i64>, units: &str) -> Result<i64, Wrong> {
+fn scaled(text: &str, number: i64, unit: &str, factor: Option<i64>, help: Message) -> Result<i64, Wrong> {
     let factor = if text.bytes().all(|byte| byte.is_ascii_digit()) { Some(1) } else { factor };
     let Some(factor) = factor else {
         let reason = if unit.starts_with('.') {
-            "fractions are not allowed".to_owned()
+            msg!("fractions are not allowed")
         } else {
-            format!("the unit `{}` is not known", super::tree::show(unit))
+            msg!("unknown unit `{unit}`", unit = super::tree::show(unit))
         };
-        return Err(Wrong { reason, help: units.to_owned() });
+        return Err(Wrong { reason, help });
     };
-    number
-        .checked_mul(factor)
-        .ok_or_else(|| Wrong { reason: "it is larger than any number here".to_owned(), help: String::new() })
+    number.checked_mul(factor).ok_or_else(too_large)
 }
 
 /// Seconds with the largest unit that divides them.
@@ -123,7 +127,7 @@ mod tests {
         for bad in ["", "MB", "1.5GB", "9999999999999GB", "99999999999999999999", "-1", "1 0", "０", "010"] {
             assert!(bytes(bad).is_err() && seconds(bad).is_err(), "{bad:?} was accepted");
         }
-        assert_eq!(seconds("5m").map_err(|wrong| wrong.help), Err("write 5min".to_owned()));
+        assert_eq!(seconds("5m").unwrap_err().help.english(), "For minutes, write `5min`.");
         assert_eq!(
             (show_seconds(28_800), show_bytes(2 << 30), show_seconds(90)),
             ("8h".into(), "2GB".into(), "90s".into())

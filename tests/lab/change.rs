@@ -550,7 +550,7 @@ pub(crate) fn long_upgrade_in_steps() {
     let (mark, seen) = (writer.good(), probe.begun());
     stage.set("etcd.install", serde_json::Value::Null);
     let applied = stage.run(table::APPLY).exits(0);
-    assert!(applied.err.contains("etcd goes to 3.6.16 by way of 3.5.35"), "{}", applied.err);
+    assert!(applied.err.contains("etcd changes to version 3.5.35 on the way to 3.6.16"), "{}", applied.err);
     assert_eq!(version(&stage), "etcd Version: 3.6.16");
     let figures = Figures::of(&writer.since(mark));
     eprintln!("steps: {figures:?}");

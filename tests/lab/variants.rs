@@ -47,7 +47,8 @@ fn prove(name: &str, lab: &Lab, umask: &str) {
     units_are_closed(lab, 0.0);
     let again = lab.verb(&["apply"]).exits(0);
     assert!(again.err.contains("nothing to do"), "{}", again.err);
-    let times = applied.err.lines().skip_while(|line| *line != "time").take_while(|line| !line.contains("apply"));
+    let times =
+        applied.err.lines().skip_while(|line| *line != "elapsed time").take_while(|line| !line.contains("apply"));
     let times = times.fold(String::new(), |mut text, line| {
         let _ = writeln!(text, "{line}");
         text

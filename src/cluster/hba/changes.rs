@@ -1,11 +1,11 @@
 //! Compares two versions of `pg_hba.conf` by their effect on clients.
 
 use std::collections::BTreeSet;
-use std::fmt;
 
 use super::matching::{Client, Source, Table, node_clients, sample_logins};
 use super::{HbaRule, Name, Network, OWN_ROLES};
 use crate::cluster::REPLICATION_ROLE;
+use crate::message::{Message, ToMessage, msg};
 
 /// A way in which a change of the rules affects clients that can connect now.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -22,18 +22,17 @@ pub enum AccessLoss {
     Method(String, String, String),
 }
 
-impl fmt::Display for AccessLoss {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+impl ToMessage for AccessLoss {
+    fn to_message(&self) -> Message {
         match self {
-            Self::RejectedBy(rule) => write!(formatter, "`{rule}` will reject clients that can connect now"),
-            Self::Removed(rule) => write!(formatter, "clients that `{rule}` accepts now will be rejected"),
-            Self::RemovedDirect(rule) => write!(
-                formatter,
+            Self::RejectedBy(rule) => msg!("`{rule}` will reject clients that can connect now"),
+            Self::Removed(rule) => msg!("clients that `{rule}` accepts now will be rejected"),
+            Self::RemovedDirect(rule) => msg!(
                 "direct connections that `{rule}` accepts now will be rejected (this does not affect clients of the VIP)"
             ),
-            Self::NeedsTls => formatter.write_str("clients that connect without TLS will be rejected"),
+            Self::NeedsTls => msg!("clients that connect without TLS will be rejected"),
             Self::Method(rule, from, to) => {
-                write!(formatter, "clients that `{rule}` matches will need `{to}` instead of `{from}`")
+                msg!("clients that `{rule}` matches will have to authenticate with `{to}` instead of `{from}`")
             }
         }
     }

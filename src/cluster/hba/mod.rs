@@ -14,6 +14,7 @@ pub use review::{Fault, Problem, review};
 pub use tokens::{Field, Token, fields, normalized};
 
 use super::{Cluster, PROBE_ROLE, REPLICATION_ROLE, REWIND_ROLE, SUPERUSER, Tls};
+use crate::message::{Message, msg};
 
 /// The roles that the nodes use to connect to each other.
 const OWN_ROLES: [&str; 3] = [REPLICATION_ROLE, REWIND_ROLE, PROBE_ROLE];
@@ -38,25 +39,28 @@ impl HbaRule {
     ///
     /// # Errors
     /// The reason why the line is not a rule.
-    pub fn parse(line: &str) -> Result<Self, String> {
+    pub fn parse(line: &str) -> Result<Self, Message> {
         let mut fields = fields(line)?.into_iter().map(|field| field.written).peekable();
-        let missing = |what: &str| format!("the {what} is missing");
-        let kind = fields.next().ok_or_else(|| missing("connection type"))?;
+        let kind = fields.next().ok_or_else(|| msg!("the connection type is missing"))?;
         if !matches!(kind, "local" | "host" | "hostssl" | "hostnossl") {
-            return Err(format!("the connection type is `{kind}`, not host, hostssl, hostnossl or local"));
+            return Err(msg!("the connection type must be host, hostssl, hostnossl or local, not `{kind}`"));
         }
-        let database = fields.next().ok_or_else(|| missing("database"))?;
-        let user = fields.next().ok_or_else(|| missing("role"))?;
+        let database = fields.next().ok_or_else(|| msg!("the database field is missing"))?;
+        let user = fields.next().ok_or_else(|| msg!("the user field is missing"))?;
         let mut address = None;
         if kind != "local" {
-            let first = fields.next().ok_or_else(|| missing("address"))?;
+            let first = fields.next().ok_or_else(|| msg!("the address field is missing"))?;
             let mask = fields.next_if(|next| next.parse::<IpAddr>().is_ok());
             address = Some(mask.map_or_else(|| first.to_owned(), |mask| format!("{first} {mask}")));
         }
         let method = fields.collect::<Vec<_>>().join(" ");
         if method.is_empty() {
             let is_network = address.as_ref().is_none_or(|address| address.contains(['/', '.', ':']));
-            return Err(missing(if is_network { "method" } else { "address or the method" }));
+            return Err(if is_network {
+                msg!("the authentication method is missing")
+            } else {
+                msg!("the address or the authentication method is missing")
+            });
         }
         Ok(Self { kind: kind.to_owned(), database: database.to_owned(), user: user.to_owned(), address, method })
     }

@@ -6,6 +6,8 @@
 use std::iter::Peekable;
 use std::str::CharIndices;
 
+use crate::message::{Message, msg};
+
 /// One entry of a field.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Token {
@@ -28,7 +30,7 @@ pub struct Field<'a> {
 ///
 /// # Errors
 /// A quote is not closed. PostgreSQL would read the rest of the line as one token.
-pub fn fields(line: &str) -> Result<Vec<Field<'_>>, String> {
+pub fn fields(line: &str) -> Result<Vec<Field<'_>>, Message> {
     let mut characters = line.char_indices().peekable();
     let mut fields: Vec<Field<'_>> = Vec::new();
     // The start of the last field, while a comma continues it.
@@ -57,7 +59,7 @@ pub(super) fn of_field(field: &str) -> Vec<Token> {
     fields(field).unwrap_or_default().into_iter().flat_map(|field| field.tokens).collect()
 }
 
-fn token(characters: &mut Peekable<CharIndices<'_>>) -> Result<Token, String> {
+fn token(characters: &mut Peekable<CharIndices<'_>>) -> Result<Token, Message> {
     let (mut token, mut in_quotes) = (Token::default(), false);
     let ends = |next: char| is_blank(next) || matches!(next, ',' | '#');
     while let Some((_, character)) = characters.next_if(|(_, next)| in_quotes || !ends(*next)) {
@@ -68,7 +70,7 @@ fn token(characters: &mut Peekable<CharIndices<'_>>) -> Result<Token, String> {
             in_quotes = !in_quotes;
         }
     }
-    if in_quotes { Err("a double quote is not closed".to_owned()) } else { Ok(token) }
+    if in_quotes { Err(msg!("a double quote is not closed")) } else { Ok(token) }
 }
 
 const fn is_blank(character: char) -> bool {

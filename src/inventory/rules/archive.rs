@@ -6,6 +6,7 @@ use crate::cluster::{ParameterValue, Repository};
 use crate::inventory::diagnostic::{Code, Diagnostic};
 use crate::inventory::parameter::Parameter;
 use crate::inventory::value::{get, parameters};
+use crate::message::{Phrase, ToMessage, msg, phrase};
 
 pub(super) fn check(context: &mut Context<'_>) {
     server(context);
@@ -20,10 +21,10 @@ pub(super) fn check(context: &mut Context<'_>) {
     if context.cluster.backup.is_some() {
         let own = ["archive_mode", "archive_command", "archive_library"].iter().find_map(|name| written(name));
         if let Some(own) = own {
-            let title = format!("`{}` and `backup` are both set", own.name);
+            let title = msg!("`{name}` cannot be set together with `backup`", name = own.name);
             let problem = Diagnostic::new(Code::ARCHIVE, own.span, title)
-                .why("`backup` archives WAL by itself, into its repository")
-                .help("delete the parameter; or `backup`, if you archive in your own way");
+                .why(msg!("With `backup`, quorate configures WAL archiving to the backup repository."))
+                .help(msg!("Remove the parameter. To use your own archiving, remove `backup` instead."));
             context.report(problem);
         }
         return;
@@ -31,9 +32,9 @@ pub(super) fn check(context: &mut Context<'_>) {
     let way: Vec<&Parameter> = ["archive_command", "archive_library"].iter().filter_map(|name| filled(name)).collect();
     if let Some(mode) = written("archive_mode").filter(|mode| !is_off(&mode.value) && way.is_empty()) {
         context.report(
-            Diagnostic::new(Code::ARCHIVE, mode.span, "`archive_mode` is on, and nothing archives")
-                .why("PostgreSQL keeps every WAL segment until it is archived: the disk fills and the database stops")
-                .help("write `archive_command`, such as 'pgbackrest --stanza=main archive-push %p', or delete `archive_mode`"),
+            Diagnostic::new(Code::ARCHIVE, mode.span, msg!("`archive_mode` is enabled, but neither `archive_command` nor `archive_library` is set"))
+                .why(msg!("PostgreSQL keeps every WAL segment until it is archived, so the disk would fill up and the server would stop."))
+                .help(msg!("Set `archive_command`, for example to 'pgbackrest --stanza=main archive-push %p', or remove `archive_mode`.")),
         );
     }
     let command =
@@ -43,17 +44,17 @@ pub(super) fn check(context: &mut Context<'_>) {
         && let Some(why) = keeps_nothing(text)
     {
         context.report(
-            Diagnostic::new(Code::ARCHIVE_LOCAL, command.span, "this `archive_command` makes no archive that outlives the host")
-                .why(why)
-                .help("delete it, and write `backup: {repository: /mnt/backup}`: a folder of another machine, a bucket or an SFTP server gets WAL and backups. To go on copying to a network share, let `mountpoint -q FOLDER &&` stand before the copy"),
+            Diagnostic::new(Code::ARCHIVE_LOCAL, command.span, msg!("this `archive_command` does not copy WAL to another host"))
+                .why(why.to_message())
+                .help(msg!("Remove the parameter and set `backup: {{repository: /mnt/backup}}`, which stores WAL and backups on a network share, in an S3 bucket or on an SFTP server. If the command already copies to a network share, begin it with `mountpoint -q DIRECTORY &&`.")),
         );
     }
     if let [command, library] = way.as_slice() {
         context.report(
-            Diagnostic::new(Code::ARCHIVE, library.span, "`archive_command` and `archive_library` are both set")
-                .also(command.span, "the command")
-                .why("PostgreSQL refuses to archive with both")
-                .help("delete one of them"),
+            Diagnostic::new(Code::ARCHIVE, library.span, msg!("`archive_command` and `archive_library` are both set"))
+                .also(command.span, msg!("also set here"))
+                .why(msg!("PostgreSQL does not archive WAL if both are set."))
+                .help(msg!("Remove one of the two parameters.")),
         );
     }
 }
@@ -68,12 +69,12 @@ fn server(context: &mut Context<'_>) {
             .about(
                 Code::MISSING_KEY,
                 &["backup.repository"],
-                "`backup` lacks `host_key`, the key of its SFTP server".to_owned(),
+                msg!("`backup.host_key` is required for an SFTP repository"),
             )
-            .why("without it, whoever answers at that address would be taken for the server")
-            .help(format!(
-                "write `TYPE KEY` as `ssh-keyscan -p {} -t ecdsa {}` prints them, or `-t ed25519` if that prints none",
-                server.port, server.host
+            .why(msg!("Without the host key, the nodes cannot verify that they send backups to the right server."))
+            .help(msg!(
+                "Set `host_key` to the `TYPE KEY` that `ssh-keyscan -p {port} -t ecdsa {host}` prints. If it prints no key, use `-t ed25519`.",
+                port = server.port, host = server.host
             ));
         context.report(problem);
     }
@@ -81,7 +82,7 @@ fn server(context: &mut Context<'_>) {
 
 /// Why a command archives nothing: all that it runs are programs that copy from folder to folder, or do nothing at all. A command that makes
 /// sure of a mount first copies to another machine, as far as anybody can tell.
-fn keeps_nothing(command: &str) -> Option<&'static str> {
+fn keeps_nothing(command: &str) -> Option<Phrase> {
     let programs: Vec<&str> = command
         .split(['&', '|', ';'])
         .filter_map(|part| part.split_whitespace().find(|word| !matches!(*word, "!" | "(" | "{")))
@@ -89,11 +90,13 @@ fn keeps_nothing(command: &str) -> Option<&'static str> {
         .collect();
     let only = |known: &[&str]| programs.iter().all(|program| known.contains(program));
     if only(&["true", ":", "exit", "cd"]) {
-        Some(
-            "PostgreSQL takes each segment for archived and removes it: no backup can be brought up to date with what is kept",
-        )
+        Some(phrase!(
+            "The command succeeds without storing the segment, so PostgreSQL removes the WAL that point-in-time recovery needs."
+        ))
     } else if only(&["cp", "mv", "ln", "install", "test", "[", "mkdir", "sync", "true", ":"]) {
-        Some("the disk that dies takes its archive along, and a full archive stops the database")
+        Some(phrase!(
+            "A local archive is lost together with its host, and PostgreSQL stops if the archive fills the disk."
+        ))
     } else {
         None
     }

@@ -7,6 +7,7 @@ use crate::cluster::{Daemon, InstallMethod, Pin, Pinned, Version};
 use crate::inventory::diagnostic::{Code, Diagnostic};
 use crate::inventory::tree::Span;
 use crate::inventory::value::{Value, get, list, read, text};
+use crate::message::{Message, ToMessage, msg, phrase};
 
 pub(super) fn check(context: &mut Context<'_>) {
     let root = Some(context.root);
@@ -26,11 +27,13 @@ pub(super) fn check(context: &mut Context<'_>) {
     if let (Some(value), Some(ca)) = (get(artifacts, "ca"), &context.cluster.artifacts.ca) {
         // As it is written: where it is looked for follows from the inventory's place.
         let path = text(artifacts, "ca").unwrap_or_default();
-        let help = "write the path of a file of certificates in PEM; relative ones start at the inventory's folder";
+        let help = msg!(
+            "Specify a file of certificates in PEM format. A relative path starts at the directory of the inventory."
+        );
         let problem = match (context.look)(ca) {
-            Err(error) => Some(format!("the file of `artifacts.ca` can't be read: {path}: {error}")),
+            Err(error) => Some(msg!("could not read the `artifacts.ca` file {path}: {error}")),
             Ok(Some(text)) if !text.contains("-----BEGIN CERTIFICATE-----") => {
-                Some(format!("the file of `artifacts.ca` holds no certificate: {path}"))
+                Some(msg!("the `artifacts.ca` file {path} contains no certificate"))
             }
             Ok(_) => None,
         };
@@ -38,9 +41,9 @@ pub(super) fn check(context: &mut Context<'_>) {
     }
     if let Some(login) = get(artifacts, "proxy_login").filter(|_| get(artifacts, "proxy").is_none()) {
         found.push(
-            Diagnostic::new(Code::MISSING_KEY, login.span, "`artifacts.proxy_login` has no `artifacts.proxy`")
-                .why("a login belongs to the proxy that it is for")
-                .help("write `proxy: http://proxy.example:3128` beside it, or delete it"),
+            Diagnostic::new(Code::MISSING_KEY, login.span, msg!("`artifacts.proxy_login` requires `artifacts.proxy`"))
+                .why(msg!("The credentials are sent only to the proxy that the inventory specifies."))
+                .help(msg!("Add the proxy, such as `proxy: http://proxy.example:3128`, or remove `proxy_login`.")),
         );
     }
     for problem in found {
@@ -49,9 +52,9 @@ pub(super) fn check(context: &mut Context<'_>) {
     context.twice(
         &names,
         Code::DUPLICATE_ENTRY,
-        |name| format!("{name} is pinned twice"),
-        "only one of the two could be used",
-        "delete one of them",
+        |name| msg!("`{name}` is listed twice in `artifacts.pins`"),
+        phrase!("Only one of the two pins can be used."),
+        phrase!("Remove one of the two entries."),
     );
     if usable {
         unused(context);
@@ -63,29 +66,34 @@ fn pin(value: &Value, path: &str, context: &Context<'_>) -> Vec<Diagnostic> {
     let word = |key| text(Some(value), key);
     let place = |key| get(Some(value), key).map_or(value.span, |value| value.span);
     let (component, kind) = (word("component").unwrap_or_default(), word("kind").unwrap_or_default());
-    let wrong = |key, title: String| Diagnostic::new(Code::PIN, place(key), format!("`{path}` {title}"));
+    let wrong = |key, title| Diagnostic::new(Code::PIN, place(key), title);
     let Some((pinned, why)) = Daemon::of_word(component).map(Daemon::pinned) else { return Vec::new() };
     if pinned.iter().all(|pinned| kind != pinned.as_str()) {
-        let kinds: Vec<String> = pinned.iter().map(|pinned| format!("`kind: {pinned}`")).collect();
-        let help = format!("write {}", kinds.join(" or "));
-        return vec![wrong("kind", format!("is of the kind {kind}, and {component} has none")).why(why).help(help)];
+        let kinds = pinned.iter().map(|pinned| Message::verbatim(format!("`kind: {pinned}`")));
+        let kinds = kinds.reduce(|first, second| msg!("{first} or {second}")).unwrap_or_default();
+        let title = msg!("`{path}` has `kind: {kind}`, which is not supported for {component}");
+        return vec![wrong("kind", title).why(why.to_message()).help(msg!("Set {kinds}."))];
     }
     let mut found = Vec::new();
+    let not_allowed =
+        |key| wrong(key, msg!("`{path}.{key}` is not allowed with `kind: {kind}`")).help(msg!("Remove `{key}`."));
     match (kind, word("arch")) {
         ("release", None) => found.push(
-            wrong("kind", "is a release without `arch`".to_owned())
-                .why("binaries run on one architecture alone")
-                .help("write `arch: amd64` or `arch: arm64`; a pin for each, if there are both"),
+            wrong("kind", msg!("`{path}.arch` is required with `kind: release`"))
+                .why(msg!("Release binaries run on only one CPU architecture."))
+                .help(msg!(
+                    "Add `arch: amd64` or `arch: arm64`. If the cluster has both architectures, add one pin for each."
+                )),
         ),
         ("source" | "requirements" | "modules", Some(_)) => {
-            found.push(wrong("arch", format!("has an `arch`, and {kind} is for all of them")).help("delete `arch`"));
+            found.push(not_allowed("arch").why(msg!("This kind of pin applies to all CPU architectures.")));
         }
         _ => {}
     }
     if matches!(kind, "requirements" | "modules") {
         for key in ["sha256", "url"].into_iter().filter(|key| get(Some(value), key).is_some()) {
             found.push(
-                wrong(key, format!("has `{key}`, and {kind} are a file of your own")).help(format!("delete `{key}`")),
+                not_allowed(key).why(msg!("This kind of pin is read from the control machine and is not downloaded.")),
             );
         }
         found.extend(if kind == "modules" { modules(value, context) } else { requirements(value, context) });
@@ -94,16 +102,16 @@ fn pin(value: &Value, path: &str, context: &Context<'_>) -> Vec<Diagnostic> {
     let file = word("file").unwrap_or_default();
     if file.contains('/') || matches!(file, "." | "..") || !file.chars().all(plain) {
         found.push(
-            wrong("file", "has a file name that is not plain".to_owned())
-                .why("the name is looked for in `folder` and on `mirror`, and the download is kept under it")
-                .help("write the name alone, of letters, digits and `._+~-`; the address goes to `url`"),
+            wrong("file", msg!("`{path}.file` must be a file name without a directory or special characters"))
+                .why(msg!("quorate looks for this name in `artifacts.folder` and on `artifacts.mirror`, and saves the download under it."))
+                .help(msg!("Use only letters, digits and `._+~-`. Put the download address in `url`.")),
         );
     }
     if word("sha256").is_none() {
         found.push(
-            wrong("file", "has no `sha256`".to_owned())
-                .why("nothing is unpacked whose sum is not known beforehand")
-                .help("write `sha256:` and the sum that the publisher names"),
+            wrong("file", msg!("`{path}` has no `sha256`"))
+                .why(msg!("quorate verifies the checksum of every download before unpacking it."))
+                .help(msg!("Set `sha256` to the checksum that the upstream project publishes.")),
         );
     }
     found
@@ -118,15 +126,16 @@ fn modules(value: &Value, context: &Context<'_>) -> Option<Diagnostic> {
     let (folder, shown) = (read::<PathBuf>(Some(value), "file")?, text(Some(value), "file")?);
     let version = text(Some(value), "version")?;
     let title = Pinned::MODULE_FILES.iter().find_map(|name| match (context.look)(&folder.join(name)) {
-        Err(error) => Some(format!("the modules can't be read: {shown}/{name}: {error}")),
+        Err(error) => Some(msg!("could not read the Go module file {shown}/{name}: {error}")),
         Ok(Some(text))
             if *name == "go.mod" && !text.split_whitespace().any(|word| word.strip_prefix('v') == Some(version)) =>
         {
-            Some(format!("{shown} pins another version than {version}"))
+            Some(msg!("the Go modules in {shown} are not for version {version}"))
         }
         Ok(_) => None,
     })?;
-    let help = format!("`quorate {} pin {version}` makes such a folder", text(Some(value), "component")?);
+    let component = text(Some(value), "component")?;
+    let help = msg!("Run `quorate {component} pin {version}` to create the directory.");
     Some(Diagnostic::new(Code::ARTIFACT_FILE, get(Some(value), "file")?.span, title).help(help))
 }
 
@@ -135,15 +144,15 @@ fn requirements(value: &Value, context: &Context<'_>) -> Option<Diagnostic> {
     let span = get(Some(value), "file").map_or(value.span, |value| value.span);
     let shown = text(Some(value), "file").unwrap_or_default();
     let title = match (context.look)(&read::<PathBuf>(Some(value), "file")?) {
-        Err(error) => format!("the requirements can't be read: {shown}: {error}"),
+        Err(error) => msg!("could not read the requirements file {shown}: {error}"),
         Ok(Some(text)) if !hashed(&text) => {
-            format!("{shown} is no list of `name==version --hash=sha256:…`")
+            msg!("the requirements file {shown} is not a list of `name==version --hash=sha256:…` entries")
         }
         Ok(_) => return None,
     };
     Some(
         Diagnostic::new(Code::ARTIFACT_FILE, span, title)
-            .help("make it by `pip-compile --generate-hashes`, or look at templates/build/patroni-4.1.4.txt"),
+            .help(msg!("Create the file with `pip-compile --generate-hashes`. For an example, see templates/build/patroni-4.1.4.txt in the quorate source.")),
     )
 }
 
@@ -172,16 +181,16 @@ fn unused(context: &mut Context<'_>) {
         if pins.iter().any(used) {
             continue;
         }
-        let there: Vec<String> = pins.iter().map(ToString::to_string).collect();
+        let pins = Message::list(pins.iter().map(Message::verbatim));
         let asked = asked(name, version, install);
         let problem = context
             .about(
                 Code::PIN_UNUSED,
                 &[version_key, install_key, "artifacts.pins"],
-                format!("{asked} is asked for, and no pin of {name} is of that"),
+                msg!("no entry of `artifacts.pins` matches {asked}"),
             )
-            .why(format!("pinned: {}", there.join(", ")))
-            .help("write the same version and kind in both places, or delete the pins that are not used");
+            .why(msg!("These pins would not be used: {pins}."))
+            .help(msg!("Make the version and kind of a pin match `{version_key}` and `{install_key}`, or remove the unused pins."));
         context.report(problem);
     }
 }

@@ -3,12 +3,13 @@
 use super::Context;
 use crate::inventory::diagnostic::{Code, Diagnostic};
 use crate::inventory::value::{get, parameters};
+use crate::message::{Phrase, msg, phrase};
 
 /// The key that restricts clients by address.
 pub(super) const CLIENT_ALLOWLIST: &str = "haproxy.allow_from";
 /// The reason why `pg_hba.conf` cannot do that.
-pub(super) const PROXY_HIDES_CLIENTS: &str =
-    "through HAProxy, PostgreSQL sees the address of a node and not that of the client";
+pub(super) const PROXY_HIDES_CLIENTS: Phrase =
+    phrase!("For connections through HAProxy, PostgreSQL sees the address of a node, not the address of the client.");
 
 /// Returns the YAML that sets [`CLIENT_ALLOWLIST`] to a list.
 pub(super) fn allowlist_setting(list: &str) -> String {
@@ -32,9 +33,9 @@ fn folders(context: &mut Context<'_>) {
         return;
     }
     let problem = context
-        .about(Code::PATH, &paths, "the data folders of etcd and PostgreSQL lie in each other".to_owned())
-        .why("each daemon owns its folder, and initdb and a replica's copy want an empty one")
-        .help("write two folders side by side, best on two disks");
+        .about(Code::PATH, &paths, msg!("the data directories of etcd and PostgreSQL overlap"))
+        .why(msg!("Each service must own its data directory, and both initdb and the creation of a replica require an empty one."))
+        .help(msg!("Specify two separate directories, preferably on different disks."));
     context.report(problem);
 }
 
@@ -44,27 +45,31 @@ fn leases(context: &mut Context<'_>) {
     let lease = ["timings.ttl", "timings.loop_wait", "timings.retry_timeout"];
     let needed = u64::from(timings.loop_wait) + 2 * u64::from(timings.retry_timeout);
     if needed > u64::from(timings.ttl) && context.known(&lease) {
-        let title = format!(
-            "the leader's lease is too short: loop_wait {} + 2 × retry_timeout {} = {needed} s, and ttl is {} s",
-            timings.loop_wait, timings.retry_timeout, timings.ttl
+        let title = msg!(
+            "`ttl` is too short: {ttl} s is less than loop_wait {loop_wait} + 2 × retry_timeout {retry_timeout} = {needed} s",
+            loop_wait = timings.loop_wait,
+            retry_timeout = timings.retry_timeout,
+            ttl = timings.ttl
         );
         let problem = context
             .about(Code::LEASE, &lease, title)
-            .why("a leader whose DCS is slow for one round would lose its lease although it retries: a failover for nothing")
-            .help(format!("write `ttl: {needed}s` or more, or shorten the other two"));
+            .why(msg!("If etcd responds slowly, the leader lock could expire while Patroni is still retrying, which causes an unnecessary failover."))
+            .help(msg!("Set `ttl: {needed}s` or more, or reduce `loop_wait` or `retry_timeout`."));
         context.report(problem);
     }
     let check = ["timings.check_interval", "timings.check_fall", "timings.ttl"];
     let noticed = u64::from(timings.check_interval) * u64::from(timings.check_fall);
     if noticed >= u64::from(timings.ttl) && context.known(&check) {
-        let title = format!(
-            "HAProxy notices a dead leader after check_interval {} × check_fall {} = {noticed} s, and ttl is {} s",
-            timings.check_interval, timings.check_fall, timings.ttl
+        let title = msg!(
+            "HAProxy would detect a failed leader too late: check_interval {interval} × check_fall {fall} = {noticed} s is not less than ttl {ttl} s",
+            interval = timings.check_interval,
+            fall = timings.check_fall,
+            ttl = timings.ttl
         );
         let problem = context
             .about(Code::LATE_CHECKS, &check, title)
-            .why("another node leads by then, and clients are still sent to the dead one")
-            .help("shorten `check_interval`, or lower `check_fall`; 2s and 3 are good values");
+            .why(msg!("After a failover, HAProxy would still route clients to the failed leader."))
+            .help(msg!("Reduce `check_interval` or `check_fall`. The recommended values are 2s and 3."));
         context.report(problem);
     }
 }
@@ -75,24 +80,30 @@ fn elections(context: &mut Context<'_>) {
     let etcd = &context.cluster.etcd;
     let election = ["etcd.election_ms", "etcd.heartbeat_ms"];
     if etcd.election_ms < 5 * etcd.heartbeat_ms && context.known(&election) {
-        let title =
-            format!("etcd's election_ms {} is less than 5 heartbeats of {} ms", etcd.election_ms, etcd.heartbeat_ms);
+        let title = msg!(
+            "the etcd election timeout ({election} ms) is less than 5 times the heartbeat interval ({heartbeat} ms)",
+            election = etcd.election_ms,
+            heartbeat = etcd.heartbeat_ms
+        );
         let problem = context
             .about(Code::ELECTION, &election, title)
-            .why("etcd refuses to start: a few late heartbeats would begin an election")
-            .help(format!("write `election_ms: {}`", 10 * etcd.heartbeat_ms));
+            .why(msg!(
+                "etcd does not start with these values, because a few late heartbeats would trigger an election."
+            ))
+            .help(msg!("Set `{setting}`.", setting = format!("election_ms: {}", 10 * etcd.heartbeat_ms)));
         context.report(problem);
     }
     let both = ["etcd.election_ms", "timings.retry_timeout"];
     if u64::from(etcd.election_ms) >= 1000 * u64::from(timings.retry_timeout) && context.known(&both) {
-        let title = format!(
-            "an election of etcd takes {} ms or more, and Patroni gives up after {} s",
-            etcd.election_ms, timings.retry_timeout
+        let title = msg!(
+            "the etcd election timeout ({election} ms) is not shorter than Patroni's `retry_timeout` ({retry_timeout} s)",
+            election = etcd.election_ms,
+            retry_timeout = timings.retry_timeout
         );
         let problem = context
             .about(Code::ETCD_LEASE, &both, title)
-            .why("each change of etcd's leader would make PostgreSQL's leader step down")
-            .help("shorten `etcd.election_ms`, or lengthen `timings.retry_timeout` (and `ttl` with it)");
+            .why(msg!("Patroni could demote the PostgreSQL leader each time etcd elects a new etcd leader."))
+            .help(msg!("Reduce `etcd.election_ms`, or increase both `timings.retry_timeout` and `timings.ttl`."));
         context.report(problem);
     }
 }
@@ -110,10 +121,10 @@ fn connections(context: &mut Context<'_>) {
             .about(
                 Code::CONNECTIONS,
                 &in_haproxy,
-                format!("HAProxy takes {all} connections in all, fewer than the {server} for one server"),
+                msg!("`haproxy.max_connections` ({all}) is less than `haproxy.server_max_connections` ({server})"),
             )
-            .why("the limit of the server could never be reached, and both ports share the total")
-            .help(format!("write `max_connections: {}` or more: both ports and the checks", 2 * server + 10));
+            .why(msg!("`max_connections` is the total for the primary port and the replica port, so the limit for one server could never be reached."))
+            .help(msg!("Set `max_connections: {total}` or more, which covers both ports and the health checks.", total = 2 * server + 10));
         context.report(problem);
     }
     if !context.known(&["postgresql.parameters"]) {
@@ -127,10 +138,12 @@ fn connections(context: &mut Context<'_>) {
         let problem = Diagnostic::new(
             Code::CONNECTIONS,
             span,
-            format!("PostgreSQL's {slots} connections are all reserved ({reserved})"),
+            msg!("`max_connections` ({slots}) must be greater than the number of reserved connections ({reserved})"),
         )
-        .why("PostgreSQL refuses to start if nothing is left for clients")
-        .help("raise `max_connections`, or lower what is reserved");
+        .why(msg!("PostgreSQL does not start if all connection slots are reserved."))
+        .help(msg!(
+            "Increase `max_connections`, or reduce `superuser_reserved_connections` or `reserved_connections`."
+        ));
         context.report(problem);
         return;
     }
@@ -138,19 +151,19 @@ fn connections(context: &mut Context<'_>) {
         return;
     };
     if server + reserved > slots {
-        let title = format!(
-            "HAProxy lets {server} clients through to a PostgreSQL that has {slots} connections, {reserved} of them reserved"
+        let title = msg!(
+            "HAProxy allows {server} connections to each server, but PostgreSQL has {slots} connection slots, of which {reserved} are reserved"
         );
         let problem = context.about(Code::CONNECTIONS, &["haproxy.server_max_connections"], title);
         let problem = match span {
-            Some(span) => problem.also(span, "PostgreSQL's limit"),
+            Some(span) => problem.also(span, msg!("PostgreSQL's connection limit")),
             None => problem,
         };
         let problem = problem
-            .why("the last clients would get \"too many connections\" instead of waiting in HAProxy's queue")
-            .help(format!(
-                "write `server_max_connections: {}` or less, or raise PostgreSQL's `max_connections`",
-                slots - reserved
+            .why(msg!("PostgreSQL would reject the excess clients with \"too many clients\" before HAProxy starts to queue them."))
+            .help(msg!(
+                "Set `server_max_connections: {available}` or less, or increase PostgreSQL's `max_connections`.",
+                available = slots - reserved
             ));
         context.report(problem);
     }
@@ -173,12 +186,14 @@ fn bare_durations(context: &mut Context<'_>) {
             continue;
         };
         let help = match number / 1000 {
-            0 => format!("write {number}s"),
-            seconds => format!("write {seconds}s if you mean milliseconds, or {number}s"),
+            0 => msg!("Write `{value}`.", value = format!("{number}s")),
+            seconds => {
+                msg!("Write `{seconds}s` if you meant {number} milliseconds, or `{number}s` if you meant seconds.")
+            }
         };
-        let title = format!("`{path}: {number}` has no unit, and means {number} seconds");
+        let title = msg!("`{path}: {number}` has no unit and means {number} seconds");
         let problem = Diagnostic::new(Code::UNIT, value.span, title)
-            .why("in haproxy.cfg, a number without a unit means milliseconds")
+            .why(msg!("A number without a unit means seconds in the inventory, but milliseconds in haproxy.cfg."))
             .help(help);
         context.report(problem.warning());
     }

@@ -8,6 +8,7 @@ use crate::inventory::diagnostic::{Code, Diagnostic};
 use crate::inventory::schema::closest;
 use crate::inventory::tree::{Span, show};
 use crate::inventory::value::{get, list, text};
+use crate::message::{Message, msg, phrase};
 
 /// The roles that quorate creates.
 const OWN_ROLES: [&str; 4] = [SUPERUSER, REPLICATION_ROLE, REWIND_ROLE, PROBE_ROLE];
@@ -28,31 +29,26 @@ pub(super) fn check(context: &mut Context<'_>) {
     let owners = column("databases", "owner");
     for (name, span) in &roles {
         let why = match name.as_str() {
-            "public" | "none" => "PostgreSQL reserves this name",
-            _ if name.starts_with("pg_") => "PostgreSQL reserves all role names that begin with `pg_`",
+            "public" | "none" => msg!("PostgreSQL reserves this name."),
+            _ if name.starts_with("pg_") => msg!("PostgreSQL reserves all role names that begin with `pg_`."),
             name if OWN_ROLES.contains(&name) => {
-                "quorate creates this role itself; its password is set under `secrets:`"
+                msg!("quorate creates this role for the cluster's own use. Its password is configured under `secrets`.")
             }
             _ => continue,
         };
-        let title = format!("the role name `{name}` is reserved");
-        context.report(Diagnostic::new(Code::BUILT_IN_ROLE, *span, title).why(why).help("choose another name"));
+        let title = msg!("the role name `{name}` is reserved");
+        context.report(Diagnostic::new(Code::BUILT_IN_ROLE, *span, title).why(why).help(msg!("Choose another name.")));
     }
     for (name, span) in databases.iter().filter(|(name, _)| DATABASES.contains(&name.as_str())) {
         context.report(
-            Diagnostic::new(Code::BUILT_IN_DATABASE, *span, format!("the database `{name}` exists from the start"))
-                .help("choose another name, or delete the entry"),
+            Diagnostic::new(Code::BUILT_IN_DATABASE, *span, msg!("the database name `{name}` is reserved"))
+                .why(msg!("initdb creates this database in every cluster."))
+                .help(msg!("Choose another name, or remove the entry.")),
         );
     }
-    for (items, what) in [(&roles, "role"), (&databases, "database")] {
-        context.twice(
-            items,
-            Code::DUPLICATE_ENTRY,
-            |name| format!("the {what} `{name}` is listed twice"),
-            "only one can be created",
-            "merge the two entries",
-        );
-    }
+    let (why, help) = (phrase!("Each name can be created only once."), phrase!("Merge the two entries."));
+    context.twice(&roles, Code::DUPLICATE_ENTRY, |name| msg!("the role `{name}` is listed twice"), why, help);
+    context.twice(&databases, Code::DUPLICATE_ENTRY, |name| msg!("the database `{name}` is listed twice"), why, help);
     if !context.known(&["postgresql.roles"]) {
         return;
     }
@@ -62,11 +58,16 @@ pub(super) fn check(context: &mut Context<'_>) {
         let suggest =
             || known.iter().copied().find(|role| role.eq_ignore_ascii_case(owner)).or_else(|| closest(owner, &known));
         let close = (index < MOST_SUGGESTIONS).then(suggest).flatten();
-        let close = close.map(|close| format!("did you mean `{}`? ", show(close))).unwrap_or_default();
+        let close = close.map(|close| msg!("Did you mean `{close}`?", close = show(close)));
+        let help = msg!("Add the role to `postgresql.roles`, or remove `owner`.");
         context.report(
-            Diagnostic::new(Code::UNKNOWN_OWNER, *span, format!("the owner `{owner}` is not among the roles"))
-                .why("the owner must exist before the database is created")
-                .help(format!("{close}add the role to `postgresql.roles`, or delete the owner")),
+            Diagnostic::new(
+                Code::UNKNOWN_OWNER,
+                *span,
+                msg!("the database owner `{owner}` is not listed in `postgresql.roles`"),
+            )
+            .why(msg!("The owner must exist before the database is created."))
+            .help(Message::sentences(close.into_iter().chain([help]))),
         );
     }
 }

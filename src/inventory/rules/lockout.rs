@@ -1,10 +1,12 @@
 //! Parameter values that would lock Patroni, the replicas or quorate out of PostgreSQL.
 
 use super::Context;
+use super::parameter_table::REMOVE;
 use crate::cluster::quantity::whole;
 use crate::inventory::diagnostic::{Code, Diagnostic};
 use crate::inventory::parameter::Parameter;
 use crate::inventory::tree::show;
+use crate::message::{Message, Phrase, ToMessage, msg, phrase};
 
 /// A timeout for which 0 means "disabled".
 struct Timeout {
@@ -16,23 +18,66 @@ struct Timeout {
     /// Shorter values get a warning, in milliseconds.
     advised: i64,
     /// What happens when it expires.
-    effect: &'static str,
+    effect: Phrase,
 }
 
-const fn timeout(name: &'static str, minimum: i64, advised: i64, effect: &'static str) -> Timeout {
+const fn timeout(name: &'static str, minimum: i64, advised: i64, effect: Phrase) -> Timeout {
     Timeout { name, unit: "ms", minimum, advised, effect }
 }
 
 const TIMEOUTS: [Timeout; 9] = [
-    timeout("transaction_timeout", 100, 5000, "terminates every session whose transaction or login takes longer"),
-    timeout("statement_timeout", 100, 5000, "cancels every statement that takes longer"),
-    timeout("idle_session_timeout", 100, 5000, "terminates every session that waits longer for its next query"),
-    timeout("idle_in_transaction_session_timeout", 100, 1000, "terminates every session that pauses in a transaction"),
-    timeout("lock_timeout", 0, 100, "cancels every login and statement that waits longer for a lock"),
-    timeout("wal_sender_timeout", 100, 1000, "disconnects every replica that replies more slowly"),
-    timeout("wal_receiver_timeout", 100, 1000, "disconnects from the leader whenever it replies more slowly"),
-    timeout("tcp_user_timeout", 0, 1000, "closes every connection on which a packet is lost or delayed"),
-    Timeout { unit: "s", ..timeout("authentication_timeout", 0, 5000, "rejects every login that takes longer") },
+    timeout(
+        "transaction_timeout",
+        100,
+        5000,
+        phrase!("PostgreSQL terminates every session whose transaction or login exceeds this timeout."),
+    ),
+    timeout("statement_timeout", 100, 5000, phrase!("PostgreSQL cancels every statement that exceeds this timeout.")),
+    timeout(
+        "idle_session_timeout",
+        100,
+        5000,
+        phrase!("PostgreSQL terminates every session that is idle for longer than this timeout."),
+    ),
+    timeout(
+        "idle_in_transaction_session_timeout",
+        100,
+        1000,
+        phrase!("PostgreSQL terminates every session that is idle in a transaction for longer than this timeout."),
+    ),
+    timeout(
+        "lock_timeout",
+        0,
+        100,
+        phrase!("PostgreSQL cancels every login and statement that waits for a lock for longer than this timeout."),
+    ),
+    timeout(
+        "wal_sender_timeout",
+        100,
+        1000,
+        phrase!("PostgreSQL disconnects every replica that does not reply within this timeout."),
+    ),
+    timeout(
+        "wal_receiver_timeout",
+        100,
+        1000,
+        phrase!("A replica disconnects whenever the leader does not reply within this timeout."),
+    ),
+    timeout(
+        "tcp_user_timeout",
+        0,
+        1000,
+        phrase!("PostgreSQL closes every connection on which a packet is not acknowledged within this timeout."),
+    ),
+    Timeout {
+        unit: "s",
+        ..timeout(
+            "authentication_timeout",
+            0,
+            5000,
+            phrase!("PostgreSQL rejects every login that exceeds this timeout."),
+        )
+    },
 ];
 
 /// Patroni's `connect_timeout`, in seconds.
@@ -54,10 +99,13 @@ fn milliseconds(name: &str, value: &str) -> Option<(&'static Timeout, i64)> {
 pub(super) fn of_session(parameter: &Parameter) -> Option<Diagnostic> {
     let (timeout, value) = milliseconds(parameter.name.as_str(), &parameter.value.to_string())?;
     (value < timeout.minimum).then(|| {
-        let title = format!("`{}` is only {value} ms, so these sessions may not be able to work", timeout.name);
+        let title = msg!(
+            "`{name}` is only {value} ms, which may make the sessions of this role or database unusable",
+            name = timeout.name
+        );
         Diagnostic::new(Code::LOCKOUT, parameter.span, title)
-            .why(format!("PostgreSQL {}", timeout.effect))
-            .help(format!("write at least {}ms", timeout.minimum))
+            .why(timeout.effect.to_message())
+            .help(msg!("Set the parameter to {least} or more.", least = format!("{}ms", timeout.minimum)))
             .warning()
     })
 }
@@ -65,12 +113,13 @@ pub(super) fn of_session(parameter: &Parameter) -> Option<Diagnostic> {
 /// Checks a parameter of the cluster or of a node.
 pub(super) fn of_server(context: &Context<'_>, parameter: &Parameter) -> Option<Diagnostic> {
     let (name, text) = (parameter.name.as_str(), parameter.value.to_string());
+    let setting = format!("{name}: {}", show(&text));
     let locked_out = || {
-        let title = format!("`{name}: {}` would lock the cluster's own connections out of PostgreSQL", show(&text));
+        let title = msg!("`{setting}` would lock Patroni, the replicas or quorate out of PostgreSQL");
         Diagnostic::new(Code::LOCKOUT, parameter.span, title)
     };
     if let Some(why) = prevents_login(name, &text) {
-        return Some(locked_out().why(why).help("delete it"));
+        return Some(locked_out().why(why).help(REMOVE.to_message()));
     }
     let (timeout, value) = milliseconds(name, &text)?;
     // Patroni's connection is idle between two cycles.
@@ -79,30 +128,30 @@ pub(super) fn of_server(context: &Context<'_>, parameter: &Parameter) -> Option<
     let advised = timeout.advised.max(cycle);
     let least = if advised % 1000 == 0 { format!("{}s", advised / 1000) } else { format!("{advised}ms") };
     let help = if name.starts_with("wal_") || name == "authentication_timeout" {
-        format!("write at least {least}")
+        msg!("Set the parameter to {least} or more.")
     } else {
-        format!("write at least {least}, or set it for one role in `postgresql.roles[].parameters`")
+        msg!("Set the parameter to {least} or more, or set it for a single role in `postgresql.roles[].parameters`.")
     };
-    let why =
-        format!("PostgreSQL {}, and Patroni, the replicas and quorate connect to the same server", timeout.effect);
+    let scope = msg!("A server-wide value also applies to the connections of Patroni, the replicas and quorate.");
+    let why = Message::sentences([timeout.effect.to_message(), scope]);
     if value < timeout.minimum {
         return Some(locked_out().why(why).help(help));
     }
-    let title = format!("`{name}: {}` is very short for a setting of the whole server", show(&text));
+    let title = msg!("`{setting}` is very short for a server-wide timeout");
     (value < advised).then(|| Diagnostic::new(Code::LOCKOUT, parameter.span, title).why(why).help(help).warning())
 }
 
 /// Returns why no login succeeds with a value.
-fn prevents_login(name: &str, value: &str) -> Option<&'static str> {
+fn prevents_login(name: &str, value: &str) -> Option<Message> {
     match name {
         "pre_auth_delay" | "post_auth_delay" if whole(value, "s")? >= PATRONI_CONNECT_TIMEOUT => {
-            Some("every login would take longer than the 3 s that Patroni waits for a connection")
+            Some(msg!("Every login would exceed Patroni's connection timeout of 3 s."))
         }
         "db_user_namespace" if value == "on" => {
-            Some("PostgreSQL would append `@DATABASE` to the role name of every login")
+            Some(msg!("PostgreSQL would append `@DATABASE` to the role name of every login."))
         }
         "unix_socket_permissions" if whole(value, "")? & 0o200 == 0 => {
-            Some("the user postgres needs write permission on the socket; note that an octal mode begins with 0")
+            Some(msg!("The user postgres needs write permission on the socket. An octal mode must begin with 0."))
         }
         _ => None,
     }

@@ -31,6 +31,7 @@ use super::diagnostic::{Code, Diagnostic};
 use super::tree::Span;
 use super::value::{Data, Value, get, key_span};
 use crate::cluster::Cluster;
+use crate::message::{Message, Phrase, ToMessage, msg};
 
 /// What rules look at, and where they put what they find.
 pub(super) struct Context<'a> {
@@ -46,7 +47,7 @@ pub(super) struct Context<'a> {
 }
 
 /// Reads a file that the inventory names, or says why it can't be read. Where nothing is read, it finds nothing wrong.
-pub(super) type Look = fn(&Path) -> Result<Option<String>, String>;
+pub(super) type Look = fn(&Path) -> Result<Option<String>, Message>;
 
 /// Runs all rules.
 pub(super) fn check(root: &Value, cluster: &Cluster, refused: &BTreeSet<String>, look: Look) -> Vec<Diagnostic> {
@@ -91,11 +92,11 @@ impl Context<'_> {
     }
 
     /// A finding about several keys, at the first that is written; the others are shown too.
-    fn about(&self, code: Code, paths: &[&str], title: String) -> Diagnostic {
+    fn about(&self, code: Code, paths: &[&str], title: Message) -> Diagnostic {
         let mut written = paths.iter().filter_map(|path| self.place(path));
         let mut problem = Diagnostic::new(code, written.next().unwrap_or(Span::START), title);
         for span in written {
-            problem = problem.also(span, "");
+            problem = problem.also(span, Message::default());
         }
         problem
     }
@@ -116,16 +117,23 @@ impl Context<'_> {
     }
 
     /// Reports every text that stands in the list a second time.
-    fn twice(&mut self, items: &[(String, Span)], code: Code, title: impl Fn(&str) -> String, why: &str, help: &str) {
+    fn twice(
+        &mut self,
+        items: &[(String, Span)],
+        code: Code,
+        title: impl Fn(&str) -> Message,
+        why: Phrase,
+        help: Phrase,
+    ) {
         let mut seen: BTreeMap<&str, Span> = BTreeMap::new();
         for (text, span) in items {
             match seen.get(text.as_str()) {
                 Some(first) => self.report(
                     Diagnostic::new(code, *span, title(text))
-                        .label("again here")
-                        .also(*first, "first here")
-                        .why(why)
-                        .help(help),
+                        .label(msg!("repeated here"))
+                        .also(*first, msg!("first used here"))
+                        .why(why.to_message())
+                        .help(help.to_message()),
                 ),
                 None => {
                     seen.insert(text, *span);

@@ -5,6 +5,7 @@ use crate::cluster::{Durability, NodeName, member_slot};
 use crate::inventory::diagnostic::{Code, Diagnostic};
 use crate::inventory::tree::Span;
 use crate::inventory::value::{get, list, text};
+use crate::message::{msg, phrase, plural};
 
 pub(super) fn check(context: &mut Context<'_>) {
     let nodes = list(Some(context.root), "nodes");
@@ -17,9 +18,9 @@ pub(super) fn check(context: &mut Context<'_>) {
     context.twice(
         &addresses,
         Code::DUPLICATE_ADDRESS,
-        |address| format!("two nodes have the address {address}"),
-        "each node is a host of its own",
-        "write the address of the other host",
+        |address| msg!("two nodes have the address {address}"),
+        phrase!("Each node must be a separate host."),
+        phrase!("Correct the address of one of the two nodes."),
     );
     hosts(context);
     order(context, &names);
@@ -36,20 +37,22 @@ fn distinct_names(context: &mut Context<'_>, names: &[(String, Span)]) {
             continue;
         };
         let (title, why) = if first == name {
-            (format!("two nodes are named `{name}`"), "every component knows its member by that name".to_owned())
+            (msg!("two nodes are named `{name}`"), msg!("etcd, Patroni and HAProxy identify each node by its name."))
         } else if first.eq_ignore_ascii_case(name) {
-            let why = "Patroni and `synchronous_standby_names` ignore case".to_owned();
-            (format!("the node names `{first}` and `{name}` differ only in case"), why)
+            let why = msg!("Patroni and `synchronous_standby_names` ignore case.");
+            (msg!("the node names `{first}` and `{name}` differ only in case"), why)
         } else {
-            let why = "Patroni names a member's slot in lower case, with `_` in place of `-` and `.`".to_owned();
-            (format!("the nodes `{first}` and `{name}` would share the replication slot `{slot}`"), why)
+            let why = msg!(
+                "Patroni derives the slot name from the node name: it converts the name to lower case and replaces `-` and `.` with `_`."
+            );
+            (msg!("the nodes `{first}` and `{name}` would share the replication slot `{slot}`"), why)
         };
         context.report(
             Diagnostic::new(Code::DUPLICATE_NAME, *span, title)
-                .label("again here")
-                .also(first_span, "first here")
+                .label(msg!("repeated here"))
+                .also(first_span, msg!("first used here"))
                 .why(why)
-                .help("give one of them another name"),
+                .help(msg!("Rename one of the two nodes.")),
         );
     }
 }
@@ -58,19 +61,27 @@ fn voters(context: &mut Context<'_>, count: usize) {
     if matches!(count, 3 | 5) || !context.known(&["nodes"]) && count < 3 {
         return;
     }
-    let why = match count {
-        0..=2 => "a majority must be able to agree after one node is lost: that takes three",
-        4 => "four nodes survive the loss of one, just as three do, and agree more slowly",
-        _ => "every commit of the DCS waits for a majority: more than five voters only make it slower",
+    let (why, help) = match count {
+        0..=2 => (
+            msg!("etcd needs at least three members to keep its quorum when one node fails."),
+            msg!("List three nodes."),
+        ),
+        4 => (
+            msg!(
+                "Four etcd members tolerate only one failure, as three do, and each write to etcd needs one more acknowledgment."
+            ),
+            msg!("Remove one node or add one."),
+        ),
+        _ => (
+            msg!("Each write to etcd waits for a majority of its members, so more than five members make etcd slower."),
+            msg!("List five nodes."),
+        ),
     };
-    let help = if count < 3 {
-        "add nodes up to three"
-    } else if count == 4 {
-        "remove one, or add one more"
-    } else {
-        "keep five"
-    };
-    let title = format!("the cluster has {count} {}; it takes 3 or 5", if count == 1 { "node" } else { "nodes" });
+    let title = plural!(
+        count,
+        "the cluster has {count} node, but must have 3 or 5",
+        "the cluster has {count} nodes, but must have 3 or 5"
+    );
     context.report(context.about(Code::VOTERS, &["nodes"], title).why(why).help(help));
 }
 
@@ -89,9 +100,9 @@ fn hosts(context: &mut Context<'_>) {
     context.twice(
         &hosts,
         Code::SAME_HOST,
-        |host| format!("two nodes are reached at the ssh host {}", host.trim()),
-        "both would be installed on one host",
-        "write the ssh host of the other node, or its port if it is reached through a forwarder",
+        |host| msg!("two nodes have the SSH host {host}", host = host.trim()),
+        phrase!("Both nodes would be installed on the same host."),
+        phrase!("Correct `ssh.host` of one of the two nodes. If you connect through port forwarding, set a different `ssh.port` for each node."),
     );
 }
 
@@ -109,24 +120,28 @@ fn order(context: &mut Context<'_>, names: &[(String, Span)]) {
     let all = known.join(", ");
     for (name, span) in order.iter().filter(|(name, _)| !known.contains(&name.as_str())) {
         context.report(
-            Diagnostic::new(Code::ORDER, *span, format!("`keepalived.order` names `{name}`, which is no node"))
-                .help(format!("the nodes are {all}")),
+            Diagnostic::new(Code::ORDER, *span, msg!("`keepalived.order` lists the unknown node `{name}`"))
+                .help(msg!("Use the node names of the inventory: {all}.")),
         );
     }
     context.twice(
         &order,
         Code::ORDER,
-        |name| format!("`keepalived.order` names `{name}` twice"),
-        "each node has one priority",
-        "name every node once",
+        |name| msg!("`keepalived.order` lists `{name}` twice"),
+        phrase!("Each node has one priority for holding the VIP."),
+        phrase!("List each node once."),
     );
     let missing: Vec<&str> =
         known.iter().copied().filter(|name| !order.iter().any(|(listed, _)| listed == name)).collect();
     if !missing.is_empty() {
         context.report(
-            Diagnostic::new(Code::ORDER, list_span, format!("`keepalived.order` does not name {}", missing.join(", ")))
-                .why("a node without a place in the order could never hold the VIP when it is the last one left")
-                .help("name every node once, the most preferred first"),
+            Diagnostic::new(
+                Code::ORDER,
+                list_span,
+                msg!("`keepalived.order` does not list {nodes}", nodes = missing.join(", ")),
+            )
+            .why(msg!("Each node needs a priority, so that it can hold the VIP when the other nodes fail."))
+            .help(msg!("List each node once, beginning with the preferred holder of the VIP.")),
         );
     }
 }
@@ -142,41 +157,42 @@ fn candidates(context: &mut Context<'_>) {
     let total = nodes.len();
     let durable = context.cluster.durability != Durability::Async && context.known(&["durability", "patroni"]);
     if can_lead < 2 {
-        let title = format!("`nofailover` leaves {can_lead} of {total} nodes that may be leader");
+        let title = msg!("`nofailover` allows only {can_lead} of {total} nodes to be the leader");
         let problem = context
             .about(Code::NO_CANDIDATE, &["nodes"], title)
-            .why("when the leader is lost, no node may take over")
-            .help("remove `nofailover` from at least two nodes");
+            .why(msg!("If the leader fails, Patroni cannot promote any replica."))
+            .help(msg!("Leave at least two nodes without `nofailover`."));
         context.report(problem);
     }
     if durable && wanted >= total {
-        let title = format!(
-            "{wanted} synchronous standbys are wanted, and {total} nodes leave {} besides the leader",
-            total - 1
-        );
+        let replicas = total - 1;
+        let title = msg!("`synchronous_node_count` is {wanted}, but the cluster has only {replicas} replicas");
         let problem = context
             .about(Code::SYNC_COUNT, &["patroni.synchronous_node_count", "nodes"], title)
-            .why("one node is the leader, and it can't be its own standby")
-            .help(format!("write 1 to {}", total - 1));
+            .why(msg!("One of the {total} nodes is the leader, which cannot be a synchronous standby."))
+            .help(msg!("Set `synchronous_node_count` to a value from 1 to {replicas}."));
         context.report(problem);
     } else if durable && can_sync <= wanted {
-        let title = format!(
-            "`nosync` leaves {can_sync} of {total} nodes, too few for {wanted} synchronous standbys besides a leader"
+        let title = msg!(
+            "only {can_sync} of {total} nodes can be a synchronous standby because of `nosync`, but `synchronous_node_count: {wanted}` requires {required}",
+            required = wanted + 1
         );
         let problem = context
             .about(Code::NO_CANDIDATE, &["nodes", "patroni.synchronous_node_count"], title)
-            .why("commits would not be safe on a second node")
-            .help("remove `nosync` from some nodes, or write `durability: async`");
+            .why(msg!("Any node without `nosync` may be the leader, and too few synchronous standbys would then remain to confirm commits."))
+            .help(msg!("Remove `nosync` from some nodes, or set `durability: async`."));
         context.report(problem);
     } else if context.cluster.durability == Durability::SyncStrict && durable && can_sync == wanted + 1 {
-        let title = format!("`sync-strict` waits for {wanted} of {wanted} synchronous standbys: none may be lost");
+        let title = msg!(
+            "`durability: sync-strict` with `synchronous_node_count: {wanted}` leaves no spare synchronous standby"
+        );
         let problem = context
             .about(Code::NO_SPARE, &["patroni.synchronous_node_count", "durability", "nodes"], title)
-            .why("the loss of any one of them stops all writes until it is back")
+            .why(msg!("If one synchronous standby fails, writes can stop until it is running again."))
             .help(if wanted > 1 {
-                format!("write `synchronous_node_count: {}`, or `durability: sync`", wanted - 1)
+                msg!("Set `synchronous_node_count: {fewer}` or `durability: sync`.", fewer = wanted - 1)
             } else {
-                "remove `nosync` from a node, or write `durability: sync`".to_owned()
+                msg!("Remove `nosync` from a node, or set `durability: sync`.")
             });
         context.report(problem);
     }

@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
+use crate::message::{Phrase, phrase};
+
 /// What each major version takes, as its own servers said: made by `scripts/parameters.sh`.
 const TABLE: &str = include_str!("parameters.tsv");
 
@@ -48,8 +50,8 @@ pub(super) fn rows(name: &str) -> impl Iterator<Item = Row> {
 
 /// Returns whether some version of `PostgreSQL` has a parameter of that name which an inventory may set.
 pub(in crate::inventory) fn is_parameter(name: &str) -> bool {
-    let named = |table: &[(&str, &str)]| table.iter().any(|(one, _)| *one == name);
-    (LINES.contains_key(name) || named(REPLACED)) && !OWNED.iter().any(|(one, ..)| *one == name)
+    let is_replaced = REPLACED.iter().any(|(one, _)| *one == name);
+    (LINES.contains_key(name) || is_replaced) && !OWNED.iter().any(|(one, ..)| *one == name)
 }
 
 fn row(line: &'static str) -> Option<Row> {
@@ -83,47 +85,78 @@ pub(super) fn names() -> impl Iterator<Item = &'static str> {
         .chain(REPLACED.iter().map(|(name, _)| *name))
 }
 
+/// The advice for a parameter that has no alternative.
+pub(super) const REMOVE: Phrase = phrase!("Remove the parameter.");
+
+const RECOVERY_TARGET: Phrase =
+    phrase!("Patroni manages the recovery settings, so that each replica follows the leader's timeline.");
+const TRIGGER_FILE: Phrase =
+    phrase!("Only Patroni may promote a replica. A trigger file could create a second leader.");
+
 /// Parameters that are not the inventory's to set: name, who sets it, what to write instead.
-pub(super) const OWNED: &[(&str, &str, &str)] = &[
-    ("cluster_name", "Patroni sets it to the cluster's name", "delete it"),
-    ("config_file", "Patroni writes postgresql.conf itself", "delete it"),
-    ("data_directory", "it is the place where Patroni keeps the data", "write `postgresql.data_dir`"),
-    ("external_pid_file", "Patroni finds PostgreSQL by the file in its data folder", "delete it"),
-    ("hba_file", "Patroni writes pg_hba.conf itself", "write lines under `postgresql.hba`"),
-    ("ident_file", "Patroni writes pg_ident.conf itself", "delete it"),
-    ("listen_addresses", "Patroni sets it to the node's address", "write `nodes[].address`"),
-    ("port", "Patroni and those who connect must know it too", "write `postgresql.port`"),
-    ("primary_conninfo", "Patroni points each replica at the leader of the moment", "delete it"),
-    ("primary_slot_name", "Patroni makes and names the slots", "delete it"),
-    ("promote_trigger_file", "Patroni alone promotes; a file would make a second leader", "delete it"),
-    ("recovery_target", "Patroni follows the leader's timeline", "delete it"),
-    ("recovery_target_action", "Patroni follows the leader's timeline", "delete it"),
-    ("recovery_target_lsn", "Patroni follows the leader's timeline", "delete it"),
-    ("recovery_target_name", "Patroni follows the leader's timeline", "delete it"),
-    ("recovery_target_time", "Patroni follows the leader's timeline", "delete it"),
-    ("recovery_target_timeline", "Patroni follows the leader's timeline", "delete it"),
-    ("recovery_target_xid", "Patroni follows the leader's timeline", "delete it"),
-    ("standby_mode", "Patroni decides who is a replica", "delete it"),
+pub(super) const OWNED: &[(&str, Phrase, Phrase)] = &[
+    ("cluster_name", phrase!("Patroni sets this parameter to the name of the cluster."), REMOVE),
+    ("config_file", phrase!("Patroni manages postgresql.conf."), REMOVE),
+    (
+        "data_directory",
+        phrase!("Patroni passes the data directory to PostgreSQL."),
+        phrase!("Set `postgresql.data_dir` instead."),
+    ),
+    (
+        "external_pid_file",
+        phrase!("Patroni finds the PostgreSQL process through postmaster.pid in the data directory."),
+        REMOVE,
+    ),
+    ("hba_file", phrase!("Patroni manages pg_hba.conf."), phrase!("Add your rules to `postgresql.hba` instead.")),
+    ("ident_file", phrase!("Patroni manages pg_ident.conf."), REMOVE),
+    (
+        "listen_addresses",
+        phrase!("Patroni sets this parameter to the address of the node."),
+        phrase!("Remove the parameter. PostgreSQL listens on `nodes[].address`."),
+    ),
+    (
+        "port",
+        phrase!("Patroni and HAProxy must be configured with the same port."),
+        phrase!("Set `postgresql.port` instead."),
+    ),
+    ("primary_conninfo", phrase!("Patroni connects each replica to the current leader."), REMOVE),
+    ("primary_slot_name", phrase!("Patroni creates and names the replication slots of the replicas."), REMOVE),
+    ("promote_trigger_file", TRIGGER_FILE, REMOVE),
+    ("recovery_target", RECOVERY_TARGET, REMOVE),
+    ("recovery_target_action", RECOVERY_TARGET, REMOVE),
+    ("recovery_target_lsn", RECOVERY_TARGET, REMOVE),
+    ("recovery_target_name", RECOVERY_TARGET, REMOVE),
+    ("recovery_target_time", RECOVERY_TARGET, REMOVE),
+    ("recovery_target_timeline", RECOVERY_TARGET, REMOVE),
+    ("recovery_target_xid", RECOVERY_TARGET, REMOVE),
+    ("standby_mode", phrase!("Patroni decides which nodes are replicas."), REMOVE),
     (
         "synchronous_standby_names",
-        "Patroni names the standbys of the moment; a fixed value is dropped now, and blocks all writes the day synchronous mode is switched off",
-        "write `durability` and `patroni.synchronous_node_count`",
+        phrase!(
+            "Patroni selects the synchronous standbys. It ignores a fixed value in synchronous mode, and the value could block all writes once that mode is disabled."
+        ),
+        phrase!("Set `durability` and `patroni.synchronous_node_count` instead."),
     ),
-    ("trigger_file", "Patroni alone promotes; a file would make a second leader", "delete it"),
+    ("trigger_file", TRIGGER_FILE, REMOVE),
 ];
 
 /// Parameters that some or all versions no longer have, with what to write instead. Which version dropped them says [`rows`]; those without a row
 /// were gone before the oldest that is supported.
-pub(super) const REPLACED: &[(&str, &str)] = &[
-    ("checkpoint_segments", "write `max_wal_size`"),
-    ("default_with_oids", "delete it"),
-    ("force_parallel_mode", "write `debug_parallel_query`"),
-    ("old_snapshot_threshold", "delete it; `idle_in_transaction_session_timeout` limits old snapshots"),
-    ("replacement_sort_tuples", "delete it"),
-    ("sql_inheritance", "delete it"),
-    ("ssl_ecdh_curve", "write `ssl_groups`"),
-    ("vacuum_defer_cleanup_age", "write `hot_standby_feedback: on`"),
-    ("wal_keep_segments", "write `wal_keep_size`: 16MB for each segment"),
+pub(super) const REPLACED: &[(&str, Phrase)] = &[
+    ("checkpoint_segments", phrase!("Set `max_wal_size` instead.")),
+    ("default_with_oids", REMOVE),
+    ("force_parallel_mode", phrase!("Set `debug_parallel_query` instead.")),
+    (
+        "old_snapshot_threshold",
+        phrase!(
+            "Remove the parameter. `idle_in_transaction_session_timeout` limits how long an idle session keeps a snapshot."
+        ),
+    ),
+    ("replacement_sort_tuples", REMOVE),
+    ("sql_inheritance", REMOVE),
+    ("ssl_ecdh_curve", phrase!("Set `ssl_groups` instead.")),
+    ("vacuum_defer_cleanup_age", phrase!("Set `hot_standby_feedback: on` instead.")),
+    ("wal_keep_segments", phrase!("Set `wal_keep_size` instead, with 16MB for each segment.")),
 ];
 
 /// Parameters below whose least value Patroni silently uses its default: name, least, Patroni's default.

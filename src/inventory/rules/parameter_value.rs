@@ -1,11 +1,12 @@
 //! Whether PostgreSQL takes a value: numbers, units, switches and words as its own reader (`guc.c`) reads them. Patroni reads them first, and leaves
 //! out the few forms that it alone doesn't know (`0X10`, `1.GB`, words that PostgreSQL takes and does not list); so they are refused here.
 
-use super::parameter_table::{Kind, Row, UNITS, rows};
+use super::parameter_table::{Kind, REMOVE, Row, UNITS, rows};
 use crate::cluster::ParameterValue;
 use crate::cluster::quantity::{SIZES, Units, float, number, split, units, whole};
 use crate::inventory::quantity::Wrong;
 use crate::inventory::tree::show;
+use crate::message::{Message, ToMessage, msg};
 
 /// What is wrong with a value, in one sentence, and what to write instead.
 pub(super) fn judge(row: &Row, text: &str) -> Result<(), Wrong> {
@@ -14,42 +15,65 @@ pub(super) fn judge(row: &Row, text: &str) -> Result<(), Wrong> {
     }
     let (name, value) = (row.name, show(text));
     let (reason, help) = match row.kind {
-        Kind::Text | Kind::Internal => (format!("`{name}` can be read, not set"), "delete it".to_owned()),
-        Kind::Switch => (format!("`{name}` takes on or off, not `{value}`"), "write on or off".to_owned()),
+        Kind::Text | Kind::Internal => (msg!("the parameter `{name}` is read-only"), REMOVE.to_message()),
+        Kind::Switch => {
+            (msg!("the parameter `{name}` requires a Boolean value, not `{value}`"), msg!("Write `on` or `off`."))
+        }
         Kind::Word(words) => {
             let words: Vec<&str> = words.split(',').filter(|word| !word.is_empty()).collect();
             let lower = text.to_ascii_lowercase();
-            let help = similar::get_close_matches(lower.as_str(), &words, 1, 0.6)
-                .first()
-                .map_or_else(|| "write one of them".to_owned(), |close| format!("did you mean `{close}`?"));
-            let words = words.join(", ");
-            let (first, last) = words.rsplit_once(", ").unwrap_or_default();
-            (format!("`{name}` takes {first} or {last}, not `{value}`"), help)
+            let close = similar::get_close_matches(lower.as_str(), &words, 1, 0.6);
+            let close = close.first().map(|close| msg!("Did you mean `{close}`?"));
+            let available = msg!("Available values: {values}.", values = words.join(", "));
+            (
+                msg!("invalid value `{value}` for the parameter `{name}`"),
+                Message::sentences(close.into_iter().chain([available])),
+            )
         }
-        Kind::Number { whole, unit, least, most } => {
-            let beyond = |side: &str, limit: &str, way: &str| {
-                let reason = format!("`{name}` is {value}, and PostgreSQL takes nothing {side} {limit}");
-                (reason, format!("write {limit} or {way}"))
-            };
-            match number(text, whole, unit) {
-                Some(number) if number > most => beyond("above", &limit(most, unit), "less"),
-                Some(_) => beyond("below", &limit(least, unit), "more"),
-                None => {
-                    let (what, help) = match units(unit) {
-                        Some((units, _)) => {
-                            let what = if units == SIZES { "a size" } else { "a duration" };
-                            let meant = meant(text, whole, units).filter(|meant| takes(row, meant));
-                            (what, meant.unwrap_or_else(|| format!("{what} such as {}", example(row))))
-                        }
-                        None if whole => ("a whole number", "digits alone".to_owned()),
-                        None => ("a number", "digits alone, with a point before a fraction".to_owned()),
-                    };
-                    (format!("`{name}` takes {what}, not `{value}`"), format!("write {help}"))
-                }
+        Kind::Number { whole, unit, least, most } => match number(text, whole, unit) {
+            Some(number) if number > most => {
+                let most = limit(most, unit);
+                (
+                    msg!("`{name}` is {value}, but PostgreSQL's maximum is {most}"),
+                    msg!("Set the parameter to {most} or less."),
+                )
             }
-        }
+            Some(_) => {
+                let least = limit(least, unit);
+                (
+                    msg!("`{name}` is {value}, but PostgreSQL's minimum is {least}"),
+                    msg!("Set the parameter to {least} or more."),
+                )
+            }
+            None => not_a_number(row, text, whole, unit),
+        },
     };
     Err(Wrong { reason, help })
+}
+
+/// Returns the error and the advice for a value that a numeric parameter cannot read.
+fn not_a_number(row: &Row, text: &str, whole: bool, unit: &str) -> (Message, Message) {
+    let (name, value) = (row.name, show(text));
+    let Some((units, _)) = units(unit) else {
+        return if whole {
+            (msg!("the parameter `{name}` requires an integer, not `{value}`"), msg!("Write only digits."))
+        } else {
+            (
+                msg!("the parameter `{name}` requires a number, not `{value}`"),
+                msg!("Write only digits, with `.` as the decimal separator."),
+            )
+        };
+    };
+    let reason = if units == SIZES {
+        msg!("the parameter `{name}` requires a size, not `{value}`")
+    } else {
+        msg!("the parameter `{name}` requires a duration, not `{value}`")
+    };
+    let help = match meant(text, whole, units).filter(|meant| takes(row, meant)) {
+        Some(value) => msg!("Write `{value}`."),
+        None => msg!("Write a number with a unit, such as `{example}`.", example = example(row)),
+    };
+    (reason, help)
 }
 
 fn takes(row: &Row, text: &str) -> bool {
@@ -196,22 +220,22 @@ mod tests {
             assert!(unit.is_empty() || !example(&row).is_empty(), "{row:?} has no example");
         }
         for (name, value, help) in [
-            ("work_mem", "64M", "write 64MB"),
-            ("work_mem", "64 mib", "write 64MB"),
-            ("work_mem", "1.5g", "write 1.5GB"),
-            ("shared_buffers", "25%", "write a size such as 4GB"),
-            ("checkpoint_timeout", "30m", "write 30min"),
-            ("checkpoint_timeout", "90 seconds", "write 90s"),
-            ("checkpoint_timeout", "2d", "write 1d or less"),
-            ("checkpoint_timeout", "64MB", "write a duration such as 4min"),
-            ("log_statement", "ddll", "did you mean `ddl`?"),
-            ("log_statement", "off", "write one of them"),
-            ("random_page_cost", "1,1", "write digits alone, with a point before a fraction"),
-            ("track_io_timing", "maybe", "write on or off"),
-            ("block_size", "8192", "delete it"),
+            ("work_mem", "64M", "Write `64MB`."),
+            ("work_mem", "64 mib", "Write `64MB`."),
+            ("work_mem", "1.5g", "Write `1.5GB`."),
+            ("shared_buffers", "25%", "Write a number with a unit, such as `4GB`."),
+            ("checkpoint_timeout", "30m", "Write `30min`."),
+            ("checkpoint_timeout", "90 seconds", "Write `90s`."),
+            ("checkpoint_timeout", "2d", "Set the parameter to 1d or less."),
+            ("checkpoint_timeout", "64MB", "Write a number with a unit, such as `4min`."),
+            ("log_statement", "ddll", "Did you mean `ddl`? Available values: none, ddl, mod, all."),
+            ("log_statement", "off", "Available values: none, ddl, mod, all."),
+            ("random_page_cost", "1,1", "Write only digits, with `.` as the decimal separator."),
+            ("track_io_timing", "maybe", "Write `on` or `off`."),
+            ("block_size", "8192", "Remove the parameter."),
         ] {
             for row in rows(name) {
-                assert_eq!(judge(&row, value).map_err(|wrong| wrong.help), Err(help.to_owned()), "{name} = {value}");
+                assert_eq!(judge(&row, value).unwrap_err().help.english(), help, "{name} = {value}");
             }
         }
     }

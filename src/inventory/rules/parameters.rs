@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::parameter_table::{CLUSTER_WIDE, Kind, MINIMUM, OWNED, REPLACED, UNITS, names, rows};
+use super::parameter_table::{CLUSTER_WIDE, Kind, MINIMUM, OWNED, REMOVE, REPLACED, UNITS, names, rows};
 use super::parameter_value::judge;
 use super::{Context, lockout};
 use crate::cluster::{Durability, ParameterValue, Tls};
@@ -11,6 +11,7 @@ use crate::inventory::parameter::Parameter;
 use crate::inventory::text::narrow;
 use crate::inventory::tree::show;
 use crate::inventory::value::{get, list, parameters};
+use crate::message::{Message, ToMessage, msg, phrase, plural};
 
 /// Whose parameter it is.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -23,10 +24,10 @@ enum Whose {
 
 impl Whose {
     /// What becomes of a parameter that PostgreSQL does not know.
-    const fn fate(self) -> &'static str {
+    fn fate(self) -> Message {
         match self {
-            Self::Session => "PostgreSQL would refuse it, and the run would end there",
-            _ => "Patroni would leave it out, with no more than a warning in its log",
+            Self::Session => msg!("PostgreSQL would reject the setting, and `apply` would fail at that step."),
+            _ => msg!("Patroni would ignore the parameter and only log a warning."),
         }
     }
 }
@@ -75,43 +76,57 @@ pub(super) fn is_off(value: &ParameterValue) -> bool {
 fn owned(context: &Context<'_>, parameter: &Parameter) -> Option<Diagnostic> {
     let name = parameter.name.as_str();
     if let Some((_, why, help)) = OWNED.iter().find(|(owned, ..)| *owned == name) {
-        let title = format!("`{name}` is not set among the parameters");
-        return Some(Diagnostic::new(Code::OWNED_PARAMETER, parameter.name_span, title).why(*why).help(*help));
+        let title = msg!("the parameter `{name}` cannot be set in the inventory");
+        return Some(
+            Diagnostic::new(Code::OWNED_PARAMETER, parameter.name_span, title)
+                .why(why.to_message())
+                .help(help.to_message()),
+        );
     }
     let value = text(&parameter.value);
     let (why, help) = match name {
-        "hot_standby" | "wal_log_hints" if is_off(&parameter.value) => {
-            ("Patroni keeps it on: replicas must answer, and pg_rewind must be able to repair", "delete it")
-        }
-        "wal_level" if !matches!(value.as_str(), "replica" | "logical") => {
-            ("replicas need at least `replica`", "write replica or logical, or delete it")
-        }
-        "password_encryption" if value != "scram-sha-256" => {
-            ("md5 hashes are as good as the password itself, and pg_hba asks for scram-sha-256", "delete it")
-        }
-        "ssl" if is_off(&parameter.value) && context.cluster.tls != Tls::Off => {
-            ("`tls` decides it, and replicas follow no leader that does not encrypt", "write `tls: off`, or delete it")
-        }
+        "hot_standby" | "wal_log_hints" if is_off(&parameter.value) => (
+            msg!(
+                "Patroni always enables this parameter: replicas must accept queries, and pg_rewind needs hint bits in the WAL."
+            ),
+            REMOVE,
+        ),
+        "wal_level" if !matches!(value.as_str(), "replica" | "logical") => (
+            msg!("Streaming replication requires at least `wal_level: replica`."),
+            phrase!("Write `replica` or `logical`, or remove the parameter."),
+        ),
+        "password_encryption" if value != "scram-sha-256" => (
+            msg!("The cluster's pg_hba.conf rules require scram-sha-256, and a stolen MD5 hash is enough to log in."),
+            REMOVE,
+        ),
+        "ssl" if is_off(&parameter.value) && context.cluster.tls != Tls::Off => (
+            msg!(
+                "The inventory key `tls` controls this parameter. With TLS enabled, replicas do not connect to a leader without TLS."
+            ),
+            phrase!("Remove the parameter. To disable TLS, set `tls: off`."),
+        ),
         // Every session begins with these two, the cluster's own too.
         "default_transaction_read_only" if parameter.value == ParameterValue::Bool(true) => (
-            "no session could write any more, nor could Patroni work with the leader",
-            "delete it; `ALTER ROLE name SET default_transaction_read_only = on` is for one role",
+            msg!("Every session would start read-only, including the sessions that Patroni uses to manage the leader."),
+            phrase!("Remove the parameter. To make one role read-only, set it in `postgresql.roles[].parameters`."),
         ),
         "default_transaction_isolation" if value == "serializable" => (
-            "a standby refuses every query of such a session, Patroni's own too: no replica could be read or take over",
-            "delete it; an application asks for it itself: `BEGIN ISOLATION LEVEL SERIALIZABLE`",
+            msg!(
+                "A standby rejects all serializable transactions, including Patroni's, so no replica could be queried or promoted."
+            ),
+            phrase!("Remove the parameter. An application can use `BEGIN ISOLATION LEVEL SERIALIZABLE` instead."),
         ),
         _ => return None,
     };
-    let title = format!("`{name}` can't be `{}` here", show(&value));
-    Some(Diagnostic::new(Code::OWNED_PARAMETER, parameter.span, title).why(why).help(help))
+    let title = msg!("`{name}: {value}` is not allowed as a server-wide setting", value = show(&value));
+    Some(Diagnostic::new(Code::OWNED_PARAMETER, parameter.span, title).why(why).help(help.to_message()))
 }
 
 fn by_version(context: &Context<'_>, parameter: &Parameter, whose: Whose, version: Option<u16>) -> Option<Diagnostic> {
-    let at = |code, title: String| {
+    let at = |code, title: Message| {
         let problem = Diagnostic::new(code, parameter.name_span, title);
         match context.value("postgresql.version") {
-            Some(version) => problem.also(version.span, "the version"),
+            Some(version) => problem.also(version.span, msg!("the PostgreSQL version is set here")),
             None => problem,
         }
     };
@@ -122,17 +137,20 @@ fn by_version(context: &Context<'_>, parameter: &Parameter, whose: Whose, versio
     let gone = versions.map_or(replaced.is_some(), |(_, last)| version.is_some_and(|version| version > last));
     if gone {
         let title = match version {
-            Some(version) => format!("PostgreSQL {version} has no `{name}` any more"),
-            None => format!("no supported PostgreSQL has `{name}` any more"),
+            Some(version) => msg!("the parameter `{name}` no longer exists in PostgreSQL {version}"),
+            None => msg!("the parameter `{name}` no longer exists in any supported PostgreSQL version"),
         };
-        return Some(at(Code::DROPPED_PARAMETER, title).why(why).help(replaced.unwrap_or("delete it")));
+        return Some(at(Code::DROPPED_PARAMETER, title).why(why).help(replaced.unwrap_or(REMOVE).to_message()));
     }
     let (since, _) = versions?;
     let version = version.filter(|version| *version < since)?;
     Some(
-        at(Code::FUTURE_PARAMETER, format!("PostgreSQL {version} does not have `{name}` yet; it came with {since}"))
-            .why(why)
-            .help(format!("delete it, or write `version: {since}`")),
+        at(
+            Code::FUTURE_PARAMETER,
+            msg!("the parameter `{name}` does not exist in PostgreSQL {version}; it was added in {since}"),
+        )
+        .why(why)
+        .help(msg!("Remove the parameter, or use `version: {since}` or later.")),
     )
 }
 
@@ -150,11 +168,11 @@ fn refused(context: &Context<'_>, parameter: &Parameter, whose: Whose, version: 
     if let Some(version) = context.value("postgresql.version")
         && others.iter().any(|row| judge(row, &text).is_ok())
     {
-        problem = problem.also(version.span, "another version would take it");
+        problem = problem.also(version.span, msg!("another PostgreSQL version accepts the value"));
     }
     let why = match whose {
         Whose::Session => whose.fate(),
-        _ => "it would be changed or left out, and at most a line in Patroni's log would say so",
+        _ => msg!("Patroni would ignore or change this value, with at most a warning in its log."),
     };
     Some(problem.why(why).help(wrong.help))
 }
@@ -162,9 +180,9 @@ fn refused(context: &Context<'_>, parameter: &Parameter, whose: Whose, version: 
 fn for_one_node(parameter: &Parameter) -> Option<Diagnostic> {
     let name = parameter.name.as_str();
     CLUSTER_WIDE.contains(&name).then(|| {
-        Diagnostic::new(Code::CLUSTER_WIDE, parameter.name_span, format!("`{name}` can't differ between nodes"))
-            .why("a replica with less than the leader stops; Patroni takes it from the cluster's settings alone and ignores it here")
-            .help("write it under `postgresql.parameters`")
+        Diagnostic::new(Code::CLUSTER_WIDE, parameter.name_span, msg!("the parameter `{name}` cannot be set for a single node"))
+            .why(msg!("This parameter must be the same on all nodes. Patroni reads it only from its dynamic configuration and ignores a node's own value."))
+            .help(msg!("Move the parameter to `postgresql.parameters`."))
     })
 }
 
@@ -180,9 +198,9 @@ fn without_its_other_half(context: &Context<'_>, parameter: &Parameter) -> Optio
     let is_set = cluster.postgresql.parameters.keys().any(|name| name.as_str() == other)
         || cluster.nodes.iter().any(|node| node.has_own(other));
     (cluster.tls != Tls::Off && !is_set).then(|| {
-        Diagnostic::new(Code::MISSING_KEY, parameter.name_span, format!("`{name}` has no `{other}`"))
-            .why("PostgreSQL would take the other half from the cluster's own certificate, and not start")
-            .help(format!("write `{other}` beside it; one file may hold both"))
+        Diagnostic::new(Code::MISSING_KEY, parameter.name_span, msg!("`{name}` is set without `{other}`"))
+            .why(msg!("The missing parameter defaults to a file that quorate generates. The certificate and the key would not match, and PostgreSQL would not start."))
+            .help(msg!("Set `{other}` too. Both parameters can name the same file."))
     })
 }
 
@@ -190,9 +208,13 @@ fn for_sessions(parameter: &Parameter) -> Option<Diagnostic> {
     let name = parameter.name.as_str();
     let of_server = OWNED.iter().any(|(owned, ..)| *owned == name) || rows(name).any(|row| row.of_server);
     of_server.then(|| {
-        Diagnostic::new(Code::SERVER_WIDE, parameter.name_span, format!("`{name}` is the server's, not a session's"))
-            .why("PostgreSQL refuses to give a role or database a value of its own")
-            .help("write it under `postgresql.parameters`, or delete it")
+        Diagnostic::new(
+            Code::SERVER_WIDE,
+            parameter.name_span,
+            msg!("the parameter `{name}` cannot be set for a role or a database"),
+        )
+        .why(msg!("PostgreSQL accepts this parameter only as a server-wide setting."))
+        .help(msg!("Move the parameter to `postgresql.parameters`, or remove it."))
     })
 }
 
@@ -201,11 +223,11 @@ fn minimum(context: &Context<'_>, parameter: &Parameter) -> Option<Diagnostic> {
     let (_, least, default) = MINIMUM.iter().find(|(known, ..)| *known == name)?;
     let number = parameter.value.whole()?;
     if number < *least {
-        let title = format!("`{name}` is {number}, and Patroni takes nothing below {least}");
+        let title = msg!("`{name}` is {number}, but Patroni's minimum is {least}");
         return Some(
             Diagnostic::new(Code::PARAMETER_MINIMUM, parameter.span, title)
-                .why(format!("Patroni would log a warning and use its default {default} instead"))
-                .help(format!("write {least} or more, or delete it")),
+                .why(msg!("Patroni would log a warning and use its default of {default} instead."))
+                .help(msg!("Set the parameter to {least} or more, or remove it.")),
         );
     }
     let nodes = i64::try_from(context.cluster.nodes.len()).ok()?;
@@ -219,10 +241,10 @@ fn minimum(context: &Context<'_>, parameter: &Parameter) -> Option<Diagnostic> {
         Diagnostic::new(
             Code::PARAMETER_MINIMUM,
             parameter.span,
-            format!("`{name}` is {number}, too few for {nodes} nodes"),
+            msg!("`{name}` is {number}, which is too low for {nodes} nodes"),
         )
-        .why("each replica takes one, and copying a new replica takes more")
-        .help(format!("write {needed} or more; 10 is a good value"))
+        .why(msg!("Each replica uses one WAL sender and one replication slot, and creating a replica needs more."))
+        .help(msg!("Set the parameter to {needed} or more. The recommended value is 10."))
     })
 }
 
@@ -239,10 +261,10 @@ fn full_width(parameter: &Parameter) -> Option<Diagnostic> {
     // The type of an extension's parameter is unknown. Free text may contain full-width characters on purpose.
     let may_be_text = parameter.is_quoted && !name.starts_with("pg_") && !name.starts_with("auto_explain.");
     let is_wrong = rows(name).next().map_or(!may_be_text && (is_number || is_switch), |row| row.kind != Kind::Text);
-    let title = format!("the value of `{name}` has full-width characters: `{}`", show(&value));
+    let title = msg!("the value of `{name}` has full-width characters: `{value}`", value = show(&value));
     let problem = Diagnostic::new(Code::PARAMETER_VALUE, parameter.span, title)
-        .why("PostgreSQL reads only ASCII characters as numbers, units and keywords")
-        .help(format!("write `{}`", show(&ascii)));
+        .why(msg!("PostgreSQL reads only ASCII characters as numbers, units and keywords."))
+        .help(msg!("Write `{value}`.", value = show(&ascii)));
     if is_wrong { Some(problem) } else { ascii.is_ascii().then(|| problem.warning()) }
 }
 
@@ -252,19 +274,22 @@ fn unit(parameter: &Parameter, whose: Whose) -> Option<Diagnostic> {
     let number = parameter.value.whole().filter(|number| *number > 0 && number < believed)?;
     let row = rows(name).last()?;
     let Kind::Number { unit, .. } = row.kind else { return None };
-    let (what, literal) = match unit {
-        "8kB" => ("pages of 8 kB", format!("{}kB", number.checked_mul(8)?)),
-        unit => (unit, format!("{number}{unit}")),
+    let (amount, literal) = match unit {
+        "8kB" => {
+            (plural!(number, "{count} page of 8 kB", "{count} pages of 8 kB"), format!("{}kB", number.checked_mul(8)?))
+        }
+        unit => (Message::verbatim(format!("{number} {unit}")), format!("{number}{unit}")),
     };
     let locks_out = whose != Whose::Session && lockout::is_too_short(name, &literal);
+    let value = format!("{number}{meant}");
     let help = if judge(&row, &literal).is_ok() && !locks_out {
-        format!("write {literal} if you mean it, {number}{meant} otherwise")
+        msg!("Add a unit, such as `{value}`. If you intended the small value, write `{literal}`.")
     } else {
-        format!("write {number}{meant}")
+        msg!("Add a unit, such as `{value}`.")
     };
     Some(
-        Diagnostic::new(Code::UNIT, parameter.span, format!("`{name}: {number}` means {number} {what}"))
-            .why("a number without a unit is read in the parameter's own unit, and this one is suspiciously small")
+        Diagnostic::new(Code::UNIT, parameter.span, msg!("`{name}: {number}` has no unit and means {amount}"))
+            .why(msg!("PostgreSQL reads a number without a unit in the parameter's default unit, and the result is unusually small."))
             .help(help),
     )
 }
@@ -281,9 +306,9 @@ fn misspelt(parameter: &Parameter, whose: Whose, known: &BTreeSet<&str>, guesses
     let names: Vec<&str> = known.iter().copied().collect();
     let close = similar::get_close_matches(name, &names, 1, 0.85).first().copied()?;
     Some(
-        Diagnostic::new(Code::UNKNOWN_PARAMETER, parameter.name_span, format!("PostgreSQL has no parameter `{name}`"))
+        Diagnostic::new(Code::UNKNOWN_PARAMETER, parameter.name_span, msg!("PostgreSQL has no parameter `{name}`"))
             .why(whose.fate())
-            .help(format!("did you mean `{close}`?")),
+            .help(msg!("Did you mean `{close}`?")),
     )
 }
 
@@ -292,27 +317,31 @@ fn promise(context: &Context<'_>, parameter: &Parameter) -> Option<Diagnostic> {
     let (name, value) = (parameter.name.as_str(), text(&parameter.value));
     let why = match name {
         "fsync" | "full_page_writes" if is_off(&parameter.value) => {
-            "after a crash the data may be damaged beyond repair, and replicas copy the damage"
+            msg!(
+                "An operating system crash or a power failure could corrupt the data beyond repair, and the corruption could spread to the replicas."
+            )
         }
         "synchronous_commit"
             if (is_off(&parameter.value) || value == "local") && context.cluster.durability != Durability::Async =>
         {
-            "commits would not wait for a standby, whatever `durability` says"
+            msg!("Commits would not wait for a synchronous standby, although `durability` requires it.")
         }
         "autovacuum" if is_off(&parameter.value) => {
-            "without autovacuum the database stops when transaction ids run out"
+            msg!(
+                "Without autovacuum, tables bloat and the risk of a write outage from transaction ID wraparound increases."
+            )
         }
         _ => return None,
     };
     let mut problem =
-        Diagnostic::new(Code::DURABILITY, parameter.span, format!("`{name}: {value}` gives up what was promised"))
+        Diagnostic::new(Code::DURABILITY, parameter.span, msg!("`{name}: {value}` is unsafe for this cluster"))
             .why(why);
     if let Some(durability) = context.value("durability").filter(|_| name == "synchronous_commit") {
-        problem = problem.also(durability.span, "the promise");
+        problem = problem.also(durability.span, msg!("requires synchronous replication"));
     }
     Some(problem.help(if name == "synchronous_commit" {
-        "delete it, or write `durability: async`; single sessions may still `SET synchronous_commit`"
+        msg!("Remove the parameter, or set `durability: async`. Individual sessions can still use `SET synchronous_commit`.")
     } else {
-        "delete it"
+        REMOVE.to_message()
     }))
 }

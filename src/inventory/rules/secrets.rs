@@ -4,6 +4,7 @@ use super::Context;
 use crate::cluster::SecretName;
 use crate::inventory::diagnostic::{Code, Diagnostic};
 use crate::inventory::value::{Data, Value, get, list};
+use crate::message::msg;
 
 pub(super) fn check(context: &mut Context<'_>) {
     let root = Some(context.root);
@@ -14,10 +15,11 @@ pub(super) fn check(context: &mut Context<'_>) {
             Diagnostic::new(
                 Code::SECRET_SOURCE,
                 command.span,
-                "`secrets` has two places that all secrets are read from",
+                msg!("`secrets.command` and `secrets.file` are both set"),
             )
-            .also(file.span, "the other")
-            .help("delete one of them"),
+            .also(file.span, msg!("also set here"))
+            .why(msg!("The output of the command replaces the secrets file."))
+            .help(msg!("Remove one of the two settings.")),
         );
     }
     found.extend(self::command(secrets, "secrets"));
@@ -40,11 +42,15 @@ fn source(value: Option<&Value>, path: &str, context: &Context<'_>, found: &mut 
         return;
     }
     if entries.len() != 1 {
-        let what = if entries.is_empty() { "no source" } else { "several sources" };
+        let title = if entries.is_empty() {
+            msg!("`{path}` specifies no source for the secret")
+        } else {
+            msg!("`{path}` specifies more than one source for the secret")
+        };
         found.push(
-            Diagnostic::new(Code::SECRET_SOURCE, *span, format!("`{path}` has {what}"))
-                .why("a secret is read from one place")
-                .help("write one of `file`, `env_file` and `command`, or delete the key to use the secrets file"),
+            Diagnostic::new(Code::SECRET_SOURCE, *span, title)
+                .why(msg!("Each secret is read from exactly one source."))
+                .help(msg!("Set one of `file`, `env_file` and `command`. To use the secrets file, remove the key.")),
         );
     }
     found.extend(command(value, path));
@@ -54,14 +60,15 @@ fn source(value: Option<&Value>, path: &str, context: &Context<'_>, found: &mut 
 fn command(value: Option<&Value>, path: &str) -> Option<Diagnostic> {
     let command = get(value, "command")?;
     let words = list(value, "command");
-    let problem = match words.first().and_then(Value::text) {
-        None => "is empty",
-        Some(text) if text.is_empty() || text.contains(' ') => "is one text with blanks, and no shell takes it apart",
-        Some(text) if text.starts_with('-') => "begins with an option, not with a program",
+    let title = match words.first().and_then(Value::text) {
+        None | Some("") => msg!("`{path}.command` does not name a program"),
+        Some(text) if text.contains(' ') => msg!("the program name in `{path}.command` contains spaces"),
+        Some(text) if text.starts_with('-') => msg!("`{path}.command` begins with an option instead of a program"),
         _ => return None,
     };
     Some(
-        Diagnostic::new(Code::SECRET_COMMAND, command.span, format!("the command of `{path}` {problem}"))
-            .help("write the program and its arguments as a list: `command: [pass, show, pg/app]`"),
+        Diagnostic::new(Code::SECRET_COMMAND, command.span, title)
+            .why(msg!("The command runs without a shell: the first item is the program, and the other items are its arguments."))
+            .help(msg!("Write the program and its arguments as a list: `command: [pass, show, pg/app]`.")),
     )
 }

@@ -4,6 +4,7 @@ use super::Context;
 use crate::cluster::{MIRROR_PREFIX, SlotType, member_slot};
 use crate::inventory::diagnostic::{Code, Diagnostic};
 use crate::inventory::value::{Value, get, list, read, text};
+use crate::message::{Message, msg, phrase};
 
 /// PostgreSQL allows 63 characters, and the name of the mirror slot must fit too.
 const LONGEST_NAME: usize = 63 - MIRROR_PREFIX.len();
@@ -18,14 +19,14 @@ pub(super) fn check(context: &mut Context<'_>) {
     context.twice(
         &names,
         Code::DUPLICATE_ENTRY,
-        |name| format!("the replication slot `{name}` is listed twice"),
-        "slot names are unique across all databases",
-        "rename or delete one entry",
+        |name| msg!("the replication slot `{name}` is listed twice"),
+        phrase!("Slot names must be unique across all databases."),
+        phrase!("Rename or remove one of the two entries."),
     );
     for (name, span) in &names {
         if let Some(why) = invalid_name(context, name) {
-            let title = format!("`{name}` cannot be used as the name of a replication slot");
-            context.report(Diagnostic::new(Code::SLOT, *span, title).why(why).help("choose another name"));
+            let title = msg!("`{name}` cannot be used as the name of a replication slot");
+            context.report(Diagnostic::new(Code::SLOT, *span, title).why(why).help(msg!("Choose another name.")));
         }
     }
     let mut parameters = context.cluster.postgresql.parameters.iter();
@@ -43,22 +44,25 @@ pub(super) fn check(context: &mut Context<'_>) {
     let needed = nodes.saturating_sub(1) + postgresql.slots.len() + mirrors;
     let limit = postgresql.max_replication_slots();
     if !postgresql.slots.is_empty() && i64::try_from(needed).is_ok_and(|needed| needed > limit) {
-        let title = format!("the cluster needs {needed} replication slots, but max_replication_slots is {limit}");
+        let title = msg!("the cluster needs {needed} replication slots, but max_replication_slots is {limit}");
         let problem = context
             .about(Code::SLOT, &["postgresql.slots"], title)
-            .why("each replica needs one slot, and a permanent logical slot needs two on PostgreSQL 17 and later")
-            .help(format!("set `max_replication_slots` in `postgresql.parameters` to at least {needed}"));
+            .why(msg!("Each replica and each permanent slot needs one slot. On PostgreSQL 17 and later, a permanent logical slot needs two."))
+            .help(msg!("Set `max_replication_slots` in `postgresql.parameters` to at least {needed}."));
         context.report(problem);
     }
 }
 
-fn invalid_name(context: &Context<'_>, name: &str) -> Option<String> {
+fn invalid_name(context: &Context<'_>, name: &str) -> Option<Message> {
     if let Some(node) = context.cluster.nodes.iter().find(|node| member_slot(&node.name) == name) {
-        Some(format!("Patroni uses this slot for the node {}", node.name))
+        Some(msg!("Patroni uses this slot for the node {node}.", node = node.name))
     } else if name.starts_with(MIRROR_PREFIX) {
-        Some(format!("names that begin with `{MIRROR_PREFIX}` are reserved"))
+        Some(msg!("Slot names that begin with `{prefix}` are reserved.", prefix = MIRROR_PREFIX))
     } else if name.contains('$') || name.len() > LONGEST_NAME {
-        Some(format!("a slot name has at most {LONGEST_NAME} characters: lower-case letters, digits and `_`"))
+        Some(msg!(
+            "A slot name consists of at most {limit} characters: lower-case letters, digits and `_`.",
+            limit = LONGEST_NAME
+        ))
     } else {
         None
     }
@@ -67,19 +71,19 @@ fn invalid_name(context: &Context<'_>, name: &str) -> Option<String> {
 /// `decodes` is whether `wal_level` is `logical`.
 fn invalid_type(entry: &Value, decodes: bool) -> Option<Diagnostic> {
     let key = |name| get(Some(entry), name);
-    let problem = |value: &Value, title: &str| Diagnostic::new(Code::SLOT, value.span, title);
+    let problem = |value: &Value, title| Diagnostic::new(Code::SLOT, value.span, title);
     match (read(Some(entry), "type"), key("database")) {
         (Some(SlotType::Physical), database) => database.or(key("plugin")).map(|value| {
-            problem(value, "a physical slot has no database and no plugin")
-                .help("delete this key, or write `type: logical`")
+            problem(value, msg!("a physical slot cannot have a database or a plugin"))
+                .help(msg!("Remove this key, or set `type: logical`."))
         }),
         (_, None) => key("type")
             .or(key("plugin"))
-            .map(|value| problem(value, "a logical slot needs a database").help("add `database: NAME` to this slot")),
+            .map(|value| problem(value, msg!("a logical slot needs a database")).help(msg!("Add `database: NAME` to this slot."))),
         (_, Some(database)) => (!decodes).then(|| {
-            problem(database, "a logical slot requires `wal_level: logical`")
-                .why("PostgreSQL cannot decode WAL that was written with `wal_level: replica`")
-                .help("add `wal_level: logical` to `postgresql.parameters`; `apply` then restarts the nodes one by one")
+            problem(database, msg!("a logical slot requires `wal_level: logical`"))
+                .why(msg!("PostgreSQL cannot decode WAL that was written with `wal_level: replica`."))
+                .help(msg!("Add `wal_level: logical` to `postgresql.parameters`. The next `apply` then restarts PostgreSQL on one node at a time."))
         }),
     }
 }

@@ -3,6 +3,7 @@
 use super::Context;
 use crate::cluster::{Daemon, Version};
 use crate::inventory::diagnostic::Code;
+use crate::message::{ToMessage, msg};
 
 pub(super) fn check(context: &mut Context<'_>) {
     for daemon in Daemon::ALL {
@@ -14,10 +15,10 @@ pub(super) fn check(context: &mut Context<'_>) {
             .about(
                 Code::TOO_OLD,
                 &[&path],
-                format!("{name} {version} is too old; {major}.{minor} is the oldest that is rendered for"),
+                msg!("{name} {version} is too old: the oldest supported version is {major}.{minor}"),
             )
-            .why(why)
-            .help("write a newer version, or delete the key to get the one that is proven");
+            .why(why.to_message())
+            .help(msg!("Specify a newer version, or remove the key to use the tested default version."));
         context.report(problem);
     }
     patroni(context);
@@ -30,10 +31,12 @@ fn patroni(context: &mut Context<'_>) {
             .about(
                 Code::QUORUM_PATRONI,
                 &["durability", "patroni.version"],
-                format!("`durability: quorum` needs Patroni 4.0, and {version} is asked for"),
+                msg!("`durability: quorum` requires Patroni 4.0 or later, but `patroni.version` is {version}"),
             )
-            .why("`synchronous_mode: quorum` came with Patroni 4.0; older releases would run asynchronously")
-            .help("write a Patroni of 4.0 or later, or `durability: sync`");
+            .why(msg!(
+                "`synchronous_mode: quorum` was added in Patroni 4.0. Older releases would replicate asynchronously."
+            ))
+            .help(msg!("Use Patroni 4.0 or later, or set `durability: sync`."));
         context.report(problem);
     }
     let least = match context.cluster.postgresql.version {
@@ -47,10 +50,10 @@ fn patroni(context: &mut Context<'_>) {
             .about(
                 Code::PATRONI_POSTGRESQL,
                 &["patroni.version", "postgresql.version"],
-                format!("Patroni {version} does not know PostgreSQL {major}"),
+                msg!("Patroni {version} does not support PostgreSQL {major}"),
             )
-            .why(format!("PostgreSQL {major} needs Patroni {least}: an older one drops its new parameters"))
-            .help(format!("write `version: {least}` or later, or delete the key"));
+            .why(msg!("Patroni releases before {least} ignore the parameters that are new in PostgreSQL {major}."))
+            .help(msg!("Set `patroni.version` to {least} or later, or remove the key."));
         context.report(problem);
     }
 }

@@ -54,7 +54,7 @@ fn allowlist(stage: &mut Stage) {
     stage.set("haproxy.allow_from", json!(["192.168.13.2", "192.168.13.128/25"]));
     // It ends with `verify`, which connects to the VIP from the nodes.
     let applied = stage.run(&["apply", "--max-impact", "reload"]).exits(0);
-    assert!(applied.err.contains("open sessions continue"), "{}", applied.err);
+    assert!(applied.err.contains("existing sessions stay connected"), "{}", applied.err);
     assert_eq!(connects(stage), [false, false]);
     stage.set("haproxy.allow_from", json!([CLIENT]));
     stage.run(&["apply", "--max-impact", "reload"]).exits(0);

@@ -53,12 +53,12 @@ pub(super) fn certificate(stage: &mut Stage) {
     let root = std::fs::read_to_string(stage.work().join("root.crt")).expect("made just now");
     assert!(by_name(stage, 5000, &root).err.contains("certificate verify failed"));
     stage.set("server_certificate", json!("root.crt"));
-    assert!(stage.run(APPLY).exits(8).err.contains("is for another key"));
+    assert!(stage.run(APPLY).exits(8).err.contains("does not match the private key"));
     stage.set("server_certificate", json!("server.crt"));
     for (days, left, code) in [("20", "19", 11), ("5", "4", 12), ("400", "399", 0)] {
         sign(stage, days);
         let applied = stage.run(APPLY).exits(code);
-        assert_eq!(applied.out.contains(&format!("it expires in {left} days")), code != 0, "{}", applied.out);
+        assert_eq!(applied.out.contains(&format!("expires in {left} days")), code != 0, "{}", applied.out);
         gets_in(stage, &root);
         let status = stage.run(&["certs", "status"]).exits(code).out;
         let is_it = |line: &&str| line.split_whitespace().skip(2).take(3).eq(["server", left, "Issuing"]);

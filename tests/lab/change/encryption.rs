@@ -65,7 +65,7 @@ fn another_certificate(stage: &Stage) {
     // Without any, Patroni's REST API does not come back from a reload, and would take Patroni along at the next one.
     stage.root(stage.leader(), ": >/etc/patroni/tls/postgresql.pem; systemctl reload patroni");
     until("clients notice", Duration::from_secs(40), || (!well()).then_some(()));
-    assert!(stage.run(&["plan"]).out.contains("its REST API does not answer"));
+    assert!(stage.run(&["plan"]).out.contains("Patroni's REST API does not respond"));
     stage.run(APPLY).exits(0);
     until("clients are back", Duration::from_secs(20), || well().then_some(()));
 }
@@ -158,7 +158,7 @@ pub(super) fn lost(stage: &mut Stage) {
         stage.root(node, &format!("({lose}) >/dev/null 2>&1; true"));
     }
     until("no member reaches another", Duration::from_secs(30), || {
-        stage.run(&["status"]).out.contains("0 of 3 members complete").then_some(())
+        stage.run(&["status"]).out.contains("0 of 3 etcd members are healthy").then_some(())
     });
     stage.run(APPLY).exits(0);
     let figures = Figures::of(&writer.since(mark));
@@ -199,7 +199,7 @@ pub(super) fn replaced(stage: &mut Stage) {
     stage.restore(with);
     let applied = until("the lock of the dead run is free", Duration::from_secs(45), || {
         let run = stage.run(APPLY);
-        (run.code != 6 || run.err.contains("stale")).then_some(run)
+        (run.code != 6 || run.err.contains("the plan is out of date")).then_some(run)
     });
     let applied = applied.exits(0);
     let figures = Figures::of(&writer.since(before));
@@ -259,7 +259,7 @@ pub(super) fn patroni_turned(stage: &mut Stage) {
     dies.kill().and_then(|()| dies.wait()).expect("it ends");
     let applied = until("the lock of the dead run is free", Duration::from_secs(45), || {
         let run = stage.run(APPLY);
-        (run.code != 6 || run.err.contains("stale")).then_some(run)
+        (run.code != 6 || run.err.contains("the plan is out of date")).then_some(run)
     });
     applied.exits(0);
     let figures = Figures::of(&writer.since(before));

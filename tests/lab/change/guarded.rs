@@ -107,7 +107,7 @@ pub(super) fn ports_taken(stage: &mut Stage) {
         "import socket, sys; line = socket.create_server(('', 6432)); print('ready', flush=True); sys.stdin.read()";
     let pooler = Client::of(stage.by_account(holder, "nobody", pooler, ""), stage.work().join("pooler.log"), "");
     let refused = stage.run(APPLY).exits(5);
-    assert!(refused.err.contains("port 6432, wanted for haproxy, is taken"), "{}", refused.err);
+    assert!(refused.err.contains("port 6432 is needed for HAProxy, but is in use"), "{}", refused.err);
     drop(pooler);
     // What is changed beside it is proven by the port that serves.
     stage.set("postgresql.parameters.work_mem", json!("9MB"));
@@ -167,7 +167,7 @@ pub(super) fn rest_port_taken(stage: &mut Stage) {
     let asked = taker.lines(taker.begun()).concat();
     assert!(asked.contains("certificate") || asked.contains("alert"), "nobody came: {asked}");
     assert!(!asked.contains("GET /patroni HTTP/1.0") && !asked.contains("uthorization"), "{asked}");
-    assert!(stage.run(APPLY).exits(5).err.contains("port 8008, wanted for patroni"));
+    assert!(stage.run(APPLY).exits(5).err.contains("port 8008 is needed for Patroni"));
     drop(taker);
     // Now one that listens for some hundredths of a second only: who looks before connecting sees nobody, and who looks after it sees him.
     let taker = Client::of(stage.by_account(node, "nobody", BLINKS, &address), stage.work().join("blinks.log"), "");
@@ -240,7 +240,12 @@ pub(super) fn hostile_answers(stage: &mut Stage) {
     let login = "/home/ops/.bashrc";
     stage.root("db03", &format!("cp -p {login} ~root/bashrc; sed -i '1i head -c 200M /dev/zero' {login}"));
     let run = stage.run(&["verify"]);
-    assert!(run.code != 0 && format!("{}{}", run.out, run.err).contains("is too long"), "{}{}", run.out, run.err);
+    assert!(
+        run.code != 0 && format!("{}{}", run.out, run.err).contains("the output exceeded the limit"),
+        "{}{}",
+        run.out,
+        run.err
+    );
     assert!(run.took < Duration::from_secs(20), "{:?}", run.took);
     stage.root("db03", &format!("mv ~root/bashrc {login}"));
     let name = r#"{"run": "x", "token": "x", "who": "\u001b[2J\u001b]0;pwned\u0007", "host": "x", "since": "x", "command": "x"}"#;
@@ -331,7 +336,11 @@ pub(super) fn closed_ports(stage: &mut Stage) {
     // Somebody loads rules of their own, as the system's own unit does; another stops what closes the ports.
     stage.root("db01", "nft flush ruleset");
     let found = stage.run(&["verify"]);
-    assert!(found.out.contains("WARN  firewall.closed") && found.out.contains("on db01: "), "{}", found.out);
+    assert!(
+        found.out.contains("WARN  firewall.closed") && found.out.contains("not loaded on db01, so"),
+        "{}",
+        found.out
+    );
     stage.root("db01", "systemctl reload-or-restart quorate-firewall");
     stage.root("db02", "systemctl stop quorate-firewall");
     stage.set("firewall", json!("close"));

@@ -46,6 +46,6 @@ pub(super) fn sessions(stage: &Stage) {
     let asked = ["psql", "db02", "--", "-XAtc", "SELECT 'it''s!',\n 1"];
     assert_eq!(stage.run(&asked).exits(0).out, "welcome\nit's!|1\n");
     let refused = stage.run(&["psql", "db01", "--", "-XAtc", "SELECT 1"]).exits(1);
-    assert!(refused.err.contains("sudo asks for a password on this host"), "{}", refused.err);
+    assert!(refused.err.contains("sudo requires a password on this host"), "{}", refused.err);
     assert_eq!(stage.run(&["ssh", "db03", "--", "uname -n"]).exits(0).out, format!("{WELCOME}\ndb03\n"));
 }

@@ -61,7 +61,7 @@ pub(super) fn full_port(stage: &mut Stage) {
     let crowd = Client::start(stage, "held", 5000, 60);
     let full = until("a full port", Duration::from_secs(30), || {
         let told = stage.run(&["verify"]);
-        Some(told).filter(|told| told.out.contains(" connections: new clients wait"))
+        Some(told).filter(|told| told.out.contains(" is at its connection limit"))
     });
     assert!(full.code == 12 && full.out.contains("port 5000 on"), "{}", full.out);
     drop(crowd);

@@ -127,7 +127,7 @@ pub(super) fn status_with_lag(stage: &mut Stage) {
     let load = bulk_load(stage, 60);
     assert_eq!(can_lose(), 0);
     let verified = stage.run(&["verify"]).out;
-    assert!(verified.contains("exceeds haproxy.replica_max_lag"), "{verified}");
+    assert!(verified.contains("exceeds `haproxy.replica_max_lag`"), "{verified}");
     drop((load, throttle));
     stage.set("durability", serde_json::Value::Null);
     accepts_only_lag(&stage.run(APPLY));

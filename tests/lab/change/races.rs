@@ -39,7 +39,7 @@ pub(super) fn run(stage: &mut Stage, races: usize) {
         let loser = &said[1 - winner];
         let who = std::env::var("SUDO_USER").or_else(|_| std::env::var("USER")).unwrap_or_else(|_| "root".to_owned());
         let machine = std::fs::read_to_string("/proc/sys/kernel/hostname").expect("a name");
-        for text in [who.as_str(), machine.trim(), "since"] {
+        for text in [who.as_str(), machine.trim(), "started \"quorate "] {
             assert!(loser.contains(text), "{text:?} is not said: {}", all());
         }
         let wanted = format!("timeout client {}s", 2000 + 2 * race + winner);

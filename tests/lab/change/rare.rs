@@ -21,9 +21,9 @@ fn finding(stage: &Stage, verb: &str, id: &str) -> Value {
     })
 }
 
-/// Runs the only command of a finding on a node.
+/// Runs the last command of a finding's remedy on a node. The commands before it only identify that node.
 fn follow(stage: &Stage, node: &str, finding: &Value) {
-    let [command] = commands(finding)[..] else { panic!("not one command: {finding}") };
+    let [.., command] = commands(finding)[..] else { panic!("no command: {finding}") };
     Run::of(&mut stage.inside(node, &["bash", "-c", command])).exits(0);
 }
 

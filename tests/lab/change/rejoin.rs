@@ -130,7 +130,7 @@ pub(super) fn beyond_the_limit(stage: &mut Stage) {
     stage.sql(stage.leader(), "CHECKPOINT").expect("a checkpoint");
     // While the replica cannot read the archive, `verify` says so.
     stage.root(replica, "mount -t tmpfs tmpfs /mnt/shared && systemctl start patroni");
-    reported(stage, "the backup archive does not provide it");
+    reported(stage, "the backup repository does not provide it");
     stage.root(replica, "umount /mnt/shared");
     stage.run(&["verify", "--wait", "90"]).exits(0);
     assert_eq!(copies(stage, replica), before);

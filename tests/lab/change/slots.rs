@@ -73,7 +73,7 @@ pub(super) fn permanent_slots(stage: &mut Stage) {
         assert!(run.code != 0 && format!("{}{}", run.out, run.err).contains(reason), "{run:?}");
     };
     stage.set("postgresql.slots", decoding("pgoutput"));
-    rejected(stage, "with another type, database or plugin");
+    rejected(stage, "with a different type, database or plugin");
     stage.set("postgresql.slots", Value::Null);
     stage.set("postgresql.parameters.wal_level", Value::Null);
     rejected(stage, "would not start");

@@ -19,11 +19,11 @@ pub(super) fn two_folders_lost(stage: &mut Stage) {
     let refused = stage.run(APPLY).exits(5);
     let told = format!("`quorate etcd recover --survivor {survivor} ");
     assert!(refused.err.contains(&told), "{}", refused.err);
-    assert!(stage.run(&["etcd", "recover", "--survivor", other, "--yes"]).exits(5).err.contains("knows more than"));
+    assert!(stage.run(&["etcd", "recover", "--survivor", other, "--yes"]).exits(5).err.contains("has newer data than"));
 
     stage.run(&["etcd", "recover", "--survivor", survivor, "--yes"]).exits(0);
     let refused = stage.run(&["etcd", "recover", "--survivor", survivor, "--yes"]).exits(5);
-    assert!(refused.err.contains("nothing is lost"), "{}", refused.err);
+    assert!(refused.err.contains("etcd has not lost its quorum"), "{}", refused.err);
     stage.run(APPLY).exits(0);
     stage.run(&["verify"]).exits(0);
     let figures = Figures::of(&writer.since(mark));
@@ -40,7 +40,7 @@ pub(super) fn one_lost_and_one_stopped(stage: &mut Stage) {
     let stopped = NODES.into_iter().find(|node| *node != lost).expect("a second node");
     stage.root(stopped, "systemctl stop etcd");
     let refused = stage.run(&["etcd", "recover", "--survivor", stopped, "--yes"]).exits(5);
-    assert!(refused.err.contains("are a majority"), "{}", refused.err);
+    assert!(refused.err.contains("a majority of the etcd members still have their data"), "{}", refused.err);
     stage.run(APPLY).exits(0);
     stage.run(&["verify"]).exits(0);
 }
@@ -124,7 +124,7 @@ pub(super) fn last_replica(stage: &mut Stage) {
     let failover = [&["failover", &survivor, "--yes"][..], &skip].concat();
     // A run that comes while etcd still seems to serve waits for a minute in vain.
     until("a refusal for want of etcd", Duration::from_secs(150), || {
-        stage.run(&failover).err.contains("has no majority").then_some(())
+        stage.run(&failover).err.contains("while etcd has no quorum").then_some(())
     });
     let recovered = stage.run(&[&["etcd", "recover", "--survivor", &survivor, "--yes"][..], &skip].concat());
     assert!(recovered.out.contains("quorate failover --help"), "{}", recovered.out);

@@ -143,7 +143,7 @@ pub(super) fn patroni_is_limited(stage: &mut Stage) {
     assert_eq!(allowed_to_patroni(stage), "own");
     stage.root("db01", "etcdctl auth disable");
     assert_eq!(allowed_to_patroni(stage), "own nameless other members users disable");
-    assert!(stage.run(&["verify"]).exits(11).out.contains("Patroni is not limited to its own keys"));
+    assert!(stage.run(&["verify"]).exits(11).out.contains("Patroni is not yet restricted to its own keys"));
     stage.run(&["apply"]).exits(0);
     assert_eq!(allowed_to_patroni(stage), "own");
     assert_eq!(stage.root("db01", "etcdctl user list"), "patroni\nroot");

@@ -52,7 +52,7 @@ pub(super) fn refused_files(stage: &mut Stage) {
     for (name, from, to, said) in BROKEN {
         stage.template(name, from, to);
         let run = stage.run(APPLY).exits(8);
-        for text in [*said, &["nothing was activated", "quorate apply"]].concat() {
+        for text in [*said, &["no service was started or reconfigured", "quorate apply"]].concat() {
             assert!(run.err.contains(text) || run.out.contains(text), "{name}: {text:?} is not said:\n{}", run.err);
         }
         stage.built_in(name);
@@ -76,7 +76,11 @@ pub(super) fn refused_by_postgresql(stage: &mut Stage) {
     let statements = json!({"shared_preload_libraries": "pg_stat_statements", "pg_stat_statements.max": 5});
     for (key, value, said) in [
         ("postgresql.hba", json!([line]), "invalid regular expression"),
-        ("postgresql.parameters.ssl_ca_file", json!("/nowhere.pem"), "/nowhere.pem: postgres can not read it"),
+        (
+            "postgresql.parameters.ssl_ca_file",
+            json!("/nowhere.pem"),
+            "/nowhere.pem: the postgres user could not read the file",
+        ),
         (&*library, json!("auto_explainn"), "could not access file \"auto_explainn\""),
         ("postgresql.parameters.shared_preload_libraries", json!("/nowhere/library"), "/nowhere/library"),
         ("postgresql.parameters", statements, "5 is outside the valid range for parameter \"pg_stat_statements.max\""),

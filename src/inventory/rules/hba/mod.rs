@@ -11,6 +11,7 @@ use crate::cluster::hba::{Name, normalized};
 use crate::inventory::diagnostic::{Code, Diagnostic};
 use crate::inventory::tree::Span;
 use crate::inventory::value::{Take, get, list};
+use crate::message::{Message, msg, phrase};
 
 /// The supported authentication methods.
 const METHODS: [&str; 7] = ["scram-sha-256", "cert", "peer", "reject", "gss", "ldap", "pam"];
@@ -29,7 +30,7 @@ pub(super) fn check(context: &mut Context<'_>) {
             continue;
         }
         let lower = normalized(text).to_ascii_lowercase();
-        let parsed: Option<Result<HbaRule, String>> = Take::take(Some(value));
+        let parsed: Option<Result<HbaRule, Message>> = Take::take(Some(value));
         let problem = match parsed {
             _ if SECRETS.iter().any(|word| lower.contains(word)) => Some(secret(span)),
             None => None,
@@ -47,9 +48,9 @@ pub(super) fn check(context: &mut Context<'_>) {
     context.twice(
         &lines,
         Code::DUPLICATE_ENTRY,
-        |_| "this rule is in `postgresql.hba` twice".to_owned(),
-        "PostgreSQL uses the first rule that matches, so the second has no effect",
-        "delete one of them",
+        |_| msg!("this rule is in `postgresql.hba` twice"),
+        phrase!("PostgreSQL uses the first rule that matches, so the second rule has no effect."),
+        phrase!("Remove one of the two rules."),
     );
     let is_valid = context.problems.iter().skip(reported).all(|problem| problem.is_warning);
     if is_valid {
@@ -57,26 +58,33 @@ pub(super) fn check(context: &mut Context<'_>) {
     }
 }
 
-fn syntax(span: Span, reason: &str) -> Diagnostic {
-    Diagnostic::new(Code::HBA_LINE, span, format!("invalid pg_hba.conf rule: {reason}")).help(
-        "write `host DATABASE USER ADDRESS METHOD`, such as `host app \"app user\" samenet scram-sha-256`; \
-         if the rule contains ` #` or `: `, put all of it in single quotes",
-    )
+fn syntax(span: Span, reason: &Message) -> Diagnostic {
+    Diagnostic::new(Code::HBA_LINE, span, msg!("invalid pg_hba.conf rule: {reason}")).help(msg!(
+        "Write `host DATABASE USER ADDRESS METHOD`, such as `host app \"app user\" samenet scram-sha-256`. If the rule contains ` #` or `: `, enclose the whole rule in single quotes."
+    ))
 }
 
 fn secret(span: Span) -> Diagnostic {
-    Diagnostic::new(Code::LITERAL_SECRET, span, "this rule of `postgresql.hba` contains a secret in clear text")
+    Diagnostic::new(Code::LITERAL_SECRET, span, msg!("this rule of `postgresql.hba` contains a secret in clear text"))
         .hide()
-        .why("inventories are shared and committed, and plans show pg_hba.conf rules")
-        .help("use a method that needs no secret on the server: scram-sha-256, cert, or ldap with ldapprefix and ldapsuffix")
+        .why(msg!("Inventories are shared and kept in version control, and plans show pg_hba.conf rules."))
+        .help(msg!("Use a method that needs no secret in the rule: scram-sha-256, cert, or ldap with ldapprefix and ldapsuffix."))
 }
 
 fn replication(rule: &HbaRule, span: Span, replicating: &BTreeSet<Name>) -> Option<Diagnostic> {
     let accepts = !rule.rejects() && rule.databases().contains(&Name::Replication);
     (accepts && !rule.roles().iter().all(|role| replicating.contains(role))).then(|| {
-        Diagnostic::new(Code::HBA_REPLICATION, span, "a replication rule must name roles that have `replication: yes`")
-            .why("quorate writes the rules for the nodes; any other replication client can copy all data")
-            .help("delete the line, or add a role with `replication: yes` to `postgresql.roles` and name it here")
+        Diagnostic::new(
+            Code::HBA_REPLICATION,
+            span,
+            msg!("a replication rule must name roles that have `replication: yes`"),
+        )
+        .why(msg!(
+            "quorate generates the replication rules for the nodes. Any other replication client can copy all data."
+        ))
+        .help(msg!(
+            "Remove the rule, or add a role with `replication: yes` to `postgresql.roles` and name it in the rule."
+        ))
     })
 }
 
@@ -84,47 +92,59 @@ fn pattern(rule: &HbaRule, span: Span, major: Option<u16>) -> Option<Diagnostic>
     let major = major.filter(|major| *major < 16)?;
     let is_expression = |name: &Name| matches!(name, Name::Pattern(text) if text.starts_with('/'));
     rule.databases().iter().chain(&rule.roles()).any(is_expression).then(|| {
-        Diagnostic::new(Code::HBA_UNUSED, span, format!("PostgreSQL {major} has no regular expressions in pg_hba.conf"))
-            .why("before version 16, a name that begins with `/` matches only itself")
-            .help("list the names, separated by commas")
-            .warning()
+        Diagnostic::new(
+            Code::HBA_UNUSED,
+            span,
+            msg!("PostgreSQL {major} does not support regular expressions in pg_hba.conf"),
+        )
+        .why(msg!("Before version 16, PostgreSQL reads a name that begins with `/` as a literal name."))
+        .help(msg!("List the names, separated by commas."))
+        .warning()
     })
 }
 
 fn method(rule: &HbaRule, span: Span) -> Option<Diagnostic> {
     let method = rule.method_name();
-    let refuse =
-        |title: String, why: &str, help: &str| Some(Diagnostic::new(Code::HBA_METHOD, span, title).why(why).help(help));
-    let unsupported = |why: &str| refuse(format!("the method `{method}` is not supported"), why, "write scram-sha-256");
-    let only = |kinds: &str| format!("the method `{method}` works in {kinds} rules only");
+    let refuse = |title, why, help| Some(Diagnostic::new(Code::HBA_METHOD, span, title).why(why).help(help));
+    let unsupported =
+        |why| refuse(msg!("the authentication method `{method}` is not supported"), why, msg!("Use `scram-sha-256`."));
+    let only = |kind: &str| msg!("the authentication method `{method}` is valid only in `{kind}` rules");
     match method {
         "trust" => Some(
-            Diagnostic::new(Code::HBA_TRUST, span, "`trust` accepts anyone who can reach the port")
-                .why("no password is required, not even for the superuser")
-                .help("write scram-sha-256, or peer in a `local` rule"),
+            Diagnostic::new(Code::HBA_TRUST, span, msg!("the authentication method `trust` is not allowed"))
+                .why(msg!("Any client that matches the rule could log in without a password, even as a superuser."))
+                .help(msg!("Use `scram-sha-256`, or `peer` in a `local` rule.")),
         ),
-        "md5" => unsupported("an md5 hash is as good as the password itself, and PostgreSQL 18 deprecates it"),
-        "password" => unsupported("the password would cross the network in clear text"),
-        "ident" => unsupported("ident trusts the user name that the client's host reports"),
-        "radius" => unsupported("it requires `radiussecrets`, and an inventory must not contain a secret"),
-        "peer" if rule.address.is_some() => {
-            refuse(only("`local`"), "the kernel identifies the client only on a socket", "write scram-sha-256 or cert")
+        "md5" => {
+            unsupported(msg!("A stolen MD5 hash is enough to log in, and PostgreSQL 18 deprecates MD5 passwords."))
         }
-        "gss" if rule.address.is_none() => {
-            refuse(only("`host`"), "PostgreSQL does not support GSSAPI on a socket", "write scram-sha-256 or peer")
+        "password" => unsupported(msg!("The client would send the password in clear text.")),
+        "ident" => unsupported(msg!("This method trusts the user name that the client's host reports.")),
+        "radius" => {
+            unsupported(msg!("This method requires `radiussecrets`, and an inventory must not contain secrets."))
         }
+        "peer" if rule.address.is_some() => refuse(
+            only("local"),
+            msg!("The kernel can identify the client's user only on a Unix-domain socket."),
+            msg!("Use `scram-sha-256` or `cert`."),
+        ),
+        "gss" if rule.address.is_none() => refuse(
+            only("host"),
+            msg!("PostgreSQL does not support GSSAPI on a Unix-domain socket."),
+            msg!("Use `scram-sha-256` or `peer`."),
+        ),
         "cert" if rule.kind != "hostssl" => {
-            refuse(only("`hostssl`"), "a client certificate requires TLS", "begin the rule with hostssl")
+            refuse(only("hostssl"), msg!("A client certificate requires TLS."), msg!("Begin the rule with `hostssl`."))
         }
         _ if METHODS.contains(&method) => None,
         _ => {
             let is_address = method.contains('/') || matches!(method, "all" | "samenet" | "samehost");
             let help = match &rule.address {
-                None if is_address => "remove the address: a `local` rule has none".to_owned(),
-                Some(_) if is_address => "put a name that contains a space in double quotes".to_owned(),
-                _ => format!("write one of {}", METHODS.join(", ")),
+                None if is_address => msg!("Remove the address: a `local` rule has no address field."),
+                Some(_) if is_address => msg!("Enclose a name that contains a space in double quotes."),
+                _ => msg!("Available methods: {methods}.", methods = METHODS.join(", ")),
             };
-            Some(Diagnostic::new(Code::HBA_METHOD, span, format!("the method `{method}` is not known")).help(help))
+            Some(Diagnostic::new(Code::HBA_METHOD, span, msg!("unknown authentication method `{method}`")).help(help))
         }
     }
 }

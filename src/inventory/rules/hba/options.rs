@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use crate::cluster::HbaRule;
 use crate::inventory::diagnostic::{Code, Diagnostic};
 use crate::inventory::tree::Span;
+use crate::message::{Message, Phrase, ToMessage, msg, phrase};
 
 /// Each option, with the methods that accept it. Options without methods are valid in every `hostssl` rule.
 const OPTIONS: [(&str, &[&str]); 18] = [
@@ -34,19 +35,23 @@ const FREE_TEXT: [&str; 7] =
     ["ldapserver", "ldapurl", "ldapprefix", "ldapsuffix", "ldapbasedn", "ldapbinddn", "ldapsearchfilter"];
 
 /// An error message and its hint.
-type Mistake = (String, String);
+type Mistake = (Message, Message);
+
+const REMOVE_ONE: Phrase = phrase!("Remove one of the two options.");
 
 /// Returns the first problem of a rule's options. `major` is PostgreSQL's version, if the inventory states it.
 pub(super) fn check(rule: &HbaRule, span: Span, major: Option<u16>) -> Option<Diagnostic> {
     let written = rule.options();
     match validate(rule, &written, major) {
         Err((reason, help)) => {
-            Some(Diagnostic::new(Code::HBA_LINE, span, format!("invalid pg_hba.conf rule: {reason}")).help(help))
+            Some(Diagnostic::new(Code::HBA_LINE, span, msg!("invalid pg_hba.conf rule: {reason}")).help(help))
         }
         Ok(options) => options.get("map").map(|map| {
-            Diagnostic::new(Code::HBA_UNUSED, span, format!("the user name map `{map}` is not defined"))
-                .why("quorate writes an empty pg_ident.conf, so every login through this rule fails")
-                .help("remove the option, or define the map under `pg_ident` in your own template patroni/patroni.yml")
+            Diagnostic::new(Code::HBA_UNUSED, span, msg!("the user name map `{map}` is not defined"))
+                .why(msg!("quorate writes an empty pg_ident.conf, so every login through this rule fails."))
+                .help(msg!(
+                    "Remove the option, or define the map under `pg_ident` in a custom patroni/patroni.yml template."
+                ))
                 .warning()
         }),
     }
@@ -62,17 +67,20 @@ fn validate<'a>(
     for (index, option) in written.iter().enumerate() {
         let Some((name, value, methods)) = known(option) else { return Err(unknown(rule, written, index)) };
         if methods.is_empty() && rule.kind != "hostssl" {
-            return Err((format!("`{name}` works in `hostssl` rules only"), "begin the rule with hostssl".to_owned()));
+            return Err((
+                msg!("the option `{name}` is valid only in `hostssl` rules"),
+                msg!("Begin the rule with `hostssl`."),
+            ));
         }
         if !methods.is_empty() && !methods.contains(&method) {
-            let help = format!("remove the option; it belongs to {}", methods.join(", "));
-            return Err((format!("`{name}` is not an option of the method `{method}`"), help));
+            let help = msg!("Remove the option. It is valid only for {methods}.", methods = methods.join(", "));
+            return Err((msg!("`{name}` is not an option of the method `{method}`"), help));
         }
         if let Some(expected) = expected_value(name, value, method, major) {
-            return Err((format!("`{value}` is not a valid value for `{name}`"), expected.to_owned()));
+            return Err((msg!("`{value}` is not a valid value for `{name}`"), expected.to_message()));
         }
         if options.insert(name, value).is_some() {
-            return Err((format!("`{name}` is given twice"), "remove one of them".to_owned()));
+            return Err((msg!("the option `{name}` is specified twice"), REMOVE_ONE.to_message()));
         }
     }
     if method == "ldap" {
@@ -100,41 +108,47 @@ fn unknown(rule: &HbaRule, written: &[String], index: usize) -> Mistake {
             let after_comma = [",", ", "].iter().any(|comma| rule.method.contains(&format!("{comma}{part}")));
             whole.extend([if after_comma { "," } else { " " }, part]);
         }
-        let reason = format!("the value of `{option}` ends at a comma or space, and `{name}` is not an option");
-        return (reason, format!("quote the value: {option}=\"{whole}\""));
+        let reason = msg!("the value of `{option}` ends at a comma or space, and `{name}` is not an option");
+        return (reason, msg!("Quote the value: `{option}=\"{whole}\"`."));
     }
     let method = rule.method_name();
     let applies = |methods: &[&str]| methods.contains(&method) || (methods.is_empty() && rule.kind == "hostssl");
     let valid: Vec<&str> = OPTIONS.iter().filter(|(_, methods)| applies(methods)).map(|(name, _)| *name).collect();
     let help = if valid.is_empty() {
-        format!("remove it: `{method}` has no options in a `{}` rule", rule.kind)
+        msg!("Remove the text after the method: `{method}` has no options in a `{kind}` rule.", kind = rule.kind)
     } else {
-        format!("write NAME=VALUE without spaces; the options of this rule are {}", valid.join(", "))
+        msg!(
+            "Write each option as NAME=VALUE without spaces. Available options: {options}.",
+            options = valid.join(", ")
+        )
     };
-    (format!("`{name}` after the method is not an option"), help)
+    (msg!("`{name}` after the authentication method is not a valid option"), help)
 }
 
 /// Returns what to write if a value is not valid.
-fn expected_value(name: &str, value: &str, method: &str, major: Option<u16>) -> Option<&'static str> {
+fn expected_value(name: &str, value: &str, method: &str, major: Option<u16>) -> Option<Phrase> {
     let is_13 = major == Some(13);
     let (is_valid, expected) = match name {
-        "clientcert" if is_13 && value == "1" => (true, ""),
+        "clientcert" if is_13 && value == "1" => return None,
         "clientcert" if method == "cert" && !is_13 => {
-            (value == "verify-full", "write verify-full, or remove the option")
+            (value == "verify-full", phrase!("Write `verify-full`, or remove the option."))
         }
-        "clientcert" => (matches!(value, "verify-ca" | "verify-full"), "write verify-ca or verify-full"),
-        "clientname" if is_13 => (false, "remove the option: it requires PostgreSQL 14"),
-        "clientname" => (matches!(value, "CN" | "DN"), "write CN or DN"),
+        "clientcert" => (matches!(value, "verify-ca" | "verify-full"), phrase!("Write `verify-ca` or `verify-full`.")),
+        "clientname" if is_13 => (false, phrase!("Remove the option: it requires PostgreSQL 14 or later.")),
+        "clientname" => (matches!(value, "CN" | "DN"), phrase!("Write `CN` or `DN`.")),
         // PostgreSQL reads every other value, including `on`, as 0.
-        "ldaptls" | "include_realm" | "pam_use_hostname" => (matches!(value, "0" | "1"), "write 1 or 0"),
-        "ldapscheme" => (matches!(value, "ldap" | "ldaps"), "write ldap or ldaps"),
-        "ldapport" => (value.parse::<u16>().is_ok_and(|port| port > 0), "write a port number, such as 389"),
-        "ldapserver" => (!value.is_empty() && !value.contains("://"), "write a host name, or use ldapurl for a URL"),
-        "ldapurl" => {
-            (url_options(value).is_some(), "write \"ldap[s]://HOST[:PORT]/BASEDN[?ATTRIBUTE[?SCOPE[?FILTER]]]\"")
+        "ldaptls" | "include_realm" | "pam_use_hostname" => (matches!(value, "0" | "1"), phrase!("Write `1` or `0`.")),
+        "ldapscheme" => (matches!(value, "ldap" | "ldaps"), phrase!("Write `ldap` or `ldaps`.")),
+        "ldapport" => (value.parse::<u16>().is_ok_and(|port| port > 0), phrase!("Write a port number, such as 389.")),
+        "ldapserver" => {
+            (!value.is_empty() && !value.contains("://"), phrase!("Write a host name. For a URL, use `ldapurl`."))
         }
-        "ldapprefix" | "ldapsuffix" | "ldapbasedn" => (true, ""),
-        _ => (!value.is_empty(), "write a value, or remove the option"),
+        "ldapurl" => (
+            url_options(value).is_some(),
+            phrase!("Write `\"ldap[s]://HOST[:PORT]/BASEDN[?ATTRIBUTE[?SCOPE[?FILTER]]]\"`."),
+        ),
+        "ldapprefix" | "ldapsuffix" | "ldapbasedn" => return None,
+        _ => (!value.is_empty(), phrase!("Write a value, or remove the option.")),
     };
     (!is_valid).then_some(expected)
 }
@@ -161,21 +175,22 @@ fn url_options(url: &str) -> Option<Vec<&'static str>> {
 
 /// Checks that the options select either simple bind or search+bind.
 fn ldap(options: &BTreeMap<&str, &str>) -> Result<(), Mistake> {
-    const MODES: &str = "write ldapprefix and ldapsuffix for a simple bind, or ldapbasedn for search+bind";
+    const MODES: Phrase =
+        phrase!("Use `ldapprefix` and `ldapsuffix` for a simple bind, or `ldapbasedn` for search+bind.");
     let from_url = options.get("ldapurl").and_then(|url| url_options(url)).unwrap_or_default();
     let has = |name: &str| options.contains_key(name) || from_url.contains(&name);
     let is_simple = has("ldapprefix") || has("ldapsuffix");
     let (reason, help) = match SEARCH.into_iter().find(|name| has(name)) {
-        Some(name) if is_simple => (format!("`{name}` cannot be combined with ldapprefix or ldapsuffix"), MODES),
-        _ if !is_simple && !has("ldapbasedn") => {
-            ("ldap requires ldapbasedn, ldapprefix or ldapsuffix".to_owned(), MODES)
-        }
+        Some(name) if is_simple => (msg!("`{name}` cannot be combined with ldapprefix or ldapsuffix"), MODES),
+        _ if !is_simple && !has("ldapbasedn") => (msg!("ldap requires ldapbasedn, ldapprefix or ldapsuffix"), MODES),
         _ if has("ldapsearchattribute") && has("ldapsearchfilter") => {
-            ("`ldapsearchattribute` cannot be combined with ldapsearchfilter".to_owned(), "remove one of them")
+            (msg!("`ldapsearchattribute` cannot be combined with ldapsearchfilter"), REMOVE_ONE)
         }
         // With a base DN, PostgreSQL looks the server up in DNS.
-        _ if is_simple && !has("ldapserver") => ("a simple bind requires ldapserver".to_owned(), "add ldapserver=HOST"),
+        _ if is_simple && !has("ldapserver") => {
+            (msg!("a simple bind requires ldapserver"), phrase!("Add `ldapserver=HOST`."))
+        }
         _ => return Ok(()),
     };
-    Err((reason, help.to_owned()))
+    Err((reason, help.to_message()))
 }
