@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=../schema/quorate.schema.json
-# The shape of the article's cluster (PostgreSQL 13, HAProxy 2.2), with its parameters where they are sane.
+# The cluster from docs/reference/article.md (PostgreSQL 13, HAProxy 2.2). Unsafe or obsolete parameters are corrected.
 cluster: postgres-cluster
 nodes:
   - {name: postgresql-patroni01, address: 192.168.13.45}
@@ -16,10 +16,10 @@ postgresql:
   parameters:
     wal_level: replica
     hot_standby: on
-    wal_keep_size: 128MB          # the article's wal_keep_segments: 8
+    wal_keep_size: 128MB          # replaces the article's wal_keep_segments: 8
     max_wal_senders: 5
     max_replication_slots: 5
-    checkpoint_timeout: 30min     # the article's 30 would be 30 seconds
+    checkpoint_timeout: 30min     # the article has 30, which means 30 seconds
     synchronous_commit: on
     archive_timeout: 300
     unix_socket_directories: /var/run/postgresql

@@ -10,6 +10,7 @@ mod corpus;
 mod encodings;
 mod generated;
 mod hostile;
+mod japanese;
 mod leaks;
 mod notation;
 mod secrets;

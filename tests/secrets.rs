@@ -62,8 +62,9 @@ fn secrets_travel_on_standard_input_alone() {
     let world = told.world.0.lock().unwrap();
     let mut carried = 0;
     for (name, command) in &world.seen {
-        for part in [&command.step, &command.script].into_iter().chain(&command.args) {
-            assert!(!part.contains(CANARY), "{name}: {} has a secret in its script or arguments", command.step);
+        for part in [command.step.english(), &command.script].into_iter().chain(command.args.iter().map(String::as_str))
+        {
+            assert!(!part.contains(CANARY), "{name}: {:?} has a secret in its script or arguments", command.step);
         }
         carried += usize::from(String::from_utf8_lossy(&command.stdin).contains(CANARY));
     }

@@ -3,6 +3,8 @@
 
 use std::fmt;
 
+use crate::message::{Phrase, phrase};
+
 /// A finding's code, such as `Q0201`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Code(u16);
@@ -15,14 +17,14 @@ impl fmt::Display for Code {
 
 /// Declares the codes with the text that `quorate explain` shows.
 macro_rules! codes {
-    ($($name:ident = $number:literal, $title:literal, $text:literal;)*) => {
+    ($($name:ident = $number:literal, $title:expr, $text:expr;)*) => {
         impl Code {
             $(pub(super) const $name: Self = Self($number);)*
             /// All codes of the inventory, in order.
             pub const ALL: &'static [Self] = &[$(Self::$name),*];
 
             /// What the code means, and what to do about it: a title and a paragraph.
-            pub fn explain(self) -> Option<(&'static str, &'static str)> {
+            pub fn explain(self) -> Option<(Phrase, Phrase)> {
                 match self {
                     $(Self::$name => Some(($title, $text)),)*
                     _ => None,
@@ -40,91 +42,169 @@ macro_rules! codes {
 }
 
 codes! {
-    UNREADABLE = 101, "The inventory can't be read", "The file is missing, is a folder, or may not be read by you. `-i FILE` names another one; `quorate init` writes a starter.";
-    TOO_BIG = 102, "The inventory is too big", "An inventory has at most 4 MiB. That is enough for 5,000 roles and 5,000 databases.";
-    NOT_UTF8 = 103, "Text in an unknown character encoding", "quorate reads UTF-8, UTF-16, Shift_JIS (CP932), and EUC-JP that contains kana. A key or value of this file has bytes whose encoding is not certain. Save the file as UTF-8.";
-    CHARACTER = 104, "A character that must not stand in an inventory", "Control characters, invisible characters and those that turn the direction of text make a file read otherwise than it looks. Delete them.";
-    SYNTAX = 105, "The inventory is not valid YAML", "Most often the indentation is wrong, a colon or a blank behind it is missing, a quote is open, or a tab stands where blanks must. The place is where the reader noticed; the cause may stand some lines above.";
-    EMPTY = 106, "The inventory is empty", "The smallest inventory names the cluster, three nodes with addresses, and the VIP.";
-    DOCUMENTS = 107, "More than one YAML document", "One inventory describes one cluster. What stands behind a second `---` would be ignored.";
-    ALIAS = 108, "An alias or merge key that cannot be expanded", "An alias (`*name`) needs an anchor (`&name`) earlier in the file, and a merge key (`<<`) takes a mapping or a list of mappings. Top-level keys that begin with `x-` can hold anchors. Quote text that begins with `*` or `&`.";
-    TAG = 109, "An unsupported YAML tag", "YAML reads a value that begins with `!` as a tag. Only the standard tags, such as `!!str`, are supported. Quote text that begins with `!`.";
-    TOO_DEEP = 110, "Too many values or levels of nesting", "A file has at most 24 levels of nesting, 150000 keys and values, 20000 keys in one mapping, and 16 MiB of text after its aliases are expanded.";
-    DUPLICATE_KEY = 111, "A key is written twice", "YAML leaves open which of the two counts, and readers differ. Keep one.";
-    KEY = 112, "This can't be a key", "Keys are plain words. Braces and brackets at the beginning of a value open a mapping or list in YAML; templates are not replaced in an inventory.";
+    UNREADABLE = 101, phrase!("could not read the inventory"),
+        phrase!("The file does not exist, is a directory, or is not readable by your user. Specify another file with `-i FILE`, or create an inventory with `quorate init`.");
+    TOO_BIG = 102, phrase!("the inventory is too large"),
+        phrase!("The size limit is 4 MiB, which is enough for 5,000 roles and 5,000 databases. Check that you specified the right file.");
+    NOT_UTF8 = 103, phrase!("unknown character encoding"),
+        phrase!("quorate reads UTF-8, UTF-16, Shift_JIS (CP932), and EUC-JP that contains kana. A key or value of this file contains bytes whose encoding could not be determined. Save the file as UTF-8.");
+    CHARACTER = 104, phrase!("invisible or control character"),
+        phrase!("With control characters, invisible characters or characters that change the text direction, quorate would read something other than what an editor shows. Delete these characters.");
+    SYNTAX = 105, phrase!("invalid YAML syntax"),
+        phrase!("Common causes are wrong indentation, a missing colon, a missing space after a colon, an unclosed quote, a tab, and full-width punctuation. The error shows where the parser stopped, so the cause may be on an earlier line.");
+    EMPTY = 106, phrase!("the inventory is empty"),
+        phrase!("An inventory needs at least a cluster name (`cluster`), three nodes (`nodes`) and a VIP (`vip`).");
+    DOCUMENTS = 107, phrase!("more than one YAML document"),
+        phrase!("An inventory describes one cluster. Delete the second document, which begins at `---`, or move it to a separate file.");
+    ALIAS = 108, phrase!("invalid alias or merge key"),
+        phrase!("An alias (`*name`) needs an anchor (`&name`) earlier in the file, and a merge key (`<<`) takes a mapping or a list of mappings. Top-level keys that begin with `x-` can hold anchors. Quote text that begins with `*` or `&`.");
+    TAG = 109, phrase!("unsupported YAML tag"),
+        phrase!("YAML reads a value that begins with `!` as a tag. Only the standard tags, such as `!!str`, are supported. Quote text that begins with `!`.");
+    TOO_DEEP = 110, phrase!("too many values or levels of nesting"),
+        phrase!("A file may have at most 24 levels of nesting, 150000 keys and values, 20000 keys in one mapping, and 16 MiB of text after its aliases are expanded.");
+    DUPLICATE_KEY = 111, phrase!("duplicate key"),
+        phrase!("YAML does not define which of two equal keys applies, and parsers differ. Delete one of them.");
+    KEY = 112, phrase!("invalid key"),
+        phrase!("A key must be a single word. In YAML, a brace or bracket at the beginning of a value begins a mapping or a list. Templates such as `{{{{ name }}}}` are not expanded in an inventory.");
 
-    UNKNOWN_KEY = 201, "An unknown key", "A key that quorate doesn't know is refused, since a misspelt one would silently have no effect. `quorate schema` and docs/reference/inventory.md list all keys.";
-    MISSING_KEY = 202, "A required key is missing", "`cluster`, `nodes` and `vip` are required, and each node has a `name` and an `address`.";
-    WRONG_TYPE = 203, "A value of the wrong type", "The key takes another kind of value: a list where a single value stands, a number where text stands, or the like.";
-    OUT_OF_RANGE = 204, "A value outside its range", "The limits are those of the program that uses the value, or those below which a cluster can't be kept safe.";
-    CHOICE = 205, "Not one of the choices", "The key takes one word of a fixed list.";
-    NAME = 206, "Not a valid name", "A role or database name has 1 to 63 bytes and no control characters. A node name is a host name of at most 63 characters. Other names are used in file names, units and URLs, and allow fewer characters.";
-    ADDRESS = 207, "Not an address", "Write four numbers, such as 192.168.13.45. Names are not resolved: the systems need addresses that don't depend on a resolver.";
-    VERSION = 208, "Not a version", "Write up to three numbers, such as 3.5.16. Pre-releases are not supported.";
-    QUANTITY = 209, "Not a size or duration", "Sizes: `512kB`, `16MB`, `2GB` (1024 each) or plain bytes. Durations: `30s`, `15min`, `8h`, `1d` or plain seconds.";
-    LITERAL_SECRET = 210, "A secret stands in the inventory", "Inventories are shared and committed, so secrets live elsewhere: in the secrets file, in a file, in the file that an environment variable names, or in what a command prints. A secret that stood in a committed file must be changed.";
-    TEXT = 211, "Text that could be misread", "Newlines, leading dashes and the like would be read as something else by a program further down.";
-    NO_VALUE = 212, "A key without a value", "Write a value, or delete the key to get the default.";
-    PATH = 213, "A dangerous path", "Data folders are absolute, without `..`, and folders of their own.";
+    UNKNOWN_KEY = 201, phrase!("unknown key"),
+        phrase!("quorate rejects unknown keys, because a misspelled key would otherwise be ignored silently. `quorate schema` and docs/reference/inventory.md list all keys.");
+    MISSING_KEY = 202, phrase!("a required key is missing"),
+        phrase!("`cluster`, `nodes` and `vip` are required, and each node needs a `name` and an `address`. Some settings also require another key, such as `backup.host_key` for an SFTP repository.");
+    WRONG_TYPE = 203, phrase!("the value has the wrong type"),
+        phrase!("The key requires another type of value, for example a list instead of a single value, or an integer instead of text. docs/reference/inventory.md lists the type of each key.");
+    OUT_OF_RANGE = 204, phrase!("the value is out of range"),
+        phrase!("Each range comes from the program that uses the value, or from the limits within which the cluster is safe. docs/reference/inventory.md lists the range of each key.");
+    CHOICE = 205, phrase!("the value is not one of the valid choices"),
+        phrase!("The key accepts only the values from a fixed list. docs/reference/inventory.md lists them.");
+    NAME = 206, phrase!("invalid name"),
+        phrase!("A role or database name has 1 to 63 bytes and no control characters. A node name is a host name of at most 63 characters. Other names are used in file names, systemd units and URLs, and allow fewer characters.");
+    ADDRESS = 207, phrase!("invalid IPv4 address"),
+        phrase!("Write an IPv4 address, such as 192.168.13.45. Host names are not accepted, so that the cluster does not depend on name resolution.");
+    VERSION = 208, phrase!("invalid version number"),
+        phrase!("Write one to three numbers separated by dots, such as 3.5.16. Pre-releases are not supported.");
+    QUANTITY = 209, phrase!("invalid size or duration"),
+        phrase!("Write a size as `512kB`, `16MB` or `2GB` (multiples of 1024), or as a number of bytes. Write a duration as `30s`, `15min`, `8h` or `1d`, or as a number of seconds.");
+    LITERAL_SECRET = 210, phrase!("the inventory contains a secret"),
+        phrase!("Inventories are shared and committed, so they must not contain secrets. quorate reads a secret from the secrets file, a separate file, a file named by an environment variable, or the output of a command. Change any secret that was committed.");
+    TEXT = 211, phrase!("the value has an invalid format"),
+        phrase!("The value does not have the format that the key requires, such as a URL, a time of day or an SSH public key. This error also occurs for a line break, a leading `-` or a full-width space, which YAML or another program would misread.");
+    NO_VALUE = 212, phrase!("the key has no value"),
+        phrase!("Write a value, or delete the key to use the default.");
+    PATH = 213, phrase!("invalid or unsafe path"),
+        phrase!("A data directory must be a dedicated directory with an absolute path that does not contain `..`. It must not be a system directory. No path may be empty or begin with `-`.");
 
-    VOTERS = 301, "The number of nodes is not three or five", "A majority must be able to agree. Two nodes survive no loss, four survive no more than three do, and beyond five each commit of the DCS waits for more machines.";
-    DUPLICATE_NAME = 302, "Two nodes have the same name", "Node names must differ in more than case, `-`, `_` and `.`, because Patroni derives the name of a replication slot from each.";
-    DUPLICATE_ADDRESS = 303, "Two nodes have the same address", "Each node is a host of its own.";
-    VIP_IS_NODE = 305, "The VIP is a node's own address", "The VIP moves between nodes, so it must be an address that nobody has.";
-    SUBNET = 306, "An address lies outside the VIP's subnet", "A VIP moves by ARP, which works within one subnet only.";
-    UNUSABLE_ADDRESS = 307, "An address that no host can have", "Loopback, multicast, broadcast and network addresses can't be reached by the other nodes.";
-    PORTS = 308, "Two services on one port", "All services share the node, and HAProxy listens on all addresses.";
-    ORDER = 309, "The order of nodes is not complete", "`keepalived.order` names every node exactly once, the most preferred first.";
-    SAME_HOST = 310, "Two nodes are reached at the same ssh host", "Each node is a host of its own.";
+    VOTERS = 301, phrase!("the number of nodes is not three or five"),
+        phrase!("etcd needs a majority of its members for a quorum. Two nodes tolerate no failure, and four tolerate only one, as three do. With more than five, each etcd write waits for more members.");
+    DUPLICATE_NAME = 302, phrase!("duplicate node name"),
+        phrase!("Node names must differ in more than case, `-`, `_` and `.`, because Patroni derives the name of a replication slot from each node name.");
+    DUPLICATE_ADDRESS = 303, phrase!("duplicate node address"),
+        phrase!("Each node must run on a separate host.");
+    VIP_IS_NODE = 305, phrase!("the VIP is the address of a node"),
+        phrase!("The VIP moves between the nodes, so it must be an address that no machine uses.");
+    SUBNET = 306, phrase!("an address is outside the subnet of the VIP"),
+        phrase!("A node announces the VIP with ARP, which works only within one subnet. The VIP and all nodes must be in the same subnet.");
+    UNUSABLE_ADDRESS = 307, phrase!("the address cannot be used for a host"),
+        phrase!("The other nodes cannot connect to a loopback, multicast, broadcast or network address.");
+    PORTS = 308, phrase!("two services use the same port"),
+        phrase!("All services run on every node, and HAProxy listens on all addresses, so every port must be different.");
+    ORDER = 309, phrase!("`keepalived.order` does not match the nodes"),
+        phrase!("`keepalived.order` must list every node exactly once, beginning with the node that has the highest priority for the VIP.");
+    SAME_HOST = 310, phrase!("two nodes have the same SSH host"),
+        phrase!("Each node must run on a separate host.");
 
-    LEASE = 401, "The leader's lease is too short", "Patroni renews its lease every `loop_wait` seconds and may retry twice for `retry_timeout`: ttl must be at least loop_wait + 2 × retry_timeout, or a slow DCS costs a failover.";
-    ELECTION = 402, "etcd's election is too fast for its heartbeat", "etcd wants an election timeout of at least five heartbeats, and advises ten.";
-    SYNC_COUNT = 403, "More synchronous standbys than there can be", "One node is the leader, so at most all others can be synchronous.";
-    QUORUM_PATRONI = 404, "Quorum commit needs Patroni 4.0", "`durability: quorum` is `synchronous_mode: quorum`, which came with Patroni 4.0.";
-    NO_CANDIDATE = 405, "No node may take over", "Tags exclude so many nodes that a failover or a synchronous commit has none left.";
-    ETCD_LEASE = 406, "etcd's election takes too long for Patroni", "While etcd elects, Patroni can't renew its lease; the election must end well before `retry_timeout` does.";
-    LATE_CHECKS = 407, "HAProxy notices later than a failover takes", "A dead leader is replaced when its lease of `ttl` has run out. HAProxy takes it out after `check_fall` checks, one every `check_interval`: until then clients are sent to it.";
-    NO_SPARE = 408, "No synchronous standby to spare", "With `durability: sync-strict` writes wait until `synchronous_node_count` standbys have them. If there are no more standbys than that, the loss of one stops all writes.";
+    LEASE = 401, phrase!("`ttl` is too short"),
+        phrase!("Patroni renews the leader lock every `loop_wait` seconds, and may retry twice for `retry_timeout`. `ttl` must be at least `loop_wait` + 2 × `retry_timeout`. Otherwise, a slow response from etcd can trigger a failover.");
+    ELECTION = 402, phrase!("the etcd election timeout is too short"),
+        phrase!("etcd requires an election timeout of at least five heartbeat intervals, and recommends ten.");
+    SYNC_COUNT = 403, phrase!("too many synchronous standbys"),
+        phrase!("One node is the leader, so `patroni.synchronous_node_count` must be less than the number of nodes.");
+    QUORUM_PATRONI = 404, phrase!("quorum commit requires Patroni 4.0"),
+        phrase!("`durability: quorum` sets `synchronous_mode: quorum`, which was added in Patroni 4.0.");
+    NO_CANDIDATE = 405, phrase!("the tags exclude too many nodes"),
+        phrase!("The tags `nofailover` and `nosync` exclude so many nodes that no failover candidate, or too few synchronous standbys, remain.");
+    ETCD_LEASE = 406, phrase!("the etcd election timeout is too long for Patroni"),
+        phrase!("Patroni cannot renew the leader lock during an etcd leader election. The election must end well within `retry_timeout`.");
+    LATE_CHECKS = 407, phrase!("HAProxy detects a failure later than Patroni"),
+        phrase!("Patroni replaces a failed leader when the leader lock expires after `ttl`. HAProxy marks the server as down after `check_fall` failed health checks, one every `check_interval`. Until then, HAProxy routes clients to the failed leader.");
+    NO_SPARE = 408, phrase!("no spare synchronous standby"),
+        phrase!("With `durability: sync-strict`, each commit waits for `synchronous_node_count` standbys. If the cluster has only that many standbys, the failure of one stops all writes.");
 
-    TOO_OLD = 501, "A version that is too old", "quorate renders what these versions read: etcd 3.4, Patroni 3.3, HAProxy 2.2, keepalived 2.2 and PostgreSQL 13 or later.";
-    PATRONI_POSTGRESQL = 502, "This Patroni does not know this PostgreSQL", "Each release of PostgreSQL needs a Patroni that knows it: 17 needs 4.0, 18 needs 4.0.7.";
+    TOO_OLD = 501, phrase!("the version is too old"),
+        phrase!("The oldest supported versions are etcd 3.4, Patroni 3.3, HAProxy 2.2, keepalived 2.2 and PostgreSQL 13.");
+    PATRONI_POSTGRESQL = 502, phrase!("this Patroni version does not support this PostgreSQL version"),
+        phrase!("PostgreSQL 17 requires Patroni 4.0 or later, and PostgreSQL 18 requires Patroni 4.0.7 or later.");
 
-    OWNED_PARAMETER = 601, "A parameter that Patroni or quorate sets", "Patroni derives it from the cluster's state, or quorate from another key; a value here would be dropped, or break failover.";
-    DROPPED_PARAMETER = 602, "A parameter that this PostgreSQL no longer has", "Patroni leaves out what PostgreSQL doesn't know, with no more than a warning in its log: the setting would have no effect.";
-    FUTURE_PARAMETER = 603, "A parameter that this PostgreSQL does not have yet", "Patroni leaves out what PostgreSQL doesn't know, with no more than a warning in its log: the setting would have no effect.";
-    PARAMETER_MINIMUM = 604, "A value that Patroni would not take", "Below its own minimum Patroni logs a warning and silently uses its default.";
-    UNIT = 605, "A number whose unit is easily mistaken", "A bare number is read in the parameter's own unit, which differs from one to the next. Write the unit.";
-    CONNECTIONS = 606, "Connection limits that do not fit each other", "HAProxy must not let more clients through than PostgreSQL has slots for them.";
-    HBA_TRUST = 607, "`trust` lets anyone in", "Whoever reaches the port would be whoever they say they are, the superuser included.";
-    HBA_METHOD = 608, "An authentication method that is not offered", "`md5` and `password` are broken or clear text; PostgreSQL 18 warns of md5. Passwords are stored as scram-sha-256.";
-    HBA_REPLICATION = 609, "A replication rule for a role that cannot replicate", "quorate writes the replication rules for the nodes. A rule for another client must name roles of `postgresql.roles` that have `replication: yes`.";
-    HBA_LINE = 610, "An invalid pg_hba.conf rule", "Write `host DATABASE USER ADDRESS METHOD [OPTION=VALUE ...]`, or `local DATABASE USER METHOD`. Put a name or value that contains a space or a comma in double quotes. Each option must belong to the rule's method.";
-    BUILT_IN_ROLE = 611, "A role that every cluster has", "postgres, replicator, rewind_user and quorate_probe are made by quorate; names with `pg_` belong to PostgreSQL.";
-    BUILT_IN_DATABASE = 612, "A database that every cluster has", "postgres, template0 and template1 exist from the start.";
-    UNKNOWN_OWNER = 613, "A database's owner is not among the roles", "The owner must exist before the database is created.";
-    DUPLICATE_ENTRY = 614, "Written twice", "A role, database or line of the list stands there more than once.";
-    PARAMETER_NAME = 615, "Not the name of a parameter", "A parameter name consists of letters, digits and `_`, in any case. The name of an extension's parameter has one dot: `pg_stat_statements.max`.";
-    PARAMETER_VALUE = 616, "Not a value of a parameter", "Each parameter takes one value: on or off, a number within its limits, one of its words, or text without a line break; the table of them is from PostgreSQL itself. Units are written exactly so: B, kB, MB, GB, TB; us, ms, s, min, h, d. Without `postgresql.version` only what no supported version takes is refused.";
-    CLUSTER_WIDE = 617, "A parameter that must be equal on all nodes", "Patroni takes it from the cluster's settings alone; a value for one node would have no effect.";
-    DURABILITY = 618, "A parameter that gives up what was promised", "Commits that were confirmed could be lost, or a replica could be damaged, whatever `durability` says.";
-    UNKNOWN_PARAMETER = 619, "A misspelt parameter", "The name is no parameter of PostgreSQL, and one letter or two away from one. Patroni would drop it with no more than a warning.";
-    ARCHIVE = 620, "Archiving that can't work", "With `archive_mode` on, PostgreSQL keeps every WAL segment until it is archived: without a command the disk fills and the database stops. A command and a library together are refused by PostgreSQL.";
-    ARCHIVE_LOCAL = 621, "An archive that does not outlive its host", "An archive is for the day on which the host's disk is lost. A command that copies to a folder of the same host, or does nothing, leaves none on that day. pgBackRest and WAL-G send WAL to other machines. A network share is fine if the command makes sure that it is mounted: `mountpoint -q /mnt/archive && cp %p /mnt/archive/%f`.";
-    SERVER_WIDE = 622, "A parameter that no role or database has of its own", "PostgreSQL lets sessions begin only with values that a session can have; all others are the server's.";
-    HBA_REJECT = 623, "A pg_hba.conf rule that locks out clients of HAProxy", "For a connection through HAProxy, PostgreSQL sees the address of a node. A `reject` rule that covers the nodes therefore applies to all clients of the VIP, even if another rule accepts their own address. Accept them with the address `samenet` before that rule, and restrict client addresses with `haproxy.allow_from`.";
-    SLOT = 624, "An invalid replication slot", "A logical slot needs a database and `wal_level: logical`. A physical slot has no database and no plugin. The names of the nodes and names that begin with `quorate_` are reserved. All slots must fit into `max_replication_slots`.";
-    HBA_CLIENT_ADDRESS = 625, "A pg_hba.conf rule that does not apply to clients of HAProxy", "For a connection through HAProxy, PostgreSQL sees the address of a node and not that of the client. A rule for a client address therefore applies to direct connections only. Use `haproxy.allow_from` to restrict clients by address.";
-    HBA_UNUSED = 626, "A pg_hba.conf rule that has no effect", "PostgreSQL uses the first rule that matches a connection, and quorate's rules for its own roles come first. A rule also has no effect if it needs something that the cluster does not have, such as TLS, IPv6 or a user name map. This is a warning.";
-    LOCKOUT = 630, "A parameter that would lock out the cluster's own connections", "Patroni, the replicas and quorate connect to the same server as the applications. A very short timeout for the whole server makes their logins and queries fail, and then Patroni cannot apply a corrected value either. A timeout without a unit is in milliseconds. Set a short limit for one role in `postgresql.roles[].parameters`. A value that is short but can work gets a warning.";
+    OWNED_PARAMETER = 601, phrase!("the parameter is managed by Patroni or quorate"),
+        phrase!("Patroni derives this parameter from the state of the cluster, or quorate derives it from another inventory key. A value set here would be ignored or would break failover. If there is an inventory key for the setting, use that key.");
+    DROPPED_PARAMETER = 602, phrase!("the parameter no longer exists in this PostgreSQL version"),
+        phrase!("Patroni skips a parameter that PostgreSQL does not recognize, and only logs a warning. The setting would have no effect.");
+    FUTURE_PARAMETER = 603, phrase!("the parameter requires a later PostgreSQL version"),
+        phrase!("Patroni skips a parameter that PostgreSQL does not recognize, and only logs a warning. The setting would have no effect.");
+    PARAMETER_MINIMUM = 604, phrase!("Patroni does not accept the value"),
+        phrase!("If the value is below Patroni's minimum, Patroni logs a warning and uses its own default instead.");
+    UNIT = 605, phrase!("the number needs a unit"),
+        phrase!("A number without a unit is read in the default unit of the setting, which differs between settings. For example, `checkpoint_timeout: 30` means 30 seconds. Write the unit, as in `30s`, `30min` or `64MB`.");
+    CONNECTIONS = 606, phrase!("the connection limits are inconsistent"),
+        phrase!("HAProxy must not open more connections to a server than PostgreSQL's `max_connections` leaves available to clients.");
+    HBA_TRUST = 607, phrase!("`trust` authentication is not allowed"),
+        phrase!("With `trust`, anyone who can reach the port can log in without a password as any role that the rule matches, including the superuser.");
+    HBA_METHOD = 608, phrase!("unsupported authentication method"),
+        phrase!("`md5` is insecure and is deprecated in PostgreSQL 18, and `password` sends the password in clear text. Use `scram-sha-256`, the format in which the cluster stores passwords.");
+    HBA_REPLICATION = 609, phrase!("a replication rule names a role that cannot replicate"),
+        phrase!("quorate writes the replication rules for the nodes. A rule for another client must name roles from `postgresql.roles` that have `replication: yes`.");
+    HBA_LINE = 610, phrase!("invalid pg_hba.conf rule"),
+        phrase!("Write `host DATABASE USER ADDRESS METHOD [OPTION=VALUE ...]`, or `local DATABASE USER METHOD`. Put a name or value that contains a space or a comma in double quotes. Each option must be valid for the rule's authentication method.");
+    BUILT_IN_ROLE = 611, phrase!("reserved role name"),
+        phrase!("quorate creates the roles postgres, replicator, rewind_user and quorate_probe itself. PostgreSQL reserves names that begin with `pg_`, and names such as `public`.");
+    BUILT_IN_DATABASE = 612, phrase!("reserved database name"),
+        phrase!("The databases postgres, template0 and template1 exist in every cluster, and cannot be listed in the inventory.");
+    UNKNOWN_OWNER = 613, phrase!("the owner of a database is not in `postgresql.roles`"),
+        phrase!("The owner must exist before the database is created. Add the role to `postgresql.roles`.");
+    DUPLICATE_ENTRY = 614, phrase!("duplicate list entry"),
+        phrase!("A role, database, replication slot or rule is listed more than once. Delete the duplicate.");
+    PARAMETER_NAME = 615, phrase!("invalid parameter name"),
+        phrase!("A parameter name consists of letters, digits and `_`, and is not case-sensitive. The name of an extension's parameter contains one dot, as in `pg_stat_statements.max`.");
+    PARAMETER_VALUE = 616, phrase!("invalid parameter value"),
+        phrase!("Depending on its type, a parameter accepts `on` or `off`, a number within its range, one of a list of values, or text without a line break. The types and ranges come from PostgreSQL itself. Units are case-sensitive: B, kB, MB, GB, TB; us, ms, s, min, h, d. If `postgresql.version` is not set, a value is rejected only if no supported version accepts it.");
+    CLUSTER_WIDE = 617, phrase!("the parameter must be the same on all nodes"),
+        phrase!("Patroni reads this parameter only from its dynamic configuration, so a value for one node would have no effect. Set it in `postgresql.parameters`.");
+    DURABILITY = 618, phrase!("the parameter puts durability at risk"),
+        phrase!("With this value, acknowledged commits could be lost or a replica could be corrupted, regardless of the `durability` setting.");
+    UNKNOWN_PARAMETER = 619, phrase!("misspelled parameter name"),
+        phrase!("PostgreSQL has no parameter with this name, but has one that differs by one or two letters. Patroni would skip the parameter and only log a warning.");
+    ARCHIVE = 620, phrase!("invalid WAL archiving settings"),
+        phrase!("With `archive_mode` on, PostgreSQL keeps every WAL segment until it is archived. Without an archive command, the disk fills up and PostgreSQL stops. PostgreSQL also rejects setting both `archive_command` and `archive_library`.");
+    ARCHIVE_LOCAL = 621, phrase!("the WAL archive would be lost with its host"),
+        phrase!("The archive is needed when the disk of a host fails. A command that copies WAL to the same host, or that does nothing, leaves no archive in that case. pgBackRest and WAL-G send WAL to another machine. A network share is acceptable if the command checks that it is mounted: `mountpoint -q /mnt/archive && cp %p /mnt/archive/%f`.");
+    SERVER_WIDE = 622, phrase!("the parameter cannot be set for a role or database"),
+        phrase!("A role or database can only have parameters that a session can change. This parameter applies to the whole server, so set it in `postgresql.parameters`.");
+    HBA_REJECT = 623, phrase!("a pg_hba.conf rule locks out the clients of HAProxy"),
+        phrase!("For a connection through HAProxy, PostgreSQL sees the address of a node. A `reject` rule that covers the nodes therefore applies to all clients of the VIP, even if another rule accepts their own address. Accept them with the address `samenet` before that rule, and restrict client addresses with `haproxy.allow_from`.");
+    SLOT = 624, phrase!("invalid replication slot"),
+        phrase!("A logical slot needs a database and `wal_level: logical`. A physical slot has no database and no plugin. The names of the nodes and names that begin with `quorate_` are reserved. The total number of slots must not exceed `max_replication_slots`.");
+    HBA_CLIENT_ADDRESS = 625, phrase!("a pg_hba.conf rule does not apply to the clients of HAProxy"),
+        phrase!("For a connection through HAProxy, PostgreSQL sees the address of a node and not that of the client. A rule for a client address therefore applies to direct connections only. Use `haproxy.allow_from` to restrict clients by address.");
+    HBA_UNUSED = 626, phrase!("a pg_hba.conf rule has no effect"),
+        phrase!("PostgreSQL uses the first rule that matches a connection, and quorate's rules for its own roles come first. A rule also has no effect if it needs a feature that the cluster does not use, such as TLS, IPv6 or a user name map. This is a warning.");
+    LOCKOUT = 630, phrase!("the parameter would block the cluster's own connections"),
+        phrase!("Patroni, the replicas and quorate connect to the same server as the applications. A very short timeout for the whole server makes their logins and queries fail, and then Patroni cannot apply a corrected value either. A timeout without a unit is in milliseconds. Set a short limit for one role in `postgresql.roles[].parameters`. A value that is short but usable causes only a warning.");
 
-    SECRET_SOURCE = 701, "A secret with no or several sources", "A secret is read from one place: `file`, `env_file` or `command`.";
-    SECRET_COMMAND = 702, "Not a command", "A command is a list of words, run without a shell: `[pass, show, pg/superuser]`.";
-    UNUSED_SECRET = 703, "An unused key in the secrets file", "The inventory uses no secret with this key, so the line has no effect. The key may be misspelt, or its role may have been removed. The password of a role has the key `role_NAME`. This is a warning.";
+    SECRET_SOURCE = 701, phrase!("a secret must have exactly one source"),
+        phrase!("Set exactly one of `file`, `env_file` and `command`.");
+    SECRET_COMMAND = 702, phrase!("invalid command for a secret"),
+        phrase!("Write the command as a list of arguments, such as `[pass, show, pg/superuser]`. It runs without a shell.");
+    UNUSED_SECRET = 703, phrase!("unused key in the secrets file"),
+        phrase!("The inventory uses no secret with this key, so the line has no effect. The key may be misspelled, or its role may have been removed. The password of a role has the key `role_NAME`. This is a warning, and the command continues.");
 
-    SUM = 801, "Not a sha256 sum", "A sum has 64 hexadecimal digits, as `sha256sum FILE` prints them. It is what a download is judged by, so take it from the publisher, not from the download itself.";
-    PIN = 802, "A pin that can't be used", "`source` is for HAProxy and keepalived, `release` (with its architecture) for etcd, `requirements` for Patroni. A download has a plain file name and a sum; a file of requirements has its own sums in it.";
-    PIN_UNUSED = 803, "No pin is of the version that is asked for", "The component's `version` and `install` say what is installed; pins of that component are there, but none of that version and kind.";
-    ARTIFACT_FILE = 804, "A file for downloads can't be read", "The CA's certificates and a file of requirements are read on your machine; relative paths start at the inventory's folder.";
+    SUM = 801, phrase!("invalid SHA-256 checksum"),
+        phrase!("A SHA-256 checksum has 64 hexadecimal digits, as `sha256sum FILE` prints them. quorate verifies the download against it, so take the checksum from the publisher and not from the downloaded file.");
+    PIN = 802, phrase!("invalid entry in `artifacts.pins`"),
+        phrase!("The kind `source` is for HAProxy and keepalived, `release` (with `arch`) and `modules` are for etcd, and `requirements` is for Patroni. A download needs a file name without a directory, and a checksum. A requirements file contains its own checksums.");
+    PIN_UNUSED = 803, phrase!("no pin matches the requested version"),
+        phrase!("`artifacts.pins` has entries for this component, but none of them matches the component's `version` and `install`.");
+    ARTIFACT_FILE = 804, phrase!("could not use a file that the inventory names"),
+        phrase!("quorate reads certificates and requirements files on the control machine. The file is missing, is not readable, or does not have the expected content. A relative path starts at the directory of the inventory.");
 }
 
 #[cfg(test)]
@@ -135,7 +215,11 @@ mod tests {
     fn codes_are_unique_ordered_and_explained() {
         assert!(Code::ALL.windows(2).all(|pair| matches!(pair, [a, b] if a < b)));
         for &code in Code::ALL {
-            assert!(code.explain().is_some_and(|(title, text)| !title.ends_with('.') && text.ends_with('.')), "{code}");
+            assert!(
+                code.explain()
+                    .is_some_and(|(title, text)| !title.english().ends_with('.') && text.english().ends_with('.')),
+                "{code}"
+            );
             assert_eq!(Code::parse(&code.to_string()), Some(code));
         }
         assert_eq!(Code::parse("Q9999"), None);

@@ -4,8 +4,10 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 pub(super) use super::code::Code;
+use super::render::Line;
 use super::secret_lines::SecretLines;
 use super::tree::Span;
+use crate::message::{Message, ToMessage};
 
 /// One finding.
 #[derive(Debug, Clone)]
@@ -13,15 +15,15 @@ pub(super) struct Diagnostic {
     /// Its stable code.
     pub(super) code: Code,
     /// What is wrong, in one sentence.
-    pub(super) title: String,
+    pub(super) title: Message,
     /// Where, and a word on what stands there.
     pub(super) primary: Label,
     /// Other places that belong to it.
     pub(super) others: Vec<Label>,
     /// Why that is a problem.
-    pub(super) why: Option<String>,
+    pub(super) why: Option<Message>,
     /// What to write.
-    pub(super) help: Option<String>,
+    pub(super) help: Option<Message>,
     /// A place that must not be shown.
     pub(super) hidden: Option<Span>,
     /// A warning is reported, but does not stop the command.
@@ -34,23 +36,14 @@ pub(super) struct Label {
     /// The place.
     pub(super) span: Span,
     /// The word; may be empty.
-    pub(super) text: String,
+    pub(super) text: Message,
 }
 
 impl Diagnostic {
     /// A finding with nothing but its title.
-    pub(super) fn new(code: Code, span: Span, title: impl Into<String>) -> Self {
-        let primary = Label { span, text: String::new() };
-        Self {
-            code,
-            title: title.into(),
-            primary,
-            others: Vec::new(),
-            why: None,
-            help: None,
-            hidden: None,
-            is_warning: false,
-        }
+    pub(super) fn new(code: Code, span: Span, title: Message) -> Self {
+        let primary = Label { span, text: Message::default() };
+        Self { code, title, primary, others: Vec::new(), why: None, help: None, hidden: None, is_warning: false }
     }
 
     /// Turns the error into a warning.
@@ -60,26 +53,26 @@ impl Diagnostic {
     }
 
     /// A word under the caret.
-    pub(super) fn label(mut self, text: impl Into<String>) -> Self {
-        self.primary.text = text.into();
+    pub(super) fn label(mut self, text: Message) -> Self {
+        self.primary.text = text;
         self
     }
 
     /// Another place that belongs to it.
-    pub(super) fn also(mut self, span: Span, text: impl Into<String>) -> Self {
-        self.others.push(Label { span, text: text.into() });
+    pub(super) fn also(mut self, span: Span, text: Message) -> Self {
+        self.others.push(Label { span, text });
         self
     }
 
     /// Why it is a problem.
-    pub(super) fn why(mut self, text: impl Into<String>) -> Self {
-        self.why = Some(text.into());
+    pub(super) fn why(mut self, text: Message) -> Self {
+        self.why = Some(text);
         self
     }
 
     /// What to write.
-    pub(super) fn help(mut self, text: impl Into<String>) -> Self {
-        self.help = Some(text.into());
+    pub(super) fn help(mut self, text: Message) -> Self {
+        self.help = Some(text);
         self
     }
 
@@ -101,7 +94,7 @@ impl Diagnostic {
     }
 }
 
-/// One finding, as machines read it. No text of it holds a secret.
+/// One finding in English, for JSON. No text of it holds a secret.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Finding<'a> {
     /// Its stable code.
@@ -169,15 +162,26 @@ impl Diagnostics {
             file: &self.file,
             line: item.primary.span.line,
             column: item.primary.span.column + 1,
-            title: &item.title,
-            why: item.why.as_deref(),
-            help: item.help.as_deref(),
+            title: item.title.english(),
+            why: item.why.as_ref().map(Message::english),
+            help: item.help.as_ref().map(Message::english),
         })
     }
 
-    /// The text to show: every finding with its lines and carets, then the count. Holds no colour and no control byte.
-    pub fn render(&self) -> String {
+    /// Returns the lines to show: every finding with its source lines and carets, then the count. They contain no control characters.
+    pub fn lines(&self) -> Vec<Line> {
         super::render::render(&self.file, &self.text, &self.items, &self.secrets)
+    }
+
+    /// Returns the English text of [`Self::lines`].
+    pub fn render(&self) -> String {
+        self.to_message().english().to_owned()
+    }
+}
+
+impl ToMessage for Diagnostics {
+    fn to_message(&self) -> Message {
+        Message::concat(self.lines().iter().flat_map(|line| [line.to_message(), Message::verbatim('\n')]))
     }
 }
 

@@ -20,6 +20,7 @@ mod quantity;
 mod render;
 mod rules;
 mod schema;
+mod secret_error;
 mod secret_lines;
 mod secret_words;
 mod secrets_edit;
@@ -35,10 +36,12 @@ use std::path::Path;
 pub use code::Code;
 pub use diagnostic::{Diagnostics, Finding};
 pub use loader::{
-    SecretError, load, load_for, load_former, load_text, load_with_warnings, read_secrets, read_secrets_with_warnings,
+    load, load_for, load_former, load_text, load_with_warnings, read_secrets, read_secrets_with_warnings,
     read_sudo_password, read_text, with_new_secrets,
 };
+pub use render::Line;
 pub use schema::{json_schema, reference};
+pub use secret_error::SecretError;
 pub use secrets_edit::quoted_secret_key;
 pub use secrets_file::{keys_of_secrets_file, new_secrets, new_secrets_file, placeholder_secrets};
 pub use starter::{Login, starter};

@@ -2,7 +2,6 @@
 //! terminal's cursor or turns text around, and a line that seems to hold a password is shown without it.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt::Write as _;
 use std::path::Path;
 
 use unicode_width::UnicodeWidthChar;
@@ -10,6 +9,7 @@ use unicode_width::UnicodeWidthChar;
 use super::diagnostic::{Diagnostic, Label};
 use super::secret_lines::SecretLines;
 use super::tree::Span;
+use crate::message::{Message, ToMessage, msg, plural};
 
 /// Columns of a source line that are shown.
 const WIDEST: usize = 110;
@@ -18,22 +18,46 @@ const LONGEST: usize = 2000;
 /// Findings that are shown in full.
 const MOST: usize = 200;
 
+/// One line of the report about a file.
+#[derive(Debug, Clone)]
+pub enum Line {
+    /// A title, an explanation or the summary. The text may be wrapped.
+    Prose {
+        /// The label before the text, with its indentation and a final space.
+        head: Message,
+        /// The text.
+        text: Message,
+    },
+    /// A file position, a source line, its carets, or an empty line. It must not be wrapped.
+    Source(Message),
+}
+
+impl ToMessage for Line {
+    fn to_message(&self) -> Message {
+        match self {
+            Self::Prose { head, text } => Message::concat([head.clone(), text.clone()]),
+            Self::Source(text) => text.clone(),
+        }
+    }
+}
+
 /// Renders all findings.
-pub(super) fn render(file: &Path, text: &str, items: &[Diagnostic], secrets: &SecretLines) -> String {
+pub(super) fn render(file: &Path, text: &str, items: &[Diagnostic], secrets: &SecretLines) -> Vec<Line> {
     let mut lines = lines_of(text, items, secrets);
     for span in items.iter().filter_map(|item| item.hidden) {
         hide(&mut lines, span);
     }
     let file = clean(&file.display().to_string());
-    let mut out = String::new();
+    let mut out = Vec::new();
     for item in items.iter().take(MOST) {
         one(&mut out, &file, &lines, item);
-        out.push('\n');
+        out.push(Line::Source(Message::default()));
     }
-    let errors = items.iter().filter(|item| !item.is_warning).count();
-    let (count, what) = if errors == 0 { (items.len(), "warning") } else { (errors, "error") };
-    // Writing to a String can't fail.
-    let _ = writeln!(out, "{file}: {count} {what}{}", if count == 1 { "" } else { "s" });
+    let summary = match items.iter().filter(|item| !item.is_warning).count() {
+        0 => plural!(items.len(), "{file}: {count} warning", "{file}: {count} warnings"),
+        errors => plural!(errors, "{file}: {count} error", "{file}: {count} errors"),
+    };
+    out.push(Line::Prose { head: Message::default(), text: summary });
     out
 }
 
@@ -61,16 +85,16 @@ fn hide(lines: &mut BTreeMap<usize, String>, span: Span) {
     }
 }
 
-fn one(out: &mut String, file: &str, lines: &BTreeMap<usize, String>, item: &Diagnostic) {
-    let span = item.primary.span;
-    let severity = if item.is_warning { "warning" } else { "error" };
-    let _ = writeln!(out, "{severity}[{}]: {}", item.code, clean(&item.title));
+fn one(out: &mut Vec<Line>, file: &str, lines: &BTreeMap<usize, String>, item: &Diagnostic) {
+    let (span, code) = (item.primary.span, item.code);
+    let head = if item.is_warning { msg!("warning[{code}]: ") } else { msg!("error[{code}]: ") };
+    out.push(Line::Prose { head, text: item.title.map_verbatim(&clean) });
     let mut labels: Vec<(&Label, char)> = vec![(&item.primary, '^')];
     labels.extend(item.others.iter().map(|label| (label, '-')));
     labels.sort_by_key(|(label, _)| (label.span.line, label.span.column));
     let width = labels.iter().map(|(label, _)| label.span.line.to_string().len()).max().unwrap_or(1);
     let margin = " ".repeat(width);
-    let _ = writeln!(out, "{margin} ┌─ {file}:{}:{}", span.line, span.column + 1);
+    out.push(Line::Source(Message::verbatim(format!("{margin} ┌─ {file}:{}:{}", span.line, span.column + 1))));
     let mut before = None;
     for (label, mark) in labels {
         let Some(line) = lines.get(&label.span.line) else { continue };
@@ -80,19 +104,22 @@ fn one(out: &mut String, file: &str, lines: &BTreeMap<usize, String>, item: &Dia
         let excerpt = Excerpt::new(line, label.span);
         // Two places in one line share it, unless it is so long that they don't fit side by side.
         if before != Some((label.span.line, excerpt.from)) {
-            let _ = writeln!(out, "{:>width$} │ {}", label.span.line, excerpt.text.trim_end());
+            let source = format!("{:>width$} │ {}", label.span.line, excerpt.text.trim_end());
+            out.push(Line::Source(Message::verbatim(source)));
         }
         before = Some((label.span.line, excerpt.from));
         let marks = mark.to_string().repeat(excerpt.length);
-        let under = format!("{margin} │ {}{marks} {}", " ".repeat(excerpt.offset), clean(&label.text));
-        let _ = writeln!(out, "{}", under.trim_end());
+        let under = Message::verbatim(format!("{margin} │ {}{marks}", " ".repeat(excerpt.offset)));
+        out.push(Line::Source(Message::join([under, label.text.map_verbatim(&clean)], &Message::verbatim(' '))));
     }
-    for (name, text) in [("why: ", &item.why), ("help:", &item.help)] {
-        if let Some(text) = text {
-            let _ = writeln!(out, "{margin} = {name} {}", clean(text));
-        }
+    let more = Some(Message::verbatim(format!("quorate explain {code}")));
+    for (head, text) in [
+        (msg!("{margin} = why:  "), &item.why),
+        (msg!("{margin} = hint: "), &item.help),
+        (msg!("{margin} = more: "), &more),
+    ] {
+        out.extend(text.as_ref().map(|text| Line::Prose { head, text: text.map_verbatim(&clean) }));
     }
-    let _ = writeln!(out, "{margin} = more: quorate explain {}", item.code);
 }
 
 /// The part of a line around a place.

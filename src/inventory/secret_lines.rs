@@ -10,6 +10,7 @@ use super::schema::closest;
 use super::secret_words::is_secret_key;
 use super::tree::Span;
 use crate::cluster::SecretName;
+use crate::message::{Message, Phrase, msg};
 
 /// The keys that say where a secret is read from.
 const SOURCES: [&str; 4] = ["file", "env_file", "command", "edit"];
@@ -62,17 +63,14 @@ impl SecretLines {
         if names_keys_only.contains(&problem.code) && (span.line, span.column) <= (*line, *from) {
             return;
         }
-        let title = problem.code.explain().map_or("", |(title, _)| title);
-        let (first, rest) = title.split_at_checked(1).unwrap_or_default();
-        let first = if title.starts_with("YAML") { first.to_owned() } else { first.to_lowercase() };
-        problem.title = format!("{first}{rest} (the text is hidden, because it may be a secret)");
-        problem.primary = super::diagnostic::Label { span: Span::point(span.line, span.column), text: String::new() };
+        let title = problem.code.explain().map_or(Phrase::EMPTY, |(title, _)| title);
+        problem.title = msg!("{title} (the text is hidden, because it may be a secret)");
+        problem.primary =
+            super::diagnostic::Label { span: Span::point(span.line, span.column), text: Message::default() };
         problem.why = None;
-        let advice = "if this is a password, move it to the secrets file, and quote the password there";
-        problem.help = Some(match problem.help.take().filter(|_| problem.code == Code::UNKNOWN_KEY) {
-            Some(known_keys) => format!("{known_keys} ({advice})"),
-            None => advice.to_owned(),
-        });
+        let advice = msg!("If this is a password, move it to the secrets file, and quote the password there.");
+        let known_keys = problem.help.take().filter(|_| problem.code == Code::UNKNOWN_KEY);
+        problem.help = Some(Message::sentences(known_keys.into_iter().chain([advice])));
     }
 }
 

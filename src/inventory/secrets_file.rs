@@ -6,19 +6,19 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 
 use super::diagnostic::{Code, Diagnostic};
-use super::loader::SecretError;
 use super::schema::closest;
+use super::secret_error::SecretError;
 use super::secrets_edit::quoted_secret_key;
 use super::tree::{self, Anchors, Node, Span, show};
 use crate::cluster::{Cluster, Repository, Secret, SecretName, SecretSource, Secrets};
+use crate::message::{Message, Phrase, msg, phrase};
 
 /// The text of a new secrets file with 256 random bits for each name. Write it with mode 0600.
 ///
 /// # Errors
 /// [`SecretError::Random`] if the operating system has no random bytes.
 pub fn new_secrets_file(names: &[SecretName]) -> Result<String, SecretError> {
-    let head = "# Secrets of a cluster, read by quorate: mode 0600, never committed.\n\
-                # One in a line. A changed line is not yet taken over by a running cluster.\n";
+    let head = include_str!("secrets_header.yml");
     let keys: Vec<String> = names.iter().map(SecretName::key).collect();
     Ok(format!("{head}{}", new_secrets(&keys)?))
 }
@@ -82,25 +82,25 @@ pub fn keys_of_secrets_file(cluster: &Cluster) -> Vec<String> {
 }
 
 /// Why a value is not fit to be a secret: it must survive every file that it is written to.
-pub(super) fn unfit(key: &str, value: &str) -> Option<&'static str> {
+pub(super) fn unfit(key: &str, value: &str) -> Option<Phrase> {
     match value.len() {
-        // Whoever sees a certificate or a public key can try values at home.
+        // A certificate or a public key allows offline guessing of the secret that it is derived from.
         1..32 if [SecretName::Certificates.key(), SecretName::BackupKey.key()].iter().any(|made| key == made) => {
-            return Some("is shorter than 32 characters");
+            return Some(phrase!("the value is shorter than 32 characters"));
         }
         9.. if key == SecretName::BackupLogin.key() && !value.contains(':') => {
-            return Some("is not a key and its secret with a colon between them");
+            return Some(phrase!("the value does not have the form `ACCESS_KEY:SECRET_KEY`"));
         }
-        0 => return Some("is empty"),
-        1..8 => return Some("is shorter than 8 characters"),
-        257.. => return Some("is longer than 256 characters"),
+        0 => return Some(phrase!("the value is empty")),
+        1..8 => return Some(phrase!("the value is shorter than 8 characters")),
+        257.. => return Some(phrase!("the value is longer than 256 characters")),
         _ => {}
     }
     if value.contains(['\n', '\r', '\0']) {
-        return Some("holds a line break or NUL");
+        return Some(phrase!("the value contains a line break or NUL"));
     }
     (!value.chars().all(|c| c.is_ascii_graphic()))
-        .then_some("holds a blank, a control character or a letter outside ASCII")
+        .then_some(phrase!("the value contains a space, a control character or a non-ASCII character"))
 }
 
 /// Why a secrets file cannot be read. It contains no text from the file: an unquoted password can end up in any key, tag or anchor.
@@ -108,22 +108,25 @@ pub(super) fn unfit(key: &str, value: &str) -> Option<&'static str> {
 pub(super) struct Malformed {
     pub(super) span: Span,
     pub(super) code: Code,
-    pub(super) problem: String,
+    pub(super) problem: Message,
 }
 
 impl Malformed {
     fn of(found: &Diagnostic) -> Self {
         let problem = match found.code {
-            Code::TAG => "YAML reads a value that begins with `!` as a tag; quote the password".to_owned(),
+            Code::TAG => msg!("YAML reads a value that begins with `!` as a tag; quote the password"),
             Code::ALIAS => {
-                "YAML reads a value that begins with `&` or `*` as an anchor or alias; quote the password".to_owned()
+                msg!("YAML reads a value that begins with `&` or `*` as an anchor or alias; quote the password")
             }
             Code::DUPLICATE_KEY => {
-                format!("this key is already in line {}", found.others.first().map_or(1, |first| first.span.line))
+                msg!(
+                    "this key is already in line {line}",
+                    line = found.others.first().map_or(1, |first| first.span.line)
+                )
             }
             // These titles are fixed texts.
             Code::NOT_UTF8 | Code::TOO_DEEP | Code::DOCUMENTS => found.title.clone(),
-            _ => "this line is not valid YAML of the form `key: value`; quote the password".to_owned(),
+            _ => msg!("this line is not valid YAML of the form `key: value`; quote the password"),
         };
         Self { span: found.primary.span, code: found.code, problem }
     }
@@ -140,12 +143,12 @@ impl Lookup {
         if let Some(problem) = problems.iter().find(|problem| problem.code != Code::EMPTY) {
             return Err(Malformed::of(problem));
         }
-        let malformed = |span, code, problem: &str| Err(Malformed { span, code, problem: problem.to_owned() });
+        let malformed = |span, code, problem| Err(Malformed { span, code, problem });
         let entries = match tree {
             None => Vec::new(),
             Some(tree::Tree { node: Node::Map(entries), .. }) => entries,
             Some(other) => {
-                return malformed(other.span, Code::WRONG_TYPE, "this line does not have the form `key: value`");
+                return malformed(other.span, Code::WRONG_TYPE, msg!("this line does not have the form `key: value`"));
             }
         };
         let mut values = BTreeMap::new();
@@ -155,11 +158,11 @@ impl Lookup {
                 return malformed(
                     span,
                     Code::WRONG_TYPE,
-                    "YAML reads this value as a list or a mapping; quote the password",
+                    msg!("YAML reads this value as a list or a mapping; quote the password"),
                 );
             };
             if let Some(problem) = super::text::swallowed_separator(&text).filter(|_| plain) {
-                return malformed(span, Code::TEXT, &problem);
+                return malformed(span, Code::TEXT, problem);
             }
             values.insert(entry.key, (text, span));
         }
@@ -175,7 +178,7 @@ impl Lookup {
     pub(super) fn required(&self, key: &str) -> Result<&str, Malformed> {
         match self.0.get(key) {
             Some((value, span)) if value.is_empty() => {
-                let problem = "this secret is empty; if the password begins with `#`, quote the password".to_owned();
+                let problem = msg!("this secret is empty; if the password begins with `#`, quote the password");
                 Err(Malformed { span: *span, code: Code::NO_VALUE, problem })
             }
             found => Ok(found.map_or("", |(value, _)| value)),
@@ -208,10 +211,10 @@ impl Lookup {
         let unused = self.0.iter().filter(|(key, _)| !keys.contains(*key));
         let warning = |(index, (key, (_, span))): (usize, (&String, &(String, Span)))| {
             let help = match (index < MOST_SUGGESTIONS).then(|| closest(key, &known)).flatten() {
-                Some(close) => format!("did you mean `{}`? If not, delete the line", show(close)),
-                None => "correct the key or delete the line; the password of a role has the key `role_NAME`".to_owned(),
+                Some(close) => msg!("Did you mean `{key}`? If not, delete the line.", key = show(close)),
+                None => msg!("Correct the key or delete the line. The password of a role has the key `role_NAME`."),
             };
-            let title = format!("the inventory does not use the key in line {} of the secrets file", span.line);
+            let title = msg!("the inventory does not use the key in line {line} of the secrets file", line = span.line);
             Diagnostic::new(Code::UNUSED_SECRET, *span, title).help(help).warning()
         };
         unused.enumerate().map(warning).collect()

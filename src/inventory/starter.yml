@@ -1,26 +1,26 @@
 # yaml-language-server: $schema=quorate.schema.json
-# The inventory of one cluster. The schema beside it gives your editor completion and checks.
-# Every key with its default: docs/reference/inventory.md. Passwords never stand here, see `secrets:`.
+# The inventory of one cluster. With the schema above, an editor can complete and validate the keys.
+# docs/reference/inventory.md lists all keys and their defaults. Passwords belong in the secrets file.
 
-# Patroni's scope and etcd's token. It can't be changed once the cluster runs.
+# The cluster name, used as Patroni's scope and etcd's token. It cannot be changed after installation.
 cluster: {cluster}
 
-# Three or five hosts; their order is the order in which they are preferred as holder of the VIP.
+# Three or five nodes. Their order is their priority for holding the VIP.
 nodes:
 {nodes}
-# What clients connect to: port 5000 leads to the leader, 5001 to the replicas.
+# The virtual IP address for clients. Port 5000 routes to the leader, and port 5001 to the replicas.
 vip: {vip}
 
-# How the nodes are reached. Anyone but root needs sudo (if it asks for a password: `sudo: password`).
+# The SSH login. A user other than root needs sudo. If sudo asks for a password, add `sudo: password`.
 {login}
-# Nobody but the nodes reaches etcd, Patroni and PostgreSQL's own port. Others that need them, such as your monitoring:
+# Only the nodes can connect to the ports of etcd, Patroni and PostgreSQL. To allow a monitoring host:
 # firewall: {mode: close, allow_from: [192.168.13.10]}
 firewall: close
 
-# What a commit waits for: a chosen standby (sync, the default; sync-strict), any of them (quorum), or none (async).
+# The replication mode: sync (the default), sync-strict, quorum or async. With async, a failover can lose commits.
 # durability: sync
 
-# Clients must encrypt their connections; `allow` lets those in too that do not.
+# Clients must use TLS. `allow` also accepts unencrypted connections.
 tls: require
 
 # postgresql:
@@ -31,13 +31,13 @@ tls: require
 #     - host app app samenet scram-sha-256
 #     - host app all all reject
 #   roles:
-#     - name: app          # its password: role_app in the secrets file
+#     - name: app          # the password is role_app in the secrets file
 #   databases:
 #     - name: app
 #       owner: app
 
 # haproxy:
-#   allow_from: [10.0.0.0/8]   # client addresses that may connect; all if left out
+#   allow_from: [10.0.0.0/8]   # client addresses that may connect; default: all
 
 # keepalived:
-#   router_id: 51          # unique on the network; the VIP's last byte if left out
+#   router_id: 51          # must be unique on the network; default: the last byte of the VIP

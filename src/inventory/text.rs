@@ -3,6 +3,7 @@
 use super::diagnostic::{Code, Diagnostic};
 use super::limits::FILE_BYTES;
 use super::tree::Span;
+use crate::message::{Message, msg};
 
 /// Characters that are reported one by one.
 const MOST: usize = 20;
@@ -43,20 +44,28 @@ pub(super) fn narrow(c: char) -> Option<char> {
 }
 
 /// Explains a character that looks like a separator to a reader, but that YAML has made part of an unquoted value.
-pub(super) fn swallowed_separator(text: &str) -> Option<String> {
+pub(super) fn swallowed_separator(text: &str) -> Option<Message> {
     let is_wide_space = |c: &char| narrow(*c) == Some(' ');
     let mut pairs = text.chars().zip(text.chars().skip(1));
     if pairs.clone().any(|pair| pair == (' ', '＃')) {
-        return Some("a full-width `＃` (U+FF03) does not begin a comment in YAML".to_owned());
+        return Some(msg!("A full-width `＃` (U+FF03) does not begin a comment in YAML."));
     }
     let before_comment = pairs.find(|(c, next)| is_wide_space(c) && matches!(next, '#' | '＃')).map(|(c, _)| c);
     let space =
         [before_comment, text.chars().next(), text.chars().next_back()].into_iter().flatten().find(is_wide_space)?;
-    let name = if space == '\u{3000}' { "a full-width space" } else { "a non-ASCII space" };
-    Some(format!(
-        "{name} (U+{:04X}) is not a space in YAML: it belongs to the value, and so does a `#` after it",
-        u32::from(space)
-    ))
+    Some(if space == '\u{3000}' {
+        msg!("YAML reads a full-width space (U+3000), and any `#` after it, as part of the value.")
+    } else {
+        msg!(
+            "YAML reads a non-ASCII space ({code}), and any `#` after it, as part of the value.",
+            code = code_point(space)
+        )
+    })
+}
+
+/// Returns the Unicode notation of a character, such as `U+3000`.
+pub(super) fn code_point(c: char) -> String {
+    format!("U+{:04X}", u32::from(c))
 }
 
 /// Returns the error for a file that is too large.
@@ -64,9 +73,9 @@ pub(super) fn too_large() -> Diagnostic {
     Diagnostic::new(
         Code::TOO_BIG,
         Span::START,
-        format!("the inventory is larger than the limit of {} MiB", FILE_BYTES >> 20),
+        msg!("the inventory is larger than the limit of {limit} MiB", limit = FILE_BYTES >> 20),
     )
-    .help("check that this is the right file; docs/reference/inventory.md lists the limits")
+    .help(msg!("Check that this is the right file. The limits are listed in docs/reference/inventory.md."))
 }
 
 /// Reports every forbidden character; a byte order mark at the very beginning is allowed.
@@ -86,10 +95,12 @@ pub(super) fn check(text: &str, problems: &mut Vec<Diagnostic>) {
                 Diagnostic::new(
                     Code::CHARACTER,
                     Span::point(line, column),
-                    format!("the character U+{:04X} is not allowed in an inventory", u32::from(c)),
+                    msg!("the character {code} is not allowed in an inventory", code = code_point(c)),
                 )
-                .why("it is invisible, and what is read would differ from what is seen")
-                .help("delete it; it often comes along when text is copied from a web page"),
+                .why(msg!("The character is invisible, so the file does not contain what an editor shows."))
+                .help(msg!(
+                    "Delete the character. Text that was copied from a web page often contains such characters."
+                )),
             );
         }
         if c == '\n' || c == '\r' {

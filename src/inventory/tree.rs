@@ -9,6 +9,7 @@ use saphyr_parser::{Event, Parser, ScalarStyle, Span as YamlSpan, Tag};
 use super::diagnostic::{Code, Diagnostic};
 use super::encoding::UNDECODED;
 use super::limits;
+use crate::message::{Message, msg};
 
 /// A place in the text. Lines count from 1, columns (in characters) from 0.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
@@ -117,13 +118,13 @@ impl Tree {
         Span { end_line: end.end_line, end_column: end.end_column, ..self.span }
     }
 
-    /// A word for what it is, with its article.
-    pub(super) fn kind(&self) -> &'static str {
+    /// Returns the name of its type, with an article.
+    pub(super) fn kind(&self) -> Message {
         match &self.node {
-            _ if self.is_empty() => "nothing",
-            Node::Scalar { .. } => "a single value",
-            Node::List(_) => "a list",
-            Node::Map(_) => "a mapping",
+            _ if self.is_empty() => msg!("an empty value"),
+            Node::Scalar { .. } => msg!("a single value"),
+            Node::List(_) => msg!("a list"),
+            Node::Map(_) => msg!("a mapping"),
         }
     }
 }
@@ -186,8 +187,8 @@ pub(super) fn read(text: &str, anchors: Anchors, problems: &mut Vec<Diagnostic>)
     }
     if reader.root.is_none() {
         reader.problems.push(
-            Diagnostic::new(Code::EMPTY, Span::START, "the inventory is empty")
-                .help("write at least `cluster`, `nodes` and `vip`; `quorate init` makes a starter"),
+            Diagnostic::new(Code::EMPTY, Span::START, msg!("the inventory is empty"))
+                .help(msg!("Set at least `cluster`, `nodes` and `vip`. `quorate init` creates an inventory.")),
         );
     }
     reader.root
@@ -216,11 +217,7 @@ impl Reader<'_> {
             Event::Alias(anchor) => self.alias(anchor, span)?,
             Event::Scalar(text, style, anchor, tag) => {
                 if text.contains(UNDECODED) {
-                    return Err(Box::new(
-                        Diagnostic::new(Code::NOT_UTF8, span, "this text is in an unknown character encoding")
-                            .why("the file is not clearly UTF-8, UTF-16, Shift_JIS or EUC-JP, or it mixes encodings")
-                            .help("save the file as UTF-8, in your editor or with `iconv -f ENCODING -t UTF-8`"),
-                    ));
+                    return Err(Box::new(super::syntax::unknown_encoding(span)));
                 }
                 self.begin(anchor, tag.as_deref(), text.len(), span)?;
                 let plain = style == ScalarStyle::Plain && tag.is_none_or(|tag| tag.suffix != "str");
@@ -253,18 +250,14 @@ impl Reader<'_> {
     /// Checks the anchor and the tag of a new value, and counts it.
     fn begin(&mut self, anchor: usize, tag: Option<&Tag>, bytes: usize, span: Span) -> Result<(), Fatal> {
         if anchor != 0 && self.anchored.is_none() {
-            return Err(Box::new(Diagnostic::new(Code::ALIAS, span, "anchors are not allowed in this file")));
+            return Err(Box::new(Diagnostic::new(Code::ALIAS, span, msg!("anchors are not allowed in this file"))));
         }
         let is_standard = |tag: &Tag| {
             tag.handle == "tag:yaml.org,2002:" && ["str", "int", "float", "bool", "seq", "map"].contains(&&*tag.suffix)
         };
         // The tag is not shown: it may be an unquoted password.
         if tag.is_some_and(|tag| !is_standard(tag)) {
-            return Err(Box::new(
-                Diagnostic::new(Code::TAG, span, "this YAML tag is not supported")
-                    .why("YAML reads a value that begins with `!` as a tag")
-                    .help("remove the tag; if the `!` is part of the text, quote the value"),
-            ));
+            return Err(Box::new(super::syntax::unsupported_tag(span)));
         }
         self.count((1, bytes, 0), span)
     }
@@ -273,27 +266,28 @@ impl Reader<'_> {
         self.values += values;
         self.bytes += bytes;
         let title = if self.stack.len() + depth > limits::DEPTH {
-            format!("the file has more than {} levels of nesting", limits::DEPTH)
+            msg!("the file has more than {limit} levels of nesting", limit = limits::DEPTH)
         } else if self.values > limits::VALUES {
-            format!("the file has more than {} keys and values", limits::VALUES)
+            msg!("the file has more than {limit} keys and values", limit = limits::VALUES)
         } else if matches!(self.stack.last(), Some((Frame::Map(map), _)) if map.entries.len() >= limits::KEYS) {
-            format!("a mapping has more than {} keys", limits::KEYS)
+            msg!("a mapping has more than {limit} keys", limit = limits::KEYS)
         } else if self.bytes > limits::EXPANDED_BYTES {
-            format!("the aliases expand to more than {} MiB of text", limits::EXPANDED_BYTES >> 20)
+            msg!("the aliases expand to more than {limit} MiB of text", limit = limits::EXPANDED_BYTES >> 20)
         } else {
             return Ok(());
         };
         Err(Box::new(
             Diagnostic::new(Code::TOO_DEEP, span, title)
-                .why("an alias counts as a copy of its anchor's value")
-                .help("make the file smaller; docs/reference/inventory.md lists the limits"),
+                .why(msg!("Each alias counts as a copy of its anchor's value."))
+                .help(msg!("Make the file smaller. The limits are listed in docs/reference/inventory.md.")),
         ))
     }
 
     fn alias(&mut self, anchor: usize, span: Span) -> Result<(), Fatal> {
         let Some(value) = self.anchored.as_ref().and_then(|anchored| anchored.get(&anchor)) else {
-            let title = "this alias is inside the value that it refers to";
-            return Err(Box::new(Diagnostic::new(Code::ALIAS, span, title).help("move the alias out of that value")));
+            let title = msg!("this alias is inside the value that it refers to");
+            let help = msg!("Move the alias out of that value.");
+            return Err(Box::new(Diagnostic::new(Code::ALIAS, span, title).help(help)));
         };
         let node = value.node.clone();
         self.count(value.size(), span)?;
@@ -308,13 +302,7 @@ impl Reader<'_> {
         match self.stack.last_mut() {
             None if value.is_empty() => {}
             None if self.root.is_none() => self.root = Some(value),
-            None => {
-                return Err(Box::new(
-                    Diagnostic::new(Code::DOCUMENTS, self.document, "a second YAML document begins here")
-                        .why("one inventory describes one cluster; the text after `---` would be ignored")
-                        .help("move it to a file of its own"),
-                ));
-            }
+            None => return Err(Box::new(super::syntax::second_document(self.document))),
             Some((Frame::List(items, _), _)) => items.push(value),
             Some((Frame::Map(map), _)) => match map.key.take() {
                 None => map.key = Some(key(value, self.problems)),
@@ -333,9 +321,9 @@ fn key(value: Tree, problems: &mut Vec<Diagnostic>) -> Key {
         Node::Scalar { text, .. } => Key::Named(text, value.span),
         Node::List(_) | Node::Map(_) => {
             problems.push(
-                Diagnostic::new(Code::KEY, value.span, "a key must be a word, not a list or a mapping")
-                    .why("braces open a mapping in YAML: `{{ name }}` is no template here, nothing is replaced in an inventory")
-                    .help("write the value itself, in quotes if it begins with a brace"),
+                Diagnostic::new(Code::KEY, value.span, msg!("a list or a mapping cannot be a key"))
+                    .why(msg!("In YAML, `{{` begins a mapping. Templates such as `{{{{ name }}}}` are not expanded in an inventory."))
+                    .help(msg!("Write the actual value. Quote it if it begins with a brace.")),
             );
             Key::Named(String::new(), value.span)
         }
@@ -349,8 +337,8 @@ fn merge(map: &mut OpenMap, value: Tree, problems: &mut Vec<Diagnostic>) {
         match source.node {
             Node::Map(entries) => map.merged.extend(entries),
             _ => problems.push(
-                Diagnostic::new(Code::ALIAS, source.span, format!("the merge key `<<` takes a mapping, not {kind}"))
-                    .help("write `<<: *name` with the anchor of a mapping, or `<<: [*first, *second]`"),
+                Diagnostic::new(Code::ALIAS, source.span, msg!("the merge key `<<` requires a mapping, not {kind}"))
+                    .help(msg!("Write `<<: *name` with the anchor of a mapping, or `<<: [*first, *second]`.")),
             ),
         }
     }
@@ -362,23 +350,19 @@ fn entry(map: &mut OpenMap, entry: Entry, problems: &mut Vec<Diagnostic>) {
         // An empty key stands for one that was reported already, or for `: value`.
         if !problems.iter().any(|problem| problem.is_at(entry.key_span)) {
             problems.push(
-                Diagnostic::new(Code::KEY, entry.key_span, "a key is missing in front of the colon")
-                    .help("write `key: value`, or put the value in quotes if the colon belongs to it"),
+                Diagnostic::new(Code::KEY, entry.key_span, msg!("a key is missing before the colon"))
+                    .help(msg!("Write `key: value`. If the colon is part of a value, quote the value.")),
             );
         }
         return;
     }
     if let Some(first) = map.seen.get(&entry.key) {
         problems.push(
-            Diagnostic::new(
-                Code::DUPLICATE_KEY,
-                entry.key_span,
-                format!("the key `{}` is written twice", show(&entry.key)),
-            )
-            .label("written again here")
-            .also(*first, "first written here")
-            .why("only one of them could count, and which one would be a guess")
-            .help("keep one of the two, or merge what stands under them"),
+            Diagnostic::new(Code::DUPLICATE_KEY, entry.key_span, msg!("duplicate key `{key}`", key = show(&entry.key)))
+                .label(msg!("set again here"))
+                .also(*first, msg!("first set here"))
+                .why(msg!("YAML does not define which of the two values applies."))
+                .help(msg!("Delete one of the two keys, or merge their contents.")),
         );
         return;
     }

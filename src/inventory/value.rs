@@ -13,6 +13,7 @@ use crate::cluster::{
     NodeName, ObjectName, PackageSource, ParameterValue, PinKind, Preset, ReplicaBalance, Repository, SlotType, Sudo,
     Tls, Version, Via, Watchdog,
 };
+use crate::message::Message;
 
 /// A value with its place.
 #[derive(Debug, Clone)]
@@ -112,7 +113,7 @@ macro_rules! single {
     )+};
 }
 
-single!(bool, i64, String, PathBuf, Repository, Ipv4Addr, Version, Result<HbaRule, String>);
+single!(bool, i64, String, PathBuf, Repository, Ipv4Addr, Version, Result<HbaRule, Message>);
 single!(ClusterName, Identifier, Interface, Namespace, NodeName, ObjectName);
 single!(
     Arch,
@@ -146,7 +147,7 @@ numbers!(u8, u16, u32, u64);
 
 impl Take for HbaRule {
     fn take(value: Option<&Value>) -> Option<Self> {
-        Result::<Self, String>::take(value)?.ok()
+        Result::<Self, Message>::take(value)?.ok()
     }
 }
 

@@ -39,7 +39,7 @@ fn lines_of_postgresql_conf_are_recognized() {
         "max_connections = 200   # (change requires restart)\nshared_buffers = 1GB",
         "- max_connections = 200",
     ] {
-        assert_one(&parameters(lines), "max_connections", "Q0105", false, "write `max_connections: 200`");
+        assert_one(&parameters(lines), "max_connections", "Q0105", false, "Write `max_connections: 200`");
     }
 }
 
@@ -55,18 +55,18 @@ fn values_that_need_quotes_are_recognized() {
         ("> %m", "'> %m'"),
     ] {
         let text = parameters(&format!("log_line_prefix: {value}\nwork_mem: 8MB"));
-        assert_one(&text, "log_line_prefix", "Q0105", false, &format!("quote the value: `log_line_prefix: {quoted}`"));
+        assert_one(&text, "log_line_prefix", "Q0105", false, &format!("Quote the value: `log_line_prefix: {quoted}`"));
     }
 }
 
 #[test]
 fn full_width_characters_in_parameters_are_errors() {
     for (line, advice) in [
-        ("pg_stat_statements.max: １００００", "write `10000`"),
-        ("auto_explain.log_min_duration: '250ｍｓ'", "write `250ms`"),
-        ("auto_explain.sample_rate: 0．5", "write `0.5`"),
-        ("auto_explain.log_analyze: ｏｎ", "write `on`"),
-        ("max_connections: ２００", "write `200`"),
+        ("pg_stat_statements.max: １００００", "Write `10000`"),
+        ("auto_explain.log_min_duration: '250ｍｓ'", "Write `250ms`"),
+        ("auto_explain.sample_rate: 0．5", "Write `0.5`"),
+        ("auto_explain.log_analyze: ｏｎ", "Write `on`"),
+        ("max_connections: ２００", "Write `200`"),
         ("log_timezone: Asia/Tokyo　# 日本時間", "U+3000"),
         ("log_timezone: Asia/Tokyo　 # 日本時間", "U+3000"),
         ("log_timezone: Asia/Tokyo ＃日本時間", "U+FF03"),
@@ -74,7 +74,7 @@ fn full_width_characters_in_parameters_are_errors() {
     ] {
         assert_one(&parameters(line), line, "Q0616", false, advice);
     }
-    assert_one(&parameters("log_timezone: ＵＴＣ"), "log_timezone", "Q0616", true, "write `UTC`");
+    assert_one(&parameters("log_timezone: ＵＴＣ"), "log_timezone", "Q0616", true, "Write `UTC`");
     assert_eq!(diagnostics(&parameters("myapp.title: 第１　営業部\nlog_line_prefix: '%m　# '")).count(), 0);
 }
 
@@ -82,15 +82,15 @@ fn full_width_characters_in_parameters_are_errors() {
 fn other_values_name_their_cause() {
     for (extra, code, advice) in [
         ("postgresql: {version: 16.4, packages: pgdg}", "Q0203", "major version only: 16"),
-        ("postgresql: {port: ５４３２}", "Q0203", "write 5432"),
-        ("backup: {repository: /mnt/backup, at: 1:30, keep: 14}", "Q0204", "14 means seconds; write 14d"),
-        ("haproxy: {timeout_connect: 5000}", "Q0204", "write 5s"),
+        ("postgresql: {port: ５４３２}", "Q0203", "Write `5432`"),
+        ("backup: {repository: /mnt/backup, at: 1:30, keep: 14}", "Q0204", "in seconds. If you mean days, write `14d`"),
+        ("haproxy: {timeout_connect: 5000}", "Q0204", "write `5s`"),
         ("postgresql: {databases: [{name: app, extensions: [pg_trgm]}]}", "Q0201", "CREATE EXTENSION"),
         ("postgresql: {databases: [{name: app, locale: ja_JP.UTF-8}]}", "Q0201", "CREATE DATABASE"),
         ("postgresql: {roles: [{name: report, member_of: [pg_read_all_data]}]}", "Q0201", "GRANT"),
         ("postgresql: {roles: [public]}", "Q0611", "PostgreSQL reserves this name"),
         ("postgresql: {roles: [pg_app]}", "Q0611", "begin with `pg_`"),
-        ("postgresql: {roles: [App], databases: [{name: a, owner: app}]}", "Q0613", "did you mean `App`"),
+        ("postgresql: {roles: [App], databases: [{name: a, owner: app}]}", "Q0613", "Did you mean `App`"),
         ("postgresql: {databases: [ああああああああああああああああああああああ]}", "Q0206", "66 bytes"),
         ("postgresql: {parameters: {TimeZone: UTC, timezone: UTC}}", "Q0111", "ignores case"),
         ("postgresql:\n  databases:\n  - 販売　# 本番", "Q0211", "U+3000"),
@@ -99,7 +99,7 @@ fn other_values_name_their_cause() {
         ("ssh: {user: \"CORP\\user\"}", "Q0105", "single quotes"),
         ("```", "Q0105", "Markdown"),
         ("ssh: *missing", "Q0108", "not defined"),
-        ("ssh: {<<: ops}", "Q0108", "takes a mapping"),
+        ("ssh: {<<: ops}", "Q0108", "requires a mapping"),
         ("x-loop: &loop [*loop]", "Q0108", "inside the value"),
         ("common: &common {user: ops}", "Q0201", "`x-`"),
     ] {
@@ -122,7 +122,7 @@ fn haproxy_timeouts_without_a_unit_get_a_warning() {
         "haproxy",
         "Q0605",
         true,
-        "write 3s if you mean",
+        "Write `3s` if you meant",
     );
     assert_eq!(diagnostics(&format!("{MINIMAL}haproxy: {{timeout_connect: 3s}}\n")).count(), 0);
 }
@@ -133,14 +133,14 @@ fn parameters_that_lock_out_patroni_are_errors_and_short_ones_are_warnings() {
         let line = format!("{name}_timeout: 1ms");
         assert_one(&parameters(&line), &line, "Q0630", false, "postgresql.roles[].parameters");
         let of_node = MINIMAL.replace("192.168.13.46", &format!("192.168.13.46, parameters: {{{line}}}"));
-        assert_one(&of_node, &line, "Q0630", false, "lock the cluster's own connections out");
+        assert_one(&of_node, &line, "Q0630", false, "would lock Patroni, the replicas or quorate out");
         let of_role = format!("{MINIMAL}postgresql: {{roles: [{{name: app, parameters: {{{line}}}}}]}}\n");
         assert_one(&of_role, &line, "Q0630", true, "only 1 ms");
     }
     for line in
         ["wal_sender_timeout: 0.01s", "post_auth_delay: 1min", "db_user_namespace: on", "unix_socket_permissions: 0070"]
     {
-        assert_one(&parameters(line), line, "Q0630", false, "lock the cluster's own connections out");
+        assert_one(&parameters(line), line, "Q0630", false, "would lock Patroni, the replicas or quorate out");
     }
     assert_one(&parameters("transaction_timeout: 30"), "transaction", "Q0605", false, "means 30 ms");
     for line in

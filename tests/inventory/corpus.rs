@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use quorate::inventory;
 
 /// The corpus files of a folder, sorted.
-fn files(folder: &str) -> Vec<PathBuf> {
+pub(super) fn files(folder: &str) -> Vec<PathBuf> {
     let entries = fs::read_dir(Path::new("tests/inventories").join(folder)).expect("the corpus is there");
     let mut files: Vec<PathBuf> = entries.map(|entry| entry.expect("a readable entry").path()).collect();
     files.retain(|path| path.extension().is_some_and(|extension| extension == "yml"));
@@ -60,7 +60,7 @@ fn doubtful_inventories_get_the_recorded_warnings() {
     }
 }
 
-fn warnings(path: &Path) -> inventory::Diagnostics {
+pub(super) fn warnings(path: &Path) -> inventory::Diagnostics {
     let loaded = inventory::read_text(path).and_then(|text| inventory::load_with_warnings(&text, path));
     loaded.unwrap_or_else(|errors| panic!("{errors}")).1
 }

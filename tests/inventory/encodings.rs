@@ -99,5 +99,5 @@ fn a_rewritten_secrets_file_keeps_its_encoding_and_its_other_lines() {
 fn a_secrets_file_with_several_secrets_in_a_line_is_not_rewritten() {
     let folder = folder("", "{superuser: first-password, rewind: other-password}\n");
     let result = inventory::with_new_secrets(&folder.path().join("prod.secrets.yml"), &["rewind".to_owned()]);
-    assert!(result.expect_err("refused").to_string().contains("a line of its own"));
+    assert!(result.expect_err("refused").to_string().contains("one secret per line"));
 }

@@ -42,7 +42,7 @@ fn rows() -> Vec<Row> {
     let mut rows = Vec::new();
     for line in inventory::reference().lines() {
         if let Some(heading) = line.strip_prefix("## ") {
-            group = heading.trim_matches('`').replace("The top level", "");
+            group = heading.trim_matches('`').replace("Top-level keys", "");
         } else if let Some(cells) = line.strip_prefix("| `") {
             let cells: Vec<&str> = cells.split(" | ").collect();
             let [key, _, default, example, _] = cells.as_slice() else { panic!("five cells: {line}") };

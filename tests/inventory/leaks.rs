@@ -5,6 +5,7 @@ use std::path::Path;
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 use quorate::inventory::{self, Diagnostics};
+use quorate::message::{Language, ToMessage};
 
 use super::notation::MINIMAL;
 use super::secrets::{all, folder};
@@ -60,7 +61,8 @@ const IN_INVENTORY: &[&str] = &[
 ];
 
 fn shown(diagnostics: &Diagnostics) -> String {
-    format!("{diagnostics}{:?}", diagnostics.findings().collect::<Vec<_>>())
+    let japanese = diagnostics.to_message().translate(Language::Japanese);
+    format!("{diagnostics}{japanese}{:?}", diagnostics.findings().collect::<Vec<_>>())
 }
 
 /// Returns a function that reads a secrets file with the given last lines, and returns everything that this can print.
@@ -71,7 +73,7 @@ fn reader() -> impl Fn(&str) -> String {
         std::fs::write(&cluster.secrets_file, format!("{built_in}{lines}\n")).expect("the secrets file");
         let text = match inventory::read_secrets_with_warnings(&cluster) {
             Ok((_, warnings)) => shown(&warnings),
-            Err(error) => format!("{error}\n{error:?}\n{}", error.hint().unwrap_or_default()),
+            Err(error) => format!("{error}\n{error:?}\n{}", error.hint().unwrap_or_default().english()),
         };
         text.replace(&folder.path().display().to_string(), "")
     }

@@ -46,7 +46,7 @@ fn a_secrets_file_that_others_may_read_is_refused() {
         let folder = folder("", &all());
         write(&folder.path().join("prod.secrets.yml"), &all(), mode);
         let error = read(folder.path()).expect_err("open to others");
-        assert!(error.hint().expect("a hint").contains("chmod 600"), "{error}");
+        assert!(error.hint().expect("a hint").english().contains("chmod 600"), "{error}");
     }
 }
 
@@ -59,7 +59,7 @@ fn missing_files_and_keys_are_named() {
     fs::remove_file(folder.path().join("prod.secrets.yml")).expect("removed");
     let error = read(folder.path()).expect_err("no file");
     assert!(error.to_string().contains("prod.secrets.yml"), "{error}");
-    assert!(error.hint().expect("a hint").contains("quorate secrets add"), "{error}");
+    assert!(error.hint().expect("a hint").english().contains("quorate secrets add"), "{error}");
 }
 
 #[test]
@@ -119,11 +119,11 @@ fn a_misspelt_key_gets_a_warning() {
     let (_, warnings) = inventory::read_secrets_with_warnings(&cluster).expect("secrets");
     let found: Vec<_> = warnings.findings().map(|one| (one.code.to_string(), one.line, one.is_warning)).collect();
     assert_eq!(found, [("Q0703".to_owned(), line, true)]);
-    assert!(warnings.render().contains("did you mean `role_app`"), "{warnings}");
+    assert!(warnings.render().contains("Did you mean `role_app`"), "{warnings}");
 
     let misspelt = folder(role, &format!("{}role_ap: a-password\n", all()));
     let hint = read(misspelt.path()).expect_err("role_app is missing").hint().expect("a hint");
-    assert!(hint.contains(&format!("line {line}")), "{hint}");
+    assert!(hint.english().contains(&format!("line {line}")), "{hint:?}");
 }
 
 #[test]

@@ -4,92 +4,97 @@ use super::Word;
 use super::kind::{Field, Kind, choice, keys, optional, required};
 use super::secrets::SOURCE;
 use crate::cluster::{Arch, Artifacts, Daemon, PinKind, Via};
+use crate::message::phrase;
 
 keys!(Artifacts {
     via: optional(
         choice!(Via),
         "operator",
         "host",
-        "Who downloads: your machine, which ships what the hosts need over ssh, or the host that builds, which checks the same sums.",
+        "The machine that downloads sources and release archives. `operator`: the control machine, which uploads them over SSH. `host`: the build host. Both verify the same checksums.",
     ),
     debian_archive: optional(
         Kind::Text(Word::Url),
         "(none)",
         "http://archive.example/debian",
-        "A Debian archive that serves upstream's own source tarballs.",
+        "The URL of a Debian package repository, used as a source of upstream source archives.",
     ),
     go_proxy: optional(
         Kind::Text(Word::Url),
-        "(Go's own: https://proxy.golang.org)",
+        "(`https://proxy.golang.org`, as in Go)",
         "https://mirror.example/go",
-        "The module proxy (Go's `GOPROXY`) from which the host that builds etcd downloads its source, and Go.",
+        "The Go module proxy (`GOPROXY`) from which the build host downloads the etcd source and the Go toolchain.",
     ),
     mirror: optional(
         Kind::Text(Word::Url),
         "(none)",
         "https://mirror.example/quorate",
-        "A base address that is asked before upstream's: `<mirror>/<file name>`.",
+        "The base URL of a mirror. quorate tries `<mirror>/<file name>` before the upstream URL.",
     ),
     folder: optional(
         Kind::Text(Word::Path),
         "(none)",
         "downloads",
-        "A folder of downloads on your machine, asked before the network.",
+        "A directory with downloaded files on the control machine. quorate searches it before it uses the network.",
     ),
     proxy: optional(
         Kind::Text(Word::Proxy),
-        "(your machine: https_proxy and http_proxy of your environment; the hosts: none)",
+        "(`https_proxy` and `http_proxy` on the control machine; none on the hosts)",
         "http://proxy.example:3128",
-        "The proxy for downloads, on your machine and on the hosts (packages and builds).",
+        "The HTTP proxy for downloads, on the control machine and on the hosts (packages and builds).",
     ),
     proxy_login: optional(
         Kind::Section(SOURCE),
         "(none)",
         "{file: proxy.login}",
-        "Where the proxy's login is read from: `user:password`.",
+        "The source of the proxy credentials, as `user:password`.",
     ),
     ca: optional(
         Kind::Text(Word::Path),
-        "(the system's certificates alone)",
+        "(only the system's CA certificates)",
         "company-ca.pem",
-        "Certificates (PEM) that are trusted too, on your machine and on the hosts: those of a company's proxy or mirror.",
+        "A PEM file with additional CA certificates that the control machine and the hosts trust for downloads, such as the CA of a company proxy or mirror.",
     ),
     pins: optional(
         Kind::List(&Kind::Section(PIN)),
         "[]",
         "[{component: keepalived, version: 2.3.2, kind: source, file: keepalived-2.3.2.tar.gz, sha256: 0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef}]",
-        "Versions of your own, beside those of the catalogue; a pin of the same component, version, kind and architecture is used instead of the catalogue's.",
+        "Additional versions that are not in quorate's catalog. A pin replaces the catalog entry with the same component, version, kind and architecture. quorate has not been tested with versions outside its catalog.",
     ),
 });
 
 const PIN: &[Field] = &[
-    required("component", choice!(Daemon), "keepalived", "What is pinned."),
-    required("version", Kind::Text(Word::Version), "2.3.2", "Its version."),
+    required("component", choice!(Daemon), "keepalived", phrase!("The component that the pin applies to.")),
+    required("version", Kind::Text(Word::Version), "2.3.2", phrase!("The version of the component.")),
     required(
         "kind",
         choice!(PinKind),
         "source",
-        "`source`: upstream's source archive (HAProxy, keepalived). `release`: upstream's own binaries (etcd). `requirements`: a file of pip's requirements with hashes (Patroni). `modules`: a folder that `quorate etcd pin` has made (etcd).",
+        phrase!(
+            "The type of the pinned file. `source`: an upstream source archive (HAProxy, keepalived). `release`: upstream binaries (etcd). `requirements`: a pip requirements file with hashes (Patroni). `modules`: a directory created by `quorate etcd pin` (etcd)."
+        ),
     ),
-    optional("arch", choice!(Arch), "(none)", "arm64", "The architecture, of `release` alone."),
+    optional("arch", choice!(Arch), "(none)", "arm64", "The CPU architecture. Only for `kind: release`."),
     required(
         "file",
         Kind::Text(Word::Path),
         "keepalived-2.3.2.tar.gz",
-        "The plain name of the download, in `folder`, on `mirror` and in messages; of `requirements` and `modules`, the path on your machine.",
+        phrase!(
+            "The file name of the download, as in `artifacts.folder` and on `artifacts.mirror`. For `requirements` and `modules`, a path on the control machine."
+        ),
     ),
     optional(
         "sha256",
         Kind::Text(Word::Sha256),
         "(none)",
         "fedcba9876543210fedcba9876543210fedcba9876543210fedcba9876543210",
-        "The sum that the download must have; not for `requirements` and `modules`, whose lines have their own.",
+        "The expected SHA-256 checksum of the download. Take it from the publisher. Not used for `requirements` and `modules`, which contain their own checksums.",
     ),
     optional(
         "url",
         Kind::Text(Word::Url),
         "(none)",
         "https://downloads.example/keepalived-2.3.2.tar.gz",
-        "Where it can be downloaded; not needed if `folder` or `mirror` has it.",
+        "The download URL. Not needed if the file is in `artifacts.folder` or on `artifacts.mirror`.",
     ),
 ];

@@ -9,40 +9,50 @@ use crate::cluster::{InstallMethod, ReplicaBalance, Watchdog};
 const TB: i64 = 1 << 40;
 
 const INSTALL: Kind = choice!(InstallMethod);
-const INSTALL_DOC: &str = "How it is installed: `source` builds upstream's source once and ships the result, `release` takes upstream's own binaries, `package` the operating system's package.";
+const INSTALL_DOC: &str = "The installation method. `source` builds the upstream source on one host and distributes the result. `release` uses the upstream binaries. `package` uses the package of the operating system.";
 
 const UNIT: Kind = Kind::List(&Kind::Text(Word::Protection));
-const UNIT_DOC: &str = "Opens what its systemd unit closes: lines of `systemd.exec(5)`, such as `ReadWritePaths=/usr/data` or `NoNewPrivileges=no` (for `sudo`). They stand behind ours, so they count; for PostgreSQL from its next restart.";
+const UNIT_DOC: &str = "Directives from `systemd.exec(5)` that override the sandbox of the service's systemd unit. Examples are `ReadWritePaths=/usr/data`, and `NoNewPrivileges=no` for a command that uses `sudo`. Each directive that relaxes the sandbox gives a compromised service more access to the host. The directives of `patroni.unit` apply to PostgreSQL after its next restart.";
 
 keys!(Etcd {
-    install: optional(INSTALL, "(source, on every system)", "release", INSTALL_DOC),
+    install: optional(INSTALL, "(`source` on every system)", "release", INSTALL_DOC),
     version: optional(
         Kind::Text(Word::Version),
-        "(the one proven on the operating system)",
+        "(the version tested on the operating system)",
         "3.6.16",
-        "The version; 3.4 or later.",
+        "The etcd version, 3.4 or later.",
     ),
-    client_port: optional(PORT, "2379", "12379", "The port for clients."),
-    peer_port: optional(PORT, "2380", "12380", "The port for the other members."),
+    client_port: optional(PORT, "2379", "12379", "The port for etcd clients, such as Patroni."),
+    peer_port: optional(PORT, "2380", "12380", "The port for traffic between etcd members."),
     data_dir: optional(
         Kind::Text(Word::DataDir),
         "/var/lib/etcd/data",
         "/srv/etcd/data",
-        "The data folder. A disk of its own keeps elections away from a busy database.",
+        "The etcd data directory. If it shares a disk with a busy database, slow writes can trigger etcd leader elections.",
     ),
-    heartbeat_ms: optional(Kind::Integer(10, 10_000), "100", "200", "Heartbeat between members, in milliseconds."),
+    heartbeat_ms: optional(
+        Kind::Integer(10, 10_000),
+        "100",
+        "200",
+        "The interval between heartbeats of the etcd leader, in milliseconds."
+    ),
     election_ms: optional(
         Kind::Integer(100, 50_000),
         "1000",
         "2000",
-        "Silence after which an election begins, in milliseconds; at least 5 heartbeats, better 10.",
+        "The etcd election timeout, in milliseconds. It must be at least 5 times `heartbeat_ms`, and 10 times is recommended. A short timeout causes needless elections on a slow network or disk.",
     ),
-    quota: optional(Kind::Bytes(64 << 20, 8 << 30), "2GB", "4GB", "Size at which the database refuses writes."),
+    quota: optional(
+        Kind::Bytes(64 << 20, 8 << 30),
+        "2GB",
+        "4GB",
+        "The maximum size of the etcd database. At this size etcd rejects writes, so Patroni cannot renew the leader lock."
+    ),
     auth: optional(
         Kind::Bool,
         "on",
         "off",
-        "Whether etcd demands a login besides a certificate, so that Patroni can change its own keys and nothing else. It needs `tls`, etcd 3.5.33 or 3.6.14 and Patroni 4.1.1, or later ones; without them it is off.",
+        "Enables etcd authentication in addition to client certificates, so that Patroni can change only its own keys. It requires `tls`, Patroni 4.1.1 or later, and etcd 3.5.33, 3.6.14 or later. If one of these is missing, authentication stays off.",
     ),
     unit: optional(UNIT, "[]", "[NoNewPrivileges=no]", UNIT_DOC),
 });
@@ -50,52 +60,62 @@ keys!(Etcd {
 keys!(Patroni {
     install: optional(
         INSTALL,
-        "(source, on every system)",
+        "(`source` on every system)",
         "package",
-        "How it is installed: `source` and `release` both mean a virtual environment with pinned packages, `package` the operating system's package.",
+        "The installation method. `source` and `release` both install pinned Python packages into a virtual environment. `package` uses the package of the operating system.",
     ),
-    version: optional(Kind::Text(Word::Version), "(the newest that is pinned)", "4.1.4", "The version; 3.3 or later.",),
-    port: optional(PORT, "8008", "18008", "The port of the REST API."),
+    version: optional(
+        Kind::Text(Word::Version),
+        "(the newest pinned version)",
+        "4.1.4",
+        "The Patroni version, 3.3 or later.",
+    ),
+    port: optional(PORT, "8008", "18008", "The port of Patroni's REST API."),
     namespace: optional(Kind::Text(Word::Namespace), "service", "db", "The prefix of Patroni's keys in etcd."),
     maximum_lag_on_failover: optional(
         Kind::Bytes(0, TB),
         "1MB",
         "2MB",
-        "With `durability: async`, a replica that is further behind is not promoted. The other modes have no limit, because a synchronous standby has every acknowledged commit.",
+        "With `durability: async`, a replica that lags by more than this amount of WAL is not promoted. A higher value lets a failover lose more commits. The other modes have no limit, because a synchronous standby has every acknowledged commit.",
     ),
     copy_rate: optional(
         Kind::Bytes(32 << 10, 1 << 30),
         "(no limit)",
         "100MB",
-        "The amount of data per second that a new or reinitialized replica copies (`pg_basebackup --max-rate`).",
+        "The maximum amount of data per second that a new or reinitialized replica copies (`pg_basebackup --max-rate`). A limit reduces the load on the source node, but the copy takes longer.",
     ),
     failsafe_mode: optional(
         Kind::Bool,
         "on",
         "off",
-        "Keep the leader when etcd is lost, as long as all members answer each other.",
+        "Keeps the leader running while etcd is unavailable, as long as the leader can reach all other members. With `off`, an etcd outage demotes the leader and stops writes.",
     ),
-    synchronous_node_count: optional(Kind::Integer(1, 4), "1", "2", "How many synchronous standbys."),
+    synchronous_node_count: optional(
+        Kind::Integer(1, 4),
+        "1",
+        "2",
+        "The number of standbys that must confirm each commit. A higher number keeps commits on more nodes, but each commit waits for the slowest of them."
+    ),
     watchdog: optional(
         choice!(Watchdog),
         "off",
         "automatic",
-        "Whether the kernel resets the leader's host when Patroni stalls there for `timings.ttl` less 5 s, as it does in a virtual machine that is halted for so long. `automatic`: where the host has a watchdog device, or can load `softdog`. `required`: a node without one does not lead.",
+        "Lets the kernel watchdog reset the leader's host if Patroni hangs for `timings.ttl` minus 5 s. A virtual machine that is paused for that long is also reset. `automatic`: use the watchdog if the host has a watchdog device or can load `softdog`. `required`: a node without a watchdog cannot become the leader.",
     ),
     unit: optional(UNIT, "[]", "[NoNewPrivileges=no]", UNIT_DOC),
 });
 
 keys!(Haproxy {
-    install: optional(INSTALL, "(source, on every system)", "package", INSTALL_DOC),
+    install: optional(INSTALL, "(`source` on every system)", "package", INSTALL_DOC),
     version: optional(
         Kind::Text(Word::Version),
-        "(the one proven on the operating system)",
+        "(the version tested on the operating system)",
         "3.2.26",
-        "The version; 2.2 or later.",
+        "The HAProxy version, 2.2 or later.",
     ),
-    primary_port: optional(PORT, "5000", "15000", "The port that leads to the leader."),
-    replica_port: optional(PORT, "5001", "15001", "The port that leads to the replicas."),
-    stats_port: optional(PORT, "7000", "17000", "The port of the statistics page, on 127.0.0.1."),
+    primary_port: optional(PORT, "5000", "15000", "The port that routes to the leader, for read-write connections."),
+    replica_port: optional(PORT, "5001", "15001", "The port that routes to the replicas, for read-only connections."),
+    stats_port: optional(PORT, "7000", "17000", "The port of the statistics page, which listens on 127.0.0.1."),
     allow_from: optional(
         Kind::List(&Kind::Text(Word::Network)),
         "[]",
@@ -106,63 +126,78 @@ keys!(Haproxy {
         Kind::Integer(10, 1_000_000),
         "(enough for both ports)",
         "500",
-        "Client connections in all.",
+        "The maximum total number of client connections to HAProxy. Further connections are queued.",
     ),
     server_max_connections: optional(
         Kind::Integer(1, 100_000),
-        "(what PostgreSQL's max_connections leaves to clients)",
+        "(the part of `max_connections` that is available to clients)",
         "80",
-        "Connections to one PostgreSQL: three quarters of them by the leader's port, a quarter by the replicas'. Together they fit when a replica becomes the leader.",
+        "The maximum number of connections from HAProxy to one PostgreSQL server. The primary port gets three quarters, and the replica port one quarter, so that both fit when a replica is promoted. Further connections are queued for up to `timeout_queue`.",
     ),
     replica_balance: optional(
         choice!(ReplicaBalance),
         "source",
         "leastconn",
-        "How connections are distributed among the replicas. `source`: by client address, so that queries can be cancelled. `leastconn`: evenly, but a cancel request usually reaches the wrong replica.",
+        "How connections are distributed among the replicas. `source`: by client address, so that queries can be canceled. `leastconn`: evenly, but a cancel request usually reaches the wrong replica.",
     ),
     replica_fallback: optional(
         Kind::Bool,
         "no",
         "yes",
-        "While no replica can be read, the replicas' port leads to the leader instead of refusing.",
+        "Routes the replica port to the leader while no replica is available, which adds the read load to the leader. With `no`, these connections are rejected.",
     ),
     replica_max_lag: optional(
         Kind::Bytes(0, TB),
         "16MB",
         "64MB",
-        "How far behind a replica may be and still be offered.",
+        "The maximum replication lag of a replica to which HAProxy routes new connections. A higher value lets clients read older data.",
     ),
-    timeout_client: optional(Kind::Seconds(1, 30 * DAY), "8h", "1h", "When an idle client is cut."),
-    timeout_server: optional(Kind::Seconds(1, 30 * DAY), "8h", "1h", "When an idle server is cut."),
+    timeout_client: optional(
+        Kind::Seconds(1, 30 * DAY),
+        "8h",
+        "1h",
+        "HAProxy closes a connection after this period of inactivity on the client side. This also closes idle connections of a connection pool."
+    ),
+    timeout_server: optional(
+        Kind::Seconds(1, 30 * DAY),
+        "8h",
+        "1h",
+        "HAProxy closes a connection after this period of inactivity on the server side. This also disconnects a query that returns nothing for that long."
+    ),
     timeout_connect: optional(
         Kind::Seconds(1, 3600),
         "1s",
         "2s",
-        "How long connecting to a server may take. So long a client waits for a host that vanished, before it is sent to the new leader.",
+        "The timeout for a connection from HAProxy to PostgreSQL. If a host is down, a client waits this long before HAProxy routes it to the new leader.",
     ),
-    timeout_queue: optional(Kind::Seconds(1, 3600), "10s", "20s", "How long a client waits for a free slot."),
+    timeout_queue: optional(
+        Kind::Seconds(1, 3600),
+        "10s",
+        "20s",
+        "How long a queued client waits for a free server connection before HAProxy disconnects it."
+    ),
     unit: optional(UNIT, "[]", "[NoNewPrivileges=no]", UNIT_DOC),
 });
 
 keys!(Keepalived {
-    install: optional(INSTALL, "(source, on every system)", "package", INSTALL_DOC),
+    install: optional(INSTALL, "(`source` on every system)", "package", INSTALL_DOC),
     version: optional(
         Kind::Text(Word::Version),
-        "(the one proven on the operating system)",
+        "(the version tested on the operating system)",
         "2.2.8",
-        "The version; 2.2 or later.",
+        "The keepalived version, 2.2 or later.",
     ),
     router_id: optional(
         Kind::Integer(1, 255),
-        "(the last byte of the VIP; 51 if that is 0)",
+        "(the last byte of the VIP, or 51 if that byte is 0)",
         "51",
-        "The VRRP router id; no other VRRP on the same network may have it.",
+        "The VRRP virtual router ID. It must differ from the ID of every other VRRP instance on the same network.",
     ),
     order: optional(
         Kind::List(&Kind::Text(Word::Node)),
         "(the order of `nodes`)",
         "[db02, db01, db03]",
-        "The nodes in the order in which they are preferred as holder of the VIP; all of them.",
+        "All nodes, in order of their priority for holding the VIP. The first node has the highest priority.",
     ),
     unit: optional(UNIT, "[]", "[NoNewPrivileges=no]", UNIT_DOC),
 });

@@ -4,14 +4,13 @@
 //! depends on the hosts or on other keys.
 
 use super::Word;
-use super::kind::{Field, Kind, choice, keys, optional, required, section};
-use super::secrets::{SECRETS, SOURCE};
-use super::slots::SLOT;
+use super::kind::{Doc, Field, Kind, choice, keys, optional, required, section};
+use super::secrets::SECRETS;
 use crate::cluster::settings::{Etcd, Haproxy, Keepalived, Patroni};
 use crate::cluster::{
-    Artifacts, Backup, Database, Durability, Firewall, Node, PackageSource, Postgresql, Preset, Role, Ssh, Sudo, Tags,
-    Timings, Tls, Vip,
+    Artifacts, Backup, Durability, Firewall, FirewallMode, Node, Postgresql, Preset, Ssh, Sudo, Tags, Timings, Tls, Vip,
 };
+use crate::message::phrase;
 
 pub(super) const PORT: Kind = Kind::Integer(1, 65_535);
 /// The supported major versions of PostgreSQL.
@@ -20,18 +19,22 @@ pub(super) const DAY: i64 = 86_400;
 
 /// The whole inventory.
 pub(in crate::inventory) const INVENTORY: &[Field] = &[
-    optional("format", Kind::Integer(1, 1), "1", "1", "The version of this file's format."),
+    optional("format", Kind::Integer(1, 1), "1", "1", "The version of the inventory format."),
     required(
         "cluster",
         Kind::Text(Word::Cluster),
         "pg-prod",
-        "The cluster's name: Patroni's scope and etcd's token. It can't be changed once the cluster runs.",
+        phrase!(
+            "The cluster name is used as Patroni's scope and etcd's cluster token. It cannot be changed after installation."
+        ),
     ),
     required(
         "nodes",
         Kind::List(&Kind::Section(Node::KEYS)),
         "",
-        "Three or five hosts. Each runs etcd, PostgreSQL with Patroni, HAProxy and keepalived; their order is the order in which they are preferred as holder of the VIP.",
+        phrase!(
+            "A cluster has three or five nodes. Each runs etcd, PostgreSQL with Patroni, HAProxy and keepalived. Their order is their priority for holding the VIP."
+        ),
     ),
     Field {
         key: "vip",
@@ -39,29 +42,35 @@ pub(in crate::inventory) const INVENTORY: &[Field] = &[
         required: true,
         default: "",
         example: "192.168.13.48",
-        doc: "The virtual address that clients connect to: an address alone, or a mapping.",
+        doc: Doc::Translated(phrase!(
+            "The VIP is the virtual IP address that clients connect to. No other machine may use it. Write an address or a mapping."
+        )),
     },
-    section("ssh", SSH_DEFAULTS, "How the nodes are reached; a node's own `ssh` overrides it key by key."),
+    section(
+        "ssh",
+        SSH_DEFAULTS,
+        "The SSH settings for all nodes. A node's own `ssh` section overrides individual keys.",
+    ),
     optional(
         "durability",
         choice!(Durability),
         "sync",
         "quorum",
-        "What a commit waits for. `async`: the leader's disk alone, so a failover may lose the last commits. `sync`: one chosen standby, as long as there is one; if it is cut off, writes wait for seconds until another is chosen. `sync-strict`: a chosen standby always; without one, writes wait. `quorum`: any `patroni.synchronous_node_count` of the standbys, whichever answer first (Patroni 4.0): none is waited for alone, and a switchover takes longer.",
+        "The replication mode, which determines when a commit is acknowledged. `async`: a commit waits only for the leader's disk, so a failover can lose the latest commits. `sync`: a commit also waits for the synchronous standby. If that standby becomes unreachable, writes wait for some seconds until Patroni chooses another; if none is left, the leader continues alone. `sync-strict`: as `sync`, but writes block while there is no synchronous standby. `quorum`: a commit waits for any `patroni.synchronous_node_count` of the standbys (Patroni 4.0 or later), so one slow standby does not delay commits, but a switchover takes longer.",
     ),
     optional(
         "tls",
         choice!(Tls),
         "allow",
         "require",
-        "Who shows a certificate, and what is encrypted. `allow`: etcd takes nobody without one, Patroni is asked by https, and PostgreSQL's clients may encrypt. `require`: they must. `off`: nothing is encrypted, and whoever reaches etcd's port can change the cluster's settings. A running cluster can go from each to each.",
+        "Controls TLS between the components and for clients. `allow`: etcd requires client certificates, Patroni's REST API uses HTTPS, and PostgreSQL clients may use TLS. `require`: as `allow`, but PostgreSQL clients must use TLS. `off`: nothing is encrypted, and anyone who can reach etcd's port can change the cluster's configuration. The value can be changed on a running cluster.",
     ),
     optional(
         "server_certificate",
         Kind::Text(Word::Path),
-        "(the cluster's own)",
+        "(issued by the cluster's CA)",
         "server.crt",
-        "The certificate that PostgreSQL shows, as your company's CA has signed it for `quorate certs request`: a file in PEM, with the certificates of the authorities between behind it.",
+        "A PEM file with the PostgreSQL server certificate that your own CA issued for `quorate certs request`, followed by any intermediate certificates. You must replace it before it expires.",
     ),
     Field {
         key: "firewall",
@@ -69,47 +78,112 @@ pub(in crate::inventory) const INVENTORY: &[Field] = &[
         required: false,
         default: "manage",
         example: "close",
-        doc: "Who reaches the nodes' own ports, those of etcd, Patroni and PostgreSQL: what quorate does about that, or a mapping.",
+        doc: Doc::English(
+            "Controls access to the etcd, Patroni and PostgreSQL ports of the nodes. Write a mode or a mapping.",
+        ),
     },
-    section("timings", Timings::KEYS, "How fast failures are noticed."),
-    section("etcd", Etcd::KEYS, "The store that holds the leader's lease."),
-    section("postgresql", Postgresql::KEYS, "The database. All of it reaches PostgreSQL through Patroni."),
-    section("patroni", Patroni::KEYS, "The manager of PostgreSQL's roles."),
-    section("haproxy", Haproxy::KEYS, "The router: one port leads to the leader, one to the replicas."),
-    section("keepalived", Keepalived::KEYS, "The holder of the VIP."),
+    section(
+        "timings",
+        Timings::KEYS,
+        "Timeouts for failure detection. Shorter values give a faster failover, but a brief network or disk stall is then more likely to trigger one.",
+    ),
+    section("etcd", Etcd::KEYS, "Settings for etcd, which stores the leader lock and Patroni's dynamic configuration."),
+    section(
+        "postgresql",
+        Postgresql::KEYS,
+        "Settings for PostgreSQL: its version, parameters, pg_hba.conf rules, roles, databases and replication slots.",
+    ),
+    section("patroni", Patroni::KEYS, "Settings for Patroni, which runs PostgreSQL and performs failovers."),
+    section(
+        "haproxy",
+        Haproxy::KEYS,
+        "Settings for HAProxy, which routes one port to the leader and one to the replicas.",
+    ),
+    section("keepalived", Keepalived::KEYS, "Settings for keepalived, which assigns the VIP to one node."),
     section(
         "backup",
         Backup::KEYS,
-        "Backups, and the WAL that brings them up to any moment since: made by pgBackRest every day, encrypted. Without this group there are none.",
+        "Daily encrypted backups and WAL archiving with pgBackRest, for point-in-time recovery. Without this section, the cluster has no backups.",
     ),
-    section("artifacts", Artifacts::KEYS, "Where downloads come from, for networks without a way out."),
-    section("secrets", SECRETS, "Where secrets are read from. No secret stands in this file."),
+    section(
+        "artifacts",
+        Artifacts::KEYS,
+        "The sources of downloads, for networks with a proxy or without internet access.",
+    ),
+    section(
+        "secrets",
+        SECRETS,
+        "The sources of passwords and other secrets. The inventory itself must not contain a secret.",
+    ),
 ];
 
 keys!(Node {
     name: required(
         Kind::Text(Word::Node),
         "db01",
-        "The node's name: its etcd member, Patroni member and HAProxy server. It may have capitals and dots, and at most 63 characters.",
+        phrase!(
+            "The node name is used for the etcd member, the Patroni member and the HAProxy server. It has at most 63 characters, and may contain capital letters and dots."
+        ),
     ),
     address: required(
         Kind::Text(Word::Address),
         "192.168.13.45",
-        "The IPv4 address on which the nodes talk to each other.",
+        phrase!("The other nodes connect to this node at this IPv4 address."),
     ),
-    ssh: section(Ssh::KEYS, "How this node is reached, where it differs from the common `ssh`."),
+    ssh: section(Ssh::KEYS, "SSH settings for this node. They override the top-level `ssh` section."),
     interface: optional(
         Kind::Text(Word::Interface),
-        "(the VIP's, or the one that routes to the VIP)",
+        "(`vip.interface`, or the interface that has a route to the VIP)",
         "ens224",
-        "The interface that carries the VIP on this node.",
+        "The network interface to which the VIP is assigned on this node.",
     ),
     tags: section(Tags::KEYS, "Patroni's tags for this node."),
     parameters: optional(
         Kind::Parameters,
         "{}",
         "{work_mem: 16MB}",
-        "PostgreSQL parameters for this node alone; they win over `postgresql.parameters`.",
+        "PostgreSQL parameters for this node only. They override `postgresql.parameters`.",
+    ),
+});
+
+keys!(Vip {
+    address: required(
+        Kind::Text(Word::Address),
+        "192.168.13.48",
+        phrase!("The virtual IPv4 address. It may include the prefix length: `192.168.13.48/24`.")
+    ),
+    name: optional(
+        Kind::Text(Word::Domain),
+        "(none)",
+        "db.example.com",
+        "The DNS name of the VIP. It is added to the PostgreSQL server certificates, so that clients can verify the server by this name. quorate does not create the DNS record.",
+    ),
+    prefix: optional(
+        Kind::Integer(8, 32),
+        "(the prefix length of the interface)",
+        "24",
+        "The prefix length of the VIP's subnet. If it is set, all nodes must be in that subnet.",
+    ),
+    interface: optional(
+        Kind::Text(Word::Interface),
+        "(the interface that has a route to the VIP)",
+        "ens192",
+        "The network interface to which the VIP is assigned, on every node.",
+    ),
+});
+
+keys!(Firewall {
+    mode: optional(
+        choice!(FirewallMode),
+        "manage",
+        "close",
+        "How quorate configures the firewall of each host. `manage`: if firewalld or ufw is running, quorate opens the ports between the nodes and the HAProxy ports for clients; a host without a firewall stays open. `close`: as `manage`, and on a host without firewalld, nftables rules restrict the etcd, Patroni and PostgreSQL ports to the nodes and `allow_from`. `leave`: quorate does not configure the firewall, and you must open the ports yourself.",
+    ),
+    allow_from: optional(
+        Kind::List(&Kind::Text(Word::Network)),
+        "[]",
+        "[192.168.13.10, 10.1.0.0/16]",
+        "Other addresses that may connect to the etcd, Patroni and PostgreSQL ports of the nodes, such as a monitoring host. Clients of HAProxy need no entry.",
     ),
 });
 
@@ -118,39 +192,39 @@ keys!(Ssh {
         Kind::Text(Word::Host),
         "(the node's address)",
         "db01.example",
-        "What ssh connects to: an address, a DNS name or an alias of your ssh configuration.",
+        "The host that SSH connects to: an IP address, a DNS name or an alias from your SSH configuration.",
     ),
     user: optional(
         Kind::Text(Word::User),
-        "(ssh's own choice)",
+        "(from the SSH configuration)",
         "deploy",
-        "The login name, which may include a domain (`first.last@corp.example`). Anyone but root needs sudo.",
+        "The SSH user, which may include a domain (`first.last@corp.example`). A user other than root needs sudo.",
     ),
     sudo: optional(
         choice!(Sudo),
         "free",
         "password",
-        "Whether sudo asks the login for its password. `free`: it does not. `password`: it does; you are asked for it once, or it is the secret `sudo_password`. All nodes take the same. Only in `quorate psql` and `quorate ssh` the host's own sudo asks.",
+        "Whether sudo requires the password of the SSH user. `free`: no password is required. `password`: quorate reads the secret `sudo_password` or prompts once, and uses the same password on all nodes. In `quorate psql` and `quorate ssh`, sudo on the host prompts for it instead.",
     ),
-    port: optional(PORT, "(ssh's own choice)", "2222", "The port of sshd."),
-    key: optional(Kind::Text(Word::SshPath), "(ssh's own choice)", "keys/deploy", "A private key file."),
+    port: optional(PORT, "(from the SSH configuration)", "2222", "The SSH port."),
+    key: optional(Kind::Text(Word::SshPath), "(from the SSH configuration)", "keys/deploy", "The private key file."),
     agent: optional(
         Kind::Bool,
         "no",
         "yes",
-        "Whether ssh offers every key of its agent. If not, it offers the keys whose file it knows: `key`, those of your ssh configuration, `~/.ssh/id_*`. The public file is enough where the agent has the private key.",
+        "Offers all keys of the SSH agent to the host. With `no`, SSH offers only the keys that have a file: `key`, the keys in your SSH configuration, and `~/.ssh/id_*`. The public key file is enough if the agent has the private key. An agent with many keys can exceed the host's `MaxAuthTries`.",
     ),
     config: optional(
         Kind::Text(Word::SshPath),
-        "(the user's own)",
+        "(your own SSH configuration)",
         "ssh_config",
-        "An ssh configuration file to read instead of the user's own.",
+        "An SSH configuration file to use instead of `~/.ssh/config`.",
     ),
     host_key: optional(
         Kind::Text(Word::HostKey),
         "(known_hosts)",
         "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAICqF1K5sDv4HzmI5DbvVNnuN3Ya1V52ZZYQPwWb4VMO7",
-        "The host's public key, `TYPE KEY`: it is pinned, and known_hosts is not asked.",
+        "The public host key, as `TYPE KEY`. If it is set, quorate accepts only this key and ignores `known_hosts`.",
     ),
 });
 
@@ -158,10 +232,10 @@ keys!(Ssh {
 const SSH_DEFAULTS: &[Field] = Ssh::KEYS.split_at(1).1;
 
 keys!(Tags {
-    nofailover: optional(Kind::Bool, "no", "yes", "The node never becomes leader."),
-    noloadbalance: optional(Kind::Bool, "no", "yes", "The node is not offered on the replicas' port."),
-    clonefrom: optional(Kind::Bool, "no", "yes", "New replicas are preferably copied from this node."),
-    nosync: optional(Kind::Bool, "no", "yes", "The node is never chosen as synchronous standby."),
+    nofailover: optional(Kind::Bool, "no", "yes", "The node is never promoted to leader."),
+    noloadbalance: optional(Kind::Bool, "no", "yes", "HAProxy does not route the replica port to this node."),
+    clonefrom: optional(Kind::Bool, "no", "yes", "New replicas copy their data from this node if possible."),
+    nosync: optional(Kind::Bool, "no", "yes", "The node is never chosen as a synchronous standby."),
 });
 
 keys!(Timings {
@@ -169,141 +243,55 @@ keys!(Timings {
         choice!(Preset),
         "normal",
         "fast",
-        "Settings that go together. `fast`: a vanished leader is replaced 10 s sooner, and a stall of 5 s may cost a failover. `safe`: 30 s later, for networks and disks that stall. What is written in the other keys of this group counts before it; their defaults below are those of `normal` (docs/concepts/failover.md).",
+        "A consistent set of values for this section. `fast`: an unresponsive leader is replaced 10 s sooner, but a stall of 5 s can trigger a failover. `safe`: it is replaced 30 s later, which suits networks and disks that stall. The other keys of this section override the preset, and their listed defaults are those of `normal`. See [failover](../concepts/failover.md).",
     ),
     ttl: optional(
         Kind::Seconds(20, DAY),
         "30s",
         "60s",
-        "The leader's lease in etcd. A dead leader is replaced when it has run out; at least loop_wait + 2 × retry_timeout.",
+        "The lifetime of the leader lock in etcd. If the leader stops responding, Patroni promotes a replica after the lock expires. It must be at least `loop_wait` + 2 × `retry_timeout`.",
     ),
-    loop_wait: optional(Kind::Seconds(1, DAY), "10s", "5s", "How often Patroni looks."),
+    loop_wait: optional(
+        Kind::Seconds(1, DAY),
+        "10s",
+        "5s",
+        "The interval at which Patroni checks PostgreSQL and renews the leader lock."
+    ),
     retry_timeout: optional(
         Kind::Seconds(3, DAY),
         "10s",
         "8s",
-        "How long Patroni retries etcd and PostgreSQL before the leader steps down.",
+        "How long Patroni retries etcd and PostgreSQL operations. A longer etcd or network outage can demote the leader.",
     ),
     primary_start_timeout: optional(
         Kind::Seconds(0, DAY),
-        "(15s; 5min with `durability: async`)",
+        "(15s, or 5min with `durability: async`)",
         "1min",
-        "How long a crashed PostgreSQL may take to come back before another node takes over; 0 fails over at once. With `durability: async` a failover may lose commits that the crashed one still has, so it is given more time.",
+        "How long PostgreSQL on the leader may take to recover from a crash before Patroni fails over. With 0, Patroni fails over immediately. The default is longer with `durability: async`, because a failover can then lose commits that only the crashed leader has.",
     ),
-    check_interval: optional(Kind::Seconds(1, 3600), "2s", "3s", "HAProxy's interval between checks of a server."),
-    check_fall: optional(Kind::Integer(1, 100), "3", "2", "Failed checks until HAProxy takes a server out."),
-    check_rise: optional(Kind::Integer(1, 100), "1", "2", "Good checks until HAProxy takes a server in."),
+    check_interval: optional(
+        Kind::Seconds(1, 3600),
+        "2s",
+        "3s",
+        "The interval between HAProxy's health checks of a server."
+    ),
+    check_fall: optional(
+        Kind::Integer(1, 100),
+        "3",
+        "2",
+        "The number of consecutive failed health checks after which HAProxy marks a server as down. With a low value, a brief stall can disconnect clients."
+    ),
+    check_rise: optional(
+        Kind::Integer(1, 100),
+        "1",
+        "2",
+        "The number of consecutive successful health checks after which HAProxy marks a server as up. A higher value delays routing to a new leader."
+    ),
     advert_interval: optional(
         Kind::Seconds(1, 40),
         "1s",
         "2s",
-        "Interval of keepalived's adverts; the VIP moves after about three.",
-    ),
-});
-
-keys!(Postgresql {
-    version: optional(
-        Kind::Integer(*MAJOR_VERSIONS.start(), *MAJOR_VERSIONS.end()),
-        "(the operating system's own)",
-        "16",
-        "The major version."
-    ),
-    packages: optional(
-        choice!(PackageSource),
-        "distribution",
-        "pgdg",
-        "Where packages come from: the distribution's archive, or that of the PostgreSQL project (on RHEL and its rebuilds always the latter). Where no repository of a host offers them, quorate sets it up.",
-    ),
-    repository: optional(
-        Kind::Text(Word::Url),
-        "(that of the PostgreSQL project)",
-        "https://mirror.example/pub/repos/yum",
-        "A mirror of the PostgreSQL project's archive: what stands for `https://download.postgresql.org/pub/repos/yum` or `https://apt.postgresql.org/pub/repos/apt`.",
-    ),
-    port: optional(PORT, "5432", "6432", "The port PostgreSQL listens on."),
-    data_dir: optional(
-        Kind::Text(Word::DataDir),
-        "(the operating system's place for it)",
-        "/srv/pgsql/data",
-        "The data folder.",
-    ),
-    parameters: optional(
-        Kind::Parameters,
-        "(derived from the smallest node's memory)",
-        "{work_mem: 16MB}",
-        "PostgreSQL parameters for the whole cluster, written as in postgresql.conf: `64MB`, `30min`, `on`. Values are held against what PostgreSQL itself takes.",
-    ),
-    hba: optional(
-        Kind::List(&Kind::Text(Word::Hba)),
-        "[]",
-        "[host app app samenet scram-sha-256]",
-        "Rules for pg_hba.conf: `host DATABASE USER ADDRESS METHOD [OPTION=VALUE ...]`. They come after the rules for the cluster's own roles, and before the default that accepts every role through HAProxy with its password. For clients of HAProxy, PostgreSQL sees a node's address: write `samenet`, and restrict client addresses with `haproxy.allow_from`.",
-    ),
-    roles: optional(
-        Kind::List(&Kind::Short("name", Role::KEYS)),
-        "[]",
-        "[{name: app}]",
-        "Roles to create, with login."
-    ),
-    databases: optional(
-        Kind::List(&Kind::Short("name", Database::KEYS)),
-        "[]",
-        "[{name: app}]",
-        "Databases to create."
-    ),
-    slots: optional(
-        Kind::List(&Kind::Short("name", SLOT)),
-        "[]",
-        "[{name: barman}]",
-        "Permanent replication slots, which survive a switchover and a failover (docs/guides/replication-slots.md). Removing an entry does not drop the slot on the leader.",
-    ),
-});
-
-keys!(Role {
-    name: required(
-        Kind::Text(Word::Object),
-        "app",
-        "The role's name, exactly as PostgreSQL stores it: upper and lower case differ."
-    ),
-    createdb: optional(Kind::Bool, "no", "yes", "It may create databases."),
-    createrole: optional(
-        Kind::Bool,
-        "no",
-        "yes",
-        "It may create roles. Before PostgreSQL 16, such a role can make itself as powerful as a superuser."
-    ),
-    replication: optional(
-        Kind::Bool,
-        "no",
-        "yes",
-        "The role has the `REPLICATION` attribute, which the client of a replication slot needs. It can then read all changes in every database that it can connect to.",
-    ),
-    parameters: optional(
-        Kind::Parameters,
-        "{}",
-        "{statement_timeout: 30s}",
-        "What its sessions begin with in place of the cluster's values, as by `ALTER ROLE … SET`; one that you take out is taken back.",
-    ),
-    password: optional(
-        Kind::Section(SOURCE),
-        "(`role_NAME` in the secrets file)",
-        "{file: app.password}",
-        "Where its password is read from.",
-    ),
-});
-
-keys!(Database {
-    name: required(
-        Kind::Text(Word::Object),
-        "app",
-        "The database's name, exactly as PostgreSQL stores it: upper and lower case differ."
-    ),
-    owner: optional(Kind::Text(Word::Object), "postgres", "app", "The role that owns it: one of `postgresql.roles`.",),
-    parameters: optional(
-        Kind::Parameters,
-        "{}",
-        "{search_path: 'app, public'}",
-        "What sessions in it begin with in place of the cluster's values, as by `ALTER DATABASE … SET`; a role's own win, and one that you take out is taken back.",
+        "The interval between keepalived's VRRP advertisements. The VIP moves to another node after about three missed advertisements.",
     ),
 });
 
@@ -311,24 +299,26 @@ keys!(Backup {
     repository: required(
         Kind::Text(Word::Repository),
         "/mnt/backup",
-        "Where backups go. A folder that every node has mounted from another machine, and where `postgres` can write; a bucket of a service that speaks S3: `s3://ENDPOINT/BUCKET/PATH`; or a folder of an SFTP server: `sftp://USER@HOST/PATH`.",
+        phrase!(
+            "The backup repository stores the backups and the WAL archive. It is a network share that every node has mounted and that `postgres` can write to, an S3-compatible bucket (`s3://ENDPOINT/BUCKET/PATH`), or a directory on an SFTP server (`sftp://USER@HOST/PATH`)."
+        ),
     ),
     keep: optional(
         Kind::Seconds(DAY, 3650 * DAY),
         "14d",
         "30d",
-        "How far back the cluster can be restored, to any moment; in whole days.",
+        "The retention period, in whole days. The cluster can be restored to any point in time within it. Older backups and their WAL are deleted.",
     ),
     at: optional(
         Kind::Text(Word::TimeOfDay),
         "01:30",
         "22:00",
-        "When the daily backup begins, by the hosts' clocks. The first of each week is a whole one.",
+        "The start time of the daily backup, in the local time of the hosts. The first backup of each week is a full backup.",
     ),
     host_key: optional(
         Kind::Text(Word::HostKey),
         "(none)",
         "ecdsa-sha2-nistp256 AAAAE2VjZHNhLXNoYTItbmlzdHAyNTYAAAAIbmlzdHAyNTYAAABBBGnLziIdy/tkbvo5M2RacndzOhsIvw85dikUnQFQfK80MA0aIHm+vjhWutGaOD09p15xwg1oc4tJ/9SMBTkGrNE=",
-        "The public key of the SFTP server, `TYPE KEY`: backups go to no other one. `ssh-keyscan -t ecdsa HOST` prints it; the key of type `ed25519` counts where the server has none of that one.",
+        "The public host key of the SFTP server, as `TYPE KEY`. The nodes reject a server with any other key. `ssh-keyscan -t ecdsa HOST` prints it. Use the `ed25519` key only if the server has no ECDSA key.",
     ),
 });

@@ -3,6 +3,7 @@
 use serde_json::{Map, Value, json};
 
 use super::{Field, INVENTORY, Kind, Word};
+use crate::message::ToMessage;
 
 /// The schema of an inventory (draft 2020-12). What only `quorate` itself can judge (rules across keys) is not in it.
 pub fn json_schema() -> Value {
@@ -25,7 +26,7 @@ fn property(field: &Field) -> Value {
     let mut schema = of(&field.kind);
     if let Value::Object(map) = &mut schema {
         let default = if field.default.is_empty() { String::new() } else { format!(" Default: {}.", field.default) };
-        map.insert("description".to_owned(), json!(format!("{}{default}", field.doc)));
+        map.insert("description".to_owned(), json!(format!("{}{default}", field.doc.to_message().english())));
         if !field.example.is_empty() && !field.example.starts_with(['{', '[']) {
             map.insert("examples".to_owned(), json!([field.example]));
         }

@@ -4,14 +4,17 @@ use std::ops::RangeInclusive;
 use std::path::Path;
 use std::rc::Rc;
 
+use super::advice::did_you_mean;
 use super::fields::{DAY, MAJOR_VERSIONS};
 use super::words::Refusal;
 use super::{Word, closest};
 use crate::inventory::diagnostic::Code;
 use crate::inventory::quantity::{self, Wrong};
+use crate::inventory::syntax::write_this;
 use crate::inventory::text::narrow;
 use crate::inventory::tree::{Span, show};
 use crate::inventory::value::{Data, Take, Typed, Value, get};
+use crate::message::{Message, Phrase, ToMessage, msg};
 
 /// One key.
 #[derive(Debug, Clone, Copy)]
@@ -27,7 +30,25 @@ pub(in crate::inventory) struct Field {
     /// A value other than the default, as it is written in YAML.
     pub(in crate::inventory) example: &'static str,
     /// One sentence or more for readers.
-    pub(in crate::inventory) doc: &'static str,
+    pub(in crate::inventory) doc: Doc,
+}
+
+/// The description of a key.
+#[derive(Debug, Clone, Copy)]
+pub(in crate::inventory) enum Doc {
+    /// Appears only in the generated reference and JSON Schema, which are in English.
+    English(&'static str),
+    /// Also explains the error about a missing required key.
+    Translated(Phrase),
+}
+
+impl ToMessage for Doc {
+    fn to_message(&self) -> Message {
+        match self {
+            Self::English(text) => Message::verbatim(text),
+            Self::Translated(phrase) => phrase.to_message(),
+        }
+    }
 }
 
 /// What a value can be.
@@ -93,7 +114,7 @@ impl Field {
     /// Reads the default; `None` if it depends on the hosts or on other keys, or is an empty group or list.
     fn value(&self) -> Option<Value> {
         let text = Some(self.default).filter(|text| !text.starts_with('('))?;
-        let read = self.kind.read(text, Path::new("")).ok()??;
+        let read = self.kind.read(text, self.key, Path::new("")).ok()??;
         Some(Value { data: Data::One(text.to_owned(), read), span: Span::START })
     }
 }
@@ -106,67 +127,80 @@ pub(super) const fn optional(
     example: &'static str,
     doc: &'static str,
 ) -> Field {
-    Field { key, kind, required: false, default, example, doc }
+    Field { key, kind, required: false, default, example, doc: Doc::English(doc) }
 }
 
 /// A key that must be there.
-pub(super) const fn required(key: &'static str, kind: Kind, example: &'static str, doc: &'static str) -> Field {
-    Field { key, kind, required: true, default: "", example, doc }
+pub(super) const fn required(key: &'static str, kind: Kind, example: &'static str, doc: Phrase) -> Field {
+    Field { key, kind, required: true, default: "", example, doc: Doc::Translated(doc) }
 }
 
 /// A group of keys.
 pub(super) const fn section(key: &'static str, fields: &'static [Field], doc: &'static str) -> Field {
-    Field { key, kind: Kind::Section(fields), required: false, default: "", example: "", doc }
+    Field { key, kind: Kind::Section(fields), required: false, default: "", example: "", doc: Doc::English(doc) }
 }
 
 impl Kind {
-    /// Reads a single value; `None` if it takes none. Relative paths start at `folder`.
-    pub(super) fn read(&self, text: &str, folder: &Path) -> Result<Option<Typed>, Refusal> {
+    /// Reads the single value of the key at `path`; `None` if it takes none. Relative paths start at `folder`.
+    pub(super) fn read(&self, text: &str, path: &str, folder: &Path) -> Result<Option<Typed>, Refusal> {
         let read: Typed = match self {
             Self::Section(_) | Self::Short(..) | Self::List(_) | Self::Parameters => return Ok(None),
-            Self::Bool => Rc::new(switch(text)?),
-            Self::Integer(min, max) => Rc::new(self.within(text, quantity::integer(text), *min..=*max)?),
-            Self::Seconds(min, max) => Rc::new(self.within(text, quantity::seconds(text), *min..=*max)?),
-            Self::Bytes(min, max) => Rc::new(self.within(text, quantity::bytes(text), *min..=*max)?),
+            Self::Bool => Rc::new(switch(text).ok_or_else(|| {
+                let help = msg!("Write `on` or `off`. `yes`, `no`, `true` and `false` are also accepted.");
+                not_a_choice(text, path, help)
+            })?),
+            Self::Integer(min, max) => Rc::new(self.within(text, path, quantity::integer(text), *min..=*max)?),
+            Self::Seconds(min, max) => Rc::new(self.within(text, path, quantity::seconds(text), *min..=*max)?),
+            Self::Bytes(min, max) => Rc::new(self.within(text, path, quantity::bytes(text), *min..=*max)?),
             Self::Choice(choices, read) => choose(text, *read).ok_or_else(|| {
-                let close = closest(text, choices).map(|close| format!("did you mean `{close}`? ")).unwrap_or_default();
-                let help = format!("{close}write one of {}", choices.join(", "));
-                Refusal { code: Code::CHOICE, reason: format!("does not know `{}`", show(text)), help }
+                let close = closest(text, choices).map(did_you_mean);
+                not_a_choice(text, path, Message::sentences(close.into_iter().chain([self.how_to_write(path)])))
             })?,
-            Self::Text(word) => word.read(text, folder).map_err(|refusal| Refusal {
-                reason: format!("is not {}: {}", word.what(), refusal.reason),
-                ..refusal
-            })?,
+            Self::Text(word) => word
+                .read(text, folder)
+                .map_err(|refusal| Refusal { reason: invalid(path, &refusal.reason), ..refusal })?,
         };
         Ok(Some(read))
     }
 
-    /// Holds a number against the limits.
-    fn within(&self, text: &str, number: Result<i64, Wrong>, limits: RangeInclusive<i64>) -> Result<i64, Refusal> {
+    /// Checks a number against the limits.
+    fn within(
+        &self,
+        text: &str,
+        path: &str,
+        number: Result<i64, Wrong>,
+        limits: RangeInclusive<i64>,
+    ) -> Result<i64, Refusal> {
         let number = number.map_err(|wrong| self.cause(text, &limits).unwrap_or(wrong));
         let number = number.map_err(|wrong| Refusal {
             code: if matches!(self, Self::Integer(..)) { Code::WRONG_TYPE } else { Code::QUANTITY },
-            reason: format!("is not {}: {}", self.what(), wrong.reason),
-            help: wrong.help,
+            reason: invalid(path, &wrong.reason),
+            help: Some(wrong.help).filter(|help| !help.is_empty()),
         })?;
         if limits.contains(&number) {
             return Ok(number);
         }
         let (min, max) = (self.number(*limits.start()), self.number(*limits.end()));
-        let allowed = if min == max { format!("only {min} is allowed") } else { format!("{min} to {max} is allowed") };
+        let allowed = if min == max {
+            msg!("The only valid value is {min}.")
+        } else {
+            msg!("Valid values are between {min} and {max}.")
+        };
         let is_bare = text.bytes().all(|byte| byte.is_ascii_digit());
+        let in_seconds = |advice| Message::sentences([msg!("Without a unit, the value is in seconds."), advice]);
         let help = match self {
             Self::Seconds(least, _) if is_bare && *least >= DAY && limits.contains(&number.saturating_mul(DAY)) => {
-                format!("{number} means seconds; write {number}d")
+                in_seconds(msg!("If you mean days, write `{number}d`."))
             }
             Self::Seconds(..) if is_bare && number % 1000 == 0 && limits.contains(&(number / 1000)) => {
-                format!("{number} means seconds; if you mean milliseconds, write {}s", number / 1000)
+                in_seconds(msg!("If you mean milliseconds, write `{seconds}s`.", seconds = number / 1000))
             }
-            Self::Seconds(..) if is_bare => format!("{number} means seconds; {allowed}"),
-            Self::Bytes(..) if is_bare => format!("{number} means bytes; {allowed}"),
+            Self::Seconds(..) if is_bare => in_seconds(allowed),
+            Self::Bytes(..) if is_bare => Message::sentences([msg!("Without a unit, the value is in bytes."), allowed]),
             _ => allowed,
         };
-        Err(Refusal { code: Code::OUT_OF_RANGE, reason: format!("is out of range: `{}`", show(text)), help })
+        let reason = msg!("value `{value}` is out of range for `{path}`", value = show(text));
+        Err(Refusal { code: Code::OUT_OF_RANGE, reason, help: Some(help) })
     }
 
     /// Recognizes the common reasons why a text is not a number.
@@ -174,42 +208,42 @@ impl Kind {
         if text.chars().any(|c| narrow(c).is_some_and(|ascii| ascii.is_ascii_alphanumeric())) {
             let ascii: String = text.chars().map(|c| narrow(c).unwrap_or(c)).collect();
             return Some(Wrong {
-                reason: "it has full-width characters".to_owned(),
-                help: format!("write {}", show(&ascii)),
+                reason: msg!("the value contains full-width characters"),
+                help: write_this(&show(&ascii)),
             });
         }
         let major = text.split_once('.')?.0.parse::<i64>().ok()?;
         (matches!(self, Self::Integer(..)) && *limits == MAJOR_VERSIONS).then(|| Wrong {
-            reason: "it includes a minor version".to_owned(),
+            reason: msg!("a minor version cannot be specified"),
             help: if limits.contains(&major) {
-                format!("write the major version only: {major}; the package repository determines the minor version")
+                msg!("Write the major version only: {major}. The package repository determines the minor version.")
             } else {
-                format!("write the major version only: {} to {}", limits.start(), limits.end())
+                msg!("Write the major version only: {min} to {max}.", min = limits.start(), max = limits.end())
             },
         })
     }
 
-    /// What it takes, with its article.
-    pub(in crate::inventory) fn what(&self) -> String {
+    /// Returns the name of the type, with an article.
+    pub(in crate::inventory) fn what(&self) -> Message {
         match self {
-            Self::Section(_) | Self::Parameters => "a mapping".to_owned(),
-            Self::Short(key, _) => format!("its {key} or a mapping"),
-            Self::List(_) => "a list".to_owned(),
-            Self::Bool => "on or off".to_owned(),
-            Self::Integer(..) => "a whole number".to_owned(),
-            Self::Seconds(..) => "a duration".to_owned(),
-            Self::Bytes(..) => "a size".to_owned(),
-            Self::Choice(choices, _) => format!("one of {}", choices.join(", ")),
-            Self::Text(word) => word.what().to_owned(),
+            Self::Section(_) | Self::Parameters => msg!("a mapping"),
+            Self::Short(key, _) => msg!("the value of `{key}` or a mapping"),
+            Self::List(_) => msg!("a list"),
+            Self::Bool => msg!("`on` or `off`"),
+            Self::Integer(..) => msg!("an integer"),
+            Self::Seconds(..) => msg!("a duration"),
+            Self::Bytes(..) => msg!("a size"),
+            Self::Choice(choices, _) => msg!("one of {choices}", choices = choices.join(", ")),
+            Self::Text(word) => word.what(),
         }
     }
 
-    /// What to write for the key.
-    pub(super) fn how_to_write(&self, key: &str) -> String {
+    /// Returns the general hint for a key of this type.
+    pub(super) fn how_to_write(&self, key: &str) -> Message {
         match self {
             Self::Section(fields) if key.is_empty() => {
                 let keys: Vec<&str> = fields.iter().filter(|field| field.required).map(|field| field.key).collect();
-                format!("write {} at the beginning of a line each, and their values behind a colon", keys.join(", "))
+                msg!("Write each of these keys on its own line, as `key: value`: {keys}.", keys = keys.join(", "))
             }
             Self::Section(fields) if key.ends_with(']') => {
                 let keys: Vec<String> = fields
@@ -217,36 +251,37 @@ impl Kind {
                     .filter(|field| field.required)
                     .map(|field| format!("{}: {}", field.key, field.example))
                     .collect();
-                format!("write each as `- {{{}}}`", keys.join(", "))
+                msg!("Write each item as `- {{{keys}}}`.", keys = keys.join(", "))
             }
             Self::Section(fields) => {
                 let keys: Vec<&str> = fields.iter().map(|field| field.key).collect();
-                format!("write `{key}:` and below it, indented, any of {}", keys.join(", "))
+                msg!("Write `{key}:` and indent any of these keys below it: {keys}.", keys = keys.join(", "))
             }
-            Self::Parameters => format!("write `{key}:` and below it, indented, `name: value`"),
+            Self::Parameters => msg!("Write `{key}:` and indent one `name: value` line per parameter below it."),
             Self::Short(short, fields) => {
                 let example = fields.iter().find(|field| field.key == *short).map_or("", |field| field.example);
-                format!("write `{key}: {example}`, or a mapping with `{short}`")
+                msg!("Write `{key}: {example}`, or a mapping with the key `{short}`.")
             }
             Self::List(Self::Text(Word::Argument)) => {
-                "write a list of words: `command: [pass, show, pg/app]`".to_owned()
+                msg!("Write the command as a list of arguments: `command: [pass, show, pg/app]`.")
             }
-            Self::List(_) => format!("write `{key}:` and below it one line for each, beginning with `- `"),
-            Self::Bool => format!("write `{key}: on` or `{key}: off`"),
-            Self::Integer(..) => "write digits only".to_owned(),
-            Self::Seconds(..) => "write `30s`, `15min`, `8h`, `1d` or plain seconds".to_owned(),
-            Self::Bytes(..) => "write `512kB`, `16MB`, `2GB` or plain bytes".to_owned(),
-            Self::Choice(choices, _) => format!("write one of {}", choices.join(", ")),
-            Self::Text(_) => format!("write `{key}:` and the text behind it"),
+            Self::List(_) => msg!("Write `{key}:` and one line per item below it, each beginning with `- `."),
+            Self::Bool => msg!("Write `{key}: on` or `{key}: off`."),
+            Self::Integer(..) => msg!("Write an integer, with digits only."),
+            Self::Seconds(..) => msg!("Write a duration such as `30s`, `15min`, `8h` or `1d`, or a number of seconds."),
+            Self::Bytes(..) => msg!("Write a size such as `512kB`, `16MB` or `2GB`, or a number of bytes."),
+            Self::Choice(choices, _) => msg!("Valid values: {choices}.", choices = choices.join(", ")),
+            Self::Text(_) if key.ends_with(']') => msg!("Write the item as one value. Quote it if it contains `: `."),
+            Self::Text(_) => msg!("Write one value after `{key}:`."),
         }
     }
 
-    /// What to write for a required key that is missing.
-    pub(super) fn how_to_write_required(&self, field: &Field) -> String {
+    /// Returns the hint for a required key that is missing.
+    pub(super) fn how_to_write_required(&self, field: &Field) -> Message {
         if field.example.is_empty() {
             return self.how_to_write(field.key);
         }
-        format!("write `{}: {}` with your own value", field.key, field.example)
+        msg!("Add the key, for example `{key}: {example}`.", key = field.key, example = field.example)
     }
 
     /// A limit as it could be written.
@@ -263,17 +298,23 @@ impl Kind {
 fn choose(text: &str, read: fn(&str) -> Option<Typed>) -> Option<Typed> {
     read(text)
         .or_else(|| read(&text.to_ascii_lowercase()))
-        .or_else(|| read("off").filter(|_| matches!(switch(text), Ok(false))))
+        .or_else(|| read("off").filter(|_| switch(text) == Some(false)))
 }
 
-fn switch(text: &str) -> Result<bool, Refusal> {
+fn switch(text: &str) -> Option<bool> {
     match text.to_ascii_lowercase().as_str() {
-        "on" | "yes" | "true" => Ok(true),
-        "off" | "no" | "false" => Ok(false),
-        _ => Err(Refusal {
-            code: Code::CHOICE,
-            reason: format!("is not on or off: `{}`", show(text)),
-            help: "write on or off (yes, no, true and false do too)".to_owned(),
-        }),
+        "on" | "yes" | "true" => Some(true),
+        "off" | "no" | "false" => Some(false),
+        _ => None,
     }
+}
+
+fn not_a_choice(text: &str, path: &str, help: Message) -> Refusal {
+    let reason = msg!("invalid value `{value}` for `{path}`", value = show(text));
+    Refusal { code: Code::CHOICE, reason, help: Some(help) }
+}
+
+/// Returns the title for an invalid value. It does not quote the value, which may contain a password.
+fn invalid(path: &str, reason: &Message) -> Message {
+    msg!("invalid value for `{path}`: {reason}")
 }

@@ -3,16 +3,18 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
-use super::words::{Refusal, refuse};
+use super::words::{Refusal, not_allowed, refuse};
 use crate::inventory::diagnostic::Code;
+use crate::inventory::syntax::write_this;
+use crate::message::{Phrase, ToMessage, msg, phrase};
 
 /// Checks a login name. A directory login has a domain: `user@corp.example`, `CORP\user` or `CORP+user`.
 pub(super) fn user(text: &str) -> Result<(), Refusal> {
     const SEPARATORS: [char; 4] = ['@', '\\', '+', ' '];
-    let help = "a login name, such as deploy, first.last@corp.example or 'CORP\\deploy'";
+    let help = phrase!("Write a user name, such as `deploy`, `first.last@corp.example` or `'CORP\\deploy'`.");
     alphabet(text, 255, "_.-@\\+ ", help)?;
     if text.split(SEPARATORS).any(|part| part.is_empty() || part.starts_with('-')) {
-        return refuse(Code::NAME, "a part of it is empty or begins with '-'".to_owned(), &format!("write {help}"));
+        return refuse(Code::NAME, msg!("a part of the user name is empty or begins with `-`"), help.to_message());
     }
     Ok(())
 }
@@ -22,11 +24,13 @@ pub(super) fn host(text: &str) -> Result<(), Refusal> {
     if let Some((user, host)) = text.rsplit_once('@') {
         return refuse(
             Code::TEXT,
-            "it holds a login name".to_owned(),
-            &format!("write `ssh: {{host: {host}, user: {user}}}`"),
+            msg!("the host includes a user name"),
+            write_this(&format!("ssh: {{host: {host}, user: {user}}}")),
         );
     }
-    alphabet(text, 253, "_.-:", "an address, a DNS name or an alias of your ssh configuration, such as db01.example")
+    let help =
+        phrase!("Write an IP address, a DNS name or an alias from your SSH configuration, such as `db01.example`.");
+    alphabet(text, 253, "_.-:", help)
 }
 
 /// Returns `TYPE KEY`, without the comment that follows them in a `.pub` file.
@@ -51,26 +55,26 @@ pub(super) fn host_key(text: &str) -> Result<String, Refusal> {
     }
     refuse(
         Code::TEXT,
-        "it is not `TYPE KEY`".to_owned(),
-        "write the type and the key as `ssh-keyscan HOST` prints them behind the host's name: ssh-ed25519 AAAA…",
+        msg!("expected an SSH public key in the form `TYPE KEY`"),
+        msg!(
+            "Write the key type and the key as `ssh-keyscan HOST` prints them after the host name: `ssh-ed25519 AAAA…`."
+        ),
     )
 }
 
 /// A word that begins with a letter or `_`.
-fn alphabet(text: &str, longest: usize, more: &str, help: &str) -> Result<(), Refusal> {
+fn alphabet(text: &str, longest: usize, more: &str, help: Phrase) -> Result<(), Refusal> {
+    let help = help.to_message();
     if text.starts_with('-') {
-        return refuse(Code::TEXT, "ssh would read it as an option".to_owned(), &format!("write {help}"));
+        return refuse(Code::TEXT, msg!("ssh would read a value that begins with `-` as an option"), help);
     }
     let bad = text.chars().find(|&c| !(c.is_ascii_alphanumeric() || more.contains(c)));
     if let Some(bad) = bad {
-        return refuse(Code::NAME, format!("the character {bad:?} is not allowed in it"), &format!("write {help}"));
+        return refuse(Code::NAME, not_allowed(bad), help);
     }
     if text.is_empty() || text.len() > longest {
-        return refuse(
-            Code::NAME,
-            format!("it has {} characters, 1 to {longest} are allowed", text.len()),
-            &format!("write {help}"),
-        );
+        let reason = msg!("the value must have 1 to {longest} characters, not {count}", count = text.len());
+        return refuse(Code::NAME, reason, help);
     }
     Ok(())
 }

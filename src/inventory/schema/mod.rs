@@ -1,5 +1,6 @@
 //! The one table of an inventory's keys: it drives reading, unknown keys, the JSON Schema and docs/reference/inventory.md.
 
+mod advice;
 mod artifacts;
 mod components;
 mod fields;
@@ -9,6 +10,7 @@ mod kind;
 mod login;
 mod network;
 mod normalize;
+mod postgresql;
 mod protection;
 mod reference;
 mod repository;
@@ -17,10 +19,11 @@ mod shape;
 mod slots;
 mod words;
 
+pub(super) use advice::closest;
 pub(super) use fields::INVENTORY;
 pub use json::json_schema;
 pub(super) use kind::{Field, Kind, field};
 pub(super) use normalize::normalize;
 pub use reference::reference;
-pub(super) use shape::{Shaper, closest};
+pub(super) use shape::Shaper;
 use words::Word;

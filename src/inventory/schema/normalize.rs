@@ -4,6 +4,7 @@ use std::net::Ipv4Addr;
 
 use crate::inventory::diagnostic::{Code, Diagnostic};
 use crate::inventory::tree::{Entry, Node, Span, Tree};
+use crate::message::msg;
 
 /// Moves the prefix length of `vip: ADDRESS/PREFIX` to `vip.prefix`, and drops that of a node's address.
 pub(in crate::inventory) fn normalize(root: &mut Tree, problems: &mut Vec<Diagnostic>) {
@@ -27,9 +28,9 @@ fn split_vip(vip: &mut Tree, problems: &mut Vec<Diagnostic>) {
     if let Some(other) = child(vip, "prefix") {
         if other.text() != prefix.text() {
             problems.push(
-                Diagnostic::new(Code::SUBNET, prefix.span, "the VIP has two different prefix lengths")
-                    .also(other.span, "the other one")
-                    .help("delete one of them"),
+                Diagnostic::new(Code::SUBNET, prefix.span, msg!("the VIP has two different prefix lengths"))
+                    .also(other.span, msg!("the other prefix length"))
+                    .help(msg!("Delete one of the two prefix lengths.")),
             );
         }
     } else if let Node::Map(entries) = &mut vip.node {

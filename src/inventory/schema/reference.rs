@@ -4,6 +4,7 @@ use std::fmt::Write as _;
 
 use super::{Field, INVENTORY, Kind};
 use crate::inventory::limits;
+use crate::message::ToMessage;
 
 /// The longest line of prose, in characters.
 const LINE: usize = 100;
@@ -14,10 +15,11 @@ const CELL: usize = 200;
 /// The reference of all keys, in Markdown. The committed docs/reference/inventory.md is held against it by a test.
 pub fn reference() -> String {
     let mut out = String::from(
-        "# The inventory, key by key
+        "# Inventory reference
 
-Generated from the table in `src/inventory/schema/fields.rs`; change it there and run
-`UPDATE=1 cargo test --test offline inventory::`.
+<!-- Generated from src/inventory/schema/ by `UPDATE=1 cargo test --test offline inventory::`. Do not edit. -->
+
+The inventory is a YAML file that describes one cluster. This page lists all of its keys.
 
 The smallest inventory names the cluster, its nodes and the VIP:
 
@@ -30,10 +32,18 @@ nodes:
 vip: 192.168.13.48
 ```
 
-Relative paths start at the inventory's folder. Switches are `on` or `off` (`yes`, `no`, `true` and
-`false` do too). Sizes: `512kB`, `16MB`, `2GB` (1024 each) or plain bytes. Durations: `30s`,
-`15min`, `8h`, `1d` or plain seconds. Numbers and switches may be quoted. Unknown keys are errors,
-and templates are not expanded.
+## Values
+
+| Type | Notation |
+|---|---|
+| Boolean | `on` or `off`; `yes`, `no`, `true` and `false` are also accepted |
+| Size | `512kB`, `16MB`, `2GB` (multiples of 1024), or a number of bytes |
+| Duration | `30s`, `15min`, `8h`, `1d`, or a number of seconds |
+| Path | A relative path starts at the directory of the inventory |
+
+Numbers and Boolean values may be quoted. An unknown key is an error, and templates such as
+`{{ name }}` are not expanded. [Changes](changes.md) lists the impact of changing each key on a
+running cluster.
 
 ## Names
 
@@ -56,8 +66,8 @@ postgresql:
     - {name: blog, <<: *web}
 ```
 
-The secrets file has no anchors. Quote each password there, because YAML gives `&`, `*`, `!` and `#` a
-meaning at the beginning of a value.
+Anchors are not allowed in the secrets file. Quote each password there, because `&`, `*`, `!` and
+`#` have a special meaning at the beginning of a YAML value.
 
 ## Encodings
 
@@ -69,7 +79,7 @@ characters outside ASCII. `quorate secrets add` and `quorate secrets rotate` kee
     );
     size_limits(&mut out);
     // Writing to a String can't fail.
-    let _ = writeln!(out, "## The top level\n");
+    let _ = writeln!(out, "## Top-level keys\n");
     table(&mut out, INVENTORY);
     for field in INVENTORY {
         groups(&mut out, field, field.key);
@@ -85,7 +95,7 @@ fn size_limits(out: &mut String) {
 These limits apply to the inventory and to the secrets file. They allow 5,000 roles and 5,000
 databases, each with up to three parameters.
 
-| What | Limit |
+| Item | Limit |
 |---|---|
 | File size | {} MiB |
 | Keys, values, lists and mappings, with aliases expanded | {} |
@@ -109,7 +119,7 @@ fn groups(out: &mut String, field: &Field, path: &str) {
         _ => return,
     };
     let _ = writeln!(out, "## `{path}`\n");
-    paragraph(out, field.doc);
+    paragraph(out, field.doc.to_message().english());
     table(out, fields);
     for field in fields {
         groups(out, field, &format!("{path}.{}", field.key));
@@ -117,7 +127,7 @@ fn groups(out: &mut String, field: &Field, path: &str) {
 }
 
 fn table(out: &mut String, fields: &[Field]) {
-    out.push_str("| Key | Takes | Default | Example | What it is |\n|---|---|---|---|---|\n");
+    out.push_str("| Key | Type | Default | Example | Description |\n|---|---|---|---|---|\n");
     for field in fields {
         let default = match field.default {
             _ if field.required => "**required**".to_owned(),
@@ -126,12 +136,14 @@ fn table(out: &mut String, fields: &[Field]) {
             text => format!("`{text}`"),
         };
         let example = if field.example.is_empty() { String::new() } else { format!("`{}`", field.example) };
-        let (doc, _) = parted(field.doc);
+        let doc = field.doc.to_message();
+        let (doc, _) = parted(doc.english());
         let _ = writeln!(out, "| `{}` | {} | {default} | {example} | {doc} |", field.key, takes(&field.kind));
     }
     out.push('\n');
     for field in fields {
-        let (_, rest) = parted(field.doc);
+        let doc = field.doc.to_message();
+        let (_, rest) = parted(doc.english());
         if !rest.is_empty() {
             paragraph(out, &format!("**`{}`.** {rest}", field.key));
         }
@@ -169,10 +181,10 @@ fn takes(kind: &Kind) -> String {
     match kind {
         Kind::Integer(min, max) if min == max => min.to_string(),
         Kind::Integer(min, max) | Kind::Seconds(min, max) | Kind::Bytes(min, max) => {
-            format!("{}, {} to {}", kind.what(), kind.number(*min), kind.number(*max))
+            format!("{}, {} to {}", kind.what().english(), kind.number(*min), kind.number(*max))
         }
         Kind::Choice(choices, _) => choices.iter().map(|choice| format!("`{choice}`")).collect::<Vec<_>>().join(", "),
-        Kind::List(item) => format!("a list of: {}", item.what()),
-        kind => kind.what(),
+        Kind::List(item) => format!("a list; each item is {}", item.what().english()),
+        kind => kind.what().english().to_owned(),
     }
 }

@@ -4,17 +4,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
-use similar::get_close_matches;
-
+use super::advice::{self, closest};
 use super::words::Refusal;
-use super::{Field, Kind, Word, foreign};
-use crate::cluster::SecretName;
+use super::{Field, Kind, Word};
 use crate::inventory::diagnostic::{Code, Diagnostic};
 use crate::inventory::secret_words::{is_secret_key, is_secret_parameter};
 use crate::inventory::text::swallowed_separator;
 use crate::inventory::tree::{Entry, Node, Span, Tree, show};
 use crate::inventory::value::{Data, Value};
 use crate::inventory::{limits, parameter, syntax};
+use crate::message::{Message, ToMessage, msg};
 
 /// After this many errors "did you mean …?" is offered no more: comparing words takes time.
 const MOST_GUESSES: usize = 50;
@@ -50,18 +49,17 @@ impl Shaper {
                 Diagnostic::new(
                     Code::KEY,
                     tree.span,
-                    format!("`{path}` holds a template, and nothing is replaced in an inventory"),
+                    msg!("`{path}` contains a template, but templates are not expanded in an inventory"),
                 )
-                .why("braces open a mapping in YAML")
-                .help("write the value itself"),
+                .help(msg!("Write the actual value.")),
             );
             return None;
         }
         match (kind, &tree.node) {
             (_, _) if tree.is_empty() && !matches!(kind, Kind::Section(_) | Kind::Parameters) => {
                 self.problems.push(
-                    Diagnostic::new(Code::NO_VALUE, tree.span, format!("`{path}` has no value"))
-                        .help("write one behind the colon (quote `null`, `~` and text that begins with `#`), or delete the key to get the default"),
+                    Diagnostic::new(Code::NO_VALUE, tree.span, msg!("`{path}` has no value"))
+                        .help(msg!("Write a value after the colon, or delete the key to use the default. Quote `null`, `~` and text that begins with `#`.")),
                 );
                 None
             }
@@ -81,8 +79,9 @@ impl Shaper {
             (Kind::List(_), Node::List(items))
                 if items.len() > limits::NODE_ENTRIES && matches!(path, "nodes" | "keepalived.order") =>
             {
-                let title = format!("`{path}` has {} entries; a cluster has 3 or 5 nodes", items.len());
-                self.problems.push(Diagnostic::new(Code::VOTERS, tree.span, title).help("keep five"));
+                let title = msg!("`{path}` has {count} entries, but a cluster has 3 or 5 nodes", count = items.len());
+                let help = msg!("List three or five nodes.");
+                self.problems.push(Diagnostic::new(Code::VOTERS, tree.span, title).help(help));
                 None
             }
             (Kind::List(item @ Kind::Text(Word::Network | Word::Protection)), Node::Scalar { .. }) => {
@@ -98,22 +97,24 @@ impl Shaper {
             (Kind::Parameters, Node::Map(entries)) => Some(self.parameters(entries, path)),
             (_, Node::Scalar { text, plain }) => {
                 let swallowed = swallowed_separator(text).filter(|_| *plain);
-                let refusal = |reason: String| Refusal {
+                let refusal = |reason: Message| Refusal {
                     code: Code::TEXT,
                     reason,
-                    help: "quote the value if it is right".to_owned(),
+                    help: Some(msg!("If the value is correct as written, quote it.")),
                 };
-                let refusal = match kind.read(text, &self.folder) {
+                let refusal = match kind.read(text, path, &self.folder) {
                     Ok(None) => return self.wrong_type(tree, kind, path),
                     Err(refusal) => refusal,
-                    Ok(Some(_)) if swallowed.is_some() => refusal(format!("is `{}`", show(text))),
+                    Ok(Some(_)) if swallowed.is_some() => {
+                        refusal(msg!("YAML reads the value of `{path}` as `{value}`", value = show(text)))
+                    }
                     // YAML joins a line that is indented too deeply to the value above it.
                     Ok(Some(_))
                         if *plain
                             && matches!(kind, Kind::Text(Word::Object | Word::User))
                             && tree.span.end_line > tree.span.line =>
                     {
-                        refusal("continues on the next line, which is indented too deeply".to_owned())
+                        refusal(msg!("the value of `{path}` continues on the next line, which is indented too deeply"))
                     }
                     Ok(Some(read)) => return Some(Data::One(text.clone(), read)),
                 };
@@ -129,7 +130,7 @@ impl Shaper {
         let source = |fields: &[Field]| fields.iter().any(|field| field.key == "env_file");
         let literal = matches!(kind, Kind::Section(fields) if is_secret_key(key) || source(fields));
         if literal {
-            self.literal_secret(tree.extent(), path);
+            self.problems.push(advice::literal_secret(tree.extent(), path));
             return None;
         }
         let first = if let Node::List(items) = &tree.node { items.first().unwrap_or(tree) } else { tree };
@@ -139,54 +140,14 @@ impl Shaper {
             self.problems.push(syntax::assignment(first.span, yaml));
             return None;
         }
-        self.problems.push(
-            Diagnostic::new(
-                Code::WRONG_TYPE,
-                tree.span,
-                format!("{} takes {}, not {}", owner(path), kind.what(), tree.kind()),
-            )
-            .help(kind.how_to_write(key)),
-        );
-        None
-    }
-
-    /// Reports a secret that stands in the file; its value is in no message.
-    fn literal_secret(&mut self, span: Span, path: &str) {
-        let place = match path.rsplit_once('.') {
-            // It has no place in the secrets file.
-            Some(("artifacts", _)) => {
-                self.problems.push(
-                    Diagnostic::new(Code::LITERAL_SECRET, span, format!("`{path}` holds a secret in clear text"))
-                        .hide()
-                        .why("inventories are shared and committed; who reads this file could log in")
-                        .help("write {file: PATH}, {env_file: VARIABLE} or {command: [WORD, …]}. If this file was ever committed, change the secret"),
-                );
-                return;
-            }
-            Some((owner, "password")) if owner.rsplit('.').next() == Some("ssh") => {
-                self.problems.push(
-                    Diagnostic::new(Code::LITERAL_SECRET, span, "ssh logs in by key here, never by password")
-                        .hide()
-                        .help("`ssh-copy-id USER@HOST` puts your key on a host; then delete this line, and change the password if this file was ever committed"),
-                );
-                return;
-            }
-            Some(("secrets", name)) => format!(" as `{name}: …`"),
-            Some((role, "password")) if role.contains(".roles[") => " as `role_NAME: …`".to_owned(),
-            _ => {
-                let keys: Vec<String> = SecretName::BUILT_IN.iter().map(SecretName::key).collect();
-                format!(" under its key ({}, or role_NAME for a role)", keys.join(", "))
-            }
+        let (expected, found) = (kind.what(), tree.kind());
+        let title = if path.is_empty() {
+            msg!("the inventory must be a mapping, not {found}")
+        } else {
+            msg!("`{path}` must be {expected}, not {found}")
         };
-        self.problems.push(
-            Diagnostic::new(Code::LITERAL_SECRET, span, format!("`{path}` holds a secret in clear text"))
-                .hide()
-                .why("inventories are shared and committed; who reads this file could log in")
-                .help(format!(
-                    "move it to the secrets file (0600, beside the inventory){place} and delete the key here; or write \
-                     {{file: PATH}}, {{env_file: VARIABLE}} or {{command: [WORD, …]}}. If this file was ever committed, change the secret"
-                )),
-        );
+        self.problems.push(Diagnostic::new(Code::WRONG_TYPE, tree.span, title).help(kind.how_to_write(key)));
+        None
     }
 
     fn section(&mut self, span: Span, entries: &[Entry], fields: &'static [Field], path: &str) -> Data {
@@ -209,9 +170,10 @@ impl Shaper {
         for field in fields.iter().filter(|field| field.required) {
             if !entries.iter().any(|entry| entry.key == field.key) {
                 let path_of_key = join(path, field.key);
+                let title = msg!("required key `{key}` is missing", key = path_of_key);
                 self.problems.push(
-                    Diagnostic::new(Code::MISSING_KEY, span, format!("{} has no `{}`", owner(path), field.key))
-                        .why(field.doc)
+                    Diagnostic::new(Code::MISSING_KEY, span, title)
+                        .why(field.doc.to_message())
                         .help(field.kind.how_to_write_required(field)),
                 );
                 self.refused.insert(path_of_key);
@@ -228,7 +190,7 @@ impl Shaper {
             Node::Scalar { .. } => {
                 let is_secret = is_secret_parameter(&entry.key.to_ascii_lowercase());
                 if is_secret && !entry.value.is_empty() && self.problems.len() < limits::ERRORS {
-                    self.literal_secret(entry.value.span, path);
+                    self.problems.push(advice::literal_secret(entry.value.span, path));
                 }
                 return;
             }
@@ -251,26 +213,15 @@ impl Shaper {
         // A misspelt `pasword` holds a secret too, and so does whatever stands among the secrets.
         let secret = [Some(entry.key.as_str()), close].into_iter().flatten().any(is_secret_key);
         if secret && !matches!(entry.value.node, Node::Map(_)) && !entry.value.is_empty() {
-            self.literal_secret(entry.value.extent(), path);
+            self.problems.push(advice::literal_secret(entry.value.extent(), path));
             return;
         }
-        let help = if entry.key.chars().any(|c| c.is_whitespace() && !c.is_ascii()) {
-            "a full-width blank (U+3000) stands in front of it or in it; write ASCII blanks".to_owned()
-        } else if let Some(instead) = foreign::instead_of(&entry.key) {
-            instead.to_owned()
-        } else if let Some(close) = close {
-            format!("did you mean `{close}`?")
-        } else if let Some(place) = foreign::parameter(&entry.key) {
-            place
-        } else if let Some(place) = elsewhere(&entry.key) {
-            format!("`{}` belongs to {place}", entry.key)
-        } else if !path.contains('.') {
-            format!("known here: {}; a key that only holds anchors must begin with `x-`", known.join(", "))
-        } else {
-            format!("known here: {}", known.join(", "))
+        let help = advice::unknown_key(&entry.key, close, &known, !path.contains('.'));
+        let key = show(&entry.key);
+        let title = match path.rsplit_once('.') {
+            Some((section, _)) => msg!("unknown key `{key}` in `{section}`"),
+            None => msg!("unknown key `{key}` in the inventory"),
         };
-        let owner = owner(path.rsplit_once('.').map_or("", |(owner, _)| owner));
-        let title = format!("unknown key `{}` in {owner}", show(&entry.key));
         let problem = Diagnostic::new(Code::UNKNOWN_KEY, entry.key_span, title).help(help);
         let among_secrets = path.starts_with("secrets.") || path.contains(".password.");
         self.problems.push(if among_secrets { problem.hide_at(entry.value.extent()) } else { problem });
@@ -279,16 +230,19 @@ impl Shaper {
     fn refuse(
         &mut self,
         span: Span,
-        swallowed: Option<String>,
+        swallowed: Option<Message>,
         kind: &Kind,
         path: &str,
         refusal: Refusal,
     ) -> Option<Data> {
         let key = path.rsplit('.').next().unwrap_or(path);
-        let help = if refusal.help.is_empty() { kind.how_to_write(key) } else { refusal.help };
-        let mut problem = Diagnostic::new(refusal.code, span, format!("`{path}` {}", refusal.reason));
+        let help = refusal.help.unwrap_or_else(|| kind.how_to_write(key));
+        let mut problem = Diagnostic::new(refusal.code, span, refusal.reason);
         problem = match swallowed {
-            Some(why) => problem.why(why).help(format!("delete that character or write it in ASCII; {help}")),
+            Some(why) => {
+                let delete = msg!("Delete that character, or replace it with its ASCII form.");
+                problem.why(why).help(Message::sentences([delete, help]))
+            }
             None => problem.help(help),
         };
         self.problems.push(if refusal.code == Code::LITERAL_SECRET { problem.hide() } else { problem });
@@ -306,10 +260,10 @@ impl Shaper {
             let path = join(path, &name);
             if let Some(first) = seen.insert(name, entry.key_span) {
                 self.problems.push(
-                    Diagnostic::new(Code::DUPLICATE_KEY, entry.key_span, format!("`{path}` is set twice"))
-                        .also(first, "first written here")
-                        .why("PostgreSQL ignores case in the names of parameters")
-                        .help("keep one of the two"),
+                    Diagnostic::new(Code::DUPLICATE_KEY, entry.key_span, msg!("`{path}` is set twice"))
+                        .also(first, msg!("first set here"))
+                        .why(msg!("PostgreSQL ignores case in parameter names."))
+                        .help(msg!("Delete one of the two lines.")),
                 );
                 continue;
             }
@@ -336,47 +290,7 @@ fn is_template(tree: &Tree) -> bool {
     matches!(&tree.node, Node::Scalar { text, .. } if [("{{", "}}"), ("{%", "%}")].iter().any(|(open, close)| text.contains(open) && text.contains(close)))
 }
 
-/// The group at a path, as a sentence names it.
-fn owner(path: &str) -> String {
-    if path.is_empty() { "the inventory".to_owned() } else { format!("`{path}`") }
-}
-
 fn join(path: &str, key: &str) -> String {
     let key = show(key);
     if path.is_empty() { key } else { format!("{path}.{key}") }
-}
-
-/// The known word that a misspelt one most likely means.
-pub(in crate::inventory) fn closest<'a>(word: &str, known: &[&'a str]) -> Option<&'a str> {
-    if word.len() > 64 {
-        return None;
-    }
-    let lower = word.to_lowercase().replace('-', "_");
-    if let Some(same) = known.iter().find(|known| **known == lower) {
-        return Some(same);
-    }
-    // Two letters exchanged in a short word are below what counts as close.
-    let exchanged = |known: &&&str| {
-        let mut differ = known.bytes().zip(lower.bytes()).filter(|(left, right)| left != right);
-        let first = [differ.next(), differ.next(), differ.next()];
-        known.len() == lower.len() && matches!(first, [Some((a, b)), Some((c, d)), None] if a == d && b == c)
-    };
-    get_close_matches(lower.as_str(), known, 1, 0.7).first().or_else(|| known.iter().find(exchanged)).copied()
-}
-
-/// Where a key that is unknown here would be known: in which group of the inventory.
-fn elsewhere(key: &str) -> Option<String> {
-    let groups: Vec<String> = super::INVENTORY
-        .iter()
-        .filter(|group| group.key != "secrets")
-        .filter_map(|group| match group.kind {
-            Kind::Section(fields) | Kind::Short(_, fields) | Kind::List(&Kind::Section(fields)) => {
-                fields.iter().any(|field| field.key == key).then(|| format!("`{}:`", group.key))
-            }
-            _ => None,
-        })
-        .chain(super::INVENTORY.iter().any(|field| field.key == key).then(|| "the top level".to_owned()))
-        .collect();
-    // A key such as `port` belongs to many groups; naming one would be a guess.
-    (groups.len() == 1).then(|| groups.concat())
 }

@@ -4,10 +4,16 @@ use super::Word;
 use super::kind::{Field, Kind, choice, field, optional, required};
 use crate::cluster::{Decoding, Slot, SlotType};
 use crate::inventory::value::{Take, Value};
+use crate::message::phrase;
 
 /// The keys of one entry of `postgresql.slots`.
 pub(super) const SLOT: &[Field] = &[
-    required("name", Kind::Text(Word::Identifier), "barman", "The slot's name: lower-case letters, digits and `_`."),
+    required(
+        "name",
+        Kind::Text(Word::Identifier),
+        "barman",
+        phrase!("The name of the replication slot: lower-case letters, digits and `_`."),
+    ),
     optional(
         "type",
         choice!(SlotType),

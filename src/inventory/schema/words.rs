@@ -10,8 +10,10 @@ use super::repository::repository;
 use crate::cluster::{ClusterName, Identifier, Interface, InvalidName, Namespace, NodeName, ObjectName, Version};
 use crate::inventory::diagnostic::Code;
 use crate::inventory::hba;
+use crate::inventory::syntax::write_this;
 use crate::inventory::text::forbidden_in_value;
 use crate::inventory::value::Typed;
+use crate::message::{Message, Phrase, ToMessage, msg, phrase};
 
 /// A kind of text.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -72,40 +74,40 @@ pub(in crate::inventory) enum Word {
 pub(in crate::inventory) struct Refusal {
     /// Its code.
     pub(in crate::inventory) code: Code,
-    /// What is wrong with it, behind "…: ".
-    pub(in crate::inventory) reason: String,
-    /// What to write.
-    pub(in crate::inventory) help: String,
+    /// What is wrong. [`Word::read`] returns a clause, and `Kind::read` completes it with the key.
+    pub(in crate::inventory) reason: Message,
+    /// What to write, if there is better advice than the general one for the key's type.
+    pub(in crate::inventory) help: Option<Message>,
 }
 
 impl Word {
-    /// What it is, with its article.
-    pub(in crate::inventory) fn what(self) -> &'static str {
+    /// Returns the name of the type, with an article.
+    pub(in crate::inventory) fn what(self) -> Message {
         match self {
-            Self::Cluster => "a cluster's name",
-            Self::Node => "a node's name",
-            Self::Identifier => "a lower-case identifier",
-            Self::Object => "a role or database name",
-            Self::Interface => "a network interface",
-            Self::Namespace => "a DCS prefix",
-            Self::Address => "an IPv4 address",
-            Self::Network => "an IPv4 address or network",
-            Self::Domain => "a name in DNS",
-            Self::Version => "a version",
-            Self::Host => "an ssh host",
-            Self::User => "a login name",
-            Self::HostKey => "an ssh public key",
-            Self::Path | Self::SshPath => "a path",
-            Self::DataDir => "a data folder",
-            Self::Repository => "a place for backups",
-            Self::TimeOfDay => "a time of day",
-            Self::Url => "an http or https address",
-            Self::Proxy => "a proxy's address",
-            Self::Sha256 => "a sha256 sum",
-            Self::Variable => "the name of an environment variable",
-            Self::Argument => "a word of a command",
-            Self::Hba => "a line of pg_hba.conf",
-            Self::Protection => "a line of a systemd unit",
+            Self::Cluster => msg!("a cluster name"),
+            Self::Node => msg!("a node name"),
+            Self::Identifier => msg!("a lower-case identifier"),
+            Self::Object => msg!("a role or database name"),
+            Self::Interface => msg!("a network interface name"),
+            Self::Namespace => msg!("an etcd key prefix"),
+            Self::Address => msg!("an IPv4 address"),
+            Self::Network => msg!("an IPv4 address or network"),
+            Self::Domain => msg!("a DNS name"),
+            Self::Version => msg!("a version number"),
+            Self::Host => msg!("an SSH host"),
+            Self::User => msg!("an SSH user name"),
+            Self::HostKey => msg!("an SSH public key"),
+            Self::Path | Self::SshPath => msg!("a path"),
+            Self::DataDir => msg!("an absolute directory path"),
+            Self::Repository => msg!("a backup repository"),
+            Self::TimeOfDay => msg!("a time of day"),
+            Self::Url => msg!("an HTTP or HTTPS URL"),
+            Self::Proxy => msg!("a proxy URL"),
+            Self::Sha256 => msg!("a SHA-256 checksum"),
+            Self::Variable => msg!("an environment variable name"),
+            Self::Argument => msg!("a command argument"),
+            Self::Hba => msg!("a pg_hba.conf rule"),
+            Self::Protection => msg!("a systemd directive"),
         }
     }
 
@@ -139,23 +141,34 @@ impl Word {
     pub(super) fn read(self, text: &str, folder: &Path) -> Result<Typed, Refusal> {
         if let Some(bad) = forbidden_in_value(text) {
             let help = match self {
-                Self::User | Self::Object => "remove that character; a name with a backslash needs single quotes",
-                _ => "write it in one line, without control characters",
+                Self::User | Self::Object => {
+                    msg!("Remove that character. A name that contains a backslash needs single quotes.")
+                }
+                _ => msg!("Write the value on one line, without control characters."),
             };
-            return refuse(Code::TEXT, format!("it holds {bad:?}"), help);
+            return refuse(Code::TEXT, not_allowed(bad), help);
         }
         match self {
-            Self::Cluster => name(ClusterName::new(text), "use letters, digits, '-' and '_', such as pg-prod"),
-            Self::Node => {
-                name(NodeName::new(text), "use a host name of at most 63 characters, such as db01 or db01.example.com")
+            Self::Cluster => {
+                name(ClusterName::new(text), phrase!("Use letters, digits, `-` and `_`, as in `pg-prod`."))
             }
-            Self::Identifier => name(Identifier::new(text), "use lower-case letters, digits and '_'"),
-            Self::Object => name(ObjectName::new(text), "write 1 to 63 bytes; a Japanese character takes 3 bytes"),
+            Self::Node => name(
+                NodeName::new(text),
+                phrase!("Use a host name of at most 63 characters, such as `db01` or `db01.example.com`."),
+            ),
+            Self::Identifier => name(Identifier::new(text), phrase!("Use lower-case letters, digits and `_`.")),
+            Self::Object => {
+                name(ObjectName::new(text), phrase!("Use a name of 1 to 63 bytes. A Japanese character takes 3 bytes."))
+            }
             Self::Interface => name(
                 Interface::new(text),
-                "write it as `ip link` shows it, such as ens192, or leave it out: it is found by its route",
+                phrase!(
+                    "Write the name as `ip link` shows it, such as `ens192`. Without this key, quorate uses the interface that has a route to the VIP."
+                ),
             ),
-            Self::Namespace => name(Namespace::new(text), "use letters, digits, '-' and '_', without slashes"),
+            Self::Namespace => {
+                name(Namespace::new(text), phrase!("Use letters, digits, `-` and `_`, without slashes."))
+            }
             Self::Address => Ok(Rc::new(address(text)?)),
             Self::Version => Ok(Rc::new(version(text)?)),
             Self::Hba => Ok(Rc::new(hba::parse(text))),
@@ -164,7 +177,10 @@ impl Word {
             Self::Sha256 => Ok(Rc::new(sum(text)?)),
             Self::DataDir => {
                 let text = text.strip_suffix('/').filter(|rest| !rest.is_empty()).unwrap_or(text);
-                own_folder(text, "write an absolute path to a folder of its own, such as /var/lib/pgsql/17/data")?;
+                own_folder(
+                    text,
+                    phrase!("Write the absolute path of a dedicated directory, such as `/var/lib/pgsql/17/data`."),
+                )?;
                 Ok(Rc::new(PathBuf::from(text)))
             }
             Self::Repository => Ok(Rc::new(repository(text)?)),
@@ -199,32 +215,38 @@ impl Word {
     }
 }
 
-pub(super) fn refuse<T>(code: Code, reason: String, help: &str) -> Result<T, Refusal> {
-    Err(Refusal { code, reason, help: help.to_owned() })
+/// Rejects a text.
+pub(super) fn refuse<T>(code: Code, reason: Message, help: Message) -> Result<T, Refusal> {
+    Err(Refusal { code, reason, help: Some(help) })
 }
 
-fn name<T: 'static>(name: Result<T, InvalidName>, help: &str) -> Result<Typed, Refusal> {
+/// Returns the reason for rejecting a character.
+pub(super) fn not_allowed(character: char) -> Message {
+    msg!("the character {character} is not allowed", character = format!("{character:?}"))
+}
+
+fn name<T: 'static>(name: Result<T, InvalidName>, help: Phrase) -> Result<Typed, Refusal> {
     match name {
         Ok(name) => Ok(Rc::new(name)),
-        Err(error) => refuse(Code::NAME, error.to_string(), help),
+        Err(error) => refuse(Code::NAME, error.to_message(), help.to_message()),
     }
 }
 
 fn version(text: &str) -> Result<Version, Refusal> {
     Version::parse(text.strip_prefix(['v', 'V']).unwrap_or(text)).or_else(|_| {
-        let help = "write it as released, such as 3.5.16; pre-releases are not supported";
-        refuse(Code::VERSION, "it is not up to three numbers".to_owned(), help)
+        let help = msg!("Write a release number, such as `3.5.16`. Pre-releases are not supported.");
+        refuse(Code::VERSION, msg!("a version has one to three numbers separated by dots"), help)
     })
 }
 
 /// A path on the operator's machine; `of_ssh`: ssh replaces `~/` at its beginning.
 fn path(text: &str, of_ssh: bool) -> Result<(), Refusal> {
-    let help = "write a path; relative ones start at the inventory's folder";
+    let help = msg!("Write an absolute path, or a path relative to the directory of the inventory.");
     if text.is_empty() || text.starts_with('-') {
-        return refuse(Code::PATH, "it is empty or begins with '-'".to_owned(), help);
+        return refuse(Code::PATH, msg!("the path is empty or begins with `-`"), help);
     }
     if text.starts_with('~') && !(of_ssh && text.starts_with("~/")) {
-        return refuse(Code::PATH, "`~` is not replaced here".to_owned(), help);
+        return refuse(Code::PATH, msg!("`~` is not expanded in this path"), help);
     }
     Ok(())
 }
@@ -232,13 +254,14 @@ fn path(text: &str, of_ssh: bool) -> Result<(), Refusal> {
 fn url(text: &str) -> Result<(), Refusal> {
     let rest = text.strip_prefix("https://").or_else(|| text.strip_prefix("http://")).unwrap_or_default();
     if rest.contains('@') {
-        let help = "serve downloads without a login, or put them into a folder: `artifacts.folder`";
-        return refuse(Code::LITERAL_SECRET, "it holds a login".to_owned(), help);
+        let help =
+            msg!("Use a server that needs no login, or put the downloads into the directory `artifacts.folder`.");
+        return refuse(Code::LITERAL_SECRET, msg!("the URL contains credentials"), help);
     }
     let plain = |c: char| c.is_ascii_graphic() && !matches!(c, '"' | '\'' | '\\' | '`' | '$');
     if rest.is_empty() || !rest.chars().all(plain) {
-        let help = "write it with its scheme, such as https://mirror.example/debian";
-        return refuse(Code::TEXT, "it is not an http or https address".to_owned(), help);
+        let help = msg!("Write the URL with its scheme, such as `https://mirror.example/debian`.");
+        return refuse(Code::TEXT, msg!("expected an HTTP or HTTPS URL"), help);
     }
     Ok(())
 }
@@ -251,7 +274,11 @@ fn time_of_day(text: &str) -> Result<String, Refusal> {
     {
         return Ok(format!("{hour:02}:{minute}"));
     }
-    refuse(Code::TEXT, "it is not an hour and a minute".to_owned(), "write 00:00 to 23:59, such as 01:30")
+    refuse(
+        Code::TEXT,
+        msg!("expected a time of day in the form HH:MM"),
+        msg!("Write a time from 00:00 to 23:59, such as `01:30`."),
+    )
 }
 
 fn variable(text: &str) -> Result<(), Refusal> {
@@ -259,26 +286,27 @@ fn variable(text: &str) -> Result<(), Refusal> {
     if text.starts_with(letter) && text.chars().all(|c| letter(c) || c.is_ascii_digit()) {
         return Ok(());
     }
-    let help = "write the name alone, without `$`: the variable holds the path of a file";
-    refuse(Code::NAME, "it is not the name of a variable".to_owned(), help)
+    let help = msg!("Write the name without `$`. The variable must contain the path of a file.");
+    refuse(Code::NAME, msg!("expected the name of an environment variable"), help)
 }
 
 /// A proxy's address. Its login is a secret and stands elsewhere.
 fn proxy(text: &str) -> Result<(), Refusal> {
-    let help = "write its scheme, host and port, such as http://proxy.example:3128";
+    let help = msg!("Write the scheme, host and port, such as `http://proxy.example:3128`.");
     if text.contains('@') {
-        let help =
-            "write the address alone, and where its login is read from: `artifacts: {proxy_login: {file: PATH}}`";
-        return refuse(Code::LITERAL_SECRET, "it holds a login".to_owned(), help);
+        let help = msg!(
+            "Remove the credentials from the URL, and name their source with `artifacts: {{proxy_login: {{file: PATH}}}}`."
+        );
+        return refuse(Code::LITERAL_SECRET, msg!("the URL contains credentials"), help);
     }
     let rest = text.strip_prefix("http://").or_else(|| text.strip_prefix("https://"));
     let Some(rest) = rest else {
-        return refuse(Code::TEXT, "it is not an http or https address".to_owned(), help);
+        return refuse(Code::TEXT, msg!("expected an HTTP or HTTPS URL"), help);
     };
     let host = rest.strip_suffix('/').unwrap_or(rest);
     let plain = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '-' | '_' | ':' | '[' | ']');
     if host.is_empty() || !host.chars().all(plain) {
-        return refuse(Code::TEXT, "it is not a host with a port".to_owned(), help);
+        return refuse(Code::TEXT, msg!("a proxy URL may contain only a host and a port"), help);
     }
     Ok(())
 }
@@ -289,13 +317,14 @@ fn sum(text: &str) -> Result<String, Refusal> {
         return Ok(text.to_ascii_lowercase());
     }
     let reason = match text.chars().find(|c| !c.is_ascii_hexdigit()) {
-        Some(bad) => format!("the character {bad:?} is no hexadecimal digit"),
-        None => format!("it has {} digits, 64 are needed", text.len()),
+        Some(bad) => msg!("the character {character} is not a hexadecimal digit", character = format!("{bad:?}")),
+        None => msg!("a SHA-256 checksum has 64 digits, not {count}", count = text.len()),
     };
-    refuse(Code::SUM, reason, "write the 64 digits that `sha256sum FILE` prints")
+    refuse(Code::SUM, reason, msg!("Write the 64 digits that `sha256sum FILE` prints."))
 }
 
-pub(super) fn own_folder(text: &str, help: &str) -> Result<(), Refusal> {
+pub(super) fn own_folder(text: &str, help: Phrase) -> Result<(), Refusal> {
+    let help = help.to_message();
     // Folders in which an operating system lives; a daemon's files must not be mixed into them.
     const SYSTEM: [&str; 22] = [
         "/", "/bin", "/boot", "/dev", "/etc", "/home", "/lib", "/lib64", "/mnt", "/opt", "/proc", "/root", "/run",
@@ -304,25 +333,24 @@ pub(super) fn own_folder(text: &str, help: &str) -> Result<(), Refusal> {
     const NEVER_BELOW: [&str; 12] =
         ["/bin", "/boot", "/dev", "/etc", "/lib", "/lib64", "/proc", "/run", "/sbin", "/sys", "/tmp", "/var/tmp"];
     if !text.starts_with('/') {
-        return refuse(Code::PATH, "it is not absolute".to_owned(), help);
+        return refuse(Code::PATH, msg!("the path is not absolute"), help);
     }
     if text.split('/').any(|part| part == "..") {
-        return refuse(Code::PATH, "it holds `..`".to_owned(), help);
+        return refuse(Code::PATH, msg!("the path contains `..`"), help);
     }
     if let Some(bad) = text.chars().find(|&c| !(c.is_ascii_alphanumeric() || matches!(c, '/' | '-' | '_' | '.'))) {
-        return refuse(Code::PATH, format!("the character {bad:?} is not allowed in it"), help);
+        return refuse(Code::PATH, not_allowed(bad), help);
     }
     let parts: Vec<&str> = text.split('/').filter(|part| !part.is_empty() && *part != ".").collect();
     let plain = format!("/{}", parts.join("/"));
     if SYSTEM.contains(&plain.as_str()) {
-        return refuse(Code::PATH, "it is a folder of the operating system".to_owned(), help);
+        return refuse(Code::PATH, msg!("the path is a system directory"), help);
     }
     if NEVER_BELOW.iter().any(|folder| plain.strip_prefix(folder).is_some_and(|rest| rest.starts_with('/'))) {
-        return refuse(Code::PATH, "it lies in a folder of the operating system".to_owned(), help);
+        return refuse(Code::PATH, msg!("the path is inside a system directory"), help);
     }
     if plain != text {
-        let help = format!("write {plain}");
-        return Err(Refusal { code: Code::PATH, reason: "it is not written plainly".to_owned(), help });
+        return refuse(Code::PATH, msg!("the path contains a redundant `/` or `.`"), write_this(&plain));
     }
     Ok(())
 }

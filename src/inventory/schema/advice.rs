@@ -1,0 +1,97 @@
+//! Hints for unknown keys and for passwords that were written into the inventory.
+
+use similar::get_close_matches;
+
+use super::{INVENTORY, Kind, foreign};
+use crate::cluster::SecretName;
+use crate::inventory::diagnostic::{Code, Diagnostic};
+use crate::inventory::tree::Span;
+use crate::message::{Message, msg};
+
+/// Returns the error for a secret in the inventory. No message contains its value.
+pub(super) fn literal_secret(span: Span, path: &str) -> Diagnostic {
+    let change = msg!("If this file was ever committed, change the password.");
+    let move_to = |key: &str| msg!("Move the value to the secrets file as `{key}: …`, and delete the key here.");
+    let to_secrets_file = match path.rsplit_once('.') {
+        // The secrets file has no key for it.
+        Some(("artifacts", _)) => Message::default(),
+        Some((owner, "password")) if owner.rsplit('.').next() == Some("ssh") => {
+            let title = msg!("SSH login with a password is not supported");
+            let help =
+                msg!("Install your public key on each host with `ssh-copy-id USER@HOST`, then delete this line.");
+            return Diagnostic::new(Code::LITERAL_SECRET, span, title).hide().help(Message::sentences([help, change]));
+        }
+        Some(("secrets", name)) => move_to(name),
+        Some((role, "password")) if role.contains(".roles[") => move_to("role_NAME"),
+        _ => msg!(
+            "Move the value to the secrets file, and delete the key here. The keys of the secrets file are {keys}, and role_NAME for a role.",
+            keys = SecretName::BUILT_IN.map(|name| name.key()).join(", ")
+        ),
+    };
+    let source = msg!(
+        "To read the secret from another source, write `{{file: PATH}}`, `{{env_file: VARIABLE}}` or `{{command: [WORD, …]}}`."
+    );
+    Diagnostic::new(Code::LITERAL_SECRET, span, msg!("`{path}` contains a secret in clear text"))
+        .hide()
+        .why(msg!("Inventories are shared and committed, and anyone who can read this file could log in."))
+        .help(Message::sentences([to_secrets_file, source, change]))
+}
+
+/// Returns the hint for an unknown key. `close` is the most similar of the `known` keys.
+pub(super) fn unknown_key(key: &str, close: Option<&str>, known: &[&str], is_top_level: bool) -> Message {
+    if key.chars().any(|c| c.is_whitespace() && !c.is_ascii()) {
+        return msg!("The key contains a non-ASCII space, such as a full-width space (U+3000). Use ASCII spaces.");
+    }
+    let specific = foreign::instead_of(key)
+        .or_else(|| close.map(did_you_mean))
+        .or_else(|| foreign::parameter(key))
+        .or_else(|| elsewhere(key));
+    specific.unwrap_or_else(|| {
+        let valid = msg!("Valid keys here: {keys}.", keys = known.join(", "));
+        let anchors = is_top_level.then(|| msg!("A key that only holds anchors must begin with `x-`."));
+        Message::sentences([valid].into_iter().chain(anchors))
+    })
+}
+
+/// Returns the hint that suggests a similar word.
+pub(super) fn did_you_mean(word: &str) -> Message {
+    msg!("Did you mean `{close}`?", close = word)
+}
+
+/// Returns the known word that a misspelled one most likely means.
+pub(in crate::inventory) fn closest<'a>(word: &str, known: &[&'a str]) -> Option<&'a str> {
+    if word.len() > 64 {
+        return None;
+    }
+    let lower = word.to_lowercase().replace('-', "_");
+    if let Some(same) = known.iter().find(|known| **known == lower) {
+        return Some(same);
+    }
+    // Two letters exchanged in a short word are below what counts as close.
+    let exchanged = |known: &&&str| {
+        let mut differ = known.bytes().zip(lower.bytes()).filter(|(left, right)| left != right);
+        let first = [differ.next(), differ.next(), differ.next()];
+        known.len() == lower.len() && matches!(first, [Some((a, b)), Some((c, d)), None] if a == d && b == c)
+    };
+    get_close_matches(lower.as_str(), known, 1, 0.7).first().or_else(|| known.iter().find(exchanged)).copied()
+}
+
+/// Returns the hint for a key that is valid in exactly one other section.
+fn elsewhere(key: &str) -> Option<Message> {
+    let mut hints: Vec<Message> = INVENTORY
+        .iter()
+        .filter(|group| group.key != "secrets")
+        .filter_map(|group| match group.kind {
+            Kind::Section(fields) | Kind::Short(_, fields) | Kind::List(&Kind::Section(fields)) => {
+                fields.iter().any(|field| field.key == key).then_some(group.key)
+            }
+            _ => None,
+        })
+        .map(|section| msg!("`{key}` belongs under `{section}:`."))
+        .collect();
+    if INVENTORY.iter().any(|field| field.key == key) {
+        hints.push(msg!("`{key}` belongs at the top level."));
+    }
+    // A key such as `port` belongs to many sections; naming one would be a guess.
+    hints.pop().filter(|_| hints.is_empty())
+}

@@ -1,0 +1,130 @@
+//! The keys of the `postgresql` section, with its roles and databases.
+
+use super::Word;
+use super::fields::{MAJOR_VERSIONS, PORT};
+use super::kind::{Kind, choice, keys, optional, required};
+use super::secrets::SOURCE;
+use super::slots::SLOT;
+use crate::cluster::{Database, PackageSource, Postgresql, Role};
+use crate::message::phrase;
+
+keys!(Postgresql {
+    version: optional(
+        Kind::Integer(*MAJOR_VERSIONS.start(), *MAJOR_VERSIONS.end()),
+        "(the default version of the operating system)",
+        "16",
+        "The PostgreSQL major version. quorate does not perform major version upgrades."
+    ),
+    packages: optional(
+        choice!(PackageSource),
+        "distribution",
+        "pgdg",
+        "The package repository for PostgreSQL. `distribution`: the repository of the operating system. `pgdg`: the repository of the PostgreSQL project, which is always used on RHEL and its rebuilds. If no configured repository of a host has the packages, quorate adds the PGDG repository.",
+    ),
+    repository: optional(
+        Kind::Text(Word::Url),
+        "(the PGDG repository)",
+        "https://mirror.example/pub/repos/yum",
+        "The URL of a mirror of the PGDG repository. It replaces `https://download.postgresql.org/pub/repos/yum` or `https://apt.postgresql.org/pub/repos/apt`.",
+    ),
+    port: optional(
+        PORT,
+        "5432",
+        "6432",
+        "The port that PostgreSQL listens on. Applications connect to the HAProxy ports instead."
+    ),
+    data_dir: optional(
+        Kind::Text(Word::DataDir),
+        "(the default of the operating system)",
+        "/srv/pgsql/data",
+        "The PostgreSQL data directory.",
+    ),
+    parameters: optional(
+        Kind::Parameters,
+        "(derived from the memory of the smallest node)",
+        "{work_mem: 16MB}",
+        "PostgreSQL parameters for all nodes, with values as in postgresql.conf: `64MB`, `30min`, `on`. quorate validates the values. Changing some parameters requires a restart, which `quorate plan` shows.",
+    ),
+    hba: optional(
+        Kind::List(&Kind::Text(Word::Hba)),
+        "[]",
+        "[host app app samenet scram-sha-256]",
+        "Rules for pg_hba.conf: `host DATABASE USER ADDRESS METHOD [OPTION=VALUE ...]`. They come after the rules for the cluster's own roles, and before the default rule that accepts every role through HAProxy with its password. For clients of HAProxy, PostgreSQL sees a node's address: write `samenet`, and restrict client addresses with `haproxy.allow_from`.",
+    ),
+    roles: optional(
+        Kind::List(&Kind::Short("name", Role::KEYS)),
+        "[]",
+        "[{name: app}]",
+        "The login roles that quorate creates."
+    ),
+    databases: optional(
+        Kind::List(&Kind::Short("name", Database::KEYS)),
+        "[]",
+        "[{name: app}]",
+        "The databases that quorate creates."
+    ),
+    slots: optional(
+        Kind::List(&Kind::Short("name", SLOT)),
+        "[]",
+        "[{name: barman}]",
+        "Permanent replication slots, which survive a switchover and a failover. An unused slot retains WAL, and removing an entry does not drop the slot on the leader. See [replication slots](../guides/replication-slots.md).",
+    ),
+});
+
+keys!(Role {
+    name: required(
+        Kind::Text(Word::Object),
+        "app",
+        phrase!("The role name is used exactly as written, and is case-sensitive.")
+    ),
+    createdb: optional(
+        Kind::Bool,
+        "no",
+        "yes",
+        "Gives the role the `CREATEDB` attribute, so that it can create databases."
+    ),
+    createrole: optional(
+        Kind::Bool,
+        "no",
+        "yes",
+        "Gives the role the `CREATEROLE` attribute. Before PostgreSQL 16, such a role can make itself as powerful as a superuser."
+    ),
+    replication: optional(
+        Kind::Bool,
+        "no",
+        "yes",
+        "Gives the role the `REPLICATION` attribute, which the client of a replication slot needs. The role can then read all changes in every database that it can connect to.",
+    ),
+    parameters: optional(
+        Kind::Parameters,
+        "{}",
+        "{statement_timeout: 30s}",
+        "Session defaults for the role, set with `ALTER ROLE … SET`. They override the cluster's values. A parameter that you remove from this key is reset.",
+    ),
+    password: optional(
+        Kind::Section(SOURCE),
+        "(`role_NAME` in the secrets file)",
+        "{file: app.password}",
+        "The source of the role's password.",
+    ),
+});
+
+keys!(Database {
+    name: required(
+        Kind::Text(Word::Object),
+        "app",
+        phrase!("The database name is used exactly as written, and is case-sensitive.")
+    ),
+    owner: optional(
+        Kind::Text(Word::Object),
+        "postgres",
+        "app",
+        "The owner of the database: `postgres` or a role from `postgresql.roles`.",
+    ),
+    parameters: optional(
+        Kind::Parameters,
+        "{}",
+        "{search_path: 'app, public'}",
+        "Session defaults for the database, set with `ALTER DATABASE … SET`. They override the cluster's values, and a role's parameters override them. A parameter that you remove from this key is reset.",
+    ),
+});
