@@ -11,14 +11,15 @@ if [ "${1:-}" = --play ]; then
     show() {
         printf '\033[1;32m$\033[0m \033[1m%s\033[0m\n' "$1"
         sleep 1
-        sh -c "$1"
+        # `plan` exits with 3 when it finds changes.
+        sh -c "$1" || [ $? = 3 ]
         sleep 3
         printf '\033[H\033[2J'
     }
     show 'quorate status'
-    printf '\033[2m# In quorate.yml, max_connections is now 300. PostgreSQL must restart for it.\033[0m\n'
-    sed -i 's/^postgresql:$/&\n  parameters:\n    max_connections: 300/' quorate.yml
-    show 'quorate plan || true'
+    printf '\033[2m# In quorate.yml, shared_buffers is now 512MB. PostgreSQL must restart for it.\033[0m\n'
+    sed -i 's/^postgresql:$/&\n  parameters:\n    shared_buffers: 512MB/' quorate.yml
+    show 'quorate plan'
     show 'quorate apply --yes'
     show 'quorate status'
     exit

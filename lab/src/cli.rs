@@ -58,7 +58,7 @@ pub(crate) enum LabCommand {
         #[command(flatten)]
         lab: Name,
     },
-    /// Connect standard input and output to a port of a lab host (the lab's SSH ProxyCommand)
+    /// Connect standard input and output to a port of a lab host (the lab's `ProxyCommand` for SSH)
     #[command(hide = true)]
     Relay {
         #[command(flatten)]

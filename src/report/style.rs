@@ -66,7 +66,6 @@ impl Style {
     }
 
     /// Returns a message in the stream's language, with its `quorate …` commands completed.
-    #[expect(clippy::needless_pass_by_value, reason = "callers pass messages, phrases and references to them")]
     pub fn translate(self, message: impl ToMessage) -> String {
         self.completed(&message.to_message().translate(self.language))
     }
