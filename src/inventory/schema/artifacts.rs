@@ -11,13 +11,13 @@ keys!(Artifacts {
         choice!(Via),
         "operator",
         "host",
-        "The machine that downloads sources and release archives. `operator`: the control machine, which uploads them over SSH. `host`: the build host. Both verify the same checksums.",
+        "The machine that downloads sources and release archives. `operator`: the control machine, which uploads them over SSH. `host`: the build host. The checksums are verified in both cases.",
     ),
     debian_archive: optional(
         Kind::Text(Word::Url),
         "(none)",
         "http://archive.example/debian",
-        "The URL of a Debian package repository, used as a source of upstream source archives.",
+        "The URL of a Debian package repository, from which quorate can also download upstream source archives.",
     ),
     go_proxy: optional(
         Kind::Text(Word::Url),
@@ -59,12 +59,17 @@ keys!(Artifacts {
         Kind::List(&Kind::Section(PIN)),
         "[]",
         "[{component: keepalived, version: 2.3.2, kind: source, file: keepalived-2.3.2.tar.gz, sha256: 0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef}]",
-        "Additional versions that are not in quorate's catalog. A pin replaces the catalog entry with the same component, version, kind and architecture. quorate has not been tested with versions outside its catalog.",
+        "Component versions that are not in quorate's built-in catalog, with their checksums. An entry of `artifacts.pins` replaces the catalog entry with the same component, version, kind and architecture. quorate has not been tested with versions outside its catalog.",
     ),
 });
 
 const PIN: &[Field] = &[
-    required("component", choice!(Daemon), "keepalived", phrase!("The component that the pin applies to.")),
+    required(
+        "component",
+        choice!(Daemon),
+        "keepalived",
+        phrase!("The component that this entry of `artifacts.pins` applies to."),
+    ),
     required("version", Kind::Text(Word::Version), "2.3.2", phrase!("The version of the component.")),
     required(
         "kind",
@@ -88,7 +93,7 @@ const PIN: &[Field] = &[
         Kind::Text(Word::Sha256),
         "(none)",
         "fedcba9876543210fedcba9876543210fedcba9876543210fedcba9876543210",
-        "The expected SHA-256 checksum of the download. Take it from the publisher. Not used for `requirements` and `modules`, which contain their own checksums.",
+        "The expected SHA-256 checksum of the download. Take the checksum from the publisher. Not used for `requirements` and `modules`, which contain their own checksums.",
     ),
     optional(
         "url",

@@ -52,7 +52,7 @@ keys!(Etcd {
         Kind::Bool,
         "on",
         "off",
-        "Enables etcd authentication in addition to client certificates, so that Patroni can change only its own keys. It requires `tls`, Patroni 4.1.1 or later, and etcd 3.5.33, 3.6.14 or later. If one of these is missing, authentication stays off.",
+        "Enables etcd authentication in addition to client certificates, so that Patroni can change only its own keys. etcd authentication requires `tls`, Patroni 4.1.1 or later, and etcd 3.5.33, 3.6.14 or later. If one of these requirements is not met, authentication stays off.",
     ),
     unit: optional(UNIT, "[]", "[NoNewPrivileges=no]", UNIT_DOC),
 });
@@ -62,11 +62,11 @@ keys!(Patroni {
         INSTALL,
         "(`source` on every system)",
         "package",
-        "The installation method. `source` and `release` both install pinned Python packages into a virtual environment. `package` uses the package of the operating system.",
+        "The installation method. `source` and `release` both install Python packages with pinned checksums into a virtual environment. `package` uses the package of the operating system.",
     ),
     version: optional(
         Kind::Text(Word::Version),
-        "(the newest pinned version)",
+        "(the newest version in quorate's catalog)",
         "4.1.4",
         "The Patroni version, 3.3 or later.",
     ),
@@ -76,7 +76,7 @@ keys!(Patroni {
         Kind::Bytes(0, TB),
         "1MB",
         "2MB",
-        "With `durability: async`, a replica that lags by more than this amount of WAL is not promoted. A higher value lets a failover lose more commits. The other modes have no limit, because a synchronous standby has every acknowledged commit.",
+        "With `durability: async`, a replica that lags by more than this amount of WAL is not promoted. A higher value lets a failover lose more commits. The other `durability` modes have no lag limit, because a synchronous standby has every acknowledged commit.",
     ),
     copy_rate: optional(
         Kind::Bytes(32 << 10, 1 << 30),
@@ -100,7 +100,7 @@ keys!(Patroni {
         choice!(Watchdog),
         "off",
         "automatic",
-        "Lets the kernel watchdog reset the leader's host if Patroni hangs for `timings.ttl` minus 5 s. A virtual machine that is paused for that long is also reset. `automatic`: use the watchdog if the host has a watchdog device or can load `softdog`. `required`: a node without a watchdog cannot become the leader.",
+        "Lets the kernel watchdog reset the leader's host if Patroni hangs for `timings.ttl` minus 5 s. A virtual machine that is paused for as long as the watchdog timeout is also reset. `automatic`: use the watchdog if the host has a watchdog device or can load `softdog`. `required`: a node without a watchdog cannot become the leader.",
     ),
     unit: optional(UNIT, "[]", "[NoNewPrivileges=no]", UNIT_DOC),
 });
@@ -130,21 +130,21 @@ keys!(Haproxy {
     ),
     server_max_connections: optional(
         Kind::Integer(1, 100_000),
-        "(the part of `max_connections` that is available to clients)",
+        "(the part of PostgreSQL's `max_connections` that is available to clients)",
         "80",
-        "The maximum number of connections from HAProxy to one PostgreSQL server. The primary port gets three quarters, and the replica port one quarter, so that both fit when a replica is promoted. Further connections are queued for up to `timeout_queue`.",
+        "The maximum number of connections from HAProxy to one PostgreSQL server. The primary port gets three quarters of these connections, and the replica port one quarter, so that a newly promoted replica can serve both ports. Further connections are queued for up to `timeout_queue`.",
     ),
     replica_balance: optional(
         choice!(ReplicaBalance),
         "source",
         "leastconn",
-        "How connections are distributed among the replicas. `source`: by client address, so that queries can be canceled. `leastconn`: evenly, but a cancel request usually reaches the wrong replica.",
+        "How connections are distributed among the replicas. `source`: by client address, so that a cancel request reaches the replica that runs the query. `leastconn`: evenly, but a cancel request usually reaches the wrong replica.",
     ),
     replica_fallback: optional(
         Kind::Bool,
         "no",
         "yes",
-        "Routes the replica port to the leader while no replica is available, which adds the read load to the leader. With `no`, these connections are rejected.",
+        "Routes the replica port to the leader while no replica is available, which adds the read load to the leader. With `no`, HAProxy rejects connections to the replica port during that time.",
     ),
     replica_max_lag: optional(
         Kind::Bytes(0, TB),

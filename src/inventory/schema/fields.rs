@@ -33,7 +33,7 @@ pub(in crate::inventory) const INVENTORY: &[Field] = &[
         Kind::List(&Kind::Section(Node::KEYS)),
         "",
         phrase!(
-            "A cluster has three or five nodes. Each runs etcd, PostgreSQL with Patroni, HAProxy and keepalived. Their order is their priority for holding the VIP."
+            "A cluster has three or five nodes. Each runs etcd, PostgreSQL with Patroni, HAProxy and keepalived. The order of the nodes is their priority for holding the VIP."
         ),
     ),
     Field {
@@ -43,7 +43,7 @@ pub(in crate::inventory) const INVENTORY: &[Field] = &[
         default: "",
         example: "192.168.13.48",
         doc: Doc::Translated(phrase!(
-            "The VIP is the virtual IP address that clients connect to. No other machine may use it. Write an address or a mapping."
+            "The VIP is the virtual IP address that clients connect to. No other machine may use this address. Write an address or a mapping."
         )),
     },
     section(
@@ -63,14 +63,14 @@ pub(in crate::inventory) const INVENTORY: &[Field] = &[
         choice!(Tls),
         "allow",
         "require",
-        "Controls TLS between the components and for clients. `allow`: etcd requires client certificates, Patroni's REST API uses HTTPS, and PostgreSQL clients may use TLS. `require`: as `allow`, but PostgreSQL clients must use TLS. `off`: nothing is encrypted, and anyone who can reach etcd's port can change the cluster's configuration. The value can be changed on a running cluster.",
+        "Controls TLS between the components and for clients. `allow`: etcd requires client certificates, Patroni's REST API uses HTTPS, and PostgreSQL clients may use TLS. `require`: as `allow`, but PostgreSQL clients must use TLS. `off`: nothing is encrypted, and anyone who can reach etcd's port can change the cluster's configuration. `tls` can be changed on a running cluster.",
     ),
     optional(
         "server_certificate",
         Kind::Text(Word::Path),
         "(issued by the cluster's CA)",
         "server.crt",
-        "A PEM file with the PostgreSQL server certificate that your own CA issued for `quorate certs request`, followed by any intermediate certificates. You must replace it before it expires.",
+        "A PEM file with the PostgreSQL server certificate that your own CA issued for `quorate certs request`, followed by any intermediate certificates. You must replace the certificate before it expires.",
     ),
     Field {
         key: "firewall",
@@ -79,7 +79,7 @@ pub(in crate::inventory) const INVENTORY: &[Field] = &[
         default: "manage",
         example: "close",
         doc: Doc::English(
-            "Controls access to the etcd, Patroni and PostgreSQL ports of the nodes. Write a mode or a mapping.",
+            "Controls access to the etcd, Patroni and PostgreSQL ports of the nodes. Write a firewall mode, or a mapping with `mode` and `allow_from`.",
         ),
     },
     section(
@@ -183,7 +183,7 @@ keys!(Firewall {
         Kind::List(&Kind::Text(Word::Network)),
         "[]",
         "[192.168.13.10, 10.1.0.0/16]",
-        "Other addresses that may connect to the etcd, Patroni and PostgreSQL ports of the nodes, such as a monitoring host. Clients of HAProxy need no entry.",
+        "Other addresses that may connect to the etcd, Patroni and PostgreSQL ports of the nodes, such as a monitoring host. Clients of HAProxy need no entry in `firewall.allow_from`.",
     ),
 });
 
@@ -204,15 +204,15 @@ keys!(Ssh {
         choice!(Sudo),
         "free",
         "password",
-        "Whether sudo requires the password of the SSH user. `free`: no password is required. `password`: quorate reads the secret `sudo_password` or prompts once, and uses the same password on all nodes. In `quorate psql` and `quorate ssh`, sudo on the host prompts for it instead.",
+        "Whether sudo requires the password of the SSH user. `free`: no password is required. `password`: quorate reads the secret `sudo_password` or prompts once, and uses the same password on all nodes. In `quorate psql` and `quorate ssh`, sudo on the host prompts for the password instead.",
     ),
     port: optional(PORT, "(from the SSH configuration)", "2222", "The SSH port."),
-    key: optional(Kind::Text(Word::SshPath), "(from the SSH configuration)", "keys/deploy", "The private key file."),
+    key: optional(Kind::Text(Word::SshPath), "(from the SSH configuration)", "keys/deploy", "The private SSH key file."),
     agent: optional(
         Kind::Bool,
         "no",
         "yes",
-        "Offers all keys of the SSH agent to the host. With `no`, SSH offers only the keys that have a file: `key`, the keys in your SSH configuration, and `~/.ssh/id_*`. The public key file is enough if the agent has the private key. An agent with many keys can exceed the host's `MaxAuthTries`.",
+        "Offers all keys of the SSH agent to the host. With `no`, SSH offers only the keys that have a file: `key`, the keys in your SSH configuration, and `~/.ssh/id_*`. The public key file is enough if the agent has the private key. An agent with many keys can exceed the host's limit on login attempts (`MaxAuthTries`).",
     ),
     config: optional(
         Kind::Text(Word::SshPath),
@@ -243,13 +243,13 @@ keys!(Timings {
         choice!(Preset),
         "normal",
         "fast",
-        "A consistent set of values for this section. `fast`: an unresponsive leader is replaced 10 s sooner, but a stall of 5 s can trigger a failover. `safe`: it is replaced 30 s later, which suits networks and disks that stall. The other keys of this section override the preset, and their listed defaults are those of `normal`. See [failover](../concepts/failover.md).",
+        "A consistent set of values for the `timings` section. `fast`: an unresponsive leader is replaced 10 s sooner than with `normal`, but a stall of 5 s can trigger a failover. `safe`: the leader is replaced 30 s later than with `normal`, which suits networks and disks that stall. The other keys of this section override the preset, and their listed defaults are those of `normal`. See [failover](../concepts/failover.md).",
     ),
     ttl: optional(
         Kind::Seconds(20, DAY),
         "30s",
         "60s",
-        "The lifetime of the leader lock in etcd. If the leader stops responding, Patroni promotes a replica after the lock expires. It must be at least `loop_wait` + 2 × `retry_timeout`.",
+        "The lifetime of the leader lock in etcd. If the leader stops responding, Patroni promotes a replica after the lock expires. `ttl` must be at least `loop_wait` + 2 × `retry_timeout`.",
     ),
     loop_wait: optional(
         Kind::Seconds(1, DAY),
@@ -261,7 +261,7 @@ keys!(Timings {
         Kind::Seconds(3, DAY),
         "10s",
         "8s",
-        "How long Patroni retries etcd and PostgreSQL operations. A longer etcd or network outage can demote the leader.",
+        "How long Patroni retries etcd and PostgreSQL operations. An etcd or network outage that lasts longer than `retry_timeout` can demote the leader.",
     ),
     primary_start_timeout: optional(
         Kind::Seconds(0, DAY),
@@ -307,7 +307,7 @@ keys!(Backup {
         Kind::Seconds(DAY, 3650 * DAY),
         "14d",
         "30d",
-        "The retention period, in whole days. The cluster can be restored to any point in time within it. Older backups and their WAL are deleted.",
+        "The retention period of backups, in whole days. The cluster can be restored to any point in time within this period. Older backups and their WAL are deleted.",
     ),
     at: optional(
         Kind::Text(Word::TimeOfDay),
@@ -319,6 +319,6 @@ keys!(Backup {
         Kind::Text(Word::HostKey),
         "(none)",
         "ecdsa-sha2-nistp256 AAAAE2VjZHNhLXNoYTItbmlzdHAyNTYAAAAIbmlzdHAyNTYAAABBBGnLziIdy/tkbvo5M2RacndzOhsIvw85dikUnQFQfK80MA0aIHm+vjhWutGaOD09p15xwg1oc4tJ/9SMBTkGrNE=",
-        "The public host key of the SFTP server, as `TYPE KEY`. The nodes reject a server with any other key. `ssh-keyscan -t ecdsa HOST` prints it. Use the `ed25519` key only if the server has no ECDSA key.",
+        "The public host key of the SFTP server, as `TYPE KEY`. The nodes reject a server with any other key. `ssh-keyscan -t ecdsa HOST` prints the key. Use the `ed25519` key only if the server has no ECDSA key.",
     ),
 });

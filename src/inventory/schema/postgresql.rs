@@ -49,7 +49,7 @@ keys!(Postgresql {
         Kind::List(&Kind::Text(Word::Hba)),
         "[]",
         "[host app app samenet scram-sha-256]",
-        "Rules for pg_hba.conf: `host DATABASE USER ADDRESS METHOD [OPTION=VALUE ...]`. They come after the rules for the cluster's own roles, and before the default rule that accepts every role through HAProxy with its password. For clients of HAProxy, PostgreSQL sees a node's address: write `samenet`, and restrict client addresses with `haproxy.allow_from`.",
+        "Rules for pg_hba.conf: `host DATABASE USER ADDRESS METHOD [OPTION=VALUE ...]`. Your rules come after the rules for the cluster's own roles, and before the default rule that accepts every role through HAProxy with its password. For clients of HAProxy, PostgreSQL sees a node's address instead of the client's: write `samenet` as the ADDRESS, and restrict client addresses with `haproxy.allow_from`.",
     ),
     roles: optional(
         Kind::List(&Kind::Short("name", Role::KEYS)),

@@ -49,8 +49,8 @@ running cluster.
 
 A role or database may have any name that PostgreSQL accepts: 1 to 63 bytes of UTF-8, without
 control characters. The name is used exactly as written, so `Sales` and `sales` differ. The password
-of the role `my app` has the key `\"role_my app\"` in the secrets file. Parameter names may be written
-in any case.
+of the role `my app` has the key `\"role_my app\"` in the secrets file. Parameter names are not
+case-sensitive.
 
 ## Anchors
 
@@ -73,7 +73,8 @@ Anchors are not allowed in the secrets file. Quote each password there, because 
 
 The inventory and the secrets file may be in UTF-8, UTF-16, Shift_JIS (CP932) or EUC-JP. EUC-JP is
 recognized only if the file contains kana. In any other encoding, only comments may contain
-characters outside ASCII. `quorate secrets add` and `quorate secrets rotate` keep the encoding.
+characters outside ASCII. `quorate secrets add` and `quorate secrets rotate` keep the file's
+encoding.
 
 ",
     );
@@ -92,7 +93,7 @@ fn size_limits(out: &mut String) {
         out,
         "## Limits
 
-These limits apply to the inventory and to the secrets file. They allow 5,000 roles and 5,000
+These size limits apply to the inventory and to the secrets file. They allow 5,000 roles and 5,000
 databases, each with up to three parameters.
 
 | Item | Limit |

@@ -72,14 +72,14 @@ pub(super) const SECRETS: &[Field] = &[
         Kind::Section(SOURCE),
         "(the secrets file)",
         "{file: backup.passphrase}",
-        "The source of the passphrase that encrypts backups. A backup cannot be restored without it, so keep a copy in another place.",
+        "The source of the passphrase that encrypts backups. A backup cannot be restored without the passphrase, so keep a copy in another place.",
     ),
     optional(
         "backup_login",
         Kind::Section(SOURCE),
         "(the secrets file)",
         "{file: bucket.login}",
-        "The source of the S3 credentials for the backup repository, as `ACCESS_KEY:SECRET_KEY`. They need permission to list, read, write and delete objects.",
+        "The source of the S3 credentials for the backup repository, as `ACCESS_KEY:SECRET_KEY`. The credentials need permission to list, read, write and delete objects.",
     ),
     optional(
         "backup_key",
@@ -103,7 +103,7 @@ pub(super) const SOURCE: &[Field] = &[
         Kind::Text(Word::Path),
         "",
         "app.password",
-        "A file that contains only the secret. It must not be accessible to all users.",
+        "A file that contains only the secret. The file must not be accessible to all users of the control machine.",
     ),
     optional(
         "env_file",
