@@ -212,8 +212,10 @@ fn files_of_others_stay_and_hand_changed_ones_are_named() {
     let names: Vec<(&str, &str)> = done.folders.iter().map(|(node, folder)| (node.as_str(), folder.as_str())).collect();
     assert_eq!(names, [("db01", "/etc/haproxy")]);
     let things = done.removal_view.removal.steps.iter().flat_map(|step| &step.things);
-    let noted: Vec<&str> =
-        things.filter(|thing| thing.note.english().contains("changed manually")).map(|thing| thing.name.as_str()).collect();
+    let noted: Vec<&str> = things
+        .filter(|thing| thing.note.english().contains("changed manually"))
+        .map(|thing| thing.name.as_str())
+        .collect();
     assert_eq!(noted, ["/etc/etcd/etcd.env"]);
     let live = world.with(|world| world.machines.values().next().unwrap().live.clone());
     assert_eq!(live.keys().map(String::as_str).collect::<Vec<_>>(), ["/etc/haproxy", "/etc/haproxy/errors.http"]);
@@ -231,7 +233,7 @@ fn a_file_that_was_there_first_stays() {
     });
     let done = bench.destroy(&world, DataFate::Goes).unwrap();
     let stays: Vec<&str> = done.removal_view.removal.stays.iter().map(|(_, what)| what.english()).collect();
-    assert_eq!(stays, ["/etc/haproxy/haproxy.cfg is not quorate's"]);
+    assert_eq!(stays, ["/etc/haproxy/haproxy.cfg is not managed by quorate"]);
     assert!(world.with(|world| world.machines.values().next().unwrap().live.contains_key("/etc/haproxy/haproxy.cfg")));
 }
 

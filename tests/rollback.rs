@@ -32,7 +32,10 @@ fn versions_that_no_inventory_names_go_back_too() {
     // Data of etcd 3.5 is none for 3.4.
     let mut cluster = Bench::new().cluster;
     let stays = ask_for_versions(&mut cluster, &then.replace("3.5.35", "3.4.23"), &then);
-    assert!(stays.len() == 1 && stays[0].english().starts_with("etcd is not rolled back and stays at version 3.5.35. "), "{stays:?}");
+    assert!(
+        stays.len() == 1 && stays[0].english().starts_with("etcd is not rolled back and stays at version 3.5.35. "),
+        "{stays:?}"
+    );
     // A run that stopped half-way is taken back to the current generation.
     let mut cluster = Bench::new().cluster;
     assert!(ask_for_versions(&mut cluster, &then, &then).is_empty());

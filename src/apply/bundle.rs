@@ -69,7 +69,7 @@ pub async fn create_bundle(
             events.send(Event::Phase { name: "write" });
             let shelf = Shelf { context, host, survey: &survey, facts: &facts, wanted: &wanted, programs: &programs };
             let writing = shelf.write(&repository, files, order);
-            events.step("", msg!("writing the bundle"), writing).await
+            events.step("", msg!("writing the offline bundle"), writing).await
         }
         Err(error) => Err(error),
     };

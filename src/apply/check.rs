@@ -24,7 +24,7 @@ const HERE: &str = "this machine";
 const LIMIT: Duration = Duration::from_secs(90);
 
 pub(super) const REMEDY: Phrase = phrase!(
-    "Set a proxy or mirrors in the inventory (see docs/guides/downloads.md), or install from a bundle, which needs no internet access (see docs/guides/air-gap.md)."
+    "Set a proxy or mirrors in the inventory (see docs/guides/downloads.md), or install from an offline bundle, which needs no internet access (see docs/guides/air-gap.md)."
 );
 
 /// Returns every host's verdict on whether the cluster may be installed or changed there, and whether hosts and this machine reach what has to

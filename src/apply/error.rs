@@ -283,3 +283,34 @@ impl ApplyError {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::message::Language;
+
+    fn failed(kind: FailureKind, code: i32) -> ApplyError {
+        let (host, step, said) = ("db01".to_owned(), msg!("restarting PostgreSQL"), "raw output".to_owned());
+        ApplyError::Step(Box::new(StepFailure { host, step, kind, code, said }))
+    }
+
+    #[test]
+    fn only_an_exit_code_is_called_one() {
+        for (kind, code, text) in [
+            (FailureKind::Exit, 1, "db01: restarting PostgreSQL failed with exit code 1"),
+            (FailureKind::Http, 503, "db01: restarting PostgreSQL failed with HTTP status 503"),
+            (FailureKind::InvalidHba, 0, "db01: PostgreSQL rejected the new pg_hba.conf"),
+        ] {
+            assert_eq!(failed(kind, code).to_string(), text);
+        }
+    }
+
+    #[test]
+    fn the_cause_of_a_rollback_is_translated_and_the_detail_is_raw_output() {
+        let (action, place) = ("db01/patroni/reload".to_owned(), Message::verbatim("db01"));
+        let error = ApplyError::RolledBack { action, place, cause: Box::new(failed(FailureKind::Exit, 1)) };
+        let text = error.to_message().translate(Language::Japanese);
+        assert_eq!(text.lines().nth(1), Some("原因: db01: 「PostgreSQL の再起動」が終了コード 1 で失敗しました"));
+        assert_eq!(error.detail().as_deref(), Some("raw output"));
+    }
+}

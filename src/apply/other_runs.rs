@@ -44,7 +44,7 @@ pub(super) async fn no_other_run(fleet: &Fleet, seen: &Observation) -> Result<()
             Record::Begin { at, who, command, .. } => Some(msg!("{who} started \"quorate {command}\" at {at}")),
             _ => None,
         });
-        let who = last.unwrap_or_else(|| msg!("a host rolled back an unconfirmed change"));
+        let who = last.unwrap_or_else(|| msg!("a host rolled back an unconfirmed change of an earlier run"));
         return Err(ApplyError::Stale(msg!("the cluster changed after the plan was made: {cause}", cause = who)));
     }
     Ok(())

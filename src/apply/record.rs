@@ -143,7 +143,8 @@ printf '%s' "$2" >"$1.new" && mv -f "$1.new" "$1" && printf '%s %s\n' "$4" "$5" 
 /// [`ApplyError`]: another run has the lock, or a host fails.
 pub async fn forget_old(operator: &Operator, fleet: &mut Fleet, events: &Events) -> Result<(), ApplyError> {
     fleet.lock(&holder(operator)?).await.map_err(super::locked)?;
-    let command = Command::new("forget-old", msg!("removing previous secrets"), include_str!("forget-old.sh"));
+    let command =
+        Command::new("forget-old", msg!("removing previous secrets from the hosts"), include_str!("forget-old.sh"));
     let done = super::on_all(fleet, |host| async { step(events, host, command.clone()).await.map(drop) }).await;
     fleet.unlock().await;
     done

@@ -72,7 +72,7 @@ pub(super) fn fits(context: &RunContext<'_>, observation: &Observation) -> Resul
         let (os, arch) = (facts.os.to_string(), facts.arch.to_string());
         if (&os, &arch) != (&manifest.os, &manifest.arch) {
             reasons.insert(msg!(
-                "the bundle is for {bundle_os} on {bundle_arch}, but {name} runs {os} on {arch}",
+                "the offline bundle is for {bundle_os} on {bundle_arch}, but {name} runs {os} on {arch}",
                 bundle_os = manifest.os,
                 bundle_arch = manifest.arch
             ));
@@ -100,18 +100,18 @@ pub(super) fn fits(context: &RunContext<'_>, observation: &Observation) -> Resul
                 return Err(ArtifactError::OnTheWay { file, component, first, then }.into());
             }
             reasons.insert(match held.first() {
-                None => msg!("the bundle does not contain {program}", program = component),
+                None => msg!("the offline bundle does not contain {program}", program = component),
                 Some(held) if held.version == version => {
                     msg!(
                         "{component} {version} in the bundle was built with a different build script ({bundled}) than this version of quorate uses ({expected})",
                         bundled = held.key, expected = recipe.key
                     )
                 }
-                Some(held) => msg!("the bundle contains {component} {bundled}, but {version} is required", bundled = held.version),
+                Some(held) => msg!("the offline bundle contains {component} {bundled}, but {version} is required", bundled = held.version),
             });
         }
         let missing = plan.packages.iter().filter(|package| !manifest.packages.contains(package));
-        reasons.extend(missing.map(|package| msg!("the bundle does not contain the package {package}")));
+        reasons.extend(missing.map(|package| msg!("the offline bundle does not contain the package {package}")));
     }
     if reasons.is_empty() { Ok(()) } else { Err(unfit(bundle, reasons).into()) }
 }
@@ -132,9 +132,9 @@ pub(super) fn bundled(
             let recipe = Recipe::of(program, &facts.os, facts.arch, context.catalogue)?;
             let key = &recipe.key;
             if !known.contains_key(key) {
-                let bytes = bundle
-                    .program(key)?
-                    .ok_or_else(|| unfit(bundle, [msg!("the bundle does not contain {program}", program = key)]))?;
+                let bytes = bundle.program(key)?.ok_or_else(|| {
+                    unfit(bundle, [msg!("the offline bundle does not contain {program}", program = key)])
+                })?;
                 judge(&bytes, &recipe.system).map_err(|problem| unfit(bundle, [msg!("{key}: {problem}")]))?;
                 known.insert(key.clone(), archive(&recipe, bytes));
             }
@@ -186,7 +186,7 @@ impl Run<'_> {
         let command = Supply::of(bundle, index.iter().map(String::as_str))?
             .command(
                 "bundle-needs",
-                msg!("determining the packages needed from the bundle"),
+                msg!("determining the packages needed from the offline bundle"),
                 around(include_str!("bundle-question-folder.sh"), platform.bundle_needs_script()),
             )
             .args(packages)
@@ -213,7 +213,7 @@ impl Run<'_> {
             match files.iter().find(|file| !known.contains(*file)) {
                 Some(file) => Err(unfit(
                     bundle,
-                    [msg!("{host} needs {file}, which the bundle does not contain", host = host.name)],
+                    [msg!("{host} needs {file}, which the offline bundle does not contain", host = host.name)],
                 )
                 .into()),
                 None => Ok(index.iter().map(String::as_str).chain(files).map(str::to_owned).collect()),

@@ -339,6 +339,6 @@ fn staging_names_the_directory_that_is_full() {
         let output = machine.run(&super::stage(&[file]));
         let errors = output.errors();
         assert_eq!(output.code, 81, "{errors}");
-        assert!(errors.contains("could not write to /var/lib/quorate") && !errors.contains(NEW), "{errors}");
+        assert!(errors.contains("/var/lib/quorate; is its file system full?") && !errors.contains(NEW), "{errors}");
     }
 }

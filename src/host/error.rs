@@ -170,7 +170,7 @@ impl HostError {
         match self {
             Self::Unreachable { .. } => msg!("Start the host, or correct its address and SSH port in the inventory."),
             Self::HostKeyUnknown { .. } => msg!(
-                "Log in once with ssh, and compare the fingerprint with the one shown on the host's console. Alternatively, pin the key in the node's inventory entry: `ssh: {{ host_key: \"ssh-ed25519 AAAA…\" }}`."
+                "Log in once with ssh, and compare the fingerprint with the one shown on the host's console. Alternatively, store the host key in the node's inventory entry: `ssh: {{ host_key: \"ssh-ed25519 AAAA…\" }}`."
             ),
             Self::HostKeyChanged { .. } => msg!(
                 "Run `ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub` on the host's console. Replace the stored key only if that command prints the fingerprint shown here."
@@ -198,7 +198,9 @@ impl HostError {
                 msg!("Set `MaxSessions 4` or higher in /etc/ssh/sshd_config on the host, and reload sshd.")
             }
             Self::Flood { .. } => {
-                msg!("Log in to the host with ssh to find the source of the output. Check the login scripts first.")
+                msg!(
+                    "Log in to the host with ssh to find the source of the excessive output. Check the login scripts first."
+                )
             }
             Self::Lost { .. } | Self::Timeout { .. } => RUN_AGAIN.to_message(),
             Self::Locked { .. } | Self::LockedByUnknown { .. } => msg!(

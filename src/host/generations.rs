@@ -56,20 +56,24 @@ mkdir -p /var/lib/quorate && printf '%s\n' "$1" >>/var/lib/quorate/begun && sync
 
 /// Asks for the current generation, in one answer: [`parse`] reads it.
 pub fn current() -> Command {
-    Command::new("current-generation", msg!("reading the current generation"), include_str!("current-generation.sh"))
+    Command::new(
+        "current-generation",
+        msg!("reading the current configuration generation"),
+        include_str!("current-generation.sh"),
+    )
 }
 
 /// Prints the inventory of one generation; fails if the host does not have it.
 pub fn inventory(number: u32) -> Command {
     let script = r#"cat "/var/lib/quorate/generations/$1/inventory.yml""#;
-    Command::new("former-inventory", msg!("reading the inventory of generation {number}"), script)
+    Command::new("former-inventory", msg!("reading the inventory of configuration generation {number}"), script)
         .arg(number.to_string())
 }
 
 /// Prints what was written about one generation when it was made; fails if the host does not have it.
 pub fn record(number: u32) -> Command {
     let script = r#"cat "/var/lib/quorate/generations/$1/record.json""#;
-    Command::new("former-record", msg!("reading the software versions of generation {number}"), script)
+    Command::new("former-record", msg!("reading the software versions of configuration generation {number}"), script)
         .arg(number.to_string())
 }
 

@@ -135,7 +135,7 @@ impl PastRun {
     pub fn error(&self) -> Option<Message> {
         let error = self.reason.as_deref()?.lines().next()?;
         Some(match self.exit.and_then(|code| u8::try_from(code).ok()) {
-            Some(exit::ARTIFACT) => msg!("download failed: {error}"),
+            Some(exit::ARTIFACT) => msg!("could not obtain the software: {error}"),
             Some(exit::BUILD) => msg!("build or validation failed: {error}"),
             Some(exit::HALF_WAY) => msg!("stopped partway: {error}"),
             Some(exit::ROLLED_BACK) => msg!("change failed: {error}"),

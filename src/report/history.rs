@@ -165,12 +165,14 @@ fn time(seconds: u64) -> String {
 }
 
 fn last(current: Option<u32>, kept: &[u32]) -> Message {
-    let Some(current) = current else { return msg!("there is no generation yet: no `apply` has succeeded") };
+    let Some(current) = current else {
+        return msg!("there is no configuration generation yet: no `apply` has succeeded");
+    };
     let earlier: Vec<&u32> = kept.iter().filter(|number| **number != current).collect();
     match earlier.as_slice() {
-        [] => msg!("generation {current} is current; no earlier generation is available for a rollback"),
+        [] => msg!("configuration generation {current} is current; no earlier generation is available for a rollback"),
         [.., newest] => msg!(
-            "generation {current} is current; earlier generations: {earlier}; to return to one, run for example `quorate rollback {newest}`",
+            "configuration generation {current} is current; earlier generations: {earlier}; to return to one, run for example `quorate rollback {newest}`",
             earlier = Message::list(earlier.iter().map(Message::verbatim))
         ),
     }

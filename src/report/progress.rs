@@ -97,7 +97,7 @@ impl<F: Fn(&str)> Progress<F> {
                 self.print(&format!("  {mark} {}", self.timed(&plain(&self.style.translate(label)), *ms)));
             }
             Event::ActionFailed { label, ms, .. } => {
-                self.print(&format!("  {}{}", self.failed(), self.timed(&plain(&self.style.translate(label)), *ms)))
+                self.print(&format!("  {}{}", self.failed(), self.timed(&plain(&self.style.translate(label)), *ms)));
             }
             Event::Waiting { until, missing, ms } => {
                 let wait = msg!("still waiting for {until} ({elapsed})", elapsed = seconds(ms / 1000));
@@ -202,7 +202,7 @@ fn phase(name: &str) -> Message {
         "observe" | "look" => msg!("Checking the hosts"),
         "build" => msg!("Building programs"),
         "fetch" => msg!("Fetching software"),
-        "write" => msg!("Writing the bundle"),
+        "write" => msg!("Writing the offline bundle"),
         "install" => msg!("Preparing the hosts"),
         "activate" => msg!("Applying changes"),
         "verify" => msg!("Verifying the cluster"),

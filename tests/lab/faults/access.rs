@@ -145,7 +145,7 @@ fn sudo_asks(bench: &Bench) {
     fs::write(&secrets, &others).expect("a file of ours");
     let command = format!("{} check -i {}", env!("CARGO_BIN_EXE_quorate"), variant.inventory().display());
     let typed = typed(&command, "on the hosts: ", word);
-    assert!(typed.contains("your password for sudo") && typed.contains("0 fail"), "{typed}");
+    assert!(typed.contains("Password for sudo") && typed.contains("0 fail"), "{typed}");
     assert!(!typed.contains("my own"), "it was shown: {typed}");
     bench.root("db02", "mv /etc/sudoers.d/ops.kept /etc/sudoers.d/ops");
     for node in asking {
