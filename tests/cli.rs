@@ -615,6 +615,16 @@ fn render_leaves_nothing_of_an_earlier_inventory() {
 }
 
 #[test]
+fn render_needs_no_secrets_for_an_s3_repository() {
+    let folder = folder();
+    std::fs::remove_file(folder.path().join("quorate.secrets.yml")).unwrap();
+    append(folder.path(), "backup: {repository: 's3://s3.example.com/backups'}");
+    exits(&run(folder.path(), &["render", "-o", "out"]), 0);
+    let text = std::fs::read_to_string(folder.path().join("out/db01/etc/pgbackrest/pgbackrest.conf")).unwrap();
+    assert!(text.contains("s3-key=ACCESS_KEY_ID\n") && text.contains("s3-key-secret=(secret)\n"), "{text}");
+}
+
+#[test]
 fn render_says_what_could_not_be_installed() {
     let folder = folder();
     let inventory = folder.path().join("quorate.yml");
@@ -729,4 +739,18 @@ fn a_warning_about_the_secrets_file_is_shown_once() {
     file.write_all(b"superusr: \"0123456789abcdef\"\n").unwrap();
     let (_, err) = exits(&run(folder.path(), &["render", "-o", "out"]), 0);
     assert_eq!(err.matches("warning[Q0703]").count(), 1, "{err}");
+}
+
+#[test]
+fn json_makes_all_text_english_at_a_japanese_terminal() {
+    let folder = tempfile::tempdir().unwrap();
+    let shown = |option: &str| {
+        let line = format!("{} explain Q0201 {option}", env!("CARGO_BIN_EXE_quorate"));
+        let mut command = Command::new("script");
+        command.args(["-qec", &line, "/dev/null"]).current_dir(&folder).stdin(Stdio::null());
+        text(&command.env("LC_ALL", "ja_JP.UTF-8").output().unwrap().stdout).to_string()
+    };
+    assert!(!shown("").is_ascii());
+    let json = shown("--json");
+    assert!(json.contains("Q0201") && json.is_ascii(), "{json}");
 }

@@ -169,7 +169,7 @@ fn each_missing_thing_is_named_alone() {
     prepares("1 directory", |node, host| host.entries.get_mut(&node.directories[0].path).unwrap().folder = false);
     prepares("etcd ", |node, host| drop(host.programs.remove(&node.programs[0].root)));
     prepares("1 symbolic link", |node, host| {
-        drop(host.links.insert(node.programs[0].links[0].0.clone(), "/old".to_owned()))
+        host.links.insert(node.programs[0].links[0].0.clone(), "/old".to_owned());
     });
     let unit = |node: &DesiredNode| node.services[0].unit.clone();
     let plan = after(|node, host| "failed".clone_into(&mut host.units.get_mut(&unit(node)).unwrap().active));

@@ -84,3 +84,15 @@ fn the_summary_does_not_contradict_a_harmless_restart() {
     let text = changed(|cluster| cluster.etcd.heartbeat_ms += 50).shown(&Bench::installed(), None);
     assert!(text.ends_with("impact: restart-replica (services restart without interrupting clients)\n"), "{text}");
 }
+
+#[test]
+fn a_new_limit_is_reported_together_with_a_restart_of_patroni() {
+    let bench = changed(|cluster| {
+        let limit = (Identifier::new("statement_timeout").unwrap(), ParameterValue::Text("1min".to_owned()));
+        cluster.nodes[0].parameters.extend([limit]);
+        cluster.patroni.unit = vec!["LimitNOFILE=70000".to_owned()];
+    });
+    let text = bench.shown(&Bench::installed(), None);
+    assert!(text.contains("patroni/pause-restart") && text.contains("exceed the new limit"), "{text}");
+    assert!(!text.contains("without interrupting clients"), "{text}");
+}

@@ -16,7 +16,7 @@ fn without(lab: &Lab, silent: &[&str]) -> Probes {
     for name in silent {
         let silence = Silence {
             reason: msg!("{host}: could not connect over SSH: {reason}", host = name, reason = "Connection timed out"),
-            remedy: Message::verbatim("Start the host, or correct its address and SSH port in the inventory."),
+            remedy: msg!("Start the host, or correct its address and SSH port in the inventory."),
             names_host: true,
         };
         probes.insert(NodeName::new(name).unwrap(), Err(silence));
@@ -206,27 +206,31 @@ fn commits_that_wait_for_nobody_are_no_writes() {
 /// What happened, what hosts say, who is silent, how bad it is, and what the first lines say.
 type Night<'a> = (&'a str, Lab, &'a [&'a str], Level, &'a [&'a str]);
 
+fn strict(mut lab: Lab) -> Lab {
+    lab.cluster.durability = Durability::SyncStrict;
+    lab
+}
+
+/// Leaves only these members in the leader's list.
+fn lists(lab: Lab, names: &[&str]) -> Lab {
+    let members = lab.raw[LEADER].pointer("/patroni_cluster/ok/body/members").unwrap().as_array().unwrap().clone();
+    let left: Vec<_> = members.into_iter().filter(|member| names.iter().any(|name| member["name"] == *name)).collect();
+    lab.set(LEADER, "/patroni_cluster/ok/body/members", json!(left))
+}
+
+/// The leader is lost, and every asynchronous replica lags too much to be promoted.
+fn far_behind() -> Lab {
+    let mut lab = gone(healthy(), LEADER).set(SYNC, "/vip", json!({"ok": true}));
+    lab.cluster.durability = Durability::Async;
+    let lab = lab.set_on_all("/patroni_config/ok/body/maximum_lag_on_failover", &json!(1 << 20));
+    (0..3).fold(lab, |lab, at| {
+        lab.set_on_all(&format!("/patroni_cluster/ok/body/members/{at}/receive_lag"), &json!(1_u64 << 30))
+    })
+}
+
 /// Somebody acts by it at night: what it says of the cluster holds, and its first step makes nothing worse.
 #[test]
 fn the_first_line_and_the_first_step_hold() {
-    let strict = |mut lab: Lab| {
-        lab.cluster.durability = Durability::SyncStrict;
-        lab
-    };
-    let lists = |lab: Lab, names: &[&str]| {
-        let members = lab.raw[LEADER].pointer("/patroni_cluster/ok/body/members").unwrap().as_array().unwrap().clone();
-        let left: Vec<_> =
-            members.into_iter().filter(|member| names.iter().any(|name| member["name"] == *name)).collect();
-        lab.set(LEADER, "/patroni_cluster/ok/body/members", json!(left))
-    };
-    let far_behind = || {
-        let mut lab = gone(healthy(), LEADER).set(SYNC, "/vip", json!({"ok": true}));
-        lab.cluster.durability = Durability::Async;
-        let lab = lab.set_on_all("/patroni_config/ok/body/maximum_lag_on_failover", &json!(1 << 20));
-        (0..3).fold(lab, |lab, at| {
-            lab.set_on_all(&format!("/patroni_cluster/ok/body/members/{at}/receive_lag"), &json!(1_u64 << 30))
-        })
-    };
     let paused = || gone(healthy(), LEADER).set_on_all("/patroni/ok/body/pause", &json!(true));
     let no_leader = json!({"status": 503, "body": {"health": "false", "reason": "no leader"}});
     let alone = |lab: Lab| lab.set(LEADER, "/etcd_health/ok", no_leader.clone());
@@ -325,7 +329,11 @@ fn the_first_line_and_the_first_step_hold() {
         assert_eq!(look.level, level, "{name}:\n{screen}");
         assert!(said.iter().all(|said| first.contains(said)), "{name}: {said:?} is not in\n{screen}");
     }
-    // Whoever restarts Patroni then ends what still serves.
+}
+
+#[test]
+fn an_etcd_outage_or_silent_hosts_give_no_harmful_advice() {
+    // A restart of Patroni would stop the leader that is still serving.
     let no_etcd = cases().into_iter().find(|(name, ..)| *name == "no-quorum").unwrap().1;
     let no_etcd = look(&no_etcd, &[]).findings;
     assert!(

@@ -126,11 +126,11 @@ impl ToMessage for ArtifactError {
     fn to_message(&self) -> Message {
         match self {
             Self::Unknown { component, version, method, known } if known.is_empty() => {
-                msg!("{component} {version} ({method}) is not in the catalog of pinned downloads")
+                msg!("{component} {version} ({method}) is not in the catalog of pinned downloads with known checksums")
             }
             Self::Unknown { component, version, method, known } => {
                 msg!(
-                    "{component} {version} ({method}) is not in the catalog of pinned downloads; available versions: {known}"
+                    "{component} {version} ({method}) is not in the catalog of pinned downloads with known checksums; available versions: {known}"
                 )
             }
             Self::Unreachable { file, reasons } => msg!("could not download {file}: {reasons}"),
@@ -177,7 +177,7 @@ impl ArtifactError {
         match self {
             Self::Unknown { .. } => {
                 msg!(
-                    "Choose a version from the catalog, set `install: package`, or pin your own version in the inventory. See docs/guides/downloads.md."
+                    "Choose a version from quorate's download catalog, set `install: package`, or pin the checksum of your own version in the inventory. See docs/guides/downloads.md."
                 )
             }
             Self::Unreachable { .. } => {
@@ -197,7 +197,7 @@ impl ArtifactError {
             }
             Self::Archive { path, .. } => {
                 msg!(
-                    "Check which users can write to the cache, then delete the archive with `rm {path}`. The next run builds it again.",
+                    "Check which users can write to quorate's cache directory, then delete the archive with `rm {path}`. The next run builds it again.",
                     path = path.display()
                 )
             }
@@ -215,12 +215,12 @@ impl ArtifactError {
             ),
             Self::Fetch { .. } => {
                 msg!(
-                    "The host that builds a bundle must be able to reach its package repositories. Use `--on DESTINATION` to choose another host with the same operating system."
+                    "The host that builds an offline bundle must be able to reach its package repositories. Use `--on DESTINATION` to choose another host with the same operating system."
                 )
             }
             Self::Bundle { .. } => {
                 msg!(
-                    "The bundle was damaged or altered in transit. Copy it again, then compare the ID printed by `quorate bundle verify` with the ID printed by `quorate bundle create`."
+                    "The offline bundle was damaged or altered in transit. Copy it again, then compare the ID printed by `quorate bundle verify` with the ID printed by `quorate bundle create`."
                 )
             }
             Self::Signature { .. } => {
@@ -230,7 +230,7 @@ impl ArtifactError {
             }
             Self::Unfit { .. } => {
                 msg!(
-                    "Create a new bundle with `quorate bundle create -o FILE`. Use this inventory, this version of quorate, and a host with the same operating system as the nodes."
+                    "Create a new offline bundle with `quorate bundle create -o FILE`. Use this inventory, this version of quorate, and a host with the same operating system as the nodes."
                 )
             }
             Self::OnTheWay { component, first, .. } => {

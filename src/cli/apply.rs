@@ -40,7 +40,7 @@ fn details() -> String {
             ("quorate apply", phrase!("Show the plan, ask for confirmation, apply it and verify the cluster")),
             (
                 "quorate apply --max-impact reload",
-                phrase!("In a script: apply only if no service restarts, otherwise exit with code 5"),
+                phrase!("In a script: apply only if no service needs a restart, otherwise exit with code 5"),
             ),
             ("quorate apply change.plan", phrase!("Apply a saved plan")),
             ("quorate apply --bundle pg.bundle", phrase!("Install offline from a bundle")),
@@ -192,7 +192,8 @@ pub(crate) fn drive(
         return Err(ApplyError::Stale(msg!("all of its actions have already been applied")).into());
     }
     if approval.forget_old && outcome.is_complete() {
-        context.remark(msg!("deleted the old passwords and keys from the earlier generations on the hosts"));
+        context
+            .remark(msg!("deleted the old passwords and keys from the earlier configuration generations on the hosts"));
     } else if approval.forget_old {
         context.warning(msg!("the old passwords and keys are still on the hosts"));
         context.hint(msg!("Run `quorate apply --forget-old` when all changes are applied and the cluster is healthy."));
@@ -209,11 +210,13 @@ pub(crate) fn drive(
     } else {
         input.skip.nothing_to_do(context, outcome.goes_on);
         if let Some(generation) = outcome.generation {
-            context.remark(msg!("recorded the current state as generation {generation}, because an earlier run stopped before recording it"));
+            context.remark(msg!("recorded the current state as configuration generation {generation}, because an earlier run stopped before recording it"));
         }
     }
     if saved.is_some() && outcome.goes_on {
-        context.hint(msg!("This change has more stages. Run `quorate plan` to see the next stage."));
+        context.hint(msg!(
+            "This change has more stages, each with its own plan. Run `quorate plan` to see the next stage."
+        ));
     }
     if !input.skip.is_empty() && input.secrets.get(&SecretName::FormerCertificates).is_some() {
         context.hint(msg!("Keep `certificates_former` in the secrets file until `apply` has run on all hosts without `--skip-unreachable`."));

@@ -97,7 +97,7 @@ pub(super) fn with_backups(context: &Context) -> Result<Cluster, Failure> {
 fn key(context: &Context, cluster: &Cluster) -> Result<ExitCode, Failure> {
     let repository = cluster.backup.as_ref().map(|backup| &backup.repository);
     if !matches!(repository, Some(Repository::Server(_))) {
-        let hint = msg!("The key is needed only with `repository: sftp://USER@HOST/DIRECTORY`.");
+        let hint = msg!("The SSH key for backups is needed only with `repository: sftp://USER@HOST/DIRECTORY`.");
         return Err(Failure::usage(
             msg!("the backup repository is not on an SFTP server, so it uses no SSH key"),
             hint,

@@ -76,12 +76,12 @@ pub(crate) struct Source {
 fn create_details() -> String {
     super::help::details(
         &[phrase!(
-            "The build host must run the same operating system as the nodes and must have access to the package repositories."
+            "The host that builds the offline bundle must run the same operating system as the nodes and must have access to the package repositories."
         )],
         &[
             ("quorate bundle create -o pg.bundle", phrase!("Build on the first reachable node")),
             ("quorate bundle create -o pg.bundle --on root@vm13", phrase!("Build on a host outside the cluster")),
-            ("quorate bundle create -o pg.bundle --sign ~/.ssh/id_ed25519", phrase!("Sign the bundle")),
+            ("quorate bundle create -o pg.bundle --sign ~/.ssh/id_ed25519", phrase!("Sign the offline bundle")),
         ],
     )
 }
@@ -122,7 +122,7 @@ impl Source {
             return match self.signer.allowed_signers {
                 None => Ok(None),
                 Some(_) => Err(Failure::usage(
-                    msg!("`--allowed-signers` and `--signer` require a bundle"),
+                    msg!("`--allowed-signers` and `--signer` require an offline bundle"),
                     msg!("Add `--bundle FILE`."),
                 )),
             };

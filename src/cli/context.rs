@@ -12,7 +12,7 @@ use quorate::cluster::{Cluster, NodeName, exit};
 use quorate::component::{TemplateError, Templates};
 use quorate::host::{Fleet, HostError};
 use quorate::inventory::Purpose;
-use quorate::message::{Message, ToMessage, msg};
+use quorate::message::{Language, Message, ToMessage, msg};
 use quorate::observe::{Event, ObserveError, Operator, StopSwitch};
 use quorate::report::{Invocation, JsonLines, Progress, Style, columns};
 use tokio::signal::unix::{Signal, SignalKind, signal};
@@ -52,7 +52,10 @@ impl Context {
         let out = Style::decide(global.color.into(), columns(std::io::stdout()), var);
         // Once, for as long as the program runs.
         let invocation = &*Box::leak(Box::new(invocation));
-        let [out, err] = [out, err].map(|style| Style { invocation: Some(invocation), ..style });
+        // JSON records quote text that is formatted for standard error, so `--json` makes both streams English.
+        let language = |style: Style| if global.json { Language::English } else { style.language };
+        let [out, err] =
+            [out, err].map(|style| Style { invocation: Some(invocation), language: language(style), ..style });
         Self::use_styles(out, err);
         Self {
             inventory: global.inventory,

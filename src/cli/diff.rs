@@ -31,7 +31,7 @@ pub(crate) struct Diff {
 fn details() -> String {
     super::help::details(
         &[phrase!(
-            "Lines with `-` are on the hosts now, and lines with `+` come from the inventory. Secrets are masked."
+            "Lines with `-` are on the hosts now, and lines with `+` come from the inventory. Secrets are hidden."
         )],
         &[
             ("quorate diff --stat", phrase!("List the files that differ, and mark those that were edited manually")),

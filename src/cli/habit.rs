@@ -91,7 +91,9 @@ const VERBS: &[(&[&str], Phrase)] = &[
     (&["exec", "shell", "login"], phrase!("See `quorate ssh --help` to log in to a node or run a command on it.")),
     (
         &["undo", "revert"],
-        phrase!("Run `quorate history` to list the generations, and see `quorate rollback --help` to return to one."),
+        phrase!(
+            "Run `quorate history` to list the configuration generations, and see `quorate rollback --help` to return to one."
+        ),
     ),
     (
         &["delete", "remove", "uninstall", "purge", "rm", "reset", "teardown", "clean"],

@@ -27,7 +27,7 @@ pub(crate) struct Logs {
 
 fn details() -> String {
     super::help::details(
-        &[phrase!("Times are in UTC. The secrets of the cluster are masked.")],
+        &[phrase!("Times are in UTC. The secrets of the cluster are hidden.")],
         &[
             ("quorate logs", phrase!("Show the last ten minutes of all services on all nodes")),
             (

@@ -44,7 +44,10 @@ fn details() -> String {
                 "quorate plan -o change.plan",
                 phrase!("Save the plan for review, to run later with `quorate apply change.plan`"),
             ),
-            ("quorate plan --max-impact reload", phrase!("Exit with code 5 if the plan needs more than a reload")),
+            (
+                "quorate plan --max-impact reload",
+                phrase!("Exit with code 5 if the plan has a higher impact than a reload"),
+            ),
         ],
     )
 }

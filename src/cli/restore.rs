@@ -178,7 +178,7 @@ fn script_failed(node: &NodeName, words: &[&str], output: &Output) -> Failure {
         _ => (msg!("could not restore on {node}"), false),
     };
     let mut failure = script::failure(exit::REFUSED, summary, output);
-    if failure.hints.is_empty() && failure.detail.is_some() && !is_cleanup {
+    if failure.hints.is_empty() && failure.detail.is_some() && !is_cleanup && !words.contains(&"undo") {
         failure.hints.push(msg!("Run `quorate backup list` to see the available backups."));
     }
     failure.hints.push(inspection::UNCHANGED.to_message());

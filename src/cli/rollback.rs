@@ -36,7 +36,7 @@ fn details() -> String {
     super::help::details(
         &[
             phrase!(
-                "The hosts store the inventories of the last five generations; `quorate history` lists them. A rollback applies one of them as a new generation, with the same plan and health checks as `quorate apply`."
+                "The hosts store the inventories of the last five configuration generations; `quorate history` lists them. A rollback applies one of them as a new generation, with the same plan and health checks as `quorate apply`."
             ),
             phrase!(
                 "A rollback does not change passwords, drop roles or databases, or edit the inventory file. SSH settings and the sources of secrets and downloads always come from the current inventory file."
@@ -44,8 +44,8 @@ fn details() -> String {
         ],
         &[
             ("quorate rollback", phrase!("Undo the last change, whether it completed or was interrupted")),
-            ("quorate rollback 6 --dry-run", phrase!("Preview a rollback to generation 6")),
-            ("quorate rollback 6", phrase!("Roll back to generation 6")),
+            ("quorate rollback 6 --dry-run", phrase!("Preview a rollback to configuration generation 6")),
+            ("quorate rollback 6", phrase!("Roll back to configuration generation 6")),
         ],
     )
 }
@@ -70,7 +70,7 @@ pub(crate) fn run(context: &Context, verb: &Rollback) -> Result<ExitCode, Failur
         former
     })?;
     let (number, command) = (former.number, format!("rollback {}", former.number));
-    let shown = context.err.translate(msg!("inventory of generation {number}"));
+    let shown = context.err.translate(msg!("inventory of configuration generation {number}"));
     let mut then = quorate::inventory::load_former(&former.inventory, Path::new(&shown), &cluster)?;
     same_nodes(&cluster, &then, number)?;
     let [record, current] = &former.records;
@@ -88,8 +88,9 @@ pub(crate) fn run(context: &Context, verb: &Rollback) -> Result<ExitCode, Failur
         return Ok(ExitCode::SUCCESS);
     }
     let name = context.inventory.display().to_string();
-    context
-        .remark(msg!("rolling back to generation {number} as a new generation; passwords and {name} are not changed"));
+    context.remark(msg!(
+        "rolling back to configuration generation {number} as a new generation; passwords and {name} are not changed"
+    ));
     let code = super::apply::drive(context, &input, &verb.approval, None)
         .map_err(|failure| Failure { retry_with: Some(command.into()), ..failure })?;
     if file != former.inventory {
@@ -101,7 +102,7 @@ pub(crate) fn run(context: &Context, verb: &Rollback) -> Result<ExitCode, Failur
     }
     if !later.is_empty() {
         context.hint(msg!(
-            "{name} does not pin the running versions, so the next `quorate apply` may upgrade them. To keep these versions, add to {name}: {keys}",
+            "{name} does not pin the running software versions, so the next `quorate apply` may upgrade them. To keep these versions, add to {name}: {keys}",
             keys = later.join(", ")
         ));
     }
@@ -126,7 +127,9 @@ async fn former(fleet: &Fleet, wanted: Option<u32>) -> Result<Former, Failure> {
         answers.values().filter_map(|output| generations::parse(&output.stdout)).collect();
     let kept = if all.len() == answers.len() { super::history::kept(all.iter()) } else { Vec::new() };
     let Some(current) = all.iter().map(|generation| generation.number).max() else {
-        return Err(refused(&msg!("no generation exists yet, because no run has completed on this cluster")));
+        return Err(refused(&msg!(
+            "no configuration generation exists yet, because no run has completed on this cluster"
+        )));
     };
     // What a run left that did not end well is no generation: to take that back is to go to the current one.
     let journals = observe::all_or_error(fleet.ask_all(|_| journal::last(super::history::LINES)).await)?;
@@ -141,7 +144,7 @@ async fn former(fleet: &Fleet, wanted: Option<u32>) -> Result<Former, Failure> {
             msg!("Run `quorate restore --undo` to undo the restore.")
         } else {
             msg!(
-                "Run `quorate upgrade --to RELEASE` to return to an earlier minor version of PostgreSQL, or `quorate rollback N` to return to generation N."
+                "Run `quorate upgrade --to RELEASE` to return to an earlier minor version of PostgreSQL, or `quorate rollback N` to return to configuration generation N."
             )
         };
         return Err(Failure::new(exit::REFUSED, text, hint));
@@ -156,14 +159,16 @@ async fn former(fleet: &Fleet, wanted: Option<u32>) -> Result<Former, Failure> {
         Some(number) => {
             let kept: Vec<String> = kept.iter().map(u32::to_string).collect();
             let text = msg!(
-                "generation {number} is not stored on all hosts (current generation: {current}; available: {kept})",
+                "configuration generation {number} is not stored on all hosts (current generation: {current}; available: {kept})",
                 kept = kept.join(", ")
             );
-            let hint = msg!("Run `quorate history` to list the generations.");
+            let hint = msg!("Run `quorate history` to list the configuration generations.");
             return Err(Failure::new(exit::REFUSED, text, hint));
         }
         None => {
-            return Err(refused(&msg!("the hosts store no generation before the current generation {current}")));
+            return Err(refused(&msg!(
+                "the hosts store no configuration generation before the current generation {current}"
+            )));
         }
     };
     let texts = observe::all_or_error(fleet.ask_all(|_| generations::inventory(number)).await)?;
@@ -175,7 +180,7 @@ async fn former(fleet: &Fleet, wanted: Option<u32>) -> Result<Former, Failure> {
     let different: BTreeSet<&String> = texts.values().collect();
     match different.first() {
         Some(inventory) if different.len() == 1 => Ok(Former { number, inventory: (*inventory).clone(), records }),
-        _ => Err(refused(&msg!("the hosts store different inventories for generation {number}"))),
+        _ => Err(refused(&msg!("the hosts store different inventories for configuration generation {number}"))),
     }
 }
 
@@ -186,7 +191,7 @@ fn same_nodes(now: &Cluster, then: &Cluster, number: u32) -> Result<(), Failure>
     if names(now) == names(then) && now.name == then.name {
         return Ok(());
     }
-    let text = msg!("the nodes or the cluster name of generation {number} differ from the inventory");
+    let text = msg!("the nodes or the cluster name of configuration generation {number} differ from the inventory");
     let hint =
         msg!("A rollback cannot add or remove nodes. Check that `-i FILE` selects the inventory of this cluster.");
     Err(Failure::new(exit::REFUSED, text, hint))
@@ -194,7 +199,7 @@ fn same_nodes(now: &Cluster, then: &Cluster, number: u32) -> Result<(), Failure>
 
 fn refused(reason: &Message) -> Failure {
     let hint = msg!(
-        "Run `quorate history` to list the generations. You can also apply an earlier inventory from your version control system."
+        "Run `quorate history` to list the configuration generations. You can also apply an earlier inventory from your version control system."
     );
     Failure::new(exit::REFUSED, msg!("{reason}; nothing was changed"), hint)
 }

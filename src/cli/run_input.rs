@@ -62,7 +62,7 @@ impl RunInput {
     pub(crate) fn replaced(&self) -> Vec<Message> {
         let note = |pin: &String| {
             msg!(
-                "note: the pin for {pin} in the inventory overrides the built-in pin on hosts that do not have this version yet"
+                "note: the pinned checksum for {pin} in the inventory overrides the built-in checksum on hosts that do not have this version yet"
             )
         };
         self.catalogue.replaced().iter().map(note).collect()

@@ -46,7 +46,7 @@ pub(crate) struct Rotate {
 /// Why a secret can't be replaced by a random value, if it can't.
 fn stays(key: &str) -> Option<Message> {
     if key == SecretName::Backup.key() {
-        Some(msg!("A new value would make the existing backups unreadable. See docs/guides/backup.md."))
+        Some(msg!("A new backup passphrase would make the existing backups unreadable. See docs/guides/backup.md."))
     } else if key == SecretName::BackupLogin.key() {
         Some(msg!(
             "This secret holds your credentials for the backup bucket. Enter the new credentials manually, then run `quorate apply`."
@@ -124,7 +124,7 @@ fn rotate(context: &Context, verb: &Rotate) -> Result<ExitCode, Failure> {
         return Err(Failure::usage(
             msg!("cannot rotate secrets that come from `secrets.command`"),
             msg!(
-                "Change the secrets in the store that the command reads, then run `quorate apply`. If you change `certificates`, keep its old value as `certificates_former`."
+                "Change the secrets in the secret store that your configured command reads, then run `quorate apply`. If you change `certificates`, keep its old value as `certificates_former`."
             ),
         ));
     }
@@ -224,7 +224,7 @@ fn add(context: &Context, verb: &Add) -> Result<ExitCode, Failure> {
     if !cluster.secrets_command.is_empty() {
         return Err(Failure::usage(
             msg!("the output of `secrets.command` is missing these secrets: {names}"),
-            msg!("Add each of them as `KEY: \"…\"` to the store that the command reads."),
+            msg!("Add each missing secret as `KEY: \"…\"` to the secret store that your configured command reads."),
         ));
     }
     let path = &cluster.secrets_file;

@@ -95,12 +95,16 @@ fn pin(context: &Context, version: Version) -> Result<ExitCode, Failure> {
             let hint = msg!(
                 "Check that curl and Go 1.24 or later are installed, and that the module proxy (GOPROXY) has this version."
             );
-            return Err(Failure::new(exit::ARTIFACT, msg!("could not pin etcd {version}"), hint));
+            return Err(Failure::new(
+                exit::ARTIFACT,
+                msg!("could not pin etcd {version} to the checksums of its Go modules"),
+                hint,
+            ));
         }
         std::fs::rename(new.path(), &folder).map_err(failed)?;
     }
     context.remark(msg!(
-        "The pins are in {directory}. Keep this directory with the inventory, and add these lines to the inventory:",
+        "The pinned checksums are in {directory}. Keep this directory with the inventory, and add these lines to the inventory:",
         directory = folder.display()
     ));
     let pin = format!("{{component: {VERB}, version: {version}, kind: modules, file: {name}}}");

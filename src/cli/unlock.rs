@@ -24,7 +24,7 @@ pub(crate) struct Unlock {
 fn details() -> String {
     super::help::details(
         &[phrase!(
-            "The lock of a run that was killed is released automatically within 30 seconds. If you release the lock of an active run, that run stops before its next step."
+            "The cluster lock of a quorate run that was killed is released automatically within 30 seconds. If you release the lock of an active run, that run stops before its next step."
         )],
         &[
             ("quorate unlock", phrase!("Show the lock holder, then ask for confirmation")),
@@ -71,7 +71,10 @@ async fn free(
         context.remark(describe(name, holder.as_ref()));
     }
     if !verb.yes {
-        match context.confirm(msg!("That run will stop before its next step. Release the lock?")).await {
+        match context
+            .confirm(msg!("The quorate run that holds the lock will stop before its next step. Release the lock?"))
+            .await
+        {
             Some(true) => {}
             Some(false) => return Err(refused(&msg!("you declined the confirmation"))),
             None => return Err(refused(&no_terminal())),

@@ -128,12 +128,18 @@ impl Daemon {
             Self::Etcd => {
                 (3, 4, phrase!("Before 3.4, etcd serves the v3 API that Patroni uses under a different URL."))
             }
-            Self::Patroni => {
-                (3, 3, phrase!("Older releases use different names for some settings and lack failover fixes."))
-            }
-            Self::Haproxy | Self::Keepalived => {
-                (2, 2, phrase!("Older releases lack directives that the generated configuration uses."))
-            }
+            Self::Patroni => (
+                3,
+                3,
+                phrase!("Patroni releases before 3.3 use different names for some settings and lack failover fixes."),
+            ),
+            Self::Haproxy | Self::Keepalived => (
+                2,
+                2,
+                phrase!(
+                    "Older HAProxy and keepalived releases lack directives that quorate uses in their configuration files."
+                ),
+            ),
         }
     }
 
@@ -147,11 +153,11 @@ impl Daemon {
             Self::Etcd => (
                 &[PinKind::Modules, PinKind::Release],
                 phrase!(
-                    "quorate builds etcd from Go modules, which `quorate etcd pin VERSION` pins, or installs release binaries."
+                    "quorate either installs etcd's release binaries or builds etcd from Go modules, whose checksums `quorate etcd pin VERSION` records."
                 ),
             ),
             Self::Haproxy | Self::Keepalived => {
-                (&[PinKind::Source], phrase!("The upstream project publishes only source code."))
+                (&[PinKind::Source], phrase!("The HAProxy and keepalived projects publish only source code."))
             }
         }
     }

@@ -144,7 +144,7 @@ pub const NOTHING: Effect = Effect { text: phrase!("clients are not affected"), 
 
 /// The effect of a new timeout or limit.
 pub const NEW_LIMIT: Effect = noticed(phrase!(
-    "sessions and statements that exceed the new limit are terminated, so this change has the same impact class as a replica restart"
+    "sessions and statements that exceed the new timeout or limit are terminated, so this change has the same impact class as a replica restart"
 ));
 
 /// The effect of stopping keepalived on the node that holds the VIP.

@@ -45,7 +45,7 @@ codes! {
     UNREADABLE = 101, phrase!("could not read the inventory"),
         phrase!("The file does not exist, is a directory, or is not readable by your user. Specify another file with `-i FILE`, or create an inventory with `quorate init`.");
     TOO_BIG = 102, phrase!("the inventory is too large"),
-        phrase!("The size limit is 4 MiB, which is enough for 5,000 roles and 5,000 databases. Check that you specified the right file.");
+        phrase!("The size limit of an inventory is 4 MiB, which is enough for 5,000 roles and 5,000 databases. Check that you specified the right file.");
     NOT_UTF8 = 103, phrase!("unknown character encoding"),
         phrase!("quorate reads UTF-8, UTF-16, Shift_JIS (CP932), and EUC-JP that contains kana. A key or value of this file contains bytes whose encoding could not be determined. Save the file as UTF-8.");
     CHARACTER = 104, phrase!("invisible or control character"),
@@ -61,9 +61,9 @@ codes! {
     TAG = 109, phrase!("unsupported YAML tag"),
         phrase!("YAML reads a value that begins with `!` as a tag. Only the standard tags, such as `!!str`, are supported. Quote text that begins with `!`.");
     TOO_DEEP = 110, phrase!("too many values or levels of nesting"),
-        phrase!("A file may have at most 24 levels of nesting, 150000 keys and values, 20000 keys in one mapping, and 16 MiB of text after its aliases are expanded.");
+        phrase!("An inventory or secrets file may have at most 24 levels of nesting, 150000 keys and values, 20000 keys in one mapping, and 16 MiB of text after its aliases are expanded.");
     DUPLICATE_KEY = 111, phrase!("duplicate key"),
-        phrase!("YAML does not define which of two equal keys applies, and parsers differ. Delete one of them.");
+        phrase!("YAML does not define which value applies when a key appears twice, and parsers differ. Delete one of the two keys.");
     KEY = 112, phrase!("invalid key"),
         phrase!("A key must be a single word. In YAML, a brace or bracket at the beginning of a value begins a mapping or a list. Templates such as `{{{{ name }}}}` are not expanded in an inventory.");
 
@@ -74,11 +74,11 @@ codes! {
     WRONG_TYPE = 203, phrase!("the value has the wrong type"),
         phrase!("The key requires another type of value, for example a list instead of a single value, or an integer instead of text. docs/reference/inventory.md lists the type of each key.");
     OUT_OF_RANGE = 204, phrase!("the value is out of range"),
-        phrase!("Each range comes from the program that uses the value, or from the limits within which the cluster is safe. docs/reference/inventory.md lists the range of each key.");
+        phrase!("The valid range of a key comes from the program that uses the value, or from the limits within which the cluster is safe. docs/reference/inventory.md lists the range of each key.");
     CHOICE = 205, phrase!("the value is not one of the valid choices"),
         phrase!("The key accepts only the values from a fixed list. docs/reference/inventory.md lists them.");
     NAME = 206, phrase!("invalid name"),
-        phrase!("A role or database name has 1 to 63 bytes and no control characters. A node name is a host name of at most 63 characters. Other names are used in file names, systemd units and URLs, and allow fewer characters.");
+        phrase!("A role or database name has 1 to 63 bytes and no control characters. A node name is a host name of at most 63 characters. Other names, such as the cluster name, are used in file names, systemd units and URLs, and allow fewer characters.");
     ADDRESS = 207, phrase!("invalid IPv4 address"),
         phrase!("Write an IPv4 address, such as 192.168.13.45. Host names are not accepted, so that the cluster does not depend on name resolution.");
     VERSION = 208, phrase!("invalid version number"),
@@ -86,7 +86,7 @@ codes! {
     QUANTITY = 209, phrase!("invalid size or duration"),
         phrase!("Write a size as `512kB`, `16MB` or `2GB` (multiples of 1024), or as a number of bytes. Write a duration as `30s`, `15min`, `8h` or `1d`, or as a number of seconds.");
     LITERAL_SECRET = 210, phrase!("the inventory contains a secret"),
-        phrase!("Inventories are shared and committed, so they must not contain secrets. quorate reads a secret from the secrets file, a separate file, a file named by an environment variable, or the output of a command. Change any secret that was committed.");
+        phrase!("Inventories are shared and kept in version control, so they must not contain secrets. quorate reads a secret from the secrets file, a separate file, a file named by an environment variable, or the output of a command. Change any secret that was committed.");
     TEXT = 211, phrase!("the value has an invalid format"),
         phrase!("The value does not have the format that the key requires, such as a URL, a time of day or an SSH public key. This error also occurs for a line break, a leading `-` or a full-width space, which YAML or another program would misread.");
     NO_VALUE = 212, phrase!("the key has no value"),
@@ -95,7 +95,7 @@ codes! {
         phrase!("A data directory must be a dedicated directory with an absolute path that does not contain `..`. It must not be a system directory. No path may be empty or begin with `-`.");
 
     VOTERS = 301, phrase!("the number of nodes is not three or five"),
-        phrase!("etcd needs a majority of its members for a quorum. Two nodes tolerate no failure, and four tolerate only one, as three do. With more than five, each etcd write waits for more members.");
+        phrase!("etcd needs a majority of its members for a quorum. Two nodes tolerate no failure, and four tolerate only one, the same as three nodes. With more than five nodes, each etcd write waits for more members.");
     DUPLICATE_NAME = 302, phrase!("duplicate node name"),
         phrase!("Node names must differ in more than case, `-`, `_` and `.`, because Patroni derives the name of a replication slot from each node name.");
     DUPLICATE_ADDRESS = 303, phrase!("duplicate node address"),
@@ -107,7 +107,7 @@ codes! {
     UNUSABLE_ADDRESS = 307, phrase!("the address cannot be used for a host"),
         phrase!("The other nodes cannot connect to a loopback, multicast, broadcast or network address.");
     PORTS = 308, phrase!("two services use the same port"),
-        phrase!("All services run on every node, and HAProxy listens on all addresses, so every port must be different.");
+        phrase!("All services run on every node, and HAProxy listens on all addresses, so each service needs its own port.");
     ORDER = 309, phrase!("`keepalived.order` does not match the nodes"),
         phrase!("`keepalived.order` must list every node exactly once, beginning with the node that has the highest priority for the VIP.");
     SAME_HOST = 310, phrase!("two nodes have the same SSH host"),
@@ -122,7 +122,7 @@ codes! {
     QUORUM_PATRONI = 404, phrase!("quorum commit requires Patroni 4.0"),
         phrase!("`durability: quorum` sets `synchronous_mode: quorum`, which was added in Patroni 4.0.");
     NO_CANDIDATE = 405, phrase!("the tags exclude too many nodes"),
-        phrase!("The tags `nofailover` and `nosync` exclude so many nodes that no failover candidate, or too few synchronous standbys, remain.");
+        phrase!("The tags `nofailover` and `nosync` exclude so many nodes that there is no failover candidate or there are too few synchronous standbys.");
     ETCD_LEASE = 406, phrase!("the etcd election timeout is too long for Patroni"),
         phrase!("Patroni cannot renew the leader lock during an etcd leader election. The election must end well within `retry_timeout`.");
     LATE_CHECKS = 407, phrase!("HAProxy detects a failure later than Patroni"),
@@ -136,13 +136,13 @@ codes! {
         phrase!("PostgreSQL 17 requires Patroni 4.0 or later, and PostgreSQL 18 requires Patroni 4.0.7 or later.");
 
     OWNED_PARAMETER = 601, phrase!("the parameter is managed by Patroni or quorate"),
-        phrase!("Patroni derives this parameter from the state of the cluster, or quorate derives it from another inventory key. A value set here would be ignored or would break failover. If there is an inventory key for the setting, use that key.");
+        phrase!("Patroni derives this parameter from the state of the cluster, or quorate derives it from another inventory key. A value that you set directly would be ignored or would break failover. If there is an inventory key for the setting, use that key.");
     DROPPED_PARAMETER = 602, phrase!("the parameter no longer exists in this PostgreSQL version"),
         phrase!("Patroni skips a parameter that PostgreSQL does not recognize, and only logs a warning. The setting would have no effect.");
     FUTURE_PARAMETER = 603, phrase!("the parameter requires a later PostgreSQL version"),
         phrase!("Patroni skips a parameter that PostgreSQL does not recognize, and only logs a warning. The setting would have no effect.");
     PARAMETER_MINIMUM = 604, phrase!("Patroni does not accept the value"),
-        phrase!("If the value is below Patroni's minimum, Patroni logs a warning and uses its own default instead.");
+        phrase!("If the value of a PostgreSQL parameter is below Patroni's minimum, Patroni logs a warning and uses its own default instead.");
     UNIT = 605, phrase!("the number needs a unit"),
         phrase!("A number without a unit is read in the default unit of the setting, which differs between settings. For example, `checkpoint_timeout: 30` means 30 seconds. Write the unit, as in `30s`, `30min` or `64MB`.");
     CONNECTIONS = 606, phrase!("the connection limits are inconsistent"),
@@ -170,17 +170,17 @@ codes! {
     CLUSTER_WIDE = 617, phrase!("the parameter must be the same on all nodes"),
         phrase!("Patroni reads this parameter only from its dynamic configuration, so a value for one node would have no effect. Set it in `postgresql.parameters`.");
     DURABILITY = 618, phrase!("the parameter puts durability at risk"),
-        phrase!("With this value, acknowledged commits could be lost or a replica could be corrupted, regardless of the `durability` setting.");
+        phrase!("With this parameter value, acknowledged commits could be lost or a replica could be corrupted, regardless of the `durability` setting.");
     UNKNOWN_PARAMETER = 619, phrase!("misspelled parameter name"),
         phrase!("PostgreSQL has no parameter with this name, but has one that differs by one or two letters. Patroni would skip the parameter and only log a warning.");
     ARCHIVE = 620, phrase!("invalid WAL archiving settings"),
         phrase!("With `archive_mode` on, PostgreSQL keeps every WAL segment until it is archived. Without an archive command, the disk fills up and PostgreSQL stops. PostgreSQL also rejects setting both `archive_command` and `archive_library`.");
     ARCHIVE_LOCAL = 621, phrase!("the WAL archive would be lost with its host"),
-        phrase!("The archive is needed when the disk of a host fails. A command that copies WAL to the same host, or that does nothing, leaves no archive in that case. pgBackRest and WAL-G send WAL to another machine. A network share is acceptable if the command checks that it is mounted: `mountpoint -q /mnt/archive && cp %p /mnt/archive/%f`.");
+        phrase!("The WAL archive is needed when the disk of a host fails. A command that copies WAL to the same host, or that does nothing, leaves no archive in that case. pgBackRest and WAL-G send WAL to another machine. A network share is acceptable if the command checks that it is mounted: `mountpoint -q /mnt/archive && cp %p /mnt/archive/%f`.");
     SERVER_WIDE = 622, phrase!("the parameter cannot be set for a role or database"),
         phrase!("A role or database can only have parameters that a session can change. This parameter applies to the whole server, so set it in `postgresql.parameters`.");
     HBA_REJECT = 623, phrase!("a pg_hba.conf rule locks out the clients of HAProxy"),
-        phrase!("For a connection through HAProxy, PostgreSQL sees the address of a node. A `reject` rule that covers the nodes therefore applies to all clients of the VIP, even if another rule accepts their own address. Accept them with the address `samenet` before that rule, and restrict client addresses with `haproxy.allow_from`.");
+        phrase!("For a connection through HAProxy, PostgreSQL sees the address of a node. A `reject` rule that covers the nodes therefore applies to all clients of the VIP, even if another rule accepts their own address. Before the `reject` rule, add a rule that accepts the address `samenet`, and restrict client addresses with `haproxy.allow_from`.");
     SLOT = 624, phrase!("invalid replication slot"),
         phrase!("A logical slot needs a database and `wal_level: logical`. A physical slot has no database and no plugin. The names of the nodes and names that begin with `quorate_` are reserved. The total number of slots must not exceed `max_replication_slots`.");
     HBA_CLIENT_ADDRESS = 625, phrase!("a pg_hba.conf rule does not apply to the clients of HAProxy"),
@@ -188,20 +188,20 @@ codes! {
     HBA_UNUSED = 626, phrase!("a pg_hba.conf rule has no effect"),
         phrase!("PostgreSQL uses the first rule that matches a connection, and quorate's rules for its own roles come first. A rule also has no effect if it needs a feature that the cluster does not use, such as TLS, IPv6 or a user name map. This is a warning.");
     LOCKOUT = 630, phrase!("the parameter would block the cluster's own connections"),
-        phrase!("Patroni, the replicas and quorate connect to the same server as the applications. A very short timeout for the whole server makes their logins and queries fail, and then Patroni cannot apply a corrected value either. A timeout without a unit is in milliseconds. Set a short limit for one role in `postgresql.roles[].parameters`. A value that is short but usable causes only a warning.");
+        phrase!("Patroni, the replicas and quorate connect to the same server as the applications. A very short timeout for the whole server makes their logins and queries fail, and then Patroni cannot apply a corrected value either. A timeout without a unit is in milliseconds. Set a short timeout for one role in `postgresql.roles[].parameters`. A value that is short but usable causes only a warning.");
 
     SECRET_SOURCE = 701, phrase!("a secret must have exactly one source"),
         phrase!("Set exactly one of `file`, `env_file` and `command`.");
     SECRET_COMMAND = 702, phrase!("invalid command for a secret"),
-        phrase!("Write the command as a list of arguments, such as `[pass, show, pg/superuser]`. It runs without a shell.");
+        phrase!("Write the command that prints the secret as a list of arguments, such as `[pass, show, pg/superuser]`. It runs without a shell.");
     UNUSED_SECRET = 703, phrase!("unused key in the secrets file"),
-        phrase!("The inventory uses no secret with this key, so the line has no effect. The key may be misspelled, or its role may have been removed. The password of a role has the key `role_NAME`. This is a warning, and the command continues.");
+        phrase!("The inventory uses no secret with this key, so its line in the secrets file has no effect. The key may be misspelled, or its role may have been removed. The password of a role has the key `role_NAME`. This is a warning, and the command continues.");
 
     SUM = 801, phrase!("invalid SHA-256 checksum"),
         phrase!("A SHA-256 checksum has 64 hexadecimal digits, as `sha256sum FILE` prints them. quorate verifies the download against it, so take the checksum from the publisher and not from the downloaded file.");
     PIN = 802, phrase!("invalid entry in `artifacts.pins`"),
-        phrase!("The kind `source` is for HAProxy and keepalived, `release` (with `arch`) and `modules` are for etcd, and `requirements` is for Patroni. A download needs a file name without a directory, and a checksum. A requirements file contains its own checksums.");
-    PIN_UNUSED = 803, phrase!("no pin matches the requested version"),
+        phrase!("In `artifacts.pins`, the kind `source` is for HAProxy and keepalived, `release` (with `arch`) and `modules` are for etcd, and `requirements` is for Patroni. A download needs a file name without a directory, and a checksum. A requirements file contains its own checksums.");
+    PIN_UNUSED = 803, phrase!("no entry of `artifacts.pins` matches the requested version"),
         phrase!("`artifacts.pins` has entries for this component, but none of them matches the component's `version` and `install`.");
     ARTIFACT_FILE = 804, phrase!("could not use a file that the inventory names"),
         phrase!("quorate reads certificates and requirements files on the control machine. The file is missing, is not readable, or does not have the expected content. A relative path starts at the directory of the inventory.");

@@ -164,7 +164,7 @@ pub fn with_new_secrets(path: &Path, keys: &[String]) -> Result<Vec<u8>, SecretE
     let values = keys.iter().map(|key| Ok((key.clone(), secrets_file::random()?))).collect::<Result<Vec<_>, _>>()?;
     secrets_edit::with_values(&bytes, &before, &values).ok_or_else(|| {
         let line = keys.iter().find_map(|key| before.line_of(key)).unwrap_or(1);
-        let problem = msg!("cannot update the file, because it does not have one secret per line");
+        let problem = msg!("cannot update the secrets file, because it does not have one secret per line");
         Malformed { span: Span::point(line, 0), code: Code::SYNTAX, problem }.in_file(path)
     })
 }

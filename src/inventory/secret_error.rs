@@ -138,14 +138,16 @@ impl SecretError {
             Self::Format { code: Code::DUPLICATE_KEY, .. } => msg!("Delete one of the two lines."),
             Self::Format { code: Code::TOO_DEEP, .. } => check_the_path(),
             Self::Format { .. } => {
-                msg!("Write one secret per line, as `superuser: '…'`. Write a `'` inside the password twice.")
+                msg!(
+                    "Write one secret per line, as `superuser: '…'`. If the password contains a `'`, write that character twice."
+                )
             }
             Self::Missing { unused_line: Some(line), .. } => msg!(
-                "The inventory does not use the key in line {line}. Correct that key if it is misspelled. Otherwise, run `quorate secrets add` to generate random values."
+                "The inventory does not use the key in line {line} of the secrets file. Correct that key if it is misspelled. Otherwise, run `quorate secrets add` to generate random values for the missing secrets."
             ),
             Self::Missing { .. } => {
                 msg!(
-                    "Run `quorate secrets add` to generate random values, or add each secret to the file as `KEY: \"…\"`."
+                    "Run `quorate secrets add` to generate random values for the missing secrets, or add each one to the secrets file as `KEY: \"…\"`."
                 )
             }
             Self::Variable { variable, .. } => {
@@ -191,7 +193,7 @@ pub(super) fn how_to_read(key: &str, path: &Path, cause: std::io::ErrorKind) -> 
             msg!("Run quorate as the owner of the file, or ask the owner for your own copy (mode 0600).")
         }
         std::io::ErrorKind::NotFound if key == WHOLE_FILE => msg!(
-            "If the cluster is already installed, get this file from the person who installed it, because a new file would change all passwords. For a new cluster, create an empty file with `install -m 600 /dev/null {path}` and run `quorate secrets add`. If the file is in another place, set `secrets: {{file: PATH}}` in the inventory.",
+            "If the cluster is already installed, get the secrets file from the person who installed the cluster, because a new file would change all passwords. For a new cluster, create an empty file with `install -m 600 /dev/null {path}` and run `quorate secrets add`. If the file is in another place, set `secrets: {{file: PATH}}` in the inventory.",
             path = shell_path(path)
         ),
         _ => msg!(

@@ -38,7 +38,9 @@ pub fn new_secrets(keys: &[String]) -> Result<String, SecretError> {
 pub fn placeholder_secrets(cluster: &Cluster) -> Result<Secrets, SecretError> {
     let mut secrets = Secrets::default();
     for (name, _) in sources(cluster) {
-        secrets.insert(name, Secret::new(random()?));
+        // An S3 login has the form `ID:SECRET`, and only the secret is hidden in rendered files.
+        let value = if name == SecretName::BackupLogin { format!("ACCESS_KEY_ID:{}", random()?) } else { random()? };
+        secrets.insert(name, Secret::new(value));
     }
     Ok(secrets)
 }
@@ -120,7 +122,7 @@ impl Malformed {
             }
             Code::DUPLICATE_KEY => {
                 msg!(
-                    "this key is already in line {line}",
+                    "this key already appears in line {line}",
                     line = found.others.first().map_or(1, |first| first.span.line)
                 )
             }

@@ -101,9 +101,9 @@ fn not_ascii(span: Span, wide: char, ascii: char) -> Diagnostic {
     };
     Diagnostic::new(Code::SYNTAX, span, title).why(msg!("YAML syntax uses ASCII punctuation and spaces only.")).help(
         match ascii {
-            ' ' => msg!("Replace it with an ASCII space."),
-            ':' => msg!("Replace it with `:` and a space."),
-            _ => msg!("Replace it with `{ascii}`."),
+            ' ' => msg!("Replace the character with an ASCII space."),
+            ':' => msg!("Replace the full-width colon with `:` and a space."),
+            _ => msg!("Replace the full-width character with `{ascii}`."),
         },
     )
 }

@@ -75,7 +75,9 @@ pub(super) fn too_large() -> Diagnostic {
         Span::START,
         msg!("the inventory is larger than the limit of {limit} MiB", limit = FILE_BYTES >> 20),
     )
-    .help(msg!("Check that this is the right file. The limits are listed in docs/reference/inventory.md."))
+    .help(msg!(
+        "Check that this is the right file. The size limits of an inventory are listed in docs/reference/inventory.md."
+    ))
 }
 
 /// Reports every forbidden character; a byte order mark at the very beginning is allowed.

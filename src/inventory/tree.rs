@@ -250,7 +250,11 @@ impl Reader<'_> {
     /// Checks the anchor and the tag of a new value, and counts it.
     fn begin(&mut self, anchor: usize, tag: Option<&Tag>, bytes: usize, span: Span) -> Result<(), Fatal> {
         if anchor != 0 && self.anchored.is_none() {
-            return Err(Box::new(Diagnostic::new(Code::ALIAS, span, msg!("anchors are not allowed in this file"))));
+            return Err(Box::new(Diagnostic::new(
+                Code::ALIAS,
+                span,
+                msg!("YAML anchors are not allowed in this file"),
+            )));
         }
         let is_standard = |tag: &Tag| {
             tag.handle == "tag:yaml.org,2002:" && ["str", "int", "float", "bool", "seq", "map"].contains(&&*tag.suffix)
@@ -279,14 +283,16 @@ impl Reader<'_> {
         Err(Box::new(
             Diagnostic::new(Code::TOO_DEEP, span, title)
                 .why(msg!("Each alias counts as a copy of its anchor's value."))
-                .help(msg!("Make the file smaller. The limits are listed in docs/reference/inventory.md.")),
+                .help(msg!(
+                    "Make the file smaller. The size limits of an inventory are listed in docs/reference/inventory.md."
+                )),
         ))
     }
 
     fn alias(&mut self, anchor: usize, span: Span) -> Result<(), Fatal> {
         let Some(value) = self.anchored.as_ref().and_then(|anchored| anchored.get(&anchor)) else {
             let title = msg!("this alias is inside the value that it refers to");
-            let help = msg!("Move the alias out of that value.");
+            let help = msg!("Move the alias out of the value that it refers to.");
             return Err(Box::new(Diagnostic::new(Code::ALIAS, span, title).help(help)));
         };
         let node = value.node.clone();
@@ -361,7 +367,7 @@ fn entry(map: &mut OpenMap, entry: Entry, problems: &mut Vec<Diagnostic>) {
             Diagnostic::new(Code::DUPLICATE_KEY, entry.key_span, msg!("duplicate key `{key}`", key = show(&entry.key)))
                 .label(msg!("set again here"))
                 .also(*first, msg!("first set here"))
-                .why(msg!("YAML does not define which of the two values applies."))
+                .why(msg!("YAML does not define which value applies when a key appears twice."))
                 .help(msg!("Delete one of the two keys, or merge their contents.")),
         );
         return;

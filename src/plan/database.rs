@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
-use super::missing::Parts;
+use super::need::Parts;
 use super::running::Running;
 use super::{Action, Impact, Reason, SettingsChange, Situation, UnloggedTables, Verb};
 use crate::cluster::{Cluster, ComponentName, Durability, Node, NodeName};

@@ -11,6 +11,7 @@ mod description;
 mod difference;
 mod host;
 mod missing;
+mod need;
 mod operation;
 mod patch;
 mod preflight;
@@ -232,12 +233,7 @@ impl Plan {
     }
 
     /// What follows once every Patroni runs: roles, its files, the settings, PostgreSQL's restarts.
-    fn patroni(
-        &mut self,
-        situation: Situation<'_>,
-        parts: &BTreeMap<NodeName, missing::Parts>,
-        of_members: Vec<Action>,
-    ) {
+    fn patroni(&mut self, situation: Situation<'_>, parts: &BTreeMap<NodeName, need::Parts>, of_members: Vec<Action>) {
         if !self.roles.is_empty() {
             let rule = rules::of_roles();
             let mut action = Action::new(None, ComponentName::Postgresql, Verb::Sql, Impact::None)

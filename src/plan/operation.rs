@@ -85,7 +85,7 @@ impl Operation {
             Self::Pause if cluster_state.paused => Vec::new(),
             Self::Pause => vec![
                 Action::new(None, ComponentName::Patroni, Verb::Pause, Impact::None)
-                    .because(msg!("automatic failover and changes are disabled until `quorate resume`")),
+                    .because(msg!("automatic failover and changes to the cluster are disabled until `quorate resume`")),
             ],
             Self::Reinit(node) => {
                 let others = cluster_state.streaming.iter().any(|other| other != node && other != leader);

@@ -43,7 +43,7 @@ pub(super) fn refusals(state: &ClusterState, survivor: &NodeName) -> Vec<Finding
         return refuse(
             "change.quorum",
             text,
-            msg!("Run `quorate apply` to add the members that have lost their data again."),
+            msg!("Run `quorate apply` to add the members that have lost their data back into the etcd cluster."),
         );
     }
     let primaries = state.databases.iter().filter(|(_, database)| !database.in_recovery).map(|(name, _)| name);

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use super::missing::Parts;
+use super::need::Parts;
 use super::{Action, HBA_KEY, Impact, Reason, Situation, Verb};
 use crate::cluster::hba::normalized;
 use crate::cluster::{ComponentName, NodeName};

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::missing::{Need, Parts};
+use super::need::{Need, Parts};
 use super::{Action, Impact, Reason, Refusal, Situation, Verb};
 use crate::cluster::{ComponentName, NodeName};
 use crate::component::rules::{ClientEffect, Cost, Rule, VIP_MOVES};
@@ -28,7 +28,7 @@ pub(super) fn actions(
         let why = if situation.cluster_state.paused {
             msg!("an interrupted run left the cluster in maintenance mode")
         } else {
-            msg!("an interrupted run left its maintenance mode marker on a host")
+            msg!("an interrupted run left its maintenance mode marker file on a host")
         };
         actions.push(Action::new(None, component, Verb::Resume, Impact::None).because(why));
     }
@@ -152,6 +152,14 @@ fn fill(action: &mut Action, name: &NodeName, need: &Need) {
     if let Some(rule) = need.rules.iter().max_by_key(weight) {
         action.effect = rule.effect.to_message();
         action.affects_clients = rule.noticed;
+    }
+    // A new limit ends sessions even if a costlier rule, or the rule of another node, does not.
+    if !action.affects_clients {
+        let mut rules = component::rules::all().filter(|rule| action.rules.contains(&rule.id));
+        if let Some(limit) = rules.find(|rule| rule.clients == ClientEffect::SessionsEnd) {
+            action.effect = limit.effect.to_message();
+            action.affects_clients = true;
+        }
     }
 }
 

@@ -8,7 +8,7 @@ use crate::message::{Phrase, msg, phrase};
 
 /// What to do where a member does not run that has to.
 const STOPPED: Phrase = phrase!(
-    "The members must be running before this version change. Run `quorate apply` with the previous version first, then set the new version again."
+    "The etcd members must be running before this version change. Run `quorate apply` with the previous version first, then set the new version again."
 );
 
 /// The refusal of another version that a component can't go to in one step.

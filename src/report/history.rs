@@ -228,7 +228,7 @@ mod tests {
              8a   2026-11-22 14:02  aki@ws1  apply    1→2 (current)  succeeded         1m12s\n\
              \x20    approved: the role `app` changes\n\
              79   2026-11-22 14:02  aki@ws1  apply    1 (kept)       succeeded         1m12s\n\
-             generation 2 is current; earlier generations: 1; to return to one, run for example `quorate rollback 1`\n"
+             configuration generation 2 is current; earlier generations: 1; to return to one, run for example `quorate rollback 1`\n"
         );
         assert!(
             history(&runs, Some(2), &[1, 2], &BTreeMap::new(), Style { color: true, ..Style::default() })
@@ -243,7 +243,7 @@ mod tests {
             "ロールバック済み (10)",
             "1→2 (現在)",
             "への変更をロールバックしました",
-            "現在の世代は 2",
+            "現在の構成世代は 2",
         ] {
             assert!(text.contains(part), "{part}: {text}");
         }

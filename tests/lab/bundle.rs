@@ -102,7 +102,7 @@ fn interrupted(lab: &Lab, folder: &Path) {
     command.args(["bundle", "create", "--on", "ops@192.168.13.46", "-i"]).arg(lab.inventory()).arg("-o").arg(&place);
     let mut child = command.stderr(Stdio::piped()).spawn().expect("the program starts");
     let mut lines = BufReader::new(child.stderr.take().expect("a pipe")).lines();
-    assert!(lines.any(|line| line.unwrap() == "Writing the bundle"), "it never wrote");
+    assert!(lines.any(|line| line.unwrap() == "Writing the offline bundle"), "it never wrote");
     until("a half bundle", Duration::from_secs(10), || (files() > before).then_some(()));
     Run::of(Command::new("kill").args(["-INT", &child.id().to_string()])).exits(0);
     drop(lines.map_while(Result::ok).last());

@@ -161,7 +161,7 @@ pub(crate) fn long_clients() {
     on_a_copy("clients", &[("all events", |stage| events::run(stage, events::ALL))]);
 }
 
-/// What each way to commit costs; its figures are those of docs/guides/connect-clients.md.
+/// What each way to commit costs; its figures are those of docs/performance.md.
 pub(crate) fn long_durability() {
     on_a_copy("durability", &[("durability", events::durability)]);
 }

@@ -60,7 +60,7 @@ impl Manifest {
         let first = |text: &str| text.split('.').next().map(str::to_owned);
         if first(version) != first(FORMAT_VERSION) {
             return Err(msg!(
-                "the bundle has format version {version}, but this version of quorate supports {supported}",
+                "the offline bundle has format version {version}, but this version of quorate supports {supported}",
                 supported = FORMAT_VERSION
             ));
         }

@@ -136,7 +136,6 @@ impl Reading<'_> {
     }
 
     /// The same for a position that may have no name.
-    #[expect(clippy::needless_pass_by_value, reason = "callers pass messages and phrases")]
     fn wrong_at(&self, entry: Message, reason: impl ToMessage) -> ArtifactError {
         ArtifactError::Bundle { file: self.path.to_owned(), entry, reason: reason.to_message() }
     }

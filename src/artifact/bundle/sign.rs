@@ -33,7 +33,7 @@ pub(super) fn verify(
     signer: &str,
 ) -> Result<(), ArtifactError> {
     let failed = |reason: Message| ArtifactError::Signature { file: bundle.to_owned(), reason };
-    let signature = signature.ok_or_else(|| failed(msg!("the bundle is not signed")))?;
+    let signature = signature.ok_or_else(|| failed(msg!("the offline bundle is not signed")))?;
     let checked = (|| -> io::Result<bool> {
         let mut file = tempfile::NamedTempFile::new()?;
         file.write_all(signature.as_bytes())?;

@@ -33,7 +33,7 @@ fn backup_failure(fields: &[&str]) -> Option<(Message, Message)> {
         ["other_cluster", repository, cluster] => (
             msg!("backup repository {repository} contains backups of another cluster that is also named {cluster}"),
             msg!(
-                "If that cluster is still running, or you do not need its data, choose another `backup.repository`. If that cluster is lost, run `quorate restore --latest` to replace the data of this cluster with its data."
+                "If the other cluster is still running, or you do not need its data, choose another `backup.repository`. If that cluster is lost, run `quorate restore --latest` to replace the data of this cluster with its data."
             ),
         ),
         ["wrong_passphrase", repository] => (
@@ -65,12 +65,12 @@ fn backup_failure(fields: &[&str]) -> Option<(Message, Message)> {
         }
         ["local_disk", repository] => (
             msg!("backup repository {repository} is on the same file system as / or the data directory"),
-            msg!("Check that the directory is mounted from another machine."),
+            msg!("Check that the backup repository directory is mounted from another machine."),
         ),
         ["emptied", repository] => (
             msg!("backup repository {repository} no longer contains the backups of this cluster"),
             msg!(
-                "Check the mount. If the repository was emptied on purpose, run `quorate backup now --full` to start over."
+                "Check the mount of the backup repository. If the repository was emptied on purpose, run `quorate backup now --full` to start over."
             ),
         ),
         ["not_writable", repository] => {
@@ -79,7 +79,7 @@ fn backup_failure(fields: &[&str]) -> Option<(Message, Message)> {
         ["replaced", repository] => (
             msg!("backup repository {repository} contains different backups than it did at the last backup"),
             msg!(
-                "Check the mount. If the repository was replaced on purpose, run `quorate backup now --full` to start using it."
+                "Check the mount of the backup repository. If the repository was replaced on purpose, run `quorate backup now --full` to start using it."
             ),
         ),
         ["interrupted", node] => (msg!("the backup on {node} was interrupted"), Message::default()),
@@ -97,7 +97,7 @@ fn directory_failure(fields: &[&str]) -> Option<(Message, Message)> {
         ["awaiting_confirmation"] => (
             msg!("another restore has prepared a restored copy on this node and is waiting for confirmation"),
             msg!(
-                "Answer or cancel that restore. If it was abandoned, try again 15 minutes after its copy was restored."
+                "Answer the confirmation prompt of the other restore, or cancel it. If it was abandoned, try again 15 minutes after its copy was restored."
             ),
         ),
         ["not_stopped", copy] => (msg!("could not stop the temporary PostgreSQL server in {copy}"), Message::default()),
@@ -107,7 +107,9 @@ fn directory_failure(fields: &[&str]) -> Option<(Message, Message)> {
         ),
         ["previous_data", previous] => (
             msg!("{previous} still holds the data from before the last restore"),
-            msg!("If you no longer need that data, run `quorate restore --forget` to delete it."),
+            msg!(
+                "If you no longer need the data from before the last restore, run `quorate restore --forget` to delete it."
+            ),
         ),
         ["data_is_link", data] => (
             msg!("data directory {data} is a symbolic link, so a restore cannot replace it"),
@@ -151,7 +153,9 @@ fn restore_failure(fields: &[&str]) -> Option<(Message, Message)> {
     Some(match fields {
         ["wal_gap", segment] => (
             msg!("the WAL segment after {segment} is missing from the archive, so recovery cannot continue past it"),
-            msg!("Choose a time before the gap, or after a later backup. `quorate backup list` shows the backups."),
+            msg!(
+                "Choose a time before the gap in the WAL archive, or after a later backup. `quorate backup list` shows the backups."
+            ),
         ),
         ["has_tables", database] => (
             msg!(

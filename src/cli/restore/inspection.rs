@@ -15,6 +15,7 @@ use serde_json::json;
 use crate::cli::backup::{LONGEST, WHILE_WE_WAIT};
 use crate::cli::context::{Context, unreachable};
 use crate::cli::failure::Failure;
+use crate::cli::usage::InvalidValue;
 
 const DEFAULT_DATABASE: &str = "postgres";
 const DEFAULT_TIMEOUT: &str = "5min";
@@ -40,10 +41,10 @@ pub(super) struct Checks {
 }
 
 /// Parses `--show-timeout` within the range of `statement_timeout`.
-fn timeout(text: &str) -> Result<Duration, String> {
+fn timeout(text: &str) -> Result<Duration, InvalidValue> {
     let allowed = Duration::from_millis(1)..=LONGEST;
     let duration = humantime::parse_duration(text).ok().filter(|duration| allowed.contains(duration));
-    duration.ok_or_else(|| msg!("expected a duration from 1ms to 7d, such as 30s or 2h").english().to_owned())
+    duration.ok_or_else(|| InvalidValue(msg!("expected a duration from 1ms to 7d, such as 30s or 2h")))
 }
 
 impl Checks {
@@ -55,7 +56,7 @@ impl Checks {
                 let _ = write!(words, " --database={}", shell_word(&self.database));
             }
             let _ = write!(words, " --show={}", shell_word(query));
-            if timeout(DEFAULT_TIMEOUT) != Ok(self.show_timeout) {
+            if timeout(DEFAULT_TIMEOUT).ok() != Some(self.show_timeout) {
                 let _ = write!(words, " --show-timeout={}", self.timeout_text());
             }
         }
@@ -276,7 +277,7 @@ mod tests {
 
     #[test]
     fn the_timeout_is_never_unlimited() {
-        assert_eq!(timeout("90s"), Ok(Duration::from_secs(90)));
+        assert_eq!(timeout("90s").ok(), Some(Duration::from_secs(90)));
         for text in ["0s", "1ns", "30d", "5", ""] {
             assert!(timeout(text).is_err(), "{text}");
         }

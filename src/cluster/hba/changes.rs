@@ -25,10 +25,14 @@ pub enum AccessLoss {
 impl ToMessage for AccessLoss {
     fn to_message(&self) -> Message {
         match self {
-            Self::RejectedBy(rule) => msg!("`{rule}` will reject clients that can connect now"),
-            Self::Removed(rule) => msg!("clients that `{rule}` accepts now will be rejected"),
+            Self::RejectedBy(rule) => {
+                msg!("the pg_hba.conf rule `{rule}` will reject clients that can currently connect")
+            }
+            Self::Removed(rule) => {
+                msg!("clients that the pg_hba.conf rule `{rule}` currently accepts will be rejected")
+            }
             Self::RemovedDirect(rule) => msg!(
-                "direct connections that `{rule}` accepts now will be rejected (this does not affect clients of the VIP)"
+                "direct connections that the pg_hba.conf rule `{rule}` currently accepts will be rejected (this does not affect clients of the VIP)"
             ),
             Self::NeedsTls => msg!("clients that connect without TLS will be rejected"),
             Self::Method(rule, from, to) => {

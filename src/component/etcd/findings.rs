@@ -150,7 +150,7 @@ fn leader(cluster: &Cluster, answers: &Answers<'_>) -> Finding {
     );
     if clusters.len() > 1 {
         let text = msg!("the etcd members belong to {clusters} different clusters", clusters = clusters.len());
-        return Finding::down(ID, "cluster", text).remedy(msg!("A member was started with an empty data directory and formed a new etcd cluster. Do not merge the clusters manually."));
+        return Finding::down(ID, "cluster", text).remedy(msg!("An etcd member was started with an empty data directory and formed a new etcd cluster. Do not merge the clusters manually."));
     }
     if let Some((first, last)) = indexes.iter().min().zip(indexes.iter().max())
         && last - first > BEHIND
@@ -210,7 +210,7 @@ fn alarms(answers: &Answers<'_>) -> Finding {
     }
     let remedy = |alarm: &&str| match *alarm {
         "NOSPACE" => msg!(
-            "Run `quorate apply` to free space in etcd's database. To raise the limit in the same run, increase `etcd.quota` in the inventory."
+            "Run `quorate apply` to free space in etcd's database. To raise its size limit in the same run, increase `etcd.quota` in the inventory."
         ),
         "CORRUPT" => msg!(
             "On the member that `etcdctl alarm list` names, run `systemctl stop etcd` and move the directory `member` out of etcd's data directory. Then run `quorate apply` to add the member again."

@@ -32,7 +32,9 @@ pub(super) fn firewall(host: &Candidate<'_>) -> Finding {
         }
         Some(_) if survey.firewall.runtime_rules => {
             Finding::degraded(ID, &node.name, msg!("firewalld has runtime rules that are lost when quorate reloads it"))
-                .remedy(msg!("Run `firewall-cmd --runtime-to-permanent` on that host to keep the rules."))
+                .remedy(msg!(
+                    "Run `firewall-cmd --runtime-to-permanent` on that host to keep the runtime firewall rules."
+                ))
         }
         Some(version) => Finding::ok(ID, &node.name, msg!("firewalld {version}: quorate's policy allows {needed}")),
         None if survey.firewall.ufw && cluster.firewall.mode == FirewallMode::Leave => unmanaged("ufw"),

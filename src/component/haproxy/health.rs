@@ -70,9 +70,9 @@ fn routes(evidence: &Evidence<'_>) -> Vec<Finding> {
             let named = named.chain(leader.map(NodeName::as_str)).chain([name.as_str()]);
             let writers = shown(leader.map(NodeName::as_str).as_slice());
             let expected = if leader.is_some() {
-                msg!("with all nodes healthy, it would route writes to {writers} and reads to {readers}", readers = shown(&wanted_replicas))
+                msg!("with all nodes healthy, HAProxy would route writes to {writers} and reads to {readers}", readers = shown(&wanted_replicas))
             } else {
-                msg!("the members report no common leader")
+                msg!("the Patroni members report no common leader")
             };
             Finding::degraded("haproxy.routes", name, Message::clauses([text, expected]))
                 .naming(named)

@@ -102,7 +102,7 @@ pub(super) fn judge(cluster: &Cluster, answers: &Answers<'_>) -> Option<Finding>
             counts = Message::list(counts)
         );
         return Some(Finding::degraded(ID, "cluster", text).remedy(
-            msg!("Set a maximum connection lifetime in the clients' connection pools. An old process exits when its last session closes."),
+            msg!("Set a maximum connection lifetime in the clients' connection pools. An old HAProxy process exits when its last session closes."),
         ));
     }
     let mut text = vec![msg!("client connections: {counts}", counts = Message::list(clients))];

@@ -83,7 +83,7 @@ fn claimants(cluster: &Cluster, answers: &Answers<'_>) -> Option<Finding> {
     } else {
         let strangers: Vec<&str> = strangers.into_iter().map(String::as_str).collect();
         Finding::down(ID, "cluster", msg!("a machine outside the cluster also answers ARP requests for the VIP {address} (MAC address {strangers})", strangers = strangers.join(", ")))
-            .remedy(msg!("Remove {address} from that machine. Some clients connect to it instead of the cluster."))
+            .remedy(msg!("Remove {address} from the machine outside the cluster. Some clients connect to that machine instead of the cluster."))
     })
 }
 
@@ -117,6 +117,6 @@ fn reachable(cluster: &Cluster, answers: &Answers<'_>) -> Option<Finding> {
     );
     let finding = if reached.is_empty() && failed.len() > 1 { Finding::down } else { Finding::degraded };
     Some(finding(REACHABLE, "cluster", text).naming(failed).remedy(
-        msg!("Check the firewalls between these nodes. Most cloud networks deliver packets only to addresses that the provider assigned to the host, so the VIP needs an allowed address pair or a route there."),
+        msg!("Check the firewalls between these nodes. Most cloud networks deliver packets only to addresses that the provider assigned to the host, so in a cloud the VIP needs an allowed address pair or a route."),
     ))
 }

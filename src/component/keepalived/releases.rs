@@ -17,7 +17,7 @@ pub(super) const FAULTS: &[Fault] = &[
         releases: &[line(2, 2, 8)],
         here: Here::Spared,
         means: phrase!(
-            "keepalived's configuration test terminates itself; quorate tests a modified copy of the file that avoids the bug"
+            "keepalived's configuration test terminates itself unexpectedly; quorate tests a modified copy of the configuration file that avoids the bug"
         ),
         source: "https://github.com/acassen/keepalived/issues/2587",
     },

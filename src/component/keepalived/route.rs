@@ -15,7 +15,7 @@ pub(super) fn sql(cluster: &Cluster, answers: &Answers<'_>, leader: Option<&Node
         let text = msg!("writes through the VIP were not tested: the host that runs the test did not respond");
         return vec![
             Finding::degraded(ID, "cluster", text)
-                .remedy(msg!("Resolve the other findings, then run `quorate verify` again.")),
+                .remedy(msg!("Resolve the other reported problems, then run `quorate verify` again.")),
         ];
     };
     let address_of = |name: &NodeName| cluster.node(name).map(|node| node.address.to_string());
@@ -80,7 +80,7 @@ fn read(cluster: &Cluster, sql: &Sql, leader: Option<&NodeName>) -> Finding {
             .remedy(msg!("Check the replica's lag with `quorate status`. WAL replay may be slow or paused."))
     } else if cluster.haproxy.replica_fallback && server.address == sql.primary.address {
         degraded(msg!("{address} routes to the leader {node}, because no replica is available"))
-            .remedy(msg!("Resolve the findings about the replicas first."))
+            .remedy(msg!("Resolve the reported problems of the replicas first."))
     } else {
         degraded(msg!("{address} routes to {node}, which is not a replica"))
     }

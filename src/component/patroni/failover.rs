@@ -48,7 +48,7 @@ pub(super) fn failures_left(cluster: &Cluster, answers: &Answers<'_>, state: &Cl
         _ if !has_leader && cluster.durability == Durability::Quorum && standbys.count() < votes_needed(cluster) => (
             none,
             phrase!(
-                "the cluster has no leader, and Patroni may need more quorum standbys than are running to promote one"
+                "the cluster has no leader, and Patroni may be unable to promote a replica until more quorum standbys are running"
             ),
         ),
         _ if !has_leader => {

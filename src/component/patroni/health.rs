@@ -226,7 +226,7 @@ fn timelines(members: &[Member]) -> Finding {
             let behind = told.iter().filter(|(member, _)| !leads(member)).min_by_key(|(_, timeline)| *timeline);
             let node = behind.map_or("MEMBER", |(member, _)| member.name.as_str());
             let text = msg!("the members are on different timelines: {members}", members = Message::list(all));
-            Finding::degraded("patroni.timeline", "cluster", text).naming(named).remedy(msg!("After a failover, run `quorate verify --wait` while the replica replays its WAL. If its log says that it cannot follow the leader, run `quorate reinit {node}` to replace its data with a copy from the leader."))
+            Finding::degraded("patroni.timeline", "cluster", text).naming(named).remedy(msg!("After a failover, run `quorate verify --wait` while the replica replays its WAL. If the replica's log says that it cannot follow the leader, run `quorate reinit {node}` to replace its data with a copy from the leader."))
         }
     }
 }
@@ -269,7 +269,7 @@ fn sync(cluster: &Cluster, members: &[Member]) -> Finding {
                 "{count} synchronous standby is streaming (expected: {wanted})",
                 "{count} synchronous standbys are streaming (expected: {wanted})"
             );
-            Finding::degraded(ID, "cluster", text).remedy(msg!("Make sure that a replica is streaming; Patroni then makes it a synchronous standby. Without one, commits are stored only on the leader (`durability: sync`) or are blocked (`sync-strict`)."))
+            Finding::degraded(ID, "cluster", text).remedy(msg!("Make sure that a replica is streaming; Patroni then makes it a synchronous standby. Without a synchronous standby, commits are stored only on the leader (`durability: sync`) or are blocked (`sync-strict`)."))
         }
         Durability::Quorum => {
             let found = count("quorum_standby");

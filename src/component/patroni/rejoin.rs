@@ -44,7 +44,7 @@ pub(super) fn stuck(evidence: &Evidence<'_>) -> Vec<Finding> {
         let (text, remedy) = match probe.rejoin.ok().and_then(|rejoin| rejoin.failure.as_ref()) {
             Some(RejoinFailure::Copy(error)) => (
                 msg!("the last attempt to copy the leader's data to {name} failed: {error}"),
-                msg!("Correct the cause of the error. Patroni retries the copy automatically."),
+                msg!("Correct the cause of the error. Patroni retries copying the leader's data automatically."),
             ),
             _ if own.state == "creating replica" => return None,
             Some(RejoinFailure::Rewind(error)) => {

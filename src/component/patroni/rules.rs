@@ -59,7 +59,7 @@ pub(super) const RULES: &[Rule] = &[
         &["restapi.certfile"],
         Reload,
         unnoticed(phrase!(
-            "clients are not affected, but monitoring that queries Patroni's REST API must switch to https (to http with `tls: off`)"
+            "clients are not affected, but monitoring that queries Patroni's REST API must switch to https (or to http, if you set `tls: off`)"
         )),
     ),
     // Never wanted: an installation that died, or somebody, left what could create a second database. Nothing reads it now.
@@ -95,7 +95,7 @@ pub(super) const RULES: &[Rule] = &[
         &[],
         Reload,
         noticed(phrase!(
-            "clients that verify the server certificate must already trust its new CA; replicas do not verify it"
+            "clients that verify the server certificate must already trust its new CA; replicas do not verify the certificate"
         )),
     ),
     rule("patroni.handover", PATRONI, File(HANDOVER), &[], Write, NOTHING),
@@ -139,7 +139,7 @@ pub(super) const RULES: &[Rule] = &[
         &["postgresql.parameters.ssl_ca_file"],
         Reload,
         noticed(phrase!(
-            "clients that present a certificate from another CA are rejected; they must connect without one (sslcertmode=disable)"
+            "clients that present a certificate from another CA are rejected; they must connect without a client certificate (sslcertmode=disable)"
         )),
     ),
     rule(SHOWN, PATRONI, File(CONFIGURATION), &["postgresql.authentication.replication.sslcert"], Reload, NOTHING),

@@ -96,7 +96,7 @@ pub(super) fn stopped_helpers(answers: &Answers<'_>) -> Vec<Finding> {
         .flat_map(|(node, probe)| probe.stopped_helpers.ok().into_iter().flatten().map(move |unit| (node, unit)));
     let finding = |(node, unit): (&&NodeName, &String)| {
         Finding::degraded(HELPERS, node, msg!("{unit} is not running on {node}")).remedy(
-            msg!("Run `systemctl start quorate-slots quorate-api-guard` on the node. If the units do not exist, run `quorate apply` to install them."),
+            msg!("Run `systemctl start quorate-slots quorate-api-guard` on the node. If these systemd units do not exist, run `quorate apply` to install them."),
         )
     };
     stopped.map(finding).collect()

@@ -127,7 +127,7 @@ fn last(archive: &Archive, leader: &NodeName) -> Finding {
             age = age(failed.seconds),
             error = failed.said
         ));
-        let remedy = msg!("Correct the cause, then run `quorate backup now` to retry immediately.");
+        let remedy = msg!("Correct the cause, then run `quorate backup now` to retry the backup immediately.");
         return Finding::degraded(LAST, "cluster", Message::clauses(history)).remedy(remedy);
     }
     match (good, began) {

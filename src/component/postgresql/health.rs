@@ -133,7 +133,7 @@ fn remove_timeout(cluster: &Cluster, name: &str) -> Message {
         r#"{{ read -r pid; read -r data; }} </var/run/postgresql/.s.PGSQL.{port}.lock && sed -i '/^{name}/d' "$data"/postgresql*.conf && kill -HUP "$pid""#
     );
     msg!(
-        "The value of {name} is too short for a login. Remove the parameter on each of these nodes with `{command}`. If `patronictl show-config` lists it, remove it from Patroni's dynamic configuration too."
+        "The timeout {name} is too short for a login to complete. Remove the parameter on each of these nodes with `{command}`. If `patronictl show-config` lists it, remove it from Patroni's dynamic configuration too."
     )
 }
 
@@ -203,7 +203,7 @@ fn parameters(
         );
     }
     Finding::degraded(ID, "cluster", Message::clauses(wrong)).remedy(msg!(
-        "Run `quorate apply` to restore the expected values. To keep a value, add it to the inventory first."
+        "Run `quorate apply` to restore the expected parameter values. To keep a changed value, add it to the inventory first."
     ))
 }
 

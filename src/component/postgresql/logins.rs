@@ -50,7 +50,7 @@ pub(super) fn cannot_log_in(role: &str) -> Message {
 }
 
 pub(super) fn no_password(role: &str) -> Message {
-    msg!("role {role} has no valid password")
+    msg!("role {role} has no password set")
 }
 
 fn role_failure(cluster: &Cluster, database: &Database, role: &str) -> Option<Message> {

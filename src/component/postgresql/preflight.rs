@@ -16,7 +16,7 @@ pub(super) fn memory(host: &Candidate<'_>) -> Finding {
                 memory = memory >> 20
             );
             Finding::down(ID, &host.node.name, text)
-                .remedy(msg!("Set `shared_buffers` to about a quarter of the memory, or omit it to have it derived from the smallest node."))
+                .remedy(msg!("Set `shared_buffers` to about a quarter of the memory, or omit it so that quorate derives it from the node with the least memory."))
         }
         _ => Finding::ok(ID, &host.node.name, msg!("the host has {memory} MiB of memory", memory = memory >> 20)),
     }

@@ -119,7 +119,9 @@ pub(super) fn judge(cluster: &Cluster, asked: Wanted<'_>, database: &Database, l
         let (name, value) = (&own.name, &own.value);
         wrong.push(match wanted.get(name).map(plain) {
             Some(wanted) => msg!("{object} overrides the server's {name} = {wanted} with {value}"),
-            None => msg!("{object} has the setting {name} = {value}, which is too short for a login"),
+            None => {
+                msg!("{object} has the setting {name} = {value}, a timeout that is too short for a login to complete")
+            }
         });
         back.push(format!("{statement} RESET {};", own.name));
     }

@@ -62,7 +62,7 @@ pub(super) fn permanent(
             None => problems.push(msg!("the permanent slot {name} does not exist on the leader {leader}")),
             Some(state) if !state.failover && mirror(primary, slot).is_some() => {
                 problems.push(msg!(
-                    "the permanent slot {name} is not a failover slot yet, so it does not wait for the standbys"
+                    "the permanent slot {name} is not a failover slot yet, so it does not wait for the standbys before it sends changes to its client"
                 ));
             }
             Some(_) => {}

@@ -91,7 +91,7 @@ fn keeps_nothing(command: &str) -> Option<Phrase> {
     let only = |known: &[&str]| programs.iter().all(|program| known.contains(program));
     if only(&["true", ":", "exit", "cd"]) {
         Some(phrase!(
-            "The command succeeds without storing the segment, so PostgreSQL removes the WAL that point-in-time recovery needs."
+            "The archive command succeeds without storing the WAL segment, so PostgreSQL removes the WAL that point-in-time recovery needs."
         ))
     } else if only(&["cp", "mv", "ln", "install", "test", "[", "mkdir", "sync", "true", ":"]) {
         Some(phrase!(

@@ -42,7 +42,7 @@ pub(super) fn check(context: &mut Context<'_>) {
     if let Some(login) = get(artifacts, "proxy_login").filter(|_| get(artifacts, "proxy").is_none()) {
         found.push(
             Diagnostic::new(Code::MISSING_KEY, login.span, msg!("`artifacts.proxy_login` requires `artifacts.proxy`"))
-                .why(msg!("The credentials are sent only to the proxy that the inventory specifies."))
+                .why(msg!("The proxy credentials are sent only to the proxy that the inventory specifies."))
                 .help(msg!("Add the proxy, such as `proxy: http://proxy.example:3128`, or remove `proxy_login`.")),
         );
     }
@@ -53,7 +53,7 @@ pub(super) fn check(context: &mut Context<'_>) {
         &names,
         Code::DUPLICATE_ENTRY,
         |name| msg!("`{name}` is listed twice in `artifacts.pins`"),
-        phrase!("Only one of the two pins can be used."),
+        phrase!("Only one of the two entries can be used."),
         phrase!("Remove one of the two entries."),
     );
     if usable {
@@ -82,18 +82,18 @@ fn pin(value: &Value, path: &str, context: &Context<'_>) -> Vec<Diagnostic> {
             wrong("kind", msg!("`{path}.arch` is required with `kind: release`"))
                 .why(msg!("Release binaries run on only one CPU architecture."))
                 .help(msg!(
-                    "Add `arch: amd64` or `arch: arm64`. If the cluster has both architectures, add one pin for each."
+                    "Add `arch: amd64` or `arch: arm64`. If the cluster has both architectures, add one entry to `artifacts.pins` for each."
                 )),
         ),
         ("source" | "requirements" | "modules", Some(_)) => {
-            found.push(not_allowed("arch").why(msg!("This kind of pin applies to all CPU architectures.")));
+            found.push(not_allowed("arch").why(msg!("This kind of `artifacts.pins` entry applies to all CPU architectures.")));
         }
         _ => {}
     }
     if matches!(kind, "requirements" | "modules") {
         for key in ["sha256", "url"].into_iter().filter(|key| get(Some(value), key).is_some()) {
             found.push(
-                not_allowed(key).why(msg!("This kind of pin is read from the control machine and is not downloaded.")),
+                not_allowed(key).why(msg!("For this kind of `artifacts.pins` entry, the file is read from the control machine and is not downloaded.")),
             );
         }
         found.extend(if kind == "modules" { modules(value, context) } else { requirements(value, context) });
@@ -103,7 +103,7 @@ fn pin(value: &Value, path: &str, context: &Context<'_>) -> Vec<Diagnostic> {
     if file.contains('/') || matches!(file, "." | "..") || !file.chars().all(plain) {
         found.push(
             wrong("file", msg!("`{path}.file` must be a file name without a directory or special characters"))
-                .why(msg!("quorate looks for this name in `artifacts.folder` and on `artifacts.mirror`, and saves the download under it."))
+                .why(msg!("quorate looks for this file name in `artifacts.folder` and on `artifacts.mirror`, and saves the download under the same name."))
                 .help(msg!("Use only letters, digits and `._+~-`. Put the download address in `url`.")),
         );
     }
@@ -189,8 +189,8 @@ fn unused(context: &mut Context<'_>) {
                 &[version_key, install_key, "artifacts.pins"],
                 msg!("no entry of `artifacts.pins` matches {asked}"),
             )
-            .why(msg!("These pins would not be used: {pins}."))
-            .help(msg!("Make the version and kind of a pin match `{version_key}` and `{install_key}`, or remove the unused pins."));
+            .why(msg!("These entries of `artifacts.pins` would not be used: {pins}."))
+            .help(msg!("Make the version and kind of an entry in `artifacts.pins` match `{version_key}` and `{install_key}`, or remove the unused entries."));
         context.report(problem);
     }
 }

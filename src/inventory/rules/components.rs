@@ -34,7 +34,7 @@ fn folders(context: &mut Context<'_>) {
     }
     let problem = context
         .about(Code::PATH, &paths, msg!("the data directories of etcd and PostgreSQL overlap"))
-        .why(msg!("Each service must own its data directory, and both initdb and the creation of a replica require an empty one."))
+        .why(msg!("Each service must own its data directory, and both initdb and the creation of a replica require an empty directory."))
         .help(msg!("Specify two separate directories, preferably on different disks."));
     context.report(problem);
 }
@@ -88,7 +88,7 @@ fn elections(context: &mut Context<'_>) {
         let problem = context
             .about(Code::ELECTION, &election, title)
             .why(msg!(
-                "etcd does not start with these values, because a few late heartbeats would trigger an election."
+                "etcd does not start with such a short election timeout, because a few late heartbeats would trigger an election."
             ))
             .help(msg!("Set `{setting}`.", setting = format!("election_ms: {}", 10 * etcd.heartbeat_ms)));
         context.report(problem);
@@ -123,8 +123,8 @@ fn connections(context: &mut Context<'_>) {
                 &in_haproxy,
                 msg!("`haproxy.max_connections` ({all}) is less than `haproxy.server_max_connections` ({server})"),
             )
-            .why(msg!("`max_connections` is the total for the primary port and the replica port, so the limit for one server could never be reached."))
-            .help(msg!("Set `max_connections: {total}` or more, which covers both ports and the health checks.", total = 2 * server + 10));
+            .why(msg!("HAProxy's `max_connections` is the total for the primary port and the replica port, so the connection limit for one server could never be reached."))
+            .help(msg!("Set `max_connections: {total}` or more, which covers the primary port, the replica port and the health checks.", total = 2 * server + 10));
         context.report(problem);
     }
     if !context.known(&["postgresql.parameters"]) {

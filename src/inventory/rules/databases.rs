@@ -46,7 +46,8 @@ pub(super) fn check(context: &mut Context<'_>) {
                 .help(msg!("Choose another name, or remove the entry.")),
         );
     }
-    let (why, help) = (phrase!("Each name can be created only once."), phrase!("Merge the two entries."));
+    let (why, help) =
+        (phrase!("Two roles or two databases cannot have the same name."), phrase!("Merge the two entries."));
     context.twice(&roles, Code::DUPLICATE_ENTRY, |name| msg!("the role `{name}` is listed twice"), why, help);
     context.twice(&databases, Code::DUPLICATE_ENTRY, |name| msg!("the database `{name}` is listed twice"), why, help);
     if !context.known(&["postgresql.roles"]) {

@@ -150,9 +150,9 @@ fn prevents_login(name: &str, value: &str) -> Option<Message> {
         "db_user_namespace" if value == "on" => {
             Some(msg!("PostgreSQL would append `@DATABASE` to the role name of every login."))
         }
-        "unix_socket_permissions" if whole(value, "")? & 0o200 == 0 => {
-            Some(msg!("The user postgres needs write permission on the socket. An octal mode must begin with 0."))
-        }
+        "unix_socket_permissions" if whole(value, "")? & 0o200 == 0 => Some(msg!(
+            "The user postgres needs write permission on PostgreSQL's Unix-domain socket. An octal mode must begin with 0."
+        )),
         _ => None,
     }
 }

@@ -68,7 +68,7 @@ fn voters(context: &mut Context<'_>, count: usize) {
         ),
         4 => (
             msg!(
-                "Four etcd members tolerate only one failure, as three do, and each write to etcd needs one more acknowledgment."
+                "Four etcd members tolerate only one failure, the same as three members, and each write to etcd needs one more acknowledgment."
             ),
             msg!("Remove one node or add one."),
         ),
@@ -179,7 +179,7 @@ fn candidates(context: &mut Context<'_>) {
         );
         let problem = context
             .about(Code::NO_CANDIDATE, &["nodes", "patroni.synchronous_node_count"], title)
-            .why(msg!("Any node without `nosync` may be the leader, and too few synchronous standbys would then remain to confirm commits."))
+            .why(msg!("If a node without `nosync` is the leader, too few nodes remain to confirm commits as synchronous standbys."))
             .help(msg!("Remove `nosync` from some nodes, or set `durability: async`."));
         context.report(problem);
     } else if context.cluster.durability == Durability::SyncStrict && durable && can_sync == wanted + 1 {

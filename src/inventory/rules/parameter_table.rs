@@ -133,7 +133,7 @@ pub(super) const OWNED: &[(&str, Phrase, Phrase)] = &[
     (
         "synchronous_standby_names",
         phrase!(
-            "Patroni selects the synchronous standbys. It ignores a fixed value in synchronous mode, and the value could block all writes once that mode is disabled."
+            "Patroni selects the synchronous standbys. In synchronous mode, Patroni ignores your `synchronous_standby_names`. If synchronous mode is later disabled, your value could block all writes."
         ),
         phrase!("Set `durability` and `patroni.synchronous_node_count` instead."),
     ),

@@ -26,7 +26,9 @@ impl Whose {
     /// What becomes of a parameter that PostgreSQL does not know.
     fn fate(self) -> Message {
         match self {
-            Self::Session => msg!("PostgreSQL would reject the setting, and `apply` would fail at that step."),
+            Self::Session => {
+                msg!("PostgreSQL would reject the setting, and `apply` would fail when it sets the parameter.")
+            }
             _ => msg!("Patroni would ignore the parameter and only log a warning."),
         }
     }
@@ -108,7 +110,9 @@ fn owned(context: &Context<'_>, parameter: &Parameter) -> Option<Diagnostic> {
         // Every session begins with these two, the cluster's own too.
         "default_transaction_read_only" if parameter.value == ParameterValue::Bool(true) => (
             msg!("Every session would start read-only, including the sessions that Patroni uses to manage the leader."),
-            phrase!("Remove the parameter. To make one role read-only, set it in `postgresql.roles[].parameters`."),
+            phrase!(
+                "Remove the parameter. To make one role read-only, set the parameter in `postgresql.roles[].parameters`."
+            ),
         ),
         "default_transaction_isolation" if value == "serializable" => (
             msg!(
@@ -168,7 +172,8 @@ fn refused(context: &Context<'_>, parameter: &Parameter, whose: Whose, version: 
     if let Some(version) = context.value("postgresql.version")
         && others.iter().any(|row| judge(row, &text).is_ok())
     {
-        problem = problem.also(version.span, msg!("another PostgreSQL version accepts the value"));
+        problem = problem
+            .also(version.span, msg!("this PostgreSQL version rejects the value, but another version accepts it"));
     }
     let why = match whose {
         Whose::Session => whose.fate(),
@@ -243,7 +248,9 @@ fn minimum(context: &Context<'_>, parameter: &Parameter) -> Option<Diagnostic> {
             parameter.span,
             msg!("`{name}` is {number}, which is too low for {nodes} nodes"),
         )
-        .why(msg!("Each replica uses one WAL sender and one replication slot, and creating a replica needs more."))
+        .why(msg!(
+            "Each replica uses one WAL sender and one replication slot, and creating a replica needs additional ones."
+        ))
         .help(msg!("Set the parameter to {needed} or more. The recommended value is 10."))
     })
 }

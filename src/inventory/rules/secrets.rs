@@ -18,7 +18,7 @@ pub(super) fn check(context: &mut Context<'_>) {
                 msg!("`secrets.command` and `secrets.file` are both set"),
             )
             .also(file.span, msg!("also set here"))
-            .why(msg!("The output of the command replaces the secrets file."))
+            .why(msg!("With `secrets.command`, quorate reads the command's output instead of the secrets file."))
             .help(msg!("Remove one of the two settings.")),
         );
     }
@@ -50,7 +50,7 @@ fn source(value: Option<&Value>, path: &str, context: &Context<'_>, found: &mut 
         found.push(
             Diagnostic::new(Code::SECRET_SOURCE, *span, title)
                 .why(msg!("Each secret is read from exactly one source."))
-                .help(msg!("Set one of `file`, `env_file` and `command`. To use the secrets file, remove the key.")),
+                .help(msg!("Set one of `file`, `env_file` and `command`. To use the secrets file, remove this secret's key from the inventory.")),
         );
     }
     found.extend(command(value, path));

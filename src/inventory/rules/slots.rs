@@ -47,7 +47,7 @@ pub(super) fn check(context: &mut Context<'_>) {
         let title = msg!("the cluster needs {needed} replication slots, but max_replication_slots is {limit}");
         let problem = context
             .about(Code::SLOT, &["postgresql.slots"], title)
-            .why(msg!("Each replica and each permanent slot needs one slot. On PostgreSQL 17 and later, a permanent logical slot needs two."))
+            .why(msg!("Each replica and each permanent slot counts as one replication slot. On PostgreSQL 17 and later, a permanent logical slot counts as two."))
             .help(msg!("Set `max_replication_slots` in `postgresql.parameters` to at least {needed}."));
         context.report(problem);
     }

@@ -18,7 +18,9 @@ pub(super) fn check(context: &mut Context<'_>) {
                 msg!("{name} {version} is too old: the oldest supported version is {major}.{minor}"),
             )
             .why(why.to_message())
-            .help(msg!("Specify a newer version, or remove the key to use the tested default version."));
+            .help(msg!(
+                "Specify a newer version, or remove the version from the inventory to use the tested default version."
+            ));
         context.report(problem);
     }
     patroni(context);
@@ -34,7 +36,7 @@ fn patroni(context: &mut Context<'_>) {
                 msg!("`durability: quorum` requires Patroni 4.0 or later, but `patroni.version` is {version}"),
             )
             .why(msg!(
-                "`synchronous_mode: quorum` was added in Patroni 4.0. Older releases would replicate asynchronously."
+                "`synchronous_mode: quorum` was added in Patroni 4.0. Older Patroni releases would replicate asynchronously."
             ))
             .help(msg!("Use Patroni 4.0 or later, or set `durability: sync`."));
         context.report(problem);

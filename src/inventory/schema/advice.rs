@@ -10,8 +10,9 @@ use crate::message::{Message, msg};
 
 /// Returns the error for a secret in the inventory. No message contains its value.
 pub(super) fn literal_secret(span: Span, path: &str) -> Diagnostic {
-    let change = msg!("If this file was ever committed, change the password.");
-    let move_to = |key: &str| msg!("Move the value to the secrets file as `{key}: …`, and delete the key here.");
+    let change = msg!("If the inventory was ever committed to version control, change the password.");
+    let move_to =
+        |key: &str| msg!("Move the value to the secrets file as `{key}: …`, and delete the key from the inventory.");
     let to_secrets_file = match path.rsplit_once('.') {
         // The secrets file has no key for it.
         Some(("artifacts", _)) => Message::default(),
@@ -24,7 +25,7 @@ pub(super) fn literal_secret(span: Span, path: &str) -> Diagnostic {
         Some(("secrets", name)) => move_to(name),
         Some((role, "password")) if role.contains(".roles[") => move_to("role_NAME"),
         _ => msg!(
-            "Move the value to the secrets file, and delete the key here. The keys of the secrets file are {keys}, and role_NAME for a role.",
+            "Move the value to the secrets file, and delete the key from the inventory. The keys of the secrets file are {keys}, and role_NAME for a role.",
             keys = SecretName::BUILT_IN.map(|name| name.key()).join(", ")
         ),
     };
@@ -33,7 +34,9 @@ pub(super) fn literal_secret(span: Span, path: &str) -> Diagnostic {
     );
     Diagnostic::new(Code::LITERAL_SECRET, span, msg!("`{path}` contains a secret in clear text"))
         .hide()
-        .why(msg!("Inventories are shared and committed, and anyone who can read this file could log in."))
+        .why(msg!(
+            "Inventories are shared and kept in version control, and anyone who can read this file could log in."
+        ))
         .help(Message::sentences([to_secrets_file, source, change]))
 }
 
@@ -48,7 +51,7 @@ pub(super) fn unknown_key(key: &str, close: Option<&str>, known: &[&str], is_top
         .or_else(|| elsewhere(key));
     specific.unwrap_or_else(|| {
         let valid = msg!("Valid keys here: {keys}.", keys = known.join(", "));
-        let anchors = is_top_level.then(|| msg!("A key that only holds anchors must begin with `x-`."));
+        let anchors = is_top_level.then(|| msg!("A top-level key that only holds YAML anchors must begin with `x-`."));
         Message::sentences([valid].into_iter().chain(anchors))
     })
 }

@@ -73,7 +73,7 @@ const KEYS: &[(&[&str], Phrase)] = &[
     (
         &["locale", "encoding", "lc_collate", "lc_ctype", "icu_locale", "locale_provider", "template"],
         phrase!(
-            "The inventory has no key for this option of `CREATE DATABASE`. Create the database in `quorate psql`, then list it here."
+            "The inventory has no key for this option of `CREATE DATABASE`. Create the database in `quorate psql`, then list it in `postgresql.databases`."
         ),
     ),
     (

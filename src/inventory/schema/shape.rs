@@ -240,7 +240,7 @@ impl Shaper {
         let mut problem = Diagnostic::new(refusal.code, span, refusal.reason);
         problem = match swallowed {
             Some(why) => {
-                let delete = msg!("Delete that character, or replace it with its ASCII form.");
+                let delete = msg!("Delete the non-ASCII character, or replace it with its ASCII equivalent.");
                 problem.why(why).help(Message::sentences([delete, help]))
             }
             None => problem.help(help),

@@ -142,7 +142,7 @@ impl Word {
         if let Some(bad) = forbidden_in_value(text) {
             let help = match self {
                 Self::User | Self::Object => {
-                    msg!("Remove that character. A name that contains a backslash needs single quotes.")
+                    msg!("Remove the invalid character. A name that contains a backslash needs single quotes.")
                 }
                 _ => msg!("Write the value on one line, without control characters."),
             };
@@ -163,7 +163,7 @@ impl Word {
             Self::Interface => name(
                 Interface::new(text),
                 phrase!(
-                    "Write the name as `ip link` shows it, such as `ens192`. Without this key, quorate uses the interface that has a route to the VIP."
+                    "Write the interface name as `ip link` shows it, such as `ens192`. Without this key, quorate uses the interface that has a route to the VIP."
                 ),
             ),
             Self::Namespace => {
@@ -254,8 +254,9 @@ fn path(text: &str, of_ssh: bool) -> Result<(), Refusal> {
 fn url(text: &str) -> Result<(), Refusal> {
     let rest = text.strip_prefix("https://").or_else(|| text.strip_prefix("http://")).unwrap_or_default();
     if rest.contains('@') {
-        let help =
-            msg!("Use a server that needs no login, or put the downloads into the directory `artifacts.folder`.");
+        let help = msg!(
+            "Use a server that needs no login, or put the downloaded files into the directory that `artifacts.folder` names."
+        );
         return refuse(Code::LITERAL_SECRET, msg!("the URL contains credentials"), help);
     }
     let plain = |c: char| c.is_ascii_graphic() && !matches!(c, '"' | '\'' | '\\' | '`' | '$');
@@ -295,7 +296,7 @@ fn proxy(text: &str) -> Result<(), Refusal> {
     let help = msg!("Write the scheme, host and port, such as `http://proxy.example:3128`.");
     if text.contains('@') {
         let help = msg!(
-            "Remove the credentials from the URL, and name their source with `artifacts: {{proxy_login: {{file: PATH}}}}`."
+            "Remove the credentials from the URL, and specify where to read them with `artifacts: {{proxy_login: {{file: PATH}}}}`."
         );
         return refuse(Code::LITERAL_SECRET, msg!("the URL contains credentials"), help);
     }
@@ -324,7 +325,6 @@ fn sum(text: &str) -> Result<String, Refusal> {
 }
 
 pub(super) fn own_folder(text: &str, help: Phrase) -> Result<(), Refusal> {
-    let help = help.to_message();
     // Folders in which an operating system lives; a daemon's files must not be mixed into them.
     const SYSTEM: [&str; 22] = [
         "/", "/bin", "/boot", "/dev", "/etc", "/home", "/lib", "/lib64", "/mnt", "/opt", "/proc", "/root", "/run",
@@ -332,6 +332,7 @@ pub(super) fn own_folder(text: &str, help: Phrase) -> Result<(), Refusal> {
     ];
     const NEVER_BELOW: [&str; 12] =
         ["/bin", "/boot", "/dev", "/etc", "/lib", "/lib64", "/proc", "/run", "/sbin", "/sys", "/tmp", "/var/tmp"];
+    let help = help.to_message();
     if !text.starts_with('/') {
         return refuse(Code::PATH, msg!("the path is not absolute"), help);
     }

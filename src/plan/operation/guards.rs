@@ -37,7 +37,7 @@ pub(super) fn no_failover(cluster: &Cluster, state: &ClusterState, node: &NodeNa
         return refuse("change.leader", msg!("no failover is needed: {leader} is the leader"), remedy);
     }
     if cluster.node(node).is_some_and(|node| node.tags.nofailover) {
-        let remedy = msg!("Choose another replica, or remove `nofailover` from the inventory.");
+        let remedy = msg!("Choose another replica, or remove the tag `nofailover` from the inventory.");
         return refuse("change.candidate", has_nofailover(node), remedy);
     }
     let own = state.has.get(node);
@@ -63,11 +63,9 @@ pub(super) fn needed(
     let refuse = |text: Message| Finding::down("change.quorum", "cluster", text);
     if !silent.is_empty() {
         let text = msg!("all remaining etcd members must be healthy, but etcd is unavailable on {silent}");
-        refusals.push(
-            refuse(text).remedy(msg!(
-                "Recover each unavailable node first, or add it to this command if it is permanently lost."
-            )),
-        );
+        refusals.push(refuse(text).remedy(msg!(
+            "Recover each unavailable node first, or add its name to this command if it is permanently lost."
+        )));
     } else if stay().count() < cluster.quorum() {
         let text = msg!(
             "only {remaining} of {total} etcd members would remain, which is not a quorum",
@@ -97,7 +95,7 @@ fn stays(cluster: &Cluster, state: &ClusterState, leader: &NodeName, name: &Node
     if !ours && !listed && !state.voters.others.contains(name.as_str()) && !state.voters.unstarted {
         let nodes = parts::listed(cluster.nodes.iter().map(|node| &node.name));
         let text = msg!("{name} is neither in the inventory nor a member of the cluster");
-        let remedy = msg!("Check the name. The nodes in the inventory are {nodes}.");
+        let remedy = msg!("Check the node name. The nodes in the inventory are {nodes}.");
         return Some(Finding::down("change.refused", name, text).remedy(remedy));
     }
     // A node that cannot be stopped would keep acting as a member, and could take the VIP.

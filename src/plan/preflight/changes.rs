@@ -24,11 +24,11 @@ impl Preflight<'_> {
             let text = msg!("cannot apply this change to an existing cluster: {change}", change = refusal.key);
             Finding::down("change.refused", &node.name, text).remedy(if is_older {
                 msg!(
-                    "Only this host has a different value. If the file was edited there, restore the inventory's value. If the host was restored from an older image, run `quorate node remove {node}`, then `quorate apply`.",
+                    "Only this host has a different value for this setting. If the file was edited there, restore the inventory's value. If the host was restored from an older image, run `quorate node remove {node}`, then `quorate apply`.",
                     node = node.name
                 )
             } else {
-                Message::sentences([refusal.instead.to_message(), msg!("To cancel the change, restore the previous value.")])
+                Message::sentences([refusal.instead.to_message(), msg!("To cancel the change, restore the previous value in the inventory.")])
             })
         })
         .collect()
@@ -234,7 +234,7 @@ fn needed(
         Some(_) if plan.actions.iter().any(|action| action.node.is_none() && action.verb == Verb::Reload) => {
             msg!("part of the change must reach all hosts at the same time")
         }
-        Some(_) if shuts_out => msg!("with its old configuration it could not rejoin etcd after this change"),
+        Some(_) if shuts_out => msg!("with its old configuration the node could not rejoin etcd after this change"),
         Some(_) => return None,
     };
     let text = msg!("{name} is unreachable and cannot be skipped: {why}");

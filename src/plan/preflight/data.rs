@@ -24,7 +24,7 @@ impl Preflight<'_> {
                 "the host has this cluster's systemd units, but /var/lib/quorate does not record which cluster the host belongs to"
             );
             return vec![Finding::down("data.owner", &node.name, text).remedy(msg!(
-                "Check whether a disk should be mounted there. If the directory is permanently lost, run `mkdir -p -m 0700 /var/lib/quorate && echo {cluster} >/var/lib/quorate/cluster` on that host."
+                "Check whether a disk should be mounted at /var/lib/quorate. If that directory is permanently lost, run `mkdir -p -m 0700 /var/lib/quorate && echo {cluster} >/var/lib/quorate/cluster` on that host."
             ))];
         }
         let ours = seen.owner.as_deref() == Some(cluster);
@@ -38,7 +38,7 @@ impl Preflight<'_> {
                 Finding::down(id, &node.name, msg!("{folder} contains data that does not belong to this cluster"))
                     .remedy(msg!("Move the data away manually, or set another directory in the inventory. `quorate apply` never deletes data."))
             } else {
-                Finding::ok(id, &node.name, msg!("the {component} data directory contains no foreign data", component = component.title()))
+                Finding::ok(id, &node.name, msg!("the {component} data directory contains no data from outside this cluster", component = component.title()))
             });
         }
         findings.extend(self.others(node, folders));
@@ -76,7 +76,7 @@ impl Preflight<'_> {
                 units = foreign.join(", ")
             );
             Finding::down("units.conflict", &node.name, text).remedy(msg!(
-                "Move the workload elsewhere, then run `systemctl disable --now {units}` on that host.",
+                "Move the workload of these services to another host, then run `systemctl disable --now {units}` on that host.",
                 units = foreign.join(" ")
             ))
         });
@@ -109,7 +109,8 @@ impl Preflight<'_> {
             return Finding::degraded(ID, &node.name, text)
                 .remedy(msg!("Run `quorate apply` to add the member to etcd again."));
         }
-        let text = Message::clauses([text, msg!("too few other members have their data to form a quorum")]);
+        let text =
+            Message::clauses([text, msg!("too few other members have their data, so etcd cannot form a quorum")]);
         let recover = survivor.map_or_else(
             || msg!("Restore the etcd data directory of one member from a backup."),
             |survivor| (words.recovery)(survivor.as_str()),
@@ -133,7 +134,7 @@ impl Preflight<'_> {
         }
         (holders.len() >= majority).then(|| {
             let text = msg!("a majority of the etcd members still have their data: {nodes}", nodes = names(holders.iter().copied()));
-            let remedy = msg!("Run `quorate apply` to start these members. If they are already running, `quorate verify` shows why they cannot reach each other.");
+            let remedy = msg!("Run `quorate apply` to start these etcd members. If they are already running, `quorate verify` shows why they cannot reach each other.");
             Finding::down("change.quorum", "cluster", text).remedy(remedy)
         })
     }

@@ -252,7 +252,7 @@ impl Preflight<'_> {
             Finding::ok("disk.space", &node.name, msg!("there is enough free space"))
         } else {
             Finding::down("disk.space", &node.name, Message::clauses(short))
-                .remedy(msg!("Free up space, or mount a larger disk there."))
+                .remedy(msg!("Free up space, or mount a larger disk at that directory."))
         }
     }
 

@@ -4,7 +4,7 @@ use crate::cluster::{ComponentName, Endpoint, Node};
 use crate::component::File;
 use crate::health::{Finding, Listener, Survey};
 use crate::message::{Message, msg};
-use crate::plan::{Preflight, missing};
+use crate::plan::{Preflight, need};
 
 const ID: &str = "net.ports";
 
@@ -44,7 +44,7 @@ impl Preflight<'_> {
             .collect();
         if !taken.is_empty() {
             return Finding::down(ID, &node.name, Message::clauses(taken))
-                .remedy(msg!("Stop that program, or set another port in the inventory."));
+                .remedy(msg!("Stop the program that uses the port, or set another port in the inventory."));
         }
         let text = if survey.listeners.iter().any(unclear) {
             msg!("not checked: the listening programs could not be identified yet")
@@ -72,7 +72,7 @@ impl Preflight<'_> {
         let mut of_port = files.filter(|file| names(file.content.expose())).peekable();
         // A file that is as wanted was not read here, and one that was edited since says nothing of what the service has.
         let is_new = |file: &File| {
-            let live = host.live.get(&file.path).filter(|_| !missing::newer(file, state, unit));
+            let live = host.live.get(&file.path).filter(|_| !need::newer(file, state, unit));
             live.is_some_and(|text| !names(text))
         };
         of_port.peek().is_some() && of_port.all(is_new)

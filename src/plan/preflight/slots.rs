@@ -34,7 +34,7 @@ impl Preflight<'_> {
             .map(|(name, _)| {
                 let text = msg!("the replication slot {name} exists on {node} with a different type, database or plugin");
                 Finding::down(ID, node, text).remedy(msg!(
-                    "Declare the slot as it exists, or choose another name. To replace a slot, first remove it from the inventory, apply the change, and drop the slot."
+                    "Declare the slot in the inventory with its existing type, database and plugin, or choose another name. To replace a slot, first remove it from the inventory, apply the change, and drop the slot."
                 ))
             })
             .collect()
@@ -76,7 +76,7 @@ impl Preflight<'_> {
                     "cluster",
                     msg!("the database {database} of the replication slot {name} does not exist"),
                 )
-                .remedy(msg!("Correct the name, or add the database to `postgresql.databases`."))
+                .remedy(msg!("Correct the database name, or add the database to `postgresql.databases`."))
             })
             .collect()
     }

@@ -335,7 +335,7 @@ impl One<'_> {
             let note = if keeps {
                 msg!("except the cluster name and the run history")
             } else {
-                msg!("including the run history and all generations")
+                msg!("including the run history and all configuration generations")
             };
             stages.insert(RemovalStage::Memory, vec![thing(ThingKind::Memory, "/var/lib/quorate").with_note(note)]);
         }

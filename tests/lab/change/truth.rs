@@ -315,7 +315,7 @@ pub(super) fn half_owned(stage: &mut Stage) {
     };
     change(stage);
     let kept = stage.run(APPLY).exits(0);
-    assert!(kept.err.contains("recorded the current state as generation"), "{}", kept.err);
+    assert!(kept.err.contains("recorded the current state as configuration generation"), "{}", kept.err);
     stage.run(&["rollback", "--yes"]).exits(0);
     assert_eq!(live(stage), was, "a rollback after a run that was finished");
     stage.restore(remembered.clone());

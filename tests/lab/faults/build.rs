@@ -60,7 +60,7 @@ pub(super) fn downloads(bench: &Bench) {
     let (variant, environment) = cold(bench, "unpinned");
     variant.add("haproxy:\n  version: 3.0.99\n");
     let said = [
-        "haproxy 3.0.99 (source) is not in the catalog of pinned downloads; available versions: ",
+        "haproxy 3.0.99 (source) is not in the catalog of pinned downloads with known checksums; available versions: ",
         "3.0.11",
         "install: package",
     ];

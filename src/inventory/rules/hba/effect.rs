@@ -46,7 +46,7 @@ fn unused(rule: &HbaRule, span: Span, problem: &Problem) -> Option<Diagnostic> {
             },
         ),
         (Fault::Shadowed, Some((other, None))) => (
-            msg!("The built-in rule `{other}` comes first and cannot be overridden."),
+            msg!("quorate's built-in pg_hba.conf rule `{other}` comes first and cannot be overridden."),
             msg!("Remove the rule, or use another role."),
         ),
         (Fault::Shadowed, _) => (
@@ -70,13 +70,13 @@ fn by_address(rule: &HbaRule, span: Span, problem: &Problem) -> Option<Diagnosti
     // The inventory's rules come before the one that keeps the superuser off the network.
     let restrict = if rule.roles().contains(&Name::All) {
         msg!(
-            "Write `{for_nodes}` after `host all postgres all reject`, and restrict client addresses with `{setting}`."
+            "Write the rule as `{for_nodes}`, put it after `host all postgres all reject`, and restrict client addresses with `{setting}`."
         )
     } else {
-        msg!("Write `{for_nodes}`, and restrict client addresses with `{setting}`.")
+        msg!("Write the rule as `{for_nodes}`, and restrict client addresses with `{setting}`.")
     };
     let or_direct =
-        msg!("If these clients connect to a node directly, add `firewall: {{allow_from: {list}}}` instead.");
+        msg!("If the rule's clients connect to a node directly, add `firewall: {{allow_from: {list}}}` instead.");
     let accept = Message::sentences([restrict.clone()].into_iter().chain(network.map(|_| or_direct.clone())));
     let (code, title, help) = match (problem.fault, &problem.other) {
         (Fault::RejectsEverything, _) => (
@@ -97,7 +97,7 @@ fn by_address(rule: &HbaRule, span: Span, problem: &Problem) -> Option<Diagnosti
             Code::HBA_REJECT,
             msg!("this rule rejects clients of the VIP from every address, because its network contains the nodes"),
             msg!(
-                "If that is intended, write `{for_nodes}`. Otherwise, remove the rule and list the allowed clients in `haproxy.allow_from`."
+                "To reject these clients from every address, write the rule as `{for_nodes}`. Otherwise, remove the rule and list the allowed clients in `haproxy.allow_from`."
             ),
         ),
         (Fault::NotRejected, _) => (
@@ -110,14 +110,16 @@ fn by_address(rule: &HbaRule, span: Span, problem: &Problem) -> Option<Diagnosti
         (Fault::OtherMethod, Some((other, _))) => (
             Code::HBA_CLIENT_ADDRESS,
             msg!(
-                "this rule does not match clients of the VIP: they authenticate with `{method}`",
+                "this rule does not match clients of the VIP, so another rule authenticates them with `{method}`",
                 method = other.method
             ),
             accept,
         ),
         (Fault::DoesNotRestrict, _) => (
             Code::HBA_CLIENT_ADDRESS,
-            msg!("this rule does not match clients of the VIP: they can log in from other addresses too"),
+            msg!(
+                "this rule does not match clients of the VIP, so they can also log in from addresses that it does not list"
+            ),
             accept,
         ),
         (Fault::AcceptsAllClients, _) => (
@@ -128,14 +130,17 @@ fn by_address(rule: &HbaRule, span: Span, problem: &Problem) -> Option<Diagnosti
         (Fault::DependsOnNode, _) => (
             Code::HBA_CLIENT_ADDRESS,
             msg!("this rule matches only some nodes, so its effect on clients depends on which node holds the VIP"),
-            msg!("Write `{for_nodes}` to match all nodes."),
+            msg!("Write the rule as `{for_nodes}` to match all nodes."),
         ),
         (Fault::NotAllowed, _) => (
             Code::HBA_CLIENT_ADDRESS,
             msg!(
-                "this rule does not match clients of the VIP, and `haproxy.allow_from` does not include its addresses"
+                "this rule does not match clients of the VIP, and `haproxy.allow_from` does not include the rule's addresses"
             ),
-            Message::sentences([msg!("Add the addresses to `haproxy.allow_from` and write `{for_nodes}`."), or_direct]),
+            Message::sentences([
+                msg!("Add the rule's addresses to `haproxy.allow_from` and write the rule as `{for_nodes}`."),
+                or_direct,
+            ]),
         ),
         _ => return None,
     };

@@ -67,7 +67,7 @@ fn syntax(span: Span, reason: &Message) -> Diagnostic {
 fn secret(span: Span) -> Diagnostic {
     Diagnostic::new(Code::LITERAL_SECRET, span, msg!("this rule of `postgresql.hba` contains a secret in clear text"))
         .hide()
-        .why(msg!("Inventories are shared and kept in version control, and plans show pg_hba.conf rules."))
+        .why(msg!("Inventories are shared and kept in version control, and quorate's plan output shows pg_hba.conf rules."))
         .help(msg!("Use a method that needs no secret in the rule: scram-sha-256, cert, or ldap with ldapprefix and ldapsuffix."))
 }
 
@@ -80,7 +80,7 @@ fn replication(rule: &HbaRule, span: Span, replicating: &BTreeSet<Name>) -> Opti
             msg!("a replication rule must name roles that have `replication: yes`"),
         )
         .why(msg!(
-            "quorate generates the replication rules for the nodes. Any other replication client can copy all data."
+            "quorate generates the replication rules for the nodes. Any other client that a replication rule accepts can copy all data."
         ))
         .help(msg!(
             "Remove the rule, or add a role with `replication: yes` to `postgresql.roles` and name it in the rule."
