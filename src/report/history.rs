@@ -234,7 +234,7 @@ mod tests {
             history(&runs, Some(2), &[1, 2], &BTreeMap::new(), Style { color: true, ..Style::default() })
                 .contains("\u{1b}[32msucceeded\u{1b}[0m")
         );
-        assert!(last(None, &[]).english().contains("no generation"));
+        assert!(last(None, &[]).english().contains("no configuration generation"));
         let japanese = Style { language: Language::Japanese, ..Style::default() };
         let text = history(&runs, Some(2), &[1, 2], &BTreeMap::new(), japanese);
         for part in [
