@@ -9,7 +9,7 @@ set -eu
 # termtosvg runs this part in the terminal that it records.
 if [ "${1:-}" = --play ]; then
     show() {
-        printf '\033[1;32m$\033[0m \033[1m%s\033[0m\n' "$1"
+        printf '\033[32m$\033[0m \033[1m%s\033[0m\n' "$1"
         sleep 1
         # `plan` exits with 3 when it finds changes.
         sh -c "$1" || [ $? = 3 ]

@@ -94,19 +94,19 @@ fn one_that_does_not_fit_changes_nothing() {
     let cases: [(Edit, &str); 6] = [
         (
             |manifest| "debian-12".clone_into(&mut manifest.os),
-            "the bundle is for debian-12 on amd64, but db01 runs debian-13",
+            "the offline bundle is for debian-12 on amd64, but db01 runs debian-13",
         ),
-        (|manifest| "arm64".clone_into(&mut manifest.arch), "the bundle is for debian-13 on arm64"),
+        (|manifest| "arm64".clone_into(&mut manifest.arch), "the offline bundle is for debian-13 on arm64"),
         (
             |manifest| manifest.programs.retain(|program| program.component != "etcd"),
-            "the bundle does not contain etcd",
+            "the offline bundle does not contain etcd",
         ),
-        (|manifest| other_keys(manifest, "1.0"), "the bundle contains etcd 1.0, but 3.6.16 is required"),
+        (|manifest| other_keys(manifest, "1.0"), "the offline bundle contains etcd 1.0, but 3.6.16 is required"),
         (
             |manifest| other_keys(manifest, "3.6.16"),
             "etcd 3.6.16 in the bundle was built with a different build script",
         ),
-        (|manifest| manifest.packages.clear(), "the bundle does not contain the package python3"),
+        (|manifest| manifest.packages.clear(), "the offline bundle does not contain the package python3"),
     ];
     for (edit, reason) in cases {
         let mut bench = Bench::new();

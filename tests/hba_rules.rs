@@ -52,10 +52,10 @@ fn file(cluster: &Cluster, path: &str) -> String {
 fn the_sample_inventories_get_the_right_verdict() {
     for (file, accepted, code, says) in [
         ("warned/hba_host_name", true, "Q0625", "does not match clients of the VIP"),
-        ("warned/hba_ldap_by_address", true, "Q0625", "they authenticate with `scram-sha-256`"),
+        ("warned/hba_ldap_by_address", true, "Q0625", "another rule authenticates them with `scram-sha-256`"),
         ("invalid/hba_ldap_unquoted", false, "Q0610", "ldapbasedn=\"dc=example,dc=com\""),
         ("invalid/hba_reject_by_address", false, "Q0625", "can still log in"),
-        ("invalid/hba_accept_then_reject", false, "Q0623", "Write `host shop shop samenet scram-sha-256`"),
+        ("invalid/hba_accept_then_reject", false, "Q0623", "Write the rule as `host shop shop samenet scram-sha-256`"),
     ] {
         let path = Path::new("tests/inventories").join(file).with_extension("yml");
         let loaded = load_with_warnings(&std::fs::read_to_string(&path).unwrap(), &path);
@@ -236,12 +236,21 @@ fn a_change_of_rules_is_described_by_its_effect() {
     };
     let (accept, reject) = ("host shop shop samenet scram-sha-256", "host shop all all reject");
     assert_eq!(losses(&[accept, reject], &[accept]), "");
-    assert!(losses(&[accept], &[]).starts_with(&format!("direct connections that `{accept}`")));
+    assert!(losses(&[accept], &[]).starts_with(&format!("direct connections that the pg_hba.conf rule `{accept}`")));
     assert_eq!(losses(&["host shop shop 192.168.13.1/32 scram-sha-256"], &[accept]), "");
-    assert_eq!(losses(&[], &[accept, reject]), format!("`{reject}` will reject clients that can connect now"));
+    assert_eq!(
+        losses(&[], &[accept, reject]),
+        format!("the pg_hba.conf rule `{reject}` will reject clients that can currently connect")
+    );
     assert_eq!(losses(&[accept, reject], &[reject, accept]), losses(&[], &[reject]));
-    assert_eq!(losses(&[accept, reject], &[reject]), format!("clients that `{accept}` accepts now will be rejected"));
-    assert!(losses(&["host a a 10.0.0.0/8 pam"], &[]).starts_with("direct connections that `host a a 10.0.0.0/8 pam`"));
+    assert_eq!(
+        losses(&[accept, reject], &[reject]),
+        format!("clients that the pg_hba.conf rule `{accept}` currently accepts will be rejected")
+    );
+    assert!(
+        losses(&["host a a 10.0.0.0/8 pam"], &[])
+            .starts_with("direct connections that the pg_hba.conf rule `host a a 10.0.0.0/8 pam`")
+    );
     assert_eq!(losses(&["host a a 10.0.0.0/16 pam"], &["host a a 10.0.0.0/8 pam"]), "");
     assert!(
         losses(&["host a a samenet pam"], &[])

@@ -313,7 +313,7 @@ fn a_change_that_nobody_confirmed_is_gone_through_once_more() {
         let plan = after(|_, host| assert!(host.undo.insert(format!("{component}.service"))));
         let action = only(&plan);
         assert_eq!((action.id.clone(), action.impact), (format!("db01/{component}/write"), Impact::None));
-        assert_eq!(reasons(action), ["an earlier run ended without confirming its change"]);
+        assert_eq!(reasons(action), ["an earlier run ended without confirming its change to this service"]);
     }
 }
 
@@ -350,7 +350,7 @@ fn only_a_pause_of_ours_is_ended() {
     assert!(look(true, &[]).is_empty());
     for (paused, why) in [
         (true, "an interrupted run left the cluster in maintenance mode"),
-        (false, "an interrupted run left its maintenance mode marker on a host"),
+        (false, "an interrupted run left its maintenance mode marker file on a host"),
     ] {
         let plan = look(paused, &["pause"]);
         assert_eq!(

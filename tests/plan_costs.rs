@@ -128,7 +128,10 @@ fn the_plan_shows_each_rule_that_changes() {
     assert!(!removed.contains("note:"), "{removed}");
     let moved = with_rules(&[author, reject, shop]).shown(&world, None);
     assert_eq!(lines(&moved, "pg_hba.conf:"), ["-", "+"].map(|sign| format!("pg_hba.conf: {sign} {shop} (moved)")));
-    assert_eq!(lines(&moved, "note:"), [format!("note: `{reject}` will reject clients that can connect now")]);
+    assert_eq!(
+        lines(&moved, "note:"),
+        [format!("note: the pg_hba.conf rule `{reject}` will reject clients that can currently connect")]
+    );
     let many: Vec<String> = (0..30).map(|n| format!("host author{n} all all reject")).collect();
     let added = with_rules(&many.iter().map(String::as_str).collect::<Vec<_>>()).shown(&world, None);
     assert_eq!(lines(&added, ": + "), many.iter().map(|rule| format!("pg_hba.conf: + {rule}")).collect::<Vec<_>>());

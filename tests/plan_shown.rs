@@ -75,7 +75,10 @@ fn a_second_restart_is_described_as_such() {
 #[test]
 fn a_new_limit_explains_its_impact_class() {
     let text = with_parameters(&[("statement_timeout", "30s"), ("work_mem", "9MB")]).shown(&Bench::installed(), None);
-    assert!(text.contains("impact: restart-replica") && text.contains("exceed the new limit are terminated"), "{text}");
+    assert!(
+        text.contains("impact: restart-replica") && text.contains("exceed the new timeout or limit are terminated"),
+        "{text}"
+    );
     assert!(!text.contains("no restart") && text.contains("(some sessions may be terminated)"), "{text}");
 }
 
@@ -93,6 +96,6 @@ fn a_new_limit_is_reported_together_with_a_restart_of_patroni() {
         cluster.patroni.unit = vec!["LimitNOFILE=70000".to_owned()];
     });
     let text = bench.shown(&Bench::installed(), None);
-    assert!(text.contains("patroni/pause-restart") && text.contains("exceed the new limit"), "{text}");
+    assert!(text.contains("patroni/pause-restart") && text.contains("exceed the new timeout or limit"), "{text}");
     assert!(!text.contains("without interrupting clients"), "{text}");
 }

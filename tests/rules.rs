@@ -526,7 +526,7 @@ fn haproxy_learns_of_fewer_connections_first_and_of_more_last() {
 fn what_ends_sessions_is_told_beside_a_restart() {
     for (timeout, told) in [
         (None, "some parameters take effect only after"),
-        (Some(5000), "sessions and statements that exceed the new limit"),
+        (Some(5000), "sessions and statements that exceed the new timeout or limit"),
     ] {
         let look = wants(|look| {
             set(look, "max_files_per_process", 2000);

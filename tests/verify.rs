@@ -608,7 +608,7 @@ fn routes_that_lead_astray() {
     Lab::healthy().routed(LEADER, "replicas", "db02", "DOWN 1/2").finds(&[(
         "haproxy.routes",
         Degraded,
-        "on db01 routes writes to db01 and reads to db03; with all nodes healthy, it would route writes to db01 and reads to db02, db03",
+        "on db01 routes writes to db01 and reads to db03; with all nodes healthy, HAProxy would route writes to db01 and reads to db02, db03",
     )]);
     Lab::healthy().routed(LEADER, "replicas", "db01", "UP").finds(&[(
         "haproxy.routes",
@@ -937,7 +937,7 @@ fn the_hint_for_a_rejected_connection_follows_the_error_of_postgresql() {
     for (error, hint) in [
         ("FATAL:  sorry, too many clients already", "pg_stat_activity"),
         ("FATAL:  remaining connection slots are reserved for roles with the SUPERUSER attribute", "pg_stat_activity"),
-        ("FATAL:  terminating connection due to transaction timeout", "The value of transaction_timeout is too short"),
+        ("FATAL:  terminating connection due to transaction timeout", "The timeout transaction_timeout is too short"),
         ("FATAL:  could not access file \"pg_failover_slots\": No such file or directory", "journalctl -u patroni"),
     ] {
         let findings = Lab::healthy().set(SYNC, "/postgresql", json!({"error": error})).judged();

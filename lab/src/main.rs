@@ -25,10 +25,10 @@ struct Cli {
 /// The options that every `quorate …` takes. The first two are taken and not read: a lab has an inventory of its own.
 #[derive(Debug, clap::Args)]
 struct Global {
-    /// Not used: a lab has its own inventory
+    /// The `lab` commands ignore this option, because a lab has its own inventory
     #[arg(short, long, global = true, env = "QUORATE_INVENTORY", default_value = "quorate.yml", value_name = "FILE")]
     inventory: PathBuf,
-    /// Not used by the lab
+    /// The `lab` commands ignore this option
     #[arg(long, global = true, value_name = "DIR")]
     templates: Option<PathBuf>,
     /// When to use color in the lab's output

@@ -79,7 +79,11 @@ pub(super) fn remove(name: &LabName) -> Result<bool, Error> {
     let outer = outer(name);
     if program::succeeds("ip", &["link", "show", &outer]) {
         // The kernel takes it away with the namespace, a moment later; then there is nothing left to delete.
-        let _ = program::run(phrase!("removing the lab's uplink"), "ip", &["link", "del", &outer]);
+        let _ = program::run(
+            phrase!("removing the network interface that connects the lab to this machine"),
+            "ip",
+            &["link", "del", &outer],
+        );
         removed = true;
     }
     let table = table(name);

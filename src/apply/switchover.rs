@@ -181,7 +181,7 @@ impl Run<'_> {
             "timeout": LIMIT.as_secs(),
         });
         asked["client"] = self.client();
-        let title = msg!("switching over from {leader} to {candidate}");
+        let title = msg!("requesting the switchover from {leader} to {candidate}");
         self.answered(host, self.python("switchover", host, title, HANDOVER, &[]), &asked, LIMIT).await
     }
 

@@ -72,7 +72,7 @@ pub(crate) struct Approval {
     /// Allow all internal passwords of the cluster to change at once; without this option, such a change is refused because it suggests a wrong secrets file
     #[arg(long)]
     rotate_secrets: bool,
-    /// After a successful run, delete old passwords and keys from the earlier generations stored on the hosts
+    /// After a successful run, delete old passwords and keys from the copies of earlier configurations that the hosts keep
     #[arg(long, conflicts_with = "skip_unreachable")]
     forget_old: bool,
 }

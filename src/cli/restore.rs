@@ -111,6 +111,7 @@ pub(crate) fn run(context: &Context, verb: &Restore) -> Result<ExitCode, Failure
                 typed.map_err(|error| operate::not_approved(context, "restore --forget", error))?;
             }
             run(phrase!("deleting the data from before the restore"), &["forget"])?;
+            context.remark(msg!("no data from before a restore remains on the nodes"));
             return succeeded(context, true);
         }
     };
@@ -167,7 +168,11 @@ pub(crate) fn run(context: &Context, verb: &Restore) -> Result<ExitCode, Failure
         // It took the place of the data: there is nothing to remove.
         return done;
     }
-    done.and(dropped).and_then(|_| succeeded(context, false))
+    done.and(dropped)?;
+    context.remark(msg!(
+        "the restore test succeeded; the restored copy was deleted, and the cluster's data was not changed"
+    ));
+    succeeded(context, false)
 }
 
 /// Describes a failed step of the restore script. `words` are the script's arguments.

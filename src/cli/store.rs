@@ -16,7 +16,7 @@ use super::skip::Skip;
 /// The verb.
 #[derive(Debug, clap::Subcommand)]
 pub(crate) enum Store {
-    /// Recover etcd after a loss of quorum, or pin another etcd version
+    /// Manage etcd: recover it after a loss of quorum, or prepare the build of another version
     #[command(subcommand, name = VERB)]
     Verb(Verb),
 }

@@ -48,7 +48,9 @@ impl Impact {
             Self::RestartReplica => msg!("some sessions may be terminated"),
             Self::Switchover => msg!("sessions may be terminated and must then reconnect"),
             Self::RestartLeader => msg!("all sessions on the leader are terminated"),
-            Self::Outage => msg!("the service is interrupted, or clients must use a new address or port"),
+            Self::Outage => msg!(
+                "clients lose their connections until the change is complete; if the VIP or a port changes, they must use the new one"
+            ),
             Self::DestroysData => msg!("data can be lost permanently"),
         }
     }

@@ -110,7 +110,7 @@ pub fn backups(sets: &[BackupSet], style: Style) -> String {
         "The earliest recovery point is {time} UTC. Run `quorate backup check` to check the WAL archive for gaps, or `quorate restore --latest --rehearse` to test a restore.",
         time = time(first.done)
     );
-    let _ = writeln!(text, "{}", style.translate(summary));
+    let _ = writeln!(text, "{}", style.lines(0, &style.translate(summary)).join("\n"));
     text
 }
 

@@ -44,20 +44,23 @@ const SHORT: usize = 40;
 /// Returns `16MB → 64MB`, or `changed` where that would not show the difference: in a text of several lines, or behind the same long beginning.
 /// Of two long lines only the words are shown in which they differ, and the one before them.
 pub(super) fn arrow(from: &str, to: &str) -> Message {
-    let shown = |value: &str| {
-        let value = value.trim_matches('"');
-        match value.char_indices().nth(VALUE) {
-            _ if value.is_empty() => msg!("(none)"),
-            Some((end, _)) => Message::verbatim(format!("{}…", value.get(..end).unwrap_or(value))),
-            None => Message::verbatim(value),
-        }
+    let shown = |value: &str| match value.char_indices().nth(VALUE) {
+        _ if value.is_empty() => msg!("(none)"),
+        Some((end, _)) => Message::verbatim(format!("{}…", value.get(..end).unwrap_or(value))),
+        None => Message::verbatim(value),
     };
+    let (from, to) = (&unquoted(from), &unquoted(to));
     let ([from_part, to_part], [before, after]) = without_shared_words(from, to);
     let (old, new) = (shown(&from_part), shown(&to_part));
     if old == new || [from, to].iter().any(|value| value.trim_end().contains('\n')) {
         return msg!("(changed)");
     }
     msg!("{before}{old} → {new}{after}")
+}
+
+/// Returns the text of a JSON string, and any other value unchanged.
+fn unquoted(value: &str) -> String {
+    serde_json::from_str(value).unwrap_or_else(|_| value.to_owned())
 }
 
 /// Cuts off what two long values begin and end with alike; with the marks for what is missing before and after.
@@ -82,14 +85,20 @@ fn without(key: &str, values: &[String]) -> String {
         let ends = (0..words.len()).filter_map(|at| value.strip_prefix(&words.get(at..)?.join(" ")));
         // `timeout client 30m`, but not the value `timeouts` of a key `timeout`.
         let ends = ends.filter(|rest| rest.is_empty() || rest.starts_with(' '));
-        ends.map(str::trim_start).next().unwrap_or(value).trim_matches('"').to_owned()
+        ends.map(str::trim_start).next().unwrap_or(value).to_owned()
     };
-    values.iter().map(rest).collect::<Vec<_>>().join(", ")
+    values.iter().map(|value| unquoted(&rest(value))).collect::<Vec<_>>().join(", ")
 }
 
 #[cfg(test)]
 mod tests {
     use super::key as key_lines;
+
+    #[test]
+    fn quotes_inside_a_value_are_kept() {
+        let lines = key_lines("restore_command", &[Vec::new(), vec![r#""fetch %f \"%p\"""#.to_owned()]]);
+        assert_eq!(lines[0].english(), r#"restore_command (none) → fetch %f "%p""#);
+    }
 
     #[test]
     fn a_change_shows_its_key_once_and_both_values_short() {

@@ -87,13 +87,19 @@ fn changes(changed: &KeyChanges, style: Style) -> Vec<String> {
     lines(true).chain(others.into_iter().take(CHANGES)).chain(more).collect()
 }
 
+/// Returns the command without its options, if they would make the column too wide. The whole command is then shown below the row.
+fn short_command(run: &PastRun) -> Option<&str> {
+    const WIDEST: usize = 24;
+    run.command.split_once(" -").filter(|_| run.command.len() > WIDEST).map(|(name, _)| name)
+}
+
 fn row(run: &PastRun, current: Option<u32>, kept: &[u32], style: Style) -> [String; 7] {
     [
         run.run.clone(),
         // Without the seconds: 2026-11-25T14:02:11Z.
         run.at.get(..16).unwrap_or(&run.at).replace('T', " "),
         run.who.clone(),
-        run.command.clone(),
+        short_command(run).unwrap_or(&run.command).to_owned(),
         style.translate(generation(run, current, kept)),
         style.translate(result(run)),
         run.seconds.map_or_else(|| "-".to_owned(), time),
@@ -152,7 +158,8 @@ fn details(run: &PastRun) -> Vec<Message> {
     // What a run was about to do it has done only if it ended well.
     let sensitive = run.sensitive.iter().filter(|_| run.result == Ending::Ok).take(CHANGES);
     let sensitive = sensitive.map(|change| msg!("approved: {change}"));
-    run.error().into_iter().chain(undone).chain(sensitive).collect()
+    let command = short_command(run).map(|_| Message::verbatim(&run.command));
+    command.into_iter().chain(run.error()).chain(undone).chain(sensitive).collect()
 }
 
 /// `12s`, `1m05s`, `2h03m`.
@@ -202,6 +209,16 @@ mod tests {
             undone: Vec::new(),
             hosts: BTreeSet::new(),
         }
+    }
+
+    #[test]
+    fn a_long_command_is_shown_below_its_row() {
+        let command = "restore --time '2026-12-01 14:03:00+09' --show='SELECT count(*) FROM orders'";
+        let runs = [PastRun { command: command.to_owned(), ..run("79", 1, Ending::Ok) }];
+        let text = history(&runs, Some(1), &[1], &BTreeMap::new(), Style::default());
+        let lines: Vec<&str> = text.lines().collect();
+        assert!(lines[1].len() < 80 && lines[1].contains(" restore "), "{text}");
+        assert_eq!(lines[2].trim(), command);
     }
 
     #[test]

@@ -236,7 +236,7 @@ mod tests {
         let lines = RefCell::new(Vec::new());
         let print = |line: &str| lines.borrow_mut().push(line.to_owned());
         let mut progress = Progress::new(Style { language, ..Style::default() }, false, print);
-        let step = msg!("switching over from {leader} to {candidate}", leader = "db02", candidate = "db01");
+        let step = msg!("requesting the switchover from {leader} to {candidate}", leader = "db02", candidate = "db01");
         let label = msg!("running a checkpoint");
         for event in [
             Event::Approved { ms: 0, actions: 4 },
@@ -258,24 +258,24 @@ mod tests {
             shown(Language::English).lines().collect::<Vec<_>>(),
             [
                 "Applying changes",
-                "  ok   db03: switching over from db02 to db01 1.2 s",
+                "  ok   db03: requesting the switchover from db02 to db01 1.2 s",
                 "  done 1/4 running a checkpoint 2.0 s",
                 "  ...  still waiting for the cluster to have a leader (5 s)",
                 "  FAIL running a checkpoint 0.0 s",
                 "  Slowest steps:",
-                "      1.2 s  db03: switching over from db02 to db01",
+                "      1.2 s  db03: requesting the switchover from db02 to db01",
             ]
         );
         assert_eq!(
             shown(Language::Japanese).lines().collect::<Vec<_>>(),
             [
                 "変更の適用",
-                "  成功 db03: db02 から db01 へのスイッチオーバー 1.2 秒",
+                "  成功 db03: db02 から db01 へのスイッチオーバーの要求 1.2 秒",
                 "  完了 1/4 チェックポイントの実行 2.0 秒",
                 "  ...  リーダーが決まるのを待機中（5 秒）",
                 "  失敗 チェックポイントの実行 0.0 秒",
                 "  時間のかかったステップ:",
-                "      1.2 秒  db03: db02 から db01 へのスイッチオーバー",
+                "      1.2 秒  db03: db02 から db01 へのスイッチオーバーの要求",
             ]
         );
     }

@@ -158,10 +158,22 @@ pub(super) const NO_BREAK: char = '\u{a0}';
 fn words(line: &str) -> Box<dyn Iterator<Item = Word<'_>> + '_> {
     // Japanese has no blanks to break at. In other texts a path or an address stays whole.
     let is_japanese = line.contains(|c| matches!(c, '\u{3040}'..='\u{30ff}' | '\u{4e00}'..='\u{9fff}'));
-    let separator = if is_japanese { WordSeparator::UnicodeBreakProperties } else { WordSeparator::AsciiSpace };
+    // The Unicode rules alone allow no break before a `/`, even after a space.
+    let words = WordSeparator::AsciiSpace.find_words(line).flat_map(move |word| {
+        let mut parts: Vec<usize> = if is_japanese {
+            WordSeparator::UnicodeBreakProperties
+                .find_words(word.word)
+                .map(|part| part.word.len() + part.whitespace.len())
+                .collect()
+        } else {
+            vec![word.word.len()]
+        };
+        let last = parts.pop().unwrap_or(0);
+        parts.into_iter().chain([last + word.whitespace.len()])
+    });
     let (spans, mut start, mut end) = (code_spans(line), 0, 0);
-    Box::new(separator.find_words(line).filter_map(move |word| {
-        end += word.word.len() + word.whitespace.len();
+    Box::new(words.filter_map(move |length| {
+        end += length;
         let is_in_code = spans.iter().any(|span| span.start < end && end < span.end);
         (!is_in_code && !is_in_word(line, end)).then(|| Word::from(&line[std::mem::replace(&mut start, end)..end]))
     }))
@@ -182,7 +194,12 @@ fn is_in_word(line: &str, position: usize) -> bool {
     let ends_path = |c: char| c.is_whitespace() || "、。（）「」".contains(c);
     let is_in_path = !ends_path(after) && head.rsplit(ends_path).next().is_some_and(|word| word.contains('/'));
     let ending = head.chars().rev().take_while(is_hiragana).count();
+    // A compound verb such as 書き込み, and a number with its counter such as `3 台`.
+    let is_compound = "きみりびえけしちぎれ".contains(before) && is_kanji(after);
+    let is_counter = before == ' ' && is_kanji(after) && head.trim_end().ends_with(|c: char| c.is_ascii_digit());
     is_in_path
+        || is_compound
+        || is_counter
         || (before.is_ascii_graphic() && after.is_ascii_graphic())
         || (is_katakana(before) && is_katakana(after))
         || (is_kanji(before) && is_kanji(after))
@@ -263,6 +280,8 @@ mod tests {
             "192.0.2.10:5432",
             "スイッチオーバー",
             "自動復旧",
+            "書き込み",
+            "3 台",
         ];
         let text = format!("先に {} を確認してから、もう一度やり直してください。", whole.join(" と "));
         for width in 20..100 {
@@ -275,6 +294,13 @@ mod tests {
                 );
             }
         }
+    }
+
+    #[test]
+    fn a_list_of_paths_is_wrapped_in_japanese_text() {
+        let lines =
+            Style { width: Some(24), ..Style::default() }.lines(0, "/etc/haproxy, /etc/patroni, /etc/etcd 空なら削除");
+        assert_eq!(lines, ["/etc/haproxy,", "/etc/patroni, /etc/etcd", "空なら削除"]);
     }
 
     #[test]

@@ -240,6 +240,7 @@ pub(crate) fn long_backups() {
         &[
             ("lost cluster", restores::lost_cluster),
             ("archiving was off", backups::archiving_was_off),
+            ("timelines without archiving", backups::timelines_without_archiving),
             ("interrupted", restores::interrupted),
             ("two restores", restores::two_restores),
             ("due", backups::due),

@@ -68,7 +68,7 @@ pub(super) const RULES: &[Rule] = &[
         &["ETCD_LISTEN_", "ETCD_ADVERTISE_"],
         Refused,
         hint(phrase!(
-            "The addresses and ports of etcd are fixed, because the other members and Patroni connect to them."
+            "The addresses and ports of etcd cannot be changed after the installation, because the other members and Patroni connect to them."
         )),
     ),
     // etcd reads its configuration when it starts, and never again.

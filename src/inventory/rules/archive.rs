@@ -46,7 +46,7 @@ pub(super) fn check(context: &mut Context<'_>) {
         context.report(
             Diagnostic::new(Code::ARCHIVE_LOCAL, command.span, msg!("this `archive_command` does not copy WAL to another host"))
                 .why(why.to_message())
-                .help(msg!("Remove the parameter and set `backup: {{repository: /mnt/backup}}`, which stores WAL and backups on a network share, in an S3 bucket or on an SFTP server. If the command already copies to a network share, begin it with `mountpoint -q DIRECTORY &&`.")),
+                .help(msg!("Remove `archive_command` and set `backup: {{repository: /mnt/backup}}`, which stores WAL and backups on a network share, in an S3 bucket or on an SFTP server. To keep an `archive_command` that copies to a network share instead, begin it with `mountpoint -q DIRECTORY &&`.")),
         );
     }
     if let [command, library] = way.as_slice() {

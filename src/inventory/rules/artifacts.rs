@@ -81,12 +81,12 @@ fn pin(value: &Value, path: &str, context: &Context<'_>) -> Vec<Diagnostic> {
         ("release", None) => found.push(
             wrong("kind", msg!("`{path}.arch` is required with `kind: release`"))
                 .why(msg!("Release binaries run on only one CPU architecture."))
-                .help(msg!(
-                    "Add `arch: amd64` or `arch: arm64`. If the cluster has both architectures, add one entry to `artifacts.pins` for each."
-                )),
+                .help(msg!("Add `arch: amd64` or `arch: arm64`, whichever is the architecture of the nodes.")),
         ),
         ("source" | "requirements" | "modules", Some(_)) => {
-            found.push(not_allowed("arch").why(msg!("This kind of `artifacts.pins` entry applies to all CPU architectures.")));
+            found.push(
+                not_allowed("arch").why(msg!("This kind of `artifacts.pins` entry applies to all CPU architectures.")),
+            );
         }
         _ => {}
     }

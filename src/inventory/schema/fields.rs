@@ -207,7 +207,12 @@ keys!(Ssh {
         "Whether sudo requires the password of the SSH user. `free`: no password is required. `password`: quorate reads the secret `sudo_password` or prompts once, and uses the same password on all nodes. In `quorate psql` and `quorate ssh`, sudo on the host prompts for the password instead.",
     ),
     port: optional(PORT, "(from the SSH configuration)", "2222", "The SSH port."),
-    key: optional(Kind::Text(Word::SshPath), "(from the SSH configuration)", "keys/deploy", "The private SSH key file."),
+    key: optional(
+        Kind::Text(Word::SshPath),
+        "(from the SSH configuration)",
+        "keys/deploy",
+        "The private SSH key file."
+    ),
     agent: optional(
         Kind::Bool,
         "no",

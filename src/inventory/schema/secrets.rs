@@ -103,7 +103,7 @@ pub(super) const SOURCE: &[Field] = &[
         Kind::Text(Word::Path),
         "",
         "app.password",
-        "A file that contains only the secret. The file must not be accessible to all users of the control machine.",
+        "A file that contains only the secret. Only the owner and the group of the file may have permissions on it (no `o+rwx`).",
     ),
     optional(
         "env_file",

@@ -22,7 +22,7 @@ fn subject(key: &str) -> Message {
         "the holder of the VIP" => msg!("the node that holds the VIP"),
         "the generation" => msg!("the generation"),
         "missing packages" => msg!("the list of missing packages"),
-        "missing accounts" => msg!("the list of missing accounts"),
+        "missing accounts" => msg!("the list of missing operating system accounts"),
         "missing confirmations of a run that died" => msg!("the list of unconfirmed changes"),
         name => Message::verbatim(name),
     }

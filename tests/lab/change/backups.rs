@@ -221,6 +221,28 @@ pub(super) fn archiving_was_off(stage: &mut Stage) {
     stage.run(&["restore", "--latest", "--rehearse"]).exits(0);
 }
 
+/// Disabling and enabling backups causes two switchovers. On an idle cluster no WAL segment is lost meanwhile, but a timeline history file is.
+pub(super) fn timelines_without_archiving(stage: &mut Stage) {
+    with_backups(stage);
+    stage.run(&["backup", "now"]).exits(0);
+    let timeline = |stage: &Stage| {
+        stage.sql(stage.leader(), "SELECT substr(pg_walfile_name(pg_current_wal_lsn()), 1, 8)").expect("a leader")
+    };
+    stage.run(&["switchover", "--yes"]).exits(0);
+    let skipped = timeline(stage);
+    stage.run(&["switchover", "--yes"]).exits(0);
+    stage.run(&["backup", "check"]).exits(0);
+    stage.root(stage.leader(), &format!("rm {REPOSITORY}/archive/lab/*/{skipped}.history"));
+
+    // The timer may notice the gap before `backup check` does. Either of them takes a backup.
+    stage.run(&["backup", "check"]).exits(0);
+    stage.sql(stage.leader(), "CREATE TABLE after_the_gap AS SELECT 4711 AS id").expect("a leader");
+    stage.run(&["backup", "check"]).exits(0);
+    let restored = stage.run(&["restore", "--latest", "--rehearse", "--show", "TABLE after_the_gap"]).exits(0);
+    assert!(restored.out.contains("4711"), "{}{}", restored.out, restored.err);
+    stage.sql(stage.leader(), "DROP TABLE after_the_gap").expect("a leader");
+}
+
 /// A day after the last one there is a backup of what has changed, a week after the last whole one a whole one, and nothing in between.
 pub(super) fn due(stage: &mut Stage) {
     let backups = |stage: &Stage| {

@@ -85,8 +85,9 @@ fn by_address(rule: &HbaRule, span: Span, problem: &Problem) -> Option<Diagnosti
             msg!("Before this rule, add rules that accept clients, such as `host app app samenet scram-sha-256`."),
         ),
         (Fault::LockedOut, other) => {
-            let place = matches!(other, Some((_, Some(_))))
-                .then(|| msg!("The accepting rule must come before the rule that rejects the clients."));
+            let place = matches!(other, Some((_, Some(_)))).then(|| {
+                msg!("The pg_hba.conf rule that accepts the clients must come before the rule that rejects them.")
+            });
             (
                 Code::HBA_REJECT,
                 msg!("the clients that this rule accepts are rejected when they connect through the VIP"),

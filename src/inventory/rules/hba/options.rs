@@ -108,7 +108,9 @@ fn unknown(rule: &HbaRule, written: &[String], index: usize) -> Mistake {
             let after_comma = [",", ", "].iter().any(|comma| rule.method.contains(&format!("{comma}{part}")));
             whole.extend([if after_comma { "," } else { " " }, part]);
         }
-        let reason = msg!("the value of `{option}` ends at a comma or space, and `{name}` is not an option");
+        let reason = msg!(
+            "the value of `{option}` has no double quotes, so PostgreSQL cuts it at a comma or space and reads `{name}` as an unknown option"
+        );
         return (reason, msg!("Quote the value: `{option}=\"{whole}\"`."));
     }
     let method = rule.method_name();
