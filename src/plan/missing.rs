@@ -110,15 +110,8 @@ pub fn unclear(wanted: &DesiredNode, node: &ObservedNode) -> Vec<String> {
     differing.chain(super::retired::candidates(wanted, node)).cloned().collect()
 }
 
-/// What a node lacks.
-pub(super) fn of(
-    name: &NodeName,
-    wanted: &DesiredNode,
-    node: &ObservedNode,
-    host: &HostView,
-    cluster_state: &ClusterState,
-) -> (NodePlan, Parts, Vec<Refusal>) {
-    let database = cluster_state.databases.get(name);
+/// Returns the packages, accounts, directories, programs and security labels that a node needs before any service is changed.
+fn preparation(wanted: &DesiredNode, node: &ObservedNode) -> NodePlan {
     let state = |unit: &str| node.units.get(unit).cloned().unwrap_or_default();
     let mut plan = NodePlan {
         packages: wanted.packages.iter().filter(|package| !node.packages.contains(*package)).cloned().collect(),
@@ -157,6 +150,20 @@ pub(super) fn of(
         labels.extend(plan.directories.iter().map(|folder| folder.path.clone()));
         plan.labels = labels.into_iter().collect();
     }
+    plan
+}
+
+/// What a node lacks.
+pub(super) fn of(
+    name: &NodeName,
+    wanted: &DesiredNode,
+    node: &ObservedNode,
+    host: &HostView,
+    cluster_state: &ClusterState,
+) -> (NodePlan, Parts, Vec<Refusal>) {
+    let database = cluster_state.databases.get(name);
+    let state = |unit: &str| node.units.get(unit).cloned().unwrap_or_default();
+    let mut plan = preparation(wanted, node);
     let (mut parts, mut refused) = (Parts::new(), Vec::new());
     let ours = wanted.services.iter().map(|service| (service, true));
     for (service, ours) in ours.chain(wanted.told.iter().map(|service| (service, false))) {

@@ -13,7 +13,7 @@ fn notice(fields: &[&str]) -> Option<Message> {
     Some(match fields {
         ["readable"] => msg!("the backup repository is readable"),
         ["archive_complete"] => msg!("all WAL since the last backup is in the archive"),
-        ["archive_gap", segment] => msg!("WAL segment {segment} is missing from the archive, so a new backup is taken"),
+        ["archive_gap", segment] => msg!("WAL file {segment} is missing from the archive, so a new backup is taken"),
         ["backup_done", kind] => msg!("backup completed (type {kind})"),
         ["incomplete", segment, newest] => msg!(
             "warning: the archive extends to WAL segment {newest}, but the segment after {segment} is missing; the restored copy contains no changes after {segment}"
