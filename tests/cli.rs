@@ -748,7 +748,7 @@ fn json_makes_all_text_english_at_a_japanese_terminal() {
         let line = format!("{} explain Q0201 {option}", env!("CARGO_BIN_EXE_quorate"));
         let mut command = Command::new("script");
         command.args(["-qec", &line, "/dev/null"]).current_dir(&folder).stdin(Stdio::null());
-        text(&command.env("LC_ALL", "ja_JP.UTF-8").output().unwrap().stdout).to_string()
+        text(&command.env("LC_ALL", "ja_JP.UTF-8").output().unwrap().stdout)
     };
     assert!(!shown("").is_ascii());
     let json = shown("--json");
