@@ -25,6 +25,8 @@ if [ "${1:-}" = --play ]; then
     exit
 fi
 
+# The recorded commands must use the copy of the lab's inventory, never another cluster.
+unset QUORATE_INVENTORY
 script=$(realpath "$0")
 cd "$(dirname "$script")/.."
 project=$PWD

@@ -79,7 +79,7 @@ pub enum ApplyError {
     Lost(HostError),
     /// The cluster did not become as wanted in time.
     Gate {
-        /// What was waited for; it completes "waiting for".
+        /// The awaited condition. It completes "waiting for".
         until: Message,
         /// The limit.
         seconds: u64,

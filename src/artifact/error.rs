@@ -32,7 +32,7 @@ pub enum ArtifactError {
         file: String,
         /// Where it came from.
         from: String,
-        /// What the file appears to be, such as a web page.
+        /// The apparent type of the file, such as a web page.
         looks: Option<Phrase>,
         /// The pinned sum.
         wanted: String,

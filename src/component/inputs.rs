@@ -46,7 +46,7 @@ pub enum RenderError {
     NotOffered {
         /// The node.
         node: NodeName,
-        /// What is not available, what is, and which keys of the inventory to change.
+        /// Names the unavailable choice, the available ones, and the inventory keys to change.
         reason: Message,
     },
     /// A setting that the chosen version does not know.

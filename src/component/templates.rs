@@ -36,7 +36,7 @@ fn all() -> Vec<Template> {
     SHARED.into_iter().chain(templates).collect()
 }
 
-/// What the template engine was doing when it failed.
+/// The stage in which the template engine failed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum TemplateAction {
     /// Parsing the template.

@@ -41,7 +41,7 @@ impl Certificate {
     }
 }
 
-/// What is wrong with the certificate that a service presents.
+/// A fault of the certificate that a service presents.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum CertificateFault {

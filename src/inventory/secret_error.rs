@@ -44,7 +44,7 @@ pub enum SecretError {
         column: usize,
         /// The code of the same error in an inventory.
         code: Code,
-        /// What is wrong with the line, without its text.
+        /// The fault in the line, without the line's text.
         problem: Message,
     },
     /// The secrets file lacks secrets.

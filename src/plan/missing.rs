@@ -153,7 +153,7 @@ fn preparation(wanted: &DesiredNode, node: &ObservedNode) -> NodePlan {
     plan
 }
 
-/// What a node lacks.
+/// Returns the preparation of a node, the needs of its components, and the changes that are refused.
 pub(super) fn of(
     name: &NodeName,
     wanted: &DesiredNode,

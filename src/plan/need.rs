@@ -9,26 +9,26 @@ use crate::component::{Activation, DesiredNode, File, Service, changed};
 use crate::health::Database;
 use crate::message::{Message, msg};
 
-/// What one component on one node needs after that.
+/// The changes that one component needs on one node after the host has been prepared.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Need {
-    /// Its service does not run.
+    /// Whether the service is not running.
     pub(super) stopped: bool,
-    /// Its service is not enabled for the boot; says so.
+    /// The reason to report if the service is not enabled at boot.
     pub(super) disabled: Option<Reason>,
-    /// What makes the running service take everything over; `None`: nothing.
+    /// The action that makes the running service load all changes, or `None` if it needs none.
     pub(super) cost: Option<Cost>,
-    /// The rows that say so.
+    /// The rules that determined the cost.
     pub(super) rules: Vec<&'static Rule>,
-    /// Why.
+    /// The reasons that the plan shows.
     pub(super) why: Vec<Reason>,
-    /// What goes live.
+    /// The files and links to activate.
     pub(super) part: Part,
-    /// PostgreSQL's parameters in Patroni's file that only a start takes over.
+    /// The parameters in patroni.yml that require a restart of PostgreSQL.
     pub(super) restart_database: Vec<String>,
 }
 
-/// By component.
+/// The needs of one node, by component.
 pub(super) type Parts = BTreeMap<ComponentName, Need>;
 
 impl Need {
@@ -45,7 +45,7 @@ impl Need {
         self.part.files.push(LiveFile { path: file.path.clone(), keep_date });
     }
 
-    /// A file whose content is not as wanted.
+    /// Records a file whose content differs from the rendered content.
     pub(super) fn content(
         &mut self,
         file: &File,
@@ -57,10 +57,10 @@ impl Need {
     ) {
         let name = base(&file.path);
         let Some(live) = live else {
-            // Not there yet; or it could not be read, and then the file's own way is the safe one.
+            // The file is missing or unreadable, so its keys cannot be compared. Use the file's default cost.
             self.file(file, false);
             let why = if there { msg!("the file could not be read and is rewritten") } else { msg!("new file") };
-            // The row that takes all keys of the file says what clients notice.
+            // The rule that matches all keys of the file describes the effect on clients.
             let rule = rules::of_file(&file.path, "").filter(|rule| rule.cost == usual(file));
             self.takes(usual(file), rule, Reason::in_file(name, why));
             return;
@@ -90,14 +90,14 @@ impl Need {
             self.takes(Cost::Write, None, Reason::in_file(name, msg!("comments only")));
         }
         if keep_date && edited && !self.stopped {
-            // Somebody has had it open since the process read it: only the process itself could tell what it has.
+            // The file was edited after the process loaded it, so the loaded content is unknown.
             self.takes(usual(file), None, Reason::in_file(name, msg!("modified after the service loaded it")));
             keep_date = false;
         }
         self.file(file, keep_date);
     }
 
-    /// A parameter in Patroni's file that PostgreSQL takes over only when it starts.
+    /// Records a parameter in patroni.yml if it requires a restart of PostgreSQL.
     fn parameter(&mut self, key: &str, database: Option<&Database>) {
         let listens = key.ends_with(" loopback").then_some("listen_addresses");
         let name = listens.or_else(|| key.strip_prefix("postgresql.parameters."));
@@ -106,7 +106,7 @@ impl Need {
         }
     }
 
-    /// A file that is as wanted, but newer than what the process can have read.
+    /// Records a file that has the right content, but was written after the process loaded it.
     pub(super) fn unread(&mut self, file: &File, node: &ObservedNode, unit: &UnitState) {
         if newer(file, node, unit) && !self.stopped {
             self.takes(
@@ -117,7 +117,7 @@ impl Need {
         }
     }
 
-    /// Another version of the program, or links that lead elsewhere.
+    /// Records a change of the program version, or of the targets of its symbolic links.
     pub(super) fn programs(
         &mut self,
         service: &Service,
@@ -144,7 +144,7 @@ impl Need {
             };
             let rule = rules::of_program(service.component);
             self.takes(restart(service.component), rule, why);
-            // One that is not there yet is read by nobody, and the new unit's own check wants to find it.
+            // A new link affects no running process, and the validation of the new unit needs it.
             let (changed, new) = links.into_iter().partition(|(link, _)| node.links.contains_key(link));
             self.part.links = changed;
             plan.links.extend::<Vec<_>>(new);
@@ -154,14 +154,14 @@ impl Need {
     }
 }
 
-/// Whether a file is newer than what its process can have read of it.
+/// Returns whether a file was written after its process last loaded it.
 pub(super) fn newer(file: &File, node: &ObservedNode, unit: &UnitState) -> bool {
-    // A reload reads only what a reload can; a new unit file or environment waits for a new process.
+    // A reload does not load a changed unit file or environment. Those need a restart.
     let loaded = if file.activation > Activation::Reload { unit.started } else { unit.started.max(unit.reloaded) };
     file.activation != Activation::None && node.entries.get(&file.path).is_some_and(|entry| entry.modified > loaded)
 }
 
-/// How a file's change is taken over where no row says more.
+/// Returns the cost of a change to a file if no rule matches.
 fn usual(file: &File) -> Cost {
     match file.activation {
         Activation::None => Cost::Write,
@@ -170,12 +170,12 @@ fn usual(file: &File) -> Cost {
     }
 }
 
-/// The restart of a component.
+/// Returns the cost of restarting a component.
 pub(super) fn restart(component: ComponentName) -> Cost {
     if component == ComponentName::Patroni { Cost::RestartPaused } else { Cost::Restart }
 }
 
-/// A path's last part.
+/// Returns the file name of a path.
 pub(super) fn base(path: &str) -> &str {
     path.rsplit('/').next().unwrap_or(path)
 }

@@ -74,7 +74,7 @@ pub(in crate::inventory) enum Word {
 pub(in crate::inventory) struct Refusal {
     /// Its code.
     pub(in crate::inventory) code: Code,
-    /// What is wrong. [`Word::read`] returns a clause, and `Kind::read` completes it with the key.
+    /// The fault. [`Word::read`] returns a clause, and `Kind::read` completes it with the key.
     pub(in crate::inventory) reason: Message,
     /// What to write, if there is better advice than the general one for the key's type.
     pub(in crate::inventory) help: Option<Message>,
