@@ -239,7 +239,7 @@ pub(super) fn timelines_without_archiving(stage: &mut Stage) {
     stage.sql(stage.leader(), "CREATE TABLE after_the_gap AS SELECT 4711 AS id").expect("a leader");
     stage.run(&["backup", "check"]).exits(0);
     let restored = stage.run(&["restore", "--latest", "--rehearse", "--show", "TABLE after_the_gap"]).exits(0);
-    assert!(restored.out.contains("4711"), "{}{}", restored.out, restored.err);
+    assert!(restored.err.lines().any(|line| line == "4711"), "{}", restored.err);
     stage.sql(stage.leader(), "DROP TABLE after_the_gap").expect("a leader");
 }
 
