@@ -67,7 +67,7 @@ pub(super) fn places(status: &Status) -> Vec<(Phrase, Message)> {
 const WRITES: Phrase = phrase!("writes");
 const READS: Phrase = phrase!("reads");
 
-/// Returns the headline: what the cluster serves, and how many more hosts can fail.
+/// Returns the headline: the availability of reads and writes, and the number of host failures that the cluster tolerates.
 pub(super) fn summary(status: &Status) -> Message {
     let cluster = &status.cluster;
     let Some(writes) = status.takes_writes() else {
