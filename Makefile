@@ -1,10 +1,11 @@
 # Run `make` for a list of targets.
 .NOTPARALLEL:
-.PHONY: help setup build docs lint unit root quick test test-full demo bench clean-lab
+.PHONY: help setup build dist docs lint unit root quick test test-full demo bench clean-lab
 export PATH := $(HOME)/.cargo/bin:$(PATH)
 
 help:
 	@echo 'make build      build the release binaries quorate and quorate-lab in target/release'
+	@echo 'make dist       build tar.gz, .deb and .rpm packages in target/dist'
 	@echo 'make docs       build the manual as a web site in target/book'
 	@echo 'make demo       install a three-node cluster in a lab on this machine (root on Debian)'
 	@echo 'make lint       check formatting, Rust, shell, Python and dependencies'
@@ -23,6 +24,10 @@ setup:
 build:
 	@scripts/setup.sh build
 	cargo build --release --locked
+
+# ARCHITECTURES may name amd64, arm64 or both.
+dist:
+	@scripts/dist.sh $(ARCHITECTURES)
 
 docs:
 	@scripts/docs.sh

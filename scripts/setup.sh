@@ -2,6 +2,7 @@
 # Looks for what building and testing quorate needs, and installs what is missing on a Debian machine, saying what.
 #
 #   scripts/setup.sh build    to build and run it
+#   scripts/setup.sh dist     to build its packages too
 #   scripts/setup.sh lint     to lint it too
 #   scripts/setup.sh test     to test it too
 #   scripts/setup.sh full     for `make test-full`: applications in Go, Node, Java and Python too
@@ -20,7 +21,7 @@ command -v rustc >/dev/null ||
     die "Rust is not installed; quorate needs $wanted or later. Install it (https://rustup.rs), then run this again."
 have=$(rustc --version | cut -d' ' -f2)
 older "${have%%-*}" "$wanted" && die "this machine has Rust $have, quorate needs $wanted or later: \`rustup update\`"
-if [ "$for_what" != build ]; then
+if [ "$for_what" != build ] && [ "$for_what" != dist ]; then
     for component in clippy rustfmt; do
         [ "$component" = clippy ] && verb=clippy || verb=fmt
         cargo "$verb" --version >/dev/null 2>&1 && continue
@@ -38,12 +39,19 @@ need ssh openssh-client
 # The authorities that downloads are judged by.
 [ -s /etc/ssl/certs/ca-certificates.crt ] || packages="$packages ca-certificates"
 if [ "$for_what" != build ]; then
-    need shellcheck shellcheck
-    # ruff and mypy are installed in a virtual environment.
+    [ "$for_what" = dist ] || need shellcheck shellcheck
+    # ruff, mypy and zig are installed in virtual environments.
     python3 -c 'import ensurepip' 2>/dev/null || packages="$packages python3 python3-venv"
+fi
+if [ "$for_what" = dist ]; then
+    need readelf binutils
+    need dpkg-deb dpkg
+    need rpmbuild rpm
 fi
 if [ "$for_what" = test ] || [ "$for_what" = full ]; then
     need ps procps
+    # The test of build.rs creates repositories.
+    need git git
     # Servers with a certificate of their own, and a client as a host has it.
     need openssl openssl
     need curl curl

@@ -103,7 +103,7 @@ fn help_is_an_answer() {
         assert!(help.contains("Usage: quorate "), "{help}");
     }
     let (version, _) = exits(&run(folder.path(), &["--version"]), 0);
-    assert_eq!(version, format!("quorate {}\n", env!("CARGO_PKG_VERSION")));
+    assert_eq!(version, format!("quorate {}\n", env!("QUORATE_VERSION")));
 }
 
 /// Runs the program at a Japanese terminal of 80 columns, and returns the screen.
@@ -153,7 +153,14 @@ fn the_lab_is_a_program_of_its_own() {
     std::fs::hard_link(env!("CARGO_BIN_EXE_quorate"), &own).unwrap();
     let run = |args: &[&str]| Command::new(&own).env("PATH", folder.path()).args(args).output().unwrap();
     let (out, err) = exits(&run(&["lab", "up"]), 2);
-    assert!(out.is_empty() && err.contains("could not find quorate-lab") && err.contains("-p quorate-lab"), "{err}");
+    assert!(out.is_empty() && err.contains("could not find quorate-lab") && err.contains("`cargo install`"), "{err}");
+
+    // A file that is not executable is an unexpected failure, which names the step, the cause and the version.
+    std::fs::write(folder.path().join("quorate-lab"), "").unwrap();
+    let (_, err) = exits(&run(&["lab", "up"]), 1);
+    assert!(err.contains("could not start ") && err.contains("quorate-lab: Permission denied"), "{err}");
+    assert!(err.contains(env!("QUORATE_VERSION")), "{err}");
+    std::fs::remove_file(folder.path().join("quorate-lab")).unwrap();
 
     std::os::unix::fs::symlink("/bin/echo", folder.path().join("quorate-lab")).unwrap();
     for (args, passed) in [

@@ -1,5 +1,6 @@
 //! Why a command failed, with its exit code and what to do next.
 
+use std::fmt;
 use std::path::Path;
 
 use quorate::apply::ApplyError;
@@ -159,15 +160,51 @@ impl From<SecretError> for Failure {
     }
 }
 
+/// The `anyhow` context of an unexpected error: the step that failed, as a translatable message.
+#[derive(Debug)]
+pub(crate) struct Failed(pub(crate) Message);
+
+impl fmt::Display for Failed {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str(self.0.english())
+    }
+}
+
+/// An unexpected failure. An error that has its own exit code must be converted from its own type, never through `anyhow`.
+impl From<anyhow::Error> for Failure {
+    fn from(error: anyhow::Error) -> Self {
+        // The chain yields a context only as English text, so the outermost step is replaced by its message.
+        let mut step = error.downcast_ref::<Failed>().map(|step| step.0.clone());
+        let parts = error
+            .chain()
+            .map(ToString::to_string)
+            .map(|text| step.take_if(|step| step.english() == text).unwrap_or_else(|| Message::verbatim(text)));
+        let hint = msg!(
+            "If the cause is not on this machine, such as a full disk or a resource limit, report a bug with the command, its output and the version, {version}.",
+            version = env!("QUORATE_VERSION")
+        );
+        Self::new(exit::BUG, Message::join(parts, &Message::verbatim(": ")), hint)
+    }
+}
+
 impl From<std::io::Error> for Failure {
     fn from(error: std::io::Error) -> Self {
-        Self::bug(Message::verbatim(error))
+        anyhow::Error::new(error).into()
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_unexpected_failure_has_a_translated_step_and_all_its_causes() {
+        let step = Failed(msg!("could not start {program}", program = "ssh"));
+        let failure = Failure::from(anyhow::anyhow!("no memory").context("fork failed").context(step));
+        assert_eq!(failure.code, exit::BUG);
+        assert_eq!(failure.message.english(), "could not start ssh: fork failed: no memory");
+        assert_eq!(failure.message.translate(Language::Japanese), "ssh を起動できませんでした: fork failed: no memory");
+    }
 
     #[test]
     fn only_a_declined_prompt_counts_as_the_wish_of_the_user() {

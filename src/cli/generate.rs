@@ -3,12 +3,13 @@
 use std::path::PathBuf;
 use std::process::ExitCode;
 
+use anyhow::Context as _;
 use clap::CommandFactory as _;
 
-use quorate::message::Message;
+use quorate::message::msg;
 
 use super::context::Context;
-use super::failure::Failure;
+use super::failure::{Failed, Failure};
 
 /// Options of `completions`.
 #[derive(Debug, clap::Args)]
@@ -34,7 +35,7 @@ pub(crate) fn schema(context: &Context) -> Result<ExitCode, Failure> {
 /// Returns the inventory's JSON Schema as a file holds it.
 pub(crate) fn schema_text() -> Result<String, Failure> {
     let text = serde_json::to_string_pretty(&quorate::inventory::json_schema());
-    text.map(|text| format!("{text}\n")).map_err(|error| Failure::bug(Message::verbatim(error)))
+    Ok(text.with_context(|| Failed(msg!("could not generate the schema")))? + "\n")
 }
 
 /// Prints shell completions.

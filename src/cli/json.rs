@@ -3,24 +3,30 @@
 use std::cell::RefMut;
 use std::process::ExitCode;
 
+use anyhow::Context as _;
 use quorate::message::msg;
 use quorate::report::JsonLines;
 use serde::Serialize;
 
 use super::context::{Context, Patient};
-use super::failure::Failure;
+use super::failure::{Failed, Failure};
+
+fn unwritten() -> Failed {
+    Failed(msg!("could not write the JSON output"))
+}
 
 impl Context {
     /// Returns the JSON lines on standard output. The first call writes the version record.
     pub(crate) fn json_lines(&self, command: &str) -> Result<RefMut<'_, JsonLines<Patient>>, Failure> {
         if self.lines.borrow().is_none() {
-            let lines = JsonLines::begin_with_inventory(Patient::new(), command, Some(&self.inventory))?;
+            let lines = JsonLines::begin_with_inventory(Patient::new(), command, Some(&self.inventory))
+                .with_context(unwritten)?;
             *self.lines.borrow_mut() = Some(lines.completing(self.invocation.clone()));
         }
         let lines = RefMut::filter_map(self.lines.borrow_mut(), Option::as_mut);
         let mut lines = lines.map_err(|_| Failure::bug(msg!("the JSON output was not started")))?;
         for warning in self.warnings.borrow_mut().unwritten() {
-            lines.record("warning", warning)?;
+            lines.record("warning", warning).with_context(unwritten)?;
         }
         Ok(lines)
     }
@@ -28,7 +34,7 @@ impl Context {
     /// Ends a command that succeeded. With `--json`, the fields become its `result` record.
     pub(crate) fn result(&self, fields: &impl Serialize) -> Result<ExitCode, Failure> {
         if self.json {
-            self.json_lines(self.invocation.command())?.closing("result", fields)?;
+            self.json_lines(self.invocation.command())?.closing("result", fields).with_context(unwritten)?;
         }
         Ok(ExitCode::SUCCESS)
     }
@@ -46,7 +52,7 @@ impl Context {
         if self.json {
             // The standard library has no conversion from `ExitCode` to a number.
             let number = (0..=u8::MAX).find(|number| ExitCode::from(*number) == code).unwrap_or(u8::MAX);
-            self.json_lines(self.invocation.command())?.finish(number)?;
+            self.json_lines(self.invocation.command())?.finish(number).with_context(unwritten)?;
         }
         Ok(code)
     }

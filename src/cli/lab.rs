@@ -10,7 +10,7 @@ use quorate::message::{msg, phrase};
 
 use super::Color;
 use super::context::Context;
-use super::failure::Failure;
+use super::failure::{Failed, Failure};
 
 /// The program's name.
 const PROGRAM: &str = "quorate-lab";
@@ -40,10 +40,11 @@ pub(crate) fn run(context: &Context, verb: &Lab, color: Color) -> Failure {
         return Failure::usage(
             msg!("could not find {program} in the directory of quorate or in PATH", program = PROGRAM),
             msg!(
-                "Run `cargo build --release -p {program}` in the source directory, then copy the program to the directory of quorate.",
+                "Copy {program} from the tar.gz archive or from target/release to the directory of quorate. The .deb and .rpm packages and `cargo install` install both programs.",
                 program = PROGRAM
             ),
         );
     }
-    Failure::bug(msg!("could not start {program}: {error}", program = command.get_program().display()))
+    let program = command.get_program().display();
+    anyhow::Error::new(error).context(Failed(msg!("could not start {program}"))).into()
 }

@@ -4,6 +4,7 @@ use std::io::IsTerminal as _;
 use std::process::ExitCode;
 use std::time::{Duration, SystemTime};
 
+use anyhow::Context as _;
 use clap::ValueEnum;
 use quorate::cluster::{Cluster, exit};
 use quorate::health::Status as Look;
@@ -13,7 +14,7 @@ use quorate::report::{Style, changes, columns, nagios, page, prometheus, status}
 use quorate::verify;
 
 use super::context::Context;
-use super::failure::Failure;
+use super::failure::{Failed, Failure};
 use super::screen::Screen;
 
 /// How long after an answer a host is asked again.
@@ -90,7 +91,9 @@ pub(crate) fn run(context: &Context, verb: &Status) -> Result<ExitCode, Failure>
 fn look(context: &Context, cluster: &Cluster, patience: Duration) -> Result<Look, Failure> {
     let ask = async {
         let mut watch = Watch::start(cluster, patience, patience);
-        Ok(verify::status(cluster, watch.next().await))
+        let look = verify::status(cluster, watch.next().await);
+        watch.check_format().map_err(quorate::observe::ObserveError::from)?;
+        Ok(look)
     };
     Context::block_on(context.watched(super::observe::CHECKING_HOSTS, ask))
 }
@@ -102,7 +105,7 @@ fn live(context: &Context, cluster: &Cluster, patience: Duration) -> Result<Exit
         return Err(Failure::usage(msg!("--watch requires a terminal"), hint));
     }
     Context::block_on(async {
-        let mut screen = Screen::open()?;
+        let mut screen = Screen::open().with_context(|| Failed(msg!("could not set up the terminal")))?;
         let mut watch = Watch::start(cluster, patience, EVERY);
         let (mut last, mut past): (Option<Look>, Vec<String>) = (None, Vec::new());
         Screen::draw(&context.out.translate(msg!("checking all hosts; press q to quit")), context.out);
@@ -111,6 +114,7 @@ fn live(context: &Context, cluster: &Cluster, patience: Duration) -> Result<Exit
                 probes = watch.next() => verify::status(cluster, probes),
                 () = screen.left() => return Ok(ExitCode::SUCCESS),
             };
+            watch.check_format().map_err(quorate::observe::ObserveError::from)?;
             let now = humantime::format_rfc3339_seconds(SystemTime::now()).to_string();
             let now = now.get(11..19).unwrap_or_default();
             let news = last.iter().flat_map(|last| changes(last, &look));

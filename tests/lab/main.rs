@@ -18,13 +18,16 @@ mod bundle;
 mod change;
 mod cores;
 mod destroy;
+mod dist;
 mod faults;
 mod harness;
 mod host;
 mod install;
 mod packages;
 mod rhel;
+mod rhel_outdated;
 mod runner;
+mod self_test;
 mod smoke;
 mod stalls;
 mod status;
@@ -136,6 +139,12 @@ const FULL: &[Test] = &[
     test!(Alone change::long_drivers),
     test!(Alone change::long_older_haproxies),
     test!(Alone change::long_durability),
+    test!(Beside change::updates::long),
+    test!(Beside self_test::long),
+    test!(Beside dist::deb),
+    test!(Beside dist::rpm),
+    test!(Beside dist::cargo_install),
+    test!(Beside rhel_outdated::packages_on_outdated_hosts),
     // Two labs of its own.
     test!(Alone smoke::two_labs_live_side_by_side_survive_reboots_and_leave_nothing),
 ];
