@@ -3,6 +3,7 @@
 //! One of them: `cargo test --test offline render::`. `UPDATE=1 cargo test --test offline inventory::` rewrites what is recorded.
 
 mod common;
+mod compat;
 mod fake;
 
 mod applications;

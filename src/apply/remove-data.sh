@@ -31,7 +31,7 @@ while [ $# -ge 4 ]; do
         done
         # A folder that is a file system of its own stays, empty.
         mounted "$real" || as "$(holder "$real")" rmdir -- "$real" || fail "could not remove the directory $real"
-        [ ! -d "${real%/*}" ] || sync "${real%/*}/"
+        [ ! -d "${real%/*}" ] || flush "${real%/*}/"
     fi
     [ ! -L "$name" ] || as "$(holder "$name")" rm -f -- "$name" || fail "could not remove $name"
 done

@@ -41,6 +41,7 @@ mod strangers;
 mod table;
 mod truth;
 mod ufw;
+pub(crate) mod updates;
 mod values;
 mod vanished;
 mod workload;
@@ -469,6 +470,8 @@ pub(crate) fn sessions() {
         &[
             ("stalled transfers", sessions::stalled_transfers),
             ("VIP move", sessions::vip_move),
+            ("network restart", updates::network_restart),
+            ("label of the state file", updates::state_file_label),
             ("cancel on a replica", sessions::cancel_on_replica),
             ("full servers", sessions::full_servers),
             ("idle API connections", sessions::idle_api_connections),

@@ -137,7 +137,8 @@ pub(crate) fn a_cluster_is_gone_and_comes_again() {
     for (node, before) in &before {
         let rest = left(&lab, node, before);
         let data = |line: &&String| {
-            !line.contains("/var/lib/etcd") && !line.contains("/var/lib/quorate") && !line.ends_with(" etcd")
+            let kept = ["/var/lib/etcd", "/var/lib/quorate", "/lab/quorate-slots.json"];
+            !kept.iter().any(|path| line.contains(path)) && !line.ends_with(" etcd")
         };
         assert!(rest.iter().all(|line| !data(&line)), "left on {node}: {rest:?}");
     }

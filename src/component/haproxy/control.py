@@ -19,6 +19,7 @@ import time
 SOCKET = "/run/haproxy/admin.sock"
 STATE = "/run/haproxy/servers.state"
 WORKER = "/run/haproxy/worker"
+PID_FILE = "/run/haproxy/haproxy.pid"
 
 
 def ask(text):
@@ -53,10 +54,19 @@ def states():
     return "\n".join(map(" ".join, rows))
 
 
+def copy_selinux_label(path: str) -> None:
+    """Gives a file the SELinux label of HAProxy's PID file. A confined HAProxy cannot read a file with the default label of /run."""
+    try:
+        os.setxattr(path, "security.selinux", os.getxattr(PID_FILE, "security.selinux"))
+    except OSError:
+        pass  # The host does not use SELinux.
+
+
 def keep():
     """Writes the servers' states and the present process's id."""
     with open(STATE + ".new", "w", encoding="utf-8") as file:
         file.write(states())
+    copy_selinux_label(STATE + ".new")
     os.rename(STATE + ".new", STATE)
     with open(WORKER, "w", encoding="utf-8") as file:
         file.write(worker())

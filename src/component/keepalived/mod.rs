@@ -42,6 +42,7 @@ impl Component for Keepalived {
         embedded![
             "keepalived/keepalived.conf",
             "keepalived/keepalived.service",
+            "keepalived/networkd.conf",
             "keepalived/quorate-check",
             "keepalived/quorate-release"
         ]
@@ -249,7 +250,7 @@ fn desired(node: &NodeInputs, templates: &Templates) -> Result<DesiredNode, Rend
         })
     };
     let (folder, member_only) = parts::member_only(node, ComponentName::Keepalived, templates)?;
-    Ok(DesiredNode {
+    let mut desired = DesiredNode {
         packages: parts::packages(node, Daemon::Keepalived),
         accounts: vec![Account { name: SCRIPT_USER.to_owned(), home: "/nonexistent".to_owned() }],
         directories: vec![
@@ -273,5 +274,17 @@ fn desired(node: &NodeInputs, templates: &Templates) -> Result<DesiredNode, Rend
         programs: parts::program(node, Daemon::Keepalived, &["keepalived"]),
         services: vec![Service::of(ComponentName::Keepalived)],
         ..DesiredNode::default()
-    })
+    };
+    if let Some(network_file) = &node.facts.network_file {
+        // systemd-networkd reads the drop-in file when it restarts or reloads, so nothing has to be restarted now.
+        let drop_ins = format!("/etc/systemd/network/{network_file}.d");
+        let (path, text) =
+            (format!("{drop_ins}/60-quorate.conf"), templates.render("keepalived/networkd.conf", &configuration)?);
+        desired
+            .directories
+            .extend(["/etc/systemd/network", &drop_ins].map(|path| directory(path, "root", "root", 0o755)));
+        let drop_in = parts::file(ComponentName::Keepalived, &path, text, None, Activation::None);
+        desired.files.push(File { mode: 0o644, ..drop_in });
+    }
+    Ok(desired)
 }

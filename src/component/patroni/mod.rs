@@ -6,6 +6,7 @@ mod failover;
 mod flags;
 mod gates;
 mod health;
+mod host_files;
 mod own;
 mod preflight;
 mod rejoin;
@@ -20,8 +21,6 @@ mod tls;
 mod unexpected_settings;
 mod view;
 
-use std::collections::BTreeMap;
-
 pub use configuration::bootstrap_file;
 pub use gates::{HAS_SETTINGS, LEADS, OF_REPLICAS, all_well};
 pub use own::{NEAR, Own, own};
@@ -34,10 +33,10 @@ pub use unexpected_settings::unexpected;
 use serde::Serialize;
 
 use crate::cluster::{
-    Cluster, ComponentName, Daemon, Endpoint, InstallMethod, Node, NodeName, OsFamily, Version, Watchdog, sha256,
+    Cluster, ComponentName, Daemon, Endpoint, InstallMethod, Node, NodeName, Version, Watchdog, sha256,
 };
 use crate::component::certificates::Purpose;
-use crate::component::desired::{Activation, DesiredNode, File, Program, Service, Trace};
+use crate::component::desired::{DesiredNode, Program, Service, Trace};
 use crate::component::inputs::{NodeInputs, RenderError};
 use crate::component::parts::{self, directory};
 use crate::component::releases::Fault;
@@ -87,7 +86,9 @@ impl Component for Patroni {
             "patroni/needrestart.conf",
             "patroni/patroni.service",
             "patroni/patroni.yml",
-            "patroni/patronictl"
+            "patroni/patronictl",
+            "patroni/unattended-upgrades.conf",
+            "patroni/watchdog.rules"
         ]
     }
 
@@ -250,14 +251,7 @@ fn desired(node: &NodeInputs, templates: &Templates) -> Result<DesiredNode, Rend
     ];
     files.extend(scripts::files(node, templates)?);
     tls::add(node, &mut directories, &mut files)?;
-    if node.facts.os.family == OsFamily::Debian {
-        // Where needrestart comes with a later update, it must find this.
-        directories.push(directory("/etc/needrestart", "root", "root", 0o755));
-        directories.push(directory("/etc/needrestart/conf.d", "root", "root", 0o755));
-        let text = templates.render("patroni/needrestart.conf", &BTreeMap::<&str, &str>::new())?;
-        let path = "/etc/needrestart/conf.d/quorate.conf";
-        files.push(File { mode: 0o644, ..parts::file(ComponentName::Patroni, path, text, None, Activation::None) });
-    }
+    host_files::add(node, templates, &mut directories, &mut files)?;
     Ok(DesiredNode {
         packages: parts::packages(node, Daemon::Patroni),
         directories,

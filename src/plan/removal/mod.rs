@@ -343,7 +343,7 @@ impl One<'_> {
 }
 
 /// What a host remembers where its data is kept: whose it is, what was made for it, and who did what.
-pub const KEPT: [&str; 3] = ["cluster", "journal", "made"];
+pub const KEPT: [&str; 4] = ["cluster", "format", "journal", "made"];
 
 impl FoundUnit {
     /// Whether it runs, or tries to.
