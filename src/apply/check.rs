@@ -5,14 +5,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::build::{Missing, Workshop, lacks};
-use super::{ApplyError, all, step};
+use super::{ApplyError, all, preview, step, updates};
 use crate::artifact::{ArtifactError, Input, Recipe};
 use crate::cluster::{NodeName, Via};
 use crate::component::{self, Program, Source};
 use crate::health::Finding;
 use crate::host::{Command, Fleet, Host};
 use crate::message::{Message, Phrase, ToMessage, msg, phrase};
-use crate::observe::{Events, Observation, ObserveError, RunContext, VipWrite, observe};
+use crate::observe::{Events, Observation, ObserveError, RunContext, VipWrite};
 use crate::platform;
 
 pub(super) const ID: &str = "net.downloads";
@@ -33,12 +33,13 @@ pub(super) const REMEDY: Phrase = phrase!(
 /// # Errors
 /// [`ApplyError`] when a host does not answer.
 pub async fn check(context: &RunContext<'_>, fleet: &Fleet, events: &Events) -> Result<Vec<Finding>, ApplyError> {
-    let observation = match observe(context, fleet, events, VipWrite::Untested).await {
+    let observation = match preview(context, fleet, events, VipWrite::Untested).await {
         Ok(observation) => observation,
-        Err(ObserveError::Refused(findings)) => return Ok(findings),
-        Err(error) => return Err(error.into()),
+        Err(ApplyError::Observe(ObserveError::Refused(findings))) => return Ok(findings),
+        Err(error) => return Err(error),
     };
     let mut findings = observation.preflight(context);
+    findings.extend(updates::check(context.cluster, fleet, &observation).await);
     findings.extend(downloads(context, fleet, events, &observation).await);
     Ok(findings)
 }
@@ -204,7 +205,7 @@ fn problems(told: &str) -> Vec<Message> {
 }
 
 /// Takes the logins out of addresses: those of a host's own sources are none of our secrets, and secrets all the same.
-fn without_logins(text: &str) -> String {
+pub(super) fn without_logins(text: &str) -> String {
     let mut parts = text.split("://");
     let mut whole = parts.next().unwrap_or_default().to_owned();
     for part in parts {

@@ -16,12 +16,16 @@ mod check;
 mod database;
 mod destroy;
 mod error;
+mod forecast;
 mod gate;
 mod install;
 mod judge;
 mod leave;
+mod openssl;
 mod operate;
 mod other_runs;
+mod packages;
+mod packages_error;
 mod patience;
 mod pause;
 mod proxy;
@@ -34,6 +38,7 @@ mod settings;
 mod spread;
 mod supply;
 mod switchover;
+mod updates;
 mod upgrade;
 #[cfg(test)]
 mod upgrade_tests;
@@ -43,7 +48,9 @@ pub use bundle::{BundleOrder, create_bundle};
 pub use check::check;
 pub use destroy::{Destroyed, destroy};
 pub use error::{ApplyError, FailureKind, StepFailure};
+pub use forecast::preview;
 pub use operate::operate;
+pub use packages_error::PackageFailure;
 pub use record::forget_old;
 
 use supply::Supplies;
@@ -55,7 +62,7 @@ use tokio::time::Instant;
 use crate::health::{Finding, Level, Verdict};
 use crate::host::{Command, Fleet, Host, HostError, Output};
 use crate::message::{Message, msg};
-use crate::observe::{Event, Events, Observation, ObserveError, RunContext, VipWrite, millis, observe};
+use crate::observe::{Event, Events, Observation, ObserveError, RunContext, VipWrite, millis};
 
 /// What a run ended with.
 #[derive(Debug)]
@@ -91,7 +98,7 @@ pub async fn apply(
     // The part before this one may have been asked to stop.
     stop_here(events)?;
     events.send(Event::Phase { name: "observe" });
-    let observation = look(context, fleet, events, true).await?;
+    let observation = look(context, fleet, events, None).await?;
     let part = observation.part.clone();
     let context = &RunContext { cluster: part.as_ref().unwrap_or(context.cluster), ..*context };
     supply::fits(context, &observation)?;
@@ -123,24 +130,28 @@ pub async fn apply(
 }
 
 /// Looks at the cluster. A member that a dead run has restarted may run and not serve yet, which looks like a fault: it gets some seconds.
-/// `first`: the lock is not ours yet.
+/// `approved` is the observation before the lock was taken; without it, the lock is not ours yet.
 async fn look(
     context: &RunContext<'_>,
     fleet: &Fleet,
     events: &Events,
-    first: bool,
+    approved: Option<&Observation>,
 ) -> Result<Observation, ApplyError> {
     let until = Instant::now() + other_runs::PATIENCE;
     loop {
-        let vip_write = if first { VipWrite::Tested } else { VipWrite::Untested };
-        let observation = observe(context, fleet, events, vip_write).await?;
+        let observation = match approved {
+            Some(approved) => Box::pin(forecast::refresh(context, fleet, events, approved)).await?,
+            None => Box::pin(preview(context, fleet, events, VipWrite::Tested)).await?,
+        };
         let cluster = observation.part.as_ref().unwrap_or(context.cluster);
         let refused = observation.permitted(&RunContext { cluster, ..*context }).is_err();
         if !refused || observation.states().all(|node| node.undo.is_empty()) || Instant::now() > until {
             return Ok(observation);
         }
         // What another run is just restarting looks like that too.
-        if first && let Some(working) = other_runs::at_work(fleet).await {
+        if approved.is_none()
+            && let Some(working) = other_runs::at_work(fleet).await
+        {
             return Err(working);
         }
         tokio::time::sleep(std::time::Duration::from_secs(2)).await;
@@ -191,7 +202,7 @@ async fn locked_apply(
         approved
     } else {
         other_runs::hold_undo(fleet, events, approved).await?;
-        again = look(context, fleet, events, false).await?;
+        again = look(context, fleet, events, Some(approved)).await?;
         again.permitted(context)?;
         if !again.plan.is_within(&approved.plan) {
             return Err(ApplyError::changed_since_planning());
@@ -225,7 +236,17 @@ struct Run<'a> {
 impl Run<'_> {
     async fn carry_out(&self, order: build::Order<'_>) -> Result<(Vec<Finding>, u32), ApplyError> {
         self.events.send(Event::Phase { name: "install" });
-        self.install(order).await?;
+        let programs = self.provide(order).await?;
+        let again =
+            Box::pin(forecast::with_installed_versions(self.context, self.fleet, self.events, self.observation))
+                .await?;
+        let observation = again.as_ref().unwrap_or(self.observation);
+        let run = Run { id: self.id.clone(), observation, supplies: Supplies::new(), ..*self };
+        run.install(&programs).await?;
+        run.activate_and_verify().await
+    }
+
+    async fn activate_and_verify(&self) -> Result<(Vec<Finding>, u32), ApplyError> {
         self.events.send(Event::Phase { name: "activate" });
         self.events.set_serving(true);
         let activated = self.activate().await;

@@ -60,6 +60,9 @@ mod tests {
             firewalld: None,
             ufw: false,
             selinux: false,
+            network_file: None,
+            packages: BTreeMap::new(),
+            openssl: None,
         };
         let names = ["db01", "db02", "db03"].map(|name| NodeName::new(name).unwrap());
         let users: Vec<Missing<'_>> =

@@ -1,8 +1,12 @@
 //! How a program is made: a script for the build host, its inputs, and the key under which the result is kept.
 
+use super::bundle::BundledProgram;
 use super::{ArtifactError, Catalogue, Input};
-use crate::cluster::{Arch, Os, sha256};
+use crate::cluster::{Arch, Os, Version, sha256};
 use crate::component::{self, Build, Program, Source};
+
+/// Precedes the version of OpenSSL at the end of a key.
+const OPENSSL: &str = "-openssl";
 
 /// How one program is made for one system.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -51,6 +55,36 @@ impl Recipe {
         Ok(Self::keyed(program, system, &build, inputs, own.into_iter().map(str::to_owned).collect()))
     }
 
+    /// Returns whether the result is linked against the system's OpenSSL, as all programs are that are compiled from a source archive.
+    pub fn links_openssl(&self) -> bool {
+        let build = component::of(self.program.component).build(self.program.method);
+        build.is_some_and(|build| build.from == Source::Archive)
+    }
+
+    /// Returns the recipe for a host with this version of OpenSSL. A program that is built against one minor version runs with later ones,
+    /// but may call functions that earlier ones lack.
+    #[must_use]
+    pub fn with_openssl(mut self, openssl: Option<Version>) -> Self {
+        if let Some(openssl) = openssl.filter(|_| self.links_openssl()) {
+            self.key = format!("{}{OPENSSL}{}.{}", without_openssl(&self.key), openssl.major(), openssl.minor());
+        }
+        self
+    }
+
+    /// Returns the recipe with the key that its result has in a bundle, whichever OpenSSL it was built against.
+    #[must_use]
+    pub fn as_bundled(mut self, bundled: &[BundledProgram]) -> Self {
+        if let Some(held) = bundled.iter().find(|held| without_openssl(&held.key) == without_openssl(&self.key)) {
+            self.key.clone_from(&held.key);
+        }
+        self
+    }
+
+    /// Returns the version of OpenSSL in the key, if it has one.
+    pub fn openssl(&self) -> Option<Version> {
+        Version::parse(self.key.rsplit_once(OPENSSL)?.1).ok()
+    }
+
     fn keyed(program: &Program, system: String, build: &Build, inputs: Vec<Input>, own_inputs: Vec<String>) -> Self {
         let &Build { script, effort, .. } = build;
         let mut all = script.to_owned();
@@ -67,6 +101,10 @@ impl Recipe {
     }
 }
 
+fn without_openssl(key: &str) -> &str {
+    key.rsplit_once(OPENSSL).map_or(key, |(rest, _)| rest)
+}
+
 /// The name of a system that a build is for: builds for one run on no other.
 pub fn system(os: &Os, arch: Arch) -> String {
     format!("{os}-{arch}")
@@ -75,7 +113,39 @@ pub fn system(os: &Os, arch: Arch) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cluster::{ComponentName, InstallMethod, OsFamily, Version};
+    use crate::cluster::{ComponentName, InstallMethod, OsFamily};
+
+    fn on_rhel(component: ComponentName, version: Version) -> Recipe {
+        let (method, root) = (InstallMethod::Source, String::new());
+        let program = Program { component, method, version, interpreter: None, root, links: Vec::new() };
+        let os = Os { family: OsFamily::Rhel, id: "rhel".to_owned(), version: Version::of_two(9, 4) };
+        Recipe::of(&program, &os, Arch::Amd64, &Catalogue::embedded().unwrap()).unwrap()
+    }
+
+    #[test]
+    fn the_minor_version_of_openssl_is_in_the_key_of_programs_that_link_it() {
+        let haproxy = on_rhel(ComponentName::Haproxy, Version::new(3, 0, 11));
+        let with = |recipe: &Recipe, version| recipe.clone().with_openssl(Version::parse(version).ok());
+        assert_eq!(with(&haproxy, "3.0.7").key, with(&haproxy, "3.0.1").key);
+        assert_ne!(with(&haproxy, "3.0.7").key, with(&haproxy, "3.2.2").key);
+        assert_eq!(with(&with(&haproxy, "3.0.7"), "3.5.1").key, format!("{}-openssl3.5", haproxy.key));
+        assert_eq!(haproxy.clone().with_openssl(None), haproxy);
+        let etcd = on_rhel(ComponentName::Etcd, Version::new(3, 6, 16));
+        assert_eq!(with(&etcd, "3.5.1"), etcd);
+    }
+
+    #[test]
+    fn a_bundled_build_is_found_with_and_without_a_version_of_openssl() {
+        let plain = on_rhel(ComponentName::Haproxy, Version::new(3, 0, 11));
+        let wanted = plain.clone().with_openssl(Some(Version::of_two(3, 0)));
+        let found = |key: &str| {
+            let held = BundledProgram { component: "haproxy".into(), version: "3.0.11".into(), key: key.into() };
+            wanted.clone().as_bundled(&[held])
+        };
+        assert_eq!((found(&plain.key).key, found(&plain.key).openssl()), (plain.key.clone(), None));
+        assert_eq!(found(&format!("{}-openssl3.5", plain.key)).openssl(), Some(Version::of_two(3, 5)));
+        assert_eq!(found("rhel-9-amd64/haproxy-3.0.11-000000000000-openssl3.5"), wanted);
+    }
 
     #[test]
     fn a_build_for_another_interpreter_is_another_build() {

@@ -78,11 +78,13 @@ pub(crate) struct Approval {
 }
 
 /// Checks that judge whether something is wise. None that protects data, addresses or the quorum is among them.
-const IGNORABLE: [&str; 8] = [
+const IGNORABLE: [&str; 10] = [
     "memory.shared_buffers",
     "disk.space",
     "clock.offset",
     "data.others",
+    "host.fapolicyd",
+    "package.available",
     "change.lag",
     "change.slot_sync",
     "change.roles",
@@ -163,7 +165,7 @@ pub(crate) fn run(context: &Context, verb: &Apply) -> Result<ExitCode, Failure> 
     let saved = verb.plan.as_deref().map(super::plan::read).transpose()?;
     let command = verb.plan.as_ref().map_or_else(|| "apply".to_owned(), |file| format!("apply {}", file.display()));
     let mut input = RunInput::read(context, &command, verb.approval.ignored())?;
-    input.bundle = verb.source.open(context)?;
+    input.use_bundle(context, verb.source.open(context)?);
     input.skip = verb.approval.limits.skip.clone();
     if let Some(moved) =
         saved.as_ref().and_then(|saved| saved.moved_here(input.cluster.name.as_str(), &input.operator.inventory))

@@ -1,7 +1,8 @@
 //! The look that `diff` and `plan` share: all hosts asked, nothing changed.
 
+use quorate::apply;
 use quorate::message::{Phrase, phrase};
-use quorate::observe::{self, Events, Observation, VipWrite};
+use quorate::observe::{Events, Observation, VipWrite};
 
 use super::context::Context;
 use super::failure::Failure;
@@ -16,7 +17,7 @@ pub(crate) fn run(context: &Context, input: &RunInput) -> Result<Observation, Fa
     let look = async {
         let fleet = input.skip.fleet(&input.cluster).await?;
         let (events, _received) = Events::channel();
-        let observation = observe::observe(&run, &fleet, &events, VipWrite::Untested).await;
+        let observation = apply::preview(&run, &fleet, &events, VipWrite::Untested).await;
         fleet.close().await;
         Ok(observation?)
     };

@@ -10,7 +10,7 @@ use quorate::component::Sensitive;
 use quorate::host::random_hex;
 use quorate::message::{msg, phrase};
 use quorate::observe::{Observation, ObserveError, RunContext};
-use quorate::plan::{self, Action, Difference, SavedPlan, SavedPlanError, Summary, ValueChange};
+use quorate::plan::{self, Action, Difference, PackageUpgrade, SavedPlan, SavedPlanError, Summary, ValueChange, Verb};
 use quorate::report::{self, JsonLines};
 use serde::Serialize;
 
@@ -58,7 +58,7 @@ pub(crate) fn run(context: &Context, verb: &Plan) -> Result<ExitCode, Failure> {
         writable(file)?;
     }
     let mut input = RunInput::read(context, "plan", verb.limits.ignored())?;
-    input.bundle = verb.source.open(context)?;
+    input.use_bundle(context, verb.source.open(context)?);
     input.skip = verb.limits.skip.clone();
     let observation = super::observe::run(context, &input)?;
     observation.permitted(&input.run_context()).map_err(|error| Failure::from(error).redacted(&input.secrets))?;
@@ -123,12 +123,35 @@ struct ActionRecord<'a> {
     #[serde(flatten)]
     action: &'a Action,
     changes: Vec<ValueChange>,
+    #[serde(flatten)]
+    preparation: Option<Preparation<'a>>,
+}
+
+/// The fields that only the action `prepare` has.
+#[derive(Serialize)]
+struct Preparation<'a> {
+    /// The installed packages that are upgraded; `None` if they could not be determined.
+    upgrades: Option<&'a [PackageUpgrade]>,
+}
+
+fn preparation<'a>(action: &Action, observation: &'a Observation) -> Option<Preparation<'a>> {
+    let host = observation.hosts.get(action.node.as_ref().filter(|_| action.verb == Verb::Prepare)?)?;
+    let upgrades = match host.forecast.as_ref().and_then(|forecast| forecast.transaction.as_ref()) {
+        Some(transaction) => transaction.problem.is_none().then_some(transaction.upgrades.as_slice()),
+        None => Some([].as_slice()),
+    };
+    Some(Preparation { upgrades })
 }
 
 fn write_actions(lines: &mut JsonLines<Patient>, observation: &Observation, secrets: &Secrets) -> std::io::Result<()> {
     let difference = Difference::of(&observation.plan, &observation.hosts, secrets);
     let mut actions = observation.plan.actions.iter();
-    actions.try_for_each(|action| lines.record("action", &ActionRecord { action, changes: difference.values(action) }))
+    actions.try_for_each(|action| {
+        lines.record(
+            "action",
+            &ActionRecord { action, changes: difference.values(action), preparation: preparation(action, observation) },
+        )
+    })
 }
 
 /// The plan of an observation, as it is kept in a file.

@@ -1,8 +1,9 @@
 //! What only a host can tell about itself, as far as the files that quorate writes depend on it.
 
+use std::collections::BTreeMap;
 use std::fmt;
 
-use super::{Interface, Version, words};
+use super::{Daemon, Interface, Version, words};
 
 /// A family of operating systems that share package names and paths.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize)]
@@ -25,15 +26,23 @@ pub struct Os {
     pub version: Version,
 }
 
+impl Os {
+    /// Returns the release as the distribution writes it.
+    pub fn release(&self) -> String {
+        // Ubuntu's second number is a month of two digits.
+        if self.id == "ubuntu" {
+            format!("{}.{:02}", self.version.major(), self.version.minor())
+        } else {
+            self.version.to_string()
+        }
+    }
+}
+
 impl fmt::Display for Os {
     /// `debian-13`: the key builds are kept under.
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.family {
-            // Ubuntu's second number is a month of two digits.
-            OsFamily::Debian if self.id == "ubuntu" => {
-                write!(formatter, "{}-{}.{:02}", self.id, self.version.major(), self.version.minor())
-            }
-            OsFamily::Debian => write!(formatter, "{}-{}", self.id, self.version),
+            OsFamily::Debian => write!(formatter, "{}-{}", self.id, self.release()),
             // Builds are compatible within a major release.
             OsFamily::Rhel => write!(formatter, "{}-{}", self.id, self.version.major()),
         }
@@ -87,4 +96,12 @@ pub struct Facts {
     pub ufw: bool,
     /// Whether `SELinux` judges, or would (enforcing or permissive).
     pub selinux: bool,
+    /// The name of the systemd-networkd file that configures the VIP's interface, such as `10-netplan-eth0.network`; `None` if networkd
+    /// does not manage it.
+    pub network_file: Option<String>,
+    /// The version of each daemon's package that the host has or is about to install, if it is known.
+    pub packages: BTreeMap<Daemon, Version>,
+    /// The major and minor version of OpenSSL that builds for this host are linked against. It is set only while a program is to be
+    /// installed, and only on systems whose minor releases differ in it.
+    pub openssl: Option<Version>,
 }

@@ -58,6 +58,9 @@ pub fn assumed_facts(cluster: &Cluster) -> AssumedFacts {
         firewalld: None,
         ufw: false,
         selinux: false,
+        network_file: None,
+        packages: BTreeMap::new(),
+        openssl: None,
     };
     AssumedFacts { facts: cluster.nodes.iter().map(|node| (node.name.clone(), facts.clone())).collect(), assumptions }
 }

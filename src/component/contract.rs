@@ -127,8 +127,11 @@ pub trait Component: Sync {
     }
 
     /// Says how a cluster gets another release.
-    fn upgrade(&self, _cluster: &Cluster, to: Version) -> Message {
-        super::releases::upgrade_hint(&format!("{}: {{ version: {to} }}", self.name()))
+    fn upgrade(&self, cluster: &Cluster, to: Version) -> Message {
+        // The inventory does not choose the version of a package.
+        let packaged = crate::platform::packaged(cluster).any(|daemon| daemon.component() == self.name());
+        let install = if packaged { "install: source, " } else { "" };
+        super::releases::upgrade_hint(&format!("{}: {{ {install}version: {to} }}", self.name()))
     }
 
     // What is asked of it, and how its answers are judged.

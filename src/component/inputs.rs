@@ -152,7 +152,7 @@ impl<'a> Inputs<'a> {
         Ok(NodeInputs { inputs: self, node, index, facts, platform, versions, postgresql, interface, prefix })
     }
 
-    /// The version of a program: the one that the inventory asks for, or the one that is proven on that system.
+    /// The version of a program: that of the host's package, the one that the inventory asks for, or the one that is proven on that system.
     fn version(
         self,
         node: &Node,
@@ -161,6 +161,15 @@ impl<'a> Inputs<'a> {
         daemon: Daemon,
     ) -> Result<Version, RenderError> {
         let (method, asked) = self.cluster.asked(daemon);
+        if method == Some(InstallMethod::Package) {
+            // A node whose version is unknown is most likely to get the one that the other nodes have.
+            let of_others = || self.facts.values().filter_map(|facts| facts.packages.get(&daemon)).min();
+            let known = facts.packages.get(&daemon).or_else(of_others);
+            // The preflight check `package.version` reports one that is too old.
+            if let Some(version) = known.filter(|version| **version >= platform::oldest_package(daemon)) {
+                return Ok(*version);
+            }
+        }
         let default = match method.unwrap_or_default() {
             InstallMethod::Source | InstallMethod::Release => Some(platform.proven_version(daemon)),
             InstallMethod::Package => platform.packaged_version(daemon),
@@ -209,6 +218,12 @@ impl NodeInputs<'_> {
     /// The version of a program.
     pub fn version(&self, daemon: Daemon) -> Version {
         self.versions.get(&daemon).copied().unwrap_or_else(|| self.platform.proven_version(daemon))
+    }
+
+    /// The versions of a program on all nodes. Packages can differ between hosts, and a feature of the whole cluster needs all of them.
+    pub fn versions_in_cluster(&self, daemon: Daemon) -> impl Iterator<Item = Version> {
+        let hosts = self.inputs.facts.values().filter(move |_| self.method(daemon) == InstallMethod::Package);
+        hosts.filter_map(move |facts| facts.packages.get(&daemon).copied()).chain([self.version(daemon)])
     }
 
     /// The data folder of PostgreSQL.

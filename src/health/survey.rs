@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 
-use crate::cluster::{Arch, Facts, Interface, Os, Version, netmask};
+use crate::cluster::{Arch, Daemon, Facts, Interface, Os, Version, netmask};
 use crate::message::{Message, msg};
 
 /// A file system.
@@ -108,6 +108,12 @@ pub struct Survey {
     pub selinux: bool,
     /// The package archive that the host's own sources name, if it is one of Debian's kind.
     pub archive: Option<String>,
+    /// The names of the systemd-networkd files that configure its interfaces, by interface.
+    pub network_files: BTreeMap<String, String>,
+    /// The installed package version of each daemon with `install: package`.
+    pub packages: BTreeMap<Daemon, Version>,
+    /// The rules of fapolicyd, if it runs and is not permissive. The text is empty if they could not be read.
+    pub fapolicyd: Option<String>,
 }
 
 /// Settings of a kernel that a database suffers from; `None` where it does not say.
@@ -194,6 +200,9 @@ impl Survey {
             firewalld: self.firewall.version(),
             ufw: self.firewall.ufw,
             selinux: self.selinux,
+            network_file: self.network_files.get(found.0).cloned(),
+            packages: self.packages.clone(),
+            openssl: None,
         })
     }
 }

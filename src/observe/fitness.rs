@@ -6,10 +6,11 @@ use super::look::read_survey;
 use super::{Observation, ObserveError, RunContext};
 use crate::artifact::{Recipe, system};
 use crate::cluster::{Facts, NodeName};
+use crate::component::{self, Desired, DesiredNode, rules};
 use crate::health::Finding;
 use crate::host::Output;
 use crate::message::{Message, ToMessage};
-use crate::plan::{Hosts, Preflight};
+use crate::plan::{Hosts, Preflight, Refusal};
 
 /// The hosts that answered nothing that can be read, as one whose disk fails.
 pub(super) fn unreadable<'a>(
@@ -52,6 +53,16 @@ pub(super) fn unknown_versions(context: &RunContext<'_>, observation: &Observati
     });
     let unknown: BTreeMap<Message, Message> = unknown.map(|error| (error.to_message(), error.hint())).collect();
     unknown.into_iter().map(|(text, hint)| Finding::down("version.unknown", "cluster", text).remedy(hint)).collect()
+}
+
+/// Refuses a change where Patroni would be asked in a way that it does not speak, or PostgreSQL demand a certificate that nobody shows.
+pub(super) fn older_template(desired: &Desired) -> Option<Refusal> {
+    let refusal = |fits: fn(&DesiredNode) -> bool, rule, instead| {
+        let (node, _) = desired.nodes.iter().find(|(_, node)| !fits(node))?;
+        Some(Refusal { node: node.clone(), key: Message::verbatim("templates"), rule, instead, by_way_of: None })
+    };
+    refusal(component::asks_as_patroni_speaks, rules::TURNS_API, rules::OLDER_TEMPLATE)
+        .or_else(|| refusal(component::patroni::shows_what_it_demands, rules::CLIENTS, rules::OLDER_LOGINS))
 }
 
 /// The facts of the hosts that can hold the cluster together: of two systems, those of the one that more of them have.

@@ -6,7 +6,9 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use tokio::time::Instant;
 
-use super::fitness::{by_what_they_are, facts, facts_of_the_fit, one_system, unknown_versions, unreadable};
+use super::fitness::{
+    by_what_they_are, facts, facts_of_the_fit, older_template, one_system, unknown_versions, unreadable,
+};
 use super::observation::judge;
 use super::probe::{self, Depth, Question};
 use super::{Events, Observation, ObserveError, RunContext, logins, renewal};
@@ -14,8 +16,8 @@ use crate::cluster::{Cluster, Daemon, Facts, NodeName, Renewal};
 use crate::component::{self, Desired, DesiredNode, Inputs, postgresql, rules};
 use crate::health::{Finding, Level, PROBE, Probes, Scope, Survey, Told, Unit};
 use crate::host::{Command, Fleet, Host, HostError, Output, split_answers};
-use crate::message::{Message, ToMessage, msg};
-use crate::plan::{self, Detour, HostView, Hosts, ObservedNode, Plan, Refusal, Situation};
+use crate::message::{ToMessage, msg};
+use crate::plan::{self, Detour, HostView, Hosts, ObservedNode, PackageVersions, Plan, Situation};
 use crate::{platform, verify};
 
 /// The hosts that could not be asked, each with the reason: what they have is unknown.
@@ -50,8 +52,19 @@ pub async fn observe(
     events: &Events,
     vip_write: VipWrite,
 ) -> Result<Observation, ObserveError> {
+    observe_with(context, fleet, events, vip_write, &PackageVersions::new()).await
+}
+
+/// As [`observe`], with the files rendered for the package versions that the hosts are about to install.
+pub(crate) async fn observe_with(
+    context: &RunContext<'_>,
+    fleet: &Fleet,
+    events: &Events,
+    vip_write: VipWrite,
+    offered: &PackageVersions,
+) -> Result<Observation, ObserveError> {
     let depth = if vip_write == VipWrite::Tested { Depth::Everything } else { Depth::Contents };
-    let (mut observation, mut absent) = look(context, fleet, events, depth, Unfit::Refused).await?;
+    let (mut observation, mut absent) = look(context, fleet, events, depth, Unfit::Refused, offered).await?;
     let unknown = unknown_versions(context, &observation);
     if !unknown.is_empty() {
         return Err(ObserveError::Refused(unknown));
@@ -67,7 +80,8 @@ pub async fn observe(
         let way = first_part(so_far, &observation.plan, renewal, done.contains(&Detour::Checks))
             .or_else(|| logins::first(so_far, &observation, &done));
         let Some((cluster, detour)) = way else { break };
-        let first = look(&RunContext { cluster: &cluster, ..*context }, fleet, events, depth, Unfit::Refused).await?;
+        let first =
+            look(&RunContext { cluster: &cluster, ..*context }, fleet, events, depth, Unfit::Refused, offered).await?;
         // The first step is done; or some members have taken the second one already, which nobody does before that. Who is away still asks, and is
         // asked, in the former way alone.
         let ready = !first.0.plan.changes_routes() || first.0.plan.touches(rules::TURNS_API);
@@ -91,16 +105,6 @@ pub async fn observe(
     observation.plan.refused.extend(unfit);
     observation.part = part;
     if absent.is_empty() { Ok(observation) } else { Err(ObserveError::Hosts(absent.into_values().collect())) }
-}
-
-/// Refuses a change where Patroni would be asked in a way that it does not speak, or PostgreSQL demand a certificate that nobody shows.
-fn older_template(desired: &Desired) -> Option<Refusal> {
-    let refusal = |fits: fn(&DesiredNode) -> bool, rule, instead| {
-        let (node, _) = desired.nodes.iter().find(|(_, node)| !fits(node))?;
-        Some(Refusal { node: node.clone(), key: Message::verbatim("templates"), rule, instead, by_way_of: None })
-    };
-    refusal(component::asks_as_patroni_speaks, rules::TURNS_API, rules::OLDER_TEMPLATE)
-        .or_else(|| refusal(component::patroni::shows_what_it_demands, rules::CLIENTS, rules::OLDER_LOGINS))
 }
 
 /// Returns the configuration for the first step, if the change needs an intermediate one.
@@ -133,7 +137,8 @@ fn first_part(cluster: &Cluster, plan: &Plan, renewal: Renewal, asked_both_ways:
 /// [`ObserveError::Hosts`] when no host at all could be asked.
 pub async fn verify(context: &RunContext<'_>, fleet: &Fleet) -> Result<Vec<Finding>, ObserveError> {
     let (events, _received) = Events::channel();
-    let (observation, _) = look(context, fleet, &events, Depth::Everything, Unfit::Skipped).await?;
+    let (observation, _) =
+        look(context, fleet, &events, Depth::Everything, Unfit::Skipped, &PackageVersions::new()).await?;
     let mut findings = observation.findings(context);
     let checks = by_what_they_are(context, &observation.hosts);
     // Whose clock is years ahead takes all certificates for expired.
@@ -169,6 +174,7 @@ async fn look(
     events: &Events,
     depth: Depth,
     unfit: Unfit,
+    offered: &PackageVersions,
 ) -> Result<(Observation, Unreachable), ObserveError> {
     let began = Instant::now();
     // The first question; and what was asked last time with it, since it is mostly the same.
@@ -176,7 +182,7 @@ async fn look(
     let first = ask_first(context, fleet, Some(&asked));
     let (mut hosts, answers, mut absent) =
         events.step("", msg!("collecting system information from all hosts"), first).await?;
-    let facts = match unfit {
+    let mut facts = match unfit {
         Unfit::Refused => {
             let facts = facts(context, &hosts, &answers)?;
             one_system(context, &hosts)?;
@@ -184,6 +190,9 @@ async fn look(
         }
         Unfit::Skipped => facts_of_the_fit(context, &hosts)?,
     };
+    for (name, facts) in &mut facts {
+        facts.packages.extend(offered.get(name).into_iter().flatten());
+    }
     let complete = facts.len() == context.cluster.nodes.len();
     let mut desired = wanted(context, facts, &mut hosts)?;
     if context.bundle.is_some() {
@@ -211,6 +220,7 @@ async fn look(
         probes = told;
         absent.extend(lost);
     }
+    super::tls::check_missing_secret(context.cluster, &hosts)?;
     probes.extend(unreadable(&hosts, &answers).map(|(name, error)| (name, Err(error.to_message().into()))));
     // What is needed no more goes at once: with many hosts it is most of the memory.
     drop(answers);

@@ -16,6 +16,7 @@ pub(crate) mod probe;
 mod removal_view;
 mod renewal;
 mod run_context;
+mod tls;
 mod watch;
 
 pub use certificates::certificates;
@@ -23,6 +24,7 @@ pub use error::ObserveError;
 pub(crate) use error::REPORT;
 pub(crate) use event::millis;
 pub use event::{Event, Events, Moved, StopSwitch};
+pub(crate) use look::observe_with;
 pub use look::{VipWrite, all_or_error, observe, survey, verify};
 pub use observation::Observation;
 pub use pace::pause_after;

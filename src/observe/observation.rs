@@ -6,10 +6,12 @@ use tokio::time::Instant;
 
 use super::{ObserveError, RunContext};
 use crate::cluster::{Cluster, Facts, NodeName};
-use crate::component::Desired;
+use crate::component::{Desired, Inputs};
 use crate::health::{ClusterState, Finding, Level, Probes, Scope, Wanted};
-use crate::plan::{self, Detour, HostView, Hosts, ObservedNode, Operation, Plan, Preflight, Situation};
-use crate::verify;
+use crate::plan::{
+    self, Detour, Forecasts, HostView, Hosts, ObservedNode, Operation, PackageVersions, Plan, Preflight, Situation,
+};
+use crate::{platform, verify};
 
 /// What all hosts said, and what follows from it.
 pub struct Observation {
@@ -38,6 +40,57 @@ impl Observation {
     /// [`ObserveError::Refused`] with all that forbids it.
     pub fn permitted(&self, context: &RunContext<'_>) -> Result<(), ObserveError> {
         refuse(context, self.preflight(context))
+    }
+
+    /// As [`Observation::permitted`], for the checks of the packages alone.
+    pub(crate) fn permitted_packages(&self, context: &RunContext<'_>) -> Result<(), ObserveError> {
+        refuse(context, self.checks(context).packages())
+    }
+
+    /// Returns the versions that each node's files are rendered for, of the daemons with `install: package`.
+    pub(crate) fn package_versions(&self, context: &RunContext<'_>) -> PackageVersions {
+        let facts = self.facts();
+        let inputs = Inputs { cluster: context.cluster, facts: &facts, secrets: context.secrets };
+        let nodes = inputs.nodes().unwrap_or_default().into_iter();
+        nodes
+            .map(|node| {
+                (
+                    node.node.name.clone(),
+                    platform::packaged(context.cluster).map(|one| (one, node.version(one))).collect(),
+                )
+            })
+            .collect()
+    }
+
+    /// Records that the hosts are offered these versions, which must be the ones that the files are rendered for.
+    pub(crate) fn set_package_versions(&mut self, offered: &PackageVersions) {
+        for (name, daemons) in offered {
+            if let Some(facts) = self.facts_mut(name) {
+                facts.packages.extend(daemons);
+            }
+        }
+    }
+
+    /// Records the version of OpenSSL that each host's programs are built against.
+    pub(crate) fn set_openssl(&mut self, forecasts: &Forecasts) {
+        for (name, forecast) in forecasts {
+            if let Some(facts) = self.facts_mut(name) {
+                facts.openssl = forecast.openssl;
+            }
+        }
+    }
+
+    /// Adds the results of the simulated installations to the hosts and to the plan.
+    pub(crate) fn set_forecasts(&mut self, forecasts: &Forecasts) {
+        self.set_openssl(forecasts);
+        for (name, forecast) in forecasts {
+            self.plan.add_forecast(name, forecast);
+            self.hosts.entry(name.clone()).or_default().forecast = Some(forecast.clone());
+        }
+    }
+
+    fn facts_mut(&mut self, name: &NodeName) -> Option<&mut Facts> {
+        self.hosts.get_mut(name)?.facts.as_mut()
     }
 
     /// Turns to what an operator asks of the running cluster: the plan is that from now on.
@@ -79,7 +132,7 @@ impl Observation {
 
     /// Returns what is known to be bad of the versions that the inventory asks for.
     pub fn bad_versions(&self, cluster: &Cluster) -> Vec<Finding> {
-        plan::bad_versions_wanted(cluster, &self.desired, Some(&self.cluster_state))
+        plan::bad_versions_planned(cluster, &self.desired, &self.hosts, Some(&self.cluster_state))
     }
 
     /// All preflight findings.

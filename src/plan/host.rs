@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{Applied, Leftovers, LiveFiles, ObservedNode};
+use super::{Applied, Forecast, Leftovers, LiveFiles, ObservedNode};
 use crate::cluster::{Cluster, ComponentName, Facts, NodeName};
 use crate::component::DataFolders;
 use crate::health::Survey;
@@ -23,6 +23,8 @@ pub struct HostView {
     pub live: LiveFiles,
     /// What it has of a cluster that is to be taken away, if that was asked.
     pub leftovers: Option<Leftovers>,
+    /// What installing its missing packages and programs involves, if that was simulated.
+    pub forecast: Option<Forecast>,
     /// Its data folders.
     pub folders: DataFolders,
     /// PostgreSQL's major version.

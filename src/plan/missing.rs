@@ -19,6 +19,8 @@ pub struct NodePlan {
     pub new_repositories: Vec<Phrase>,
     /// Packages to install.
     pub packages: Vec<String>,
+    /// The entry of `packages` that upgrades OpenSSL for a program that is linked against a newer version.
+    pub openssl: Option<String>,
     /// Units to mask.
     pub mask: Vec<String>,
     /// Accounts to make.

@@ -9,6 +9,7 @@ mod auth;
 mod database;
 mod description;
 mod difference;
+mod forecast;
 mod host;
 mod missing;
 mod need;
@@ -39,6 +40,7 @@ pub use action::{Action, Impact, LiveFile, Part, Summary, UnloggedTables, Verb};
 pub use database::candidate;
 pub use description::object_label;
 pub use difference::{Cause, Difference, FileDifference, ObjectDifference, RunningDifference, SettingDifference};
+pub use forecast::{Forecast, Forecasts, PackageUpgrade, PackageVersions, Transaction};
 pub use host::{HostView, Hosts, applied, left_out};
 pub use missing::{NodePlan, unclear};
 pub use operation::{Operation, no_candidate, not_ready, not_well};
@@ -60,7 +62,7 @@ pub use sensitive::sensitive;
 pub use settings::{SettingChange, SettingsChange};
 pub use upgrade::{Offer, Upgrade};
 pub use values::{HBA_FILE, HBA_KEY, ItemChange, ValueChange, item_changes, key_value};
-pub use versions::{bad_versions_running, bad_versions_wanted};
+pub use versions::{bad_versions_planned, bad_versions_running, bad_versions_wanted};
 
 use crate::cluster::{Cluster, ComponentName, NodeName};
 use crate::component::postgresql::Deviation;
@@ -144,6 +146,20 @@ impl Plan {
     /// Returns whether a row of the table concerns something that runs.
     pub fn touches(&self, rule: &str) -> bool {
         self.serving().any(|action| action.verb != Verb::Start && action.rules.contains(&rule))
+    }
+
+    /// Adds the result of a simulated installation to the preparation of a node.
+    pub fn add_forecast(&mut self, name: &NodeName, forecast: &Forecast) {
+        let Some(node) = self.nodes.get_mut(name) else { return };
+        if let Some(package) = forecast.openssl_package.as_ref().filter(|_| !node.programs.is_empty()) {
+            node.packages.push(package.clone());
+            node.openssl = Some(package.clone());
+        }
+        let prepares = |action: &&mut Action| action.verb == Verb::Prepare && action.node.as_ref() == Some(name);
+        if let (Some(action), Some(mut new)) = (self.actions.iter_mut().find(prepares), node.prepare(name)) {
+            new.why.extend(forecast.transaction.as_ref().and_then(Transaction::describe).map(Reason::from));
+            *action = new;
+        }
     }
 
     /// Makes the plan.

@@ -1,14 +1,31 @@
 //! Versions that are known to be bad: of what the inventory asks for, and of what runs.
 
-use super::{Hosts, host};
+use super::{HostView, Hosts, host};
 use crate::cluster::{Cluster, ComponentName, Daemon, OsFamily, Version};
 use crate::component::releases::{self, Versions};
 use crate::component::{self, Desired, parts};
 use crate::health::{ClusterState, Finding};
+use crate::platform;
 
 /// Judges the versions that a run would install. No inventory names PostgreSQL's minor release, so the one that runs counts.
 pub fn bad_versions_wanted(cluster: &Cluster, desired: &Desired, cluster_state: Option<&ClusterState>) -> Vec<Finding> {
+    bad_versions_planned(cluster, desired, &Hosts::new(), cluster_state)
+}
+
+/// As [`bad_versions_wanted`], and also judges the packages that the hosts have or are about to install.
+pub fn bad_versions_planned(
+    cluster: &Cluster,
+    desired: &Desired,
+    hosts: &Hosts,
+    cluster_state: Option<&ClusterState>,
+) -> Vec<Finding> {
     let mut versions = Versions::new();
+    for (name, host) in hosts {
+        for daemon in platform::packaged(cluster) {
+            let Some(version) = upstream_package(host, daemon) else { continue };
+            versions.entry((daemon.component(), version)).or_default().insert(name);
+        }
+    }
     for program in desired.nodes.values().flat_map(|node| &node.programs) {
         versions.entry((program.component, program.version)).or_default();
     }
@@ -31,13 +48,24 @@ pub fn bad_versions_running(cluster: &Cluster, hosts: &Hosts, cluster_state: &Cl
                 facts.filter(|facts| facts.os.family == OsFamily::Rhel)?;
                 component::of(component).votes().and_then(|_| cluster_state.voters.versions.get(name).copied())
             };
-            let version = unit.and_then(|unit| parts::program_version(component, &unit.program)).or_else(as_released);
+            let version = unit.and_then(|unit| parts::program_version(component, &unit.program));
+            let version = version.or_else(as_released).or_else(|| upstream_package(hosts.get(name)?, daemon));
             let Some(version) = version else { continue };
             versions.entry((component, version)).or_default().insert(name);
         }
     }
     servers(cluster_state, &mut versions);
     releases::judge(cluster, &versions)
+}
+
+/// Returns the version of a daemon's package on a host that answered, if the package is an unpatched upstream release.
+fn upstream_package(host: &HostView, daemon: Daemon) -> Option<Version> {
+    let facts = host.facts.as_ref().filter(|_| host.survey.is_some())?;
+    facts
+        .packages
+        .get(&daemon)
+        .copied()
+        .filter(|_| platform::of(&facts.os).is_ok_and(|one| one.packages_upstream_release(daemon)))
 }
 
 /// The versions of the servers that said theirs.

@@ -1,6 +1,6 @@
 //! Debian 11, 12 and 13; what Ubuntu has in common with them.
 
-use super::{Archive, ETCD, KEEPALIVED, PATRONI, PGDG, Platform};
+use super::{Archive, AutomaticUpdates, ETCD, KEEPALIVED, PATRONI, PGDG, Platform};
 use crate::cluster::{Daemon, Os, PackageSource, Version};
 
 /// Home folder of the account `postgres`.
@@ -86,7 +86,13 @@ impl Platform for Release {
             mark: "/etc/apt/sources.list.d/pgdg.sources",
             also_in_distribution: self.postgresql,
             version_marker: "pgdg",
-            script: include_str!("debian-archive.sh"),
+            script: concat!(
+                "pgdg_key='",
+                include_str!("pgdg.asc"),
+                "'\n",
+                include_str!("debian-apt.sh"),
+                include_str!("debian-archive.sh")
+            ),
         })
     }
 
@@ -164,19 +170,30 @@ impl Platform for Release {
     }
 
     fn script_files(&self) -> &'static [&'static str] {
-        &["/etc/postgresql-common/createcluster.conf", "/usr/sbin/policy-rc.d"]
+        &[
+            "/etc/postgresql-common/createcluster.conf",
+            "/usr/sbin/policy-rc.d",
+            "/etc/apt/sources.list.d/pgdg.sources",
+            "/usr/share/keyrings/quorate-pgdg.asc",
+        ]
     }
 
     fn install_script(&self) -> &'static str {
-        include_str!("debian-install.sh")
+        concat!(include_str!("debian-apt.sh"), include_str!("debian-install.sh"))
     }
 
     fn offer_script(&self) -> &'static str {
-        concat!(include_str!("matching.sh"), include_str!("debian-siblings.sh"), include_str!("debian-offer.sh"))
+        concat!(
+            include_str!("debian-apt.sh"),
+            include_str!("matching.sh"),
+            include_str!("debian-siblings.sh"),
+            include_str!("debian-offer.sh")
+        )
     }
 
     fn upgrade_script(&self) -> &'static str {
         concat!(
+            include_str!("debian-apt.sh"),
             include_str!("debian-siblings.sh"),
             include_str!("debian-upgrade.sh"),
             include_str!("debian-install.sh")
@@ -185,6 +202,25 @@ impl Platform for Release {
 
     fn reach_script(&self) -> &'static str {
         concat!(include_str!("debian-get.sh"), include_str!("debian-reach.sh"))
+    }
+
+    fn forecast_script(&self) -> &'static str {
+        concat!(include_str!("forecast.sh"), include_str!("apt-forecast.sh"))
+    }
+
+    fn bundle_forecast_script(&self) -> &'static str {
+        concat!(include_str!("debian-local.sh"), include_str!("forecast.sh"), include_str!("apt-forecast.sh"))
+    }
+
+    fn automatic_updates(&self) -> AutomaticUpdates {
+        AutomaticUpdates {
+            name: "unattended-upgrades",
+            script: include_str!("apt-updates.sh"),
+            upgrades_daemons: false,
+            file: "/etc/apt/apt.conf.d/50unattended-upgrades",
+            exclusion: |_| r#"Unattended-Upgrade::Package-Blacklist { "postgresql-"; };"#.to_owned(),
+            no_reboot: r#"Unattended-Upgrade::Automatic-Reboot "false";"#,
+        }
     }
 
     fn download_function(&self) -> &'static str {
@@ -212,6 +248,6 @@ impl Platform for Release {
     }
 
     fn bundle_install_script(&self) -> &'static str {
-        concat!(include_str!("debian-local.sh"), include_str!("debian-install.sh"))
+        concat!(include_str!("debian-apt.sh"), include_str!("debian-local.sh"), include_str!("debian-install.sh"))
     }
 }

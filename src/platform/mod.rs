@@ -2,8 +2,11 @@
 //! stands anywhere else. Pure.
 
 mod debian;
+mod packages;
 mod rhel;
 mod ubuntu;
+
+pub use packages::{daemon_of, main_packages, oldest_package, packaged, upstream_version};
 
 use crate::cluster::{Daemon, Os, OsFamily, PackageSource, Version};
 use crate::message::{Message, Phrase, ToMessage, impl_error, msg, phrase};
@@ -55,6 +58,23 @@ pub struct Archive {
     pub script: &'static str,
 }
 
+/// The tool that installs updates automatically on a family of systems.
+#[derive(Debug, Clone, Copy)]
+pub struct AutomaticUpdates {
+    /// Its name.
+    pub name: &'static str,
+    /// A script that prints which of the packages in its arguments the tool can upgrade, and whether it can reboot the host.
+    pub script: &'static str,
+    /// Whether it upgrades the packages of the daemons. On Debian and Ubuntu, a file of quorate's excludes them.
+    pub upgrades_daemons: bool,
+    /// Its configuration file.
+    pub file: &'static str,
+    /// Returns the setting that excludes PostgreSQL and the given packages.
+    pub exclusion: fn(&[&str]) -> String,
+    /// The setting that disables reboots.
+    pub no_reboot: &'static str,
+}
+
 /// What quorate must know of one release of an operating system.
 pub trait Platform: std::fmt::Debug + Sync {
     /// Major versions of PostgreSQL that its archive offers, the default first.
@@ -81,8 +101,25 @@ pub trait Platform: std::fmt::Debug + Sync {
     /// The version built by default: the one proven on this release.
     fn proven_version(&self, daemon: Daemon) -> Version;
 
-    /// The version of this release's own package; `None` if it has none that works here.
+    /// The version that is assumed for this release's own package while no host has reported one; `None` if it has none that works here.
     fn packaged_version(&self, daemon: Daemon) -> Option<Version>;
+
+    /// Whether a daemon's package is an unpatched upstream release. Distributions fix bugs without changing the upstream version, so the
+    /// version of their own packages does not show which bugs remain.
+    fn packages_upstream_release(&self, _: Daemon) -> bool {
+        false
+    }
+
+    /// The package of OpenSSL's libraries, on a system whose minor releases have different minor versions of OpenSSL.
+    fn changing_openssl(&self) -> Option<&'static str> {
+        None
+    }
+
+    /// A command that prints the version of the package that is its argument. Only systems with
+    /// [`changing_openssl`](Platform::changing_openssl) need it.
+    fn version_query(&self) -> &'static str {
+        "false"
+    }
 
     /// Where the family's package puts a program.
     fn packaged_program(&self, daemon: Daemon) -> &'static str {
@@ -149,6 +186,15 @@ pub trait Platform: std::fmt::Debug + Sync {
     /// Its arguments are the addresses of those that are still to be set up. The host's own lists stay as they are.
     fn reach_script(&self) -> &'static str;
 
+    /// A script that simulates an installation, also from repositories that are not set up yet; `forecast.sh` describes it.
+    fn forecast_script(&self) -> &'static str;
+
+    /// As [`forecast_script`](Platform::forecast_script), from the package index of a bundle, whose directory is the first argument.
+    fn bundle_forecast_script(&self) -> &'static str;
+
+    /// The tool that installs updates automatically.
+    fn automatic_updates(&self) -> AutomaticUpdates;
+
     /// A shell function, `get ADDRESS FILE`, for hosts that may have no program of their own for downloads.
     fn download_function(&self) -> &'static str {
         ""
@@ -188,6 +234,20 @@ pub const POSTGRES_HOMES: [&str; 2] = [debian::POSTGRES_HOME, rhel::POSTGRES_HOM
 /// The systems known, for people.
 pub const KNOWN: Phrase =
     phrase!("Debian 11, 12 and 13; Ubuntu 22.04, 24.04 and 26.04; and RHEL 8, 9 and 10 and their rebuilds");
+
+/// Returns the oldest supported release of a distribution if this release is older.
+pub fn needed_release(os: &Os) -> Option<Version> {
+    let oldest = match (os.family, os.id.as_str()) {
+        (OsFamily::Debian, "debian") => Version::parse("11").ok()?,
+        (OsFamily::Debian, "ubuntu") => Version::of_two(22, 4),
+        // CentOS does not report its minor release.
+        (OsFamily::Rhel, "centos") if os.version.major() >= 8 => return None,
+        // The units use `ExecCondition=`, which systemd has from RHEL 8.3 on.
+        (OsFamily::Rhel, "rhel" | "centos" | "rocky" | "almalinux" | "ol") => Version::of_two(8, 3),
+        _ => return None,
+    };
+    (os.version.numbers() < oldest.numbers()).then_some(oldest)
+}
 
 /// The platform of an operating system.
 ///

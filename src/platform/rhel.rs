@@ -1,11 +1,25 @@
 //! RHEL 8, 9 and 10 and their rebuilds, with PostgreSQL from the PostgreSQL project's archive.
 
-use super::{Archive, ETCD, KEEPALIVED, PATRONI, PGDG, Platform};
+use super::{Archive, AutomaticUpdates, ETCD, KEEPALIVED, PATRONI, PGDG, Platform};
 use crate::cluster::{Daemon, Os, PackageSource, Version};
 use crate::message::phrase;
 
 /// Home folder of the account `postgres`.
 pub(super) const POSTGRES_HOME: &str = "/var/lib/pgsql";
+
+/// Joins the parts of the script that simulates an installation; the argument selects the repositories.
+macro_rules! forecast_script {
+    ($repositories:literal) => {
+        concat!(
+            "program=$(cat <<'END'\n",
+            include_str!("dnf_forecast.py"),
+            "END\n)\n",
+            include_str!($repositories),
+            include_str!("forecast.sh"),
+            include_str!("dnf-forecast.sh")
+        )
+    };
+}
 
 /// What differs from release to release.
 #[derive(Debug)]
@@ -17,6 +31,7 @@ pub(super) struct Release {
     haproxy: Version,
     packaged_haproxy: Option<Version>,
     packaged_keepalived: Option<Version>,
+    changing_openssl: bool,
 }
 
 static EL8: Release = Release {
@@ -29,6 +44,8 @@ static EL8: Release = Release {
     // 1.8 has no `http-check send`.
     packaged_haproxy: None,
     packaged_keepalived: Some(Version::new(2, 1, 5)),
+    // All minor releases have OpenSSL 1.1.1.
+    changing_openssl: false,
 };
 
 static EL9: Release = Release {
@@ -41,6 +58,7 @@ static EL9: Release = Release {
     packaged_haproxy: Some(Version::new(2, 4, 22)),
     // That of 9.0; 9.4 has 2.2.8, which takes all that is written for the older one.
     packaged_keepalived: Some(Version::new(2, 2, 4)),
+    changing_openssl: true,
 };
 
 static EL10: Release = Release {
@@ -52,6 +70,7 @@ static EL10: Release = Release {
     haproxy: Version::new(3, 0, 11),
     packaged_haproxy: Some(Version::new(3, 0, 5)),
     packaged_keepalived: Some(Version::new(2, 2, 8)),
+    changing_openssl: true,
 };
 
 /// The release, if it is one of those known.
@@ -83,7 +102,7 @@ impl Platform for Release {
             // A package of the same name may be there (`postgresql18-server` in RHEL 10), but not with the same files.
             also_in_distribution: &[],
             version_marker: "",
-            script: include_str!("rhel-archive.sh"),
+            script: concat!(include_str!("rhel-transaction.sh"), include_str!("rhel-archive.sh")),
         })
     }
 
@@ -94,7 +113,7 @@ impl Platform for Release {
             mark: "/etc/yum.repos.d/epel.repo",
             also_in_distribution: &[],
             version_marker: "",
-            script: include_str!("rhel-epel.sh"),
+            script: concat!(include_str!("rhel-transaction.sh"), include_str!("rhel-epel.sh")),
         };
         Some((epel, "libssh2"))
     }
@@ -132,6 +151,19 @@ impl Platform for Release {
             Daemon::Haproxy => self.packaged_haproxy,
             Daemon::Keepalived => self.packaged_keepalived,
         }
+    }
+
+    fn packages_upstream_release(&self, daemon: Daemon) -> bool {
+        // These come from PGDG.
+        matches!(daemon, Daemon::Etcd | Daemon::Patroni)
+    }
+
+    fn changing_openssl(&self) -> Option<&'static str> {
+        self.changing_openssl.then_some("openssl-libs")
+    }
+
+    fn version_query(&self) -> &'static str {
+        r#"rpm -q --qf '%{VERSION}\n' -- "$1""#
     }
 
     fn daemon_packages(&self, daemon: Daemon) -> &'static [&'static str] {
@@ -184,7 +216,11 @@ impl Platform for Release {
     }
 
     fn install_script(&self) -> &'static str {
-        concat!(include_str!("rhel-repositories.sh"), include_str!("rhel-install.sh"))
+        concat!(
+            include_str!("rhel-transaction.sh"),
+            include_str!("rhel-repositories.sh"),
+            include_str!("rhel-install.sh")
+        )
     }
 
     fn offer_script(&self) -> &'static str {
@@ -192,11 +228,37 @@ impl Platform for Release {
     }
 
     fn upgrade_script(&self) -> &'static str {
-        concat!(include_str!("rhel-repositories.sh"), include_str!("rhel-upgrade.sh"))
+        concat!(
+            include_str!("rhel-transaction.sh"),
+            include_str!("rhel-repositories.sh"),
+            include_str!("rhel-upgrade.sh")
+        )
     }
 
     fn reach_script(&self) -> &'static str {
         include_str!("rhel-reach.sh")
+    }
+
+    fn forecast_script(&self) -> &'static str {
+        forecast_script!("rhel-repositories.sh")
+    }
+
+    fn bundle_forecast_script(&self) -> &'static str {
+        forecast_script!("rhel-local.sh")
+    }
+
+    fn automatic_updates(&self) -> AutomaticUpdates {
+        AutomaticUpdates {
+            name: "dnf-automatic",
+            script: include_str!("dnf-updates.sh"),
+            upgrades_daemons: true,
+            file: "/etc/dnf/automatic.conf",
+            // In dnf.conf, the exclusion would hide the packages from quorate too.
+            exclusion: |daemons| {
+                daemons.iter().fold("[base] excludepkgs=postgresql*".to_owned(), |list, name| format!("{list},{name}*"))
+            },
+            no_reboot: "[commands] reboot=never",
+        }
     }
 
     fn python(&self) -> &'static str {
@@ -208,7 +270,11 @@ impl Platform for Release {
     }
 
     fn fetch_script(&self) -> &'static str {
-        concat!(include_str!("rhel-repositories.sh"), include_str!("rhel-fetch.sh"))
+        concat!(
+            include_str!("rhel-transaction.sh"),
+            include_str!("rhel-repositories.sh"),
+            include_str!("rhel-fetch.sh")
+        )
     }
 
     fn bundle_index(&self) -> &'static str {
@@ -220,7 +286,7 @@ impl Platform for Release {
     }
 
     fn bundle_install_script(&self) -> &'static str {
-        concat!(include_str!("rhel-local.sh"), include_str!("rhel-bundle.sh"))
+        concat!(include_str!("rhel-transaction.sh"), include_str!("rhel-local.sh"), include_str!("rhel-bundle.sh"))
     }
 }
 

@@ -56,6 +56,9 @@ pub(crate) fn facts(cluster: &Cluster, os: &Os) -> BTreeMap<NodeName, Facts> {
         firewalld: None,
         ufw: false,
         selinux: false,
+        network_file: None,
+        packages: BTreeMap::new(),
+        openssl: None,
     };
     cluster.nodes.iter().map(|node| (node.name.clone(), facts.clone())).collect()
 }

@@ -107,6 +107,10 @@ pub(crate) struct World {
     pub(crate) stuck: BTreeSet<NodeName>,
     /// The release of PostgreSQL's packages that the archives offer.
     pub(crate) newest: &'static str,
+    /// The versions of packages that the repositories offer and that the hosts get, where they matter.
+    pub(crate) versions: BTreeMap<NodeName, BTreeMap<&'static str, &'static str>>,
+    /// What a simulated installation prints on a host instead of the packages that it is asked for.
+    pub(crate) forecasts: BTreeMap<NodeName, String>,
     /// Hosts without power.
     off: BTreeSet<NodeName>,
     /// What was seen and must not be.
@@ -189,6 +193,8 @@ impl Shared {
             stuck: BTreeSet::new(),
             altered: BTreeMap::new(),
             newest: "17.6-1",
+            versions: BTreeMap::new(),
+            forecasts: BTreeMap::new(),
             off: BTreeSet::new(),
             violations: Vec::new(),
             serving: false,
@@ -238,8 +244,20 @@ pub(crate) fn survey(address: &str, clock: f64) -> String {
 
 /// Whether a command only asks: its failure is either a refusal before any change, or a gate that asks again.
 pub(crate) fn asks(id: &str) -> bool {
-    ["survey", "state", "live-files", "leftovers", "journal-end", "holder", "log", "probe", "wake", "copy-begun"]
-        .contains(&id)
+    [
+        "survey",
+        "forecast",
+        "state",
+        "live-files",
+        "leftovers",
+        "journal-end",
+        "holder",
+        "log",
+        "probe",
+        "wake",
+        "copy-begun",
+    ]
+    .contains(&id)
 }
 
 /// How long a command and its answer are under way.
@@ -360,6 +378,9 @@ impl World {
                 if let Some((from, to)) = self.altered.get(name) {
                     text = text.replace(from, to);
                 }
+                let installed = |package: &str| self.machines[name].packages.contains(package);
+                let versions = self.package_lines(name, "installed", installed);
+                text += &format!("=versions 0 {}\n{versions}\n", versions.len());
                 text += &state::remembered(&self.machines[name], clock);
                 // With the probe among its arguments, the cluster is asked too.
                 if !args[0].is_empty() {
@@ -368,6 +389,15 @@ impl World {
                 at_once(0, text)
             }
             "state" => at_once(0, state::state(&self.machines[name], args, clock)),
+            "forecast" => {
+                let installs =
+                    || self.package_lines(name, "install", |package| args.iter().any(|arg| arg == package)) + "done\n";
+                at_once(0, self.forecasts.get(name).cloned().unwrap_or_else(installs))
+            }
+            "openssl-version" => {
+                at_once(0, self.package_lines(name, "", |package| package == args[0]).replace(" openssl-libs ", ""))
+            }
+            "automatic-updates" => at_once(0, String::new()),
             "live-files" => at_once(0, self.live(name, args)),
             "leftovers" => at_once(0, self.leftovers(name, args)),
             "journal-end" => {
@@ -448,6 +478,12 @@ impl World {
             "http" | "wake" | "switchover" => self.http(name, command),
             _ => at_once(self.machines.get_mut(name).unwrap().act(command, clock), String::new()),
         }
+    }
+
+    /// Returns a line `WORD PACKAGE VERSION` for each selected package of a host.
+    fn package_lines(&self, name: &NodeName, word: &str, selected: impl Fn(&str) -> bool) -> String {
+        let packages = self.versions.get(name).into_iter().flatten().filter(|(package, _)| selected(package));
+        packages.map(|(package, version)| format!("{word} {package} {version}\n")).collect::<Vec<_>>().concat()
     }
 
     fn runs(&self, name: &NodeName, unit: &str) -> bool {

@@ -30,15 +30,22 @@ pub(super) fn enforces_roles(version: Version) -> bool {
     version >= if version.at_least(3, 6) { Version::new(3, 6, 14) } else { Version::new(3, 5, 33) }
 }
 
-/// Returns whether Patroni logs in. Not while any connection is in the clear; and an older Patroni would lose its lease, which it renews without
-/// its token.
+/// Returns whether a release of a daemon works with etcd authentication. An older Patroni would lose its lease, which it renews without its token.
+pub fn supports_users(daemon: Daemon, version: Version) -> bool {
+    match daemon {
+        Daemon::Etcd => enforces_roles(version),
+        Daemon::Patroni => version >= Version::new(4, 1, 1),
+        Daemon::Haproxy | Daemon::Keepalived => true,
+    }
+}
+
+/// Returns whether Patroni logs in: not while any connection is in the clear, and only if the releases on all nodes support it.
 pub fn has_users(node: &NodeInputs<'_>) -> bool {
     let cluster = node.inputs.cluster;
     cluster.etcd.auth
         && cluster.tls != Tls::Off
         && !cluster.tls_turns
-        && enforces_roles(node.version(Daemon::Etcd))
-        && node.version(Daemon::Patroni) >= Version::new(4, 1, 1)
+        && Daemon::ALL.into_iter().all(|daemon| node.versions_in_cluster(daemon).all(|one| supports_users(daemon, one)))
 }
 
 /// Returns whether everybody on a node can log in, by its files: an operator's own templates may be older than the users.

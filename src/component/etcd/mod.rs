@@ -13,7 +13,7 @@ use std::net::Ipv4Addr;
 
 use serde::Serialize;
 
-pub use auth::has_users;
+pub use auth::{has_users, supports_users};
 
 use crate::cluster::{Arch, Cluster, ComponentName, Daemon, Endpoint, InstallMethod, Node, NodeName, Tls, Version};
 use crate::component::certificates::{self, Purpose};
@@ -98,8 +98,8 @@ impl Component for Etcd {
 
     fn upgrade(&self, cluster: &Cluster, to: Version) -> Message {
         // Not every version that can be built can be had as upstream's binaries.
-        let released = cluster.etcd.install == Some(InstallMethod::Release);
-        let install = if released { "install: source, " } else { "" };
+        let prebuilt = matches!(cluster.etcd.install, Some(InstallMethod::Release | InstallMethod::Package));
+        let install = if prebuilt { "install: source, " } else { "" };
         super::releases::upgrade_hint(&format!("etcd: {{ {install}version: {to} }}"))
     }
 
@@ -305,7 +305,11 @@ fn desired(node: &NodeInputs, templates: &Templates) -> Result<DesiredNode, Rend
     let environment = Environment {
         cluster: cluster.name.as_str(),
         node: &node.node.name,
-        version: version.to_string(),
+        // A package gets patch releases without quorate, and the file must not differ after each of them.
+        version: match node.method(Daemon::Etcd) {
+            InstallMethod::Package => Version::of_two(version.major(), version.minor()).to_string(),
+            InstallMethod::Source | InstallMethod::Release => version.to_string(),
+        },
         data_dir: data_dir.clone(),
         peer_url: cluster.url(Endpoint::EtcdPeer, node.node),
         listen_client_urls: listen_client_urls(cluster, &client_url, version),

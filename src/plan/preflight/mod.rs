@@ -2,6 +2,8 @@
 
 mod changes;
 mod data;
+mod fapolicyd;
+mod packages;
 mod ports;
 mod slots;
 mod system;
@@ -34,8 +36,9 @@ const NEEDED: [(&str, u64); 4] =
 const DATABASE_NEEDED: u64 = 2 << 30;
 const STORE_NEEDED: u64 = 512 << 20;
 /// The order in which the checks of one host are told: from what it is to what it is set to.
-const ORDER: [&str; 15] = [
+const ORDER: [&str; 19] = [
     "os.supported",
+    "os.release",
     "net.interface",
     "net.address",
     "disk.space",
@@ -50,6 +53,9 @@ const ORDER: [&str; 15] = [
     "host.ipc",
     "ssh.sessions",
     "host.watchdog",
+    "host.fapolicyd",
+    "package.available",
+    "package.version",
 ];
 
 /// All that the checks look at.
@@ -90,6 +96,9 @@ impl Preflight<'_> {
                 system::kernel(&host),
             ];
             of_host.extend(system::sessions(node, survey));
+            of_host.extend(self.hosts.get(&node.name).and_then(|host| system::release(node, host)));
+            of_host.extend(self.fapolicyd(node));
+            of_host.extend(self.packages_of(node));
             of_host.extend(component::all().flat_map(|component| component.preflight(&host)));
             // A component that is not named there comes last.
             of_host.sort_by_key(|finding| ORDER.iter().position(|id| *id == finding.id).unwrap_or(ORDER.len()));
@@ -105,7 +114,7 @@ impl Preflight<'_> {
         findings.extend(self.moved());
         findings.extend(self.slots());
         if let Some(desired) = self.desired {
-            findings.extend(super::bad_versions_wanted(self.cluster, desired, self.cluster_state));
+            findings.extend(super::bad_versions_planned(self.cluster, desired, self.hosts, self.cluster_state));
         }
         findings
     }
@@ -135,7 +144,7 @@ impl Preflight<'_> {
         };
         let platform = match platform::of(os) {
             Ok(platform) => platform,
-            Err(error) => return refuse(error.to_message(), use_supported),
+            Err(error) => return refuse(system::too_old(survey).unwrap_or_else(|| error.to_message()), use_supported),
         };
         if !survey.systemd {
             return refuse(

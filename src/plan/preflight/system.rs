@@ -1,9 +1,35 @@
-//! What the preflight says of a host's clock, kernel and sshd. Pure.
+//! What the preflight says of a host's release, clock, kernel and sshd. Pure.
 
-use crate::cluster::Node;
+use crate::cluster::{Node, Os};
 use crate::component::{self, Candidate, KernelFault};
 use crate::health::{Finding, Level, Survey};
 use crate::message::{Message, msg};
+use crate::plan::HostView;
+use crate::platform;
+
+/// Returns the message for a host whose release is older than the oldest supported one of its distribution.
+pub(super) fn too_old(survey: &Survey) -> Option<Message> {
+    let os = survey.os.as_ref()?;
+    let oldest = Os { version: platform::needed_release(os)?, ..os.clone() };
+    Some(msg!(
+        "{name} is too old: quorate needs release {release} or later",
+        name = survey.os_name,
+        release = oldest.release()
+    ))
+}
+
+/// Reports a minor release that is too old. `os.supported` reports a major release that is.
+pub(super) fn release(node: &Node, host: &HostView) -> Option<Finding> {
+    const ID: &str = "os.release";
+    let survey = host.survey.as_ref()?;
+    platform::of(survey.os.as_ref()?).ok()?;
+    let text = too_old(survey)?;
+    // A cluster that is already installed there can still be changed.
+    let is_installed = host.state.as_ref().is_some_and(|state| state.applied.is_some());
+    let finding =
+        if is_installed { Finding::degraded(ID, &node.name, text) } else { Finding::down(ID, &node.name, text) };
+    Some(finding.remedy(msg!("Run `dnf upgrade` on the host and reboot it. Its systemd lacks `ExecCondition=`, which keeps a removed node from starting its services.")))
+}
 
 /// Whether anything keeps the clock right. `clock.offset` says how it is now, this how it will be.
 pub(in crate::plan) fn clock(node: &Node, survey: &Survey) -> Finding {

@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 
 use super::sections::{self, Section};
-use crate::cluster::{Cluster, Os, OsFamily, Version, Watchdog};
+use crate::cluster::{Cluster, Daemon, Os, OsFamily, Version, Watchdog};
 use crate::component::{self, Component};
 use crate::health::{Disk, Firewalls, Kernel, Listener, Survey};
+use crate::platform;
 
 /// The script. The slower looks (who answers the VIP, foreign VRRP, the disk's speed) run only on
 /// a host that has no keepalived of ours yet: on a running cluster they would answer about ourselves.
@@ -48,7 +49,7 @@ pub fn probed(answer: &[u8]) -> Option<String> {
 }
 
 /// The script's arguments: the probe, to be run with the standard input where the host remembers how; the VIP, what becomes of a
-/// firewall and whether a watchdog is wanted; the store's data folder, and the database's or the folders that it may lie in.
+/// firewall and whether a watchdog is wanted; the packages of the daemons with `install: package`; the store's data folder, and the database's or the folders that it may lie in.
 pub fn args(cluster: &Cluster, probe: Option<&str>) -> Vec<String> {
     let watchdog = match cluster.patroni.watchdog {
         Watchdog::Off => "off",
@@ -59,6 +60,7 @@ pub fn args(cluster: &Cluster, probe: Option<&str>) -> Vec<String> {
         cluster.vip.address.to_string(),
         cluster.firewall.mode.to_string(),
         watchdog.to_owned(),
+        platform::packaged(cluster).flat_map(platform::main_packages).collect::<Vec<_>>().join(" "),
     ];
     args.extend(component::all().filter_map(Component::data).flat_map(|data| (data.sought)(cluster)));
     args
@@ -103,8 +105,33 @@ impl Survey {
             firewall: firewalls(text("firewall")),
             selinux: matches!(text("selinux"), "Enforcing" | "Permissive"),
             archive: text("apt").lines().find_map(archive),
+            network_files: text("addresses").lines().filter_map(|line| network_file(line, &text)).collect(),
+            packages: text("versions").lines().filter_map(installed).collect(),
+            fapolicyd: (text("fapolicyd") == "active" && !is_permissive(text("fapolicyd_conf")))
+                .then(|| text("fapolicyd_rules").to_owned()),
         })
     }
+}
+
+/// Returns the interface of a line of `ip -o addr` with the name of the systemd-networkd file that configures it.
+fn network_file<'a>(line: &str, text: &impl Fn(&str) -> &'a str) -> Option<(String, String)> {
+    let (index, _) = line.split_once(':')?;
+    let path = text(&format!("link:{index}")).lines().find_map(|line| line.strip_prefix("NETWORK_FILE="))?;
+    let name = path.trim_matches('"').rsplit('/').next()?;
+    let is_valid = name.strip_suffix(".network").is_some() && !name.contains(|c: char| c.is_control() || c == '\\');
+    Some((address(line)?.0, name.to_owned())).filter(|_| is_valid)
+}
+
+/// Reads `installed etcd-server 3.5.16-4`.
+fn installed(line: &str) -> Option<(Daemon, Version)> {
+    let (package, version) = line.strip_prefix("installed ")?.split_once(' ')?;
+    Some((platform::daemon_of(package)?, platform::upstream_version(version)?))
+}
+
+/// Returns whether `fapolicyd.conf` turns the enforcement off.
+fn is_permissive(configuration: &str) -> bool {
+    let mut settings = configuration.lines().filter_map(|line| line.split_once('='));
+    settings.any(|(key, value)| key.trim() == "permissive" && value.trim() == "1")
 }
 
 /// How many commands a connection may run at once, from a line of sshd's settings; the first one counts.

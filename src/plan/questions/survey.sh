@@ -1,6 +1,6 @@
 # Where data will lie: etcd's folder, then PostgreSQL's; of several the one that is there.
-vip=$1 firewall=$2 watchdog=$3 store=$4
-shift 4
+vip=$1 firewall=$2 watchdog=$3 packaged=$4 store=$5
+shift 5
 for database; do [ ! -e "$database" ] || break; done
 # A home has a folder for each release, where a disk may be mounted: the newest counts.
 for release in "$database"/[1-9][0-9]; do [ ! -d "$release" ] || database=$release; done
@@ -125,17 +125,36 @@ zones() {
     firewall-cmd "$@" --list-all-zones | sed -e 's/^\([^ ][^ ]*\) (.*)$/\1/' -e '/^ *interfaces:/d'
     firewall-cmd "$@" --direct --get-all-rules
 }
+# The versions of the packages that are installed for `install: package`.
+versions() {
+    if [ -e /etc/redhat-release ]; then
+        rpm -q --qf 'installed %{NAME} %{VERSION}\n' -- "$@"
+    else
+        dpkg-query -W -f '${db:Status-Status} ${Package} ${Version}\n' "$@"
+    fi
+}
 clocks
 # apt's own sources in either form: their first archive serves upstream's source archives and Debian's patches too.
 set --
 for path in /etc/apt/sources.list.d/*.sources /etc/apt/sources.list /etc/apt/sources.list.d/*.list; do set -- "$@" apt "$path"; done
 # How many commands a connection may run at once stands there.
 for path in /etc/ssh/sshd_config.d/*.conf /etc/ssh/sshd_config; do set -- "$@" sshd "$path"; done
+# systemd-networkd records which file configures each interface.
+for path in /run/systemd/netif/links/*; do set -- "$@" "link:${path##*/}" "$path"; done
+if [ -d /sys/fs/cgroup/system.slice/fapolicyd.service ] || [ -d /sys/fs/cgroup/systemd/system.slice/fapolicyd.service ]; then
+    say fapolicyd active
+    # Like the daemon, prefer the single file of its older releases.
+    path=/etc/fapolicyd/fapolicyd.rules
+    [ -e "$path" ] || path=/etc/fapolicyd/compiled.rules
+    set -- "$@" fapolicyd_conf /etc/fapolicyd/fapolicyd.conf fapolicyd_rules "$path"
+fi
 # shellcheck disable=SC2086,SC2154 # a list of words, from the lines before this script
 files os /etc/os-release memory /proc/meminfo memory_limit /sys/fs/cgroup/memory.max process /proc/self/status \
     overcommit /proc/sys/vm/overcommit_memory somaxconn /proc/sys/net/core/somaxconn remembered /var/lib/quorate/question $kept "$@"
 surveyed=yes
 say machine "$machine"
+# shellcheck disable=SC2086 # names of packages
+[ -z "$packaged" ] || section versions versions $packaged
 section addresses ip -o -4 addr show
 # By state: `-l` means closed sockets too, for which some kernels go through a table of 64,000 rows.
 section listeners ss "-Htn$owners" state listening
