@@ -10,9 +10,10 @@ use std::time::Duration;
 use sha2::{Digest, Sha256};
 
 use super::error::{FileOperation, file};
+use super::like::Like;
 use super::lock::Lock;
-use super::spec::{Like, Suite, all_labs};
-use super::{Error, Event, files, repository, seal, wait};
+use super::spec::{Suite, all_labs};
+use super::{Error, Event, files, repository, seal, ubuntu, wait};
 
 /// Where images and repositories are kept.
 const CACHE: &str = "/var/cache/quorate/lab";
@@ -65,6 +66,7 @@ pub(super) fn purge() -> Result<bool, Error> {
     let mut removed = false;
     let mut kinds: Vec<String> = Suite::ALL.iter().map(|suite| suite.as_str().to_owned()).collect();
     kinds.extend(Like::ALL.iter().flat_map(|like| [like.as_str().to_owned(), repository::kind(*like)]));
+    kinds.push(ubuntu::TOOLS.to_owned());
     for kind in kinds {
         let folder = Path::new(CACHE).join(kind);
         if folder.is_dir() {

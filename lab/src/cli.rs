@@ -8,7 +8,8 @@ use std::time::Duration;
 use anyhow::Result;
 use clap::{Args, Subcommand, ValueEnum};
 use quorate::report::{JsonLines, Style};
-use quorate_lab::{self as lab, Event, LabName, Like, Suite, UpRequest};
+
+use crate::{self as lab, Event, LabName, Like, Rhel, Suite, Ubuntu, UpRequest};
 
 /// A command of the lab.
 #[derive(Debug, Subcommand)]
@@ -107,7 +108,7 @@ pub(crate) struct Up {
     /// Debian release of the hosts [default: trixie]
     #[arg(long, value_enum)]
     suite: Option<SuiteArgument>,
-    /// Simulate another system, with its RPM packages, firewalld, names and paths
+    /// Simulate another system on Debian hosts
     #[arg(long, value_enum, conflicts_with = "suite")]
     like: Option<LikeArgument>,
     /// Number of hosts [default: 3]
@@ -138,17 +139,23 @@ enum SuiteArgument {
 /// Another system's look, as written on the command line.
 #[derive(Debug, Clone, Copy, ValueEnum)]
 enum LikeArgument {
-    /// RHEL 9.4, PostgreSQL 15
+    /// RHEL 9.7, PostgreSQL 15
     Rhel9,
     /// RHEL 8.10, PostgreSQL 13
     Rhel8,
+    /// Ubuntu 26.04 with uutils coreutils and sudo-rs, PostgreSQL 17
+    Ubuntu26,
+    /// Ubuntu 24.04, PostgreSQL 17
+    Ubuntu24,
 }
 
 impl From<LikeArgument> for Like {
     fn from(like: LikeArgument) -> Self {
         match like {
-            LikeArgument::Rhel9 => Self::Rhel9,
-            LikeArgument::Rhel8 => Self::Rhel8,
+            LikeArgument::Rhel9 => Self::Rhel(Rhel::Rhel9),
+            LikeArgument::Rhel8 => Self::Rhel(Rhel::Rhel8),
+            LikeArgument::Ubuntu26 => Self::Ubuntu(Ubuntu::Ubuntu26),
+            LikeArgument::Ubuntu24 => Self::Ubuntu(Ubuntu::Ubuntu24),
         }
     }
 }

@@ -17,6 +17,8 @@ pub enum Error {
         /// Debian's names of the packages that hold them.
         packages: String,
     },
+    /// cargo is needed to compile the tools of Ubuntu 26.04, and is not on the search path.
+    NoCargo,
     /// No apt source of this machine is a Debian archive.
     NoArchive,
     /// A name that can't be a lab's.
@@ -221,6 +223,9 @@ impl ToMessage for Error {
             Self::NoApt { programs, packages } => {
                 msg!("this machine lacks {programs} and has no apt-get; install the packages {packages} and try again")
             }
+            Self::NoCargo => msg!(
+                "simulated Ubuntu 26.04 needs cargo to compile uutils coreutils and sudo-rs; install Rust 1.88 or later and add cargo to root's PATH"
+            ),
             Self::NoArchive => msg!("no apt source in /etc/apt is a Debian mirror; name a mirror with `--archive URL`"),
             Self::BadName { name } => msg!(
                 "invalid lab name {name}: use 1 to 20 lower-case letters, digits and hyphens, and start with a letter",

@@ -52,6 +52,13 @@ pub enum Event {
         /// How long it took.
         took: Duration,
     },
+    /// uutils coreutils and sudo-rs are being compiled.
+    BuildingTools,
+    /// uutils coreutils and sudo-rs are compiled.
+    ToolsBuilt {
+        /// How long it took.
+        took: Duration,
+    },
     /// A host's start.
     Booting {
         /// The node.
@@ -127,6 +134,12 @@ impl ToMessage for Event {
             }
             Self::RepositoryBuilt { like, took } => {
                 msg!("{like} package repository built in {seconds} s", seconds = seconds(took))
+            }
+            Self::BuildingTools => {
+                msg!("compiling uutils coreutils and sudo-rs with cargo (only once; takes several minutes)")
+            }
+            Self::ToolsBuilt { took } => {
+                msg!("uutils coreutils and sudo-rs compiled in {seconds} s", seconds = seconds(took))
             }
             Self::Booting { node } => msg!("{node}: booting"),
             Self::HostReady { node, state, took } => {

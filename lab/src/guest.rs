@@ -8,8 +8,9 @@ use std::path::{Path, PathBuf};
 use rustix::mount::{MountFlags, mount};
 
 use super::error::{FileOperation, file};
+use super::like::Like;
 use super::spec::{Lab, LabNode};
-use super::{Error, files, repository, ssh};
+use super::{Error, files, repository, ssh, ubuntu};
 
 /// User and group of `ops` in the image.
 const OPS: u32 = 1000;
@@ -82,9 +83,15 @@ fn personalize(lab: &Lab, node: &LabNode, root: &Path) -> Result<(), Error> {
     let random = Path::new("/proc/sys/kernel/random/uuid");
     let id = fs::read_to_string(random).map_err(file(FileOperation::Read, random))?.replace('-', "");
     files::write(&etc.join("machine-id"), 0o444, &id)?;
-    let network =
-        format!("[Match]\nName=eth0\n\n[Network]\nAddress={address}/24\nGateway={}\nIPv6AcceptRA=no\n", lab.gateway);
-    files::write(&etc.join("systemd/network/10-eth0.network"), 0o644, &network)?;
+    if let Some(Like::Ubuntu(_)) = lab.like {
+        ubuntu::write_netplan(lab, node, &etc)?;
+    } else {
+        let network = format!(
+            "[Match]\nName=eth0\n\n[Network]\nAddress={address}/24\nGateway={}\nIPv6AcceptRA=no\n",
+            lab.gateway
+        );
+        files::write(&etc.join("systemd/network/10-eth0.network"), 0o644, &network)?;
+    }
 
     let key = ssh::host_key(lab, node);
     let public = key.with_extension("pub");

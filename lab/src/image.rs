@@ -9,7 +9,8 @@ use std::time::Instant;
 use quorate::message::phrase;
 
 use super::archive::Archive;
-use super::spec::{Like, Suite};
+use super::like::{Like, Rhel};
+use super::spec::Suite;
 use super::{Error, Event, cache, el, program};
 
 /// What a plain Debian server has and the product meets; no python3: hosts are bare.
@@ -27,7 +28,7 @@ struct Recipe {
     /// More arguments for mmdebstrap.
     options: Vec<String>,
     /// What its face is made of, if it has another one.
-    look: Option<Like>,
+    look: Option<Rhel>,
 }
 
 /// The image of a release, built if it isn't there.
@@ -40,12 +41,19 @@ pub(super) fn of_release(suite: Suite, archive: &Archive, event: &(dyn Fn(&Event
 
 /// The image of what looks like another system, built if it isn't there.
 pub(super) fn of_look(like: Like, archive: &Archive, event: &(dyn Fn(&Event) + Sync)) -> Result<PathBuf, Error> {
-    let packages = el::packages(like);
-    let mut parts = vec![like.as_str(), &packages, el::OPTIONS, &archive.root, &archive.security];
+    // Simulated Ubuntu is a layer over the plain image.
+    let Like::Rhel(release) = like else { return of_release(like.suite(), archive, event) };
+    let packages = el::packages(release);
+    let mut parts = vec![like.as_str(), release.version().1, &packages, el::OPTIONS, &archive.root, &archive.security];
     parts.extend(el::IMAGE_FILES.iter().map(|(_, text)| *text));
     let key = cache::key(&parts);
-    let recipe =
-        Recipe { name: like.as_str(), suite: like.suite(), options: el::options(like), look: Some(like), packages };
+    let recipe = Recipe {
+        name: like.as_str(),
+        suite: like.suite(),
+        options: el::options(release),
+        look: Some(release),
+        packages,
+    };
     ensure(&recipe, &key, archive, event)
 }
 

@@ -3,8 +3,9 @@
 use std::fmt::Write;
 use std::path::PathBuf;
 
-use super::spec::{Lab, LabName, Like, Suite};
-use super::ssh;
+use super::like::{Like, Rhel};
+use super::spec::{Lab, LabName, Suite};
+use super::{ssh, ubuntu};
 
 /// The inventory's file.
 pub(super) fn path(name: &LabName) -> PathBuf {
@@ -26,12 +27,16 @@ pub(super) fn render(lab: &Lab) -> String {
         let _ = writeln!(text, "  - name: {}\n    address: {}", node.name, node.address);
     }
     let version = match (lab.like, lab.suite) {
-        (Some(Like::Rhel9), _) => Some(15),
-        (Some(Like::Rhel8), _) | (None, Suite::Bullseye) => Some(13),
+        (Some(Like::Rhel(Rhel::Rhel9)), _) => Some(15),
+        (Some(Like::Rhel(Rhel::Rhel8)), _) | (None, Suite::Bullseye) => Some(13),
+        (Some(Like::Ubuntu(_)), _) => Some(ubuntu::POSTGRESQL),
         _ => None,
     };
     if let Some(version) = version {
         let _ = writeln!(text, "\npostgresql:\n  version: {version}");
+    }
+    if let Some(Like::Ubuntu(_)) = lab.like {
+        text.push_str("  packages: pgdg\n");
     }
     let _ = write!(
         text,
@@ -62,7 +67,7 @@ mod tests {
         let lab = Lab {
             name: "test".parse().unwrap(),
             suite: Suite::Bookworm,
-            like: Some(Like::Rhel9),
+            like: Some(Like::Rhel(Rhel::Rhel9)),
             nodes: Lab::default_nodes(3).unwrap(),
             vip: Lab::default_vip(),
             gateway: Lab::default_gateway(),

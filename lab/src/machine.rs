@@ -67,7 +67,7 @@ pub(super) fn need_programs(server: bool, event: &(dyn Fn(&Event) + Sync)) -> Re
 }
 
 /// Whether a program is on the search path.
-fn on_path(name: &str) -> bool {
+pub(super) fn on_path(name: &str) -> bool {
     let path = std::env::var_os("PATH").unwrap_or_default();
     std::env::split_paths(&path).any(|folder| folder.join(name).is_file())
 }

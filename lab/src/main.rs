@@ -1,6 +1,41 @@
-//! The program `quorate-lab`, which `quorate lab …` starts: parse, run, exit code.
+//! The program `quorate-lab`, which `quorate lab …` starts: several real hosts on this one machine, to try quorate on and to test it with.
+//!
+//! A host is a booted system container (its own systemd, sshd, network namespace and cgroup) over a shared base image.
+//! All hosts of a lab hang on a bridge inside the lab's own network namespace, so that labs may use the same addresses,
+//! and nothing can leave for those addresses when a lab is down. [`up`](fn@up) makes a lab or repairs it, [`down`](fn@down)
+//! removes all of it; both may be interrupted anywhere and run again. Only this file and `cli` print: progress is [`Event`].
 
+mod archive;
+mod cache;
+mod cgroup;
 mod cli;
+mod copy;
+mod down;
+mod el;
+mod error;
+mod event;
+mod files;
+mod guest;
+mod image;
+mod inventory;
+mod like;
+mod lock;
+mod machine;
+mod network;
+mod process;
+mod program;
+mod ps;
+mod relay;
+mod repository;
+mod seal;
+mod server;
+mod spec;
+mod ssh;
+mod stop;
+mod supervise;
+mod ubuntu;
+mod up;
+mod wait;
 
 use std::io::{self, Write as _};
 use std::path::PathBuf;
@@ -11,6 +46,20 @@ use quorate::message::{Message, ToMessage, msg};
 use quorate::report::{ColorChoice, JsonLines, Style, columns, plain, translate_help};
 use rustix::fs::Mode;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit, umask};
+
+pub use copy::copy;
+pub use down::down;
+pub use error::{Error, FileOperation};
+pub use event::Event;
+pub use like::{Like, Rhel, Ubuntu};
+pub use ps::{HostState, HostStatus, ps};
+pub use relay::relay;
+pub use server::serve;
+pub use spec::{Lab, LabName, LabNode, Suite};
+pub use ssh::ssh;
+pub use stop::stop;
+pub use supervise::supervise;
+pub use up::{UpRequest, up};
 
 /// Run test hosts as containers on this machine (requires root)
 #[derive(Debug, Parser)]
@@ -69,7 +118,7 @@ fn main() -> ExitCode {
     match cli::run(command, global.json, global.style()) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            let message = error.downcast_ref::<quorate_lab::Error>().map(ToMessage::to_message);
+            let message = error.downcast_ref::<Error>().map(ToMessage::to_message);
             fail(&global, 1, &message.unwrap_or_else(|| Message::verbatim(format!("{error:#}"))));
             ExitCode::FAILURE
         }

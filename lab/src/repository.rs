@@ -1,4 +1,4 @@
-//! The package repository of hosts that don't look like Debian: RPM packages under the real archives' names, built once and kept.
+//! The package repository of hosts that don't look like Debian: packages under the real archives' names, built once and kept.
 //!
 //! With it is kept what belongs to it: the authority that the hosts trust, and the layer over their image.
 
@@ -9,8 +9,8 @@ use quorate::message::phrase;
 
 use super::archive::Archive;
 use super::error::{FileOperation, file};
-use super::spec::Like;
-use super::{Error, Event, cache, el, files, program};
+use super::like::{Like, Ubuntu};
+use super::{Error, Event, cache, el, files, program, ubuntu};
 
 /// The kind of thing it is in the cache.
 pub(super) fn kind(like: Like) -> String {
@@ -37,32 +37,44 @@ pub(super) fn ensure(
 ) -> Result<PathBuf, Error> {
     let image_name = image.to_string_lossy();
     let mut parts = vec![like.as_str(), &*image_name, el::SERVER.1];
-    parts.extend(el::REPOSITORY_FILES.iter().map(|(_, text)| *text));
+    let scripts: &[_] = match like {
+        Like::Rhel(_) => &el::REPOSITORY_FILES,
+        Like::Ubuntu(_) => &ubuntu::FILES,
+    };
+    parts.extend(scripts.iter().map(|(_, text)| *text));
+    if like == Like::Ubuntu(Ubuntu::Ubuntu26) {
+        parts.push(ubuntu::TOOLS_SCRIPT);
+    }
     cache::ensure(&kind(like), &cache::key(&parts), event, &|building| {
+        let arguments = match like {
+            Like::Rhel(release) => {
+                let (major, minor) = release.version();
+                let later = format!("deb {} {} main", archive.root, release.later().as_str());
+                vec![major.to_owned(), minor.to_owned(), later]
+            }
+            Like::Ubuntu(release) => ubuntu::arguments(release, event)?,
+        };
         let start = Instant::now();
         event(&Event::BuildingRepository { like: like.as_str().to_owned() });
-        build(like, image, archive, building)?;
+        build(scripts, &arguments, image, building)?;
         event(&Event::RepositoryBuilt { like: like.as_str().to_owned(), took: start.elapsed() });
         Ok(())
     })
 }
 
-/// Builds it inside the image, in a layer that is thrown away.
-fn build(like: Like, image: &Path, archive: &Archive, folder: &Path) -> Result<(), Error> {
-    let scripts = el::unpack(&el::REPOSITORY_FILES)?;
+/// Builds it inside the image, in a layer that is thrown away. `more` are the last arguments of `builder.sh`, one of the `scripts`.
+fn build(scripts: &[(&'static str, &'static str)], more: &[String], image: &Path, folder: &Path) -> Result<(), Error> {
+    let scripts = el::unpack(scripts)?;
     files::make_folder(folder, 0o700)?;
     files::write(&folder.join(el::SERVER.0), 0o644, el::SERVER.1)?;
     // Beside the result: an overlay's layers must lie on one file system, and not every temporary folder's will do.
     let work = folder.join("work");
     files::make_folder(&work, 0o700)?;
     let script = scripts.path().join("builder.sh");
-    let (major, minor) = like.version();
-    let later = format!("deb {} {} main", archive.root, like.later().as_str());
     let paths =
         [script.as_path(), image, &work, folder, scripts.path()].map(|path| path.to_string_lossy().into_owned());
     let mut arguments = vec!["-n", "10", "unshare", "--mount", "--pid", "--fork", "--kill-child", "--", "sh"];
-    arguments.extend(paths.iter().map(String::as_str));
-    arguments.extend([major, minor, later.as_str()]);
+    arguments.extend(paths.iter().chain(more).map(String::as_str));
     program::run(phrase!("building the package repository"), "nice", &arguments)?;
     files::remove_folder(&work)
 }

@@ -8,6 +8,7 @@ use std::str::FromStr;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
+use super::like::Like;
 use super::{Error, files};
 
 /// Where labs keep their folders.
@@ -103,53 +104,6 @@ impl Suite {
             Self::Trixie => "trixie",
             Self::Bookworm => "bookworm",
             Self::Bullseye => "bullseye",
-        }
-    }
-}
-
-/// What hosts of a lab can look like in place of the Debian they are.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum Like {
-    /// RHEL 9.4, PostgreSQL 15 from the PostgreSQL project's archive.
-    Rhel9,
-    /// RHEL 8.10, PostgreSQL 13 from the PostgreSQL project's archive.
-    Rhel8,
-}
-
-impl Like {
-    /// All of them, the newest first.
-    pub const ALL: [Self; 2] = [Self::Rhel9, Self::Rhel8];
-
-    /// Its name on the command line.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Rhel9 => "rhel9",
-            Self::Rhel8 => "rhel8",
-        }
-    }
-
-    /// The Debian release behind it: the one whose systemd, dnf, OpenSSL and firewalld are nearest.
-    pub(super) fn suite(self) -> Suite {
-        match self {
-            Self::Rhel9 => Suite::Bookworm,
-            Self::Rhel8 => Suite::Bullseye,
-        }
-    }
-
-    /// The Debian release after that one, whose single files it gets where its own are too old.
-    pub(super) fn later(self) -> Suite {
-        match self {
-            Self::Rhel9 => Suite::Trixie,
-            Self::Rhel8 => Suite::Bookworm,
-        }
-    }
-
-    /// Major and minor version.
-    pub(super) fn version(self) -> (&'static str, &'static str) {
-        match self {
-            Self::Rhel9 => ("9", "4"),
-            Self::Rhel8 => ("8", "10"),
         }
     }
 }
@@ -337,7 +291,7 @@ mod tests {
             "archive": "http://archive.example/debian", "uplink": "10.213.0.0", "image": "/image"}"#;
         let mut lab: Lab = serde_json::from_str(text).unwrap();
         assert_eq!((lab.like, lab.kind(), &lab.base), (None, "bookworm", &None));
-        lab.like = Some(Like::Rhel9);
+        lab.like = Some(Like::Rhel(crate::Rhel::Rhel9));
         let again: Lab = serde_json::from_str(&serde_json::to_string(&lab).unwrap()).unwrap();
         assert_eq!((&again, again.kind()), (&lab, "rhel9"));
     }

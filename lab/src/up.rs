@@ -9,10 +9,11 @@ use quorate::message::{Message, ToMessage, msg, phrase, plural};
 
 use super::archive::Archive;
 use super::copy::refuse_copied;
+use super::like::Like;
 use super::lock::Lock;
 use super::process::Process;
 use super::ps::{self, HostState};
-use super::spec::{Lab, LabName, LabNode, Like, Suite, labs_folder};
+use super::spec::{Lab, LabName, LabNode, Suite, labs_folder};
 
 use super::supervise::{self, Traces};
 use super::{

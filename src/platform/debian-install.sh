@@ -1,11 +1,10 @@
 # Arguments: packages. Nothing is asked, nothing recommended comes along, and no service of a package is started: each one
 # starts only once its own configuration is there.
-export DEBIAN_FRONTEND=noninteractive
 # When the line to us breaks, this goes on to its end instead of leaving packages half unpacked; the next run waits for it (the
 # lock's time-out). So nothing is written to that line before the end.
 trap '' HUP INT PIPE TERM
 # apt waits for another's packages, but not for another's lists: two installations of ours go one after the other.
-exec 9>/run/quorate-packages.lock && flock 9 || exit 1
+exec 9</etc/apt/sources.list.d && flock 9 || exit 1
 policy=/usr/sbin/policy-rc.d made_policy=
 if [ ! -e "$policy" ] || grep -q quorate "$policy"; then
     # Only our own call is refused: others install packages while this waits for apt's lock, and a host may be switched off before it is removed.
@@ -32,36 +31,15 @@ case " $*" in
 esac
 # Set where packages come from a bundle: see debian-local.sh.
 only=${only:-}
-# Of an archive that can't be reached apt would wait for each package anew, for minutes in all.
-patience='-o Acquire::Retries::Delay=false -o Acquire::http::Timeout=20 -o Acquire::https::Timeout=20'
-tries=60 configured=
-apt() {
-    # shellcheck disable=SC2086 # lists of options
-    until apt-get -q $only -o DPkg::Lock::Timeout=300 $patience "$@" </dev/null >"$log" 2>&1; do
-        code=$?
-        if grep -q 'Could not get lock /var/lib/apt/lists' "$log" && [ $((tries -= 1)) -gt 0 ]; then
-            # The host's own timer may be at the lists, whose lock apt does not wait for.
-            sleep 2
-        elif grep -q 'dpkg --configure -a' "$log" && [ -z "$configured" ]; then
-            # A host that was switched off in the middle of an installation: dpkg says so, and how to fix it.
-            configured=1
-            dpkg --force-confold --configure -a </dev/null >"$log" 2>&1 || return 1
-        else
-            return "$code"
-        fi
-    done
-}
-install() {
-    apt -y --no-install-recommends -o Dpkg::Use-Pty=0 -o Dpkg::Options::=--force-confold install -- "$@"
-}
 # The lists may be fresh enough; if a package is not found or gone from the archive, they were not.
-if { [ -n "$only" ] || [ -n "$(ls /var/lib/apt/lists/*Packages* 2>/dev/null | head -n 1)" ]; } && install "$@"; then
+if { [ -n "$only" ] || [ -n "$(ls /var/lib/apt/lists/*Packages* 2>/dev/null | head -n 1)" ]; } && apt_install "$@"; then
     exit 0
 fi
-apt update
+# shellcheck disable=SC2086 # a list of options
+apt_get $only update
 code=$? unreachable=$(grep '^W: Failed to fetch' "$log")
 [ "$code" != 0 ] || {
-    install "$@" && exit 0
+    apt_install "$@" && exit 0
     code=$?
 }
 tail -n 20 "$log" >&2

@@ -1,23 +1,16 @@
 # Arguments: a package, and the release that is wanted, if not the newest. Refreshes the lists of packages, and prints which release is
 # installed, the one that it could have, `held` where somebody keeps it or one that belongs to it from changing, and, where the one that is
-# wanted is not to be had, those that are; a tab between them. Goes behind matching.sh and debian-siblings.sh.
+# wanted is not to be had, those that are; a tab between them. Goes behind debian-apt.sh, matching.sh and debian-siblings.sh.
 umask 022
 log=$(mktemp -p /run) || exit 1
 trap 'rm -f "$log"' EXIT
-update() { apt-get -q -o Acquire::http::Timeout=20 -o Acquire::https::Timeout=20 update </dev/null >"$log" 2>&1; }
-tries=0
-until update; do
-    # The host's own timer may be at it; apt does not wait for the lock of the lists.
-    if [ "$tries" = 60 ] || ! grep -q 'Could not get lock' "$log"; then
-        tail -n 20 "$log" >&2
-        exit 1
-    fi
-    tries=$((tries + 1))
-    sleep 2
-done
+apt_get update || { tail -n 20 "$log" >&2; exit 1; }
 installed=$(dpkg-query -W -f '${Version}' "$1") || exit 1
 # shellcheck disable=SC2046 # names of packages, without blanks in them
 held=$([ -z "$(apt-mark showhold $(siblings "$1"))" ] || echo held)
+# debian-upgrade.sh can keep the installed version for a downgrade only if it finds the package file in one of these places.
+[ -d "/var/lib/quorate/packages/$installed" ] || ls "/var/cache/apt/archives/$1_$(printf %s "$installed" | sed s/:/%3a/)_"*.deb >/dev/null 2>&1 ||
+    apt-cache madison "$1" | grep ' Packages$' | grep -qF " $installed |" || echo irreversible >&2
 if [ -n "${2-}" ]; then
     # Archives may offer the newest alone; debian-upgrade.sh keeps the one before.
     all=$({

@@ -4,12 +4,17 @@ folder=$(mktemp -d) || exit 1
 trap 'rm -rf "$folder"' EXIT
 # shellcheck source=/dev/null
 suite=$(. /etc/os-release && echo "$VERSION_CODENAME")
+new=" $* "
 try() {
     # A login would show in the list of processes.
     case $1 in *://*@*) return ;; esac
     reason=$(get "$1" "$2") && return
     # An old archive signs its list in another file.
     case $reason in *404*) get "${1%/InRelease}/Release" "$2" >/dev/null && return ;; esac
+    # debian-archive.sh uses this server for a release that has reached its end of life.
+    case "$new$reason" in *" ${1%/dists/*} "*404*)
+        [ "${1#*://apt.postgresql.org/}" != "$1" ] && get "${1%%://*}://apt-archive.${1#*://apt.}" "$2" >/dev/null && return ;;
+    esac
     printf '%s\t%s\n' "$1" "$reason"
 }
 {

@@ -1,7 +1,4 @@
 //! The program `quorate-lab` where it needs neither root nor hosts: its help, and what a wrong use gets.
-//!
-//! This test has the name of the suite in `tests/lab`, and has to keep it. Cargo builds the programs of those packages whose tests it
-//! builds: so `cargo test --test lab` builds this package's program too, which the suite starts by `quorate lab`.
 
 #![allow(clippy::unwrap_used, reason = "a program that can't be started has failed")]
 

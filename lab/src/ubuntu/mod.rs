@@ -1,0 +1,63 @@
+//! Simulated Ubuntu hosts: a layer over the Debian 13 image, and a PGDG repository with Debian's PostgreSQL packages.
+
+use std::path::{Path, PathBuf};
+use std::time::Instant;
+
+use quorate::message::phrase;
+
+use super::like::Ubuntu;
+use super::spec::{Lab, LabNode};
+use super::{Error, Event, cache, el, files, machine, program};
+
+/// The major version of PostgreSQL in the repository: that of Debian 13.
+pub(super) const POSTGRESQL: u16 = 17;
+
+/// The name under which uutils coreutils and sudo-rs are cached.
+pub(super) const TOOLS: &str = "ubuntu26-tools";
+
+/// The scripts that build the repository and the layer.
+pub(super) const FILES: [(&str, &str); 3] = [
+    ("builder.sh", include_str!("builder.sh")),
+    ("layer.sh", include_str!("layer.sh")),
+    ("pgdg.sh", include_str!("pgdg.sh")),
+];
+
+/// The script that compiles uutils coreutils and sudo-rs.
+pub(super) const TOOLS_SCRIPT: &str = include_str!("tools.sh");
+
+/// Returns the arguments of `builder.sh` that depend on the release. Compiles the release's tools if they are not cached.
+pub(super) fn arguments(release: Ubuntu, event: &(dyn Fn(&Event) + Sync)) -> Result<Vec<String>, Error> {
+    let mut arguments = release.release().map(str::to_owned).to_vec();
+    arguments.push(POSTGRESQL.to_string());
+    if release == Ubuntu::Ubuntu26 {
+        arguments.push(tools(event)?.to_string_lossy().into_owned());
+    }
+    Ok(arguments)
+}
+
+/// Returns the directory with uutils coreutils and sudo-rs, which are compiled once on this machine.
+fn tools(event: &(dyn Fn(&Event) + Sync)) -> Result<PathBuf, Error> {
+    cache::ensure(TOOLS, &cache::key(&[TOOLS_SCRIPT]), event, &|building| {
+        if !machine::on_path("cargo") {
+            return Err(Error::NoCargo);
+        }
+        let start = Instant::now();
+        event(&Event::BuildingTools);
+        let scripts = el::unpack(&[("tools.sh", TOOLS_SCRIPT)])?;
+        let script = scripts.path().join("tools.sh");
+        let arguments = ["-n", "10", "sh", &script.to_string_lossy(), &building.to_string_lossy()];
+        program::run(phrase!("compiling uutils coreutils and sudo-rs"), "nice", &arguments)?;
+        event(&Event::ToolsBuilt { took: start.elapsed() });
+        Ok(())
+    })
+}
+
+/// Writes a host's netplan file. At boot, netplan generates the configuration of systemd-networkd from it.
+pub(super) fn write_netplan(lab: &Lab, node: &LabNode, etc: &Path) -> Result<(), Error> {
+    let text = format!(
+        "network:\n  version: 2\n  ethernets:\n    eth0:\n      addresses: [{}/24]\n      \
+         routes: [{{to: default, via: {}}}]\n      accept-ra: false\n",
+        node.address, lab.gateway
+    );
+    files::write(&etc.join("netplan/50-cloud-init.yaml"), 0o600, &text)
+}

@@ -1,0 +1,44 @@
+# Creates a signed repository with the layout of PGDG, and its TLS certificate, in /run/out: pgdg.sh VERSION CODENAME MAJOR
+# Runs in a temporary copy of the image. The private keys of the repository and of the certificate authority are discarded with it.
+set -e
+version=$1 codename=$2 major=$3
+out=/run/out server=apt.postgresql.org arch=$(dpkg --print-architecture)
+repository=$out/www/pub/repos/apt
+suite=$repository/dists/$codename-pgdg index=main/binary-$arch/Packages
+apt-get --quiet -y --no-install-recommends install gpg gpg-agent
+mkdir -p "$repository/pool" "$suite/${index%/*}" "$out/tls" /tmp/pgdg
+cd /tmp/pgdg
+
+apt-get --quiet -o APT::Sandbox::User=root download "postgresql-$major" "postgresql-client-$major"
+for deb in *.deb; do
+    file=pool/${deb%%_*}.deb debian=$(dpkg-deb -f "$deb" Version)
+    dpkg-deb -R "$deb" unpacked
+    sed -i "s/^Version: .*/&.pgdg$version+1/; s/\(postgresql[a-z-]*-$major (= $debian\))/\1.pgdg$version+1)/g" unpacked/DEBIAN/control
+    dpkg-deb -Zgzip -z1 -b unpacked "$repository/$file" >&2
+    rm -r unpacked
+    dpkg-deb -f "$repository/$file"
+    printf 'Filename: %s\nSize: %s\nSHA256: %s\n\n' "$file" "$(stat -c %s "$repository/$file")" "$(sha256sum <"$repository/$file" | cut -c 1-64)"
+done >"$suite/$index"
+cat >"$suite/Release" <<END
+Origin: $server
+Suite: $codename-pgdg
+Codename: $codename-pgdg
+Architectures: $arch
+Components: main
+Date: $(date -Ru)
+SHA256:
+ $(sha256sum <"$suite/$index" | cut -c 1-64) $(stat -c %s "$suite/$index") $index
+END
+
+export GNUPGHOME=/tmp/pgdg/gnupg
+mkdir -m 700 "$GNUPGHOME"
+gpg --batch --passphrase '' --quick-generate-key 'quorate lab repository' ed25519 sign never
+gpg --batch --output "$suite/InRelease" --clearsign "$suite/Release"
+gpg --armor --export >"$out/key.asc"
+gpgconf --kill all
+
+certificate() { openssl req -x509 -days 3650 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -noenc "$@"; }
+certificate -subj '/CN=quorate lab authority' -keyout ca.key -out "$out/tls/ca.crt" -addext keyUsage=critical,keyCertSign
+certificate -subj "/CN=$server" -CA "$out/tls/ca.crt" -CAkey ca.key -keyout "$out/tls/server.key" -out "$out/tls/server.crt" \
+    -addext basicConstraints=CA:FALSE -addext "subjectAltName=DNS:$server"
+echo "$server" >"$out/names"
