@@ -98,6 +98,9 @@ generate_shared_files() {
     env -i "$quorate" man --output "$shared/man/man1"
     gzip -9n "$shared"/man/man1/*.1
     cp -R LICENSE ./*.md docs "$shared/doc/quorate/"
+    # A toolchain from rustup has the notices of the standard library and its dependencies.
+    notices=$(rustc --print sysroot)/share/doc/rust/COPYRIGHT-library.html
+    [ ! -f "$notices" ] || cp "$notices" "$shared/doc/quorate/COPYRIGHT-rust-library.html"
 }
 
 # Gives the files in a directory the modes and the time that they have in a package.
@@ -135,7 +138,7 @@ make_deb() {
 make_rpm() {
     SOURCE_DATE_EPOCH=$time rpmbuild -bb --quiet --nodeps --target "$2-linux" --define "_topdir $work/rpm" --define "_dbpath $work/rpm/db" \
         --define "_rpmdir $work/out" --define "staged $1" --define "package_version $package_version" --define "glibc $glibc" \
-        --define '_build_name_fmt %%{NAME}-%%{VERSION}-%%{RELEASE}.%%{ARCH}.rpm' packaging/quorate.spec
+        --define '_build_name_fmt %%{NAME}-%%{VERSION}-%%{RELEASE}.%%{ARCH}.rpm' packaging/quorate.spec >/dev/null
 }
 
 skipped=
