@@ -25,4 +25,5 @@ pub mod observe;
 pub mod plan;
 pub mod platform;
 pub mod report;
+pub mod selftest;
 pub mod verify;

@@ -18,7 +18,8 @@ fn commands() -> Vec<String> {
         let (Some(command), Some(words)) = (pair[0].strip_suffix(')'), pair[1].strip_prefix("opts=\"")) else {
             continue;
         };
-        let command = command.replace("__subcmd__", " ");
+        // The script writes the hyphen in a name like the space before a subcommand.
+        let command = command.replace("self__subcmd__test", "self-test").replace("__subcmd__", " ");
         if command.starts_with("quorate") && !command.contains(" help") {
             let words = words.trim_end_matches('"').split_whitespace().filter(|word| !word.starts_with(['<', '[']));
             names.extend(words.map(|word| format!("command {command} {word}")));

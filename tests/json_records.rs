@@ -47,7 +47,7 @@ const OFFLINE: [&str; 13] = [
 ];
 
 /// The types that are serialized as a record or as a part of one. The types of their fields are found from the sources.
-const TYPES: [(&str, &str); 15] = [
+const TYPES: [(&str, &str); 16] = [
     ("warning", "FileProblem"),
     ("finding", "Finding"),
     ("node", "NodeStatus"),
@@ -62,6 +62,7 @@ const TYPES: [(&str, &str); 15] = [
     ("message", "LogLine"),
     ("step", "RemovalStep"),
     ("backup", "BackupSet"),
+    ("test_step", "StepResult"),
     ("result", "Manifest"),
 ];
 

@@ -23,6 +23,7 @@ const MAY_IMPORT: &[(&str, &[&str])] = &[
     ("observe", &["artifact", "cluster", "component", "health", "host", "plan", "platform", "verify"]),
     ("apply", &["artifact", "cluster", "component", "health", "host", "observe", "plan", "platform", "verify"]),
     ("report", &["health", "host", "observe", "plan"]),
+    ("selftest", &["cluster", "host", "inventory"]),
     ("lab", &["cluster", "inventory", "report"]),
     (
         "cli",
@@ -38,6 +39,7 @@ const MAY_IMPORT: &[(&str, &[&str])] = &[
             "plan",
             "platform",
             "report",
+            "selftest",
             "verify",
         ],
     ),

@@ -15,7 +15,7 @@ const GROUPS: &[CommandGroup] = &[
     (phrase!("Inspect a cluster"), &["status", "verify", "logs", "history", "psql", "ssh"]),
     (phrase!("Maintain a cluster"), &["switchover", "restart", "upgrade", "pause", "resume", "node"]),
     (phrase!("Back up and recover"), &["backup", "restore", "failover", "reinit", VERB, "unlock"]),
-    (phrase!("Help and tools"), &["explain", "schema", "completions", "man", "lab", "help"]),
+    (phrase!("Help and tools"), &["explain", "schema", "completions", "man", "self-test", "lab", "help"]),
 ];
 
 /// Returns the command line definition with help pages in that language.

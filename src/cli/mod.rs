@@ -38,6 +38,7 @@ mod rollback;
 mod run_input;
 mod screen;
 mod secrets;
+mod self_test;
 mod skip;
 mod ssh;
 mod status;
@@ -64,7 +65,7 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit, umask};
 
 /// Install and operate a highly available PostgreSQL cluster from one inventory file
 #[derive(Debug, Parser)]
-#[command(name = "quorate", version, after_help = details(), arg_required_else_help = false)]
+#[command(name = "quorate", version = env!("QUORATE_VERSION"), after_help = details(), arg_required_else_help = false)]
 struct Cli {
     #[command(subcommand)]
     command: Command,
@@ -201,6 +202,8 @@ enum Command {
     Completions(generate::Completions),
     /// Write manual pages to a directory
     Man(generate::Man),
+    /// Test quorate on spare hosts with a temporary cluster, and write a report
+    SelfTest(self_test::Options),
     /// Start test hosts on this machine to try quorate (requires root)
     Lab(lab::Lab),
 }
@@ -225,6 +228,7 @@ pub(crate) fn main() -> ExitCode {
         }
         _ => Purpose::Operate,
     };
+    let templates = cli.global.templates.clone();
     let context = Context::new(cli.global, invocation, purpose);
     // The schema is one JSON document, without records around it.
     let has_records = !matches!(cli.command, Command::Schema);
@@ -263,6 +267,7 @@ pub(crate) fn main() -> ExitCode {
         Command::Explain(verb) => explain::run(&context, &verb),
         Command::Completions(verb) => generate::completions(&context, &verb),
         Command::Man(verb) => generate::man(&context, &verb),
+        Command::SelfTest(verb) => self_test::run(&context, &verb, templates.as_deref()),
         Command::Lab(verb) => Err(lab::run(&context, &verb, color)),
     };
     let result = result.and_then(|code| if has_records { context.finish_json(code) } else { Ok(code) });

@@ -12,6 +12,7 @@ mod build;
 mod code;
 mod diagnostic;
 mod encoding;
+mod format;
 mod hba;
 mod limits;
 mod loader;
@@ -40,7 +41,7 @@ pub use loader::{
     read_sudo_password, read_text, with_new_secrets,
 };
 pub use render::Line;
-pub use schema::{json_schema, reference};
+pub use schema::{document, json_schema, reference};
 pub use secret_error::SecretError;
 pub use secrets_edit::quoted_secret_key;
 pub use secrets_file::{keys_of_secrets_file, new_secrets, new_secrets_file, placeholder_secrets};
@@ -84,6 +85,10 @@ fn parse_at(
     let folder = file.parent().unwrap_or(Path::new("")).to_owned();
     let mut shaper = Shaper { problems, folder, ..Shaper::default() };
     let root = tree::read(text, tree::Anchors::Expand, &mut shaper.problems).and_then(|mut tree| {
+        if let Some(problem) = format::newer(&tree) {
+            shaper.problems.push(problem);
+            return None;
+        }
         schema::normalize(&mut tree, &mut shaper.problems);
         shaper.value(&tree, &Kind::Section(INVENTORY), "")
     });

@@ -2,32 +2,10 @@
 
 use std::time::Duration;
 
-use crate::base;
-use crate::harness::{Lab, until};
+use quorate::selftest::Fault;
 
-/// What must not move when nothing changes: process ids, restart counters, and the times of our files.
-fn fingerprint(lab: &Lab) -> String {
-    let script = "systemctl show -p Id,MainPID,NRestarts,ActiveEnterTimestampMonotonic etcd patroni haproxy keepalived; \
-                  find /etc/etcd /etc/patroni /etc/haproxy /etc/keepalived /etc/systemd/system /opt/quorate /usr/local /var/lib/quorate \
-                  -printf '%p %i %T@ %C@\\n' | sort | sha256sum; \
-                  echo 'show proc' | timeout 2 bash -c 'cat' >/dev/null";
-    lab.nodes().iter().map(|node| lab.root(node, script).exits(0).out).collect()
-}
-
-/// The member that leads, by the tool's own word.
-fn leader(lab: &Lab) -> Option<String> {
-    let run = lab.verb(&["verify", "--json"]);
-    run.out
-        .lines()
-        .filter_map(|line| serde_json::from_str::<serde_json::Value>(line).ok())
-        .find(|record| record["id"] == "patroni.leader" && record["level"] == "ok")
-        .and_then(|record| record["subject"].as_str().map(str::to_owned))
-}
-
-/// The node that holds the VIP, by asking the nodes themselves.
-fn holder(lab: &Lab) -> Option<String> {
-    lab.nodes().into_iter().find(|node| lab.root(node, "ip -o -4 addr show | grep -q ' 192.168.13.48/'").code == 0)
-}
+use crate::harness::Lab;
+use crate::{base, self_test};
 
 /// `systemd-analyze security` gives each unit a figure, 10 for one that may do everything. `older` is what systemd before 247 can't close.
 #[track_caller]
@@ -55,10 +33,8 @@ pub(crate) fn on_bare_hosts(name: &str) -> Lab {
     lab.verb(&["verify"]).exits(0);
     units_are_closed(&lab, 0.0);
 
-    let before = fingerprint(&lab);
-    let again = lab.verb(&["apply"]).exits(0);
-    assert!(again.err.contains("nothing to do"), "{}", again.err);
-    assert_eq!(fingerprint(&lab), before, "a second apply changed something");
+    let log = self_test::scenario(&lab.inventory(), async |scenario| scenario.second_plan().await);
+    assert!(log.split_once("$ quorate apply").is_some_and(|(_, again)| again.contains("nothing to do")), "{log}");
     lab
 }
 
@@ -77,34 +53,23 @@ pub(crate) fn bare_hosts_become_a_verified_cluster_that_survives() {
         assert_eq!(lab.root(&node, OOM_SCORES).exits(0).out, "-900\n-900\n-900\n0\n", "{node}");
     }
 
-    // The article: stop Patroni on purpose and see that another node leads.
-    let old = leader(&lab).expect("a leader");
-    lab.root(&old, "systemctl stop patroni").exits(0);
-    let new = until("another leader", Duration::from_secs(60), || leader(&lab).filter(|name| *name != old));
-    assert_ne!(new, old);
-    let degraded = lab.verb(&["verify"]);
-    assert!(
-        matches!(degraded.code, 11 | 12),
-        "one member is stopped, yet verify says {}:\n{}",
-        degraded.code,
-        degraded.out
-    );
-    lab.root(&old, "systemctl start patroni").exits(0);
-    lab.verb(&["verify", "--wait", "120"]).exits(0);
+    self_test::refuses(&lab, 5, &["db01 belongs to the cluster lab", "db03 belongs to the cluster lab"]);
 
-    // The article: stop HAProxy where the VIP is and see that 5000 still answers.
-    let holding = holder(&lab).expect("a holder of the VIP");
-    lab.root(&holding, "systemctl stop haproxy").exits(0);
-    let moved =
-        until("the VIP on another node", Duration::from_secs(30), || holder(&lab).filter(|name| *name != holding));
-    let answer = lab.verb(&["verify", "--json"]);
-    assert!(
-        answer.out.contains(r#""id":"sql.write","subject":"cluster","level":"ok""#)
-            || answer.out.contains(r#""id":"sql.write","level":"ok""#),
-        "{moved}:\n{}",
-        answer.out
-    );
-    lab.root(&holding, "systemctl start haproxy").exits(0);
-    lab.verb(&["verify", "--wait", "60"]).exits(0);
+    // The article: stop Patroni and see that another node is promoted, then stop HAProxy where the VIP is and see that 5000 still answers.
+    self_test::scenario(&lab.inventory(), async |scenario| {
+        scenario.health_timeout = Duration::from_secs(120);
+        scenario.failover(Fault::Stop).await?;
+        scenario.health_timeout = Duration::from_secs(60);
+        scenario.move_vip().await
+    });
+
+    // The self-test also refuses data without a cluster, and a host that it cannot inspect.
+    lab.verb(&["destroy", "--keep-data", "--confirm", "lab"]).exits(0);
+    lab.root("db02", "rm -r /var/lib/quorate").exits(0);
+    let data = ["/var/lib/etcd/data", "/var/lib/postgresql/"]
+        .map(|path| format!("db02 has PostgreSQL or etcd data in {path}"));
+    self_test::refuses(&lab, 5, &["db01 belongs to the cluster lab", &data[0], &data[1]]);
+    lab.root("db03", "rm /home/ops/.ssh/authorized_keys").exits(0);
+    self_test::refuses(&lab, 4, &["db03"]);
     lab.down();
 }

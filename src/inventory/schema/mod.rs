@@ -3,6 +3,7 @@
 mod advice;
 mod artifacts;
 mod components;
+mod document;
 mod fields;
 mod foreign;
 mod json;
@@ -20,6 +21,7 @@ mod slots;
 mod words;
 
 pub(super) use advice::closest;
+pub use document::document;
 pub(super) use fields::INVENTORY;
 pub use json::json_schema;
 pub(super) use kind::{Field, Kind, field};

@@ -9,8 +9,8 @@ use serde_json::{Value, json};
 use super::stage::{NODES, Stage};
 use super::table::APPLY;
 use super::writer::{Client, Figures};
-use crate::cores;
 use crate::harness::{Run, until};
+use crate::{cores, self_test};
 
 /// The folder that all hosts of a lab share.
 const REPOSITORY: &str = "/mnt/shared";
@@ -34,6 +34,22 @@ fn at_a_terminal(stage: &Stage, verb: &[&str]) -> Command {
 
 const COUNT: &str = "SELECT count(*) FROM written";
 
+/// Enables backups, and waits for the automatic first one.
+fn first_backup(stage: &mut Stage) {
+    with_backups(stage);
+    until("the first backup", Duration::from_secs(180), || {
+        stage.run(&["verify"]).out.contains("; no restore has been tested yet").then_some(())
+    });
+    stage.run(&["verify"]).exits(0);
+    assert!(stage.run(&["backup", "list"]).exits(0).out.contains(" full "));
+    let checked = stage.run(&["backup", "check"]).exits(0).out;
+    assert!(
+        checked.contains(": all WAL since") && checked.matches(": the backup repository is readable").count() == 2,
+        "{checked}"
+    );
+    assert!(stage.run(&["status"]).exits(0).out.contains("  the last backup is "));
+}
+
 /// Rows that were acknowledged, and then deleted.
 struct Mistake {
     written: Figures,
@@ -46,19 +62,7 @@ struct Mistake {
 impl Mistake {
     /// Asks for backups, waits for the first one, which comes by itself, and then writes the rows and deletes them.
     fn make(stage: &mut Stage) -> Self {
-        with_backups(stage);
-        until("the first backup", Duration::from_secs(180), || {
-            stage.run(&["verify"]).out.contains("; no restore has been tested yet").then_some(())
-        });
-        stage.run(&["verify"]).exits(0);
-        assert!(stage.run(&["backup", "list"]).exits(0).out.contains(" full "));
-        let checked = stage.run(&["backup", "check"]).exits(0).out;
-        assert!(
-            checked.contains(": all WAL since") && checked.matches(": the backup repository is readable").count() == 2,
-            "{checked}"
-        );
-        assert!(stage.run(&["status"]).exits(0).out.contains("  the last backup is "));
-
+        first_backup(stage);
         let writer = Client::start(stage, "write", 5000, 1);
         let mark = writer.good();
         std::thread::sleep(Duration::from_secs(1));
@@ -88,7 +92,11 @@ impl Mistake {
 
 /// The state of a moment comes back, with every row that was acknowledged before it.
 pub(super) fn rows_come_back(stage: &mut Stage) {
-    Mistake::make(stage).restore(stage);
+    first_backup(stage);
+    self_test::scenario(&stage.written("inventory"), async |scenario| {
+        scenario.health_timeout = Duration::from_secs(30);
+        scenario.restore().await
+    });
 }
 
 /// The same with all that an operator may do around it: rehearse, hesitate, undo and forget.
@@ -274,7 +282,7 @@ pub(super) fn ten_moments(stage: &mut Stage) {
     let writer = Client::start(stage, "write", 5000, 1);
     for round in 0..10 {
         writer.good();
-        let acked = Figures::of(&writer.lines(writer.begun())).acked;
+        let acked = Figures::of(&writer.lines(writer.begun())).acked.clone();
         let (first, last) = (acked.first().expect("a row"), acked.last().expect("a row"));
         let moment = stage.root(stage.leader(), "date -u +%FT%T.%6NZ");
         let count = format!("SELECT count(*) FROM written WHERE n BETWEEN {first} AND {last}");

@@ -7,14 +7,12 @@ use std::path::PathBuf;
 use std::process::{Child, ChildStdin, Command, Stdio};
 use std::time::{Duration, Instant};
 
+use quorate::selftest;
 use serde_json::{Map, Value, json};
 
 use super::stage::{Stage, VIP};
 use crate::harness::until;
 use crate::stalls::assert_timely;
-
-/// Silence between two acknowledged writes from which on it counts as an outage.
-const OUTAGE_MS: u64 = 500;
 
 /// One client program; it ends with this value.
 pub(super) struct Client {
@@ -143,27 +141,22 @@ impl Drop for Client {
     }
 }
 
-/// What the writer saw in some time.
+/// What the writer saw in some time, with the assertions of the lab tests.
 #[derive(Default, Clone, PartialEq, Eq)]
-pub(super) struct Figures {
-    /// Tries.
-    pub(super) tries: usize,
-    /// Tries without effect.
-    pub(super) failed: usize,
-    /// Tries of which nobody said whether they had one.
-    pub(super) unknown: usize,
-    /// Silences of more than half a second between acknowledged writes.
-    pub(super) outages: usize,
-    /// The longest silence, in milliseconds.
-    pub(super) gap_ms: u64,
-    /// The numbers that were acknowledged.
-    pub(super) acked: BTreeSet<u64>,
+pub(super) struct Figures(selftest::Figures);
+
+impl std::ops::Deref for Figures {
+    type Target = selftest::Figures;
+
+    fn deref(&self) -> &Self::Target {
+        &self.0
+    }
 }
 
-/// Without the numbers themselves: they are thousands.
+/// Prints only the count of the acknowledged numbers, because there can be thousands.
 impl std::fmt::Debug for Figures {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let Self { tries, failed, unknown, outages, gap_ms, acked } = self;
+        let selftest::Figures { tries, failed, unknown, outages, gap_ms, acked } = &self.0;
         let acked = acked.len();
         write!(
             formatter,
@@ -175,25 +168,7 @@ impl std::fmt::Debug for Figures {
 impl Figures {
     /// Reads the writer's lines; they begin and end with an acknowledged write.
     pub(super) fn of(lines: &[String]) -> Self {
-        let mut figures = Self::default();
-        let mut last = None;
-        for line in lines {
-            let words: Vec<&str> = line.split(' ').collect();
-            let [at, number, verdict, ..] = words[..] else { continue };
-            let (Ok(at), Ok(number)) = (at.parse::<u64>(), number.parse::<u64>()) else { continue };
-            figures.tries += 1;
-            match verdict {
-                "failed" => figures.failed += 1,
-                "unknown" => figures.unknown += 1,
-                _ => {
-                    let gap = at - last.replace(at).unwrap_or(at);
-                    figures.gap_ms = figures.gap_ms.max(gap);
-                    figures.outages += usize::from(gap > OUTAGE_MS);
-                    figures.acked.insert(number);
-                }
-            }
-        }
-        figures
+        Self(selftest::Figures::of(lines))
     }
 
     /// Fails the test if writes paused more often, or for longer.
@@ -216,7 +191,7 @@ impl Figures {
         let statement = format!("SELECT n FROM written WHERE n BETWEEN {first} AND {last}");
         let there = until("the rows", Duration::from_secs(30), || stage.sql_in("lab", stage.leader(), &statement));
         let there: BTreeSet<u64> = there.lines().filter_map(|line| line.parse().ok()).collect();
-        self.acked.difference(&there).copied().collect()
+        self.missing_from(&there)
     }
 }
 
@@ -254,8 +229,14 @@ pub(crate) fn silences_are_measured_between_acknowledged_writes() {
         "1400 6 acked t",
     ];
     let figures = Figures::of(&lines.map(str::to_owned));
-    let wanted =
-        Figures { tries: 6, failed: 1, unknown: 1, outages: 1, gap_ms: 780, acked: [1, 2, 5, 6].into_iter().collect() };
-    assert_eq!(figures, wanted);
+    let wanted = selftest::Figures {
+        tries: 6,
+        failed: 1,
+        unknown: 1,
+        outages: 1,
+        gap_ms: 780,
+        acked: [1, 2, 5, 6].into_iter().collect(),
+    };
+    assert_eq!(*figures, wanted);
     assert_eq!(two_writable(&["1 db01 -".to_owned(), "2 db01,db02 -".to_owned(), "3 - db01,db03".to_owned()]), 1);
 }

@@ -1,0 +1,9 @@
+# Prints what a run without changes must not alter: the process IDs and start times of the services, and the inodes and times of the files.
+for unit in etcd patroni haproxy keepalived; do
+    state=$(systemctl show -p MainPID,NRestarts,ActiveEnterTimestampMonotonic "$unit") || exit 1
+    # shellcheck disable=SC2086 # joins the lines
+    echo "$unit" $state
+done
+find /etc/etcd /etc/patroni /etc/haproxy /etc/keepalived /etc/systemd/system /opt/quorate /usr/local /var/lib/quorate \
+    -printf '%p %i %T@ %C@\n' 2>/dev/null
+[ -d /var/lib/quorate ]

@@ -1,0 +1,101 @@
+//! The scripts that the self-test runs on the hosts, apart from its client.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use super::Error;
+use crate::cluster::{Cluster, NodeName};
+use crate::host::{Command, Fleet, Host, Output, split_answers};
+use crate::message::{Message, msg};
+
+/// How long the search of all local disks may take.
+const SEARCH_LIMIT: Duration = Duration::from_secs(900);
+
+/// Connects to all nodes, and fails if one is unreachable.
+pub(super) async fn connect(cluster: &Cluster) -> Result<Fleet, Error> {
+    let (fleet, unreachable) = Fleet::connect(cluster).await?;
+    if unreachable.is_empty() { Ok(fleet) } else { Err(Error::Hosts(unreachable.into_values().collect())) }
+}
+
+/// Runs a script that must succeed, and returns its standard output.
+pub(super) async fn run(host: &Host, command: &Command) -> Result<String, Error> {
+    require_success(host, command, &host.run(command).await?)
+}
+
+pub(super) fn require_success(host: &Host, command: &Command, output: &Output) -> Result<String, Error> {
+    if output.success() {
+        return Ok(output.text());
+    }
+    let output = format!("{}(exit code {})", output.errors(), output.code);
+    Err(Error::Script { node: host.name.clone(), step: command.step.clone(), output })
+}
+
+/// Runs a script on all nodes at once. It must succeed on each of them.
+async fn run_everywhere(fleet: &Fleet, command: &Command) -> Result<BTreeMap<NodeName, String>, Error> {
+    let (outputs, unreachable) = split_answers(fleet.ask_all(|_| command.clone()).await);
+    if !unreachable.is_empty() {
+        return Err(Error::Hosts(unreachable.into_values().collect()));
+    }
+    let text = |host: &Host| {
+        let missing = || Error::Script { node: host.name.clone(), step: command.step.clone(), output: String::new() };
+        Ok((host.name.clone(), require_success(host, command, outputs.get(&host.name).ok_or_else(missing)?)?))
+    };
+    fleet.hosts().map(text).collect()
+}
+
+/// Returns one message for each cluster, database process or data directory on the hosts.
+pub(super) async fn signs_of_use(fleet: &Fleet) -> Result<Vec<Message>, Error> {
+    let step = msg!("searching the hosts for PostgreSQL and etcd data");
+    let command = Command::new("self-test-in-use", step, include_str!("in-use.sh")).timeout(SEARCH_LIMIT);
+    let mut signs = Vec::new();
+    for (node, text) in run_everywhere(fleet, &command).await? {
+        signs.extend(text.lines().collect::<BTreeSet<_>>().into_iter().map(|line| match line.split_once(' ') {
+            Some(("cluster", name)) => msg!("{node} belongs to the cluster {name}"),
+            Some(("process", name)) => msg!("{name} is running on {node}"),
+            Some(("data", path)) => msg!("{node} has PostgreSQL or etcd data in {path}"),
+            Some(("file", path)) => msg!("{node} has the configuration file {path}"),
+            other => {
+                let path = other.map_or(line, |(_, path)| path);
+                msg!("could not search all of {path} on {node} for data")
+            }
+        }));
+    }
+    Ok(signs)
+}
+
+/// Returns the operating system, the security settings and the package versions of each node that responds.
+pub(super) async fn facts(fleet: &Fleet) -> BTreeMap<NodeName, String> {
+    let step = msg!("collecting the versions for the report");
+    let command = Command::new("self-test-facts", step, include_str!("facts.sh")).timeout(Duration::from_secs(120));
+    let (outputs, _) = split_answers(fleet.ask_all(|_| command.clone()).await);
+    outputs.into_iter().map(|(node, output)| (node, output.text())).collect()
+}
+
+/// Returns one line for each service and file of the cluster. A line changes when the service restarts or the file is written.
+pub(super) async fn fingerprint(fleet: &Fleet) -> Result<BTreeSet<String>, Error> {
+    let step = msg!("listing the services and files");
+    let texts = run_everywhere(fleet, &Command::new("self-test-files", step, include_str!("fingerprint.sh"))).await?;
+    Ok(texts.iter().flat_map(|(node, text)| text.lines().map(move |line| format!("{node}: {line}"))).collect())
+}
+
+/// Returns the nodes that hold the VIP.
+pub(super) async fn vip_holders(fleet: &Fleet, cluster: &Cluster) -> Result<Vec<NodeName>, Error> {
+    let step = msg!("listing the IP addresses");
+    let texts = run_everywhere(fleet, &Command::new("self-test-vip", step, "ip -o -4 addr show")).await?;
+    let vip = format!(" {}/", cluster.vip.address);
+    Ok(texts.into_iter().filter(|(_, text)| text.contains(&vip)).map(|(node, _)| node).collect())
+}
+
+/// Causes or ends a failure on a node. `action` is the argument of `fault.sh`.
+pub(super) async fn fault(host: &Host, action: &str) -> Result<(), Error> {
+    let step = msg!("stopping or starting a service ({action})");
+    let command = Command::new("self-test-fault", step, include_str!("fault.sh")).arg(action);
+    run(host, &command.timeout(Duration::from_secs(180))).await.map(drop)
+}
+
+/// Mounts or removes the temporary backup repository on all nodes. `action` is the first argument of `repository.sh`.
+pub(super) async fn temporary_repository(fleet: &Fleet, action: &str, path: &str) -> Result<(), Error> {
+    let step = msg!("mounting or unmounting {path}");
+    let command = Command::new("self-test-repository", step, include_str!("repository.sh")).args([action, path]);
+    run_everywhere(fleet, &command).await.map(drop)
+}

@@ -1,0 +1,293 @@
+//! The operations on a cluster and their checks, which the self-test and the lab tests share.
+
+use std::collections::BTreeSet;
+use std::ffi::OsString;
+use std::net::{Ipv4Addr, SocketAddrV4};
+use std::path::PathBuf;
+use std::time::{Duration, SystemTime};
+
+use super::client::{Client, Login, Writer};
+use super::command::Runner;
+use super::{Deadline, Error, Figures, hosts};
+use crate::cluster::{Cluster, Durability, Endpoint, NodeName, exit, words};
+use crate::host::{Fleet, Host};
+use crate::message::{Message, msg};
+
+words! {
+    /// The way in which the leader fails.
+    #[derive(Debug, Clone, Copy, PartialEq, Eq)]
+    pub enum Fault {
+        /// Patroni and PostgreSQL are killed, so the leader lock must expire.
+        Crash = "crash",
+        /// PostgreSQL is killed, and Patroni is stopped. An armed watchdog would reset the host if Patroni were killed too.
+        PostgresqlCrash = "postgresql-crash",
+        /// Patroni is stopped, and shuts PostgreSQL down.
+        Stop = "stop",
+    }
+}
+
+/// Operates one cluster with quorate's commands, and checks the results as a client of the VIP.
+pub struct Scenario {
+    pub(super) cluster: Cluster,
+    pub(super) runner: Runner,
+    /// The options of `plan` and `apply` that select an offline bundle.
+    pub(super) bundle_options: Vec<OsString>,
+    /// Measurements and remarks of the current step.
+    pub(super) notes: Vec<Message>,
+    /// How long the cluster may take to become healthy after an operation.
+    pub health_timeout: Duration,
+    login: Login,
+}
+
+impl Scenario {
+    /// Creates a scenario that runs `program` with `options`, which must name the inventory of `cluster`.
+    pub fn new(program: PathBuf, options: Vec<OsString>, cluster: Cluster, login: Login) -> Self {
+        let (runner, health_timeout) = (Runner::new(program, options), Duration::from_secs(300));
+        Self { cluster, runner, bundle_options: Vec::new(), notes: Vec::new(), health_timeout, login }
+    }
+
+    /// Returns and clears the commands that have run, with their output.
+    pub fn take_log(&mut self) -> String {
+        std::mem::take(&mut self.runner.log)
+    }
+
+    /// Installs the cluster, and checks that a client can write and read through the VIP.
+    pub async fn install(&mut self) -> Result<(), Error> {
+        self.apply().await?;
+        let fleet = hosts::connect(&self.cluster).await?;
+        let client = self.client_away_from(&fleet, &self.vip_holder(&fleet, None).await?)?;
+        let writer = client.start_writer().await?;
+        self.finish_writes(&client, writer, false).await
+    }
+
+    /// Checks that a second plan is empty, and that a second `apply` touches no service or file.
+    pub async fn second_plan(&mut self) -> Result<(), Error> {
+        let fleet = hosts::connect(&self.cluster).await?;
+        let before = hosts::fingerprint(&fleet).await?;
+        for command in [["plan", "--exit-code"].as_slice(), &["apply"]] {
+            self.runner.run(command, &self.bundle_options).await?.success()?;
+        }
+        let after = hosts::fingerprint(&fleet).await?;
+        let changed: Vec<&str> = before.symmetric_difference(&after).take(10).map(String::as_str).collect();
+        require(changed.is_empty(), || {
+            msg!("a second `quorate apply` changed services or files: {items}", items = changed.join("; "))
+        })
+    }
+
+    /// Applies an inventory with a new `value` of a parameter that requires a restart, while a client writes.
+    pub async fn rolling_restart(&mut self, parameter: &str, value: &str) -> Result<(), Error> {
+        let fleet = hosts::connect(&self.cluster).await?;
+        let client = self.client_away_from(&fleet, &self.vip_holder(&fleet, None).await?)?;
+        let writer = client.start_writer().await?;
+        self.apply().await?;
+        for (node, direct) in self.direct_clients(&client) {
+            let found = direct.query(&format!("SHOW {parameter}")).await?;
+            require(found == value, || msg!("{parameter} is {found} on {node}, but should be {value}"))?;
+        }
+        self.finish_writes(&client, writer, false).await
+    }
+
+    /// Makes the leader fail while a client writes. Checks that a replica is promoted and that the old leader rejoins.
+    pub async fn failover(&mut self, fault: Fault) -> Result<(), Error> {
+        let fleet = hosts::connect(&self.cluster).await?;
+        let observer = self.client_away_from(&fleet, &self.vip_holder(&fleet, None).await?)?;
+        let old = self.leader(&observer, None, Duration::from_secs(60)).await?;
+        let client = self.client_away_from(&fleet, &old)?;
+        let writer = client.start_writer().await?;
+        hosts::fault(host(&fleet, &old)?, fault.as_str()).await?;
+        let leases = if fault == Fault::Stop { 2 } else { 4 };
+        let limit = Duration::from_secs(u64::from(self.cluster.timings.ttl) * leases);
+        let new = self.leader(&client, Some(&old), limit).await?;
+        let code = self.wait_for_finding("patroni.leader", new.as_str()).await?;
+        require(matches!(code, Some(exit::DEGRADED | exit::DOWN)), || {
+            msg!("`quorate verify` did not report that Patroni is stopped on {old}")
+        })?;
+        hosts::fault(host(&fleet, &old)?, "rejoin").await?;
+        self.verify().await?;
+        self.notes.push(match fault {
+            Fault::Crash => msg!("killed Patroni and PostgreSQL on {old}; {new} was promoted"),
+            Fault::PostgresqlCrash => msg!("killed PostgreSQL and stopped Patroni on {old}; {new} was promoted"),
+            Fault::Stop => msg!("stopped Patroni on {old}; {new} was promoted"),
+        });
+        let may_lose = fault != Fault::Stop && self.cluster.durability == Durability::Async;
+        self.finish_writes(&client, writer, may_lose).await
+    }
+
+    /// Stops HAProxy on the node that holds the VIP while a client writes, and checks that another node takes the VIP.
+    pub async fn move_vip(&mut self) -> Result<(), Error> {
+        let fleet = hosts::connect(&self.cluster).await?;
+        let old = self.vip_holder(&fleet, None).await?;
+        // This node does not get the VIP back, so its writes must cross the network afterwards.
+        let client = self.client_on(host(&fleet, &old)?);
+        let writer = client.start_writer().await?;
+        hosts::fault(&client.host, "proxy-stop").await?;
+        let new = self.vip_holder(&fleet, Some(&old)).await?;
+        self.notes.push(msg!("stopped HAProxy on {old}; the VIP moved to {new}"));
+        self.wait_for_finding("sql.write", "cluster").await?;
+        self.finish_writes(&client, writer, false).await?;
+        hosts::fault(&client.host, "proxy-start").await?;
+        self.verify().await
+    }
+
+    /// Applies an inventory with backups while a client writes. Checks the automatic full backup, and takes an incremental one.
+    pub async fn backup(&mut self) -> Result<(), Error> {
+        let fleet = hosts::connect(&self.cluster).await?;
+        let client = self.client_away_from(&fleet, &self.vip_holder(&fleet, None).await?)?;
+        let writer = client.start_writer().await?;
+        self.apply().await?;
+        // `apply` has waited for the start of the first backup, and this command waits for its end.
+        self.runner.succeed(&["backup", "now"]).await?;
+        let list = self.runner.succeed(&["backup", "list", "--json"]).await?;
+        for kind in ["full", "incr"] {
+            require(list.records().any(|record| record["type"] == "backup" && record["kind"] == kind), || {
+                msg!("the repository has no backup of type {kind}")
+            })?;
+        }
+        self.finish_writes(&client, writer, false).await?;
+        self.verify().await
+    }
+
+    /// Writes rows, replaces them by mistake, and restores the time before the mistake. Every node must then have exactly those rows.
+    pub async fn restore(&mut self) -> Result<(), Error> {
+        const NOW: &str = r#"SELECT to_char(clock_timestamp() AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.US"Z"')"#;
+        let fleet = hosts::connect(&self.cluster).await?;
+        let client = self.client_away_from(&fleet, &self.vip_holder(&fleet, None).await?)?;
+        let figures = client.start_writer().await?.stop().await?;
+        let expected = client.rows().await?;
+        require_no_loss(&figures, &expected)?;
+        let time = client.query(NOW).await?;
+        client.query("DELETE FROM written; INSERT INTO written VALUES (0)").await?;
+
+        // `restore` rejects a time that is still in the future on the control machine.
+        let deadline = Deadline::after(Duration::from_secs(300));
+        while humantime::parse_rfc3339(&time).is_ok_and(|time| time > SystemTime::now()) {
+            deadline.retry(msg!("the clock of the control machine to reach {time}")).await?;
+        }
+        let (database, count) = (self.login.role.as_str(), "SELECT count(*) FROM written");
+        self.runner.succeed(&["restore", "--time", &time, "--database", database, "--show", count, "--yes"]).await?;
+        require_rows(&client, &expected).await?;
+        self.verify().await?;
+        for (_, direct) in self.direct_clients(&client) {
+            require_rows(&direct, &expected).await?;
+        }
+        self.notes.push(msg!("every node has exactly the {rows} rows that existed at {time}", rows = expected.len()));
+        client.start_writer().await?.stop().await.map(drop)
+    }
+
+    /// Destroys the cluster. The command refuses hosts that belong to a cluster with another name.
+    pub async fn destroy(&mut self) -> Result<(), Error> {
+        // The hosts release the lock of a killed command within half a minute.
+        let deadline = Deadline::after(Duration::from_secs(60));
+        loop {
+            let result = self.runner.run(&["destroy", "--confirm", self.cluster.name.as_str()], &[]).await?;
+            if result.code != Some(exit::LOCKED) || deadline.retry(Message::default()).await.is_err() {
+                return result.success().map(drop);
+            }
+        }
+    }
+
+    async fn apply(&mut self) -> Result<(), Error> {
+        self.runner.run(&["apply", "--yes"], &self.bundle_options).await?.success().map(drop)
+    }
+
+    async fn verify(&mut self) -> Result<(), Error> {
+        self.runner.succeed(&["verify", "--wait", &self.health_timeout.as_secs().to_string()]).await.map(drop)
+    }
+
+    /// Waits until `verify` reports a finding as ok, and returns its exit code. Only the last attempt is kept in the log.
+    async fn wait_for_finding(&mut self, id: &str, subject: &str) -> Result<Option<u8>, Error> {
+        let (deadline, logged) = (Deadline::after(Duration::from_secs(30)), self.runner.log.len());
+        loop {
+            self.runner.log.truncate(logged);
+            let result = self.runner.run(&["verify", "--json"], &[]).await?;
+            if result.records().any(|one| one["id"] == id && one["subject"] == subject && one["level"] == "ok") {
+                return Ok(result.code);
+            }
+            deadline.retry(msg!("the health check {id} to pass for {subject}")).await?;
+        }
+    }
+
+    /// Waits until the VIP routes to a writable server that is not on `except`, and returns its node.
+    async fn leader(&self, client: &Client, except: Option<&NodeName>, limit: Duration) -> Result<NodeName, Error> {
+        let deadline = Deadline::after(limit);
+        loop {
+            let address = client.try_query("SELECT host(inet_server_addr()) WHERE NOT pg_is_in_recovery()").await?;
+            let address: Option<Ipv4Addr> = address.and_then(|address| address.parse().ok());
+            let node = self.cluster.nodes.iter().find(|node| Some(node.address) == address);
+            if let Some(node) = node.filter(|node| Some(&node.name) != except) {
+                return Ok(node.name.clone());
+            }
+            deadline.retry(msg!("the VIP to route to a leader")).await?;
+        }
+    }
+
+    /// Waits until exactly one node holds the VIP and that node is not `except`.
+    async fn vip_holder(&self, fleet: &Fleet, except: Option<&NodeName>) -> Result<NodeName, Error> {
+        let deadline = Deadline::after(Duration::from_secs(26 + 4 * u64::from(self.cluster.timings.advert_interval)));
+        loop {
+            match hosts::vip_holders(fleet, &self.cluster).await?.as_slice() {
+                [holder] if Some(holder) != except => return Ok(holder.clone()),
+                _ => deadline.retry(msg!("a single node with a running HAProxy to hold the VIP")).await?,
+            }
+        }
+    }
+
+    /// Stops the writer, and checks that the leader has every acknowledged row. With `may_lose`, lost rows are only reported.
+    async fn finish_writes(&mut self, client: &Client, writer: Writer, may_lose: bool) -> Result<(), Error> {
+        let figures = writer.stop().await?;
+        let rows = client.rows().await?;
+        let (acknowledged, lost) = (figures.acked.len(), figures.missing_from(&rows).len());
+        self.notes.push(msg!(
+            "{acknowledged} writes were acknowledged, {lost} of them were lost; the longest pause was {gap} ms",
+            gap = figures.gap_ms
+        ));
+        if may_lose && lost > 0 {
+            self.notes.push(msg!("with `durability: async`, a failover can lose the latest commits"));
+            return Ok(());
+        }
+        require_no_loss(&figures, &rows)
+    }
+
+    fn client_on(&self, host: &Host) -> Client {
+        let address = SocketAddrV4::new(self.cluster.vip.address, self.cluster.port(Endpoint::Primary));
+        Client { host: host.clone(), address, login: self.login.clone() }
+    }
+
+    /// Returns a client of the VIP that does not run on `node`.
+    fn client_away_from(&self, fleet: &Fleet, node: &NodeName) -> Result<Client, Error> {
+        let other = fleet.hosts().filter(|host| host.name != *node).last();
+        Ok(self.client_on(other.map_or_else(|| host(fleet, node), Ok)?))
+    }
+
+    /// Returns a client of each node's PostgreSQL port.
+    fn direct_clients(&self, client: &Client) -> Vec<(NodeName, Client)> {
+        let port = self.cluster.port(Endpoint::Postgresql);
+        let direct = |address| Client { address: SocketAddrV4::new(address, port), ..client.clone() };
+        self.cluster.nodes.iter().map(|node| (node.name.clone(), direct(node.address))).collect()
+    }
+}
+
+fn host<'a>(fleet: &'a Fleet, name: &NodeName) -> Result<&'a Host, Error> {
+    fleet.host(name).ok_or_else(|| Error::Unexpected(msg!("node `{name}` is not in the inventory")))
+}
+
+fn require(holds: bool, otherwise: impl FnOnce() -> Message) -> Result<(), Error> {
+    if holds { Ok(()) } else { Err(Error::Unexpected(otherwise())) }
+}
+
+fn require_no_loss(figures: &Figures, rows: &BTreeSet<u64>) -> Result<(), Error> {
+    let lost = figures.missing_from(rows).len();
+    require(lost == 0, || msg!("{lost} acknowledged rows are missing on the leader"))
+}
+
+async fn require_rows(client: &Client, expected: &BTreeSet<u64>) -> Result<(), Error> {
+    let rows = client.rows().await?;
+    require(rows == *expected, || {
+        msg!(
+            "after the restore, the server at {address} lacks {missing} rows and has {extra} rows from after the recovery target",
+            address = client.address,
+            missing = expected.difference(&rows).count(),
+            extra = rows.difference(expected).count()
+        )
+    })
+}
