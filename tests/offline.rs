@@ -2,6 +2,7 @@
 //!
 //! One of them: `cargo test --test offline render::`. `UPDATE=1 cargo test --test offline inventory::` rewrites what is recorded.
 
+mod apt_scripts;
 mod common;
 mod compat;
 mod fake;
@@ -21,9 +22,11 @@ mod destroy_scripts;
 mod difference;
 mod documents;
 mod firewall;
+mod forecast;
 mod hba_rules;
 mod host_answers;
 mod host_away;
+mod host_checks;
 mod host_files;
 mod interface;
 mod inventory;

@@ -9,6 +9,8 @@ use futures_util::stream::{self, StreamExt};
 use rustix::fs::{FlockOperation, flock};
 use rustix::io::Errno;
 
+use super::packages::UpgradeQueue;
+use super::packages_error::most_urgent;
 use super::spread::Spread;
 use super::supply::bundled;
 use super::{ApplyError, Run, all, failure};
@@ -85,6 +87,8 @@ pub(super) struct Archive {
     pub(super) program: Program,
     /// The system that it is for.
     pub(super) system: String,
+    /// The key that it is kept under.
+    pub(super) key: String,
     pub(super) bytes: std::sync::Arc<Vec<u8>>,
     pub(super) sha256: String,
 }
@@ -181,6 +185,7 @@ impl Workshop<'_> {
             for program in lack.programs {
                 match Recipe::of(program, &lack.facts.os, lack.facts.arch, self.context.catalogue) {
                     Ok(recipe) => {
+                        let recipe = recipe.with_openssl(lack.facts.openssl);
                         wanted.entry(recipe.key.clone()).or_insert_with(|| (recipe, Vec::new())).1.push(*lack);
                     }
                     Err(error) => unknown.push(error),
@@ -191,19 +196,21 @@ impl Workshop<'_> {
     }
 
     /// Builds what is missing, on all hosts that have something to build at once; returns everything that was ordered, ready to ship.
-    pub(super) async fn make(&self, order: Order<'_>) -> Result<Programs, ApplyError> {
+    pub(super) async fn make(&self, order: Order<'_>, queue: &UpgradeQueue) -> Result<Programs, ApplyError> {
         let Order { mut programs, works, locks } = order;
         let builds = works.into_iter().map(|(builder, (facts, works))| async move {
             let host = self.fleet.host(builder).ok_or_else(|| ApplyError::not_connected(builder))?;
-            self.build_all(host, facts, works).await
+            self.build_all(host, facts, works, queue).await
         });
+        let mut errors = Vec::new();
         for built in all(builds).await {
-            for (archive, users) in built? {
-                hand_out(&mut programs, &archive, &users);
+            match built {
+                Ok(built) => built.iter().for_each(|(archive, users)| hand_out(&mut programs, archive, users)),
+                Err(error) => errors.push(error),
             }
         }
         drop(locks);
-        Ok(programs)
+        most_urgent(errors).map_or(Ok(programs), Err)
     }
 
     /// Waits until no other run on this machine builds for a system: it may be building the same. All runs take the systems in one order, so
@@ -231,6 +238,7 @@ impl Workshop<'_> {
         host: &Host,
         facts: &Facts,
         works: Vec<Work>,
+        queue: &UpgradeQueue,
     ) -> Result<Vec<(Archive, Vec<NodeName>)>, ApplyError> {
         let alone =
             Command::new("build-lock", msg!("waiting for other builds on this host"), ALONE).timeout(BUILD_LIMIT);
@@ -239,12 +247,13 @@ impl Workshop<'_> {
         if held.is_none() {
             return Err(ApplyError::Step(Box::new(failure(host, &alone, &output))));
         }
-        self.build_packages(host, facts, &works).await?;
+        self.build_packages(host, facts, &works, queue).await?;
         // All at once: while one configures on one core or waits for the package index, another compiles. But packages are being installed too,
         // two commands hold locks, and sshd may allow no more than a few.
         let at_once = facts.sessions.map_or(usize::MAX, |allowed| allowed.saturating_sub(3).max(1) as usize);
         let builds = works.into_iter().map(|Work { recipe, inputs, users }| async move {
             let bytes = self.build(host, &recipe, inputs).await?;
+            let recipe = self.as_built(host, &facts.os, recipe).await?;
             judge(&bytes, &recipe.system).map_err(|problem| ApplyError::Archive {
                 program: format!("{} {}", recipe.program.component, recipe.program.version),
                 host: host.name.to_string(),
@@ -344,5 +353,5 @@ fn hand_out<'a>(programs: &mut Programs, archive: &Archive, users: impl IntoIter
 
 pub(super) fn archive(recipe: &Recipe, bytes: Vec<u8>) -> Archive {
     let (program, system) = (recipe.program.clone(), recipe.system.clone());
-    Archive { program, system, sha256: sha256(&bytes), bytes: std::sync::Arc::new(bytes) }
+    Archive { program, system, key: recipe.key.clone(), sha256: sha256(&bytes), bytes: std::sync::Arc::new(bytes) }
 }

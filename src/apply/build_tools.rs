@@ -1,9 +1,10 @@
 //! Installs what a host needs to build programs: compilers and libraries, a download tool, and the build account.
 
 use super::build::{Work, Workshop};
-use super::install::{ACCOUNTS, PACKAGES_LIMIT};
-use super::{ApplyError, step};
-use crate::cluster::{Daemon, Facts};
+use super::install::ACCOUNTS;
+use super::packages::UpgradeQueue;
+use super::{ApplyError, PackageFailure, step};
+use crate::cluster::{Daemon, Facts, exit};
 use crate::host::{Command, Host, Output};
 use crate::message::{ToMessage, msg};
 use crate::platform;
@@ -16,7 +17,13 @@ const DOWNLOADERS: &str = "for one in curl wget python3; do command -v $one && e
 
 impl Workshop<'_> {
     /// Prepares a host for some builds.
-    pub(super) async fn build_packages(&self, host: &Host, facts: &Facts, recipes: &[Work]) -> Result<(), ApplyError> {
+    pub(super) async fn build_packages(
+        &self,
+        host: &Host,
+        facts: &Facts,
+        recipes: &[Work],
+        queue: &UpgradeQueue,
+    ) -> Result<(), ApplyError> {
         let platform = platform::of(&facts.os).map_err(|error| ApplyError::Bug(error.to_message()))?;
         let mut packages: Vec<String> = platform.archive_packages().iter().map(|&name| name.to_owned()).collect();
         for Work { recipe, .. } in recipes {
@@ -36,7 +43,7 @@ impl Workshop<'_> {
         if !packages.is_empty() {
             let install =
                 Command::new("install-packages", msg!("installing the build dependencies"), platform.install_script());
-            self.build_step(host, self.reaching(install.args(packages).timeout(PACKAGES_LIMIT))).await?;
+            self.change_packages(host, queue, self.online(platform, install.args(packages))).await.map_err(as_build)?;
         }
         // Once, before the builds that run at the same time.
         let account =
@@ -46,9 +53,15 @@ impl Workshop<'_> {
 
     /// Runs a step whose failure counts as a failed build: nothing was activated.
     async fn build_step(&self, host: &Host, command: Command) -> Result<Output, ApplyError> {
-        step(self.events, host, command).await.map_err(|error| match error {
-            ApplyError::Step(failure) => ApplyError::Build { failure },
-            other => other,
-        })
+        step(self.events, host, command).await.map_err(as_build)
+    }
+}
+
+/// Converts the failure of a step into that of a build.
+fn as_build(error: ApplyError) -> ApplyError {
+    match error {
+        ApplyError::Step(failure) => ApplyError::Build { failure },
+        ApplyError::Packages(failure) => PackageFailure { exit: exit::BUILD, ..*failure }.into(),
+        other => other,
     }
 }

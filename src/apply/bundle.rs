@@ -5,10 +5,11 @@ use std::path::Path;
 
 use super::build::{Missing, Programs, Workshop};
 use super::install::PACKAGES_LIMIT;
-use super::{ApplyError, failure, record, step};
+use super::packages::UpgradeQueue;
+use super::{ApplyError, PackageFailure, failure, record, step};
+use crate::artifact::ArtifactError;
 use crate::artifact::bundle::{BundleWriter, BundledProgram, Manifest, Sum, Written, package_entry, program_entry};
-use crate::artifact::{ArtifactError, Recipe};
-use crate::cluster::{Facts, NodeName, sha256};
+use crate::cluster::{Facts, NodeName, exit, sha256};
 use crate::component::{self, Inputs, Program, Repository};
 use crate::health::Survey;
 use crate::host::{Command, Fleet, Held, Host};
@@ -52,14 +53,15 @@ pub async fn create_bundle(
     let host = fleet.host(on).ok_or_else(|| ApplyError::not_connected(on))?;
     events.send(Event::Phase { name: "look" });
     let survey = observe::survey(context, host, events).await?;
-    let facts = facts(context, host, &survey)?;
+    let workshop = Workshop { context, fleet, events };
+    let mut facts = facts(context, host, &survey)?;
+    facts.openssl = workshop.openssl(host, &facts.os).await?;
     let wanted = wanted(context, &facts)?;
     events.send(Event::Phase { name: "build" });
     // It lacks every program: what building for it gives is what the bundle takes.
     let lack = Missing { node: on, facts: &facts, archive: survey.archive.as_deref(), programs: &wanted.programs };
-    let workshop = Workshop { context, fleet, events };
     let making = workshop.order(&[lack], false).await?;
-    let programs = workshop.with_certificates(&[host], workshop.make(making)).await?;
+    let programs = workshop.with_certificates(&[host], workshop.make(making, &UpgradeQueue::default())).await?;
     events.send(Event::Phase { name: "fetch" });
     let (folder, held) = folder(host).await?;
     let repository = format!("{folder}/packages");
@@ -127,9 +129,9 @@ async fn fetch(
     wanted: &Wanted,
 ) -> Result<BTreeMap<String, Sum>, ApplyError> {
     let platform = platform::of(&facts.os).map_err(|error| ApplyError::Bug(error.to_message()))?;
-    let events = workshop.events;
+    let (events, queue) = (workshop.events, UpgradeQueue::default());
     for one in &wanted.repositories {
-        workshop.set_up(host, one).await.map_err(as_fetch)?;
+        workshop.set_up(host, platform, &queue, one).await.map_err(as_fetch)?;
     }
     let packages = &wanted.packages;
     let title = plural!(
@@ -137,11 +139,9 @@ async fn fetch(
         "downloading {count} package and its dependencies",
         "downloading {count} packages and their dependencies"
     );
-    let command = Command::new("fetch-packages", title, platform.fetch_script())
-        .arg(folder)
-        .args(packages)
-        .timeout(PACKAGES_LIMIT);
-    step(events, host, workshop.reaching(command)).await.map_err(as_fetch)?;
+    let command = Command::new("fetch-packages", title, platform.fetch_script()).arg(folder).args(packages);
+    // It may install the program that creates the index.
+    workshop.change_packages(host, &queue, workshop.online(platform, command)).await.map_err(as_fetch)?;
     let list = Command::new(
         "list-packages",
         msg!("computing the checksums of the packages"),
@@ -186,15 +186,14 @@ impl Shelf<'_> {
             let archive = self.programs.get(&(self.host.name.clone(), program.root.clone()));
             let archive =
                 archive.ok_or_else(|| ApplyError::Bug(msg!("{program} was not built", program = program.component)))?;
-            let recipe = Recipe::of(program, &self.facts.os, self.facts.arch, self.context.catalogue)?;
-            let entry = program_entry(&recipe.key);
+            let entry = program_entry(&archive.key);
             let sum = Sum { sha256: archive.sha256.clone(), size: archive.bytes.len() as u64 };
             entries.insert(entry.clone(), sum);
             built.insert(entry, std::sync::Arc::clone(&archive.bytes));
             programs.push(BundledProgram {
                 component: program.component.to_string(),
                 version: program.version.to_string(),
-                key: recipe.key,
+                key: archive.key.clone(),
             });
         }
         let named = files.into_iter().map(|(path, sum)| (package_entry(&path), (path, sum)));
@@ -268,6 +267,7 @@ fn batches(packages: BTreeMap<String, (String, Sum)>) -> Vec<Vec<(String, String
 fn as_fetch(error: ApplyError) -> ApplyError {
     match error {
         ApplyError::Step(failure) => ArtifactError::Fetch { host: failure.host, said: failure.said }.into(),
+        ApplyError::Packages(failure) => PackageFailure { exit: exit::ARTIFACT, ..*failure }.into(),
         ApplyError::Lost(error) => ObserveError::from(error).into(),
         other => other,
     }

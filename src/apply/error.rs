@@ -1,5 +1,6 @@
 //! Why a run stopped, and what state it left behind.
 
+use super::PackageFailure;
 use crate::artifact::ArtifactError;
 use crate::cluster::{NodeName, exit};
 use crate::component::RenderError;
@@ -75,6 +76,8 @@ pub enum ApplyError {
     Check(Box<StepFailure>),
     /// A step failed after the first change.
     Step(Box<StepFailure>),
+    /// A package change failed for a known reason, or broke SSH.
+    Packages(Box<PackageFailure>),
     /// A host was lost after the first change.
     Lost(HostError),
     /// The cluster did not become as wanted in time.
@@ -143,6 +146,7 @@ impl ToMessage for ApplyError {
                 not_activated(msg!("{host}: the new configuration failed validation", host = failure.host))
             }
             Self::Step(failure) => failure.to_message(),
+            Self::Packages(failure) => failure.to_message(),
             Self::Lost(error) | Self::Locked(error) => error.to_message(),
             Self::Gate { until, seconds, .. } => msg!("timed out after {seconds} s waiting for {until}"),
             Self::Stale(reason) => unchanged(msg!("the plan is out of date: {reason}")),
@@ -206,6 +210,7 @@ impl ApplyError {
             Self::Artifact(_) => exit::ARTIFACT,
             Self::Build { .. } | Self::Unfit(_) | Self::Archive { .. } | Self::Check(_) => exit::BUILD,
             Self::Step(_) | Self::Lost(_) | Self::Gate { .. } | Self::Moved(_) => exit::HALF_WAY,
+            Self::Packages(failure) => failure.exit,
             Self::Stopped(code) => *code,
             Self::RolledBack { .. } => exit::ROLLED_BACK,
             Self::RollbackFailed { .. } => exit::DOWN,
@@ -217,6 +222,7 @@ impl ApplyError {
     pub fn hints(&self) -> Vec<Message> {
         let hint = match self {
             Self::Observe(error) => return error.hints(),
+            Self::Packages(failure) => return failure.hints(),
             Self::Declined => return Vec::new(),
             Self::Unsuited(_) => msg!(
                 "Use `--on DESTINATION` to choose a host with the same operating system and architecture as the nodes."
@@ -275,6 +281,7 @@ impl ApplyError {
             Self::Build { failure } | Self::Unfit(failure) | Self::Check(failure) | Self::Step(failure) => {
                 Some(failure.said.clone())
             }
+            Self::Packages(packages) => Some(packages.failure.said.clone()).filter(|said| !said.is_empty()),
             Self::Gate { journal, .. } => Some(journal.clone()),
             Self::RolledBack { cause, .. } | Self::RollbackFailed { cause, .. } => {
                 cause.detail().map(|detail| detail.trim_end().to_owned())

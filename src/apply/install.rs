@@ -3,6 +3,8 @@
 use std::time::Duration;
 
 use super::build::{Order, Programs};
+use super::packages::{PackageChange, UpgradeQueue};
+use super::packages_error::most_urgent;
 use super::{ApplyError, Run, all, failure, on_all, step};
 use crate::component::{self, File};
 use crate::host::{CHECK_FAILED, Command, Host, StagedFile, discard, stage};
@@ -36,19 +38,26 @@ pub(super) const PROGRAM: &str = concat!(include_str!("archive.sh"), include_str
 pub(super) const UNFIT: i32 = 93;
 
 impl Run<'_> {
-    /// Brings packages, accounts, folders and programs, then stages every file that can be judged already: all of them, and
-    /// PostgreSQL's parameters too. Packages come while programs are still being built.
-    pub(super) async fn install(&self, order: Order<'_>) -> Result<(), ApplyError> {
+    /// Installs the packages while the programs are being built, and returns the programs.
+    pub(super) async fn provide(&self, order: Order<'_>) -> Result<Programs, ApplyError> {
         let workshop = self.workshop();
         let lacking: Vec<&Host> = self.fleet.hosts().filter(|host| self.preparation(host).is_some()).collect();
+        let queue = UpgradeQueue::default();
         let work = async {
-            let packages = all(lacking.iter().map(|host| self.bring_packages(host)));
-            let (programs, packages) = tokio::join!(workshop.make(order), packages);
-            packages.into_iter().collect::<Result<(), ApplyError>>()?;
-            programs
+            let packages = all(lacking.iter().map(|host| self.bring_packages(host, &queue)));
+            let (programs, packages) = tokio::join!(workshop.make(order, &queue), packages);
+            let (programs, built) = match programs {
+                Ok(programs) => (programs, None),
+                Err(error) => (Programs::new(), Some(error)),
+            };
+            most_urgent(packages.into_iter().filter_map(Result::err).chain(built)).map_or(Ok(programs), Err)
         };
-        let programs = workshop.with_certificates(&lacking, work).await?;
-        on_all(self.fleet, |host| self.prepare(host, &programs)).await?;
+        workshop.with_certificates(&lacking, work).await
+    }
+
+    /// Brings accounts, folders and programs, then stages every file that can be judged already: all of them, and PostgreSQL's parameters too.
+    pub(super) async fn install(&self, programs: &Programs) -> Result<(), ApplyError> {
+        on_all(self.fleet, |host| self.prepare(host, programs)).await?;
         let staged = on_all(self.fleet, |host| async {
             self.stage_files(host, &self.missing(host).files).await?;
             self.judge_certificates(host).await?;
@@ -82,7 +91,7 @@ impl Run<'_> {
     }
 
     /// Marks a host as this cluster's, sets up the archives that it lacks, and installs packages from them.
-    async fn bring_packages(&self, host: &Host) -> Result<(), ApplyError> {
+    async fn bring_packages(&self, host: &Host, queue: &UpgradeQueue) -> Result<(), ApplyError> {
         let (plan, workshop) = (self.missing(host), self.workshop());
         let claim = Command::new("claim", msg!("marking the host as a node of this cluster"), CLAIM)
             .arg(self.context.cluster.name.as_str());
@@ -93,18 +102,24 @@ impl Run<'_> {
             step(self.events, host, mask).await?;
         }
         for repository in &plan.repositories {
-            workshop.set_up(host, repository).await?;
+            workshop.set_up(host, self.platform(host)?, queue, repository).await?;
         }
         if plan.packages.is_empty() {
             return Ok(());
         }
         let platform = self.platform(host)?;
         let title = plural!(plan.packages.len(), "installing {count} package", "installing {count} packages");
-        let command = match self.supplies.get(&host.name) {
-            Some(supply) => supply.install(title, platform),
-            None => workshop.reaching(Command::new("install-packages", title, platform.install_script())),
+        let change = match self.supplies.get(&host.name) {
+            Some(supply) => PackageChange {
+                command: supply.install(title, platform).args(&plan.packages),
+                installer: supply.install(PackageChange::repair_title(), platform),
+            },
+            None => workshop.online(
+                platform,
+                Command::new("install-packages", title, platform.install_script()).args(&plan.packages),
+            ),
         };
-        step(self.events, host, command.args(&plan.packages).timeout(PACKAGES_LIMIT)).await.map(drop)
+        workshop.change_packages(host, queue, change).await
     }
 
     fn platform(&self, host: &Host) -> Result<&'static dyn Platform, ApplyError> {

@@ -8,7 +8,8 @@ use super::build::{Missing, Programs, archive};
 use super::{ApplyError, Run, all};
 use crate::artifact::bundle::package_entry;
 use crate::artifact::{ArtifactError, Bundle, Recipe, judge};
-use crate::cluster::NodeName;
+use crate::cluster::{Facts, NodeName};
+use crate::component::Program;
 use crate::host::{Command, Host};
 use crate::message::{Message, msg};
 use crate::observe::{Observation, RunContext};
@@ -50,6 +51,18 @@ impl Supply {
         command.args(self.files.clone()).shared_stdin(Arc::clone(&self.bytes))
     }
 
+    /// Returns a command whose script gets a temporary directory with the bundle's package index as its first argument.
+    pub(super) fn on_index(
+        bundle: &Bundle,
+        platform: &dyn Platform,
+        id: &'static str,
+        title: Message,
+        script: &str,
+    ) -> Result<Command, ApplyError> {
+        let index = bundle.packages().map(|(name, _)| name).filter(|name| name.starts_with(platform.bundle_index()));
+        Ok(Self::of(bundle, index)?.command(id, title, around(include_str!("bundle-question-folder.sh"), script)))
+    }
+
     /// The command that installs packages from this alone; the packages' names are still to be given.
     pub(super) fn install(&self, title: Message, platform: &dyn Platform) -> Command {
         self.command(
@@ -85,7 +98,7 @@ pub(super) fn fits(context: &RunContext<'_>, observation: &Observation) -> Resul
     for (name, plan) in &observation.plan.nodes {
         let Some(facts) = observation.facts_of(name) else { continue };
         for program in &plan.programs {
-            let recipe = Recipe::of(program, &facts.os, facts.arch, context.catalogue)?;
+            let recipe = recipe(context, bundle, program, facts)?;
             let (component, version) = (program.component.as_str(), program.version.to_string());
             let held = manifest.programs.iter().filter(|held| held.component == component);
             let held: Vec<_> = held.collect();
@@ -110,10 +123,20 @@ pub(super) fn fits(context: &RunContext<'_>, observation: &Observation) -> Resul
                 Some(held) => msg!("the offline bundle contains {component} {bundled}, but {version} is required", bundled = held.version),
             });
         }
-        let missing = plan.packages.iter().filter(|package| !manifest.packages.contains(package));
+        // An upgrade of OpenSSL is not listed under a plain package name.
+        let named = plan.packages.iter().filter(|package| plan.openssl.as_ref() != Some(package));
+        let missing = named.filter(|package| !manifest.packages.contains(package));
         reasons.extend(missing.map(|package| msg!("the offline bundle does not contain the package {package}")));
     }
     if reasons.is_empty() { Ok(()) } else { Err(unfit(bundle, reasons).into()) }
+}
+
+/// Returns the recipe with the key under which the bundle holds a program, if it does.
+fn recipe(context: &RunContext<'_>, bundle: &Bundle, program: &Program, facts: &Facts) -> Result<Recipe, ArtifactError> {
+    match bundle.manifest.earlier_recipe(context.cluster, program) {
+        Some(earlier) => Ok(earlier),
+        None => Ok(Recipe::of(program, &facts.os, facts.arch, context.catalogue)?.as_bundled(&bundle.manifest.programs)),
+    }
 }
 
 fn unfit(bundle: &Bundle, reasons: impl IntoIterator<Item = Message>) -> ArtifactError {
@@ -129,7 +152,7 @@ pub(super) fn bundled(
     let (mut programs, mut known) = (Programs::new(), BTreeMap::new());
     for Missing { node, facts, programs: missing, .. } in lacks {
         for program in *missing {
-            let recipe = Recipe::of(program, &facts.os, facts.arch, context.catalogue)?;
+            let recipe = recipe(context, bundle, program, facts)?;
             let key = &recipe.key;
             if !known.contains_key(key) {
                 let bytes = bundle.program(key)?.ok_or_else(|| {

@@ -1,8 +1,12 @@
 //! PostgreSQL's minor releases: what the archives of each host offer, and how a host gets it.
 
+use std::collections::BTreeMap;
+
 use super::build::Workshop;
 use super::check;
 use super::install::PACKAGES_LIMIT;
+use super::packages::UpgradeQueue;
+use super::packages_error::most_urgent;
 use super::{ApplyError, Run, all, step};
 use crate::component::Repository;
 use crate::health::Finding;
@@ -14,27 +18,35 @@ use crate::platform::{self, Platform};
 
 impl Workshop<'_> {
     /// Sets up an archive on a host, if the host has another one or none.
-    pub(super) async fn set_up(&self, host: &Host, archive: &Repository) -> Result<(), ApplyError> {
+    pub(super) async fn set_up(
+        &self,
+        host: &Host,
+        platform: &dyn Platform,
+        queue: &UpgradeQueue,
+        archive: &Repository,
+    ) -> Result<(), ApplyError> {
         let command =
             Command::new("add-repository", msg!("setting up {repository}", repository = archive.name), archive.script);
-        let command = self.reaching(command.args(&archive.args).timeout(PACKAGES_LIMIT));
-        step(self.events, host, command).await.map(drop)
+        self.change_packages(host, queue, self.online(platform, command.args(&archive.args))).await
     }
 
     /// Asks hosts which release of PostgreSQL's packages they have, and whether they could have what is asked for.
     pub(super) async fn offers(&self, observation: &Observation, asked: &Upgrade) -> Result<Upgrade, ApplyError> {
         let named = |host: &&Host| asked.offers.is_empty() || asked.offers.contains_key(&host.name);
         let hosts = self.fleet.hosts().filter(named);
+        let queue = UpgradeQueue::default();
         let offers = hosts.map(|host| async {
             let title = msg!("checking the available PostgreSQL packages");
-            let command = |platform: &dyn Platform| Command::new("offer-packages", title, platform.offer_script());
             // `apply` sets archives up only where a package is missing.
-            let (_, server) = server_package(observation, host)?;
+            let (platform, server) = server_package(observation, host)?;
             let archives = observation.desired.nodes.get(&host.name).map(|node| node.repositories.as_slice());
             if let Some(archive) = archives.unwrap_or_default().iter().find(|one| one.args.contains(&server)) {
-                self.with_certificates(&[host], self.set_up(host, archive)).await.map_err(unasked)?;
+                self.with_certificates(&[host], self.set_up(host, platform, &queue, archive)).await.map_err(unasked)?;
             }
-            let answer = self.packages(observation, host, command, asked.release.as_deref()).await.map_err(unasked)?;
+            let command = Command::new("offer-packages", title, platform.offer_script());
+            let command = self.reaching(command.arg(server).args(&asked.release).timeout(PACKAGES_LIMIT));
+            let output = self.with_certificates(&[host], step(self.events, host, command)).await.map_err(unasked)?;
+            let (answer, irreversible) = (output.text(), output.errors().lines().any(|line| line == "irreversible"));
             let offer = Offer::parse(&answer).ok_or_else(|| {
                 ApplyError::Bug(msg!(
                     "could not parse the PostgreSQL package versions from {host}: {output}",
@@ -42,24 +54,16 @@ impl Workshop<'_> {
                     output = answer.trim()
                 ))
             })?;
-            Ok((host.name.clone(), offer))
+            Ok::<_, ApplyError>((host.name.clone(), Offer { irreversible, ..offer }))
         });
-        let offers = all(offers).await.into_iter().collect::<Result<_, ApplyError>>()?;
-        Ok(Upgrade { offers, ..asked.clone() })
-    }
-
-    /// Runs a script on the package of a host's server and the release that is wanted, if not the newest; it may reach out. Returns what it prints.
-    async fn packages(
-        &self,
-        observation: &Observation,
-        host: &Host,
-        command: impl FnOnce(&dyn Platform) -> Command,
-        release: Option<&str>,
-    ) -> Result<String, ApplyError> {
-        let (platform, package) = server_package(observation, host)?;
-        let command = self.reaching(command(platform).arg(package).args(release).timeout(PACKAGES_LIMIT));
-        let answer = self.with_certificates(&[host], step(self.events, host, command)).await?;
-        Ok(answer.text())
+        let (mut known, mut errors) = (BTreeMap::new(), Vec::new());
+        for offer in all(offers).await {
+            match offer {
+                Ok((name, offer)) => drop(known.insert(name, offer)),
+                Err(error) => errors.push(error),
+            }
+        }
+        most_urgent(errors).map_or_else(|| Ok(Upgrade { offers: known, ..asked.clone() }), Err)
     }
 }
 
@@ -95,8 +99,12 @@ impl Run<'_> {
     pub(super) async fn upgrade(&self, action: &Action) -> Result<(), ApplyError> {
         let Some(node) = &action.node else { return Ok(()) };
         let title = msg!("upgrading the PostgreSQL packages");
-        let command = |platform: &dyn Platform| Command::new("upgrade-packages", title, platform.upgrade_script());
-        let workshop = self.workshop();
-        workshop.packages(self.observation, self.on(node)?, command, action.release.as_deref()).await.map(drop)
+        let (workshop, host) = (self.workshop(), self.on(node)?);
+        let (platform, server) = server_package(self.observation, host)?;
+        let command =
+            Command::new("upgrade-packages", title, platform.upgrade_script()).arg(server).args(&action.release);
+        // The plan upgrades one node at a time and stops at the first failure.
+        let (queue, change) = (UpgradeQueue::default(), workshop.online(platform, command));
+        workshop.with_certificates(&[host], workshop.change_packages(host, &queue, change)).await
     }
 }

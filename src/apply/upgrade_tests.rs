@@ -16,7 +16,11 @@ fn run(script: &str, package: &str, tools: &[(&str, &str)]) -> (bool, String) {
         std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o755)).unwrap();
     }
     let path = format!("{here}:{}", std::env::var("PATH").unwrap());
-    let script = script.replace("/run", here).replace("/etc/apt/sources.list.d", here);
+    let script = script
+        .replace("/run", here)
+        .replace("/etc/apt/sources.list.d", here)
+        .replace("/etc/dnf", here)
+        .replace("/var/lib/quorate", here);
     let output = Command::new("/bin/sh").args(["-c", &script, "sh", package]).env("PATH", path).output().unwrap();
     let said = [output.stdout, output.stderr].concat();
     (output.status.success(), String::from_utf8(said).unwrap())

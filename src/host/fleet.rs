@@ -10,8 +10,11 @@ use tokio::task::JoinSet;
 use super::folder::Folder;
 use super::frame::FENCED;
 use super::lock::{PATIENCE, refusal, take};
+use super::master::keep_open;
+use super::settings::configure;
+use super::state_format::FormatGuard;
 use super::{Command, Held, Holder, HostError, Output, Transport, connect};
-use crate::cluster::{Cluster, Node, NodeName};
+use crate::cluster::{Cluster, Node, NodeName, shell_word};
 use crate::message::msg;
 
 /// How long one host may take to let us in.
@@ -27,8 +30,10 @@ pub struct Host {
     fenced: Arc<AtomicBool>,
     /// How many of the last answers were lost, in a row.
     lost: Arc<AtomicU32>,
+    format: FormatGuard,
+    /// The node and the directory of its control socket; `None` if the transport is not SSH.
     // Last, so that ssh's socket outlives the connection: a run that is stopped in the middle still ends it by that.
-    _folder: Option<Arc<Folder>>,
+    ssh: Option<Arc<(Node, Arc<Folder>)>>,
 }
 
 impl Host {
@@ -40,7 +45,8 @@ impl Host {
             fence: None,
             fenced: Arc::default(),
             lost: Arc::default(),
-            _folder: None,
+            format: FormatGuard::default(),
+            ssh: None,
         }
     }
 
@@ -56,7 +62,33 @@ impl Host {
     /// The same with ssh's socket in a folder that is there.
     async fn within(folder: Arc<Folder>, node: &Node, limit: Duration) -> Result<Self, HostError> {
         let transport = connect(node, folder.path(), limit).await?;
-        Ok(Self { _folder: Some(folder), ..Self::new(node.name.clone(), transport) })
+        Ok(Self { ssh: Some(Arc::new((node.clone(), folder))), ..Self::new(node.name.clone(), transport) })
+    }
+
+    /// Logs in through a new SSH connection and runs a command as root. The open connection is not used: it keeps working when sshd
+    /// rejects new logins.
+    ///
+    /// # Errors
+    /// [`HostError`] says why the login failed.
+    pub async fn test_login(&self) -> Result<(), HostError> {
+        let Some((node, _)) = self.ssh.as_deref() else { return Ok(()) };
+        let folder = Folder::new().map_err(HostError::local)?;
+        // A host that installs packages and builds programs is slow to answer.
+        let transport = connect(node, folder.path(), 3 * CONNECT_LIMIT).await?;
+        let answer = transport.run(&Command::new("test-login", msg!("testing a new SSH login"), "true")).await;
+        transport.close().await;
+        answer.map(drop)
+    }
+
+    /// Leaves the connection open for one hour after quorate exits, for a host that rejects new logins. Returns the shell command
+    /// that logs in through it, or `None` if it could not be kept open.
+    pub fn keep_open(&self) -> Option<String> {
+        let (node, folder) = self.ssh.as_deref()?;
+        let config = configure(node, folder.path(), CONNECT_LIMIT).ok()?;
+        let socket = keep_open(&config.with_extension("sock")).ok()?;
+        // The last reference to the transport would close the connection.
+        std::mem::forget(Arc::clone(&self.transport));
+        Some(format!("ssh -S {} {}", shell_word(&socket), shell_word(&node.ssh.host)))
     }
 
     /// Runs a command there as root; once the fleet is locked, only as long as the lock is still ours.
@@ -64,6 +96,7 @@ impl Host {
     /// # Errors
     /// [`HostError`] when there is no whole answer, [`HostError::Fenced`] when the lock is gone.
     pub async fn run(&self, command: &Command) -> Result<Output, HostError> {
+        self.format.check()?;
         let Some(token) = &self.fence else { return self.noted(self.transport.run(command).await) };
         let fenced = Command { fence: Some(Arc::clone(token)), ..command.clone() };
         let output = self.noted(self.transport.run(&fenced).await)?;
@@ -80,7 +113,7 @@ impl Host {
         } else {
             self.lost.store(0, Ordering::Relaxed);
         }
-        answer
+        answer.and_then(|output| self.format.inspect(&self.name, &output).map(|()| output))
     }
 
     /// Whether the connection is gone: one lost answer may be a program that was killed, several in a row are the line. It does
@@ -100,11 +133,13 @@ impl Host {
     /// # Errors
     /// [`HostError`] when there is no whole answer; nothing is held then.
     pub async fn hold(&self, command: &Command) -> Result<(Output, Option<Box<dyn Held>>), HostError> {
-        self.transport.hold(command).await
+        self.format.check()?;
+        let (output, held) = self.transport.hold(command).await?;
+        self.format.inspect(&self.name, &output).map(|()| (output, held))
     }
 
     async fn lock(&self, holder: &Holder, wait: Duration) -> Result<Box<dyn Held>, HostError> {
-        let (output, held) = self.transport.hold(&take(holder, wait)).await?;
+        let (output, held) = self.hold(&take(holder, wait)).await?;
         match (refusal(self, &output), held) {
             (None, Some(held)) => Ok(held),
             (Some(error), _) => Err(error),
@@ -127,8 +162,9 @@ pub struct Fleet {
 impl Fleet {
     /// A fleet of hosts that are connected already.
     pub fn new(hosts: impl IntoIterator<Item = Host>) -> Self {
+        let format = FormatGuard::default();
         Self {
-            hosts: hosts.into_iter().map(|host| (host.name.clone(), host)).collect(),
+            hosts: hosts.into_iter().map(|host| (host.name.clone(), Host { format: format.clone(), ..host })).collect(),
             left_out: BTreeMap::new(),
             locks: Vec::new(),
             _folder: None,
@@ -158,7 +194,7 @@ impl Fleet {
                 Err(error) => return Err(HostError::local(error)),
             }
         }
-        Ok((Self { hosts, left_out: BTreeMap::new(), locks: Vec::new(), _folder: Some(folder) }, failures))
+        Ok((Self { _folder: Some(folder), ..Self::new(hosts.into_values()) }, failures))
     }
 
     /// Goes on without nodes that could not be connected to, or are of no use.
@@ -203,6 +239,10 @@ impl Fleet {
         let mut answers = BTreeMap::new();
         while let Some(Ok((name, answer))) = questions.join_next().await {
             answers.insert(name, answer);
+        }
+        // Do not act on the answers that arrived before a host reported an unsupported state format.
+        if let Some(Err(error)) = self.hosts.values().next().map(|host| host.format.check()) {
+            answers.values_mut().for_each(|answer| *answer = Err(error.clone()));
         }
         answers
     }

@@ -3,6 +3,7 @@
 //! It has a process group of its own. Ctrl-C at the terminal goes to every process of the foreground's group: a jump host's ssh or a
 //! `ProxyCommand` among them would die by it, and with it the line to a host that is just being changed.
 
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 
@@ -44,6 +45,24 @@ impl Master {
     pub(super) fn session(&self) -> Session {
         Session::resume_mux(self.socket.clone().into_boxed_path(), None)
     }
+}
+
+/// Keeps the connection behind a control socket in use for one hour, also after quorate has exited. Returns a second path of the
+/// socket, in a private directory that is removed afterwards. The caller must not close the connection.
+pub(super) fn keep_open(socket: &Path) -> std::io::Result<PathBuf> {
+    // Without the socket, ssh must not connect anywhere.
+    const KEEP: &str = r#"ssh -F /dev/null -o ProxyCommand=false -S "$1/ssh" host sleep 3600; rm -rf "$1""#;
+    // A hard link needs the same file system.
+    let place = socket.ancestors().nth(2).unwrap_or(socket);
+    let private = std::fs::Permissions::from_mode(0o700);
+    let folder = tempfile::Builder::new().prefix("quorate-").permissions(private).tempdir_in(place)?;
+    let link = folder.path().join("ssh");
+    std::fs::hard_link(socket, &link)?;
+    let mut keep = Command::new("sh");
+    keep.args(["-c", KEEP, "sh"]).arg(folder.path()).process_group(0);
+    keep.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).spawn()?;
+    drop(folder.keep());
+    Ok(link)
 }
 
 /// Names the login and the host, last of ssh's own arguments.

@@ -27,6 +27,8 @@ pub struct Offer {
     pub held: bool,
     /// All that are to be had, where a certain one is asked for.
     pub all: Vec<String>,
+    /// Whether the installed release could not be installed again: it is neither in a repository nor kept on the host.
+    pub irreversible: bool,
 }
 
 impl Offer {
@@ -37,7 +39,7 @@ impl Offer {
         let held = fields.next()? == "held";
         let all: Vec<String> = fields.next().unwrap_or_default().split(' ').map(str::to_owned).collect();
         let known = !installed.is_empty() && (!offered.is_empty() || all != [""]);
-        known.then_some(Self { installed, offered, held, all })
+        known.then_some(Self { installed, offered, held, all, irreversible: false })
     }
 
     fn is_another(&self) -> bool {
@@ -59,8 +61,17 @@ pub(super) fn actions(cluster: &Cluster, state: &ClusterState, Upgrade { release
     let mut actions = Vec::new();
     for restart in Operation::Restart(due).actions(cluster, state) {
         if let Some((name, offer)) = restart.node.as_ref().and_then(|name| Some((name, another(name)?))) {
+            let change = Message::verbatim(format!("{} → {}", offer.installed, offer.offered));
+            let reason = if offer.irreversible {
+                msg!(
+                    "{change}; this cannot be undone, because {installed} is neither in the package repositories nor cached on the host",
+                    installed = offer.installed
+                )
+            } else {
+                change
+            };
             let mut packages = Action::new(Some(name), ComponentName::Postgresql, Verb::Upgrade, Impact::None)
-                .because(Message::verbatim(format!("{} → {}", offer.installed, offer.offered)))
+                .because(reason)
                 .harmless_effect(msg!("clients are not affected: the server keeps running until its restart"));
             packages.release = release.as_ref().map(|_| offer.offered.clone());
             actions.push(packages);

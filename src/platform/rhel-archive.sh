@@ -21,14 +21,15 @@ failed() {
 }
 file=/etc/yum.repos.d/pgdg-redhat-all.repo official=https://download.postgresql.org/pub/repos/yum
 # shellcheck source=/dev/null
-major=$(. /etc/os-release && echo "${VERSION_ID%%.*}")
+version=$(. /etc/os-release && echo "$VERSION_ID")
+major=${version%%.*}
 # The distribution's own module would hide the archive's packages; later releases have no modules, and a company's mirror may have none.
 case $major in
 8 | 9) run -q module disable postgresql || grep -qi 'unable to resolve argument\|missing groups or modules' "$log" || failed ;;
 esac
 if [ ! -e "$file" ]; then
     ! offered || exit 0
-    run install "$base/reporpms/EL-$major-$(uname -m)/pgdg-redhat-repo-latest.noarch.rpm" || failed
+    transaction install "$base/reporpms/EL-$major-$(uname -m)/pgdg-redhat-repo-latest.noarch.rpm" || failed
 fi
 # The host's own updates go on where the archive can't be reached: by a proxy that only quorate was told of, or a mirror that lacks some releases.
 grep -q '^skip_if_unavailable' "$file" || sed -i 's/^\[.*\]$/&\nskip_if_unavailable=1/' "$file" || exit 1
@@ -41,6 +42,24 @@ if [ "$base" != "$named" ] && grep -qF "$named" "$file"; then
     { [ "$base" = "$official" ] || echo "$note$base"; sed -e "\\|^$note|d" -e "s|$named|$base|g" "$file"; } >"$file.new" &&
         mv -f "$file.new" "$file" || exit 1
 fi
-# The file names a folder for each minor release. Older versions of dnf do not know theirs, some distributions have none, and a new one is missing
-# for some weeks: the folder of the major release holds the packages for the newest.
-offered || ! grep -q 'Status code: 404' "$log" || sed -i "s/rhel-\$releasever_major\.\$releasever_minor-/rhel-$major-/" "$file" || exit 1
+# The file names a directory for each minor release, through variables that older versions of dnf and some distributions lack. The
+# directory of the host's own release is the next choice. That of the major release is the last one, because its packages are built on
+# the newest minor release. The choice is noted and made again later: the host may have been updated.
+note='# Directory chosen by quorate for this release of the operating system: '
+chosen=$(sed -n "s|^$note||p" "$file" | head -n 1)
+# shellcheck disable=SC2016 # dnf's variables
+variables='$releasever_major.$releasever_minor'
+# A repository that is unreachable says nothing about its directories.
+missing() { ! offered && grep -q 'Status code: 404' "$log"; }
+choose() {
+    { echo "$note$1"; sed -e "\\|^$note|d" -e "s|/rhel-$chosen-|/rhel-$1-|" "$file"; } >"$file.new" && mv -f "$file.new" "$file" || exit 1
+    chosen=$1
+}
+if [ -z "$chosen" ]; then
+    grep -qF "/rhel-$variables-" "$file" && missing || exit 0
+    chosen=$variables
+fi
+working=$chosen
+choose "$version"
+offered && exit 0
+if grep -q 'Status code: 404' "$log" || [ "$working" = "$variables" ]; then choose "$major"; else choose "$working"; fi

@@ -10,7 +10,7 @@ run() { dnf -y ${QUORATE_CA:+--setopt=sslcacert="$QUORATE_CA"} "$@" </dev/null >
 run -q repoquery --available --whatprovides "$package" && grep -q "$package" "$log" && exit 0
 # shellcheck source=/dev/null
 major=$(. /etc/os-release && echo "${VERSION_ID%%.*}")
-run install "$base/epel-release-latest-$major.noarch.rpm" && {
+transaction install "$base/epel-release-latest-$major.noarch.rpm" && {
     # The host's own updates go on where EPEL can't be reached: by a proxy that only quorate was told of.
     sed -i 's/^\[.*\]$/&\nskip_if_unavailable=1/' /etc/yum.repos.d/epel.repo
     exit

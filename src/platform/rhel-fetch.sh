@@ -8,8 +8,11 @@ umask 022
 system=$scratch/root
 mkdir -p "$folder" "$system/etc/dnf" || exit 1
 log=$scratch/log
-failed() { tail -n 20 "$log" >&2; exit 1; }
-command -v createrepo_c >/dev/null || dnf -y ${QUORATE_CA:+--setopt=sslcacert="$QUORATE_CA"} install createrepo_c </dev/null >"$log" 2>&1 || failed
+run() { dnf -y ${QUORATE_CA:+--setopt=sslcacert="$QUORATE_CA"} "$@" </dev/null >"$log" 2>&1; }
+command -v createrepo_c >/dev/null || transaction install createrepo_c || failed
+# A host that is not up to date must upgrade these together with OpenSSL and Python: see rhel-transaction.sh.
+# shellcheck disable=SC2046 # package names
+set -- "$@" openssh-server openssh-clients openssl expat $(rpm -qa --qf '%{NAME}\n' 'openssh-*')
 # An empty system knows neither which release it is, nor which modules are switched off. By `/` dnf means this one; a release can be named for all.
 release=/
 [ ! -s /etc/dnf/vars/releasever ] || read -r release </etc/dnf/vars/releasever

@@ -22,8 +22,19 @@ try:
     base.fill_sack()
     base.install_specs(wanted)
     base.resolve()
-    for package in base.transaction.install_set:
-        print(package.relativepath)
+    files = {package.relativepath for package in base.transaction.install_set}
+    # The installation may have to upgrade these too: see rhel-transaction.sh.
+    for pattern in "openssh*", "expat":
+        base.reset(goal=True)
+        for package in base.sack.query().upgrades().latest().filter(name__glob=pattern):
+            base.package_upgrade(package)
+        try:
+            base.resolve()
+        except dnf.exceptions.DepsolveError:
+            continue
+        files.update(package.relativepath for package in base.transaction.install_set)
+    for file in sorted(files):
+        print(file)
 except (dnf.exceptions.Error, OSError) as error:
     sys.exit(str(error))
 END

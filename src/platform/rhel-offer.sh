@@ -6,13 +6,20 @@ trap 'rm -f "$log"' EXIT
 # shellcheck disable=SC2086,SC2154 # set by what stands before this, without blanks in the words
 ask() { dnf -y -q $postgresql ${QUORATE_CA:+--setopt=sslcacert="$QUORATE_CA"} "$@" </dev/null 2>"$log"; }
 installed=$(rpm -q --qf '%{VERSION}-%{RELEASE}' "$1") || exit 1
+kept=/var/lib/quorate/packages
+# Says so on standard error if the installed release could not be installed again.
+reversible() {
+    [ -d "$kept/$installed" ] || [ -n "$(ask repoquery --available "$1-$installed")" ] || echo irreversible >&2
+}
 if [ -n "${2-}" ]; then
-    # The project's archive keeps them all.
+    # A repository may offer only the newest release; rhel-transaction.sh keeps the one before.
     all=$(ask --refresh repoquery --showduplicates --qf '%{version}-%{release} ' "$1") || {
         tail -n 20 "$log" >&2
         exit 1
     }
-    all=$(printf '%s\n' $all "$installed" | sort -Vru)
+    # shellcheck disable=SC2046 # releases have no blanks
+    all=$(printf '%s\n' $all $(ls "$kept" 2>/dev/null) "$installed" | sort -Vru)
+    reversible "$1"
     printf '%s\t%s\t\t%s\n' "$installed" "$(printf '%s\n' "$all" | matching "$2")" "$(printf '%s\n' "$all" | paste -sd ' ')"
     exit
 fi
@@ -27,4 +34,5 @@ esac
     tail -n 20 "$log" >&2
     exit 1
 }
+[ "$newest" = "$installed" ] || reversible "$1"
 printf '%s\t%s\t\n' "$installed" "$newest"

@@ -2,6 +2,7 @@
 # prints each that gives no list of packages, a tab, and why. What dnf knows stays as it is.
 python=$(sed -n '1s/^#![[:space:]]*\([^[:space:]]*\).*/\1/p' "$(command -v dnf)")
 "$python" - "$@" <<'END'
+import contextlib
 import multiprocessing
 import os
 import platform
@@ -16,7 +17,19 @@ if os.environ.get("QUORATE_CA"):
     base.conf.sslcacert = os.environ["QUORATE_CA"]
 base.conf.timeout = 10
 base.conf.retries = 1
+
+
+def with_plugins(step):
+    """Cloud images complete the addresses of their repositories in a plugin. A plugin that fails or prints must not spoil the answer."""
+    with contextlib.suppress(Exception), contextlib.redirect_stdout(sys.stderr):
+        step()
+
+
+# These plugins rewrite files of the host or report to a server.
+with_plugins(lambda: base.init_plugins(["subscription-manager", "product-id", "upload-profile"]))
+with_plugins(base.pre_configure_plugins)
 base.read_all_repos()
+with_plugins(base.configure_plugins)
 ways = []
 for repo in base.repos.iter_enabled():
     lists = [url.rstrip("/") + "/repodata/repomd.xml" for url in repo.baseurl]

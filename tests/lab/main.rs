@@ -20,10 +20,12 @@ mod cores;
 mod destroy;
 mod dist;
 mod faults;
+mod forecast;
 mod harness;
 mod host;
 mod install;
 mod packages;
+mod pgdg;
 mod rhel;
 mod rhel_outdated;
 mod runner;
@@ -31,6 +33,7 @@ mod self_test;
 mod smoke;
 mod stalls;
 mod status;
+mod ubuntu;
 mod variants;
 
 use runner::How::{Alone, Beside, Timed};
@@ -145,6 +148,10 @@ const FULL: &[Test] = &[
     test!(Beside dist::rpm),
     test!(Beside dist::cargo_install),
     test!(Beside rhel_outdated::packages_on_outdated_hosts),
+    test!(Beside forecast::with_apt_and_dnf),
+    test!(Beside ubuntu::ubuntu_24_04),
+    test!(Beside ubuntu::ubuntu_26_04),
+    test!(Beside pgdg::debian_11_gets_the_key_and_the_archive_server),
     // Two labs of its own.
     test!(Alone smoke::two_labs_live_side_by_side_survive_reboots_and_leave_nothing),
 ];

@@ -34,11 +34,8 @@ echo "$later" >"$root/lab/later.list"
 for file in resolv.conf hosts; do rm -f "$root/etc/$file"; cp "/etc/$file" "$root/etc/$file"; done
 mkdir "$root/lab/world"
 cp "$files"/*.py "$root/lab/world/"
-extra=
-[ "$major" != 8 ] || extra=patchelf
 chroot "$root" apt-get --quiet update
-# shellcheck disable=SC2086 # nothing or one name
-chroot "$root" apt-get --quiet -y --no-install-recommends install createrepo-c $extra
+chroot "$root" apt-get --quiet -y --no-install-recommends install createrepo-c patchelf
 chroot "$root" env PYTHONDONTWRITEBYTECODE=1 /usr/libexec/platform-python /lab/world/world.py "$major" "$minor" /lab/out
 # gpg's agent stays behind and stands in /dev.
 chroot "$root" gpgconf --kill all

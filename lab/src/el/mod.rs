@@ -7,7 +7,7 @@ use std::path::Path;
 use quorate::message::phrase;
 
 use super::error::FileOperation;
-use super::spec::Like;
+use super::like::Rhel;
 use super::{Error, files, program};
 
 /// What every such image has. What a minimal host lacks (compilers, `PostgreSQL` …) comes as RPM packages from the lab's repository.
@@ -36,9 +36,10 @@ pub(super) const IMAGE_FILES: [File; 4] = [
 ];
 
 /// What the repository is made with.
-pub(super) const REPOSITORY_FILES: [File; 6] = [
+pub(super) const REPOSITORY_FILES: [File; 7] = [
     ("builder.sh", include_str!("builder.sh")),
     ("debs.py", include_str!("debs.py")),
+    ("outdated.py", include_str!("outdated.py")),
     ("postgresql.py", include_str!("postgresql.py")),
     ("publish.py", include_str!("publish.py")),
     ("rpms.py", include_str!("rpms.py")),
@@ -49,26 +50,26 @@ pub(super) const REPOSITORY_FILES: [File; 6] = [
 pub(super) const SERVER: File = ("serve.py", include_str!("serve.py"));
 
 /// The Debian packages of the image.
-pub(super) fn packages(like: Like) -> String {
+pub(super) fn packages(like: Rhel) -> String {
     let more = match like {
-        Like::Rhel9 => PACKAGES_9,
-        Like::Rhel8 => PACKAGES_8,
+        Rhel::Rhel9 => PACKAGES_9,
+        Rhel::Rhel8 => PACKAGES_8,
     };
     format!("{PACKAGES},{more}")
 }
 
 /// mmdebstrap's options for the image.
-pub(super) fn options(like: Like) -> Vec<String> {
+pub(super) fn options(like: Rhel) -> Vec<String> {
     let mut options: Vec<String> =
         OPTIONS.split(' ').map(|pattern| format!("--dpkgopt=path-exclude={pattern}")).collect();
-    if like == Like::Rhel8 {
+    if like == Rhel::Rhel8 {
         options.push(format!("--setup-hook={MERGE}"));
     }
     options
 }
 
 /// Gives a Debian root its face.
-pub(super) fn disguise(like: Like, root: &Path) -> Result<(), Error> {
+pub(super) fn disguise(like: Rhel, root: &Path) -> Result<(), Error> {
     let folder = unpack(&IMAGE_FILES)?;
     let (major, minor) = like.version();
     let (script, root) = (folder.path().join("image.sh"), root.to_string_lossy());

@@ -1,5 +1,6 @@
 """RPM packages out of folders: all of them in one run of rpmbuild, from one spec with a part for each."""
 
+import copy
 import os
 import shutil
 import subprocess
@@ -24,10 +25,15 @@ class Package:
     scripts: dict = field(default_factory=dict)
     module: str = None
     noarch: bool = False
+    epoch: int = 0
 
     def file(self):
         """Its file's name."""
         return f"{self.name}-{self.version}-{self.release}.{'noarch' if self.noarch else os.uname().machine}.rpm"
+
+    def copy(self) -> "Package":
+        """A copy that shares no list with this package."""
+        return copy.deepcopy(self)
 
     def released_as(self, newer, release):
         """The same under another release, with what it says of those that belong to it."""
@@ -35,13 +41,13 @@ class Package:
         return replace(self, release=release, requires=changed(self.requires), provides=changed(self.provides))
 
 
-def build(packages, top, repositories):
-    """Builds them; each is put into its repository's folder below `repositories`."""
+def build(packages, top, repositories, source="quorate-lab"):
+    """Builds them from one source package; each is put into its repository's folder below `repositories`."""
     shutil.rmtree(top, ignore_errors=True)
     os.makedirs(f"{top}/built")
     spec = f"{top}/lab.spec"
     with open(spec, "w") as out:
-        out.write(HEAD)
+        out.write(f"Name: {source}\n{HEAD}")
         for package in packages:
             out.write(preamble(package))
         out.write("%install\nmkdir -p %{buildroot}\n")
@@ -72,7 +78,6 @@ HEAD = """\
 %define debug_package %{nil}
 %define _build_id_links none
 %define _unpackaged_files_terminate_build 0
-Name: quorate-lab
 Version: 1
 Release: 1
 Summary: Packages of a lab
@@ -87,6 +92,8 @@ def preamble(package):
     """The part of the spec that says what a package is."""
     lines = [f"%package -n {package.name}", f"Version: {package.version}", f"Release: {package.release}",
              f"Summary: {package.name} of a quorate lab", "AutoReqProv: no"]
+    if package.epoch:
+        lines.append(f"Epoch: {package.epoch}")
     if package.noarch:
         lines.append("BuildArch: noarch")
     if package.module:

@@ -9,6 +9,7 @@ import shutil
 import sys
 import zipfile
 
+import outdated
 import postgresql
 import publish
 from debs import Archive, run
@@ -17,6 +18,7 @@ from rpms import Package, build
 EL, MINOR, OUT = int(sys.argv[1]), f"{sys.argv[1]}.{sys.argv[2]}", sys.argv[3]
 POSTGRESQL = {8: 13, 9: 15}[EL]
 ARCH = os.uname().machine
+LOADER = {"x86_64": "ld-linux-x86-64.so.2", "aarch64": "ld-linux-aarch64.so.1"}[ARCH]
 STAGE = "/lab/stage"
 WWW = f"{OUT}/www"
 
@@ -32,11 +34,12 @@ EPEL = f"pub/epel/{EL}/Everything/{ARCH}"
 # The versions that EL's own packages have: labels, the files are Debian's.
 VERSIONS = {
     "systemd": ("239", "252"), "systemd-libs": ("239", "252"), "openssh-server": ("8.0p1", "8.7p1"), "sudo": ("1.9.5p2", "1.9.5p2"),
-    "firewalld": ("0.9.11", "1.3.4"), "glibc": ("2.28", "2.34"), "openssl-libs": ("1.1.1k", "3.0.7"), "openssl": ("1.1.1k", "3.0.7"),
-    "bash": ("4.4.20", "5.1.8"), "dnf": ("4.7.0", "4.14.0"), "rpm": ("4.14.3", "4.16.1.3"), "python3": ("3.6.8", "3.9.18"),
-    "libicu": ("60.3", "67.1"), "policycoreutils-python-utils": ("2.9", "3.6"), "selinux-policy-targeted": ("3.14.3", "38.1.35"),
-    "pcre2": ("10.32", "10.40"), "libxcrypt": ("4.1.1", "4.4.18"), "haproxy": ("1.8.27", "2.4.22"), "keepalived": ("2.1.5", "2.2.8"),
-    "gcc": ("8.5.0", "11.4.1"), "python3-pip": ("9.0.3", "21.2.3"), "createrepo_c": ("0.17.7", "0.20.1"),
+    "firewalld": ("0.9.11", "1.3.4"), "glibc": ("2.28", "2.34"), "openssl-libs": ("1.1.1k", "3.5.1"), "openssl": ("1.1.1k", "3.5.1"),
+    "bash": ("4.4.20", "5.1.8"), "dnf": ("4.7.0", "4.14.0"), "rpm": ("4.14.3", "4.16.1.3"), "python3": ("3.6.8", "3.9.23"),
+    "libicu": ("60.3", "67.1"), "policycoreutils-python-utils": ("2.9", "3.6"), "selinux-policy-targeted": ("3.14.3", "38.1.65"),
+    "pcre2": ("10.32", "10.40"), "libxcrypt": ("4.1.1", "4.4.18"), "haproxy": ("1.8.27", "2.8.14"), "keepalived": ("2.1.5", "2.2.8"),
+    "gcc": ("8.5.0", "11.5.0"), "python3-pip": ("9.0.3", "21.3.1"), "createrepo_c": ("0.17.7", "0.20.1"),
+    "openssh": ("8.0p1", "8.7p1"), "openssh-clients": ("8.0p1", "8.7p1"), "expat": ("2.2.5", "2.5.0"),
 }
 
 # What a minimal host has: names in its package database, whose files are in the image.
@@ -46,7 +49,7 @@ BASE = """
     selinux-policy-targeted policycoreutils policycoreutils-python-utils libselinux libselinux-utils iproute iputils procps-ng
     util-linux shadow-utils gzip xz bzip2 curl libcurl ca-certificates chrony tzdata openssl openssl-libs libicu lz4-libs libzstd
     zlib readline libxml2 libxslt libxcrypt pam krb5-libs pcre2 nftables iptables-nft kmod hostname less gnupg2 NetworkManager sed
-    gawk grep findutils diffutils
+    gawk grep findutils diffutils expat
 """.split()
 BASE += ["platform-python"] if EL == 8 else ["python3", "python3-libs"]
 PROVIDES = {
@@ -110,10 +113,31 @@ def tools():
     convert("tar", BASEOS, "tar")
     convert("patch", BASEOS, "patch")
     convert("createrepo_c", APPSTREAM, "createrepo-c")
-    convert("haproxy", APPSTREAM, "haproxy", config=["/etc/haproxy/haproxy.cfg"], folders=["%dir /var/lib/haproxy"],
-            scripts={"pre": account("haproxy", "/var/lib/haproxy"), "post": "systemctl daemon-reload >/dev/null 2>&1 || :"})
-    convert("keepalived", APPSTREAM, "keepalived", folders=["%dir /etc/keepalived"],
-            scripts={"post": "systemctl daemon-reload >/dev/null 2>&1 || :"})
+    add("haproxy", APPSTREAM, root=daemon("haproxy"), release="1.el9_7" if EL == 9 else None, config=["/etc/haproxy/haproxy.cfg"],
+        folders=["%dir /var/lib/haproxy"],
+        scripts={"pre": account("haproxy", "/var/lib/haproxy"), "post": "systemctl daemon-reload >/dev/null 2>&1 || :"})
+    add("keepalived", APPSTREAM, root=daemon("keepalived"), folders=["%dir /etc/keepalived"],
+        scripts={"post": "systemctl daemon-reload >/dev/null 2>&1 || :"})
+
+
+def daemon(name: str) -> str:
+    """Unpacks a daemon that accepts the configuration for the version on its label, and returns the directory.
+
+    Debian 12's are too old for EL 9. It gets Debian 13's, each with the libraries that it loads in a private directory."""
+    if EL == 8:
+        return debian.unpack(f"{STAGE}/{name}", [name])
+    root = later().unpack(f"{STAGE}/{name}", [name], follow=False)
+    whole = later("-o", "Dir::State::status=/dev/null")
+    libraries = [package for package in whole.missing([name]) if package.startswith(("lib", "zlib"))]
+    source = whole.unpack(f"{STAGE}/{name}-libraries", libraries, follow=False) + f"/usr/lib/{ARCH}-linux-gnu"
+    program, home = f"{root}/usr/sbin/{name}", f"/usr/lib64/{name}-libs"
+    os.makedirs(f"{root}{home}")
+    loaded = run(f"{source}/{LOADER}", "--library-path", source, "--list", program).split()
+    # The C library loads libgcc_s when a thread exits.
+    for path in {word for word in loaded if word.startswith(source)} | {f"{source}/{LOADER}", f"{source}/libgcc_s.so.1"}:
+        shutil.copy(path, f"{root}{home}/")
+    run("patchelf", "--set-interpreter", f"{home}/{LOADER}", "--force-rpath", "--set-rpath", home, program)
+    return root
 
 
 def pythons():
@@ -140,7 +164,7 @@ PYTHON = ["python3.11-minimal", "python3.11", "python3.11-venv", "libpython3.11-
           "libuuid1", "libdb5.3", "libtirpc3", "libnsl2", "libcrypt1", "libgcc-s1", "python3-pip-whl", "python3-setuptools-whl"]
 
 
-def later():
+def later(*more):
     """The release after the builder's own, as apt sees it: only to take single files from."""
     options = ["-o", "Dir::Etc::SourceList=/lab/later.list", "-o", "Dir::Etc::SourceParts=/dev/null",
                "-o", "Dir::State::Lists=/lab/later.lists", "-o", "Dir::Cache=/lab/later.cache"]
@@ -148,7 +172,7 @@ def later():
     os.makedirs("/lab/later.cache/archives/partial", exist_ok=True)
     if not glob.glob("/lab/later.lists/*Packages*"):
         run("apt-get", *options, "--quiet", "update")
-    return Archive("/lab/later.debs", *options)
+    return Archive("/lab/later.debs", *options, *more)
 
 
 # The plugins of dnf-plugins-core that hosts use; pure Python, they run under the older release's too.
@@ -171,9 +195,8 @@ def private_python(root):
     os.makedirs(f"{root}{home}")
     for path in glob.glob(f"{root}/{libraries}/*.so*"):
         shutil.move(path, f"{root}{home}/")
-    loader = {"x86_64": "ld-linux-x86-64.so.2", "aarch64": "ld-linux-aarch64.so.1"}[ARCH]
-    run("patchelf", "--set-interpreter", f"{home}/{loader}", "--force-rpath", "--set-rpath", home, f"{root}/usr/bin/python3.11")
-    for path in [f"{root}/usr/lib64/{loader}", f"{root}/{libraries}/gconv", f"{root}/etc/ld.so.conf.d", f"{root}/usr/share/binfmts"]:
+    run("patchelf", "--set-interpreter", f"{home}/{LOADER}", "--force-rpath", "--set-rpath", home, f"{root}/usr/bin/python3.11")
+    for path in [f"{root}/usr/lib64/{LOADER}", f"{root}/{libraries}/gconv", f"{root}/etc/ld.so.conf.d", f"{root}/usr/share/binfmts"]:
         if os.path.isdir(path):
             shutil.rmtree(path)
         elif os.path.lexists(path):
@@ -255,8 +278,10 @@ def pgbackrest():
 
 def repository_packages(key):
     """The packages that bring the definitions of the archives' repositories."""
+    release = "$releasever_major.$releasever_minor" if EL == 9 else "$releasever"
+
     def section(name, title, folder, enabled):
-        return (f"[{name}]\nname={title}\nbaseurl=https://download.postgresql.org/pub/repos/yum/{folder}/redhat/rhel-$releasever-$basearch\n"
+        return (f"[{name}]\nname={title}\nbaseurl=https://download.postgresql.org/pub/repos/yum/{folder}/redhat/rhel-{release}-$basearch\n"
                 f"enabled={enabled}\ngpgcheck=1\ngpgkey=file:///etc/pki/rpm-gpg/PGDG-RPM-GPG-KEY-RHEL\nrepo_gpgcheck = 1\n\n")
 
     root = f"{STAGE}/pgdg-redhat-repo"
@@ -277,6 +302,22 @@ def repository_packages(key):
     add("epel-release", EPEL, root=root, version=str(EL), release="7", noarch=True, config=[file])
 
 
+def minor_releases(old: list, former: list, metadata: str) -> None:
+    """PGDG's directories for two minor releases, and the distribution's repositories as they were at the outdated one."""
+    def at(minor: str, repository: str) -> str:
+        return f"{WWW}/" + repository.replace(f"rhel-{EL}-", f"rhel-{minor}-").replace(f"rhel{EL}/{EL}/", f"rhel{EL}/{minor}/")
+
+    for minor, repositories in ((MINOR, (PGDG, COMMON, EXTRAS)), (outdated.MINOR, (COMMON, EXTRAS))):
+        for repository in repositories:
+            os.symlink(os.path.basename(repository), at(minor, repository))
+    replaced = {package.name for package in old}
+    then = old + former + [package for package in packages if package.name not in replaced]
+    for repository in (BASEOS, APPSTREAM, CRB, PGDG):
+        target = at(outdated.MINOR, repository)
+        outdated.freeze(f"{WWW}/{repository}", target, [package for package in then if package.repository == repository])
+        publish.index(target, metadata if repository == APPSTREAM else None)
+
+
 def main():
     key = publish.make_key(OUT)
     publish.make_certificates(f"{OUT}/tls")
@@ -287,8 +328,14 @@ def main():
     newest, former = f"2PGDG.rhel{EL}", f"1PGDG.rhel{EL}"
     server = postgresql.packages(debian, STAGE, PGDG, newest, POSTGRESQL)
     # The archive keeps the releases before the newest.
-    build([package.released_as(newest, former) for package in server], "/lab/former", WWW)
-    packages.extend(server)
+    before = [package.released_as(newest, former) for package in server]
+    old = outdated.split(EL, packages, STAGE)
+    build(old, "/lab/outdated", WWW)
+    build(before, "/lab/former", WWW, "postgresql-lab")
+    if EL == 9:
+        # The newest release is built on the newest minor release of the system.
+        next(package for package in server if package.name.endswith("-contrib")).requires.append(outdated.NEW_SYMBOLS)
+    build(server, "/lab/server", WWW, "postgresql-lab")
     etcd()
     pgbackrest()
     repository_packages(key)
@@ -296,6 +343,8 @@ def main():
     publish.sign(WWW)
     for repository in (BASEOS, APPSTREAM, CRB, PGDG, COMMON, EXTRAS, EPEL):
         publish.index(f"{WWW}/{repository}", metadata if repository == APPSTREAM else None)
+    if EL == 9:
+        minor_releases(old, before, metadata)
     publish.copy(f"{WWW}/{COMMON}/Packages/pgdg-redhat-repo-*.rpm",
                  f"{WWW}/{YUM}/reporpms/EL-{EL}-{ARCH}/pgdg-redhat-repo-latest.noarch.rpm")
     publish.copy(f"{WWW}/{EPEL}/Packages/epel-release-*.rpm", f"{WWW}/pub/epel/epel-release-latest-{EL}.noarch.rpm")
