@@ -43,7 +43,7 @@ leftovers() {
 }
 units() { systemctl show -p Id,LoadState,ActiveState,UnitFileState,FragmentPath "$@"; }
 links() { find /usr/local -maxdepth 2 -type l -lname '/opt/quorate/*' -printf '%p -> %l\n'; }
-scripts() { for path; do ! grep -qs quorate "$path" || printf '%s\n' "$path"; done; }
+scripts() { for path; do ! grep -Eqs '^(#|Comment:).*quorate' "$path" || printf '%s\n' "$path"; done; }
 # The two folders above such a file go with it, if nothing else is in them.
 alone() {
     for path; do
