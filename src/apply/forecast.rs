@@ -269,9 +269,12 @@ impl Workshop<'_> {
         if let Some(bundle) = self.context.bundle {
             return Ok(Supply::on_index(bundle, platform, ID, title, platform.bundle_forecast_script())?.arg("0"));
         }
-        let new: Vec<_> = plan.repositories.iter().filter(|one| plan.new_repositories.contains(&one.name)).collect();
-        let words = new.iter().flat_map(|one| (0..3).map(|index| one.args.get(index).cloned().unwrap_or_default()));
-        let command = Command::new(ID, title, platform.forecast_script()).arg(new.len().to_string()).args(words);
+        // One that is set up already may be about to get another URL.
+        let repositories = &plan.repositories;
+        let words =
+            repositories.iter().flat_map(|one| (0..3).map(|index| one.args.get(index).cloned().unwrap_or_default()));
+        let command =
+            Command::new(ID, title, platform.forecast_script()).arg(repositories.len().to_string()).args(words);
         let certificates = match &self.context.cluster.artifacts.ca {
             Some(path) => std::fs::read(path).map_err(|source| ArtifactError::Store { path: path.clone(), source })?,
             None => Vec::new(),

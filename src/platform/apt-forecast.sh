@@ -7,7 +7,11 @@ shift $((1 + 3 * $1))
 only=${only:-}
 simulate() { apt-get -q $only --simulate --no-install-recommends install -- "$@" </dev/null >"$scratch/log" 2>&1; }
 # Whether a repository of the host provides the package of the new repository. The installation does not add that repository then.
-is_offered() { [ -z "$base" ] || apt-cache $only madison "$server" | grep -q "^[^|]*|[^|]*${marker}[^|]*|.* Packages"; }
+is_offered() {
+    [ -n "$base" ] || return 0
+    apt-cache $only policy "$server" | grep -q "^  Candidate: [^(].*$marker" &&
+        apt-cache $only madison "$server" | grep -q "^[^|]*|[^|]*${marker}[^|]*|.* Packages"
+}
 has_recent_lists() { [ -n "$(find /var/lib/apt/lists -maxdepth 1 -name partial -mtime -1)" ]; }
 update() {
     timeout 60 apt-get -q $only -o APT::Sandbox::User=root -o Acquire::Retries=0 -o Acquire::http::Timeout=10 \
@@ -29,6 +33,11 @@ refresh() {
         printf 'deb [trusted=yes] %s %s-pgdg main\n' "$base" "$(. /etc/os-release && echo "$VERSION_CODENAME")" \
             >"$scratch/sources/quorate-forecast.list"
         update
+        # PGDG moves a release that has reached its end of life to another server.
+        if grep -A 1 '^Err:.*-pgdg ' "$scratch/update" | grep -q '^ *404 ' && [ "${base#*://apt.postgresql.org/}" != "$base" ]; then
+            sed -i 's#://apt\.#://apt-archive.#' "$scratch/sources/quorate-forecast.list"
+            update
+        fi
     fi
     sed -n 's/^W: \(Failed to fetch \)/unreachable \1/p; s/^E: /unreachable /p' "$scratch/update" | head -n 1
 }

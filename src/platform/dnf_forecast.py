@@ -27,7 +27,7 @@ sys.stdout = sys.stderr
 
 def say(*words: object) -> None:
     """Prints one line of the answer."""
-    print(*" ".join(str(word) for word in words).split(), file=ANSWER)
+    print(*" ".join(str(word) for word in words).split(), file=ANSWER, flush=True)
 
 
 def configure(fallbacks: bool) -> Any:
@@ -50,7 +50,8 @@ def configure(fallbacks: bool) -> Any:
         conf.disable_excludes = ["all"]
         base.repos.add_new_repo("quorate-bundle", conf, baseurl=["file://" + BUNDLE], module_hotfixes=True)
     else:
-        conf.reposdir = [*conf.reposdir, SCRATCH + "/repos"]
+        # Of two definitions with the same id, dnf keeps the first.
+        conf.reposdir = [SCRATCH + "/repos", *conf.reposdir]
         base.read_all_repos()
     needs_extras = "etcd" in PACKAGES or "patroni-etcd" in PACKAGES
     for repo in base.repos.values():

@@ -1,5 +1,5 @@
 # Precedes the scripts that simulate an installation. They change nothing outside the temporary directory $scratch.
-# Arguments: the number of repositories that are still to be set up, three words for each (its URL, a package that it provides, and
+# Arguments: the number of repositories that the installation sets up, three words for each (its URL, a package that it provides, and
 # text that the version of that package contains), then the packages to install. Standard input: the inventory's CA certificates, if any.
 # The scripts print these lines:
 #   install NAME VERSION [OLD]   the package is installed, or upgraded from the version OLD

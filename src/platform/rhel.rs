@@ -11,9 +11,9 @@ pub(super) const POSTGRES_HOME: &str = "/var/lib/pgsql";
 macro_rules! forecast_script {
     ($repositories:literal) => {
         concat!(
-            "program=$(cat <<'END'\n",
+            "program() { cat <<'END_OF_PROGRAM'\n",
             include_str!("dnf_forecast.py"),
-            "END\n)\n",
+            "END_OF_PROGRAM\n}\n",
             include_str!($repositories),
             include_str!("forecast.sh"),
             include_str!("dnf-forecast.sh")

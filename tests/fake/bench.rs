@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::OnceLock;
 
-use quorate::apply::{ApplyError, Destroyed, Outcome, apply, destroy, operate};
+use quorate::apply::{ApplyError, Destroyed, Outcome, apply, destroy, operate, preview};
 use quorate::artifact::{Bundle, Catalogue, Recipe, Store};
 use quorate::cluster::{Cluster, Facts, Identifier, NodeName, ParameterValue, Secrets};
 use quorate::component::{Desired, Inputs, Templates, desired};
@@ -107,6 +107,15 @@ impl Bench {
                 Err(ObserveError::Refused(findings)) => Ok(findings),
                 Err(error) => Err(error),
             }
+        })
+    }
+
+    /// The observation and the preflight findings, with the simulated installations.
+    pub(crate) fn preview(&self, world: &Shared) -> Result<(Observation, Vec<Finding>), ApplyError> {
+        self.within(world, async |setting| {
+            let seen = preview(setting, &world.fleet(), &Events::channel().0, VipWrite::Untested).await?;
+            let findings = seen.preflight(setting);
+            Ok((seen, findings))
         })
     }
 

@@ -77,7 +77,9 @@ impl Preflight<'_> {
         // The operator has allowed a running cluster in some way, such as a trust file, that the rules do not show.
         let is_running = state.applied.is_some()
             && state.units.get(&ComponentName::Patroni.unit()).is_some_and(|unit| unit.active == "active");
-        let finding = if rules.is_empty() || is_running {
+        // Whether fapolicyd takes the helper for a Python file depends on the version of libmagic, and the installation does not need it.
+        let only_helper = denied.iter().all(|access| access.rule == HELPER.rule);
+        let finding = if rules.is_empty() || is_running || only_helper {
             Finding::degraded(ID, &node.name, msg!("fapolicyd is enforcing and may block {what}"))
         } else {
             Finding::down(ID, &node.name, msg!("fapolicyd is enforcing, and its rules block {what}"))

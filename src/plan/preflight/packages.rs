@@ -81,16 +81,15 @@ fn available(node: &Node, host: &HostView) -> Option<Finding> {
         return Some(Finding::ok(AVAILABLE, &node.name, msg!("all required packages are available")));
     };
     if transaction.absent.is_empty() {
-        let hint = msg!(
-            "Check the host's package repositories and its access to them, because the installation is likely to fail."
-        );
+        let hint =
+            msg!("Check the host's package repositories and its access to them, because the installation may fail.");
         return Some(Finding::degraded(AVAILABLE, &node.name, problem).remedy(hint));
     }
     let server = platform::of(&host.facts.as_ref()?.os).ok()?.postgresql_packages(host.postgresql).pop()?;
     let daemon = transaction.absent.iter().find_map(|package| platform::daemon_of(package));
     let hint = match daemon {
         _ if transaction.absent.contains(&server) => msg!(
-            "PostgreSQL {version} is not published for this system; PGDG removes a major version after its end of life. Set `postgresql.version` to a supported version, or set `postgresql.repository` to a mirror that has this one.",
+            "PostgreSQL {version} is not published for this system; PGDG removes a major version after its end of life. Set `postgresql.version` to a supported version, or give the hosts a repository that has this one.",
             version = host.postgresql
         ),
         Some(daemon) => msg!("Enable a repository that provides the package, or set `{daemon}.install: source`."),
