@@ -137,7 +137,7 @@ pub(crate) fn run(context: &Context, options: &Options, templates: Option<&Path>
     let path = report.display();
     if let Some(mut failure) = failure {
         failure.hints.push(msg!(
-            "To report a bug, attach {path}. It contains no secrets, but it does contain host names and addresses."
+            "To report a bug, attach {path}. Secrets are hidden in it, but host names and addresses are not."
         ));
         failure.hints.extend(cleanup);
         return Err(failure);

@@ -51,7 +51,7 @@ impl Finished {
         if self.code == Some(0) {
             return Ok(self);
         }
-        Err(Error::Command { command: self.command, code: self.code, output: self.stdout + &self.stderr })
+        Err(Error::Command { command: self.command, code: self.code, output: self.stderr + &self.stdout })
     }
 }
 
@@ -69,7 +69,7 @@ impl Runner {
     pub(super) async fn run(&mut self, arguments: &[&str], more: &[OsString]) -> Result<Finished, Error> {
         self.stop().await?;
         let words = arguments.iter().map(shell_word).chain(more.iter().map(shell_word));
-        let command = format!("quorate {}", words.collect::<Vec<_>>().join(" "));
+        let command = words.collect::<Vec<_>>().join(" ");
         let start = || {
             let (stdout, stderr) = (tempfile::tempfile()?, tempfile::tempfile()?);
             let mut process = Command::new(&self.program);
@@ -102,7 +102,7 @@ impl Runner {
             let finished = result.map_err(Error::at(&self.program))?;
             let Finished { command, code, stdout, stderr } = &finished;
             let code = code.map_or_else(|| "none".to_owned(), |code| code.to_string());
-            self.log.extend(["$ ", command, "\n", stderr, stdout, "(exit code ", &code, ")\n"]);
+            self.log.extend(["$ quorate ", command, "\n", stderr, stdout, "(exit code ", &code, ")\n"]);
             return Ok(finished);
         }
     }

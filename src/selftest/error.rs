@@ -30,7 +30,7 @@ pub enum Error {
     InUse(Vec<Message>),
     /// A quorate command exited with an unexpected code.
     Command {
-        /// The command line, without the inventory.
+        /// The arguments. With `quorate` before them, the printed message would get the `-i` of the user's inventory.
         command: String,
         /// The exit code, or `None` if a signal killed the command.
         code: Option<u8>,
@@ -80,9 +80,9 @@ impl Error {
     pub fn hint(&self) -> Option<Message> {
         match self {
             Self::Usage { hint, .. } => Some(hint.clone()),
-            Self::InUse(_) => Some(msg!(
-                "Nothing was changed. Run the self-test on spare hosts. If the data is no longer needed, remove it first; `quorate destroy` removes a cluster that quorate installed."
-            )),
+            Self::InUse(_) => {
+                Some(msg!("Nothing was changed. Run the self-test on spare hosts that have no cluster and no data."))
+            }
             _ => None,
         }
     }
@@ -103,10 +103,10 @@ impl ToMessage for Error {
             Self::Hosts(errors) => Message::lines(errors.iter().map(ToMessage::to_message)),
             Self::InUse(items) => Message::lines(items.iter().cloned()),
             Self::Command { command, code: Some(code), .. } => {
-                msg!("`{command}` exited with code {code}")
+                msg!("the command `{command}` exited with code {code}")
             }
             Self::Command { command, code: None, .. } => {
-                msg!("`{command}` was killed by a signal")
+                msg!("the command `{command}` was killed by a signal")
             }
             Self::Script { node, step, .. } => {
                 msg!("a command failed on {node} while {step}")

@@ -4,6 +4,7 @@ for unit in etcd patroni haproxy keepalived; do
     # shellcheck disable=SC2086 # joins the lines
     echo "$unit" $state
 done
-find /etc/etcd /etc/patroni /etc/haproxy /etc/keepalived /etc/systemd/system /opt/quorate /usr/local /var/lib/quorate \
-    -printf '%p %i %T@ %C@\n' 2>/dev/null
+# Other software may write to its own directory in /usr/local at any time.
+find /etc/etcd /etc/patroni /etc/haproxy /etc/keepalived /etc/systemd/system /opt/quorate /var/lib/quorate \
+    /usr/local/bin /usr/local/sbin /usr/local/etc /usr/local/lib /usr/local/libexec /usr/local/share -printf '%p %i %T@ %C@\n' 2>/dev/null
 [ -d /var/lib/quorate ]

@@ -11,6 +11,16 @@ done
 for file in /etc/patroni/patroni.yml /etc/etcd/etcd.env /etc/pgbackrest/pgbackrest.conf; do
     [ ! -e "$file" ] || echo "file $file"
 done
+# These two are accepted only as a package has installed them.
+for file in /etc/haproxy/haproxy.cfg /etc/keepalived/keepalived.conf; do
+    [ -e "$file" ] || continue
+    packaged=$({
+        # shellcheck disable=SC2016 # a field of dpkg-query
+        dpkg-query -W -f '${Conffiles}\n' | awk -v file="$file" '$1 == file {print $2}'
+        rpm -qf --dump "$file" | awk -v file="$file" '$1 == file {print $4}'
+    } 2>/dev/null | head -n 1)
+    case "$(md5sum <"$file" 2>/dev/null) $(sha256sum <"$file")" in *"${packaged:-none}  -"*) ;; *) echo "file $file" ;; esac
+done
 # A stopped server can have its data anywhere. Search the usual directories and all local disks, but no network shares.
 {
     printf '%s\n' / /var/lib/postgresql/ /var/lib/pgsql/ /var/lib/etcd/

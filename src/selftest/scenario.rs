@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use std::time::{Duration, SystemTime};
 
 use super::client::{Client, Login, Writer};
-use super::command::Runner;
+use super::command::{Finished, Runner};
 use super::{Deadline, Error, Figures, hosts};
 use crate::cluster::{Cluster, Durability, Endpoint, NodeName, exit, words};
 use crate::host::{Fleet, Host};
@@ -70,7 +70,7 @@ impl Scenario {
         let after = hosts::fingerprint(&fleet).await?;
         let changed: Vec<&str> = before.symmetric_difference(&after).take(10).map(String::as_str).collect();
         require(changed.is_empty(), || {
-            msg!("a second `quorate apply` changed services or files: {items}", items = changed.join("; "))
+            msg!("a second `apply` changed services or files: {items}", items = changed.join("; "))
         })
     }
 
@@ -100,7 +100,7 @@ impl Scenario {
         let new = self.leader(&client, Some(&old), limit).await?;
         let code = self.wait_for_finding("patroni.leader", new.as_str()).await?;
         require(matches!(code, Some(exit::DEGRADED | exit::DOWN)), || {
-            msg!("`quorate verify` did not report that Patroni is stopped on {old}")
+            msg!("`verify` did not report that Patroni is stopped on {old}")
         })?;
         hosts::fault(host(&fleet, &old)?, "rejoin").await?;
         self.verify().await?;
@@ -164,7 +164,9 @@ impl Scenario {
             deadline.retry(msg!("the clock of the control machine to reach {time}")).await?;
         }
         let (database, count) = (self.login.role.as_str(), "SELECT count(*) FROM written");
-        self.runner.succeed(&["restore", "--time", &time, "--database", database, "--show", count, "--yes"]).await?;
+        let command = ["restore", "--time", &time, "--database", database, "--show", count, "--yes"];
+        let result = self.runner.run(&command, &[]).await?;
+        self.require_change(result).await?;
         require_rows(&client, &expected).await?;
         self.verify().await?;
         for (_, direct) in self.direct_clients(&client) {
@@ -187,7 +189,17 @@ impl Scenario {
     }
 
     async fn apply(&mut self) -> Result<(), Error> {
-        self.runner.run(&["apply", "--yes"], &self.bundle_options).await?.success().map(drop)
+        let result = self.runner.run(&["apply", "--yes"], &self.bundle_options).await?;
+        self.require_change(result).await
+    }
+
+    /// Requires that a command has changed the cluster. A warning of its final health check, such as replication lag, must clear.
+    async fn require_change(&mut self, result: Finished) -> Result<(), Error> {
+        if result.code != Some(exit::DEGRADED) {
+            return result.success().map(drop);
+        }
+        self.notes.push(msg!("the final health check of the command reported a warning, so the checks were repeated"));
+        self.verify().await
     }
 
     async fn verify(&mut self) -> Result<(), Error> {

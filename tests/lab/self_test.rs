@@ -146,7 +146,10 @@ pub(crate) fn long() {
     let lab = Lab::fresh("self-test", &[]);
     use_production_inventory(&lab);
     lab.root("db02", "mkdir -p '/srv/old db/global' && touch '/srv/old db/global/pg_control'").exits(0);
-    refuses(&lab, 5, &["db02 has PostgreSQL or etcd data in /srv/old db"]);
+    lab.root("db03", "mkdir /etc/keepalived && echo 'vrrp_instance old {}' >/etc/keepalived/keepalived.conf").exits(0);
+    let configuration = "db03 has the configuration file /etc/keepalived/keepalived.conf";
+    refuses(&lab, 5, &["db02 has PostgreSQL or etcd data in /srv/old db", configuration]);
+    lab.root("db03", "rm -r /etc/keepalived").exits(0);
     lab.root("db02", "rm -r '/srv/old db'").exits(0);
     let unconfirmed = Run::of(&mut Session::new().command(&lab, &[])).exits(5);
     assert!(unconfirmed.err.contains("Add `--yes`"), "{}", unconfirmed.err);

@@ -93,10 +93,11 @@ impl Mistake {
 /// The state of a moment comes back, with every row that was acknowledged before it.
 pub(super) fn rows_come_back(stage: &mut Stage) {
     first_backup(stage);
-    self_test::scenario(&stage.written("inventory"), async |scenario| {
+    let log = self_test::scenario(&stage.written("inventory"), async |scenario| {
         scenario.health_timeout = Duration::from_secs(30);
         scenario.restore().await
     });
+    assert!(!log.contains("(exit code 11)"), "the restore ended with a warning:\n{log}");
 }
 
 /// The same with all that an operator may do around it: rehearse, hesitate, undo and forget.
