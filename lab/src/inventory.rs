@@ -80,6 +80,9 @@ mod tests {
         let read: serde_json::Value = serde_yaml::from_str(&render(&lab)).unwrap();
         assert_eq!(read["postgresql"]["version"], 15);
         assert_eq!(read["artifacts"]["debian_archive"], "http://archive.example/debian");
+        let ubuntu = Lab { like: Some(Like::Ubuntu(crate::Ubuntu::Ubuntu24)), ..lab.clone() };
+        let read: serde_json::Value = serde_yaml::from_str(&render(&ubuntu)).unwrap();
+        assert_eq!(read["postgresql"], serde_json::json!({"version": 17, "packages": "pgdg"}));
         let read: serde_json::Value = serde_yaml::from_str(&render(&Lab { like: None, ..lab })).unwrap();
         assert!(read.get("postgresql").is_none());
     }

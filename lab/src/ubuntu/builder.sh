@@ -36,6 +36,7 @@ mount_image() {
 mount_image "$work/upper"
 chroot "$root" apt-get --quiet update
 chroot "$root" sh /run/files/pgdg.sh "$version" "$codename" "$major"
+chroot "$root" sh /run/files/tls.sh
 umount -R --lazy "$root"
 
 mount_image "$out/layer"

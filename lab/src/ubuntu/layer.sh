@@ -1,5 +1,5 @@
 # Makes a Debian root simulate Ubuntu Server: layer.sh VERSION CODENAME NAME MAJOR
-# Runs inside that root. /run/out has the output of pgdg.sh, and /run/tools is empty or has the output of tools.sh.
+# Runs inside that root. /run/out has the output of pgdg.sh and tls.sh, and /run/tools is empty or has the output of tools.sh.
 set -e
 version=$1 codename=$2 name=$3 major=$4
 # shellcheck source=/dev/null

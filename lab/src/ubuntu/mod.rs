@@ -16,10 +16,11 @@ pub(super) const POSTGRESQL: u16 = 17;
 pub(super) const TOOLS: &str = "ubuntu26-tools";
 
 /// The scripts that build the repository and the layer.
-pub(super) const FILES: [(&str, &str); 3] = [
+pub(super) const FILES: [(&str, &str); 4] = [
     ("builder.sh", include_str!("builder.sh")),
     ("layer.sh", include_str!("layer.sh")),
     ("pgdg.sh", include_str!("pgdg.sh")),
+    ("tls.sh", include_str!("tls.sh")),
 ];
 
 /// The script that compiles uutils coreutils and sudo-rs.

@@ -1,12 +1,12 @@
-# Creates a signed repository with the layout of PGDG, and its TLS certificate, in /run/out: pgdg.sh VERSION CODENAME MAJOR
-# Runs in a temporary copy of the image. The private keys of the repository and of the certificate authority are discarded with it.
+# Creates a signed repository with the layout of PGDG in /run/out: pgdg.sh VERSION CODENAME MAJOR
+# Runs in a temporary copy of the image. The private key is discarded with it.
 set -e
 version=$1 codename=$2 major=$3
-out=/run/out server=apt.postgresql.org arch=$(dpkg --print-architecture)
+out=/run/out arch=$(dpkg --print-architecture)
 repository=$out/www/pub/repos/apt
 suite=$repository/dists/$codename-pgdg index=main/binary-$arch/Packages
 apt-get --quiet -y --no-install-recommends install gpg gpg-agent
-mkdir -p "$repository/pool" "$suite/${index%/*}" "$out/tls" /tmp/pgdg
+mkdir -p "$repository/pool" "$suite/${index%/*}" /tmp/pgdg
 cd /tmp/pgdg
 
 apt-get --quiet -o APT::Sandbox::User=root download "postgresql-$major" "postgresql-client-$major"
@@ -20,7 +20,7 @@ for deb in *.deb; do
     printf 'Filename: %s\nSize: %s\nSHA256: %s\n\n' "$file" "$(stat -c %s "$repository/$file")" "$(sha256sum <"$repository/$file" | cut -c 1-64)"
 done >"$suite/$index"
 cat >"$suite/Release" <<END
-Origin: $server
+Origin: apt.postgresql.org
 Suite: $codename-pgdg
 Codename: $codename-pgdg
 Architectures: $arch
@@ -36,9 +36,3 @@ gpg --batch --passphrase '' --quick-generate-key 'quorate lab repository' ed2551
 gpg --batch --output "$suite/InRelease" --clearsign "$suite/Release"
 gpg --armor --export >"$out/key.asc"
 gpgconf --kill all
-
-certificate() { openssl req -x509 -days 3650 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -noenc "$@"; }
-certificate -subj '/CN=quorate lab authority' -keyout ca.key -out "$out/tls/ca.crt" -addext keyUsage=critical,keyCertSign
-certificate -subj "/CN=$server" -CA "$out/tls/ca.crt" -CAkey ca.key -keyout "$out/tls/server.key" -out "$out/tls/server.crt" \
-    -addext basicConstraints=CA:FALSE -addext "subjectAltName=DNS:$server"
-echo "$server" >"$out/names"
