@@ -39,6 +39,9 @@ fn finding(node: &NodeName, updates: AutomaticUpdates, output: &str) -> Option<F
     let packages = output.lines().filter_map(|line| line.strip_prefix("upgrades "));
     let (daemons, server): (Vec<&str>, Vec<&str>) = packages.partition(|name| platform::daemon_of(name).is_some());
     let (tool, mut texts, mut hints) = (updates.name, Vec::new(), Vec::new());
+    let in_section = |section: &str| msg!("the section [{section}] of {file}", file = updates.file);
+    let [exclusion_place, reboot_place] =
+        updates.sections.map_or_else(|| [updates.file; 2].map(Message::verbatim), |sections| sections.map(in_section));
     if !server.is_empty() {
         texts.push(msg!(
             "{tool} can upgrade {package}, and PostgreSQL then runs the old version until it is restarted",
@@ -55,7 +58,7 @@ fn finding(node: &NodeName, updates: AutomaticUpdates, output: &str) -> Option<F
         hints.push(msg!(
             "Exclude the packages with `{setting}` in {file}, and use `quorate upgrade` for PostgreSQL.",
             setting = (updates.exclusion)(&daemons),
-            file = updates.file
+            file = exclusion_place
         ));
     }
     if output.lines().any(|line| line == "reboots") {
@@ -63,8 +66,31 @@ fn finding(node: &NodeName, updates: AutomaticUpdates, output: &str) -> Option<F
         hints.push(msg!(
             "Set `{setting}` in {file}, or make sure that the nodes reboot at different times.",
             setting = updates.no_reboot,
-            file = updates.file
+            file = reboot_place
         ));
     }
     (!texts.is_empty()).then(|| Finding::degraded(ID, node, Message::clauses(texts)).remedy(Message::sentences(hints)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cluster::{Os, OsFamily, Version};
+
+    #[test]
+    fn the_warning_names_each_risk_with_its_setting() {
+        let os = Os { family: OsFamily::Rhel, id: "rhel".to_owned(), version: Version::of_two(9, 7) };
+        let judge =
+            |output| finding(&NodeName::new("db01").unwrap(), platform::of(&os).unwrap().automatic_updates(), output);
+        assert!(judge("").is_none());
+        let found = judge("reboots\nupgrades postgresql17-server\nupgrades haproxy\n").unwrap();
+        for part in ["upgrade postgresql17-server", "restart haproxy", "reboot the host"] {
+            assert!(found.text.english().contains(part), "{found:?}");
+        }
+        for part in
+            ["`excludepkgs=postgresql*,haproxy*` in the section [base]", "`reboot=never` in the section [commands]"]
+        {
+            assert!(found.remedy.english().contains(part), "{found:?}");
+        }
+    }
 }

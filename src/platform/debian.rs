@@ -218,6 +218,7 @@ impl Platform for Release {
             script: include_str!("apt-updates.sh"),
             upgrades_daemons: false,
             file: "/etc/apt/apt.conf.d/50unattended-upgrades",
+            sections: None,
             exclusion: |_| r#"Unattended-Upgrade::Package-Blacklist { "postgresql-"; };"#.to_owned(),
             no_reboot: r#"Unattended-Upgrade::Automatic-Reboot "false";"#,
         }

@@ -44,7 +44,7 @@ def configure(fallbacks: bool) -> Any:
         conf.sslcacert = os.environ["QUORATE_CA"]
     # Cloud images complete their URLs in a plugin. The plugins named here rewrite files of the host or report to a server.
     with contextlib.suppress(Exception):
-        base.init_plugins(["subscription-manager", "product-id", "upload-profile"])
+        base.init_plugins(["subscription-manager", "product-id", "upload-profile", "generate_completion_cache", "local"])
         base.pre_configure_plugins()
     if BUNDLE:
         conf.disable_excludes = ["all"]
@@ -55,7 +55,11 @@ def configure(fallbacks: bool) -> Any:
         base.read_all_repos()
     needs_extras = "etcd" in PACKAGES or "patroni-etcd" in PACKAGES
     for repo in base.repos.values():
-        if (fallbacks and repo.id in FALLBACKS.split(",")) or (needs_extras and re.fullmatch(r"pgdg-rhel\d+-extras", repo.id)):
+        if fallbacks and repo.id in FALLBACKS.split(","):
+            repo.enable()
+        if needs_extras and not repo.enabled and re.fullmatch(r"pgdg-rhel\d+-extras", repo.id):
+            # The installation enables it only for etcd, so it takes these two from the distribution.
+            repo.excludepkgs = [*repo.excludepkgs, "haproxy*", "keepalived*"]
             repo.enable()
         # Checking a signature may import a key. Only names and versions are read from the metadata.
         repo.repo_gpgcheck = False

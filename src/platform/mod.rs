@@ -69,6 +69,8 @@ pub struct AutomaticUpdates {
     pub upgrades_daemons: bool,
     /// Its configuration file.
     pub file: &'static str,
+    /// The sections of that file for the two settings below, if it has sections.
+    pub sections: Option<[&'static str; 2]>,
     /// Returns the setting that excludes PostgreSQL and the given packages.
     pub exclusion: fn(&[&str]) -> String,
     /// The setting that disables reboots.

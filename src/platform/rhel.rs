@@ -253,11 +253,12 @@ impl Platform for Release {
             script: include_str!("dnf-updates.sh"),
             upgrades_daemons: true,
             file: "/etc/dnf/automatic.conf",
+            sections: Some(["base", "commands"]),
             // In dnf.conf, the exclusion would hide the packages from quorate too.
             exclusion: |daemons| {
-                daemons.iter().fold("[base] excludepkgs=postgresql*".to_owned(), |list, name| format!("{list},{name}*"))
+                daemons.iter().fold("excludepkgs=postgresql*".to_owned(), |list, name| format!("{list},{name}*"))
             },
-            no_reboot: "[commands] reboot=never",
+            no_reboot: "reboot=never",
         }
     }
 

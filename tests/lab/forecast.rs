@@ -57,9 +57,13 @@ fn with_apt() {
     );
     has(&upgrades(&lab).join(" "), &["libpq5"]);
 
+    // From here on, the simulation uses the hosts' own package lists.
+    for node in lab.nodes() {
+        lab.root(&node, "apt-get -q update").exits(0);
+    }
     root(
         &lab,
-        "apt-get -q update && DEBIAN_FRONTEND=noninteractive apt-get -qy install --no-install-recommends unattended-upgrades",
+        "DEBIAN_FRONTEND=noninteractive apt-get -qy install --no-install-recommends unattended-upgrades",
     );
     // The timer is enabled but not started, so it installs nothing during the test.
     root(&lab, "systemctl unmask apt-daily-upgrade.timer && systemctl enable apt-daily-upgrade.timer");

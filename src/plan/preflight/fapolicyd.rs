@@ -92,7 +92,7 @@ fn hint(denied: &[&Access]) -> Message {
     let rules: Vec<String> = denied.iter().map(|access| format!("'{}'", access.rule)).collect();
     let account = if denied.iter().any(|access| access.rule == BUILDS.rule) { CREATE_BUILD_ACCOUNT } else { "" };
     let allow = Candidate::run_as_root(&format!(
-        "{account}printf '%s\\n' {} >>{RULE_FILE}; fagenrules --load",
+        "{account}printf '%s\\n' {} >>{RULE_FILE}; fagenrules && systemctl restart fapolicyd",
         rules.join(" ")
     ));
     let packages = denied.iter().any(|access| access.rule != HELPER.rule).then(|| {
