@@ -65,6 +65,8 @@ identify_source() {
 }
 
 install_tools() {
+    python3 -c 'import sys; sys.exit(sys.version_info < (3, 9))' ||
+        die "python3 is $(python3 --version), but 3.9 or later is required; put a newer python3 first in PATH"
     if [ "$(cat "$environment/installed" 2>/dev/null)" != "$tools" ] || ! "$environment/bin/python3" -c 'import ziglang' 2>/dev/null; then
         echo "dist: installing $tools in $environment"
         python3 -m venv --clear "$environment"

@@ -37,7 +37,8 @@ need() { program=$1; shift; command -v "$program" >/dev/null || packages="$packa
 need cc gcc libc6-dev
 need ssh openssh-client
 # The authorities that downloads are judged by.
-[ -s /etc/ssl/certs/ca-certificates.crt ] || packages="$packages ca-certificates"
+[ -s /etc/ssl/certs/ca-certificates.crt ] || [ -s /etc/pki/tls/certs/ca-bundle.crt ] || [ -s /etc/ssl/ca-bundle.pem ] ||
+    packages="$packages ca-certificates"
 if [ "$for_what" != build ]; then
     [ "$for_what" = dist ] || need shellcheck shellcheck
     # ruff, mypy and zig are installed in virtual environments.
