@@ -10,7 +10,11 @@ use std::process::{Command, Output};
 use quorate::cluster::ComponentName;
 use quorate::plan::{DataKind, DataMark, FoundData, Leftovers, leftovers_script};
 
-const DATA: &str = concat!(include_str!("../src/apply/account.sh"), include_str!("../src/apply/remove-data.sh"));
+const DATA: &str = concat!(
+    include_str!("../src/host/flush.sh"),
+    include_str!("../src/apply/account.sh"),
+    include_str!("../src/apply/remove-data.sh")
+);
 const REST: &str = include_str!("../src/apply/remove-rest.sh");
 
 fn shell(script: &str, args: &[&str]) -> Output {

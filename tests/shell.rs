@@ -101,3 +101,51 @@ fn scripts_stand_in_files_that_are_looked_at() {
     }
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
 }
+
+/// Returns whether a line of a script calls `sync` without `-d`. The Rust coreutils then flush all file systems, whichever files are
+/// named.
+fn syncs_everything(line: &str) -> bool {
+    let line = if line.trim_start().starts_with('#') { "" } else { line };
+    let spaced = line.replace([';', '&', '|', '(', ')', '`'], " ; ");
+    let words: Vec<&str> = [";"].into_iter().chain(spaced.split_whitespace()).chain([";"]).collect();
+    words.windows(3).any(|words| {
+        let is_command = [";", "{", "!", "if", "then", "else", "do", "exec", "-exec", "xargs"].contains(&words[0]);
+        let is_sync = words[1] == "sync" || words[1].ends_with("bin/sync");
+        is_command && is_sync && words[2] != "-d"
+    })
+}
+
+#[test]
+fn no_script_flushes_all_file_systems() {
+    for bad in ["sync", "  sync \"$a\"", "a && sync $b; c", "find . -exec sync {} +", "f() { sync -f x; }", "/bin/sync"]
+    {
+        assert!(syncs_everything(bad), "{bad}");
+    }
+    for good in
+        ["sync -d \"$a\"", "# sync FILE", "fail \"could not sync $1\"", "sync_write >x", "After=time-sync.target"]
+    {
+        assert!(!syncs_everything(good), "{good}");
+    }
+    let mut paths = Vec::new();
+    crate::modules::walk("src".as_ref(), "sh", &mut paths);
+    for directory in
+        std::fs::read_dir("templates").unwrap().map(|entry| entry.unwrap().path()).filter(|path| path.is_dir())
+    {
+        paths.extend(
+            std::fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path()).filter(|path| path.is_file()),
+        );
+    }
+    assert!(
+        paths.iter().any(|path| path.ends_with("patroni/copy")) && paths.iter().any(|path| path.ends_with("stage.sh"))
+    );
+    let mut scripts: Vec<(String, String)> =
+        paths.iter().map(|path| (path.display().to_string(), std::fs::read_to_string(path).unwrap())).collect();
+    for source in sources().iter().filter(|source| !source.is_test) {
+        let strings = strings(source.whole.split("#[cfg(test)]\nmod tests {").next().unwrap());
+        let inline = strings.into_iter().filter(|(_, text)| lines_of_shell(text) > 0);
+        scripts.extend(inline.map(|(_, text)| (source.path.clone(), text)));
+    }
+    let lines = scripts.iter().flat_map(|(path, text)| text.lines().map(move |line| (path, line)));
+    let wrong: Vec<_> = lines.filter(|(_, line)| syncs_everything(line)).collect();
+    assert!(wrong.is_empty(), "call `flush` (src/host/flush.sh) or `sync -d` instead: {wrong:#?}");
+}

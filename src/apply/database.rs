@@ -35,7 +35,7 @@ const ALLOW_COPY: &str = "touch /run/quorate-reinit";
 /// Argument: a file. The generation that was proven last has its former content.
 const FORMER: &str = r#"
 kept=/var/lib/quorate/generations/current/files$1 new=${1%/*}/.quorate-new-${1##*/}~ mark=/run/quorate/reloaded/patroni.service
-cp -p "$kept" "$new" && sync "$new" && touch "$new" && mv -fT "$new" "$1" && sync "${1%/*}" &&
+cp -p "$kept" "$new" && flush "$new" && touch "$new" && mv -fT "$new" "$1" && flush "${1%/*}" &&
     touch "$mark.new" && systemctl reload patroni && mv -f "$mark.new" "$mark""#;
 
 /// Arguments: PostgreSQL's program folder and port. Standard input: SQL, run as the account postgres. It finds no functions but the

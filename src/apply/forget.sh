@@ -11,6 +11,6 @@ if [ -d "$memory" ]; then
     if [ $# = 0 ]; then
         rm -f "$memory/cluster" && rmdir "$memory" || exit 1
     fi
-    sync "${memory%/*}/"
+    flush "${memory%/*}/"
 fi
 rm -rf /run/quorate

@@ -106,6 +106,7 @@ impl Run<'_> {
             "who": format!("{}@{}", operator.user, operator.machine),
             "command": operator.command,
             "quorate": env!("CARGO_PKG_VERSION"),
+            "build": env!("QUORATE_VERSION"),
             "versions": component::versions(desired, self.observation.hosts.values().map(|host| host.postgresql).max()),
             "salt": salt,
             "roles": roles,

@@ -44,7 +44,7 @@ if [ "$was" = yes ]; then
 fi
 n=0 folder='' anew=''
 # Each folder once, and systemd only if it is concerned: the database waits for the same disk.
-written() { [ ! -d "$folder" ] || sync "$folder"; }
+written() { [ ! -d "$folder" ] || flush "$folder"; }
 while [ "$n" -lt "$files" ]; do
     [ "$folder" = "${1%/*}" ] || { written; folder=${1%/*}; }
     rm -f -- "$1" || fail "could not remove $1"

@@ -95,6 +95,15 @@ pub enum ArtifactError {
         /// What is wrong with it.
         reason: Message,
     },
+    /// A later release of quorate wrote a bundle in a newer format.
+    NewerBundle {
+        /// The bundle.
+        file: PathBuf,
+        /// Its format version.
+        format: String,
+        /// The version of quorate that wrote it.
+        writer: String,
+    },
     /// A bundle's signature is missing, another's, or can't be made.
     Signature {
         /// The bundle, or the key.
@@ -155,6 +164,10 @@ impl ToMessage for ArtifactError {
             Self::Bundle { file, entry, reason } => {
                 msg!("invalid bundle {file}: {entry}: {reason}", file = file.display())
             }
+            Self::NewerBundle { file, format, writer } => msg!(
+                "quorate {writer} wrote the bundle {file} in format {format}, which this version of quorate cannot read",
+                file = file.display()
+            ),
             Self::Signature { file, reason } => msg!("{file}: {reason}", file = file.display()),
             Self::Unfit { file, reasons } => msg!(
                 "bundle {file} does not match this cluster: {reasons}; nothing was changed",
@@ -222,6 +235,9 @@ impl ArtifactError {
                 msg!(
                     "The offline bundle was damaged or altered in transit. Copy it again, then compare the ID printed by `quorate bundle verify` with the ID printed by `quorate bundle create`."
                 )
+            }
+            Self::NewerBundle { writer, .. } => {
+                msg!("Use quorate {writer} or later, or create the bundle again with this version of quorate.")
             }
             Self::Signature { .. } => {
                 msg!(

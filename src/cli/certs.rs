@@ -6,7 +6,7 @@ use quorate::cluster::{Cluster, Renewal, SecretName, Tls};
 use quorate::component::certificates;
 use quorate::health::{Certificate, Level};
 use quorate::message::msg;
-use quorate::{observe, report};
+use quorate::{inventory, observe, report};
 
 use super::context::{Context, unreachable};
 use super::failure::Failure;
@@ -40,7 +40,7 @@ pub(crate) fn run(context: &Context, verb: &Certs) -> Result<ExitCode, Failure> 
 
 /// Prints what clients need.
 fn authority(context: &Context, cluster: Cluster) -> Result<ExitCode, Failure> {
-    let secrets = Context::secrets(&cluster)?;
+    let secrets = inventory::read_secrets(&cluster)?;
     // Clients get both before the nodes show certificates of the new one.
     let former = secrets.get(&SecretName::FormerCertificates).is_some();
     let cluster = Cluster { renewal: if former { Renewal::Shown } else { Renewal::Done }, ..cluster };
@@ -53,7 +53,7 @@ fn authority(context: &Context, cluster: Cluster) -> Result<ExitCode, Failure> {
 
 /// Prints what another authority signs.
 fn request(context: &Context, cluster: &Cluster) -> Result<ExitCode, Failure> {
-    let text = certificates::request(cluster, &Context::secrets(cluster)?);
+    let text = certificates::request(cluster, &inventory::read_secrets(cluster)?);
     let code = context.text_result(&text.map_err(|error| Failure::bug(msg!("{error}")))?)?;
     context.hint(msg!(
         "Have your CA sign this request, set `server_certificate: FILE` in the inventory, then run `quorate apply`."

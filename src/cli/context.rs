@@ -6,6 +6,7 @@ use std::io::{IsTerminal as _, Write as _};
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 
+use anyhow::Context as _;
 use quorate::apply::ApplyError;
 use quorate::artifact::{Catalogue, Store};
 use quorate::cluster::{Cluster, NodeName, exit};
@@ -18,7 +19,7 @@ use quorate::report::{Invocation, JsonLines, Progress, Style, columns};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use super::diagnostics::Warnings;
-use super::failure::{Failure, no_terminal};
+use super::failure::{Failed, Failure, no_terminal};
 use super::{Global, terminal};
 
 /// How standard output and standard error are written to: one fact of the process, for whoever prints.
@@ -309,7 +310,8 @@ pub(crate) fn unreachable(errors: Vec<HostError>) -> Failure {
 
 /// Runs work to its end. Nobody waits for a question that was not answered: its thread reads on until the process ends.
 fn finish<T>(work: impl Future<Output = Result<T, Failure>>) -> Result<T, Failure> {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+    let runtime = runtime.with_context(|| Failed(msg!("could not start the event loop")))?;
     let result = runtime.block_on(work);
     runtime.shutdown_background();
     result
@@ -337,9 +339,10 @@ struct Signals {
 }
 
 impl Signals {
-    fn new() -> std::io::Result<Self> {
-        let hangup = if hangup_ends_us() { Some(signal(SignalKind::hangup())?) } else { None };
-        Ok(Self { interrupt: signal(SignalKind::interrupt())?, terminate: signal(SignalKind::terminate())?, hangup })
+    fn new() -> anyhow::Result<Self> {
+        let listen = |kind| signal(kind).with_context(|| Failed(msg!("could not install a signal handler")));
+        let hangup = if hangup_ends_us() { Some(listen(SignalKind::hangup())?) } else { None };
+        Ok(Self { interrupt: listen(SignalKind::interrupt())?, terminate: listen(SignalKind::terminate())?, hangup })
     }
 
     /// Waits for one; returns its exit code.

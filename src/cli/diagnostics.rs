@@ -78,13 +78,14 @@ impl Context {
         Ok(cluster)
     }
 
-    /// Reads the secrets of a cluster.
+    /// Reads the secrets of a cluster, for a command that does not need the `certificates` secret.
     pub(crate) fn secrets(cluster: &Cluster) -> Result<Secrets, Failure> {
-        Ok(inventory::read_secrets(cluster)?)
+        Ok(inventory::read_secrets_with_warnings(&mut cluster.clone())?.0)
     }
 
-    /// Reads the secrets of a cluster, and shows the warnings about the secrets file.
-    pub(crate) fn checked_secrets(&self, cluster: &Cluster) -> Result<Secrets, Failure> {
+    /// Reads the secrets of a cluster, and shows the warnings about the secrets file. Turns TLS off for the files of a release
+    /// without TLS.
+    pub(crate) fn checked_secrets(&self, cluster: &mut Cluster) -> Result<Secrets, Failure> {
         let (secrets, warnings) = inventory::read_secrets_with_warnings(cluster)?;
         self.warn(&warnings);
         Ok(secrets)

@@ -92,6 +92,11 @@ fn find(context: &Context, port: &str, replica: bool) -> Result<NodeName, Failur
         };
         let answers = fleet.ask_all(question).await;
         fleet.close().await;
+        if let Some(error) =
+            answers.values().filter_map(|answer| answer.as_ref().err()).find(|error| error.is_unsupported_state())
+        {
+            return Err(super::context::unreachable(vec![error.clone()]));
+        }
         let wanted = if replica { "t" } else { "f" };
         let fits =
             |answer: &Result<quorate::host::Output, _>| answer.as_ref().is_ok_and(|one| one.text().trim() == wanted);

@@ -25,8 +25,8 @@ pub(crate) struct Render {
 
 /// Writes every file of every node.
 pub(crate) fn run(context: &Context, verb: &Render) -> Result<ExitCode, Failure> {
-    let cluster = context.cluster()?;
-    let secrets = match context.checked_secrets(&cluster) {
+    let mut cluster = context.cluster()?;
+    let secrets = match context.checked_secrets(&mut cluster) {
         Err(failure) if !verb.with_secrets => {
             context.warning(msg!(
                 "{error}; the files contain `(secret)` in place of each secret",

@@ -40,13 +40,13 @@ impl RunInput {
     pub(crate) fn of(
         context: &Context,
         text: &str,
-        cluster: Cluster,
+        mut cluster: Cluster,
         command: &str,
         ignored: BTreeSet<String>,
     ) -> Result<Self, Failure> {
         super::sudo::ready(&cluster)?;
         Ok(Self {
-            secrets: context.checked_secrets(&cluster)?,
+            secrets: context.checked_secrets(&mut cluster)?,
             templates: context.templates()?,
             catalogue: Context::catalogue(&cluster)?,
             store: Context::store()?,
@@ -56,6 +56,19 @@ impl RunInput {
             bundle: None,
             skip: Skip::default(),
         })
+    }
+
+    /// Takes packages and programs from a bundle, if one is given. A bundle of an earlier release can have earlier versions.
+    pub(crate) fn use_bundle(&mut self, context: &Context, bundle: Option<Bundle>) {
+        for (program, version) in
+            bundle.iter().flat_map(|bundle| bundle.manifest.select_earlier_versions(&mut self.cluster))
+        {
+            context.remark(msg!(
+                "using {program} {version}, because an earlier release of quorate created the bundle with that version"
+            ));
+            context.hint(msg!("To keep this version in commands without `--bundle`, set `{program}: {{version: {version}}}` in the inventory."));
+        }
+        self.bundle = bundle;
     }
 
     /// Own versions that are used instead of the catalogue's: said with every plan.

@@ -5,7 +5,7 @@ use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-use quorate::cluster::{Cluster, Secret, SecretName};
+use quorate::cluster::{Cluster, Secret, SecretName, TlsOrigin};
 use quorate::inventory::{self, SecretError};
 use quorate::message::{Message, msg};
 use serde_json::json;
@@ -96,7 +96,7 @@ fn edit(context: &Context) -> Result<ExitCode, Failure> {
         ));
     }
     // What can't be read may be just what is to be fixed.
-    let before = inventory::read_secrets(&cluster).unwrap_or_default();
+    let before = Context::secrets(&cluster).unwrap_or_default();
     let failed = |error: String| {
         Failure::usage(msg!("the editor failed: {error}"), msg!("Run the editor manually to see its error message."))
     };
@@ -105,7 +105,7 @@ fn edit(context: &Context) -> Result<ExitCode, Failure> {
     if !matches!(status.code(), Some(0 | 200)) {
         return Err(failed(status.to_string()));
     }
-    let after = inventory::read_secrets(&cluster)?;
+    let after = Context::secrets(&cluster)?;
     let changed = after.iter().filter(|(name, new)| before.get(name).map(Secret::expose) != Some(new.expose()));
     let keys: Vec<String> = changed.filter(|(name, _)| **name != SecretName::Dcs).map(|(name, _)| name.key()).collect();
     if keys.is_empty() {
@@ -129,7 +129,8 @@ fn rotate(context: &Context, verb: &Rotate) -> Result<ExitCode, Failure> {
         ));
     }
     // Whatever is wrong with the file is said before it is written to.
-    let before = inventory::read_secrets(&cluster)?;
+    let needs_certificates = verb.keys.contains(&SecretName::Certificates.key());
+    let before = if needs_certificates { inventory::read_secrets(&cluster)? } else { Context::secrets(&cluster)? };
     let path = &cluster.secrets_file;
     // The file may have more: a login elsewhere, or secrets of another cluster.
     let there = inventory::keys_of_secrets_file(&cluster);
@@ -230,6 +231,11 @@ fn add(context: &Context, verb: &Add) -> Result<ExitCode, Failure> {
     let path = &cluster.secrets_file;
     write_new_values(path, &keys)?;
     context.remark(msg!("added to {file}: {names}", file = path.display()));
+    // A file that had no passwords yet belongs to a new cluster.
+    let adds = |name: SecretName| keys.contains(&name.key());
+    if cluster.tls_origin == TlsOrigin::Default && adds(SecretName::Certificates) && !adds(SecretName::Superuser) {
+        context.hint(msg!("The next `quorate apply` enables TLS. On a running cluster, this restarts the services one node at a time. To keep TLS off, set `tls: off` in the inventory."));
+    }
     tell_key(context, &keys);
     result(context, &cluster, &keys)
 }

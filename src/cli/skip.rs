@@ -19,7 +19,7 @@ pub(crate) struct Skip {
 
 /// Writes a byte to the disk.
 const TRY: &str =
-    "file=$(mktemp /var/lib/quorate-try-XXXXXX) && echo >$file && sync $file; code=$?; rm -f $file; exit $code";
+    "file=$(mktemp /var/lib/quorate-try-XXXXXX) && echo >$file && flush $file; code=$?; rm -f $file; exit $code";
 
 /// How long that may take.
 const PATIENCE: Duration = Duration::from_secs(5);
@@ -73,6 +73,10 @@ impl Skip {
                 Ok(output) => {
                     let reason = msg!("could not write to the disk: {error}", error = output.errors().trim());
                     failures.insert(name.clone(), HostError::Shell { host: name.to_string(), reason });
+                }
+                Err(error) if error.is_unsupported_state() => {
+                    fleet.close().await;
+                    return Err(unreachable(vec![error]));
                 }
                 Err(error) => drop(failures.insert(name, error)),
             }

@@ -32,9 +32,14 @@ pub(crate) fn sudoers(context: &Context) -> Result<ExitCode, Failure> {
 
 /// Has the password ready before the first connection, if any node needs it.
 pub(super) fn ready(cluster: &Cluster) -> Result<(), Failure> {
+    password(cluster).map(drop)
+}
+
+/// Like [`ready`], and returns the password if this call has read it.
+pub(super) fn password(cluster: &Cluster) -> Result<Option<Secret>, Failure> {
     let asks = cluster.nodes.iter().any(|node| node.ssh.sudo == Sudo::Password);
     if !asks || host::has_sudo_password() {
-        return Ok(());
+        return Ok(None);
     }
     let password = match inventory::read_sudo_password(cluster)? {
         Some(password) => password,
@@ -45,8 +50,8 @@ pub(super) fn ready(cluster: &Cluster) -> Result<(), Failure> {
             )
         })?,
     };
-    host::give_sudo_password(password);
-    Ok(())
+    host::give_sudo_password(password.clone());
+    Ok(Some(password))
 }
 
 /// Asks at the terminal; `None` without one.

@@ -57,6 +57,10 @@ async fn free(
     silent: &mut BTreeMap<NodeName, HostError>,
 ) -> Result<(), Failure> {
     let holders = answers(fleet.ask_all(|_| look()).await, silent)?;
+    if silent.values().any(HostError::is_unsupported_state) {
+        // The caller reports the error.
+        return Ok(());
+    }
     if context.json {
         let mut lines = context.json_lines("unlock")?;
         for (name, holder) in &holders {

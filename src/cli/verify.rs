@@ -5,7 +5,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use quorate::health::{Finding, Level, Verdict};
-use quorate::host::Fleet;
+use quorate::host::{Fleet, HostError};
 use quorate::message::phrase;
 use quorate::observe::{self, ObserveError, RunContext, pause_after};
 use quorate::report::table;
@@ -34,7 +34,9 @@ pub(crate) fn run(context: &Context, verb: &Verify) -> Result<ExitCode, Failure>
             // A new connection each time: a host that was down may be back.
             let findings = match ask(&run).await {
                 // Hosts that do not answer yet are what one waits for.
-                Err(ObserveError::Hosts(_)) if Instant::now() < until => {
+                Err(ObserveError::Hosts(errors))
+                    if Instant::now() < until && !errors.iter().any(HostError::is_unsupported_state) =>
+                {
                     pause_after(asked).await;
                     continue;
                 }

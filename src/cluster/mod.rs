@@ -32,7 +32,7 @@ pub use endpoint::{Endpoint, OwnRoles, POSTGRESQL_SOCKET_FOLDER};
 pub use facts::{Arch, Facts, Os, OsFamily};
 pub use hba::HbaRule;
 pub use name::{ClusterName, Identifier, Interface, InvalidName, Namespace, NodeName, ObjectName};
-pub use network::{Firewall, FirewallMode, Renewal, SERVER_CERTIFICATE, Tls, Vip, netmask};
+pub use network::{Firewall, FirewallMode, Renewal, SERVER_CERTIFICATE, Tls, TlsOrigin, Vip, netmask};
 pub use postgresql::{
     COMMAND_PARAMETERS, Database, MAX_REPLICATION_SLOTS, PROBE_ROLE, PackageSource, ParameterValue, Postgresql,
     REPLICATION_ROLE, REWIND_ROLE, Role, SUPERUSER, elements,

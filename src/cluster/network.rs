@@ -53,6 +53,18 @@ words! {
     }
 }
 
+/// Where the value of [`Tls`] comes from.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum TlsOrigin {
+    /// The inventory sets `tls`.
+    Inventory,
+    /// The inventory does not set `tls`.
+    Default,
+    /// The inventory does not set `tls`, and there is no `certificates` secret. Releases without TLS wrote such files, so TLS is
+    /// off. This is valid only for a cluster that already runs without TLS.
+    MissingSecret,
+}
+
 /// How far a running cluster is on its way from the certificates of one secret to those of another.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Renewal {

@@ -9,7 +9,7 @@ use std::path::PathBuf;
 
 use super::{
     Artifacts, Backup, ClusterName, Daemon, Firewall, Identifier, Interface, Namespace, NodeName, OwnRoles,
-    ParameterValue, Postgresql, Renewal, SecretSource, Timings, Tls, Version, Vip, words,
+    ParameterValue, Postgresql, Renewal, SecretSource, Timings, Tls, TlsOrigin, Version, Vip, words,
 };
 
 /// One cluster: the inventory, read and checked.
@@ -25,6 +25,8 @@ pub struct Cluster {
     pub durability: Durability,
     /// What is encrypted, and who shows a certificate.
     pub tls: Tls,
+    /// Where that value comes from.
+    pub tls_origin: TlsOrigin,
     /// What PostgreSQL shows in place of the cluster's own certificate, in PEM: the server's, then those of the authorities between.
     pub server_certificate: Option<String>,
     /// Whether a running cluster is on its way there: etcd takes connections with a certificate and without one.

@@ -150,6 +150,7 @@ struct Loaded {
     engines: BTreeMap<Format, Tera>,
     /// By template: what its conditions ask for.
     asked: BTreeMap<&'static str, BTreeSet<String>>,
+    has_overrides: bool,
 }
 
 impl Templates {
@@ -200,7 +201,12 @@ impl Templates {
                 })?;
             }
         }
-        Ok(Self(Arc::new(Loaded { engines, asked })))
+        Ok(Self(Arc::new(Loaded { engines, asked, has_overrides: !overrides.is_empty() })))
+    }
+
+    /// Returns whether any built-in template is replaced.
+    pub fn has_overrides(&self) -> bool {
+        self.0.has_overrides
     }
 
     /// Renders one.

@@ -86,7 +86,7 @@ impl UnitChange {
         Command::new("activate", msg!("applying the change to {unit}", unit = self.unit), script)
             .args([&self.unit, mode, daemon, &seconds, &self.run, stays])
             .args(files.chain(links).chain(remove).flatten())
-            .stdin(reload + include_str!("undo.sh"))
+            .stdin(reload + super::frame::FLUSH + include_str!("undo.sh"))
             .timeout(Duration::from_secs(150))
     }
 }

@@ -45,8 +45,8 @@ put run "$run"
 cat >"$undo/undo.sh.new" && mv -f "$undo/undo.sh.new" "$undo/undo.sh" || fail "could not write to $undo; is its file system full?" 82
 read -r now _ </proc/uptime
 once since "$(cat /proc/sys/kernel/random/boot_id) $now"
-find "$undo" ! -type l -exec sync {} + || fail "could not sync $undo to disk" 82
-sync "${undo%/*}"
+flush_tree "$undo" || fail "could not sync $undo to disk" 82
+flush "${undo%/*}"
 systemd-run --quiet --collect --unit="$timer" --description="Rollback of an unconfirmed change to $unit" \
     --on-active="$seconds" --timer-property=AccuracySec=500ms /bin/sh "$undo/undo.sh" || fail "could not start the rollback timer" 82
 
@@ -63,7 +63,7 @@ live() {
         link) (umask 022; mkdir -p "${2%/*}") && ln -sfn "$3" "$2.quorate-new" && mv -fT "$2.quorate-new" "$2" ;;
         remove) rm -f "$2" ;;
     esac || fail "could not replace $2"
-    [ ! -d "${2%/*}" ] || sync "${2%/*}"
+    [ ! -d "${2%/*}" ] || flush "${2%/*}"
 }
 each live "$@"
 # The mark's time is that before the reload: whatever is written later is newer than what this reload reads.

@@ -110,6 +110,22 @@ pub enum HostError {
         /// What was to be done.
         step: Message,
     },
+    /// A later release of quorate wrote the host's state. Exit code 5: the command did not start.
+    NewerState {
+        /// The node.
+        host: String,
+        /// The format of the state.
+        format: u32,
+        /// The version of quorate that wrote it.
+        writer: String,
+    },
+    /// The file with the format of the host's state is damaged. Exit code 5: the command did not start.
+    UnknownState {
+        /// The node.
+        host: String,
+        /// The start of the file.
+        mark: String,
+    },
     /// ssh itself could not be run here.
     Local {
         /// What the system said.
@@ -149,6 +165,13 @@ impl ToMessage for HostError {
             Self::Fenced { host, step } => {
                 msg!("{host}: this run lost the cluster lock, and stopped instead of {step}")
             }
+            Self::NewerState { host, format, writer } => msg!(
+                "{host}: quorate {writer} wrote the state of this host in format {format}, but this version of quorate reads only format {supported}",
+                supported = super::STATE_FORMAT
+            ),
+            Self::UnknownState { host, mark } => {
+                msg!("{host}: /var/lib/quorate/format contains an invalid format version: `{mark}`")
+            }
             Self::Local { reason } => msg!("could not run ssh on the control machine: {reason}"),
         }
     }
@@ -163,6 +186,11 @@ impl HostError {
     /// Wraps an error of the control machine's operating system.
     pub(super) fn local(error: impl std::fmt::Display) -> Self {
         Self::Local { reason: Message::verbatim(error) }
+    }
+
+    /// Returns whether the host is reachable, but has state that this release must not use.
+    pub const fn is_unsupported_state(&self) -> bool {
+        matches!(self, Self::NewerState { .. } | Self::UnknownState { .. })
     }
 
     /// What to do about it.
@@ -209,6 +237,12 @@ impl HostError {
             Self::Fenced { .. } => msg!(
                 "The SSH connection stalled for too long, or another user ran `quorate unlock`. Check `quorate history`, then run the same command again."
             ),
+            Self::NewerState { writer, .. } => {
+                msg!("Use quorate {writer} or later for this cluster. See docs/guides/upgrade-quorate.md.")
+            }
+            Self::UnknownState { .. } => {
+                msg!("Copy /var/lib/quorate/format from another node of the cluster to this host.")
+            }
             Self::Local { .. } => msg!("Install the OpenSSH client, and check that `ssh -V` runs."),
         }
     }

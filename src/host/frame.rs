@@ -43,6 +43,9 @@ case $held in *"\"$fence\""*) ;; *) exit 91 ;; esac"#;
 /// What every command begins with.
 const BEGIN: &str = include_str!("begin.sh");
 
+/// The shell functions `flush` and `flush_tree`, which every script can call.
+pub(super) const FLUSH: &str = include_str!("flush.sh");
+
 impl Command {
     /// A script without arguments that may take half a minute.
     pub fn new(id: &'static str, step: Message, script: impl Into<String>) -> Self {
@@ -180,9 +183,10 @@ impl Framed {
         for (name, value) in &command.environment {
             let _ = writeln!(variables, "{name}={}; export {name}", quote(value));
         }
+        let format_check = super::state_format::check();
         let program = format!(
             "nonce={nonce}\n{BEGIN}{variables}set -- {}\n\
-             (\n{functions}{fence}{}\n)\n\
+             (\n{format_check}{FLUSH}{functions}{fence}{}\n)\n\
              printf '\\n%s %s\\n' \"$nonce\" \"$?\"\n",
             words.join(" "),
             command.script,

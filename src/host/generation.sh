@@ -11,10 +11,10 @@ for path; do
     mkdir -p "${into%/*}" && cp -p "$path" "$into" || fail "could not copy $path into the generation"
 done
 (cd "$new/files" && find . -type f -exec sha256sum {} + | sed 's/  \./  /') >"$new/sums" || fail "could not write to $new; is its file system full?"
-find "$new" -exec sync {} + || fail "could not sync $new to disk"
+flush_tree "$new" || fail "could not sync $new to disk"
 if [ -e "$all/$number" ]; then mv -T "$all/$number" "$all/.old-$number" || fail "could not replace $all/$number"; fi
 mv -T "$new" "$all/$number" && ln -sfn "$number" "$all/.current.new" && mv -fT "$all/.current.new" "$all/current" || exit 1
-sync "$all"
+flush "$all"
 # From here on this generation says what was set.
 rm -f /var/lib/quorate/begun /var/lib/quorate/written
 rm -rf "$all"/.old-*

@@ -50,7 +50,7 @@ pub fn write(
 /// no generation, and the next must know what was its own. [`write()`] forgets it.
 pub fn begin(settings: &str) -> Command {
     const BEGIN: &str = r#"
-mkdir -p /var/lib/quorate && printf '%s\n' "$1" >>/var/lib/quorate/begun && sync /var/lib/quorate/begun"#;
+mkdir -p /var/lib/quorate && printf '%s\n' "$1" >>/var/lib/quorate/begun && flush /var/lib/quorate/begun"#;
     Command::new("begin-settings", msg!("recording the pending changes"), BEGIN).arg(settings)
 }
 

@@ -98,11 +98,12 @@ impl Record {
     }
 }
 
-/// Appends records and syncs them to disk; a journal that has grown too long loses its oldest quarter.
+/// Appends records and syncs them to disk; a journal that has grown too long loses its oldest quarter. Also records the
+/// format of the state.
 pub fn append<'a>(records: impl IntoIterator<Item = &'a Record>) -> Command {
     let lines: String = records.into_iter().map(Record::line).collect();
     Command::new("journal", msg!("writing the run history"), include_str!("journal.sh"))
-        .arg(LONGEST.to_string())
+        .args([LONGEST.to_string(), super::state_format::mark()])
         .stdin(lines)
 }
 

@@ -24,6 +24,7 @@ mod master;
 mod real_shell;
 mod settings;
 mod ssh;
+mod state_format;
 mod sudo;
 
 pub use change::{FileDate, Mode, NOT_ACTIVATED, UNDONE, UnitChange, confirm, undo_now};
@@ -38,6 +39,7 @@ pub use keys::{HostKey, unknown_keys};
 pub use lock::{Holder, break_lock, look};
 pub use login::{as_root, log_in};
 pub use ssh::connect;
+pub use state_format::STATE_FORMAT;
 pub use sudo::{give_sudo_password, has_sudo_password, sudoers};
 
 use std::pin::Pin;

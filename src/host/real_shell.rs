@@ -57,7 +57,7 @@ impl Machine {
         }
         // Nothing here tests the disk.
         std::fs::create_dir_all(machine.path("bin")).unwrap();
-        std::os::unix::fs::symlink("/bin/true", machine.path("bin/sync")).unwrap();
+        std::os::unix::fs::symlink("/bin/true", machine.path("bin/dd")).unwrap();
         for (name, text) in [("systemctl", SYSTEMCTL), ("systemd-run", SYSTEMD_RUN)] {
             let path = format!("bin/{name}");
             machine.write(&path, text);

@@ -20,7 +20,7 @@ while [ $# -ge 9 ]; do
     (umask 077; head -c "$5" >"$new") || give_up "could not write $1; is the file system of ${1%/*} full?" 81
     [ "$(sha256sum <"$new")" = "$6  -" ] || give_up "the upload of $1 is incomplete or corrupt: checksum mismatch" 81
     chown "$2:$3" "$new" && chmod "$4" "$new" || give_up "could not set owner $2:$3 or mode $4 on $1" 81
-    sync "$new" || give_up "could not sync $1 to disk" 81
+    flush "$new" || give_up "could not sync $1 to disk" 81
     [ -z "$9" ] || printf '%s\n%s\n%s\n%s\n' "$1" "$7" "$8" "$9" >>"$checks"
     if { [ "$4" != "${4#*[157]}" ] || [ "${1##*/}" = ca.pem ]; } && [ ! -e "$1" ] && ln "$new" "$1"; then
         # A program or authority that other files name is lent its place while they are judged, if nothing is there yet.

@@ -31,11 +31,16 @@ const LIMIT: Duration = Duration::from_secs(30);
 /// The operator's password on the hosts: one fact of the process, for every connection that it makes.
 static PASSWORD: OnceLock<Secret> = OnceLock::new();
 
-/// Returns the lines of sudoers that allow a login all that is run here, without a terminal.
+/// Returns the lines of sudoers that allow a login all that is run here. The exemption from `requiretty` is a comment: no
+/// supported system sets that option by default, and sudo-rs does not know it.
 pub fn sudoers(user: &str, sudo: Sudo) -> String {
     let tag = if sudo == Sudo::Free { "NOPASSWD: " } else { "" };
     // In quotes, a name in capitals is not taken for an alias.
-    format!("Defaults:\"{user}\" !requiretty\n\"{user}\" ALL=(root) {tag}/usr/bin/timeout, /bin/sh\n")
+    format!(
+        "# Enable the next line only if the host sets `requiretty`. sudo-rs rejects the line.\n\
+         # Defaults:\"{user}\" !requiretty\n\
+         \"{user}\" ALL=(root) {tag}/usr/bin/timeout, /bin/sh\n"
+    )
 }
 
 /// Gives the password for hosts whose sudo asks for one. The first counts.
@@ -92,7 +97,9 @@ impl Root {
             Some("=taken") => Ok(Self { script: BY_PASSWORD, password: Some(password) }),
             Some("=free") => Ok(free),
             _ => {
-                let last_line = said.lines().rfind(|line| !line.trim().is_empty());
+                // After a wrong password, sudo-rs asks again, and its last line is about the missing second answer.
+                let rejection = said.lines().rfind(|line| WRONG.iter().any(|word| line.contains(word)));
+                let last_line = rejection.or_else(|| said.lines().rfind(|line| !line.trim().is_empty()));
                 Err(refused(last_line.map_or_else(|| msg!("sudo rejected the password"), Message::verbatim)).await)
             }
         }

@@ -1,6 +1,6 @@
 # Puts back what a change of one unit replaced: what lies in the folder of this script. quorate runs it when the change fails
 # its gate; a timer of the host runs it when nobody confirmed the change. Running it twice does no harm.
-# Before this stands the function `reload`, which makes a unit read its files anew.
+# Before this stands the function `reload`, which makes a unit read its files anew, and `flush`.
 main() {
     umask 077
     undo=${0%/*}
@@ -53,7 +53,7 @@ main() {
         [ -z "$(tail -c 1 /var/lib/quorate/journal)" ] || echo >>/var/lib/quorate/journal
         printf '{"run":"%s","event":"undone","at":"%s","unit":"%s","ok":%s}\n' \
             "$run" "$(date -u +%Y-%m-%dT%H:%M:%SZ)" "$unit" "$ok" >>/var/lib/quorate/journal
-        sync /var/lib/quorate/journal
+        flush /var/lib/quorate/journal
     fi
     # What failed can be tried again: everything is still here.
     [ "$ok" = true ] || exit 1
@@ -83,11 +83,11 @@ restore() {
     elif [ -e "$kept" ]; then
         rm -f "$back" && cp -p "$kept" "$back" || return 1
         case $1$fresh in dateyes | removeyes) touch "$back" ;; esac
-        sync "$back" && mv -fT "$back" "$2" || return 1
+        flush "$back" && mv -fT "$back" "$2" || return 1
     elif [ -e "$undo/absent$2" ]; then
         rm -f "$2" || return 1
     fi
-    [ ! -d "${2%/*}" ] || sync "${2%/*}"
+    [ ! -d "${2%/*}" ] || flush "${2%/*}"
 }
 
 main

@@ -9,8 +9,8 @@ use super::tree::Span;
 use super::value::{Data, Take, Value, get, list, read, text};
 use crate::cluster::settings::Keepalived;
 use crate::cluster::{
-    Cluster, ClusterName, Firewall, Node, OwnRoles, Pin, PinKind, Pinned, PinnedFile, Preset, Renewal, SecretName,
-    SecretSource, Timings, Vip,
+    Artifacts, Cluster, ClusterName, Daemon, Firewall, Node, OwnRoles, Pin, PinKind, Pinned, PinnedFile, Preset,
+    Renewal, SecretName, SecretSource, Timings, TlsOrigin, Vip,
 };
 
 /// Makes the cluster; `None` if there is no usable name (which was reported already).
@@ -41,6 +41,7 @@ pub(super) fn cluster(root: &Value, file: &Path) -> Option<Cluster> {
         vip,
         durability: field(root, INVENTORY, "durability")?,
         tls: field(root, INVENTORY, "tls")?,
+        tls_origin: if get(root, "tls").is_some() { TlsOrigin::Inventory } else { TlsOrigin::Default },
         server_certificate: None,
         tls_turns: false,
         api_turns: false,
@@ -55,7 +56,7 @@ pub(super) fn cluster(root: &Value, file: &Path) -> Option<Cluster> {
         haproxy: read(root, "haproxy")?,
         keepalived,
         backup: read(root, "backup")?,
-        artifacts: read(root, "artifacts")?,
+        artifacts: artifacts(root)?,
         secrets_file: read(secrets, "file").unwrap_or_else(|| file.with_extension("secrets.yml")),
         secrets_command: read(secrets, "command")?,
         secrets_editor: read(secrets, "edit")?,
@@ -64,6 +65,13 @@ pub(super) fn cluster(root: &Value, file: &Path) -> Option<Cluster> {
             .filter_map(|key| Some((key.clone(), SecretSource::take(Some(get(secrets, &key)?))?)))
             .collect(),
     })
+}
+
+/// Reads `artifacts`. A pinned source archive of etcd, which earlier releases used, causes a warning and is dropped here.
+fn artifacts(root: Option<&Value>) -> Option<Artifacts> {
+    let mut artifacts: Artifacts = read(root, "artifacts")?;
+    artifacts.pins.retain(|pin| !matches!((pin.component, &pin.what), (Daemon::Etcd, Pinned::Source(_))));
+    Some(artifacts)
 }
 
 /// The timings: what is written counts before the preset. The defaults of their table are those of `normal`.

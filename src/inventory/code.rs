@@ -196,6 +196,8 @@ codes! {
         phrase!("Write the command that prints the secret as a list of arguments, such as `[pass, show, pg/superuser]`. It runs without a shell.");
     UNUSED_SECRET = 703, phrase!("unused key in the secrets file"),
         phrase!("The inventory uses no secret with this key, so its line in the secrets file has no effect. The key may be misspelled, or its role may have been removed. The password of a role has the key `role_NAME`. This is a warning, and the command continues.");
+    NO_CERTIFICATES = 704, phrase!("TLS is off because there is no `certificates` secret"),
+        phrase!("Releases of quorate without TLS support wrote no `certificates` secret and no `tls` key. With such files, a cluster that runs without TLS stays unencrypted. quorate refuses to use them for a new cluster or for a cluster with TLS. To enable TLS, run `quorate secrets add` and `quorate apply`. To keep TLS off without this warning, set `tls: off`.");
 
     SUM = 801, phrase!("invalid SHA-256 checksum"),
         phrase!("A SHA-256 checksum has 64 hexadecimal digits, as `sha256sum FILE` prints them. quorate verifies the download against it, so take the checksum from the publisher and not from the downloaded file.");

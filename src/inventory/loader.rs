@@ -15,7 +15,7 @@ use super::secret_error::{SecretError, WHOLE_FILE, check_the_path, how_to_read};
 use super::secrets_edit;
 use super::secrets_file::{self, Lookup, Malformed};
 use super::tree::Span;
-use crate::cluster::{Cluster, Secret, SecretName, SecretSource, Secrets, Tls};
+use crate::cluster::{Cluster, Secret, SecretName, SecretSource, Secrets, Tls, TlsOrigin};
 use crate::message::{Message, msg, phrase};
 
 /// Reads an inventory from a file.
@@ -105,14 +105,26 @@ fn read_at_most(path: &Path, most: u64) -> std::io::Result<Vec<u8>> {
 /// # Errors
 /// [`SecretError`] says which secret, where, and what to do; it never holds a value.
 pub fn read_secrets(cluster: &Cluster) -> Result<Secrets, SecretError> {
-    read_secrets_with_warnings(cluster).map(|(secrets, _)| secrets)
+    read_all(cluster, false).map(|(secrets, _)| secrets)
 }
 
-/// Like [`read_secrets`], and also returns warnings about unused keys in the secrets file.
+/// Like [`read_secrets`], and also returns warnings about the secrets file.
+///
+/// It also accepts the files of a release without TLS: if the inventory does not mention TLS and only `certificates` is missing, it
+/// sets the cluster to [`Tls::Off`] and [`TlsOrigin::MissingSecret`].
 ///
 /// # Errors
 /// [`SecretError`]; it never contains a value.
-pub fn read_secrets_with_warnings(cluster: &Cluster) -> Result<(Secrets, Diagnostics), SecretError> {
+pub fn read_secrets_with_warnings(cluster: &mut Cluster) -> Result<(Secrets, Diagnostics), SecretError> {
+    let may_predate_tls = cluster.tls_origin != TlsOrigin::Inventory && cluster.server_certificate.is_none();
+    let (secrets, warnings) = read_all(cluster, may_predate_tls)?;
+    if may_predate_tls && secrets.get(&SecretName::Certificates).is_none() {
+        (cluster.tls, cluster.tls_origin) = (Tls::Off, TlsOrigin::MissingSecret);
+    }
+    Ok((secrets, warnings))
+}
+
+fn read_all(cluster: &Cluster, may_predate_tls: bool) -> Result<(Secrets, Diagnostics), SecretError> {
     let mut secrets = Secrets::default();
     let mut from_file = Vec::new();
     for (name, source) in secrets_file::sources(cluster) {
@@ -138,19 +150,23 @@ pub fn read_secrets_with_warnings(cluster: &Cluster) -> Result<(Secrets, Diagnos
     let unneeded = |name: &SecretName| *name == SecretName::Certificates && cluster.tls == Tls::Off;
     from_file.retain(|name| lookup.get(&name.key()).is_some() || !unneeded(name));
     let missing: Vec<String> = from_file.iter().map(SecretName::key).filter(|key| lookup.get(key).is_none()).collect();
-    if !missing.is_empty() {
-        let unused_line = lookup.unused_keys(cluster).iter().map(|warning| warning.primary.span.line).min();
-        return Err(SecretError::Missing { file, keys: missing, unused_line });
-    }
     // It is there only while certificates are replaced.
     let former = SecretName::FormerCertificates;
+    let mut warnings = lookup.unused_keys(cluster);
+    if may_predate_tls && missing == [SecretName::Certificates.key()] && lookup.get(&former.key()).is_none() {
+        from_file.retain(|name| *name != SecretName::Certificates);
+        warnings.push(secrets_file::without_tls());
+    } else if !missing.is_empty() {
+        let unused_line = warnings.iter().map(|warning| warning.primary.span.line).min();
+        return Err(SecretError::Missing { file, keys: missing, unused_line });
+    }
     from_file.extend(lookup.get(&former.key()).is_some().then_some(former));
     for name in from_file {
         let key = name.key();
         let value = lookup.required(&key).map_err(|malformed| malformed.in_file(&file))?.to_owned();
         secrets.insert(name, fit(&key, Message::verbatim(file.display()), value)?);
     }
-    Ok((secrets, Diagnostics::new(&file, "", lookup.unused_keys(cluster))))
+    Ok((secrets, Diagnostics::new(&file, "", warnings)))
 }
 
 /// Returns the content that a secrets file has after new random values are added or replaced for the given keys. The encoding, the line

@@ -83,6 +83,15 @@ pub fn keys_of_secrets_file(cluster: &Cluster) -> Vec<String> {
     sources.filter(|(_, source)| **source == SecretSource::SecretsFile).map(|(name, _)| name.key()).collect()
 }
 
+/// Returns the warning for the files of a release without TLS.
+pub(super) fn without_tls() -> Diagnostic {
+    let title = msg!("there is no `certificates` secret, so quorate expects an existing cluster without TLS");
+    let help = msg!(
+        "To enable TLS, run `quorate secrets add` and then `quorate apply`. To keep TLS off without this warning, set `tls: off` in the inventory."
+    );
+    Diagnostic::new(Code::NO_CERTIFICATES, Span::START, title).help(help).warning()
+}
+
 /// Why a value is not fit to be a secret: it must survive every file that it is written to.
 pub(super) fn unfit(key: &str, value: &str) -> Option<Phrase> {
     match value.len() {

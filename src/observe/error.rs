@@ -19,6 +19,10 @@ pub enum ObserveError {
     Render(RenderError),
     /// The cluster may not be installed or changed here.
     Refused(Vec<Finding>),
+    /// The `certificates` secret is missing, and the cluster is not installed yet.
+    NoCertificates,
+    /// The `certificates` secret is missing, and the nodes have certificates.
+    LostCertificates,
     /// An answer that nobody can read: our own fault.
     Unreadable(Message),
 }
@@ -38,6 +42,8 @@ impl ToMessage for ObserveError {
                 "{count} preflight check failed; nothing was changed",
                 "{count} preflight checks failed; nothing was changed"
             ),
+            Self::NoCertificates => msg!("the secret `certificates` is missing, and a new cluster needs it for TLS"),
+            Self::LostCertificates => msg!("the secret `certificates` is missing, but the cluster uses TLS"),
             Self::Unreadable(reason) => msg!("internal error: {reason}"),
         }
     }
@@ -61,7 +67,8 @@ impl ObserveError {
     /// Returns the process's exit code: the table in `docs/reference/exit-codes.md`.
     pub fn exit_code(&self) -> u8 {
         match self {
-            Self::Render(_) => exit::USAGE,
+            Self::Render(_) | Self::NoCertificates | Self::LostCertificates => exit::USAGE,
+            Self::Hosts(errors) if errors.iter().any(HostError::is_unsupported_state) => exit::REFUSED,
             Self::Hosts(_) => exit::UNREACHABLE,
             Self::Refused(findings) if findings.iter().any(|one| one.id == "version.unknown") => exit::ARTIFACT,
             Self::Refused(_) => exit::REFUSED,
@@ -79,6 +86,12 @@ impl ObserveError {
             }
             Self::Render(_) => vec![msg!("Correct the inventory, then test it with `quorate render -o DIR`.")],
             Self::Refused(_) => vec![msg!("Fix the problems listed above, then run `quorate check` again.")],
+            Self::NoCertificates => vec![msg!(
+                "Run `quorate secrets add` to generate the secret. To install a cluster without TLS, set `tls: off` in the inventory."
+            )],
+            Self::LostCertificates => vec![msg!(
+                "Use the secrets file with which TLS was enabled. A newly generated secret would not match the certificates on the nodes."
+            )],
             Self::Unreadable(_) => vec![REPORT.to_message()],
         }
     }

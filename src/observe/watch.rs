@@ -2,6 +2,7 @@
 //!
 //! The questions need no secret, and nothing that follows from what a host is: it remembers how it is asked.
 
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use tokio::sync::mpsc::{Receiver, Sender, channel};
@@ -11,7 +12,7 @@ use tokio::time::{sleep, timeout};
 use super::probe::{command, read, silence};
 use crate::cluster::{Cluster, Node, NodeName, Secrets};
 use crate::health::{Asked, OfDatabase, Probe, Probes, Silence};
-use crate::host::{Command, Host, Output};
+use crate::host::{Command, Host, HostError, Output};
 use crate::message::msg;
 use crate::verify;
 
@@ -20,11 +21,15 @@ const SHORTEST_ANSWER_TIMEOUT: Duration = Duration::from_secs(4);
 
 type Answer = (NodeName, Result<Probe, Silence>);
 
+/// The error of the first host whose state has an unsupported format.
+type Refusal = Arc<OnceLock<HostError>>;
+
 /// A look that goes on until it is dropped.
 pub struct Watch {
     answers: Receiver<Answer>,
     probes: Probes,
     nodes: usize,
+    refusal: Refusal,
     _tasks: JoinSet<()>,
 }
 
@@ -32,16 +37,16 @@ impl Watch {
     /// Begins to ask all hosts. Each may take `patience` to accept the login and again to answer, and is asked again `every` so often.
     pub fn start(cluster: &Cluster, patience: Duration, every: Duration) -> Self {
         let (told, answers) = channel(cluster.nodes.len().max(1));
-        let mut tasks = JoinSet::new();
+        let (mut tasks, refusal) = (JoinSet::new(), Refusal::default());
         let limit = u32::try_from(patience.max(SHORTEST_ANSWER_TIMEOUT).as_secs() / 2).ok();
         for node in &cluster.nodes {
             let asked = Asked { units: true, database: OfDatabase::Backups, limit, ..Asked::default() };
             let question = verify::question(cluster, &node.name, &Secrets::default(), asked).unwrap_or_default();
             // `query` enforces the timeout; the command's own limit must not be shorter.
             let question = command(None, question).timeout(patience + SHORTEST_ANSWER_TIMEOUT * 2);
-            tasks.spawn(follow(node.clone(), question, patience, every, told.clone()));
+            tasks.spawn(follow(node.clone(), question, patience, every, told.clone(), Arc::clone(&refusal)));
         }
-        Self { answers, probes: Probes::new(), nodes: cluster.nodes.len(), _tasks: tasks }
+        Self { answers, probes: Probes::new(), nodes: cluster.nodes.len(), refusal, _tasks: tasks }
     }
 
     /// Waits for the next answer, and at first until every host has given one, or was given up. Returns the last one of each.
@@ -54,13 +59,28 @@ impl Watch {
         }
         &self.probes
     }
+
+    /// Checks that the answers so far describe the cluster.
+    ///
+    /// # Errors
+    /// [`HostError`] if the state of a host has an unsupported format. Such a host looks as if it were down.
+    pub fn check_format(&self) -> Result<(), HostError> {
+        self.refusal.get().cloned().map_or(Ok(()), Err)
+    }
 }
 
 /// Asks one host until nobody listens any more.
-async fn follow(node: Node, question: Command, patience: Duration, every: Duration, told: Sender<Answer>) {
+async fn follow(
+    node: Node,
+    question: Command,
+    patience: Duration,
+    every: Duration,
+    told: Sender<Answer>,
+    refusal: Refusal,
+) {
     let mut host = None;
     loop {
-        let answer = ask(&node, &question, patience, &mut host).await;
+        let answer = ask(&node, &question, patience, &mut host, &refusal).await;
         if told.send((node.name.clone(), answer)).await.is_err() {
             return;
         }
@@ -69,23 +89,29 @@ async fn follow(node: Node, question: Command, patience: Duration, every: Durati
 }
 
 /// Asks a host, which is connected to if it is not yet. After an answer that never came it is connected to anew.
-async fn ask(node: &Node, question: &Command, patience: Duration, host: &mut Option<Host>) -> Result<Probe, Silence> {
+async fn ask(
+    node: &Node,
+    question: &Command,
+    patience: Duration,
+    host: &mut Option<Host>,
+    refusal: &Refusal,
+) -> Result<Probe, Silence> {
     let connected = match host.take() {
         Some(connected) => connected,
         None => Host::connect(node, patience).await.map_err(|error| silence(&error))?,
     };
-    let output = query(&connected, question, patience).await?;
+    let output = query(&connected, question, patience, refusal).await?;
     *host = Some(connected);
     read(&Secrets::default(), &output)
 }
 
 /// Runs the probe on a connected host.
-async fn query(host: &Host, question: &Command, patience: Duration) -> Result<Output, Silence> {
+async fn query(host: &Host, question: &Command, patience: Duration, refusal: &Refusal) -> Result<Output, Silence> {
     let limit = patience.max(SHORTEST_ANSWER_TIMEOUT);
     let Ok(answer) = timeout(limit, host.run(question)).await else {
         return Err(msg!("no response within {seconds} s", seconds = limit.as_secs()).into());
     };
-    answer.map_err(|error| silence(&error))
+    answer.map_err(|error| silence(if error.is_unsupported_state() { refusal.get_or_init(|| error) } else { &error }))
 }
 
 #[cfg(test)]
@@ -117,7 +143,9 @@ mod tests {
         let name = NodeName::new("db01").unwrap();
         for (option, waited) in [(2, 4), (15, 15), (60, 60)] {
             let (host, began) = (Host::new(name.clone(), Box::new(Stalled)), tokio::time::Instant::now());
-            let silence = query(&host, &command(None, Vec::new()), Duration::from_secs(option)).await.unwrap_err();
+            let silence = query(&host, &command(None, Vec::new()), Duration::from_secs(option), &Refusal::default())
+                .await
+                .unwrap_err();
             assert_eq!(silence.reason.english(), format!("no response within {waited} s"));
             assert_eq!(began.elapsed().as_secs(), waited);
         }

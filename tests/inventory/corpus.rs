@@ -91,8 +91,8 @@ fn every_code_is_reached_by_a_broken_inventory() {
     for path in files("warned") {
         reached.extend(warnings(&path).findings().map(|finding| finding.code.to_string()));
     }
-    // `hostile` tests a missing and an oversized file, and `secrets` tests the warning about a secrets file.
-    reached.extend(["Q0101", "Q0102", "Q0703"].map(str::to_owned));
+    // `hostile` tests a missing and an oversized file, and `secrets` and `compat` test the warnings about a secrets file.
+    reached.extend(["Q0101", "Q0102", "Q0703", "Q0704"].map(str::to_owned));
     let missing: Vec<String> =
         inventory::Code::ALL.iter().map(ToString::to_string).filter(|code| !reached.contains(code)).collect();
     assert!(missing.is_empty(), "no broken inventory reaches {missing:?}");

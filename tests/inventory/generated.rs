@@ -13,6 +13,8 @@ const MINIMAL: &str = include_str!("../inventories/valid/minimal.yml");
 /// The model of an inventory's text, as text.
 fn model(text: &str) -> String {
     let cluster = inventory::parse(text, Path::new("/inventories/prod.yml")).unwrap_or_else(|error| panic!("{error}"));
+    // This field only records whether `tls` is written.
+    let cluster = quorate::cluster::Cluster { tls_origin: quorate::cluster::TlsOrigin::Default, ..cluster };
     format!("{cluster:#?}")
 }
 

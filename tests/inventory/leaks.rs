@@ -71,7 +71,7 @@ fn reader() -> impl Fn(&str) -> String {
     let cluster = inventory::load(&folder.path().join("prod.yml")).expect("a cluster");
     move |lines| {
         std::fs::write(&cluster.secrets_file, format!("{built_in}{lines}\n")).expect("the secrets file");
-        let text = match inventory::read_secrets_with_warnings(&cluster) {
+        let text = match inventory::read_secrets_with_warnings(&mut cluster.clone()) {
             Ok((_, warnings)) => shown(&warnings),
             Err(error) => format!("{error}\n{error:?}\n{}", error.hint().unwrap_or_default().english()),
         };

@@ -116,7 +116,7 @@ fn a_misspelt_key_gets_a_warning() {
     let line = all().lines().count() + 1;
     let both = folder(role, &format!("{}role_ap: a-password\nrole_app: a-password\nsudo_password: a\n", all()));
     let cluster = inventory::load(&both.path().join("prod.yml")).expect("a cluster");
-    let (_, warnings) = inventory::read_secrets_with_warnings(&cluster).expect("secrets");
+    let (_, warnings) = inventory::read_secrets_with_warnings(&mut cluster.clone()).expect("secrets");
     let found: Vec<_> = warnings.findings().map(|one| (one.code.to_string(), one.line, one.is_warning)).collect();
     assert_eq!(found, [("Q0703".to_owned(), line, true)]);
     assert!(warnings.render().contains("Did you mean `role_app`"), "{warnings}");

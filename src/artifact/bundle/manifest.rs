@@ -49,6 +49,15 @@ impl Manifest {
         FORMAT_VERSION.to_owned()
     }
 
+    /// Returns the format version and the version of quorate, if a manifest has a newer format than this release reads.
+    pub(super) fn newer_format(bytes: &[u8]) -> Option<(String, String)> {
+        let value: serde_json::Value = serde_json::from_slice(bytes).ok()?;
+        let text = |key: &str| Some(value.get(key)?.as_str()?.escape_default().take(80).collect::<String>());
+        let major = |version: &str| version.split('.').next()?.parse::<u32>().ok();
+        let format = text("format_version").filter(|format| major(format) > major(FORMAT_VERSION))?;
+        Some((format, text("quorate")?))
+    }
+
     /// Reads a manifest.
     ///
     /// # Errors

@@ -4,6 +4,7 @@
 //! list, then the entries in the list's order. Every byte of it follows from the entries: a reader accepts exactly what a
 //! [`BundleWriter`] writes, and nothing that an archive could hold besides.
 
+mod earlier;
 mod entry;
 mod manifest;
 mod read;

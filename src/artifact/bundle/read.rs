@@ -161,6 +161,10 @@ impl Reading<'_> {
             let (offset, wanted) = (read.raw_file_position(), self.due(number, &name, &texts, &list, &entries)?);
             if wanted.is_none() {
                 let bytes = self.text(&name, size, &mut read)?;
+                // The rest of a newer bundle may have another layout, which must not be reported as damage.
+                if let Some((format, writer)) = (name == MANIFEST).then(|| Manifest::newer_format(&bytes)).flatten() {
+                    return Err(ArtifactError::NewerBundle { file: self.path.to_owned(), format, writer });
+                }
                 if name == SUMS {
                     list = sums::parse(&bytes).map_err(|reason| self.wrong(SUMS, reason))?;
                 }

@@ -23,7 +23,7 @@ pub(super) fn check(context: &mut Context<'_>) {
             names.push((name.trim_end().to_owned(), value.span));
         }
     }
-    let usable = found.is_empty() && context.known(&["artifacts.pins"]);
+    let usable = found.iter().all(|problem| problem.is_warning) && context.known(&["artifacts.pins"]);
     if let (Some(value), Some(ca)) = (get(artifacts, "ca"), &context.cluster.artifacts.ca) {
         // As it is written: where it is looked for follows from the inventory's place.
         let path = text(artifacts, "ca").unwrap_or_default();
@@ -68,6 +68,11 @@ fn pin(value: &Value, path: &str, context: &Context<'_>) -> Vec<Diagnostic> {
     let (component, kind) = (word("component").unwrap_or_default(), word("kind").unwrap_or_default());
     let wrong = |key, title| Diagnostic::new(Code::PIN, place(key), title);
     let Some((pinned, why)) = Daemon::of_word(component).map(Daemon::pinned) else { return Vec::new() };
+    if (component, kind) == ("etcd", "source") {
+        let title = msg!("`{path}` is ignored, because quorate does not build etcd from a source archive");
+        let help = msg!("Remove the entry, or set `kind: modules` or `kind: release`.");
+        return vec![wrong("kind", title).why(why.to_message()).help(help).warning()];
+    }
     if pinned.iter().all(|pinned| kind != pinned.as_str()) {
         let kinds = pinned.iter().map(|pinned| Message::verbatim(format!("`kind: {pinned}`")));
         let kinds = kinds.reduce(|first, second| msg!("{first} or {second}")).unwrap_or_default();

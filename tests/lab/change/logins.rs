@@ -15,7 +15,7 @@ pub(super) fn odd(stage: &mut Stage) {
         stage.set("ssh.sudo", json!(sudo));
         format!(
             "echo 'Defaults requiretty\n{}' >/etc/sudoers.d/ops && visudo -cf /etc/sudoers.d/ops",
-            stage.run(&["sudoers"]).exits(0).out
+            stage.run(&["sudoers"]).exits(0).out.replace("# Defaults:", "Defaults:")
         )
     });
     let install = |package| format!("apt-get -qq update && apt-get -qq install -y --no-install-recommends {package}");

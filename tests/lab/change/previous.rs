@@ -13,6 +13,9 @@ use crate::harness::{Lab, Run};
 /// The commit of the previous release.
 const COMMIT: &str = "0d85876";
 
+/// The file with the format version of a host's state.
+const FORMAT: &str = "/var/lib/quorate/format";
+
 /// Builds the previous release from the repository's history, unless `QUORATE_LAB_PREVIOUS` names its binary.
 fn previous_binary() -> PathBuf {
     if let Some(path) = std::env::var_os("QUORATE_LAB_PREVIOUS") {
@@ -31,9 +34,11 @@ pub(crate) fn gets_the_new_defaults() {
     stage.set("postgresql.parameters.wal_level", json!("logical"));
     Run::of(Command::new(previous_binary()).args(["apply", "--yes", "-i"]).arg(stage.written("inventory"))).exits(0);
     let leader = stage.leader();
+    verify_warns_only_about_real_differences(&mut stage);
     stage.sql_in("lab", leader, "SELECT pg_create_logical_replication_slot('existing', 'pgoutput')").expect("a slot");
 
     let plan = stage.run(&["plan"]).out;
+    assert_eq!(stage.root(leader, &format!("test -e {FORMAT} || echo none")), "none");
     let settings = [
         "maximum_lag_on_failover",
         "ignore_slots",
@@ -56,6 +61,63 @@ pub(crate) fn gets_the_new_defaults() {
     until_true(&stage, leader, 1, "SELECT count(*) = 1 FROM pg_replication_slots WHERE slot_name = 'existing'");
     assert_eq!(stage.everywhere("SHOW hot_standby_feedback"), ["on"; 3]);
     assert!(stage.run(&["apply"]).exits(0).err.contains("nothing to do"));
+    refuses_a_newer_state_format(&stage);
     super::sessions::vip_move(&mut stage);
     stage.down();
+}
+
+/// The new defaults of this release are no warning, and they hide no other difference.
+fn verify_warns_only_about_real_differences(stage: &mut Stage) {
+    let warns = |stage: &Stage, id: &str| {
+        let run = stage.run(&["verify"]);
+        let out = &run.exits(11).out;
+        assert!(out.lines().any(|line| line.starts_with("WARN") && line.contains(id)), "no warning {id}:\n{out}");
+    };
+    assert!(stage.run(&["verify", "--wait"]).exits(0).out.contains("what this release of quorate would change"));
+
+    let before = stage.remembered();
+    stage.set("haproxy.max_connections", json!(777));
+    warns(stage, "host.configuration");
+    stage.restore(before.clone());
+    stage.secret("haproxy_stats", "another-password");
+    warns(stage, "host.configuration");
+    stage.restore(before);
+
+    let file = "/etc/haproxy/haproxy.cfg";
+    for (change, undo) in [
+        (format!("echo '# edited' >>{file}"), format!("sed -i '$d' {file}")),
+        (format!("chmod o+r {file}"), format!("chmod o-r {file}")),
+        ("mv /usr/local/bin/etcdutl /root".to_owned(), "mv /root/etcdutl /usr/local/bin".to_owned()),
+    ] {
+        stage.root("db02", &change);
+        warns(stage, "host.configuration");
+        stage.root("db02", &undo);
+    }
+    let edit = "patronictl -c /etc/patroni/patroni.yml edit-config --force -q -s";
+    stage.root("db01", &format!("{edit} ttl=45"));
+    warns(stage, "patroni.settings");
+    let applied = stage.root("db01", "cat /var/lib/quorate/generations/current/dcs.json");
+    let applied: serde_json::Value = serde_json::from_str(&applied).expect("JSON");
+    stage.root("db01", &format!("{edit} ttl={}", applied["ttl"]));
+    stage.run(&["verify", "--wait"]).exits(0);
+}
+
+/// One host with newer state stops every command, also those that can continue without a host.
+fn refuses_a_newer_state_format(stage: &Stage) {
+    let own = stage.root("db02", &format!("cat {FORMAT}"));
+    assert!(own.starts_with(concat!("1 ", env!("CARGO_PKG_VERSION"))), "{own}");
+    let history = || stage.root("db01", "cat /var/lib/quorate/journal");
+    let before = history();
+    stage.root("db02", &format!("echo '2 3.1.0' >{FORMAT}"));
+    let queries = ["status", "verify", "verify --wait", "check", "plan", "diff", "history", "psql", "logs"];
+    let changes = ["apply --yes --skip-unreachable db02", "rollback --yes", "switchover --yes", "unlock"];
+    for line in queries.into_iter().chain(changes).chain(["destroy --dry-run --skip-unreachable"]) {
+        let run = stage.run(&line.split(' ').collect::<Vec<_>>());
+        let errors = &run.exits(5).err;
+        assert!(errors.contains("db02: quorate 3.1.0 wrote the state of this host in format 2"), "{line}: {errors}");
+    }
+    assert_eq!(history(), before);
+    // State without a version has format 1, and causes no change.
+    stage.root("db02", &format!("rm {FORMAT}"));
+    stage.run(&["plan", "--exit-code"]).exits(0);
 }

@@ -1,0 +1,7 @@
+# Calls fsync on each file or directory. `sync FILE` cannot be used, because the Rust coreutils flush all file systems instead.
+# `sync -d` calls fdatasync, which does not cover the owner and the mode. A directory can be opened only for reading.
+flush() { for flushed; do dd if=/dev/null conv=notrunc,fsync status=none 1<"$flushed" || return; done; }
+# The same for a directory and everything in it.
+flush_tree() {
+    find "$1" ! -type l -exec sh -c 'for path; do dd if=/dev/null conv=notrunc,fsync status=none 1<"$path" || exit; done' sh {} +
+}

@@ -1,0 +1,28 @@
+//! Checks that a missing `certificates` secret belongs to a cluster that already runs without TLS.
+
+use super::ObserveError;
+use crate::cluster::{Cluster, TlsOrigin};
+use crate::component::certificates::Purpose;
+use crate::plan::{Hosts, ObservedNode};
+
+/// Refuses to install a new cluster without TLS, or to treat an encrypted cluster as unencrypted, only because the secret is missing.
+pub(super) fn check_missing_secret(cluster: &Cluster, hosts: &Hosts) -> Result<(), ObserveError> {
+    if cluster.tls_origin != TlsOrigin::MissingSecret {
+        return Ok(());
+    }
+    let states = || hosts.values().filter_map(|host| host.state.as_ref());
+    if states().any(has_certificates) {
+        Err(ObserveError::LostCertificates)
+    } else if states().all(|node| node.applied.is_none()) {
+        Err(ObserveError::NoCertificates)
+    } else {
+        Ok(())
+    }
+}
+
+/// Returns whether a completed or an interrupted run has written certificates to a node.
+fn has_certificates(node: &ObservedNode) -> bool {
+    Purpose::ALL.map(Purpose::path).into_iter().any(|path| {
+        node.written.contains(path) || node.applied.as_ref().is_some_and(|applied| applied.sums.contains_key(path))
+    })
+}
