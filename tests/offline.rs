@@ -5,6 +5,7 @@
 mod apt_scripts;
 mod common;
 mod compat;
+mod compat_verify;
 mod fake;
 
 mod applications;

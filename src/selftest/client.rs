@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::hosts::{require_success, run};
 use super::{Deadline, Error, Figures};
-use crate::cluster::Secret;
+use crate::cluster::{Node, Secret};
 use crate::host::{Command, Held, Host};
 use crate::message::msg;
 
@@ -27,6 +27,7 @@ pub struct Login {
 /// A client on one node that connects to one address.
 #[derive(Clone)]
 pub(super) struct Client {
+    pub(super) node: Node,
     pub(super) host: Host,
     pub(super) address: SocketAddrV4,
     pub(super) login: Login,
@@ -34,9 +35,9 @@ pub(super) struct Client {
 
 /// A client that inserts numbers into the table `written` until it is stopped or dropped.
 pub(super) struct Writer {
+    process: Box<dyn Held>,
     host: Host,
     log: String,
-    process: Box<dyn Held>,
 }
 
 impl Client {
@@ -76,14 +77,16 @@ impl Client {
         self.query("CREATE TABLE IF NOT EXISTS written (n bigint PRIMARY KEY)").await?;
         let first = self.query("SELECT coalesce(max(n), 0) + 1 FROM written").await?;
         let command = self.command("write", &first);
-        let (output, process) = self.host.hold(&command).await?;
+        // The writer has its own connection, because sshd may allow only two sessions on each.
+        let host = Host::connect(&self.node, Duration::from_secs(10)).await?;
+        let (output, process) = host.hold(&command).await?;
         let directory = require_success(&self.host, &command, &output)?;
         let process = process.ok_or_else(|| Error::Script {
             node: self.host.name.clone(),
             step: command.step.clone(),
             output: output.errors(),
         })?;
-        let writer = Writer { host: self.host.clone(), log: format!("{}/log", directory.trim()), process };
+        let writer = Writer { host, log: format!("{}/log", directory.trim()), process };
         writer.wait_for_rows().await?;
         Ok(writer)
     }

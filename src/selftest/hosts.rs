@@ -3,18 +3,40 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use futures_util::future::try_join_all;
+
 use super::Error;
 use crate::cluster::{Cluster, NodeName};
-use crate::host::{Command, Fleet, Host, Output, split_answers};
+use crate::host::{Command, Fleet, Held, Host, Output, split_answers};
 use crate::message::{Message, msg};
 
 /// How long the search of all local disks may take.
 const SEARCH_LIMIT: Duration = Duration::from_secs(900);
 
+/// Connections to all nodes that stay open while a long command runs on the control machine.
+pub(super) struct Connections {
+    /// One session on each node, because ssh closes a connection that has had none for a minute.
+    _sessions: Vec<Box<dyn Held>>,
+    fleet: Fleet,
+}
+
+impl std::ops::Deref for Connections {
+    type Target = Fleet;
+
+    fn deref(&self) -> &Fleet {
+        &self.fleet
+    }
+}
+
 /// Connects to all nodes, and fails if one is unreachable.
-pub(super) async fn connect(cluster: &Cluster) -> Result<Fleet, Error> {
+pub(super) async fn connect(cluster: &Cluster) -> Result<Connections, Error> {
     let (fleet, unreachable) = Fleet::connect(cluster).await?;
-    if unreachable.is_empty() { Ok(fleet) } else { Err(Error::Hosts(unreachable.into_values().collect())) }
+    if !unreachable.is_empty() {
+        return Err(Error::Hosts(unreachable.into_values().collect()));
+    }
+    let command = Command::new("self-test-session", msg!("opening an SSH session"), "keep");
+    let sessions = try_join_all(fleet.hosts().map(|host| host.hold(&command))).await?;
+    Ok(Connections { _sessions: sessions.into_iter().filter_map(|(_, session)| session).collect(), fleet })
 }
 
 /// Runs a script that must succeed, and returns its standard output.

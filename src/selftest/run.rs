@@ -175,7 +175,8 @@ impl SelfTest {
     async fn backup(&mut self) -> Result<(), Error> {
         self.has_mounts = self.backups == Backups::Temporary;
         if let Some(path) = self.mount_point() {
-            hosts::temporary_repository(&hosts::connect(&self.scenario.cluster).await?, "mount", &path).await?;
+            let fleet = hosts::connect(&self.scenario.cluster).await?;
+            hosts::temporary_repository(&fleet, "mount", &path).await?;
         }
         self.workspace.enable_backups()?;
         self.scenario.backup().await?;

@@ -118,7 +118,7 @@ impl Scenario {
         let fleet = hosts::connect(&self.cluster).await?;
         let old = self.vip_holder(&fleet, None).await?;
         // This node does not get the VIP back, so its writes must cross the network afterwards.
-        let client = self.client_on(host(&fleet, &old)?);
+        let client = self.client_on(host(&fleet, &old)?)?;
         let writer = client.start_writer().await?;
         hosts::fault(&client.host, "proxy-stop").await?;
         let new = self.vip_holder(&fleet, Some(&old)).await?;
@@ -260,15 +260,16 @@ impl Scenario {
         require_no_loss(&figures, &rows)
     }
 
-    fn client_on(&self, host: &Host) -> Client {
+    fn client_on(&self, host: &Host) -> Result<Client, Error> {
+        let node = self.cluster.node(&host.name).ok_or_else(|| unknown_node(&host.name))?.clone();
         let address = SocketAddrV4::new(self.cluster.vip.address, self.cluster.port(Endpoint::Primary));
-        Client { host: host.clone(), address, login: self.login.clone() }
+        Ok(Client { node, host: host.clone(), address, login: self.login.clone() })
     }
 
     /// Returns a client of the VIP that does not run on `node`.
     fn client_away_from(&self, fleet: &Fleet, node: &NodeName) -> Result<Client, Error> {
         let other = fleet.hosts().filter(|host| host.name != *node).last();
-        Ok(self.client_on(other.map_or_else(|| host(fleet, node), Ok)?))
+        self.client_on(other.map_or_else(|| host(fleet, node), Ok)?)
     }
 
     /// Returns a client of each node's PostgreSQL port.
@@ -280,7 +281,11 @@ impl Scenario {
 }
 
 fn host<'a>(fleet: &'a Fleet, name: &NodeName) -> Result<&'a Host, Error> {
-    fleet.host(name).ok_or_else(|| Error::Unexpected(msg!("node `{name}` is not in the inventory")))
+    fleet.host(name).ok_or_else(|| unknown_node(name))
+}
+
+fn unknown_node(name: &NodeName) -> Error {
+    Error::Unexpected(msg!("node `{name}` is not in the inventory"))
 }
 
 fn require(holds: bool, otherwise: impl FnOnce() -> Message) -> Result<(), Error> {
