@@ -138,6 +138,11 @@ fn what_reaches_out_on_a_host_has_the_proxy_and_the_certificates_and_nothing_els
             |name: &str| command.environment.iter().find(|(key, _)| *key == name).map(|(_, value)| value.as_str());
         let text = format!("{} {:?} {}", command.step.english(), command.args, command.script);
         assert!(!text.contains("canary"), "{name}: {text}");
+        if command.id == "forecast" {
+            // It runs before the lock is taken, so it gets the certificates as its input.
+            assert!(value("https_proxy").is_some() && command.stdin.starts_with(b"-----BEGIN"), "{name}");
+            continue;
+        }
         if command.id != "install-packages" {
             assert!(command.environment.is_empty(), "{:?}", command.step);
             continue;
@@ -190,7 +195,8 @@ fn a_host_that_downloads_gets_the_sum_and_the_addresses_and_what_it_makes_is_jud
     assert!(lines[2..].iter().any(|address| address.starts_with("https://www.haproxy.org/")), "{lines:?}");
     assert!(build.environment.iter().any(|(name, value)| *name == "https_proxy" && value.contains("proxy.example")));
     // A host without curl, wget and python3 gets curl.
-    assert!(commands(&world, "install-packages")[0].1.args.contains(&"curl".to_owned()));
+    let installs = commands(&world, "install-packages");
+    assert!(installs.iter().any(|(node, command)| *node == host && command.args.contains(&"curl".to_owned())));
     assert!(commands(&world, "ship-program").is_empty() && commands(&world, "start").is_empty());
 }
 

@@ -72,6 +72,10 @@ impl Workshop<'_> {
         if matches!(changed, Err(ApplyError::Lost(_))) || turn.as_deref().is_some_and(Option::is_some) {
             return changed;
         }
+        let rolled_back = match &changed {
+            Err(ApplyError::Packages(failure)) if failure.problem == PackageProblem::RolledBack => Some(&**failure),
+            _ => None,
+        };
         let tested = async {
             if ssh_problem(host, sshd_worked).await?.is_none() {
                 return Ok(());
@@ -81,7 +85,9 @@ impl Workshop<'_> {
                 Some(turn) => turn,
                 none => none.insert(queue.0.lock().await),
             };
-            let Some(reason) = self.repair_ssh(host, sshd_worked, change.installer).await? else { return Ok(()) };
+            // An upgrade of OpenSSH would undo the rollback.
+            let installer = rolled_back.is_none().then_some(change.installer);
+            let Some(reason) = self.repair_ssh(host, sshd_worked, installer).await? else { return Ok(()) };
             let said = changed.as_ref().err().and_then(ApplyError::detail).unwrap_or_default();
             let failure = StepFailure {
                 host: host.name.to_string(),
@@ -95,11 +101,9 @@ impl Workshop<'_> {
             Err(ApplyError::from(failure))
         };
         self.events.step(host.name.as_str(), msg!("testing a new SSH login"), tested).await?;
-        if let (Err(ApplyError::Packages(failure)), Some(turn)) = (&changed, &mut turn)
-            && failure.problem == PackageProblem::RolledBack
-        {
+        if let (Some(failure), Some(turn)) = (rolled_back, &mut turn) {
             // The same transaction would break the next host, whose rollback might fail.
-            **turn = Some((**failure).clone());
+            **turn = Some(failure.clone());
         }
         changed
     }
@@ -109,14 +113,17 @@ impl Workshop<'_> {
         &self,
         host: &Host,
         sshd_worked: bool,
-        installer: Command,
+        installer: Option<Command>,
     ) -> Result<Option<Message>, ApplyError> {
         // The next test decides, whatever the result of a repair is.
         let attempt = async |command| match step(self.events, host, command).await {
             Ok(_) | Err(ApplyError::Step(_)) => Ok(()),
             Err(error) => Err(error),
         };
-        if sshd_worked && sshd_complaint(host).await?.is_some() {
+        if let Some(installer) = installer
+            && sshd_worked
+            && sshd_complaint(host).await?.is_some()
+        {
             attempt(installer.arg("openssh-server").timeout(PACKAGES_LIMIT)).await?;
         }
         match sshd_complaint(host).await? {

@@ -132,10 +132,17 @@ pub(super) fn fits(context: &RunContext<'_>, observation: &Observation) -> Resul
 }
 
 /// Returns the recipe with the key under which the bundle holds a program, if it does.
-fn recipe(context: &RunContext<'_>, bundle: &Bundle, program: &Program, facts: &Facts) -> Result<Recipe, ArtifactError> {
+fn recipe(
+    context: &RunContext<'_>,
+    bundle: &Bundle,
+    program: &Program,
+    facts: &Facts,
+) -> Result<Recipe, ArtifactError> {
     match bundle.manifest.earlier_recipe(context.cluster, program) {
         Some(earlier) => Ok(earlier),
-        None => Ok(Recipe::of(program, &facts.os, facts.arch, context.catalogue)?.as_bundled(&bundle.manifest.programs)),
+        None => {
+            Ok(Recipe::of(program, &facts.os, facts.arch, context.catalogue)?.as_bundled(&bundle.manifest.programs))
+        }
     }
 }
 

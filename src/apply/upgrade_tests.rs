@@ -60,7 +60,12 @@ END";
         let tools = [&tools[..], &[("dpkg", "exit 1"), ("apt-mark", "")]].concat();
         run(platform(OsFamily::Debian, "debian", "13").offer_script(), "postgresql-17", &tools)
     };
-    assert_eq!(offers("https://packages.example/tools", POLICY), (true, "17.6-1\t17.6-1\t\n".to_owned()));
+    let madison = format!(
+        "[ $1 != madison ] || {{ echo ' postgresql-17 | 17.6-1 | http://deb.example/debian trixie/main amd64 Packages'; exit; }}\n{POLICY}"
+    );
+    assert_eq!(offers("https://packages.example/tools", &madison), (true, "17.6-1\t17.6-1\t\n".to_owned()));
+    // No repository has the installed version any more.
+    assert_eq!(offers("https://packages.example/tools", POLICY), (true, "17.6-1\t17.6-1\t\nirreversible\n".to_owned()));
     for related in ["http://deb.example/debian", "http://security.example/debian-security"] {
         let (done, said) = offers(related, POLICY);
         assert!(!done && said.contains(related), "{said}");

@@ -44,8 +44,9 @@ with_openssh() {
     [ -n "$series" ] && rpm -q openssh-server >/dev/null || return 0
     find_openssh || return
     if [ -n "$openssh" ]; then
+        # `repoquery` ignores a version lock, and `upgrade` skips a locked package without failing.
         # shellcheck disable=SC2086 # package names
-        ! resolves "$@" $openssh || return 0
+        if resolves "$@" $openssh && grep -Eq '^ openssh-server( |$)' "$log"; then return 0; fi
         openssh=
     else
         # The installed OpenSSH is the one that the repositories publish with this OpenSSL, unless they have none.
@@ -57,20 +58,25 @@ with_openssh() {
     exit 81
 }
 
-# repair_sshd PACKAGES: upgrades OpenSSH. If sshd still fails, restores those of the listed packages that were replaced.
+# Upgrades OpenSSH. If sshd still fails, restores the packages in `former` and removes those that were added.
 repair_sshd() {
     # shellcheck disable=SC2086 # package names
     find_openssh && [ -n "$openssh" ] && run upgrade -- $openssh
     ! complaint=$(/usr/sbin/sshd -t 2>&1) || return 0
     # shellcheck disable=SC2046 # package names
-    set -- $(printf '%s\n' "$1" | grep -Fxv "$(installed_packages)")
+    set -- $(printf '%s\n' "$former" | grep -Fxv "$(installed_packages)")
     for one; do
         shift
         for rpm in "$kept"/*/"$one.rpm"; do [ ! -e "$rpm" ] || one=$rpm; done
         set -- "$@" "$one"
     done
+    names=$(printf '%s\n' "$former" | sed 's/-[^-]*-[^-]*$//')
     # Only packages that the transaction added can conflict with the former versions.
-    [ $# -gt 0 ] && run --allowerasing --setopt=clean_requirements_on_remove=False install -- "$@" && sshd_works || return 0
+    [ $# -gt 0 ] && run --allowerasing --setopt=clean_requirements_on_remove=False install -- "$@" || return 0
+    # dnf may have downgraded an added package instead of removing it, and the next run would accept that older version.
+    added=$(rpm -qa --qf '%{NAME}\n' | grep -Fxv -e gpg-pubkey -e "$names")
+    # shellcheck disable=SC2086 # package names
+    [ -z "$added" ] || run --setopt=clean_requirements_on_remove=False remove -- $added
     printf '%s\n' "$complaint" >&2
     exit 82
 }
@@ -91,7 +97,7 @@ transaction() {
     # shellcheck disable=SC2086 # package names
     run "$@" $openssh
     result=$?
-    [ -z "$former" ] || sshd_works || repair_sshd "$former"
+    [ -z "$former" ] || sshd_works || repair_sshd
     return "$result"
 }
 

@@ -95,6 +95,8 @@ pub(crate) fn a_mirror_and_packages_on_hosts_like_rhel() {
                 "{node}"
             );
         }
+        // The package is HAProxy 2.8, and the filter is rendered from 2.7 on.
+        told(&lab, node, "rpm -q haproxy-2.8.14 && grep -q 'filter trace name connecting' /etc/haproxy/haproxy.cfg");
         // Nothing was built but Patroni; by these root asks the cluster, and a unit whether its node is still a member.
         let brought =
             "ls /opt/quorate | grep -v patroni; ls /usr/local/sbin; rpm -q gcc >/dev/null && echo built; true";

@@ -29,6 +29,19 @@ class BreaksSshd(dnf.Plugin):
             os.remove(path)
 "#;
 
+/// A dnf plugin that hides newer OpenSSH packages from transactions but not from queries, as `versionlock` does.
+const LOCKS_OPENSSH: &str = r#"
+import dnf
+class LocksOpenssh(dnf.Plugin):
+    name = "locks-openssh"
+    def __init__(self, base, cli):
+        super().__init__(base, cli)
+        self.base, self.cli = base, cli
+    def sack(self):
+        if self.cli and self.cli.demands.resolving:
+            self.base.sack.add_excludes(self.base.sack.query().upgrades().filter(name__glob="openssh*"))
+"#;
+
 /// A dnf plugin that completes the address of a repository, as those of cloud images do.
 const REGION: &str = r#"
 import dnf
@@ -47,7 +60,8 @@ pub(crate) fn packages_on_outdated_hosts() {
     fs::write(lab.inventory(), text + packaged).expect("the lab's directory is writable");
     repositories_are_tested_with_plugins(&lab);
     expat_is_upgraded_for_pip(&lab);
-    on_all(&lab, OUTDATE);
+    // An outdated dnf does not know the variables for the minor release.
+    on_all(&lab, &format!("{OUTDATE} && rm /etc/dnf/vars/releasever_m*"));
     a_frozen_mirror_is_explained(&lab);
     openssl_is_not_upgraded_without_openssh(&lab);
     a_broken_sshd_is_rolled_back(&lab);
@@ -119,6 +133,7 @@ fn apply_fails(lab: &Lab, text: &str) -> String {
 fn all_hosts_are_as_before(lab: &Lab) {
     for node in NODES {
         assert_eq!((libraries(lab, node).as_str(), accepts_logins(lab, node)), (OLD, true), "{node}");
+        assert_eq!(output(lab, node, "rpm -qa 'postgresql*'"), "", "{node}");
     }
 }
 
@@ -200,19 +215,22 @@ fn upgrades_and_downgrades(lab: &Lab) {
     let former = postgresql(lab, "db03");
     // The host is no longer locked, and the repository has dropped the installed release.
     output(lab, "db03", &release("9.7", false));
-    output(lab, "db03", "echo 'exclude=postgresql15*-1PGDG*' >>/etc/dnf/dnf.conf");
+    output(lab, "db03", r"sed -i '/^\[pgdg15\]/a exclude=postgresql15*-1PGDG*' /etc/yum.repos.d/pgdg-redhat-all.repo");
     output(lab, "db03", "mv /var/lib/quorate/packages /root/");
     let plan = lab.verb(&["upgrade", "db03"]).exits(5).out;
     assert!(plan.contains("cannot be undone"), "{plan}");
     output(lab, "db03", "mv /root/packages /var/lib/quorate/");
 
+    output(lab, "db03", &plugin("locks_openssh", LOCKS_OPENSSH));
+    let refused = lab.root("db03", &format!("set -- postgresql15-server\n{}", rhel9().upgrade_script()));
+    refused.exits(81);
+    assert_eq!(libraries(lab, "db03"), OLD);
+    output(lab, "db03", &format!("rm {PLUGINS}/locks_openssh.py"));
+
     let upgraded = lab.verb(&["upgrade", "db03", "--yes"]).exits(0);
     assert!(!upgraded.out.contains("cannot be undone"), "{}", upgraded.out);
     assert_eq!((postgresql(lab, "db03"), libraries(lab, "db03").as_str()), (postgresql(lab, "db01"), NEW));
     assert!(accepts_logins(lab, "db03"));
-    // An exclusion would apply to the kept files too.
-    output(lab, "db03", "sed -i /^exclude=/d /etc/dnf/dnf.conf");
-    output(lab, "db03", r"sed -i '/^\[pgdg15\]/a exclude=postgresql15*-1PGDG*' /etc/yum.repos.d/pgdg-redhat-all.repo");
     lab.verb(&["upgrade", "db03", "--to", &former, "--yes"]).exits(0);
     assert_eq!(postgresql(lab, "db03"), former);
 }

@@ -65,6 +65,12 @@ END
     section "rhel-$major-for-$arch-appstream-rpms" AppStream appstream 1
     section "codeready-builder-for-rhel-$major-$arch-rpms" 'CodeReady Linux Builder' codeready-builder 0
 } >"$root/etc/yum.repos.d/redhat.repo"
+# The dnf of a current EL 9 derives these variables from the release package; Debian's does not.
+if [ "$major" = 9 ]; then
+    mkdir -p "$root/etc/dnf/vars"
+    echo "$major" >"$root/etc/dnf/vars/releasever_major"
+    echo "$minor" >"$root/etc/dnf/vars/releasever_minor"
+fi
 # Plugins of dnf's that the image's release lacks.
 [ ! -d "$out/plugins" ] || cp -a "$out/plugins/." "$root/usr/lib/python3/dist-packages/"
 # The paths in that list are those of the builder.
