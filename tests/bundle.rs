@@ -6,18 +6,26 @@ use std::collections::BTreeMap;
 
 use quorate::artifact::bundle::{BundleWriter, BundledProgram, Manifest, Sum, program_entry};
 use quorate::artifact::{Bundle, Recipe, Store};
-use quorate::cluster::{InstallMethod, Version, sha256};
+use quorate::cluster::{Facts, InstallMethod, NodeName, Version, sha256};
+use quorate::component::{Inputs, desired};
 
 use crate::fake::bench::{Bench, archive, changed};
 
 /// A bundle with every program and package that the bench's hosts need, changed by `edit`.
 fn bundle(bench: &Bench, edit: impl FnOnce(&mut Manifest)) -> Bundle {
-    let (wanted, facts) = (bench.desired(), bench.facts());
+    bundle_for(bench, &bench.facts(), edit)
+}
+
+/// As [`bundle`], for hosts with these facts.
+pub(crate) fn bundle_for(bench: &Bench, facts: &BTreeMap<NodeName, Facts>, edit: impl FnOnce(&mut Manifest)) -> Bundle {
+    let wanted =
+        desired(&Inputs { cluster: &bench.cluster, facts, secrets: &bench.secrets }, &bench.templates).unwrap();
     let (name, node) = wanted.nodes.first_key_value().unwrap();
     let mut entries = BTreeMap::new();
     let (mut programs, mut bytes_of) = (Vec::new(), BTreeMap::new());
     for program in &node.programs {
         let recipe = Recipe::of(program, &facts[name].os, facts[name].arch, &bench.catalogue).unwrap();
+        let recipe = recipe.with_openssl(facts[name].openssl);
         let (key, bytes) = (recipe.key, archive(&recipe.system));
         entries.insert(program_entry(&key), Sum { sha256: sha256(&bytes), size: bytes.len() as u64 });
         bytes_of.insert(program_entry(&key), bytes);

@@ -293,3 +293,23 @@ fn the_joined_simulation_scripts_are_valid_in_dash_and_bash() {
         }
     }
 }
+
+#[test]
+fn a_bundle_upgrades_openssl_only_on_hosts_with_an_older_one_than_its_builds_need() {
+    // Earlier releases did not record the version.
+    for (built_against, upgraded) in [(Some(Version::of_two(3, 2)), [true, true, false]), (None, [false; 3])] {
+        let (mut bench, world) = outdated_rhel();
+        offer(&world, &["db03"], "openssl-libs", "3.5.1");
+        let mut facts = common::facts(&bench.cluster, &common::os(OsFamily::Rhel, "rocky", "9.4"));
+        for facts in facts.values_mut() {
+            facts.openssl = built_against;
+        }
+        bench.bundle = Some(crate::bundle::bundle_for(&bench, &facts, |_| {}));
+        bench.run(&world).outcome.unwrap();
+        let machines = world.machines();
+        assert_eq!(NODES.map(|node| machines[&name(node)].packages.contains("openssl-libs-3.2.*")), upgraded);
+        // A later upgrade of OpenSSL changes nothing.
+        offer(&world, &NODES, "openssl-libs", "3.5.1");
+        assert!(bench.preview(&world).unwrap().0.plan.is_empty());
+    }
+}

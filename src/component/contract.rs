@@ -21,7 +21,7 @@ use super::rules::Rule;
 use super::sensitive::Sensitive;
 use super::templates::{Template, Templates};
 use super::ufw::Ufw;
-use crate::cluster::{Cluster, ComponentName, InstallMethod, Node, NodeName, Version};
+use crate::cluster::{Cluster, ComponentName, Daemon, InstallMethod, Node, NodeName, Version};
 use crate::health::{Answers, Asked, ClusterState, Doing, Evidence, Finding, Probe, Routes};
 use crate::message::{Message, Phrase};
 use crate::platform::Platform;
@@ -296,6 +296,8 @@ pub struct Votes {
     pub recovery: fn(&str) -> Message,
     /// Says whether a node's files have a login for everybody there who needs one.
     pub can_log_in: fn(&DesiredNode) -> bool,
+    /// Says whether the inventory asks for authentication, and this version of a daemon cannot be used with it.
+    pub prevents_auth: fn(&Cluster, Daemon, Version) -> bool,
     /// Makes them demand a login.
     pub enable_auth: Aside,
     /// Lets a certificate be enough for them.

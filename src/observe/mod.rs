@@ -13,6 +13,7 @@ mod look;
 mod observation;
 mod pace;
 pub(crate) mod probe;
+mod release;
 mod removal_view;
 mod renewal;
 mod run_context;

@@ -61,10 +61,7 @@ fn with_apt() {
     for node in lab.nodes() {
         lab.root(&node, "apt-get -q update").exits(0);
     }
-    root(
-        &lab,
-        "DEBIAN_FRONTEND=noninteractive apt-get -qy install --no-install-recommends unattended-upgrades",
-    );
+    root(&lab, "DEBIAN_FRONTEND=noninteractive apt-get -qy install --no-install-recommends unattended-upgrades");
     // The timer is enabled but not started, so it installs nothing during the test.
     root(&lab, "systemctl unmask apt-daily-upgrade.timer && systemctl enable apt-daily-upgrade.timer");
     root(

@@ -5,7 +5,7 @@
 use serde_json::Value;
 
 use super::CONFIGURATION;
-use crate::cluster::{Daemon, Tls, Version};
+use crate::cluster::{Cluster, Daemon, Tls, Version};
 use crate::component::certificates::Purpose;
 use crate::component::inputs::NodeInputs;
 use crate::component::{Aside, DesiredNode, patroni};
@@ -31,12 +31,17 @@ pub(super) fn enforces_roles(version: Version) -> bool {
 }
 
 /// Returns whether a release of a daemon works with etcd authentication. An older Patroni would lose its lease, which it renews without its token.
-pub fn supports_users(daemon: Daemon, version: Version) -> bool {
+fn supports_users(daemon: Daemon, version: Version) -> bool {
     match daemon {
         Daemon::Etcd => enforces_roles(version),
         Daemon::Patroni => version >= Version::new(4, 1, 1),
         Daemon::Haproxy | Daemon::Keepalived => true,
     }
+}
+
+/// Returns whether the inventory asks for authentication, and a release of a daemon does not support it.
+pub(super) fn prevents_users(cluster: &Cluster, daemon: Daemon, version: Version) -> bool {
+    cluster.etcd.auth && cluster.tls != Tls::Off && !supports_users(daemon, version)
 }
 
 /// Returns whether Patroni logs in: not while any connection is in the clear, and only if the releases on all nodes support it.

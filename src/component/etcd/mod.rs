@@ -13,7 +13,7 @@ use std::net::Ipv4Addr;
 
 use serde::Serialize;
 
-pub use auth::{has_users, supports_users};
+pub use auth::has_users;
 
 use crate::cluster::{Arch, Cluster, ComponentName, Daemon, Endpoint, InstallMethod, Node, NodeName, Tls, Version};
 use crate::component::certificates::{self, Purpose};
@@ -174,6 +174,7 @@ impl Component for Etcd {
             if_full: phrase!("only if etcd reports a full database after it regains quorum"),
             recovery,
             can_log_in: auth::can_log_in,
+            prevents_auth: auth::prevents_users,
             enable_auth: auth::ENABLE,
             disable_auth: auth::DISABLE,
         })

@@ -1,8 +1,8 @@
 //! The checks of the packages that a host has or is about to install. Pure.
 
 use super::Preflight;
-use crate::cluster::{Daemon, Node, Tls, Version};
-use crate::component::{etcd, parts};
+use crate::cluster::{Daemon, Node, Version};
+use crate::component::{self, Component, parts};
 use crate::health::{Finding, Login};
 use crate::message::msg;
 use crate::plan::{HostView, host};
@@ -37,7 +37,7 @@ impl Preflight<'_> {
             return Some(finding.remedy(msg!("Provide a newer package, or set `{daemon}.install: source`.")));
         }
         // Changing to `install: package` is the operator's decision, and the plan shows its effect.
-        if self.needs_authentication() && !etcd::supports_users(daemon, version) && !self.is_built(daemon) {
+        if self.disables_authentication(daemon, version) && !self.is_built(daemon) {
             let text = msg!(
                 "the cluster uses etcd authentication, which would be disabled because the {program} package has version {version}"
             );
@@ -60,10 +60,13 @@ impl Preflight<'_> {
         )
     }
 
-    /// Returns whether etcd authentication is enabled, and the inventory asks for it.
-    fn needs_authentication(&self) -> bool {
+    /// Returns whether authentication is enabled and would be disabled only because of this version.
+    fn disables_authentication(&self, daemon: Daemon, version: Version) -> bool {
         let is_enabled = self.cluster_state.is_some_and(|state| state.voters.login == Some(Login::Accepted));
-        is_enabled && self.cluster.etcd.auth && self.cluster.tls != Tls::Off
+        is_enabled
+            && component::all()
+                .filter_map(Component::votes)
+                .any(|votes| (votes.prevents_auth)(self.cluster, daemon, version))
     }
 
     /// Returns whether any node runs a build of a daemon that quorate installed.

@@ -113,6 +113,8 @@ pub struct Applied {
     pub generation: u32,
     /// The sum of the inventory towards which it is a step, if a change went on from it: the next step takes its number too.
     pub step: Option<String>,
+    /// The version and commit of the quorate that recorded it. Earlier releases did not record this.
+    pub build: Option<String>,
     /// Sums of the files, by path.
     pub sums: BTreeMap<String, String>,
     /// Patroni's settings in the DCS, as we wanted them.
@@ -344,6 +346,7 @@ fn applied<'a>(text: &impl Fn(&str) -> &'a str, generation: Option<&str>) -> Opt
     Some(Applied {
         generation: generation?.rsplit('/').next()?.parse().ok()?,
         step: record.get("step").and_then(Value::as_str).map(str::to_owned),
+        build: record.get("build").and_then(Value::as_str).map(str::to_owned),
         sums: read_sha256sum(text("applied")),
         settings: serde_json::from_str(text("settings")).ok()?,
         roles: roles
