@@ -10,7 +10,7 @@ use std::process::{Command as Process, Stdio};
 
 use quorate::artifact::bundle::{BundleWriter, Manifest, Sum, program_entry};
 use quorate::artifact::{Bundle, Store};
-use quorate::cluster::{Cluster, Daemon, NodeName, SecretName, Secrets, Tls, TlsOrigin, Version, sha256};
+use quorate::cluster::{Cluster, Daemon, NodeName, SecretName, Tls, TlsOrigin, Version, sha256};
 use quorate::host::{self, Command, Ending, generations, journal};
 use quorate::inventory;
 use quorate::observe::ObserveError;
@@ -146,7 +146,7 @@ fn only_files_that_do_not_mention_tls_may_lack_the_secret() {
 #[test]
 fn a_missing_secret_neither_installs_a_cluster_without_tls_nor_turns_tls_off() {
     let mut bench = changed(|cluster| (cluster.tls, cluster.tls_origin) = (Tls::Off, TlsOrigin::MissingSecret));
-    let all = std::mem::replace(&mut bench.secrets, Secrets::default());
+    let all = std::mem::take(&mut bench.secrets);
     for (name, secret) in all.iter().filter(|(name, _)| !matches!(name, SecretName::Certificates | SecretName::Dcs)) {
         bench.secrets.insert(name.clone(), secret.clone());
     }

@@ -162,6 +162,11 @@ impl Daemon {
         }
     }
 
+    /// Returns whether only earlier releases built the program from a source archive, once for each operating system.
+    pub const fn had_source_archive(self) -> bool {
+        matches!(self, Self::Etcd)
+    }
+
     /// Finds the daemon of a system; PostgreSQL comes from packages alone, and firewalld is the host's own.
     pub fn of(component: ComponentName) -> Option<Self> {
         Self::ALL.into_iter().find(|daemon| daemon.component() == component)

@@ -9,8 +9,8 @@ use super::tree::Span;
 use super::value::{Data, Take, Value, get, list, read, text};
 use crate::cluster::settings::Keepalived;
 use crate::cluster::{
-    Artifacts, Cluster, ClusterName, Daemon, Firewall, Node, OwnRoles, Pin, PinKind, Pinned, PinnedFile, Preset,
-    Renewal, SecretName, SecretSource, Timings, TlsOrigin, Vip,
+    Artifacts, Cluster, ClusterName, Firewall, Node, OwnRoles, Pin, PinKind, Pinned, PinnedFile, Preset, Renewal,
+    SecretName, SecretSource, Timings, TlsOrigin, Vip,
 };
 
 /// Makes the cluster; `None` if there is no usable name (which was reported already).
@@ -70,7 +70,7 @@ pub(super) fn cluster(root: &Value, file: &Path) -> Option<Cluster> {
 /// Reads `artifacts`. A pinned source archive of etcd, which earlier releases used, causes a warning and is dropped here.
 fn artifacts(root: Option<&Value>) -> Option<Artifacts> {
     let mut artifacts: Artifacts = read(root, "artifacts")?;
-    artifacts.pins.retain(|pin| !matches!((pin.component, &pin.what), (Daemon::Etcd, Pinned::Source(_))));
+    artifacts.pins.retain(|pin| !(pin.component.had_source_archive() && matches!(pin.what, Pinned::Source(_))));
     Some(artifacts)
 }
 

@@ -90,6 +90,7 @@ impl Look {
         let applied = Applied {
             generation: 1,
             step: None,
+            build: None,
             settings: desired.dcs.clone(),
             roles,
             salt: SALT.to_owned(),

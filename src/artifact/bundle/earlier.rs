@@ -45,12 +45,9 @@ impl Manifest {
         self.programs.iter().filter_map(|held| {
             let (daemon, version) = (Daemon::of_word(&held.component)?, Version::parse(&held.version).ok()?);
             let build = held.key.strip_prefix(&format!("{}/{daemon}-", self.system()))?;
-            let is_earlier = match daemon {
-                // This release keys etcd by architecture only. Earlier releases included the operating system.
-                Daemon::Etcd => true,
-                Daemon::Keepalived => KEEPALIVED.contains(&build),
-                _ => false,
-            };
+            // This release keys such a program by architecture only, so a key with the operating system is from an earlier release.
+            let is_earlier =
+                daemon.had_source_archive() || (daemon == Daemon::Keepalived && KEEPALIVED.contains(&build));
             let is_pinned = cluster.artifacts.pins.iter().any(|pin| pin.component == daemon);
             (is_earlier && !is_pinned).then_some((daemon, version, held))
         })

@@ -68,7 +68,7 @@ fn pin(value: &Value, path: &str, context: &Context<'_>) -> Vec<Diagnostic> {
     let (component, kind) = (word("component").unwrap_or_default(), word("kind").unwrap_or_default());
     let wrong = |key, title| Diagnostic::new(Code::PIN, place(key), title);
     let Some((pinned, why)) = Daemon::of_word(component).map(Daemon::pinned) else { return Vec::new() };
-    if (component, kind) == ("etcd", "source") {
+    if kind == "source" && Daemon::of_word(component).is_some_and(Daemon::had_source_archive) {
         let title = msg!("`{path}` is ignored, because quorate does not build etcd from a source archive");
         let help = msg!("Remove the entry, or set `kind: modules` or `kind: release`.");
         return vec![wrong("kind", title).why(why.to_message()).help(help).warning()];
