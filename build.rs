@@ -14,13 +14,13 @@ const ARCHIVE_COMMIT: &str = "packaging/commit";
 fn main() -> ExitCode {
     println!("cargo::rerun-if-env-changed=QUORATE_COMMIT");
     let commit = match env::var_os("QUORATE_COMMIT").filter(|value| !value.is_empty()) {
-        Some(value) => match value.to_str().filter(|text| text.chars().all(|one| one.is_ascii_graphic())) {
-            Some(text) => Some(text.to_owned()),
-            None => {
+        Some(value) => {
+            let Some(text) = value.to_str().filter(|text| text.chars().all(|one| one.is_ascii_graphic())) else {
                 println!("cargo::error=QUORATE_COMMIT must be printable ASCII without spaces, such as a commit hash");
                 return ExitCode::FAILURE;
-            }
-        },
+            };
+            Some(text.to_owned())
+        }
         None => from_archive().or_else(from_repository),
     };
     let version = env::var("CARGO_PKG_VERSION").unwrap_or_default();

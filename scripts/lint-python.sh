@@ -15,6 +15,6 @@ if [ "$(cat "$environment/installed" 2>/dev/null)" != "$tools" ] || ! "$environm
 fi
 
 "$environment/bin/ruff" check --no-cache
-# One run for each file, because unrelated scripts may have the same name.
+# One run for each file, because unrelated scripts may have the same name. A file may import one that ruff.toml exempts, such as rpms.py.
 "$environment/bin/ruff" check --show-files | sed -n "s|^$PWD/\(.*\.py\)$|\1|p" | grep -vE '(^|/)tests/' |
-    xargs -r -d '\n' -n 1 "$environment/bin/mypy" --strict --cache-dir target/mypy
+    xargs -r -d '\n' -n 1 "$environment/bin/mypy" --strict --follow-imports=silent --untyped-calls-exclude=rpms --untyped-calls-exclude=postgresql --cache-dir target/mypy

@@ -14,7 +14,9 @@ fn rendered(cluster: &Cluster, family: OsFamily, network_file: Option<&str>, pat
         OsFamily::Rhel => common::os(family, "rhel", "8.10"),
     };
     let mut facts = common::facts(cluster, &os);
-    facts.values_mut().for_each(|facts| facts.network_file = network_file.map(str::to_owned));
+    for facts in facts.values_mut() {
+        facts.network_file = network_file.map(str::to_owned);
+    }
     let inputs = Inputs { cluster, facts: &facts, secrets: &common::secrets(cluster) };
     let desired = desired(&inputs, &Templates::embedded().unwrap()).unwrap();
     let file = desired.nodes.values().next().unwrap().files.iter().find(|file| file.path == path)?;

@@ -68,7 +68,7 @@ impl Workshop<'_> {
             }
             result(host, &command, &output)
         };
-        let changed = self.events.step(host.name.as_str(), command.step.clone(), changed).await;
+        let changed = self.events.step(host.name.as_str(), command.step.clone(), Box::pin(changed)).await;
         if matches!(changed, Err(ApplyError::Lost(_))) || turn.as_deref().is_some_and(Option::is_some) {
             return changed;
         }
@@ -100,7 +100,7 @@ impl Workshop<'_> {
             **turn = Some(failure.clone());
             Err(ApplyError::from(failure))
         };
-        self.events.step(host.name.as_str(), msg!("testing a new SSH login"), tested).await?;
+        self.events.step(host.name.as_str(), msg!("testing a new SSH login"), Box::pin(tested)).await?;
         if let (Some(failure), Some(turn)) = (rolled_back, &mut turn) {
             // The same transaction would break the next host, whose rollback might fail.
             **turn = Some(failure.clone());

@@ -109,10 +109,10 @@ pub(crate) fn run(context: &Context, options: &Options, templates: Option<&Path>
     if context.json {
         drop(context.json_lines("self-test")?);
     }
-    let text = inventory::read_text(&context.inventory)?;
-    let cluster = context.cluster_of(&text)?;
+    let source = inventory::read_text(&context.inventory)?;
+    let cluster = context.cluster_of(&source)?;
     context.templates()?;
-    let mut test = SelfTest::prepare(&options.settings(context, templates)?, &text, &cluster)?;
+    let mut test = SelfTest::prepare(&options.settings(context, templates)?, &source, &cluster)?;
     let report = options.report.clone().unwrap_or_else(|| format!("quorate-{}.txt", test.name()).into());
     if report.symlink_metadata().is_ok() {
         return Err(Failure::usage(

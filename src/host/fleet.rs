@@ -242,7 +242,9 @@ impl Fleet {
         }
         // Do not act on the answers that arrived before a host reported an unsupported state format.
         if let Some(Err(error)) = self.hosts.values().next().map(|host| host.format.check()) {
-            answers.values_mut().for_each(|answer| *answer = Err(error.clone()));
+            for answer in answers.values_mut() {
+                *answer = Err(error.clone());
+            }
         }
         answers
     }

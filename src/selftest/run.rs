@@ -58,7 +58,7 @@ impl SelfTest {
         ];
         let mut scenario = Scenario::new(settings.program.clone(), workspace.options(), cluster, login);
         scenario.bundle_options.clone_from(&settings.bundle_options);
-        let mut test = Self {
+        let mut prepared = Self {
             workspace,
             scenario,
             backups: settings.backups.clone(),
@@ -69,8 +69,8 @@ impl SelfTest {
             has_cluster: false,
             has_mounts: false,
         };
-        test.report.summary.push(("backups", test.describe_backups().english().to_owned()));
-        Ok(test)
+        prepared.report.summary.push(("backups", prepared.describe_backups().english().to_owned()));
+        Ok(prepared)
     }
 
     /// Returns the name of the test cluster.

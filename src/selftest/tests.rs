@@ -37,15 +37,15 @@ artifacts:
 secrets: {command: [/bin/false]}
 ";
 
-fn write(directory: &Path, name: &str, text: &str) {
+fn write(directory: &Path, name: &str, content: &str) {
     let path = directory.join(name);
     fs::create_dir_all(path.parent().unwrap()).unwrap();
-    fs::write(&path, text).unwrap();
+    fs::write(&path, content).unwrap();
     fs::set_permissions(path, fs::Permissions::from_mode(0o600)).unwrap();
 }
 
 /// Returns the user's cluster, and the workspace that is derived from it.
-fn derive(directory: &Path, text: &str, backups: Backups) -> (Cluster, Result<Workspace, Error>) {
+fn derive(directory: &Path, content: &str, backups: Backups) -> (Cluster, Result<Workspace, Error>) {
     write(directory, "proxy.login", "proxy-user:proxy/password");
     write(directory, "s3.login", "the-access-key:the-secret-key");
     let settings = Settings {
@@ -56,8 +56,8 @@ fn derive(directory: &Path, text: &str, backups: Backups) -> (Cluster, Result<Wo
         bundle_options: Vec::new(),
         backups,
     };
-    let original = inventory::load_text(text, &settings.inventory).unwrap();
-    let workspace = Workspace::create(&settings, text, &original, "self-test-1");
+    let original = inventory::load_text(content, &settings.inventory).unwrap();
+    let workspace = Workspace::create(&settings, content, &original, "self-test-1");
     (original, workspace)
 }
 
@@ -74,8 +74,8 @@ fn cluster_of_commands(workspace: &Workspace) -> Cluster {
 #[test]
 fn the_test_cluster_has_the_users_settings_but_not_the_users_data() {
     let directory = tempfile::tempdir().unwrap();
-    let text = format!("{INVENTORY}backup: {{repository: /mnt/real}}\n");
-    let (original, workspace) = derive(directory.path(), &text, Backups::Temporary);
+    let content = format!("{INVENTORY}backup: {{repository: /mnt/real}}\n");
+    let (original, workspace) = derive(directory.path(), &content, Backups::Temporary);
     let mut workspace = workspace.unwrap();
     let test = inventory::load(&workspace.inventory()).unwrap();
     let settings = |one: &Cluster| format!("{:#?}", (&one.nodes, &one.vip, &one.haproxy, &one.artifacts));
@@ -111,8 +111,8 @@ fn the_test_cluster_never_uses_the_real_archive() {
         ("s3://s3.example/pg", "s3://other-name.example/pg/test", false),
         ("s3://s3.example/pg/shop", "s3://s3.example/pg/test", true),
     ] {
-        let text = format!("{INVENTORY}backup: {{repository: '{real}'}}\n");
-        let result = derive(path, &text, shared(path, repository)).1;
+        let content = format!("{INVENTORY}backup: {{repository: '{real}'}}\n");
+        let result = derive(path, &content, shared(path, repository)).1;
         assert_eq!(
             result.map(drop).map_err(|error| error.exit_code()),
             if is_allowed { Ok(()) } else { Err(2) },
@@ -145,19 +145,19 @@ fn secrets_reach_the_commands_but_not_the_report_or_the_disk() {
     let own =
         ["typed at a prompt", "proxy-user", "proxy/password", "proxy%2Fpassword", "the-access-key", "the-secret-key"];
     for entry in fs::read_dir(workspace.inventory().parent().unwrap()).unwrap() {
-        let text = fs::read_to_string(entry.unwrap().path()).unwrap_or_default();
-        assert!(!own.iter().any(|secret| text.contains(secret)), "{text}");
+        let content = fs::read_to_string(entry.unwrap().path()).unwrap_or_default();
+        assert!(!own.iter().any(|secret| content.contains(secret)), "{content}");
     }
     let all: Vec<&str> = secrets.iter().map(|(_, secret)| secret.expose()).chain(own).collect();
-    let text = format!("{}\nhttp://me:pw@proxy.example/a@b", all.join("\n"));
+    let content = format!("{}\nhttp://me:pw@proxy.example/a@b", all.join("\n"));
     let step = StepResult {
         name: Step::Check,
         outcome: Outcome::Failed,
         ms: None,
-        notes: vec![Message::verbatim(&text)],
-        log: text.clone(),
+        notes: vec![Message::verbatim(&content)],
+        log: content.clone(),
     };
-    let report = Report { steps: vec![step], diagnostics: text, ..Report::default() }.render(&workspace.secrets);
+    let report = Report { steps: vec![step], diagnostics: content, ..Report::default() }.render(&workspace.secrets);
     assert!(!all.iter().any(|secret| report.contains(secret)), "{report}");
     assert_eq!(report.matches("http://(secret)@proxy.example/a@b").count(), 3, "{report}");
     assert!(!report.contains("passed"), "{report}");

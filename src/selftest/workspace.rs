@@ -225,8 +225,8 @@ fn check_repository(text: &str, has_login: bool, original: &Cluster) -> Result<(
     let bucket = crate::cluster::Bucket::read(text);
     let is_real = match (&bucket, real) {
         // The endpoints are not compared, because one service can have several names.
-        (Some(test), Some(Repository::Bucket(real))) => {
-            test.name == real.name && overlap(test.path.as_ref(), real.path.as_ref())
+        (Some(chosen), Some(Repository::Bucket(real))) => {
+            chosen.name == real.name && overlap(chosen.path.as_ref(), real.path.as_ref())
         }
         (None, Some(Repository::Folder(real))) => overlap(text.as_ref(), real),
         _ => false,

@@ -367,27 +367,27 @@ impl World {
         done
     }
 
+    /// Returns the output of the survey script.
+    fn survey_answer(&mut self, name: &NodeName, command: &Command) -> String {
+        let mut text = survey(&self.addresses[name], self.clock);
+        if let Some((from, to)) = self.altered.get(name) {
+            text = text.replace(from, to);
+        }
+        let installed = |package: &str| self.machines[name].packages.contains(package);
+        let versions = self.package_lines(name, "installed", installed);
+        let remembered = state::remembered(&self.machines[name], self.clock);
+        // With the probe among its arguments, the cluster is asked too.
+        let probe = if command.args[0].is_empty() { String::new() } else { self.probe(name, command) };
+        format!("{text}=versions 0 {}\n{versions}\n{remembered}{probe}", versions.len())
+    }
+
     /// Does what the command's script would do; its exit code, its standard output, and how long it takes.
     fn act(&mut self, name: &NodeName, command: &Command) -> (i32, String, Duration) {
         let at_once = |code, text| (code, text, Duration::ZERO);
         let (clock, args) = (self.clock, &command.args);
         match command.id {
             "probe" => at_once(0, self.probe(name, command)),
-            "survey" => {
-                let mut text = survey(&self.addresses[name], clock);
-                if let Some((from, to)) = self.altered.get(name) {
-                    text = text.replace(from, to);
-                }
-                let installed = |package: &str| self.machines[name].packages.contains(package);
-                let versions = self.package_lines(name, "installed", installed);
-                text += &format!("=versions 0 {}\n{versions}\n", versions.len());
-                text += &state::remembered(&self.machines[name], clock);
-                // With the probe among its arguments, the cluster is asked too.
-                if !args[0].is_empty() {
-                    text += &self.probe(name, command);
-                }
-                at_once(0, text)
-            }
+            "survey" => at_once(0, self.survey_answer(name, command)),
             "state" => at_once(0, state::state(&self.machines[name], args, clock)),
             "forecast" => {
                 let installs =
@@ -397,7 +397,6 @@ impl World {
             "openssl-version" => {
                 at_once(0, self.package_lines(name, "", |package| package == args[0]).replace(" openssl-libs ", ""))
             }
-            "automatic-updates" => at_once(0, String::new()),
             "live-files" => at_once(0, self.live(name, args)),
             "leftovers" => at_once(0, self.leftovers(name, args)),
             "journal-end" => {
@@ -407,7 +406,9 @@ impl World {
             }
             // What the mark of a handover is for is proven on real hosts.
             "log" | "history" | "current-generation" | "former-inventory" | "mark-handover" | "unmark-handover"
-            | "checkpoint" | "copy-begun" | "allow-copy" | "mark-copy" | "unmark-copy" => at_once(0, String::new()),
+            | "checkpoint" | "copy-begun" | "allow-copy" | "mark-copy" | "unmark-copy" | "automatic-updates" => {
+                at_once(0, String::new())
+            }
             "holder" => at_once(0, self.machines[name].lock.as_ref().map(|lock| lock.line.clone()).unwrap_or_default()),
             "retire" | "remove-data" | "remove-rest" | "forget" => {
                 let (code, text) = self.remove(name, command);

@@ -5,7 +5,6 @@ OpenSSL 3.0 exits when it finds a later OpenSSL, and Python cannot import pyexpa
 
 import os
 import shutil
-from typing import Dict, List
 
 from postgresql import put
 from rpms import Package
@@ -29,7 +28,7 @@ RESTART_SSHD = '[ "$1" -eq 0 ] || systemctl try-restart sshd.service >/dev/null 
 OLD_EXPAT = 'import sys; sys.modules["pyexpat"] = None\n'
 
 
-def label(packages: Dict[str, Package], names: tuple, version: str, release: str, epoch: int = 0) -> None:
+def label(packages: dict[str, Package], names: tuple[str, ...], version: str, release: str, epoch: int = 0) -> None:
     """Labels the packages of one source. The others require exactly this release of the first one."""
     for name in names:
         package = packages[name]
@@ -45,7 +44,7 @@ def copy_sshd(target: str) -> None:
     shutil.copy("/usr/sbin/sshd", target)
 
 
-def split(major: int, packages: List[Package], stage: str) -> List[Package]:
+def split(major: int, packages: list[Package], stage: str) -> list[Package]:
     """Labels the system packages among `packages` as the current release, and returns their outdated release."""
     new = {package.name: package for package in packages}
     old = {name: new[name].copy() for name in ("expat",) + (OPENSSL + OPENSSH if major == 9 else ())}
@@ -69,7 +68,7 @@ def split(major: int, packages: List[Package], stage: str) -> List[Package]:
     return list(old.values())
 
 
-def freeze(source: str, target: str, packages: List[Package]) -> None:
+def freeze(source: str, target: str, packages: list[Package]) -> None:
     """Fills the repository of the outdated minor release with some packages of the current repository."""
     os.makedirs(f"{target}/Packages")
     for package in packages:
