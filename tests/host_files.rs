@@ -11,7 +11,7 @@ use crate::common;
 fn rendered(cluster: &Cluster, family: OsFamily, network_file: Option<&str>, path: &str) -> Option<Vec<String>> {
     let os = match family {
         OsFamily::Debian => common::os(family, "ubuntu", "24.04"),
-        OsFamily::Rhel => common::os(family, "rhel", "8.10"),
+        OsFamily::Rhel => common::os(family, "rhel", "9.7"),
     };
     let mut facts = common::facts(cluster, &os);
     for facts in facts.values_mut() {

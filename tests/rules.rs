@@ -564,7 +564,9 @@ fn a_parameter_of_one_node_concerns_that_node_alone() {
 #[test]
 fn the_watchdog_is_armed_by_a_restart_under_a_pause() {
     let plan = wants(|look| look.cluster.patroni.watchdog = Watchdog::Required).plan();
-    assert_eq!(ids(&plan), ["cluster/patroni/pause-restart"]);
+    // The hosts get the udev rule first.
+    let expected = ["db01/host/prepare", "db02/host/prepare", "db03/host/prepare", "cluster/patroni/pause-restart"];
+    assert_eq!(ids(&plan), expected);
 }
 
 type Change = fn(&mut Look, u16);
