@@ -217,7 +217,7 @@ fn upgrades_and_downgrades(lab: &Lab) {
     output(lab, "db03", &release("9.7", false));
     output(lab, "db03", r"sed -i '/^\[pgdg15\]/a exclude=postgresql15*-1PGDG*' /etc/yum.repos.d/pgdg-redhat-all.repo");
     output(lab, "db03", "mv /var/lib/quorate/packages /root/");
-    let plan = lab.verb(&["upgrade", "db03"]).exits(5).out;
+    let plan = lab.verb(&["upgrade", "db03"]).exits(5).err;
     assert!(plan.contains("cannot be undone"), "{plan}");
     output(lab, "db03", "mv /root/packages /var/lib/quorate/");
 
@@ -228,7 +228,7 @@ fn upgrades_and_downgrades(lab: &Lab) {
     output(lab, "db03", &format!("rm {PLUGINS}/locks_openssh.py"));
 
     let upgraded = lab.verb(&["upgrade", "db03", "--yes"]).exits(0);
-    assert!(!upgraded.out.contains("cannot be undone"), "{}", upgraded.out);
+    assert!(!upgraded.err.contains("cannot be undone"), "{}", upgraded.err);
     assert_eq!((postgresql(lab, "db03"), libraries(lab, "db03").as_str()), (postgresql(lab, "db01"), NEW));
     assert!(accepts_logins(lab, "db03"));
     lab.verb(&["upgrade", "db03", "--to", &former, "--yes"]).exits(0);
