@@ -41,7 +41,7 @@ pub enum Error {
     Script {
         /// The node.
         node: NodeName,
-        /// What the script does.
+        /// The description of the step.
         step: Message,
         /// Its standard error.
         output: String,

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 /// A longer pause between two acknowledged writes counts as an outage.
 const OUTAGE_MS: u64 = 500;
 
-/// What a writing client saw during a period.
+/// The results of a client's writes during a period.
 #[derive(Debug, Default, Clone, PartialEq, Eq)]
 pub struct Figures {
     /// The number of attempted writes.

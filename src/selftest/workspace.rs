@@ -22,7 +22,7 @@ pub(super) const ROLE: &str = "self_test";
 /// The parameters that send WAL to an archive, besides those that run a command.
 const ARCHIVE_PARAMETERS: [&str; 2] = ["archive_mode", "archive_library"];
 
-/// What the user has chosen for a self-test.
+/// The options of a self-test.
 pub struct Settings {
     /// The quorate executable.
     pub program: PathBuf,

@@ -109,7 +109,7 @@ pub(crate) struct World {
     pub(crate) newest: &'static str,
     /// The versions of packages that the repositories offer and that the hosts get, where they matter.
     pub(crate) versions: BTreeMap<NodeName, BTreeMap<&'static str, &'static str>>,
-    /// What a simulated installation prints on a host instead of the packages that it is asked for.
+    /// The output of the simulated installation on a host. By default, it lists the requested packages.
     pub(crate) forecasts: BTreeMap<NodeName, String>,
     /// Hosts without power.
     off: BTreeSet<NodeName>,

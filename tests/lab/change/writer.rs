@@ -141,7 +141,7 @@ impl Drop for Client {
     }
 }
 
-/// What the writer saw in some time, with the assertions of the lab tests.
+/// The results of the writer during a period, with the assertions of the lab tests.
 #[derive(Default, Clone, PartialEq, Eq)]
 pub(super) struct Figures(selftest::Figures);
 
