@@ -57,7 +57,7 @@ pub(super) fn ensure(lab: &Lab) -> Result<(), Error> {
 
     let net = format!("--net={}", lab.name.namespace_file().display());
     let inside = masquerade("quorate_lab", &format!("oifname \"{UPLINK}\""));
-    program::feed(phrase!("setting up NAT in the lab"), "nsenter", &[&net, "nft", "-f", "-"], &inside)?;
+    program::feed(phrase!("setting up NAT in the lab"), "nsenter", &[net.as_str(), "nft", "-f", "-"], &inside)?;
     let outside = masquerade(&table(&lab.name), &format!("ip saddr {lab_end} oifname != \"{outer}\""));
     program::feed(phrase!("setting up NAT on this machine"), "nft", &["-f", "-"], &outside)?;
     let forward = ["-c", "echo 1 >/proc/sys/net/ipv4/ip_forward"];
