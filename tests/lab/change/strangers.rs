@@ -159,7 +159,9 @@ pub(super) fn wrong_servers(stage: &mut Stage) {
         ("name", "certificate is not valid for '192.168.13.48'"),
     ] {
         let text = std::fs::read_to_string(stage.work().join(format!("server-{shown}.pem"))).expect("made before");
-        let put = "cat >/run/shown.pem; for file in /etc/patroni/tls/postgresql.pem /etc/etcd/tls/etcd.pem; do cat /run/shown.pem >$file; done; \
+        // The files are replaced by a rename, because Patroni may still be reading them for the previous reload.
+        let put = "cat >/run/shown.pem; for file in /etc/patroni/tls/postgresql.pem /etc/etcd/tls/etcd.pem; do \
+                   cp -p $file $file.new && cat /run/shown.pem >$file.new && mv $file.new $file || exit; done; \
                    systemctl reload patroni";
         fed(&mut stage.inside(replica, &["sh", "-c", put]), &text).exits(0);
         until(&format!("verify says: {why}"), Duration::from_secs(30), || {
