@@ -1,6 +1,6 @@
 # Puts back what a change of one unit replaced: what lies in the folder of this script. quorate runs it when the change fails
 # its gate; a timer of the host runs it when nobody confirmed the change. Running it twice does no harm.
-# Before this stands the function `reload`, which makes a unit read its files anew, and `flush`.
+# The functions `flush` and `reload` are prepended. `reload` makes a unit reload its configuration.
 main() {
     umask 077
     undo=${0%/*}

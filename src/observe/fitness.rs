@@ -55,7 +55,7 @@ pub(super) fn unknown_versions(context: &RunContext<'_>, observation: &Observati
     unknown.into_iter().map(|(text, hint)| Finding::down("version.unknown", "cluster", text).remedy(hint)).collect()
 }
 
-/// Refuses a change where Patroni would be asked in a way that it does not speak, or PostgreSQL demand a certificate that nobody shows.
+/// Refuses a change that would query Patroni with the wrong protocol, or require a client certificate that is not presented.
 pub(super) fn older_template(desired: &Desired) -> Option<Refusal> {
     let refusal = |fits: fn(&DesiredNode) -> bool, rule, instead| {
         let (node, _) = desired.nodes.iter().find(|(_, node)| !fits(node))?;

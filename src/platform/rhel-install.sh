@@ -1,5 +1,5 @@
-# Arguments: packages. Nothing is asked, nothing merely recommended comes along, and no service of a package is started: on this
-# family a package starts nothing by itself. Follows rhel-transaction.sh.
+# Installs the packages in the arguments, without prompts and without weak dependencies. On RHEL, installing a package does not
+# start its service. Requires the functions of rhel-transaction.sh.
 # When the line to us breaks, this goes on to its end instead of leaving packages half unpacked; the next run waits for it (dnf's
 # own lock). So nothing is written to that line before the end.
 trap '' HUP INT PIPE TERM
