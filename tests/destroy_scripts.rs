@@ -13,9 +13,9 @@ use quorate::plan::{DataKind, DataMark, FoundData, Leftovers, leftovers_script};
 const DATA: &str = concat!(
     include_str!("../src/host/flush.sh"),
     include_str!("../src/apply/account.sh"),
-    include_str!("../src/apply/remove-data.sh")
+    include_str!("../src/apply/destroy/remove-data.sh")
 );
-const REST: &str = include_str!("../src/apply/remove-rest.sh");
+const REST: &str = include_str!("../src/apply/destroy/remove-rest.sh");
 
 fn shell(script: &str, args: &[&str]) -> Output {
     Command::new("/bin/sh").args(["-c", script, "sh"]).args(args).env("LC_ALL", "C").output().unwrap()

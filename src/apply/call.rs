@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use super::switchover::LIMIT;
+use super::database::switchover::LIMIT;
 use super::{ApplyError, FailureKind, Run, step};
 use crate::cluster::{Endpoint, NodeName};
 use crate::component::{self, Aside, Component, LeaderUpdates};

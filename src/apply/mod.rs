@@ -3,57 +3,32 @@
 //! Everything that can fail without harm comes first, on all hosts at once: downloads, builds, packages, staged and checked
 //! files. Only then do files go live and services start, each stage behind a gate that asks the cluster itself.
 
-mod activate;
-#[cfg(test)]
-mod archive_tests;
-mod build;
-mod build_tools;
-mod bundle;
 mod call;
-mod candidate;
-mod change;
-mod check;
 mod database;
 mod destroy;
 mod error;
-mod forecast;
-mod gate;
 mod install;
-mod judge;
-mod leave;
-mod openssl;
+mod members;
 mod operate;
 mod other_runs;
-mod packages;
 mod packages_error;
-mod patience;
-mod pause;
-mod proxy;
 mod record;
 mod restore;
-mod retire;
-#[cfg(test)]
-mod script_tests;
-mod settings;
-mod spread;
-mod supply;
-mod switchover;
-mod updates;
-mod upgrade;
-#[cfg(test)]
-mod upgrade_tests;
-mod voter;
+mod rollout;
+mod wait;
 
-pub use bundle::{BundleOrder, create_bundle};
-pub use check::check;
 pub use destroy::{Destroyed, destroy};
 pub use error::{ApplyError, FailureKind, StepFailure};
-pub use forecast::preview;
+pub use install::bundle::{BundleOrder, create_bundle};
+pub use install::check::check;
+pub use install::forecast::preview;
 pub use operate::operate;
 pub use packages_error::PackageFailure;
 pub use record::forget_old;
 
-use supply::Supplies;
+use install::supply::Supplies;
+use install::{build, forecast, supply};
+use wait::health;
 
 // Work on all hosts at once, on this task: it borrows the run, which tasks of their own could not.
 use futures_util::future::join_all as all;
@@ -109,7 +84,7 @@ pub async fn apply(
     if observation.plan.is_empty() {
         events.send(Event::Phase { name: "verify" });
         let mut observation = observation;
-        gate::fixed(context, fleet, &mut observation, events).await;
+        health::fixed(context, fleet, &mut observation, events).await;
         let findings = observation.findings(context);
         events.send(Event::Judged { findings: findings.clone() });
         let proven = Verdict::of(&findings).level() == Level::Ok && !observation.is_kept();
@@ -223,7 +198,7 @@ async fn locked_apply(
 }
 
 /// A run under way.
-struct Run<'a> {
+pub(crate) struct Run<'a> {
     id: String,
     context: &'a RunContext<'a>,
     fleet: &'a Fleet,
@@ -257,7 +232,7 @@ impl Run<'_> {
         }
         activated?;
         self.events.send(Event::Phase { name: "verify" });
-        let findings = gate::settled(self.context, self.fleet, self.observation, self.events).await?;
+        let findings = health::settled(self.context, self.fleet, self.observation, self.events).await?;
         Ok((findings, self.keep().await?))
     }
 }

@@ -2,8 +2,8 @@
 
 use std::time::Instant;
 
-use super::build::Workshop;
-use super::{ApplyError, Outcome, Run, Supplies, gate, locked, other_runs, record, stop_here};
+use super::install::build::Workshop;
+use super::{ApplyError, Outcome, Run, Supplies, health, locked, other_runs, record, stop_here};
 use crate::cluster::ComponentName;
 use crate::component::Gate;
 use crate::health::{Finding, Level, Scope};
@@ -73,7 +73,7 @@ async fn look(
         !matches!(operation, Operation::Remove(_) | Operation::Recover(_) | Operation::Failover(_) | Operation::Resume);
     if waits && !not_well(&observation.unexcused(context, observation.health.clone(), &[])).is_empty() {
         // A replica that has just restarted, a standby that is not chosen yet: both come by themselves.
-        gate::fixed(context, fleet, &mut observation, events).await;
+        health::fixed(context, fleet, &mut observation, events).await;
         observation = observe(context, fleet, events, VipWrite::Tested).await?;
     }
     Ok(observation)
@@ -116,7 +116,7 @@ impl Run<'_> {
                 let leads = Gate::new(until, Scope::Everything, &["patroni.leader", "sql.write"], 120);
                 return self.wait(leads, ComponentName::Patroni.as_str()).await.map(|()| Vec::new());
             }
-            gate::healed(self.context, self.fleet, self.observation, self.events).await
+            health::healed(self.context, self.fleet, self.observation, self.events).await
         };
         // What follows from what was asked: a paused cluster, a node that is none of it any more, restored data whose first backup has just begun.
         let expected = |finding: &Finding| match finding.id {

@@ -1,5 +1,5 @@
 # Functions for the scripts that install packages. The caller defines `run` (dnf with its options) and `log` (the file with run's output).
-# Exit codes, which src/apply/packages.rs reads:
+# Exit codes, which src/apply/install/packages.rs reads:
 #   80  QUORATE_ADD_ONLY is set, and the transaction would replace installed packages; it was not run
 #   81  the transaction would change OpenSSL's release series, and OpenSSH cannot be upgraded with it; it was not run
 #   82  the transaction broke sshd and was rolled back

@@ -419,7 +419,7 @@ ctypes.CDLL(None).renameat2(-100, link.encode(), -100, folder.encode(), 2)
 pub(super) fn removal_raced(stage: &mut Stage) {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/apply");
     let read = |name: &str| fs::read_to_string(root.join(name)).expect("a script of ours");
-    let script = read("account.sh") + &read("remove-data.sh");
+    let script = read("account.sh") + &read("destroy/remove-data.sh");
     let (node, folder) = ("db02", "/srv/pg/data");
     // Folders of the same names: whoever goes on by path removes these.
     let fill = "for part in $(seq 1 40); do mkdir -p $part && (cd $part && seq 1 100 | xargs touch); done";

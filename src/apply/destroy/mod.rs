@@ -1,0 +1,243 @@
+//! Drives a removal: looks, asks for approval, takes the locks, then takes everything away in the removal's order. Each step can be
+//! done again, and the host's own mark goes last, so a run that dies is finished by the next.
+
+use std::time::{Duration, Instant};
+
+use super::{ApplyError, all, locked, record, stay_connected, step};
+use crate::cluster::{ComponentName, NodeName, sha256};
+use crate::component::KeepsRunning;
+use crate::host::journal::{self, Record};
+use crate::host::{Command, Fleet, Host, HostError};
+use crate::message::{Message, msg};
+use crate::observe::{Event, Events, ObserveError, RemovalView, RunContext, millis, removal_view};
+use crate::plan::{self, DataFate, KEPT, RemovalStage, RemovalStep, Thing, ThingKind};
+
+/// PostgreSQL's last checkpoint takes as long as its disks need.
+pub(super) const STOP_LIMIT: Duration = Duration::from_secs(1500);
+/// Millions of files are not removed in a moment.
+const DATA_LIMIT: Duration = Duration::from_secs(4 * 3600);
+
+/// What a run ended with.
+pub struct Destroyed {
+    /// What was to go.
+    pub removal_view: RemovalView,
+    /// Whether anything was done.
+    pub changed: bool,
+    /// Folders that stay, because something of others is in them.
+    pub folders: Vec<(NodeName, String)>,
+    /// The last line of the journal, which the hosts have no more.
+    pub journal: Option<String>,
+}
+
+/// Takes a cluster away. `approve` sees what would go before anything is changed, and may refuse it.
+///
+/// # Errors
+/// [`ApplyError`]: its exit code tells whether anything was changed.
+pub async fn destroy(
+    context: &RunContext<'_>,
+    fleet: &mut Fleet,
+    events: &Events,
+    data: DataFate,
+    approve: impl AsyncFnOnce(&RemovalView) -> Result<(), ApplyError>,
+) -> Result<Destroyed, ApplyError> {
+    events.send(Event::Phase { name: "observe" });
+    let seen = removal_view(context, fleet, events, data).await?;
+    seen.permitted()?;
+    if seen.removal.is_empty() {
+        return Ok(Destroyed { removal_view: seen, changed: false, folders: Vec::new(), journal: None });
+    }
+    let asked = Instant::now();
+    tokio::select! {
+        approved = approve(&seen) => approved?,
+        () = stay_connected(fleet) => {}
+    }
+    events.send(Event::Approved { actions: seen.removal.steps.len(), ms: millis(asked.elapsed()) });
+    let holder = record::holder(context.operator)?;
+    fleet.lock(&holder).await.map_err(locked)?;
+    let outcome = locked_destroy(context, fleet, events, data, seen, &holder.run).await;
+    fleet.unlock().await;
+    outcome
+}
+
+async fn locked_destroy(
+    context: &RunContext<'_>,
+    fleet: &Fleet,
+    events: &Events,
+    data: DataFate,
+    approved: RemovalView,
+    id: &str,
+) -> Result<Destroyed, ApplyError> {
+    // Whoever typed a name thought about it for a while: what was shown is looked at once more.
+    let seen = removal_view(context, fleet, events, data).await?;
+    seen.permitted()?;
+    if seen.removal.shape() != approved.removal.shape() {
+        let _ = tidy(fleet, &seen).await;
+        return Err(ApplyError::changed_since_planning());
+    }
+    let run = Removing { id, context, fleet, events, seen: &seen, data };
+    run.begins().await?;
+    events.send(Event::Phase { name: "destroy" });
+    events.set_serving(true);
+    let done = run.carry_out().await;
+    events.set_serving(false);
+    if let Err(error) = &done {
+        // Where the journal is gone already, so is the lock: nothing is written there.
+        let _ = run.write(&[run.end(i32::from(error.exit_code()), &error.to_string())]).await;
+    }
+    let tidied = tidy(fleet, &seen).await;
+    let folders = done?;
+    tidied?;
+    let journal = Some(run.end(0, "ok").line().trim_end().to_owned());
+    Ok(Destroyed { removal_view: seen, changed: true, folders, journal })
+}
+
+/// On hosts from which nothing was to go, the lock has left its folder.
+async fn tidy(fleet: &Fleet, seen: &RemovalView) -> Result<(), ObserveError> {
+    let concerned = |host: &Host| seen.removal.steps.iter().any(|step| step.node == host.name);
+    let question = |host: &Host| {
+        (!concerned(host)).then(|| Command::new("tidy", msg!("removing the lock directory"), "rm -rf /run/quorate"))
+    };
+    let failed: Vec<HostError> = fleet.ask_some(question).await.into_values().filter_map(Result::err).collect();
+    if failed.is_empty() { Ok(()) } else { Err(ObserveError::Hosts(failed)) }
+}
+
+/// A removal under way.
+struct Removing<'a> {
+    id: &'a str,
+    context: &'a RunContext<'a>,
+    fleet: &'a Fleet,
+    events: &'a Events,
+    seen: &'a RemovalView,
+    data: DataFate,
+}
+
+impl Removing<'_> {
+    /// Does all steps; those of one stage and rank at once. The folders that stay.
+    async fn carry_out(&self) -> Result<Vec<(NodeName, String)>, ApplyError> {
+        let mut rest = self.seen.removal.steps.as_slice();
+        let mut stay = Vec::new();
+        while let Some(first) = rest.first() {
+            super::stop_here(self.events)?;
+            let together = rest.iter().take_while(|step| (step.stage, step.rank) == (first.stage, first.rank)).count();
+            let (wave, later) = rest.split_at(together);
+            rest = later;
+            if first.stage == RemovalStage::Memory {
+                // Where the journal stays, it is to tell the end; where it goes, it tells it to whoever comes after a run that died.
+                self.write(&[self.end(0, "ok")]).await?;
+            }
+            for done in all(wave.iter().map(|step| self.step(step))).await {
+                stay.extend(done?);
+            }
+        }
+        Ok(stay)
+    }
+
+    async fn step(&self, planned: &RemovalStep) -> Result<Vec<(NodeName, String)>, ApplyError> {
+        let host = self.fleet.host(&planned.node).ok_or_else(|| ApplyError::not_connected(&planned.node))?;
+        let command = self.command(planned);
+        let label = msg!("{node}: {description}", node = planned.node, description = command.step);
+        let said = self
+            .events
+            .action(&planned.id, label, async { step(self.events, host, command).await.map(|output| output.text()) })
+            .await?;
+        if planned.stage != RemovalStage::Rest {
+            return Ok(Vec::new());
+        }
+        Ok(said
+            .lines()
+            .filter(|line| line.starts_with('/'))
+            .map(|line| (planned.node.clone(), line.to_owned()))
+            .collect())
+    }
+
+    fn command(&self, planned: &RemovalStep) -> Command {
+        let stage = planned.stage;
+        let title = match stage {
+            RemovalStage::Files => msg!("removing files"),
+            RemovalStage::Data => msg!("deleting the data directories"),
+            RemovalStage::Rest => msg!("removing programs, accounts and directories"),
+            RemovalStage::Memory => msg!("removing quorate's records of the cluster"),
+            RemovalStage::Service(_) => msg!("removing {service}", service = stage.as_str()),
+        };
+        match stage {
+            RemovalStage::Data => {
+                let args = planned.things.iter().filter_map(|thing| {
+                    let data = thing.data.as_ref()?;
+                    let real = if data.real.is_empty() { &thing.name } else { &data.real };
+                    Some([
+                        data.kind.as_str().to_owned(),
+                        data.kind.account().to_owned(),
+                        real.clone(),
+                        thing.name.clone(),
+                    ])
+                });
+                let script = concat!(include_str!("../account.sh"), include_str!("remove-data.sh"));
+                Command::new("remove-data", title, script).args(args.flatten()).timeout(DATA_LIMIT)
+            }
+            RemovalStage::Rest => {
+                let args = planned.things.iter().map(|thing| [thing.kind.as_str().to_owned(), thing.name.clone()]);
+                Command::new("remove-rest", title, include_str!("remove-rest.sh"))
+                    .args(args.flatten())
+                    .timeout(Duration::from_secs(600))
+            }
+            RemovalStage::Memory => {
+                let stays: &[&str] = if self.data == DataFate::Stays { &KEPT } else { &[] };
+                Command::new("forget", title, include_str!("forget.sh")).args(stays.iter().copied())
+            }
+            _ => self.retire(title, planned),
+        }
+    }
+
+    fn retire(&self, title: Message, planned: &RemovalStep) -> Command {
+        let of = |kind: ThingKind| {
+            let things = planned.things.iter().filter(move |thing| thing.kind == kind);
+            let mut names: Vec<String> = things.map(|thing: &Thing| thing.name.clone()).collect();
+            plan::stop_order(&mut names);
+            names
+        };
+        let node = &planned.node;
+        let keeps_running = planned.stage.keeps_running();
+        let database = keeps_running == Some(KeepsRunning::Database);
+        let host = self.seen.hosts.get(node).filter(|_| database);
+        let bin = host.map(|host| host.programs.clone()).unwrap_or_default();
+        let data = host.map(|host| host.folder(ComponentName::Postgresql).to_owned());
+        let vip = if keeps_running == Some(KeepsRunning::Vip) {
+            self.context.cluster.vip.address.to_string()
+        } else {
+            String::new()
+        };
+        let kinds = [ThingKind::Service, ThingKind::File, ThingKind::Reload];
+        Command::new("retire", title, include_str!("../retire.sh"))
+            .args(kinds.map(|kind| of(kind).len().to_string()))
+            .args([vip, bin, data.unwrap_or_default()])
+            .args(kinds.into_iter().flat_map(of))
+            .timeout(STOP_LIMIT)
+    }
+
+    async fn begins(&self) -> Result<(), ApplyError> {
+        let operator = self.context.operator;
+        let record = Record::Begin {
+            run: self.id.to_owned(),
+            at: record::now(),
+            who: format!("{}@{}", operator.user, operator.machine),
+            command: operator.command.clone(),
+            inventory: sha256(operator.inventory.as_bytes()),
+            generation: None,
+            actions: self.seen.removal.steps.iter().map(|step| step.id.clone()).collect(),
+            sensitive: Vec::new(),
+        };
+        self.write(&[record]).await
+    }
+
+    fn end(&self, exit: i32, result: &str) -> Record {
+        let result = self.context.secrets.redact(result);
+        Record::End { run: self.id.to_owned(), at: record::now(), exit, result }
+    }
+
+    /// Writes into the journals of the hosts from which something goes.
+    async fn write(&self, records: &[Record]) -> Result<(), ApplyError> {
+        let hosts = self.fleet.hosts().filter(|host| self.seen.removal.steps.iter().any(|step| step.node == host.name));
+        let writes = hosts.map(|host| async { step(self.events, host, journal::append(records)).await.map(drop) });
+        all(writes).await.into_iter().collect()
+    }
+}

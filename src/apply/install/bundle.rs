@@ -1,0 +1,274 @@
+//! Makes a bundle on one host that reaches the registries: programs are built and packages fetched there, and all of it comes back here.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+
+use super::build::{Missing, Programs, Workshop};
+use super::packages::UpgradeQueue;
+use super::prepare::PACKAGES_LIMIT;
+use crate::apply::{ApplyError, PackageFailure, failure, record, step};
+use crate::artifact::ArtifactError;
+use crate::artifact::bundle::{BundleWriter, BundledProgram, Manifest, Sum, Written, package_entry, program_entry};
+use crate::cluster::{Facts, NodeName, exit, sha256};
+use crate::component::{self, Inputs, Program, Repository};
+use crate::health::Survey;
+use crate::host::{Command, Fleet, Held, Host};
+use crate::message::{ToMessage, msg, plural};
+use crate::observe::{self, Event, Events, ObserveError, RunContext};
+use crate::platform;
+
+/// Arguments: a folder, files in it.
+const READ: &str = r#"cd "$1" && shift && cat -- "$@""#;
+
+/// How much is read at once.
+const PIECE: u64 = 32 << 20;
+
+/// Where a bundle goes, and whether it is signed.
+#[derive(Debug, Clone, Copy)]
+pub struct BundleOrder<'a> {
+    /// The file.
+    pub place: &'a Path,
+    /// The key that signs its list of sums.
+    pub key: Option<&'a Path>,
+}
+
+/// What the nodes of a cluster need, all together.
+struct Wanted {
+    programs: Vec<Program>,
+    packages: Vec<String>,
+    repositories: Vec<Repository>,
+}
+
+/// Makes a bundle of all that the nodes need, on that host of the fleet. Nothing is changed there but what building needs.
+///
+/// # Errors
+/// [`ApplyError`]: no half bundle is left.
+pub async fn create_bundle(
+    context: &RunContext<'_>,
+    fleet: &Fleet,
+    on: &NodeName,
+    events: &Events,
+    order: BundleOrder<'_>,
+) -> Result<(Manifest, Written), ApplyError> {
+    let host = fleet.host(on).ok_or_else(|| ApplyError::not_connected(on))?;
+    events.send(Event::Phase { name: "look" });
+    let survey = observe::survey(context, host, events).await?;
+    let workshop = Workshop { context, fleet, events };
+    let mut facts = facts(context, host, &survey)?;
+    facts.openssl = workshop.openssl(host, &facts.os).await?;
+    let wanted = wanted(context, &facts)?;
+    events.send(Event::Phase { name: "build" });
+    // It lacks every program: what building for it gives is what the bundle takes.
+    let lack = Missing { node: on, facts: &facts, archive: survey.archive.as_deref(), programs: &wanted.programs };
+    let making = workshop.order(&[lack], false).await?;
+    let programs = workshop.with_certificates(&[host], workshop.make(making, &UpgradeQueue::default())).await?;
+    events.send(Event::Phase { name: "fetch" });
+    let (folder, held) = folder(host).await?;
+    let repository = format!("{folder}/packages");
+    let fetched = workshop.with_certificates(&[host], fetch(&workshop, host, &facts, &repository, &wanted)).await;
+    let made = match fetched {
+        Ok(files) => {
+            events.send(Event::Phase { name: "write" });
+            let shelf = Shelf { context, host, survey: &survey, facts: &facts, wanted: &wanted, programs: &programs };
+            let writing = shelf.write(&repository, files, order);
+            events.step("", msg!("writing the offline bundle"), writing).await
+        }
+        Err(error) => Err(error),
+    };
+    held.release().await;
+    made
+}
+
+/// The facts of a node of this host's system; what else a node is does not bear on packages and programs.
+fn facts(context: &RunContext<'_>, host: &Host, survey: &Survey) -> Result<Facts, ApplyError> {
+    let like = component::assumed_facts(context.cluster).facts.into_values().next();
+    let arch = crate::cluster::Arch::from_machine(&survey.machine);
+    match (like, survey.os.clone(), arch) {
+        (Some(like), Some(os), Some(arch)) => Ok(Facts { os, arch, ..like }),
+        _ => Err(ApplyError::Unsuited(msg!(
+            "{host} runs {system} on {architecture}, which quorate does not support",
+            host = host.name,
+            system = survey.os_name,
+            architecture = survey.machine
+        ))),
+    }
+}
+
+fn wanted(context: &RunContext<'_>, facts: &Facts) -> Result<Wanted, ApplyError> {
+    let all = context.cluster.nodes.iter().map(|node| (node.name.clone(), facts.clone())).collect();
+    let inputs = Inputs { cluster: context.cluster, facts: &all, secrets: context.secrets };
+    let desired = component::desired(&inputs, context.templates)?;
+    let (mut programs, mut packages, mut repositories) = (Vec::new(), BTreeSet::new(), Vec::new());
+    for node in desired.nodes.into_values() {
+        packages.extend(node.packages);
+        programs.extend(node.programs.into_iter().filter(|one| !programs.contains(one)).collect::<Vec<_>>());
+        repositories
+            .extend(node.repositories.into_iter().filter(|one| !repositories.contains(one)).collect::<Vec<_>>());
+    }
+    Ok(Wanted { programs, packages: packages.into_iter().collect(), repositories })
+}
+
+/// A folder on the host that is removed when the guard is dropped, or we are gone.
+async fn folder(host: &Host) -> Result<(String, Box<dyn Held>), ApplyError> {
+    let command =
+        Command::new("bundle-folder", msg!("creating a temporary directory"), include_str!("bundle-folder.sh"));
+    let (output, held) = host.hold(&command).await.map_err(ObserveError::from)?;
+    let path = output.text().trim().to_owned();
+    match held {
+        Some(held) if path.starts_with("/var/tmp/quorate-bundle-") => Ok((path, held)),
+        _ => Err(as_fetch(ApplyError::Step(Box::new(failure(host, &command, &output))))),
+    }
+}
+
+/// Fetches packages, from the archives that the nodes would have them from; what came, by path.
+async fn fetch(
+    workshop: &Workshop<'_>,
+    host: &Host,
+    facts: &Facts,
+    folder: &str,
+    wanted: &Wanted,
+) -> Result<BTreeMap<String, Sum>, ApplyError> {
+    let platform = platform::of(&facts.os).map_err(|error| ApplyError::Bug(error.to_message()))?;
+    let (events, queue) = (workshop.events, UpgradeQueue::default());
+    for one in &wanted.repositories {
+        workshop.set_up(host, platform, &queue, one).await.map_err(as_fetch)?;
+    }
+    let packages = &wanted.packages;
+    let title = plural!(
+        packages.len(),
+        "downloading {count} package and its dependencies",
+        "downloading {count} packages and their dependencies"
+    );
+    let command = Command::new("fetch-packages", title, platform.fetch_script()).arg(folder).args(packages);
+    // It may install the program that creates the index.
+    workshop.change_packages(host, &queue, workshop.online(platform, command)).await.map_err(as_fetch)?;
+    let list = Command::new(
+        "list-packages",
+        msg!("computing the checksums of the packages"),
+        include_str!("list-packages.sh"),
+    )
+    .arg(folder);
+    let output = step(events, host, list.timeout(PACKAGES_LIMIT)).await.map_err(as_fetch)?;
+    let read = |line: &str| {
+        let mut words = line.splitn(3, ' ');
+        let (sha256, size, path) = (words.next()?.to_owned(), words.next()?.parse().ok()?, words.next()?.to_owned());
+        Some((path, Sum { sha256, size }))
+    };
+    let text = output.text();
+    text.lines()
+        .map(|line| {
+            read(line).ok_or_else(|| {
+                ApplyError::Bug(msg!("{host}: could not parse the checksum line: {line}", host = host.name))
+            })
+        })
+        .collect()
+}
+
+/// Everything that goes into a bundle.
+struct Shelf<'a> {
+    context: &'a RunContext<'a>,
+    host: &'a Host,
+    survey: &'a Survey,
+    facts: &'a Facts,
+    wanted: &'a Wanted,
+    programs: &'a Programs,
+}
+
+impl Shelf<'_> {
+    async fn write(
+        &self,
+        folder: &str,
+        files: BTreeMap<String, Sum>,
+        order: BundleOrder<'_>,
+    ) -> Result<(Manifest, Written), ApplyError> {
+        let (mut entries, mut built, mut programs) = (BTreeMap::new(), BTreeMap::new(), Vec::new());
+        for program in &self.wanted.programs {
+            let archive = self.programs.get(&(self.host.name.clone(), program.root.clone()));
+            let archive =
+                archive.ok_or_else(|| ApplyError::Bug(msg!("{program} was not built", program = program.component)))?;
+            let entry = program_entry(&archive.key);
+            let sum = Sum { sha256: archive.sha256.clone(), size: archive.bytes.len() as u64 };
+            entries.insert(entry.clone(), sum);
+            built.insert(entry, std::sync::Arc::clone(&archive.bytes));
+            programs.push(BundledProgram {
+                component: program.component.to_string(),
+                version: program.version.to_string(),
+                key: archive.key.clone(),
+            });
+        }
+        let named = files.into_iter().map(|(path, sum)| (package_entry(&path), (path, sum)));
+        let packages: BTreeMap<String, (String, Sum)> = named.collect();
+        entries.extend(packages.iter().map(|(entry, (_, sum))| (entry.clone(), sum.clone())));
+        let manifest = self.manifest(programs);
+        let mut writer = BundleWriter::begin(order.place, &manifest, entries, order.key)?;
+        for batch in batches(packages) {
+            let paths = batch.iter().map(|(_, path, _)| path.clone());
+            let command = Command::new("read-packages", msg!("copying the packages to the control machine"), READ)
+                .with_files()
+                .arg(folder)
+                .args(paths)
+                .timeout(PACKAGES_LIMIT);
+            let output = self.host.run(&command).await.map_err(ObserveError::from)?;
+            if !output.success() {
+                return Err(as_fetch(ApplyError::Step(Box::new(failure(self.host, &command, &output)))));
+            }
+            let mut rest = output.stdout.as_slice();
+            for (entry, _, size) in batch {
+                let size = usize::try_from(size).unwrap_or(usize::MAX);
+                let (bytes, after) = rest.split_at_checked(size).unwrap_or((rest, &[]));
+                writer.add(&entry, bytes)?;
+                rest = after;
+            }
+        }
+        while let Some((entry, _)) = writer.next() {
+            let entry = entry.clone();
+            let bytes =
+                built.get(&entry).ok_or_else(|| ApplyError::Bug(msg!("the bundle entry {entry} has no content")))?;
+            writer.add(&entry, bytes)?;
+        }
+        Ok((manifest, writer.finish()?))
+    }
+
+    fn manifest(&self, programs: Vec<BundledProgram>) -> Manifest {
+        Manifest {
+            format_version: Manifest::format_version(),
+            quorate: env!("CARGO_PKG_VERSION").to_owned(),
+            created: record::now(),
+            cluster: self.context.cluster.name.to_string(),
+            inventory_sha256: sha256(self.context.operator.inventory.as_bytes()),
+            os: self.facts.os.to_string(),
+            arch: self.facts.arch.to_string(),
+            made_on: self.survey.os_name.clone(),
+            programs,
+            packages: self.wanted.packages.clone(),
+        }
+    }
+}
+
+/// Files in their order, in groups that are not too large to hold: entry, path and size of each.
+fn batches(packages: BTreeMap<String, (String, Sum)>) -> Vec<Vec<(String, String, u64)>> {
+    let (mut all, mut size) = (Vec::<Vec<_>>::new(), PIECE);
+    for (entry, (path, sum)) in packages {
+        match all.last_mut() {
+            Some(last) if size + sum.size <= PIECE => {
+                size += sum.size;
+                last.push((entry, path, sum.size));
+            }
+            _ => {
+                size = sum.size;
+                all.push(vec![(entry, path, sum.size)]);
+            }
+        }
+    }
+    all
+}
+
+/// What could not be fetched is an artifact that can't be had: nothing was changed anywhere.
+fn as_fetch(error: ApplyError) -> ApplyError {
+    match error {
+        ApplyError::Step(failure) => ArtifactError::Fetch { host: failure.host, said: failure.said }.into(),
+        ApplyError::Packages(failure) => PackageFailure { exit: exit::ARTIFACT, ..*failure }.into(),
+        ApplyError::Lost(error) => ObserveError::from(error).into(),
+        other => other,
+    }
+}

@@ -1,0 +1,4 @@
+//! Actions on the members of the DCS: join, leave, recovery and maintenance.
+
+pub(super) mod leave;
+pub(super) mod membership;
