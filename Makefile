@@ -44,7 +44,7 @@ root:
 	@[ "$$(id -u)" = 0 ] || { echo 'the lab boots systemd containers: run this as root' >&2; exit 1; }
 
 # These two break whole runs at each of their commands, which takes two thirds of the offline tests' time.
-FAKES = apply_fake:: change_fake::
+FAKES = apply::apply_fake:: apply::change_fake::
 quick test: SKIP = $(FAKES:%=--skip %)
 
 quick: root setup lint unit

@@ -8,7 +8,7 @@
 //!                                    └─▶ verify ─▶ findings ─▶ report
 //! ```
 //!
-//! Who may import whom is a table in `ARCHITECTURE.md`; `tests/modules.rs` holds the code against it.
+//! Who may import whom is a table in `ARCHITECTURE.md`; `tests/project/modules.rs` holds the code against it.
 
 // The message macros name this crate by its absolute path.
 extern crate self as quorate;

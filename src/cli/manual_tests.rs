@@ -1,6 +1,6 @@
 //! Every `quorate …` command in the READMEs and in `docs/` is accepted by the parser.
 //!
-//! The commands are only parsed. Unlike the commands in messages, which `tests/remedies.rs` runs, they may write to system directories.
+//! The commands are only parsed. Unlike the commands in messages, which `tests/cli/remedies.rs` runs, they may write to system directories.
 
 use std::path::{Path, PathBuf};
 

@@ -21,7 +21,7 @@ macro_rules! catalogs {
 pub const CATALOGS: &[(&str, &str)] =
     catalogs!("apply", "artifact", "cli", "component", "help", "host", "inventory", "lab", "plan", "report");
 
-/// Parsed on first use, so English output does not pay for it. `tests/translations.rs` rejects a catalog that does not parse.
+/// Parsed on first use, so English output does not pay for it. `tests/project/translations.rs` rejects a catalog that does not parse.
 static JAPANESE: LazyLock<HashMap<String, String>> = LazyLock::new(|| {
     let mut translations = HashMap::new();
     for catalog in CATALOGS.iter().filter_map(|(_, text)| polib::po_file::parse_from_reader(text.as_bytes()).ok()) {

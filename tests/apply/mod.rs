@@ -1,0 +1,16 @@
+//! Whole runs against fake hosts: installation, changes, operations and removal.
+
+mod apply_fake;
+mod artifacts_fake;
+mod bundle;
+mod change_fake;
+mod change_gates;
+mod change_moments;
+mod destroy_fake;
+mod destroy_scripts;
+pub(crate) mod forecast;
+mod host_away;
+mod leave;
+mod operations;
+mod rollback;
+mod secrets;

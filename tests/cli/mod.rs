@@ -1,0 +1,6 @@
+//! The two binaries, run without hosts.
+
+mod commands;
+mod json_records;
+mod lab_program;
+mod remedies;

@@ -1,0 +1,4 @@
+//! Compatibility with earlier releases. `README.md` describes the fixtures.
+
+mod files;
+mod verify;

@@ -1,0 +1,14 @@
+//! Rendered files, the cost of changes, and known bugs of releases.
+
+mod certificates;
+mod hba_rules;
+mod host_files;
+mod new_component;
+mod redeploy;
+mod render;
+mod rules;
+mod seed;
+mod seed_commands;
+mod systemd;
+mod values;
+mod versions;

@@ -1,0 +1,10 @@
+//! The planner and the preflight checks.
+
+mod actions;
+mod costs;
+mod difference;
+mod firewall;
+mod host_answers;
+mod host_checks;
+mod preflight;
+mod removal;

@@ -1,0 +1,4 @@
+//! The scripts and data that are specific to an operating system.
+
+mod apt_scripts;
+mod selinux;

@@ -1,0 +1,8 @@
+//! Checks of the project itself: imports, documents, translations, stable names and packaging.
+
+mod documents;
+mod interface;
+pub(crate) mod modules;
+mod packaging;
+mod shell;
+mod translations;

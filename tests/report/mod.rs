@@ -1,0 +1,4 @@
+//! The text output of `quorate plan` and `quorate status`.
+
+mod plan;
+mod status;

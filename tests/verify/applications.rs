@@ -1,0 +1,95 @@
+//! The checks that applications can work now and after the next switchover: logins, extensions and the VIP.
+
+#![allow(clippy::unwrap_used, reason = "a fixture that does not fit has failed")]
+
+use quorate::cluster::NodeName;
+use quorate::health::Level::{Degraded, Down};
+use quorate::plan::Operation;
+use serde_json::{Value, json};
+
+use super::findings::{ASYNC, LEADER, Lab, SYNC};
+
+/// Adds rows to the answer of a node's PostgreSQL.
+fn with_rows(lab: Lab, node: &str, rows: &[Value]) -> Lab {
+    let mut answer = lab.raw[node]["postgresql"]["ok"].as_str().unwrap().to_owned();
+    for row in rows {
+        answer.extend([row.to_string(), "\n".to_owned()]);
+    }
+    lab.set(node, "/postgresql/ok", json!(answer))
+}
+
+fn available(version: Option<&str>) -> Value {
+    let libraries: Vec<&str> = version.map(|_| "vector.so").into_iter().collect();
+    let extensions = version.map_or_else(|| json!({}), |version| json!({"vector": version}));
+    json!(["available", {"extensions": extensions, "libraries": libraries}])
+}
+
+/// The database `shop` uses pgvector 0.8.0, and the nodes have these versions of it.
+fn with_vector(versions: [Option<&str>; 3]) -> Lab {
+    let objects = json!({"extensions": {"vector": "0.8.0"}, "libraries": ["$libdir/vector"], "unlogged": [], "unlogged_count": 0});
+    let lab =
+        with_rows(Lab::healthy(), LEADER, &[json!(["connectable", "73686f70"]), json!(["contents", "shop", objects])]);
+    [LEADER, SYNC, ASYNC]
+        .into_iter()
+        .zip(versions)
+        .fold(lab, |lab, (node, version)| with_rows(lab, node, &[available(version)]))
+}
+
+#[test]
+fn every_node_needs_the_extensions_of_the_leader() {
+    let current = Some("0.8.0");
+    with_vector([current, Some("0.10.1"), current]).finds(&[]);
+    let id = "postgresql.extensions";
+    with_vector([current, None, current]).finds(&[(
+        id,
+        Degraded,
+        "db02 lacks the extension vector, which database shop uses",
+    )]);
+    with_vector([current, current, Some("0.5.1")]).finds(&[(id, Degraded, "db03 has version 0.5.1")]);
+    // After a failover, the leader itself may be the node without the package.
+    with_vector([None, current, current]).finds(&[(id, Degraded, "db01 lacks the library vector")]);
+}
+
+#[test]
+fn a_switchover_prefers_a_candidate_that_has_the_extensions() {
+    let lab = with_vector([Some("0.8.0"), None, Some("0.8.0")]);
+    let mut state = quorate::verify::cluster_state(&lab.cluster, &lab.probes());
+    state.synchronous.clear();
+    let actions = Operation::Switchover(None).actions(&lab.cluster, &state);
+    assert_eq!(actions[0].to, Some(NodeName::new(ASYNC).unwrap()));
+    // A library that no node has is no reason against any candidate.
+    let lab = with_vector([None; 3]);
+    let state = quorate::verify::cluster_state(&lab.cluster, &lab.probes());
+    assert_eq!(Operation::Switchover(None).actions(&lab.cluster, &state)[0].to, None);
+}
+
+#[test]
+fn unusable_databases_and_old_prepared_transactions_are_reported() {
+    let finds = |row: Value, expected: &[_]| with_rows(Lab::healthy(), LEADER, &[row]).finds(expected);
+    finds(json!(["invalid", "my shop"]), &[("postgresql.databases", Degraded, "database my shop is invalid")]);
+    finds(json!(["scan_failed", "shop", "FATAL: no"]), &[("postgresql.databases", Degraded, "shop failed: FATAL: no")]);
+    finds(json!(["prepared", 2, 4]), &[]);
+    finds(json!(["prepared", 2, 7200]), &[("postgresql.prepared", Degraded, "2 open, the oldest for 2 h")]);
+    finds(json!(["own", null, "my app", "transaction_timeout=1"]), &[("postgresql.overrides", Degraded, "too short")]);
+}
+
+#[test]
+fn a_broken_probe_role_does_not_mean_that_the_cluster_is_down() {
+    let lab = with_rows(Lab::healthy(), LEADER, &[json!(["lacks_privileges", "quorate_probe"])]);
+    lab.set(LEADER, "/sql", json!({"error": "permission denied for table probe"})).finds(&[
+        ("postgresql.roles", Degraded, "role quorate_probe lacks a privilege"),
+        ("sql.write", Degraded, "were not tested"),
+    ]);
+}
+
+#[test]
+fn the_vip_is_tested_from_the_nodes_that_do_not_hold_it() {
+    let (reached, failed) = (json!({"ok": true}), json!({"error": "timed out"}));
+    let lab = |sync: &Value, other: &Value| {
+        let lab = Lab::healthy().set(LEADER, "/vip_reached", json!({"ok": false}));
+        lab.set(SYNC, "/vip_reached", sync.clone()).set(ASYNC, "/vip_reached", other.clone())
+    };
+    lab(&reached, &reached).finds(&[]);
+    lab(&reached, &failed).finds(&[("vip.reachable", Degraded, "not reachable from db03: timed out")]);
+    lab(&failed, &failed).finds(&[("vip.reachable", Down, "not reachable from db02, db03")]);
+}

@@ -1,0 +1,6 @@
+//! Health checks, on recorded probe responses.
+
+mod applications;
+mod backup_health;
+pub(crate) mod findings;
+mod replication;
