@@ -4,7 +4,6 @@
 
 mod common;
 mod fake;
-mod tiny;
 
 mod apply;
 mod cli;

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use super::database::switchover::LIMIT;
 use super::{ApplyError, FailureKind, Run, step};
 use crate::cluster::{Endpoint, NodeName};
-use crate::component::{self, Aside, Component, LeaderUpdates};
+use crate::component::{Aside, haproxy};
 use crate::host::{Command, Host};
 use crate::message::{Message, ToMessage, msg};
 
@@ -112,13 +112,13 @@ impl Run<'_> {
             let url = self.url(Endpoint::Patroni, former)? + "/health";
             asked["former"] = json!({"name": former, "url": url});
         }
-        self.guide(&asked, |leader_updates| leader_updates.follow).await
+        self.guide(&asked, haproxy::FOLLOW_LEADER).await
     }
 
     /// Leads clients to the leader on while its Patroni restarts and PostgreSQL runs on.
     pub(super) async fn hold_up(&self, leader: &NodeName) -> Result<(), ApplyError> {
         let asked = json!({"url": self.leads_at(leader)?, "leader": leader, "seconds": 40, "patience": 8});
-        self.guide(&asked, |leader_updates| leader_updates.hold).await
+        self.guide(&asked, haproxy::HOLD_LEADER).await
     }
 
     /// Where a member says whether it leads.
@@ -126,19 +126,13 @@ impl Run<'_> {
         Ok(self.url(Endpoint::Patroni, node)? + "/primary")
     }
 
-    /// Tells whatever leads clients to the leader something about it, on all nodes at once.
-    async fn guide(&self, asked: &Value, what: fn(LeaderUpdates) -> Aside) -> Result<(), ApplyError> {
-        for leader_updates in component::all().filter_map(Component::leader_updates) {
-            super::on_all(self.fleet, |host| {
-                let command = self
-                    .aside(host, what(leader_updates))
-                    .stdin(asked.to_string())
-                    .timeout(LIMIT + Duration::from_secs(5));
-                async move { step(self.events, host, command).await.map(drop) }
-            })
-            .await?;
-        }
-        Ok(())
+    /// Runs an HAProxy control program on all nodes at once.
+    async fn guide(&self, asked: &Value, program: Aside) -> Result<(), ApplyError> {
+        super::on_all(self.fleet, |host| {
+            let command = self.aside(host, program).stdin(asked.to_string()).timeout(LIMIT + Duration::from_secs(5));
+            async move { step(self.events, host, command).await.map(drop) }
+        })
+        .await
     }
 
     /// A connected host.

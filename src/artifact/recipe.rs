@@ -34,7 +34,7 @@ impl Recipe {
     /// [`ArtifactError::Unknown`] when the version is not pinned.
     pub fn of(program: &Program, os: &Os, arch: Arch, catalogue: &Catalogue) -> Result<Self, ArtifactError> {
         let Program { component, version, method, .. } = *program;
-        let build = component::of(component).build(method).ok_or_else(|| ArtifactError::Unknown {
+        let build = component::of(component).render.build(method).ok_or_else(|| ArtifactError::Unknown {
             component: component.to_string(),
             version: version.to_string(),
             method: method.to_string(),
@@ -57,7 +57,7 @@ impl Recipe {
 
     /// Returns whether the result is linked against the system's OpenSSL, as all programs are that are compiled from a source archive.
     pub fn links_openssl(&self) -> bool {
-        let build = component::of(self.program.component).build(self.program.method);
+        let build = component::of(self.program.component).render.build(self.program.method);
         build.is_some_and(|build| build.from == Source::Archive)
     }
 

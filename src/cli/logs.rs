@@ -4,7 +4,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use quorate::cluster::{ComponentName, NodeName};
-use quorate::component::{self, Component};
+use quorate::component;
 use quorate::host::{Command, Host};
 use quorate::message::{Message, msg, phrase};
 use quorate::observe::ObserveError;
@@ -51,8 +51,7 @@ pub(crate) fn run(context: &Context, verb: &Logs) -> Result<ExitCode, Failure> {
     let cluster = context.cluster_to_ask()?;
     let secrets = Context::secrets(&cluster)?;
     let (mut nodes, mut units): (Vec<NodeName>, Vec<String>) = (Vec::new(), Vec::new());
-    let services: Vec<ComponentName> =
-        component::all().filter(|component| component.is_service()).map(Component::name).collect();
+    let services: Vec<ComponentName> = component::services().map(|(name, _)| name).collect();
     for word in &verb.of {
         // PostgreSQL's messages are in Patroni's journal.
         let word = if word == ComponentName::Postgresql.as_str() { ComponentName::Patroni.as_str() } else { word };

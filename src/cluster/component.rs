@@ -28,11 +28,27 @@ pub enum ComponentName {
     Keepalived,
     /// The maker of backups: whatever becomes of them, the cluster serves by then.
     Pgbackrest,
-    /// One that is not built in, by its word.
-    Other(&'static str),
 }
 
 impl ComponentName {
+    /// All components, in the order of installation.
+    pub const ALL: [Self; 9] = [
+        Self::Firewalld,
+        Self::Ufw,
+        Self::Nftables,
+        Self::Etcd,
+        Self::Postgresql,
+        Self::Patroni,
+        Self::Haproxy,
+        Self::Keepalived,
+        Self::Pgbackrest,
+    ];
+
+    /// Returns whether this is a firewall. Firewalls are changed first in a new cluster, and last in a running one.
+    pub const fn is_firewall(self) -> bool {
+        matches!(self, Self::Firewalld | Self::Ufw | Self::Nftables)
+    }
+
     /// Returns its word: the name of its folders, of its unit and of its group in the inventory.
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -45,7 +61,6 @@ impl ComponentName {
             Self::Pgbackrest => "pgbackrest",
             Self::Haproxy => "haproxy",
             Self::Keepalived => "keepalived",
-            Self::Other(word) => word,
         }
     }
 

@@ -9,6 +9,8 @@ pub struct Build {
     pub from: Source,
     /// How long it takes beside the other builds: an estimate, by which they are given to hosts.
     pub effort: u32,
+    /// A command that checks that the built program starts on a host. Its paths are relative to the installation directory.
+    pub smoke_test: &'static [&'static str],
 }
 
 /// What a program is built from. All of it is pinned in the catalogue.

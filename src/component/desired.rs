@@ -36,8 +36,8 @@ pub struct DesiredNode {
     pub services: Vec<Service>,
     /// Units that must never start by themselves: another starter of PostgreSQL can split the brain.
     pub masked: Vec<String>,
-    /// Services of the host's own that read a file of ours: told of a change, never started or stopped.
-    pub told: Vec<Service>,
+    /// Services of the host that read a file from quorate. They are reloaded after a change, but never started or stopped.
+    pub reload_only_services: Vec<Service>,
     /// Archives that packages come from, set up before the first package is installed.
     pub repositories: Vec<Repository>,
     /// Whether `SELinux` judges here: what is brought gets the label of its place.

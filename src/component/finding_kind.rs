@@ -1,6 +1,6 @@
 //! What is known of a finding whatever it says: each component has a row for each of its findings of which there is something to know.
 
-use super::Component;
+use super::traits::Health;
 
 /// Whom the text of a finding names.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -80,7 +80,7 @@ impl FindingKind {
 
 /// Returns what is known of all findings.
 pub fn finding_kinds() -> impl Iterator<Item = &'static FindingKind> {
-    super::all().flat_map(Component::finding_kinds)
+    super::health().flat_map(Health::finding_kinds)
 }
 
 /// Returns what is known of a finding.

@@ -2,7 +2,7 @@
 
 use serde_json::{Map, Value, json};
 
-use super::{Desired, of, releases};
+use super::{Desired, etcd};
 use crate::cluster::{Cluster, Daemon, InstallMethod, Version};
 use crate::message::{Message, msg};
 
@@ -27,11 +27,10 @@ pub fn ask_for_versions(cluster: &mut Cluster, then: &str, now: &str) -> Vec<Mes
     let mut stays = Vec::new();
     for daemon in Daemon::ALL {
         let Some(former) = version(&then, daemon).filter(|_| cluster.asked(daemon).1.is_none()) else { continue };
-        let component = of(daemon.component());
         let method = cluster.asked(daemon).0.unwrap_or(InstallMethod::Source);
         let way_back = version(&now, daemon)
-            .filter(|now| releases::first_step(component, method, *now, former).is_none())
-            .and_then(|now| Some((now, component.no_step(now, former)?)));
+            .filter(|now| daemon == Daemon::Etcd && etcd::intermediate_release(method, *now, former).is_none())
+            .and_then(|now| Some((now, etcd::version_change_refusal(now, former)?)));
         if let Some((now, why)) = way_back {
             stays.push(msg!("{daemon} is not rolled back and stays at version {now}. {why}"));
         }

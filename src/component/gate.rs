@@ -1,6 +1,5 @@
 //! What has to be well of a cluster around a change of a component, before the run goes on. Data: `apply` waits for it.
 
-use crate::cluster::ComponentName;
 use crate::health::Scope;
 use crate::message::Phrase;
 
@@ -52,13 +51,4 @@ pub enum KeepsRunning {
     Vip,
     /// PostgreSQL runs on.
     Database,
-}
-
-/// What one node does for the whole cluster and another can take over before it is restarted.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Duty {
-    /// Leads the store.
-    StoreLeader,
-    /// Holds the VIP, as long as that service runs.
-    Vip(ComponentName),
 }

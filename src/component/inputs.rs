@@ -236,7 +236,7 @@ impl NodeInputs<'_> {
 
     /// The folders of data on the node.
     pub fn data_folders(&self) -> DataFolders {
-        super::all().filter_map(|component| Some((component.name(), (component.data()?.folder)(self)))).collect()
+        super::all().filter_map(|component| Some((component.name, (component.data?.path)(self)))).collect()
     }
 
     /// The folder of PostgreSQL's programs.

@@ -1,14 +1,14 @@
-//! One folder per component: what it renders and installs, what its changes cost, what it asks a host, and how it judges health. Pure.
+//! One directory per component: its files, the cost of each change, and its health checks. Pure.
 //!
-//! [`Component`] is all that the other modules know of them, and [`all`] is the one list.
+//! [`all`] lists the components, and [`traits`] has the behaviour that they share.
 
+mod aside;
 mod assumed_facts;
 mod build;
 pub mod certificates;
 mod changes_table;
 mod comments;
 mod conditions;
-mod contract;
 mod desired;
 pub mod etcd;
 mod finding_kind;
@@ -21,6 +21,7 @@ mod hints;
 mod inputs;
 pub mod keepalived;
 mod keys;
+mod list;
 pub(crate) mod masking;
 pub mod nftables;
 pub mod parts;
@@ -32,26 +33,28 @@ pub mod releases;
 pub mod rules;
 mod sensitive;
 mod templates;
+pub mod traits;
 pub mod ufw;
 
 use std::collections::BTreeMap;
 
 use crate::cluster::ComponentName;
 
+pub use aside::Aside;
 pub use assumed_facts::{AssumedFacts, assumed_facts};
 pub use build::{Build, Source};
 pub use changes_table::changes_table;
-pub use contract::{Aside, Component, Data, LeaderUpdates, Votes, add, all, of};
 pub use desired::{
     Account, Activation, Check, Content, Desired, DesiredNode, Directory, File, Program, Repository, Service, Trace,
 };
 pub use etcd::verb as store;
 pub use finding_kind::{Ends, FindingKind, Names, finding_kind, finding_kinds};
 pub use former::{ask_for_versions, versions};
-pub use gate::{Duty, Gate, KeepsRunning, Moment};
+pub use gate::{Gate, KeepsRunning, Moment};
 pub use haproxy::asks_as_patroni_speaks;
 pub use inputs::{Inputs, NodeInputs, RenderError};
 pub use keys::{changed, changes};
+pub use list::{Component, DataDirectory, all, health, of, services};
 pub use preflight::{Candidate, KernelFault};
 pub use sensitive::Sensitive;
 pub use templates::{Template, TemplateAction, TemplateError, Templates};
@@ -68,7 +71,7 @@ pub fn desired(inputs: &Inputs, templates: &Templates) -> Result<Desired, Render
     for node in inputs.nodes()? {
         let mut whole = DesiredNode { labelled: node.facts.selinux, ..DesiredNode::default() };
         for component in all() {
-            parts::merge(&mut whole, component.desired(&node, templates)?);
+            parts::merge(&mut whole, component.render.desired(&node, templates)?);
         }
         nodes.insert(node.node.name.clone(), whole);
     }

@@ -81,7 +81,7 @@ pub fn member_only(
     templates: &Templates,
 ) -> Result<(Directory, File), RenderError> {
     let cluster = node.inputs.cluster.name.as_str();
-    let vip = super::of(component).holds_the_vip();
+    let vip = super::keepalived::vip_depends_on(component);
     let data = (component == ComponentName::Patroni).then(|| node.postgresql_data_dir());
     let context = MemberOnly { cluster, node: &node.node.name, question: MEMBER, vip, data };
     let text = templates.render("systemd/member.conf", &context)?;
@@ -156,7 +156,7 @@ pub fn merge(whole: &mut DesiredNode, part: DesiredNode) {
     join(&mut whole.programs, part.programs);
     join(&mut whole.services, part.services);
     join(&mut whole.masked, part.masked);
-    join(&mut whole.told, part.told);
+    join(&mut whole.reload_only_services, part.reload_only_services);
     join(&mut whole.repositories, part.repositories);
     join(&mut whole.booleans, part.booleans);
     whole.labelled |= part.labelled;

@@ -3,8 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
-use super::Component;
-use crate::cluster::{Cluster, ComponentName, InstallMethod, NodeName, Version};
+use crate::cluster::{Cluster, ComponentName, NodeName, Version};
 use crate::health::Finding;
 use crate::message::{Message, Phrase, msg};
 
@@ -53,7 +52,7 @@ pub(super) const fn line(major: u16, minor: u16, fixed: u16) -> (Version, Versio
 
 /// Returns all faults, component by component.
 pub fn faults() -> impl Iterator<Item = (ComponentName, &'static Fault)> {
-    super::all().flat_map(|component| component.faults().iter().map(|fault| (component.name(), fault)))
+    super::all().flat_map(|component| component.known_bugs.iter().map(|fault| (component.name, fault)))
 }
 
 /// Returns the faults of a version, the worst one first.
@@ -63,18 +62,8 @@ pub fn faults_of(component: ComponentName, version: Version) -> impl Iterator<It
 
 /// Returns the version to go to from one that is bad: of its own minor line, or of the next one that has such.
 pub fn better(component: ComponentName, version: Version) -> Option<Version> {
-    let sound = super::of(component).sound_releases();
+    let sound = super::of(component).recommended_releases;
     sound.iter().find(|sound| sound.at_least(version.major(), version.minor())).or(sound.last()).copied()
-}
-
-/// Returns the release to go to first, if others lead from there to the wanted one: there may be no way back from half of the way.
-pub fn first_step(component: &dyn Component, method: InstallMethod, runs: Version, wanted: Version) -> Option<Version> {
-    let between = |release: &Version| (runs < *release && *release < wanted) || (wanted < *release && *release < runs);
-    let leads_on = |from: Version| {
-        component.no_step(from, wanted).is_none() || first_step(component, method, from, wanted).is_some()
-    };
-    let releases = component.on_the_way(method).iter().copied().filter(between);
-    releases.filter(|release| component.no_step(runs, *release).is_none()).find(|release| leads_on(*release))
 }
 
 /// Versions in use, and the nodes that run each; no node for one that is only asked for.
@@ -101,13 +90,31 @@ fn finding(
     let others: Vec<&str> = faults.map(|fault| fault.name).collect();
     let others = (!others.is_empty()).then(|| msg!("other known bugs: {bugs}", bugs = others.join(", ")));
     let text = Message::clauses([text].into_iter().chain(others));
-    let remedy =
-        better(component, version).map(|better| super::of(component).upgrade(cluster, better)).unwrap_or_default();
+    let remedy = better(component, version).map(|better| upgrade_hint(cluster, component, better)).unwrap_or_default();
     Some(Finding::degraded(ID, "cluster", text).naming(nodes.iter().copied()).remedy(remedy))
 }
 
-/// Returns the hint for an upgrade that takes one setting in the inventory.
-pub(super) fn upgrade_hint(setting: &str) -> Message {
+/// Returns the hint for an upgrade of a component.
+fn upgrade_hint(cluster: &Cluster, component: ComponentName, to: Version) -> Message {
+    match component {
+        ComponentName::Etcd => super::etcd::upgrade_hint(cluster, to),
+        // The inventory sets only the major version.
+        ComponentName::Postgresql => {
+            msg!("Run `quorate upgrade` as soon as the nodes' package repositories provide PostgreSQL {to} or later.")
+        }
+        // The inventory cannot choose the version of a package.
+        _ => inventory_hint(
+            component,
+            to,
+            crate::platform::packaged(cluster).any(|daemon| daemon.component() == component),
+        ),
+    }
+}
+
+/// Returns the hint for an upgrade that is made by changing the inventory.
+pub(super) fn inventory_hint(component: ComponentName, to: Version, switch_to_source: bool) -> Message {
+    let install = if switch_to_source { "install: source, " } else { "" };
+    let setting = format!("{component}: {{ {install}version: {to} }}");
     msg!("To upgrade, set `{setting}` in the inventory and run `quorate apply`.")
 }
 
@@ -163,8 +170,8 @@ mod tests {
         assert_eq!(better(ComponentName::Haproxy, "3.3.2"), "3.4.7");
         assert_eq!(better(ComponentName::Postgresql, "17.5"), "17.12");
         for component in super::super::all() {
-            for version in component.sound_releases() {
-                assert_eq!(faults_of(component.name(), *version).next(), None, "{} {version}", component.name());
+            for version in component.recommended_releases {
+                assert_eq!(faults_of(component.name, *version).next(), None, "{} {version}", component.name);
             }
         }
         for (component, fault) in faults().filter(|(_, fault)| fault.here == Here::Harms) {

@@ -174,7 +174,7 @@ impl Rule {
 
 /// Returns all rows, component by component.
 pub fn all() -> impl Iterator<Item = &'static Rule> {
-    super::all().flat_map(super::Component::rules)
+    super::all().flat_map(|component| component.rollout.rules())
 }
 
 /// The row for a key of a file.

@@ -7,7 +7,6 @@ use serde::Serialize;
 use tera::{Context, Kwargs, State, Tera, TeraResult, Value};
 
 use super::conditions;
-use super::contract::Component;
 use super::format::{self, Format};
 use crate::message::{Message, Phrase, ToMessage, impl_error, msg, phrase};
 
@@ -31,7 +30,8 @@ const SHARED: [Template; 2] = [
 
 /// All templates by name, but those first that others include.
 fn all() -> Vec<Template> {
-    let mut templates: Vec<Template> = super::all().flat_map(Component::templates).copied().collect();
+    let mut templates: Vec<Template> =
+        super::all().flat_map(|component| component.render.templates()).copied().collect();
     templates.sort_unstable();
     SHARED.into_iter().chain(templates).collect()
 }

@@ -1,7 +1,7 @@
 //! How a running cluster goes from the certificates of one secret to those of another: no node may show what another does not trust.
 
 use super::{Observation, ObserveError, RunContext};
-use crate::cluster::{Cluster, NodeName, Renewal, SERVER_CERTIFICATE, Secret, SecretName, Tls};
+use crate::cluster::{Cluster, ComponentName, NodeName, Renewal, SERVER_CERTIFICATE, Secret, SecretName, Tls};
 use crate::component::{self, DesiredNode, File, Inputs, rules};
 use crate::message::{Phrase, msg};
 use crate::plan::Refusal;
@@ -66,7 +66,7 @@ pub(super) fn refusals(observation: &Observation) -> Vec<Refusal> {
         let state = observation.state(name).filter(|_| !observation.cluster_state.lacks_patroni(name))?;
         let differs = |private: bool| {
             // Whoever votes judges the certificates of all, those of Patroni too.
-            let votes = |file: &File| component::of(file.component).votes().is_some();
+            let votes = |file: &File| file.component == ComponentName::Etcd;
             node.files.iter().filter(|file| certifies(file) && (private || votes(file))).any(|file| {
                 file.content.expose().contains("PRIVATE KEY") == private
                     && state.sums.get(&file.path).is_some_and(|sum| *sum != file.content.sha256())

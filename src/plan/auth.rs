@@ -2,16 +2,16 @@
 //! Patroni changes its password until after the last one has. Certificates are demanded all along.
 
 use super::{Action, Impact, Plan, Situation, Verb};
-use crate::cluster::Tls;
-use crate::component::{self, patroni, rules};
+use crate::cluster::{ComponentName, Tls};
+use crate::component::{etcd, patroni, rules};
 use crate::health::Login;
 use crate::message::{Message, msg};
 
 /// Puts both around the other changes of a plan.
 pub(super) fn add(plan: &mut Plan, situation: Situation<'_>) {
-    let Some((name, votes)) = component::all().find_map(|one| Some((one.name(), one.votes()?))) else { return };
+    let name = ComponentName::Etcd;
     let nodes = &situation.desired.nodes;
-    let wanted = nodes.values().all(votes.can_log_in);
+    let wanted = nodes.values().all(etcd::can_log_in);
     let starts = |action: &Action| action.component == name && matches!(action.verb, Verb::Start | Verb::Join);
     let started = plan.actions.iter().rposition(starts).map(|last| last + 1);
     let is_new = situation.hosts.values().all(|host| host.has_data(name) == Some(false));

@@ -168,7 +168,7 @@ pub(super) fn of(
     let mut plan = preparation(wanted, node);
     let (mut parts, mut refused) = (Parts::new(), Vec::new());
     let ours = wanted.services.iter().map(|service| (service, true));
-    for (service, ours) in ours.chain(wanted.told.iter().map(|service| (service, false))) {
+    for (service, ours) in ours.chain(wanted.reload_only_services.iter().map(|service| (service, false))) {
         let unit = state(&service.unit);
         // What is not ours is told of its files, and neither started nor stopped.
         let mut need = Need {

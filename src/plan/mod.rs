@@ -67,7 +67,7 @@ pub use versions::{bad_versions_planned, bad_versions_running, bad_versions_want
 use crate::cluster::{Cluster, ComponentName, NodeName};
 use crate::component::postgresql::Deviation;
 use crate::component::rules;
-use crate::component::{self, Desired, patroni};
+use crate::component::{Desired, patroni};
 use crate::health::ClusterState;
 use crate::message::{Phrase, ToMessage, msg};
 
@@ -140,7 +140,7 @@ impl Plan {
 
     /// Returns whether anything changes of what leads clients to the leader.
     pub fn changes_routes(&self) -> bool {
-        self.serving().any(|action| component::of(action.component).leader_updates().is_some())
+        self.serving().any(|action| action.component == ComponentName::Haproxy)
     }
 
     /// Returns whether a row of the table concerns something that runs.
@@ -186,7 +186,8 @@ impl Plan {
             parts.insert(name.clone(), of_components);
         }
         plan.running = running::of(situation, &mut parts);
-        let (firewall, others): (Vec<_>, Vec<_>) = component::all().partition(|component| component.connects_nodes());
+        let (firewall, others): (Vec<_>, Vec<_>) =
+            ComponentName::ALL.into_iter().partition(|component| component.is_firewall());
         let mut firewall: Vec<Action> =
             firewall.into_iter().flat_map(|component| services::actions(situation, component, &parts, None)).collect();
         // Before a cluster serves, its parts need the firewall open, and so do new members; later a port is closed only once nothing listens
@@ -200,11 +201,10 @@ impl Plan {
         let comes = |action: &Action| {
             action.verb == Verb::Start && action.node.as_ref().is_some_and(|name| situation.comes(name))
         };
-        for component in others {
-            let name = component.name();
-            let mut actions = services::actions(situation, component, &parts, plan.bootstrap.as_ref());
+        for name in others {
+            let mut actions = services::actions(situation, name, &parts, plan.bootstrap.as_ref());
             let starts = actions.iter().any(|action| action.verb == Verb::Start);
-            if component.votes().is_none() && serves && starts {
+            if name != ComponentName::Etcd && serves && starts {
                 if name == ComponentName::Patroni {
                     let grows = actions.iter().any(comes);
                     actions.extend(of_members.extract_if(.., |action| grows || is_read(action)));
@@ -219,8 +219,10 @@ impl Plan {
                 });
             }
             plan.actions.append(&mut actions);
-            // After its own restarts: they may bring it a larger quota.
-            plan.actions.extend(voters::compaction(situation, component, starts));
+            if name == ComponentName::Etcd {
+                // After the restarts, which may raise the quota.
+                plan.actions.extend(voters::compaction(situation, starts));
+            }
             if name == ComponentName::Patroni {
                 plan.patroni(situation, &parts, std::mem::take(&mut of_members));
             }
@@ -241,9 +243,7 @@ impl Plan {
         let Some(patch) = self.actions.iter().position(|action| action.verb == Verb::Patch).filter(|_| fewer) else {
             return;
         };
-        let leads = |action: &mut Action| {
-            action.verb == Verb::Reload && component::of(action.component).leader_updates().is_some()
-        };
+        let leads = |action: &mut Action| action.verb == Verb::Reload && action.component == ComponentName::Haproxy;
         let reloads: Vec<Action> = self.actions.extract_if(patch.., leads).collect();
         self.actions.splice(patch..patch, reloads);
     }

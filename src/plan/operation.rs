@@ -52,7 +52,7 @@ impl Operation {
 
     fn steps(&self, cluster: &Cluster, cluster_state: &ClusterState) -> Vec<Action> {
         if let Self::Recover(survivor) = self {
-            return super::recovery::action(cluster, cluster_state, survivor).into_iter().collect();
+            return vec![super::recovery::action(cluster, cluster_state, survivor)];
         }
         if let Self::Failover(node) = self {
             return failover(cluster_state, node).into_iter().collect();

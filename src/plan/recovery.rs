@@ -3,19 +3,13 @@
 use super::preflight::names;
 use super::{Action, Impact, Verb};
 use crate::cluster::{Cluster, ComponentName, NodeName};
-use crate::component::{self, Votes};
+use crate::component::etcd;
 use crate::health::{ClusterState, Finding};
 use crate::message::{Message, ToMessage, msg};
 
-/// The store, and what to say of its voters.
-fn store() -> Option<(ComponentName, Votes)> {
-    component::all().find_map(|component| Some((component.name(), component.votes()?)))
-}
-
-/// The action for it.
-pub(super) fn action(cluster: &Cluster, state: &ClusterState, survivor: &NodeName) -> Option<Action> {
-    let (store, _) = store()?;
-    let action = Action::new(Some(survivor), store, Verb::Recover, Impact::None);
+/// Returns the action that restarts etcd as a single-member cluster on `survivor`.
+pub(super) fn action(cluster: &Cluster, state: &ClusterState, survivor: &NodeName) -> Action {
+    let action = Action::new(Some(survivor), ComponentName::Etcd, Verb::Recover, Impact::None);
     let why = msg!(
         "etcd restarts as a single-member cluster with this node's data; the next `quorate apply` adds the other members"
     );
@@ -23,11 +17,11 @@ pub(super) fn action(cluster: &Cluster, state: &ClusterState, survivor: &NodeNam
         cluster.nodes.iter().map(|node| &node.name).filter(|name| *name != survivor && !state.members.contains(*name)),
     );
     let action = action.because(why).harmless_effect(msg!("PostgreSQL keeps running"));
-    Some(if silent.is_empty() {
+    if silent.is_empty() {
         action
     } else {
         action.because(msg!("make sure that PostgreSQL is not running on {silent}, or two nodes could accept writes"))
-    })
+    }
 }
 
 /// Says why this member must not go on alone now: a second cluster beside one that lives would choose a second leader. Where data is,
@@ -59,8 +53,7 @@ pub(super) fn refusals(state: &ClusterState, survivor: &NodeName) -> Vec<Finding
     match ahead {
         Some((name, _)) => {
             let text = msg!("the etcd member on {name} has newer data than the one on {survivor}");
-            let remedy = store().map(|(_, votes)| (votes.recovery)(name.as_str()));
-            refuse("change.candidate", text, remedy.unwrap_or_default())
+            refuse("change.candidate", text, etcd::recovery_hint(name.as_str()))
         }
         None => Vec::new(),
     }

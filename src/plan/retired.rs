@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::{Action, Impact, LiveFile, ObservedNode, Part, Situation, Verb};
 use crate::cluster::{ComponentName, sha256};
-use crate::component::{self, Component, DesiredNode};
+use crate::component::{self, DesiredNode};
 use crate::message::{Message, msg};
 
 /// Where systemd has the units of a host's own.
@@ -13,10 +13,11 @@ pub(super) const UNITS: &str = "/etc/systemd/system/";
 /// Returns the files that a node may still have of what was applied, or begun to be, and is not wanted any more.
 pub(super) fn candidates<'a>(wanted: &DesiredNode, node: &'a ObservedNode) -> impl Iterator<Item = &'a String> {
     let applied = node.applied.iter().flat_map(|last| last.sums.keys());
-    let stays = |path: &str| component::all().flat_map(Component::stays).any(|file| *file == path);
+    let retained = || component::all().flat_map(|component| component.render.retained_files());
+    let is_retained = move |path: &str| retained().any(|file| *file == path);
     applied
         .chain(&node.written)
-        .filter(move |path| !stays(path) && !wanted.files.iter().any(|file| file.path == **path))
+        .filter(move |path| !is_retained(path) && !wanted.files.iter().any(|file| file.path == **path))
 }
 
 /// Returns an action for each node that has something to remove. They come last: until then something may still need it.

@@ -254,7 +254,7 @@ fn of_node(situation: Situation<'_>, name: &NodeName, node: &ObservedNode, salte
 }
 
 fn of_cluster(situation: Situation<'_>) -> Seen {
-    let told = component::all().flat_map(|component| component.summary(situation.cluster_state));
+    let told = component::health().flat_map(|health| health.summary(situation.cluster_state));
     told.map(|(subject, what)| (subject.to_owned(), what)).collect()
 }
 

@@ -10,7 +10,7 @@ use crate::component::{self, Sensitive, changes, postgresql};
 pub fn sensitive(plan: &Plan, hosts: &Hosts) -> BTreeSet<Sensitive> {
     let mut found = BTreeSet::new();
     let mut judge = |key: &str, from: &str, to: &str| {
-        found.extend(component::all().flat_map(|component| component.sensitive(key, from, to)));
+        found.extend(component::all().flat_map(|component| component.rollout.sensitive(key, from, to)));
     };
     for (name, node) in &plan.nodes {
         for file in &node.files {

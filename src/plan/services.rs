@@ -6,7 +6,7 @@ use super::need::{Need, Parts};
 use super::{Action, Impact, Reason, Refusal, Situation, Verb};
 use crate::cluster::{ComponentName, NodeName};
 use crate::component::rules::{ClientEffect, Cost, Rule, VIP_MOVES};
-use crate::component::{self, Component};
+use crate::component::{self, keepalived};
 use crate::message::{ToMessage, msg, phrase};
 
 type Needs<'a> = Vec<(&'a NodeName, &'a Need)>;
@@ -15,11 +15,10 @@ type Needs<'a> = Vec<(&'a NodeName, &'a Need)>;
 /// members need follows once all of them run ([`patroni_files`]).
 pub(super) fn actions(
     situation: Situation<'_>,
-    of: &dyn Component,
+    component: ComponentName,
     parts: &BTreeMap<NodeName, Parts>,
     bootstrap: Option<&NodeName>,
 ) -> Vec<Action> {
-    let component = of.name();
     let last = last(situation, component, parts);
     let needs = ordered(situation, component, parts, last);
     let mut actions = Vec::new();
@@ -32,7 +31,7 @@ pub(super) fn actions(
         };
         actions.push(Action::new(None, component, Verb::Resume, Impact::None).because(why));
     }
-    let gone = super::voters::gone(situation, of);
+    let gone = super::voters::gone(situation, component);
     for (name, need) in &needs {
         let joins = gone.get(*name);
         if need.stopped || need.disabled.is_some() || joins.is_some() {
@@ -76,7 +75,7 @@ pub(super) fn patroni_files(situation: Situation<'_>, parts: &BTreeMap<NodeName,
 /// Returns the changes that all nodes have to get at once, where something else restarts the same service node by node: in between, nodes with and
 /// without them would not understand each other. Those that lead clients need not: a port of theirs is the clients' own business.
 pub(super) fn torn<'a>(name: &'a NodeName, parts: &'a Parts) -> impl Iterator<Item = Refusal> + 'a {
-    let together = |component: &ComponentName| component::of(*component).leader_updates().is_none();
+    let together = |component: &ComponentName| *component != ComponentName::Haproxy;
     let needs = parts.iter().filter(move |(component, _)| together(component)).map(|(_, need)| need);
     needs.filter(|need| !need.stopped && need.cost == Some(Cost::Restart)).flat_map(move |need| {
         let together = need.rules.iter().filter(|rule| rule.cost == Cost::ReloadTogether);
@@ -108,7 +107,7 @@ fn running(component: ComponentName, needs: &Needs<'_>, last: Option<&NodeName>)
             };
             let mut action = Action::new(Some(*name), component, verb, impact);
             fill(&mut action, name, need);
-            if verb == Verb::Restart && impact == Impact::RestartReplica && component::of(component).holds_the_vip() {
+            if verb == Verb::Restart && impact == Impact::RestartReplica && keepalived::vip_depends_on(component) {
                 action = action.harmless_effect(msg!("clients are not affected: the VIP is on another node"));
             }
             // No rule describes a restart that an earlier run left unfinished.
@@ -165,7 +164,7 @@ fn fill(action: &mut Action, name: &NodeName, need: &Need) {
 
 /// The VIP leaves its holder with some services; other restarts are noticed by nobody.
 fn restart_impact(component: ComponentName, last: bool) -> Impact {
-    if last && component::of(component).holds_the_vip() { Impact::Switchover } else { Impact::RestartReplica }
+    if last && keepalived::vip_depends_on(component) { Impact::Switchover } else { Impact::RestartReplica }
 }
 
 /// A new address or port is the clients' own work; anything else moves the VIP at the worst.
@@ -194,15 +193,13 @@ fn last<'a>(
     component: ComponentName,
     parts: &BTreeMap<NodeName, Parts>,
 ) -> Option<&'a NodeName> {
-    let now = component::of(component).last(situation.cluster_state)?;
-    let holds = |one: ComponentName| component::of(one).holds_the_vip();
+    let now = component::of(component).rollout.changed_last(situation.cluster_state)?;
+    let holds = keepalived::vip_depends_on;
     let restarts = |one: ComponentName| {
         parts.get(now).and_then(|parts| parts.get(&one)).is_some_and(|need| need.cost == Some(Cost::Restart))
     };
     // An earlier restart has moved the VIP away by then, to the node with the highest priority of the others.
-    if holds(component)
-        && component::all().map(Component::name).any(|one| one < component && holds(one) && restarts(one))
-    {
+    if holds(component) && ComponentName::ALL.into_iter().any(|one| one < component && holds(one) && restarts(one)) {
         situation.cluster.nodes.iter().map(|node| &node.name).find(|name| *name != now)
     } else {
         Some(now)

@@ -3,7 +3,7 @@
 use super::{HostView, Hosts, host};
 use crate::cluster::{Cluster, ComponentName, Daemon, OsFamily, Version};
 use crate::component::releases::{self, Versions};
-use crate::component::{self, Desired, parts};
+use crate::component::{Desired, parts};
 use crate::health::{ClusterState, Finding};
 use crate::platform;
 
@@ -45,8 +45,8 @@ pub fn bad_versions_running(cluster: &Cluster, hosts: &Hosts, cluster_state: &Cl
             let unit = node.units.get(&component.unit());
             let facts = hosts.get(name).and_then(|host| host.facts.as_ref());
             let as_released = || {
-                facts.filter(|facts| facts.os.family == OsFamily::Rhel)?;
-                component::of(component).votes().and_then(|_| cluster_state.voters.versions.get(name).copied())
+                facts.filter(|facts| daemon == Daemon::Etcd && facts.os.family == OsFamily::Rhel)?;
+                cluster_state.voters.versions.get(name).copied()
             };
             let version = unit.and_then(|unit| parts::program_version(component, &unit.program));
             let version = version.or_else(as_released).or_else(|| upstream_package(hosts.get(name)?, daemon));

@@ -4,12 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Action, Hosts, Impact, Situation, Verb};
 use crate::cluster::{Cluster, ComponentName, NodeName};
-use crate::component::Component;
 use crate::message::{Phrase, msg, phrase};
 
-/// Those of a component that have to join the others anew, each with the reason; none if its members don't vote.
-pub(super) fn gone(situation: Situation<'_>, component: &dyn Component) -> BTreeMap<NodeName, Phrase> {
-    if component.votes().is_none() {
+/// Returns the nodes that must join the etcd cluster again, each with the reason. No other component has members that join.
+pub(super) fn gone(situation: Situation<'_>, component: ComponentName) -> BTreeMap<NodeName, Phrase> {
+    if component != ComponentName::Etcd {
         return BTreeMap::new();
     }
     let removed = &situation.cluster_state.voters.removed;
@@ -21,31 +20,31 @@ pub(super) fn gone(situation: Situation<'_>, component: &dyn Component) -> BTree
             phrase!("this etcd member has lost its data")
         }
     };
-    let lost = lost(situation.cluster, situation.hosts, component.name()).into_iter();
+    let lost = lost(situation.cluster, situation.hosts).into_iter();
     taken_out.chain(lost.map(|name| (name.clone(), why(&name)))).collect()
 }
 
 /// Returns the action that compacts a full database. Without a quorum no member reports that alarm, so a plan that `starts` members
 /// includes the action with a condition.
-pub(super) fn compaction(situation: Situation<'_>, component: &dyn Component, starts: bool) -> Option<Action> {
-    let (votes, state) = (component.votes()?, &situation.cluster_state.voters);
-    let has_data = || situation.hosts.values().any(|host| host.has_data(component.name()) == Some(true));
+pub(super) fn compaction(situation: Situation<'_>, starts: bool) -> Option<Action> {
+    let state = &situation.cluster_state.voters;
+    let has_data = || situation.hosts.values().any(|host| host.has_data(ComponentName::Etcd) == Some(true));
     let condition = if state.full {
-        votes.full
+        phrase!("etcd rejects writes because its database is full")
     } else if starts && state.serving.is_empty() && has_data() {
-        votes.if_full
+        phrase!("only if etcd reports a full database after it regains quorum")
     } else {
         return None;
     };
-    let action = Action::new(None, component.name(), Verb::Compact, Impact::None);
+    let action = Action::new(None, ComponentName::Etcd, Verb::Compact, Impact::None);
     Some(action.because(condition).because(msg!("old revisions are discarded and each member is defragmented")))
 }
 
 /// Those whose folder is empty although the cluster exists. A host that was installed anew has lost our mark too, so the mark is asked of a
 /// host that holds the database.
-pub(super) fn lost(cluster: &Cluster, hosts: &Hosts, component: ComponentName) -> BTreeSet<NodeName> {
+pub(super) fn lost(cluster: &Cluster, hosts: &Hosts) -> BTreeSet<NodeName> {
     let exists = exists(cluster, hosts);
-    let empty = hosts.iter().filter(|(_, host)| exists && host.has_data(component) == Some(false));
+    let empty = hosts.iter().filter(|(_, host)| exists && host.has_data(ComponentName::Etcd) == Some(false));
     empty.map(|(name, _)| name.clone()).collect()
 }
 

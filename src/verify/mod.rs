@@ -39,8 +39,8 @@ fn without(silent: impl Iterator<Item = impl AsRef<str>>) -> String {
 /// Works out from all answers who leads and who stands by.
 pub fn cluster_state(cluster: &Cluster, probes: &Probes) -> ClusterState {
     let (answers, mut cluster_state) = (answers(probes), ClusterState::default());
-    for component in component::all() {
-        component.fill_state(cluster, &answers, &mut cluster_state);
+    for health in component::health() {
+        health.fill_state(cluster, &answers, &mut cluster_state);
     }
     cluster_state
 }
@@ -58,7 +58,7 @@ pub fn units(state: impl Fn(&str) -> Unit) -> BTreeMap<String, Unit> {
 
 /// Returns the components that run as services of their own on every node.
 fn services() -> impl Iterator<Item = ComponentName> {
-    component::all().filter(|component| component.is_service()).map(component::Component::name)
+    component::services().map(|(name, _)| name)
 }
 
 /// Judges all answers.
@@ -68,7 +68,7 @@ pub fn judge(cluster: &Cluster, wanted: Wanted<'_>, probes: &Probes, scope: Scop
     let silenced = probes.iter().filter(|(_, probe)| probe.is_err()).map(|(name, _)| name).collect();
     let evidence = Evidence { cluster, wanted, answers: &answers, silent: &silenced, leader, scope };
     let mut findings = silent(probes);
-    findings.extend(component::all().flat_map(|component| component.findings(&evidence)));
+    findings.extend(component::health().flat_map(|health| health.findings(&evidence)));
     if scope >= Scope::Everything {
         findings.extend(units::findings(cluster, &answers, &silenced));
         component::postgresql::explain_symptoms(&evidence, &mut findings);

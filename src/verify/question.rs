@@ -1,7 +1,7 @@
 //! What the probe on a host is asked.
 
 use crate::cluster::{Cluster, ComponentName, Endpoint, NodeName, PROBE_ROLE, SecretName, Secrets};
-use crate::component::{self, Component};
+use crate::component;
 use crate::health::{Asked, OfDatabase};
 
 /// Seconds each single question may take.
@@ -10,12 +10,12 @@ const LIMIT_SECONDS: u32 = 3;
 /// Returns the probe's input for a node: names and values, each ended by a NUL. Its one argument is the folder of PostgreSQL's programs.
 pub fn question(cluster: &Cluster, node: &NodeName, secrets: &Secrets, asked: Asked<'_>) -> Option<Vec<u8>> {
     let node = cluster.node(node)?;
-    let folders = component::all().filter_map(Component::data).flat_map(|data| (data.sought)(cluster));
+    let folders = component::all().filter_map(|component| component.data).flat_map(|data| (data.search_paths)(cluster));
     let mut questions = vec![
         ("limit_seconds", asked.limit.unwrap_or(LIMIT_SECONDS).to_string()),
         ("folders", folders.collect::<Vec<_>>().join("\n")),
     ];
-    questions.extend(component::all().flat_map(|component| component.questions(cluster, node, asked)));
+    questions.extend(component::health().flat_map(|health| health.questions(cluster, node, asked)));
     if asked.network {
         questions.push(("reach_port", cluster.port(Endpoint::Primary).to_string()));
     }

@@ -2,8 +2,9 @@
 
 use std::cmp::Reverse;
 
-use crate::cluster::{Cluster, Durability, Endpoint, Node};
-use crate::component::{self, patroni, pgbackrest};
+use crate::cluster::{Cluster, ComponentName, Durability, Endpoint, Node};
+use crate::component::traits::ServiceStatus;
+use crate::component::{self, haproxy, patroni, pgbackrest};
 use crate::health::{
     Answers, Clients, ClusterState, Doing, Finding, Level, NodeStatus, Probe, Probes, Role, Route, Routes, Scope,
     Service, Status, Told, Verdict, Wanted, answers,
@@ -26,7 +27,7 @@ pub fn status(cluster: &Cluster, probes: &Probes) -> Status {
         cluster.nodes.iter().map(|node| node_status(cluster, node, &answers, &state, routes.as_ref())).collect();
     let may_reboot: Vec<bool> = nodes.iter().map(|node| may_reboot(cluster, &state, &nodes, node)).collect();
     nodes.iter_mut().zip(may_reboot).for_each(|(node, may)| node.may_reboot = may);
-    let left = component::all().filter_map(|component| component.failures_left(cluster, &answers, &state));
+    let left = component::services().filter_map(|(_, service)| service.failure_tolerance(cluster, &answers, &state));
     let least = left.min_by_key(|(hosts, _)| *hosts).filter(|_| !answers.is_empty());
     let route = |endpoint, to: fn(&Routes<'_>, &str) -> bool| {
         let names = cluster.nodes.iter().map(|node| &node.name);
@@ -93,9 +94,7 @@ fn advise(status: &mut Status, probes: &Probes, paused: bool) {
 
 /// Returns whether a finding shows the step of the reboot runbook that moves the VIP: keepalived was stopped, and the node can be rebooted.
 fn is_stopped_for_reboot(finding: &Finding, nodes: &[NodeStatus], probes: &Probes) -> bool {
-    let holds_vip =
-        component::all().find(|component| component.finding_kinds().iter().any(|kind| kind.id == "vip.holder"));
-    let Some(unit) = holds_vip.map(|component| component.name().unit()) else { return false };
+    let unit = ComponentName::Keepalived.unit();
     let node = nodes.iter().find(|node| node.may_reboot && node.node.as_str() == finding.subject);
     let state = node.and_then(|node| probes.get(&node.node)?.as_ref().ok()?.units.ok()?.get(&unit));
     finding.unit.as_ref() == Some(&unit)
@@ -142,15 +141,10 @@ fn findings(cluster: &Cluster, probes: &Probes, full: Option<Finding>) -> Vec<Fi
     findings
 }
 
-/// Where a node leads clients.
-fn routes<'a>(cluster: &Cluster, probe: &'a Probe) -> Option<Routes<'a>> {
-    component::all().find_map(|component| component.routes(cluster, probe))
-}
-
 /// Where the node leads them that they meet: the one with the VIP. `None` if nobody can say.
 fn holders_routes<'a>(cluster: &Cluster, answers: &Answers<'a>) -> Option<Routes<'a>> {
     match answers.values().find(|probe| probe.vip.ok() == Some(&true)) {
-        Some(holder) => routes(cluster, holder),
+        Some(holder) => haproxy::routes(cluster, holder),
         // Nobody holds it, so clients get nowhere; who was not asked may hold it.
         None => (answers.len() == cluster.nodes.len()).then(Routes::default),
     }
@@ -173,7 +167,7 @@ fn node_status(
         (false, false) => Clients::Nobody,
     };
     // A router that was restarted knows less of the past than the others.
-    let since = answers.values().filter_map(|probe| routes(cluster, probe)?.since.get(name).copied()).max();
+    let since = answers.values().filter_map(|probe| haproxy::routes(cluster, probe)?.since.get(name).copied()).max();
     NodeStatus {
         node: node.name.clone(),
         answers: probe.is_some(),
@@ -193,16 +187,15 @@ fn node_status(
 
 /// What each service of a node does, by its unit, and if that runs by its own word.
 fn services(node: &Node, probe: Option<&Probe>, state: &ClusterState) -> Vec<Service> {
-    let doing = |component: &dyn component::Component| {
+    let status = |component: ComponentName, service: &dyn ServiceStatus| {
         let probe = probe?;
         let stopped = match &probe.units {
-            Told::Ok(units) => units.get(&component.name().unit()).is_some_and(|unit| unit.active != "active"),
+            Told::Ok(units) => units.get(&component.unit()).is_some_and(|unit| unit.active != "active"),
             Told::Error(_) => false,
         };
-        Some(if stopped { Doing::DOWN } else { component.doing(node, probe, state) })
+        Some(if stopped { Doing::DOWN } else { service.status(node, probe, state) })
     };
-    let services = component::all().filter(|component| component.is_service());
-    services.map(|component| Service { component: component.name(), does: doing(component) }).collect()
+    component::services().map(|(component, service)| Service { component, does: status(component, service) }).collect()
 }
 
 /// Whether writes go on while a node reboots, and another replica has their data.

@@ -208,7 +208,7 @@ pub(crate) fn observed(wanted: &DesiredNode) -> ObservedNode {
         };
         node.units.insert(service.unit.clone(), unit);
     }
-    for told in &wanted.told {
+    for told in &wanted.reload_only_services {
         node.units.insert(told.unit.clone(), unit("loaded", "active", "enabled", STARTED));
     }
     for masked in &wanted.masked {

@@ -101,7 +101,7 @@ fn root_asks_an_old_etcd_by_a_socket_too() {
 /// Whoever could not log in would lose the lease, or could not ask etcd any more.
 #[test]
 fn etcd_demands_a_login_only_where_everybody_has_one() {
-    let can_log_in = component::of(ComponentName::Etcd).votes().unwrap().can_log_in;
+    let can_log_in = component::etcd::can_log_in;
     let node = |change: fn(&mut Cluster)| {
         let mut cluster = cluster();
         change(&mut cluster);

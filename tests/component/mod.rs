@@ -3,7 +3,6 @@
 mod certificates;
 mod hba_rules;
 mod host_files;
-mod new_component;
 mod redeploy;
 mod render;
 mod rules;

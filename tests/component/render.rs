@@ -25,7 +25,7 @@ fn whole(desired: &Desired, node: &str) -> String {
     for repository in &node.repositories {
         writeln!(text, "repository {} {:?}", repository.mark, repository.args).unwrap();
     }
-    for told in &node.told {
+    for told in &node.reload_only_services {
         writeln!(text, "told {}", told.unit).unwrap();
     }
     if node.labelled {

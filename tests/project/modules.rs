@@ -270,17 +270,20 @@ fn without_messages(code: &str) -> String {
 }
 
 /// How many files may name a component besides its own: fewer is better, since each is a place to look at when the component changes.
-/// Its folder, the keys of the inventory, what a system's packages are called, and the labels of a saved plan's keys do not count.
+/// Its folder, the keys of the inventory and the names of a system's packages do not count.
+/// Nor do the modules that plan, perform and verify changes: they call by name what only one component does.
 #[test]
 fn few_files_name_a_component() {
-    let own = ["component/", "platform/", "inventory/schema/", "artifact/catalogue.rs", "plan/saved/labels.rs"];
+    let callers = ["apply", "observe", "plan", "verify"];
+    let own = ["component/", "platform/", "inventory/schema/", "artifact/catalogue.rs"];
     let sources = sources();
     let others = || {
         sources
             .iter()
+            .filter(|one| !callers.contains(&one.module.as_str()))
             .filter(|one| one.module != "lab" && !one.is_test && !own.iter().any(|own| one.path.starts_with(own)))
     };
-    for (name, most) in [("keepalived", 5), ("haproxy", 8), ("etcd", 8)] {
+    for (name, most) in [("keepalived", 5), ("haproxy", 8), ("etcd", 7)] {
         let named: Vec<&str> = others()
             .filter(|source| without_messages(&source.code).to_lowercase().contains(name))
             .map(|source| source.path.as_str())

@@ -43,7 +43,7 @@ impl Run<'_> {
             for host in order {
                 let restart = async {
                     step(self.events, host, self.change_of(action, host).command()).await?;
-                    let answers = component::of(action.component).changed(Moment::RestartedPaused);
+                    let answers = component::of(action.component).rollout.gate_after_change(Moment::RestartedPaused);
                     self.wait_excusing(answers, excused, action.component.as_str()).await
                 };
                 if host.name == leader {

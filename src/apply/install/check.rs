@@ -178,7 +178,7 @@ impl Workshop<'_> {
 fn of_index(recipe: &Recipe) -> Option<String> {
     let Program { component, method, .. } = recipe.program;
     let mut lines = recipe.own_inputs.first()?.lines().map(str::trim);
-    match component::of(component).build(method)?.from {
+    match component::of(component).render.build(method)?.from {
         // `PATH VERSION`; the index has capital letters written in another way.
         Source::Modules => lines.find_map(|line| {
             let (path, rest) = line.split_once(' ')?;

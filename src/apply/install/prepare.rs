@@ -148,9 +148,10 @@ impl Run<'_> {
         for program in &plan.programs {
             let Some(archive) = programs.get(&(host.name.clone(), program.root.clone())) else { continue };
             let title = msg!("installing {program} {version}", program = program.component, version = program.version);
+            let build = component::of(program.component).render.build(program.method);
             let command = Command::new("ship-program", title, PROGRAM)
                 .args([program.root.clone(), archive.sha256.clone(), archive.system.clone()])
-                .args(component::of(program.component).smoke_test().iter().copied())
+                .args(build.iter().flat_map(|build| build.smoke_test).copied())
                 .shared_stdin(std::sync::Arc::clone(&archive.bytes))
                 .timeout(Duration::from_secs(600));
             step(self.events, host, command).await.map_err(|error| match error {

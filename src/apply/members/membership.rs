@@ -226,14 +226,14 @@ impl Run<'_> {
             &asked,
         )
         .await?;
-        let gate = component::of(ComponentName::Etcd).changed(Moment::Restarted);
+        let gate = component::of(ComponentName::Etcd).rollout.gate_after_change(Moment::Restarted);
         self.wait(Gate { until: phrase!("etcd to have a new leader"), seconds: 30, ..gate }, "etcd").await
     }
 
     /// Makes etcd demand a login, or none any more.
     pub(crate) async fn switch_auth(&self, action: &Action) -> Result<(), ApplyError> {
-        let Some(votes) = component::of(action.component).votes() else { return Ok(()) };
-        let aside = if action.verb == Verb::EnableAuth { votes.enable_auth } else { votes.disable_auth };
+        let aside =
+            if action.verb == Verb::EnableAuth { component::etcd::ENABLE_AUTH } else { component::etcd::DISABLE_AUTH };
         // Of a new cluster none served when the run began, and all do by now.
         let serving = &self.observation.cluster_state.voters.serving;
         let Some(host) = self.fleet.hosts().min_by_key(|host| !serving.contains(&host.name)) else { return Ok(()) };

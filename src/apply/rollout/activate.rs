@@ -79,7 +79,7 @@ impl Run<'_> {
         // A failed backup stops only the run that sets backups up, and not one that adds a node or restarts a timer.
         let had_backups = done.component == ComponentName::Pgbackrest
             && self.observation.states().any(|state| state.sums.contains_key(component::pgbackrest::PROGRAM));
-        if let Some(gate) = component.started().filter(|_| !had_backups) {
+        if let Some(gate) = component.rollout.gate_after_start().filter(|_| !had_backups) {
             self.wait(gate, done.component.as_str()).await?;
         }
         self.confirm_started(done.component).await
@@ -129,7 +129,7 @@ impl Run<'_> {
     async fn start(&self, action: &Action) -> Result<(), ApplyError> {
         let Some(node) = &action.node else { return Ok(()) };
         let host = self.on(node)?;
-        if component::of(action.component).votes().is_some() {
+        if action.component == ComponentName::Etcd {
             self.founds(host).await?;
         }
         self.start_now(host, action).await
@@ -247,10 +247,10 @@ pub(crate) fn label(action: &Action) -> Message {
 /// What may be done at the same time as the one before it: starts of one component, and files that no process reads.
 fn at_once(first: &Action, action: &Action, serves: bool) -> bool {
     let same = (first.component, first.verb) == (action.component, action.verb);
-    let component = component::of(first.component);
     let together = match first.verb {
-        Verb::Start => !component.starts_in_order(),
-        Verb::Reload => component.connects_nodes() && !serves,
+        // The first node takes the VIP, so it does not have to move later.
+        Verb::Start => first.component != ComponentName::Keepalived,
+        Verb::Reload => first.component.is_firewall() && !serves,
         Verb::Write => first.node.is_some() && action.node.is_some(),
         _ => false,
     };

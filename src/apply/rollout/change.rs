@@ -5,7 +5,7 @@ use std::time::Duration;
 use crate::apply::wait::health::Wait;
 use crate::apply::{ApplyError, Run, step};
 use crate::cluster::{ComponentName, Identifier, NodeName, Version};
-use crate::component::{self, Aside, Component, Duty, Gate, Moment, patroni};
+use crate::component::{self, Aside, Gate, Moment, etcd, haproxy, keepalived, patroni};
 use crate::health::{ClusterState, Finding, Scope};
 use crate::host::{self, Command, FileDate, Host, Mode, UnitChange};
 use crate::message::{Message, msg, phrase};
@@ -45,11 +45,11 @@ impl Run<'_> {
         if action.verb == Verb::Restart {
             // Nothing is restarted while something else is not well.
             self.wait_around(gate_of(action)).await?;
-            if component::of(action.component).votes().is_some() {
+            if action.component == ComponentName::Etcd {
                 self.announce(node).await?;
             }
         }
-        if let Some(aside) = self.before_step(action, node) {
+        if let Some(aside) = self.before_version_change(action, node) {
             step(self.events, host, self.aside(host, aside).timeout(STEP_LIMIT)).await?;
         }
         let stopped = self.move_away(action, node).await?;
@@ -67,32 +67,36 @@ impl Run<'_> {
         if let Some(holder) = stopped {
             // However it went: this node has to be able to hold the VIP again.
             self.start_again(host, holder).await?;
-            self.wait_around(component::of(holder).changed(Moment::Restarted)).await?;
+            self.wait_around(component::of(holder).rollout.gate_after_change(Moment::Restarted)).await?;
         }
         done
     }
 
-    /// What a member that votes does before a restart that takes it to another version.
-    fn before_step(&self, action: &Action, node: &NodeName) -> Option<Aside> {
-        let runs = self.observation.cluster_state.voters.versions.get(node).filter(|_| action.verb == Verb::Restart)?;
-        let component = component::of(action.component);
+    /// Returns the preparation for a restart that changes the version of an etcd member.
+    fn before_version_change(&self, action: &Action, node: &NodeName) -> Option<Aside> {
+        let runs = self
+            .observation
+            .cluster_state
+            .voters
+            .versions
+            .get(node)
+            .filter(|_| action.verb == Verb::Restart && action.component == ComponentName::Etcd)?;
         let programs = &self.observation.desired.nodes.get(node)?.programs;
         let wanted = programs.iter().find(|program| program.component == action.component)?.version;
-        component.votes().and_then(|_| component.before_step(*runs, wanted))
+        etcd::before_version_change(*runs, wanted)
     }
 
     /// Makes a change on one host, with what its service is told before and after a reload.
     async fn go_over(&self, action: &Action, host: &Host, change: &UnitChange) -> Result<(), ApplyError> {
-        let around = component::of(action.component).around_reload().filter(|_| change.mode == Mode::Reload);
-        let around = around.map(|both| both.map(|aside: Aside| self.aside(host, aside)));
-        if let Some([before, _]) = &around {
-            step(self.events, host, before.clone()).await?;
+        let reloads_haproxy = action.component == ComponentName::Haproxy && change.mode == Mode::Reload;
+        if reloads_haproxy {
+            step(self.events, host, self.aside(host, haproxy::BEFORE_RELOAD)).await?;
         }
         step(self.events, host, change.command()).await?;
-        match around {
-            Some([_, after]) => step(self.events, host, after).await.map(drop),
-            None => Ok(()),
+        if reloads_haproxy {
+            step(self.events, host, self.aside(host, haproxy::AFTER_RELOAD)).await?;
         }
+        Ok(())
     }
 
     /// Whether this is the last voter that goes to another minor release: its former program would not start on what all of them agree on then.
@@ -106,19 +110,18 @@ impl Run<'_> {
         // Who goes back to what the others run may turn round again. Who is away holds the others' common version down.
         is_last
             && self.fleet.left_out().is_empty()
-            && component::of(action.component).votes().is_some()
+            && action.component == ComponentName::Etcd
             && wanted.map(|wanted| wanted.version).zip(runs).is_some_and(|(new, old)| line(&new) > line(old))
     }
 
     /// Waits until all is well after a change on one host.
     async fn is_well(&self, action: &Action, host: &Host) -> Result<(), ApplyError> {
-        let component = component::of(action.component);
         // Before there is a cluster, nobody can be asked whether its nodes reach each other.
-        let nobody = component.connects_nodes() && !self.serves();
+        let nobody = action.component.is_firewall() && !self.serves();
         if action.verb == Verb::Write || nobody {
             return Ok(());
         }
-        if component.reads_at_next_turn() {
+        if action.component == ComponentName::Patroni {
             self.took_over(&host.name).await?;
             self.takes_login_lines(&host.name).await?;
         }
@@ -193,10 +196,10 @@ impl Run<'_> {
         let judged = match undone {
             // Who streams is judged once the pause has ended.
             Ok(_) if moment == Moment::RestartedPaused => {
-                let gate = component::of(action.component).changed(moment);
+                let gate = component::of(action.component).rollout.gate_after_change(moment);
                 self.wait_excusing(gate, patroni::OF_REPLICAS, action.component.as_str()).await
             }
-            Ok(_) => self.former_again(hosts, component::of(action.component), moment).await,
+            Ok(_) => self.former_again(hosts, action.component, moment).await,
             // Lost on the way back: it takes the change back by itself.
             Err(lost @ ApplyError::Lost(_)) => return lost,
             Err(error) => Err(error),
@@ -211,13 +214,13 @@ impl Run<'_> {
     }
 
     /// Waits until all is well with the former files, and the services have read them.
-    async fn former_again(&self, hosts: &[&Host], component: &dyn Component, moment: Moment) -> Result<(), ApplyError> {
-        if component.reads_at_next_turn() {
+    async fn former_again(&self, hosts: &[&Host], component: ComponentName, moment: Moment) -> Result<(), ApplyError> {
+        if component == ComponentName::Patroni {
             for host in hosts {
                 self.took_over(&host.name).await?;
             }
         }
-        self.wait_around(component.changed(moment)).await
+        self.wait_around(component::of(component).rollout.gate_after_change(moment)).await
     }
 
     /// Waits until all nodes say that it is well.
@@ -250,7 +253,7 @@ impl Run<'_> {
         UnitChange {
             unit: action.component.unit(),
             mode,
-            reload: component::of(action.component).reload_command(),
+            reload: component::of(action.component).rollout.reload_command(),
             // It takes longer than all the rest, so only where a unit changes.
             daemon_reload: stale || part.files.iter().any(|file| file.path.starts_with("/etc/systemd/")),
             paths: part
@@ -283,43 +286,40 @@ impl Run<'_> {
         step(self.events, host, start).await.map(drop)
     }
 
-    /// Before the node that matters most is restarted, what it does for all moves elsewhere. Returns the service that was stopped for that.
+    /// Moves etcd's leadership or the VIP away from a node before its etcd or HAProxy restarts. Returns the service that was stopped for that.
     async fn move_away(&self, action: &Action, node: &NodeName) -> Result<Option<ComponentName>, ApplyError> {
-        let component = component::of(action.component);
-        let Some(duty) = component.duty().filter(|_| action.verb == Verb::Restart) else { return Ok(None) };
-        let cluster_state =
-            self.known(Duration::from_secs(10), |cluster_state| component.last(cluster_state).is_some()).await;
-        if component.last(&cluster_state) != Some(node) {
+        if action.verb != Verb::Restart || !matches!(action.component, ComponentName::Etcd | ComponentName::Haproxy) {
             return Ok(None);
         }
-        match duty {
-            Duty::StoreLeader => self.move_store_leader(node).await.map(|()| None),
-            Duty::Vip(holder) => {
-                let moves_vip =
-                    |one: &Action| one.impact >= Impact::Switchover && component::of(one.component).holds_the_vip();
-                if !self.observation.plan.actions.iter().any(moves_vip) {
-                    let text = msg!("{node} now holds the VIP, and the approved plan does not include moving the VIP");
-                    return Err(ApplyError::Moved(text));
-                }
-                let stop =
-                    Command::new("stop", msg!("stopping {service}", service = holder), STAND_BACK).arg(holder.unit());
-                step(self.events, self.on(node)?, stop).await?;
-                let left =
-                    Gate::new(phrase!("the VIP to move to another node"), Scope::Everything, &["vip.holder"], 20);
-                if let Err(error) = self.wait_around(left).await {
-                    // Nobody else can: better here than nowhere.
-                    self.start_again(self.on(node)?, holder).await?;
-                    return Err(error);
-                }
-                Ok(Some(holder))
-            }
+        let rollout = component::of(action.component).rollout;
+        let cluster_state = self.known(Duration::from_secs(10), |state| rollout.changed_last(state).is_some()).await;
+        if rollout.changed_last(&cluster_state) != Some(node) {
+            return Ok(None);
         }
+        if action.component == ComponentName::Etcd {
+            return self.move_store_leader(node).await.map(|()| None);
+        }
+        let holder = ComponentName::Keepalived;
+        let moves_vip = |one: &Action| one.impact >= Impact::Switchover && keepalived::vip_depends_on(one.component);
+        if !self.observation.plan.actions.iter().any(moves_vip) {
+            let text = msg!("{node} now holds the VIP, and the approved plan does not include moving the VIP");
+            return Err(ApplyError::Moved(text));
+        }
+        let stop = Command::new("stop", msg!("stopping {service}", service = holder), STAND_BACK).arg(holder.unit());
+        step(self.events, self.on(node)?, stop).await?;
+        let left = Gate::new(phrase!("the VIP to move to another node"), Scope::Everything, &["vip.holder"], 20);
+        if let Err(error) = self.wait_around(left).await {
+            // Nobody else can: better here than nowhere.
+            self.start_again(self.on(node)?, holder).await?;
+            return Err(error);
+        }
+        Ok(Some(holder))
     }
 }
 
 /// What must be well after an action on a service that runs.
 fn gate_of(action: &Action) -> Gate {
-    component::of(action.component).changed(match action.verb {
+    component::of(action.component).rollout.gate_after_change(match action.verb {
         Verb::PauseRestart => Moment::RestartedPaused,
         Verb::Restart => Moment::Restarted,
         _ => Moment::Reloaded,

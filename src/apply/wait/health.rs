@@ -179,9 +179,7 @@ pub(crate) fn outside<'a>(
     let starts_later = |action: &&Action| {
         // Before a firewall lets newcomers in, nothing of them runs.
         let comes = action.node.as_ref().is_some_and(|name| !observation.cluster_state.members.contains(name));
-        let waits = |one: &Action| {
-            one.component == action.component || (comes && component::of(one.component).connects_nodes())
-        };
+        let waits = |one: &Action| one.component == action.component || (comes && one.component.is_firewall());
         action.verb == Verb::Start && under_way.is_some_and(waits) && !states.iter().any(|(id, _)| *id == action.id)
     };
     actions.iter().filter(starts_later).filter_map(|action| action.node.as_ref()).collect()

@@ -19,10 +19,10 @@ pub(super) const ROOT_CERTIFICATE: &str = Purpose::EtcdRoot.path();
 
 const PROGRAM: &str = concat!(include_str!("../../health/http.py"), include_str!("auth.py"));
 /// Makes the users anew, and demands a login from then on.
-pub(super) const ENABLE: Aside =
+pub const ENABLE_AUTH: Aside =
     Aside { title: phrase!("creating etcd users and enabling authentication"), program: PROGRAM, argument: "enable" };
 /// Lets a certificate be enough.
-pub(super) const DISABLE: Aside =
+pub const DISABLE_AUTH: Aside =
     Aside { title: phrase!("disabling etcd authentication"), program: PROGRAM, argument: "disable" };
 
 /// Returns whether a release keeps users to their roles: earlier ones let everybody compact the data and grant leases.
@@ -40,7 +40,7 @@ fn supports_users(daemon: Daemon, version: Version) -> bool {
 }
 
 /// Returns whether the inventory asks for authentication, and a release of a daemon does not support it.
-pub(super) fn prevents_users(cluster: &Cluster, daemon: Daemon, version: Version) -> bool {
+pub fn prevents_auth(cluster: &Cluster, daemon: Daemon, version: Version) -> bool {
     cluster.etcd.auth && cluster.tls != Tls::Off && !supports_users(daemon, version)
 }
 
@@ -54,7 +54,7 @@ pub fn has_users(node: &NodeInputs<'_>) -> bool {
 }
 
 /// Returns whether everybody on a node can log in, by its files: an operator's own templates may be older than the users.
-pub(super) fn can_log_in(node: &DesiredNode) -> bool {
+pub fn can_log_in(node: &DesiredNode) -> bool {
     let text = |path: &str| node.files.iter().find(|file| file.path == path).map_or("", |file| file.content.expose());
     let section = text(patroni::CONFIGURATION).lines().skip_while(|line| *line != "etcd3:").skip(1);
     section.take_while(|line| !line.starts_with(char::is_alphabetic)).any(|line| line.starts_with("  password:"))

@@ -6,24 +6,26 @@ mod health;
 mod preflight;
 mod releases;
 mod rules;
-mod step;
 pub mod verb;
+mod version_change;
 
 use std::net::Ipv4Addr;
 
 use serde::Serialize;
 
-pub use auth::has_users;
+pub use auth::{DISABLE_AUTH, ENABLE_AUTH, can_log_in, has_users, prevents_auth};
+pub(super) use releases::upgrade_hint;
+pub use version_change::{before_version_change, intermediate_release, version_change_refusal};
 
 use crate::cluster::{Arch, Cluster, ComponentName, Daemon, Endpoint, InstallMethod, Node, NodeName, Tls, Version};
 use crate::component::certificates::{self, Purpose};
 use crate::component::desired::{Account, Activation, DesiredNode, File, Service};
 use crate::component::inputs::{NodeInputs, RenderError};
 use crate::component::parts::{self, directory};
-use crate::component::releases::Fault;
 use crate::component::rules::Rule;
 use crate::component::templates::{Template, Templates, embedded};
-use crate::component::{Aside, Build, Candidate, Component, Data, Duty, FindingKind, Gate, Moment, Source, Votes};
+use crate::component::traits::{Health, HostChecks, Render, Rollout, ServiceStatus};
+use crate::component::{Build, Candidate, Component, DataDirectory, FindingKind, Gate, Moment, Source};
 use crate::health::{Answers, Asked, ClusterState, Doing, Evidence, Finding, Probe, Scope};
 use crate::message::{Message, Phrase, msg, phrase};
 
@@ -45,14 +47,25 @@ const NUMBERED_SOCKET: &str = "client:0";
 /// What must be well while its members change. An alarm does not hold a change up: the change may be what ends it.
 const HEALTHY: &[&str] = &["etcd.health", "etcd.members", "etcd.leader"];
 
-/// The store that holds the leader's lease.
-pub struct Etcd;
+/// The DCS, which stores the leader lease.
+pub(super) static COMPONENT: Component = Component {
+    health: Some(&Etcd),
+    service: Some(&Etcd),
+    host_checks: Some(&Etcd),
+    data: Some(DataDirectory {
+        path: |node| folder(node.inputs.cluster),
+        search_paths: |cluster| vec![folder(cluster)],
+        account: "etcd",
+        finding: "data.etcd",
+    }),
+    known_bugs: releases::FAULTS,
+    recommended_releases: releases::RECOMMENDED,
+    ..Component::new(ComponentName::Etcd, &Etcd)
+};
 
-impl Component for Etcd {
-    fn name(&self) -> ComponentName {
-        ComponentName::Etcd
-    }
+struct Etcd;
 
+impl Render for Etcd {
     fn desired(&self, node: &NodeInputs<'_>, templates: &Templates) -> Result<DesiredNode, RenderError> {
         desired(node, templates)
     }
@@ -62,59 +75,36 @@ impl Component for Etcd {
     }
 
     fn build(&self, method: InstallMethod) -> Option<Build> {
+        let smoke_test = &["bin/etcd", "--version"];
         Some(if method == InstallMethod::Release {
             let script = include_str!("../../../templates/build/etcd-release.sh");
-            Build { script, from: Source::Release, effort: 5 }
+            Build { script, from: Source::Release, effort: 5, smoke_test }
         } else {
             let script = include_str!("../../../templates/build/etcd.sh");
-            Build { script, from: Source::Modules, effort: 230 }
+            Build { script, from: Source::Modules, effort: 230, smoke_test }
         })
     }
+}
 
-    fn data(&self) -> Option<Data> {
-        Some(Data {
-            folder: |node| folder(node.inputs.cluster),
-            sought: |cluster| vec![folder(cluster)],
-            account: "etcd",
-            finding: "data.etcd",
-        })
-    }
-
+impl Rollout for Etcd {
     fn rules(&self) -> &'static [Rule] {
         rules::RULES
     }
 
-    fn faults(&self) -> &'static [Fault] {
-        releases::FAULTS
+    fn changed_last<'a>(&self, cluster_state: &'a ClusterState) -> Option<&'a NodeName> {
+        cluster_state.voters.leader.as_ref()
     }
 
-    fn sound_releases(&self) -> &'static [Version] {
-        releases::SOUND
+    fn gate_after_start(&self) -> Option<Gate> {
+        Some(Gate::new(phrase!("all etcd members to join and elect a leader"), Scope::Voters, HEALTHY, 60))
     }
 
-    fn on_the_way(&self, method: InstallMethod) -> &'static [Version] {
-        releases::on_the_way(method)
+    fn gate_after_change(&self, _: Moment) -> Gate {
+        Gate::new(phrase!("all etcd members to be healthy"), Scope::Voters, HEALTHY, 60)
     }
+}
 
-    fn upgrade(&self, cluster: &Cluster, to: Version) -> Message {
-        // Not every version that can be built can be had as upstream's binaries.
-        let prebuilt = matches!(cluster.etcd.install, Some(InstallMethod::Release | InstallMethod::Package));
-        let install = if prebuilt { "install: source, " } else { "" };
-        super::releases::upgrade_hint(&format!("etcd: {{ {install}version: {to} }}"))
-    }
-
-    fn no_step(&self, from: Version, to: Version) -> Option<Phrase> {
-        step::no_step(from, to)
-    }
-
-    fn before_step(&self, from: Version, to: Version) -> Option<Aside> {
-        step::before(from, to)
-    }
-
-    fn smoke_test(&self) -> &'static [&'static str] {
-        &["bin/etcd", "--version"]
-    }
-
+impl Health for Etcd {
     fn questions(&self, cluster: &Cluster, node: &Node, asked: Asked<'_>) -> Vec<(&'static str, String)> {
         let mut questions =
             vec![("etcd", cluster.url(Endpoint::EtcdClient, node)), ("etcd_socket", Endpoint::ETCD_SOCKET.to_owned())];
@@ -133,7 +123,24 @@ impl Component for Etcd {
         health::fill_state(cluster, answers, cluster_state);
     }
 
-    fn doing(&self, node: &Node, _: &Probe, cluster_state: &ClusterState) -> Doing {
+    fn summary(&self, cluster_state: &ClusterState) -> Vec<(&'static str, String)> {
+        vec![
+            ("the leader of etcd", parts::names(cluster_state.voters.leader.as_ref())),
+            ("who serves etcd", parts::names(&cluster_state.voters.serving)),
+        ]
+    }
+
+    fn findings(&self, evidence: &Evidence<'_>) -> Vec<Finding> {
+        findings::findings(evidence)
+    }
+
+    fn finding_kinds(&self) -> &'static [FindingKind] {
+        findings::KINDS
+    }
+}
+
+impl ServiceStatus for Etcd {
+    fn status(&self, node: &Node, _: &Probe, cluster_state: &ClusterState) -> Doing {
         match &cluster_state.voters {
             // It may run well: alone, none of them serves.
             voters if voters.serving.is_empty() => {
@@ -145,64 +152,28 @@ impl Component for Etcd {
         }
     }
 
-    fn failures_left(&self, cluster: &Cluster, answers: &Answers<'_>, state: &ClusterState) -> Option<(i64, Phrase)> {
+    fn failure_tolerance(
+        &self,
+        cluster: &Cluster,
+        answers: &Answers<'_>,
+        state: &ClusterState,
+    ) -> Option<(i64, Phrase)> {
         Some(findings::failures_left(cluster, answers, state))
-    }
-
-    fn findings(&self, evidence: &Evidence<'_>) -> Vec<Finding> {
-        findings::findings(evidence)
-    }
-
-    fn finding_kinds(&self) -> &'static [FindingKind] {
-        findings::KINDS
     }
 
     fn symptoms(&self) -> &'static [&'static str] {
         &["etcd.health", "etcd.leader", "etcd.peers", "patroni.flags", "quorum.margin", "host.configuration"]
     }
+}
 
-    fn summary(&self, cluster_state: &ClusterState) -> Vec<(&'static str, String)> {
-        vec![
-            ("the leader of etcd", parts::names(cluster_state.voters.leader.as_ref())),
-            ("who serves etcd", parts::names(&cluster_state.voters.serving)),
-        ]
-    }
-
-    fn votes(&self) -> Option<Votes> {
-        Some(Votes {
-            full: phrase!("etcd rejects writes because its database is full"),
-            if_full: phrase!("only if etcd reports a full database after it regains quorum"),
-            recovery,
-            can_log_in: auth::can_log_in,
-            prevents_auth: auth::prevents_users,
-            enable_auth: auth::ENABLE,
-            disable_auth: auth::DISABLE,
-        })
-    }
-
-    fn last<'a>(&self, cluster_state: &'a ClusterState) -> Option<&'a NodeName> {
-        cluster_state.voters.leader.as_ref()
-    }
-
-    fn duty(&self) -> Option<Duty> {
-        Some(Duty::StoreLeader)
-    }
-
-    fn started(&self) -> Option<Gate> {
-        Some(Gate::new(phrase!("all etcd members to join and elect a leader"), Scope::Voters, HEALTHY, 60))
-    }
-
+impl HostChecks for Etcd {
     fn preflight(&self, host: &Candidate<'_>) -> Vec<Finding> {
         vec![preflight::sync_write(host)]
     }
-
-    fn changed(&self, _: Moment) -> Gate {
-        Gate::new(phrase!("all etcd members to be healthy"), Scope::Voters, HEALTHY, 60)
-    }
 }
 
-/// What to do when too few members have their data to elect a leader.
-fn recovery(survivor: &str) -> Message {
+/// Returns the hint for a cluster in which too few members have their data to form a quorum.
+pub fn recovery_hint(survivor: &str) -> Message {
     msg!(
         "Run `quorate etcd recover --survivor {survivor}`, then run `quorate apply` to add the other etcd members again."
     )

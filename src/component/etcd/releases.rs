@@ -1,20 +1,26 @@
 //! Faults that releases of etcd are known for, the worst one first. Whoever adds a row has read its source.
 
-use crate::cluster::{InstallMethod, Version};
-use crate::component::releases::{Fault, Here, line};
-use crate::message::phrase;
+use crate::cluster::{Cluster, ComponentName, InstallMethod, Version};
+use crate::component::releases::{Fault, Here, inventory_hint, line};
+use crate::message::{Message, phrase};
 
 /// The releases to go to: of each line the newest that can be installed, the oldest line first.
-pub(super) const SOUND: &[Version] = &[Version::new(3, 5, 35), Version::new(3, 6, 16), Version::new(3, 7, 3)];
+pub(super) const RECOMMENDED: &[Version] = &[Version::new(3, 5, 35), Version::new(3, 6, 16), Version::new(3, 7, 3)];
 
-/// Of each line the newest that can be had that way, the oldest line first.
-pub(super) const fn on_the_way(method: InstallMethod) -> &'static [Version] {
+/// Returns the newest release of each minor version that this method can install, in ascending order.
+pub(super) const fn installable(method: InstallMethod) -> &'static [Version] {
     match method {
-        InstallMethod::Source => SOUND,
+        InstallMethod::Source => RECOMMENDED,
         InstallMethod::Release => const { &[Version::new(3, 5, 33), Version::new(3, 6, 16)] },
         // An archive has one alone.
         InstallMethod::Package => &[],
     }
+}
+
+/// Returns the hint for an upgrade. Some versions can be built from source but have no pinned release binaries.
+pub(in crate::component) fn upgrade_hint(cluster: &Cluster, to: Version) -> Message {
+    let prebuilt = matches!(cluster.etcd.install, Some(InstallMethod::Release | InstallMethod::Package));
+    inventory_hint(ComponentName::Etcd, to, prebuilt)
 }
 
 /// The faults.

@@ -27,7 +27,7 @@ pub(super) fn recovery_needed(cluster: &Cluster, answers: &Answers<'_>) -> Optio
     if lost.is_empty() || intact.len() >= cluster.quorum() || !state.voters.serving.is_empty() {
         return None;
     }
-    let recover = super::recovery(intact.iter().max_by_key(|name| state.voters.logs.get(**name))?.as_str());
+    let recover = super::recovery_hint(intact.iter().max_by_key(|name| state.voters.logs.get(**name))?.as_str());
     let unknown: Vec<&str> = unknown.into_iter().map(NodeName::as_str).collect();
     Some(if intact.len() + unknown.len() >= cluster.quorum() {
         msg!(

@@ -12,6 +12,7 @@ use crate::component::desired::{Activation, Check, DesiredNode, File, Service};
 use crate::component::inputs::{NodeInputs, RenderError};
 use crate::component::rules::Rule;
 use crate::component::templates::{Template, Templates, embedded};
+use crate::component::traits::{HostChecks, Render, Rollout};
 use crate::component::{Candidate, Component, Gate, Moment, parts};
 use crate::health::{Finding, Scope};
 use crate::message::phrase;
@@ -32,42 +33,30 @@ const CHECK: &str = concat!(
     r#"[ "$code" = 0 ] || printf "%s\\n" "$said"; exit "$code""#
 );
 
-/// The host's own firewall.
-pub struct Firewalld;
+/// The host's firewalld.
+pub(super) static COMPONENT: Component =
+    Component { host_checks: Some(&Firewalld), ..Component::new(ComponentName::Firewalld, &Firewalld) };
 
-impl Component for Firewalld {
-    fn name(&self) -> ComponentName {
-        ComponentName::Firewalld
-    }
+struct Firewalld;
 
-    /// It is the host's own.
-    fn is_service(&self) -> bool {
-        false
+impl Render for Firewalld {
+    fn desired(&self, node: &NodeInputs<'_>, templates: &Templates) -> Result<DesiredNode, RenderError> {
+        desired(node, templates)
     }
 
     fn templates(&self) -> &'static [Template] {
         embedded!["firewalld/quorate.xml"]
     }
 
-    fn desired(&self, node: &NodeInputs<'_>, templates: &Templates) -> Result<DesiredNode, RenderError> {
-        desired(node, templates)
-    }
-
     /// `firewall: leave` leaves it all as it is: without the policy the nodes would not reach each other.
-    fn stays(&self) -> &'static [&'static str] {
+    fn retained_files(&self) -> &'static [&'static str] {
         &[POLICY]
     }
+}
 
+impl Rollout for Firewalld {
     fn rules(&self) -> &'static [Rule] {
         rules::RULES
-    }
-
-    fn preflight(&self, host: &Candidate<'_>) -> Vec<Finding> {
-        vec![preflight::firewall(host)]
-    }
-
-    fn changed(&self, _: Moment) -> Gate {
-        nodes_reach_each_other()
     }
 
     /// Its unit tells it by a signal and does not wait; its own client waits, and says how it went.
@@ -75,8 +64,14 @@ impl Component for Firewalld {
         Some("firewall-cmd -q --reload")
     }
 
-    fn connects_nodes(&self) -> bool {
-        true
+    fn gate_after_change(&self, _: Moment) -> Gate {
+        nodes_reach_each_other()
+    }
+}
+
+impl HostChecks for Firewalld {
+    fn preflight(&self, host: &Candidate<'_>) -> Vec<Finding> {
+        vec![preflight::firewall(host)]
     }
 }
 
@@ -141,7 +136,7 @@ fn desired(node: &NodeInputs, templates: &Templates) -> Result<DesiredNode, Rend
                 Activation::Reload,
             )
         }],
-        told: vec![Service::of(ComponentName::Firewalld)],
+        reload_only_services: vec![Service::of(ComponentName::Firewalld)],
         ..DesiredNode::default()
     })
 }

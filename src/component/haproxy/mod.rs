@@ -11,21 +11,20 @@ use std::net::Ipv4Addr;
 
 use serde::Serialize;
 
-use crate::cluster::{
-    Cluster, ComponentName, Daemon, InstallMethod, Node, NodeName, ReplicaBalance, SecretName, Tls, Version,
-};
+pub use routes::routes;
+
+use crate::cluster::{Cluster, ComponentName, Daemon, InstallMethod, Node, NodeName, ReplicaBalance, SecretName, Tls};
 use crate::component::certificates;
 use crate::component::desired::{Account, Activation, DesiredNode, File, Service};
 use crate::component::inputs::{NodeInputs, RenderError};
 use crate::component::parts::{self, directory};
-use crate::component::releases::Fault;
 use crate::component::rules::Rule;
 use crate::component::templates::{Template, Templates, embedded};
+use crate::component::traits::{Health, HostChecks, Render, Rollout, ServiceStatus};
 use crate::component::{
-    Aside, Build, Candidate, Component, Duty, FindingKind, Gate, KernelFault, LeaderUpdates, Moment, Sensitive, Source,
-    patroni, postgresql,
+    Aside, Build, Candidate, Component, FindingKind, Gate, KernelFault, Moment, Sensitive, Source, patroni, postgresql,
 };
-use crate::health::{Asked, ClusterState, Doing, Evidence, Finding, Probe, Routes, Scope};
+use crate::health::{Asked, ClusterState, Doing, Evidence, Finding, Probe, Scope};
 use crate::message::{Phrase, msg, phrase};
 
 /// Where HAProxy's configuration lies.
@@ -43,14 +42,19 @@ const MASTER_SOCKET: &str = "/run/haproxy/master.sock";
 /// The program that speaks to HAProxy on its own node: its arguments are in its first lines.
 const CONTROL: &str = concat!(include_str!("../../health/http.py"), include_str!("control.py"));
 
-/// The router to leader and replicas.
-pub struct Haproxy;
+/// The proxy that routes clients to the leader and the replicas.
+pub(super) static COMPONENT: Component = Component {
+    health: Some(&Haproxy),
+    service: Some(&Haproxy),
+    host_checks: Some(&Haproxy),
+    known_bugs: releases::FAULTS,
+    recommended_releases: releases::RECOMMENDED,
+    ..Component::new(ComponentName::Haproxy, &Haproxy)
+};
 
-impl Component for Haproxy {
-    fn name(&self) -> ComponentName {
-        ComponentName::Haproxy
-    }
+struct Haproxy;
 
+impl Render for Haproxy {
     fn desired(&self, node: &NodeInputs<'_>, templates: &Templates) -> Result<DesiredNode, RenderError> {
         desired(node, templates)
     }
@@ -60,10 +64,13 @@ impl Component for Haproxy {
     }
 
     fn build(&self, _: InstallMethod) -> Option<Build> {
+        let smoke_test = &["sbin/haproxy", "-v"];
         let script = include_str!("../../../templates/build/haproxy.sh");
-        Some(Build { script, from: Source::Archive, effort: 250 })
+        Some(Build { script, from: Source::Archive, effort: 250, smoke_test })
     }
+}
 
+impl Rollout for Haproxy {
     fn rules(&self) -> &'static [Rule] {
         rules::RULES
     }
@@ -72,33 +79,27 @@ impl Component for Haproxy {
         allowlist::sensitive(key, from, to)
     }
 
-    fn derived_keys(&self, cluster: &Cluster) -> Vec<&'static str> {
-        let total = cluster.haproxy.max_connections.is_none().then_some("global maxconn");
-        ["listen primary maxconn", "listen replicas maxconn"].into_iter().chain(total).collect()
+    fn changed_last<'a>(&self, cluster_state: &'a ClusterState) -> Option<&'a NodeName> {
+        cluster_state.vip_holder.as_ref()
     }
 
-    fn faults(&self) -> &'static [Fault] {
-        releases::FAULTS
+    fn gate_after_start(&self) -> Option<Gate> {
+        Some(
+            Gate::new(phrase!("HAProxy to route to the leader and the replicas"), Scope::Routes, &["haproxy"], 60)
+                .patient(),
+        )
     }
 
-    fn sound_releases(&self) -> &'static [Version] {
-        releases::SOUND
+    fn gate_after_change(&self, moment: Moment) -> Gate {
+        let gate =
+            Gate::new(phrase!("HAProxy to route to the leader and the replicas"), Scope::Routes, &["haproxy"], 30);
+        Gate { own_answer: moment == Moment::Reloaded, ..gate }
     }
+}
 
-    fn smoke_test(&self) -> &'static [&'static str] {
-        &["sbin/haproxy", "-v"]
-    }
-
+impl Health for Haproxy {
     fn questions(&self, _: &Cluster, _: &Node, _: Asked<'_>) -> Vec<(&'static str, String)> {
         vec![("haproxy_socket", SOCKET.to_owned()), ("haproxy_master", MASTER_SOCKET.to_owned())]
-    }
-
-    fn doing(&self, _: &Node, probe: &Probe, _: &ClusterState) -> Doing {
-        if probe.haproxy.ok().is_some() { Doing::well("ok") } else { Doing::DOWN }
-    }
-
-    fn routes<'a>(&self, cluster: &Cluster, probe: &'a Probe) -> Option<Routes<'a>> {
-        routes::routes(cluster, probe)
     }
 
     fn findings(&self, evidence: &Evidence<'_>) -> Vec<Finding> {
@@ -108,30 +109,19 @@ impl Component for Haproxy {
     fn finding_kinds(&self) -> &'static [FindingKind] {
         health::KINDS
     }
+}
+
+impl ServiceStatus for Haproxy {
+    fn status(&self, _: &Node, probe: &Probe, _: &ClusterState) -> Doing {
+        if probe.haproxy.ok().is_some() { Doing::well("ok") } else { Doing::DOWN }
+    }
 
     fn symptoms(&self) -> &'static [&'static str] {
         &["haproxy.routes", "host.configuration"]
     }
+}
 
-    fn last<'a>(&self, cluster_state: &'a ClusterState) -> Option<&'a NodeName> {
-        cluster_state.vip_holder.as_ref()
-    }
-
-    fn holds_the_vip(&self) -> bool {
-        true
-    }
-
-    fn duty(&self) -> Option<Duty> {
-        Some(Duty::Vip(ComponentName::Keepalived))
-    }
-
-    fn started(&self) -> Option<Gate> {
-        Some(
-            Gate::new(phrase!("HAProxy to route to the leader and the replicas"), Scope::Routes, &["haproxy"], 60)
-                .patient(),
-        )
-    }
-
+impl HostChecks for Haproxy {
     fn kernel_faults(&self, host: &Candidate<'_>) -> Vec<KernelFault> {
         let short = host.survey.kernel.somaxconn.filter(|length| *length < SOMAXCONN_LEAST);
         let fault = |length: u64| KernelFault {
@@ -143,27 +133,25 @@ impl Component for Haproxy {
         };
         short.map(fault).into_iter().collect()
     }
-
-    fn changed(&self, moment: Moment) -> Gate {
-        let gate =
-            Gate::new(phrase!("HAProxy to route to the leader and the replicas"), Scope::Routes, &["haproxy"], 30);
-        Gate { own_answer: moment == Moment::Reloaded, ..gate }
-    }
-
-    fn around_reload(&self) -> Option<[Aside; 2]> {
-        Some([
-            aside(phrase!("saving HAProxy server state"), "keep"),
-            aside(phrase!("waiting for the new HAProxy process"), "new"),
-        ])
-    }
-
-    fn leader_updates(&self) -> Option<LeaderUpdates> {
-        Some(LeaderUpdates {
-            follow: aside(phrase!("updating HAProxy backends"), "follow"),
-            hold: aside(phrase!("keeping the leader in HAProxy's backend while Patroni restarts"), "hold"),
-        })
-    }
 }
+
+/// Returns the keys of `haproxy.cfg` whose values quorate computes, because the inventory does not set them.
+pub fn derived_keys(cluster: &Cluster) -> impl Iterator<Item = &'static str> {
+    let total = cluster.haproxy.max_connections.is_none().then_some("global maxconn");
+    ["listen primary maxconn", "listen replicas maxconn"].into_iter().chain(total)
+}
+
+/// Runs before a reload.
+pub const BEFORE_RELOAD: Aside = aside(phrase!("saving HAProxy server state"), "keep");
+
+/// Runs after a reload.
+pub const AFTER_RELOAD: Aside = aside(phrase!("waiting for the new HAProxy process"), "new");
+
+/// Routes clients to a new leader as soon as it is promoted.
+pub const FOLLOW_LEADER: Aside = aside(phrase!("updating HAProxy backends"), "follow");
+
+/// Keeps the leader in the backend while its Patroni restarts and PostgreSQL keeps running.
+pub const HOLD_LEADER: Aside = aside(phrase!("keeping the leader in HAProxy's backend while Patroni restarts"), "hold");
 
 const fn aside(title: Phrase, argument: &'static str) -> Aside {
     Aside { title, program: CONTROL, argument }

@@ -5,7 +5,7 @@ use crate::component::releases::{Fault, Here, line};
 use crate::message::phrase;
 
 /// The releases to go to: of each line the newest that can be installed, the oldest line first.
-pub(super) const SOUND: &[Version] = &[Version::new(3, 2, 26), Version::new(3, 4, 7)];
+pub(super) const RECOMMENDED: &[Version] = &[Version::new(3, 2, 26), Version::new(3, 4, 7)];
 
 /// The faults.
 pub(super) const FAULTS: &[Fault] = &[

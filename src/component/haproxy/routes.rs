@@ -10,7 +10,7 @@ pub(super) const PRIMARY: &str = "primary";
 pub(super) const REPLICAS: &str = "replicas";
 
 /// Returns where a node's HAProxy leads clients, if it answers.
-pub(super) fn routes<'a>(cluster: &Cluster, probe: &'a Probe) -> Option<Routes<'a>> {
+pub fn routes<'a>(cluster: &Cluster, probe: &'a Probe) -> Option<Routes<'a>> {
     let stats = probe.haproxy.ok()?;
     let mut since: BTreeMap<&str, u64> = BTreeMap::new();
     for row in [PRIMARY, REPLICAS].into_iter().flat_map(|section| servers(stats, section)) {

@@ -15,9 +15,9 @@ use crate::component::desired::{Account, Activation, Check, DesiredNode, File, S
 use crate::component::haproxy::MONITOR_URI;
 use crate::component::inputs::{NodeInputs, RenderError};
 use crate::component::parts::{self, directory};
-use crate::component::releases::Fault;
 use crate::component::rules::Rule;
 use crate::component::templates::{Template, Templates, embedded};
+use crate::component::traits::{Health, HostChecks, Render, Rollout, ServiceStatus};
 use crate::component::{Build, Candidate, Component, FindingKind, Gate, KeepsRunning, Moment, Source};
 use crate::health::{Answers, Asked, ClusterState, Doing, Evidence, Finding, Probe, Scope};
 use crate::message::{Phrase, phrase};
@@ -26,14 +26,19 @@ use crate::platform::Platform;
 /// Where keepalived's configuration lies.
 pub const CONFIGURATION: &str = "/etc/keepalived/keepalived.conf";
 
-/// The holder of the VIP.
-pub struct Keepalived;
+/// The service that holds the VIP.
+pub(super) static COMPONENT: Component = Component {
+    health: Some(&Keepalived),
+    service: Some(&Keepalived),
+    host_checks: Some(&Keepalived),
+    keeps_running: Some(KeepsRunning::Vip),
+    known_bugs: releases::FAULTS,
+    ..Component::new(ComponentName::Keepalived, &Keepalived)
+};
 
-impl Component for Keepalived {
-    fn name(&self) -> ComponentName {
-        ComponentName::Keepalived
-    }
+struct Keepalived;
 
+impl Render for Keepalived {
     fn desired(&self, node: &NodeInputs<'_>, templates: &Templates) -> Result<DesiredNode, RenderError> {
         desired(node, templates)
     }
@@ -49,26 +54,31 @@ impl Component for Keepalived {
     }
 
     fn build(&self, _: InstallMethod) -> Option<Build> {
+        let smoke_test = &["sbin/keepalived", "--version"];
         let script = include_str!("../../../templates/build/keepalived.sh");
-        Some(Build { script, from: Source::Archive, effort: 60 })
+        Some(Build { script, from: Source::Archive, effort: 60, smoke_test })
     }
 
     fn traces(&self, _: &dyn Platform) -> Vec<Trace> {
         vec![Trace::WithFolders(PROTOCOLS.to_owned())]
     }
+}
 
+impl Rollout for Keepalived {
     fn rules(&self) -> &'static [Rule] {
         rules::RULES
     }
 
-    fn faults(&self) -> &'static [Fault] {
-        releases::FAULTS
+    fn changed_last<'a>(&self, cluster_state: &'a ClusterState) -> Option<&'a NodeName> {
+        cluster_state.vip_holder.as_ref()
     }
 
-    fn smoke_test(&self) -> &'static [&'static str] {
-        &["sbin/keepalived", "--version"]
+    fn gate_after_change(&self, _: Moment) -> Gate {
+        Gate::new(phrase!("exactly one node to hold the VIP"), Scope::Everything, &["vip.holder", "units"], 30)
     }
+}
 
+impl Health for Keepalived {
     fn questions(&self, cluster: &Cluster, _: &Node, _: Asked<'_>) -> Vec<(&'static str, String)> {
         vec![("vip", cluster.vip.address.to_string())]
     }
@@ -81,20 +91,8 @@ impl Component for Keepalived {
         };
     }
 
-    fn doing(&self, _: &Node, probe: &Probe, _: &ClusterState) -> Doing {
-        Doing::well(if probe.vip.ok() == Some(&true) { "VIP" } else { "ok" })
-    }
-
-    fn failures_left(&self, _: &Cluster, answers: &Answers<'_>, _: &ClusterState) -> Option<(i64, Phrase)> {
-        let holds = |probe: &&&Probe| {
-            let unit = probe.units.ok().and_then(|units| units.get(&self.name().unit()));
-            probe.haproxy.ok().is_some() && unit.is_some_and(|unit| unit.active == "active")
-        };
-        let spare = i64::try_from(answers.values().filter(holds).count()).unwrap_or(i64::MAX) - 1;
-        Some((
-            spare,
-            if spare < 0 { phrase!("no node can hold the VIP") } else { phrase!("no other node can hold the VIP") },
-        ))
+    fn summary(&self, cluster_state: &ClusterState) -> Vec<(&'static str, String)> {
+        vec![("the holder of the VIP", parts::names(cluster_state.vip_holder.as_ref()))]
     }
 
     fn findings(&self, evidence: &Evidence<'_>) -> Vec<Finding> {
@@ -104,39 +102,39 @@ impl Component for Keepalived {
     fn finding_kinds(&self) -> &'static [FindingKind] {
         health::KINDS
     }
+}
 
-    fn summary(&self, cluster_state: &ClusterState) -> Vec<(&'static str, String)> {
-        vec![("the holder of the VIP", parts::names(cluster_state.vip_holder.as_ref()))]
+impl ServiceStatus for Keepalived {
+    fn status(&self, _: &Node, probe: &Probe, _: &ClusterState) -> Doing {
+        Doing::well(if probe.vip.ok() == Some(&true) { "VIP" } else { "ok" })
+    }
+
+    fn failure_tolerance(&self, _: &Cluster, answers: &Answers<'_>, _: &ClusterState) -> Option<(i64, Phrase)> {
+        let holds = |probe: &&&Probe| {
+            let unit = probe.units.ok().and_then(|units| units.get(&ComponentName::Keepalived.unit()));
+            probe.haproxy.ok().is_some() && unit.is_some_and(|unit| unit.active == "active")
+        };
+        let spare = i64::try_from(answers.values().filter(holds).count()).unwrap_or(i64::MAX) - 1;
+        Some((
+            spare,
+            if spare < 0 { phrase!("no node can hold the VIP") } else { phrase!("no other node can hold the VIP") },
+        ))
     }
 
     fn symptoms(&self) -> &'static [&'static str] {
         &["host.configuration"]
     }
+}
 
-    fn last<'a>(&self, cluster_state: &'a ClusterState) -> Option<&'a NodeName> {
-        cluster_state.vip_holder.as_ref()
-    }
-
-    fn holds_the_vip(&self) -> bool {
-        true
-    }
-
+impl HostChecks for Keepalived {
     fn preflight(&self, host: &Candidate<'_>) -> Vec<Finding> {
         vec![preflight::vip(host), preflight::vrrp(host)]
     }
+}
 
-    fn changed(&self, _: Moment) -> Gate {
-        Gate::new(phrase!("exactly one node to hold the VIP"), Scope::Everything, &["vip.holder", "units"], 30)
-    }
-
-    fn keeps_running(&self) -> Option<KeepsRunning> {
-        Some(KeepsRunning::Vip)
-    }
-
-    /// The first node takes the VIP, and nobody has to give it back.
-    fn starts_in_order(&self) -> bool {
-        true
-    }
+/// Returns whether a node gives up the VIP when this component stops there.
+pub const fn vip_depends_on(component: ComponentName) -> bool {
+    matches!(component, ComponentName::Haproxy | ComponentName::Keepalived)
 }
 
 /// The account that the check runs as.

@@ -15,6 +15,7 @@ use crate::component::inputs::{NodeInputs, RenderError};
 use crate::component::parts::{self, directory};
 use crate::component::rules::Rule;
 use crate::component::templates::{Template, Templates, embedded};
+use crate::component::traits::{Health, Render, Rollout};
 use crate::component::{Component, FindingKind, Gate, Moment, firewalld};
 use crate::health::{Asked, Evidence, Finding};
 
@@ -34,16 +35,14 @@ const RELOAD: &str = concat!(
 );
 
 /// The kernel's packet filter.
-pub struct Nftables;
+pub(super) static COMPONENT: Component =
+    Component { health: Some(&Nftables), ..Component::new(ComponentName::Nftables, &Nftables) };
 
-impl Component for Nftables {
-    fn name(&self) -> ComponentName {
-        ComponentName::Nftables
-    }
+struct Nftables;
 
-    /// Nothing of it runs once its rules are loaded.
-    fn is_service(&self) -> bool {
-        false
+impl Render for Nftables {
+    fn desired(&self, node: &NodeInputs<'_>, templates: &Templates) -> Result<DesiredNode, RenderError> {
+        desired(node, templates)
     }
 
     fn templates(&self) -> &'static [Template] {
@@ -54,15 +53,23 @@ impl Component for Nftables {
             "nftables/wanted.conf"
         ]
     }
+}
 
-    fn desired(&self, node: &NodeInputs<'_>, templates: &Templates) -> Result<DesiredNode, RenderError> {
-        desired(node, templates)
-    }
-
+impl Rollout for Nftables {
     fn rules(&self) -> &'static [Rule] {
         rules::RULES
     }
 
+    fn reload_command(&self) -> Option<&'static str> {
+        Some(RELOAD)
+    }
+
+    fn gate_after_change(&self, _: Moment) -> Gate {
+        firewalld::nodes_reach_each_other()
+    }
+}
+
+impl Health for Nftables {
     fn questions(&self, cluster: &Cluster, _: &Node, asked: Asked<'_>) -> Vec<(&'static str, String)> {
         let closes = cluster.firewall.mode == FirewallMode::Close && asked.network;
         closes.then(|| ("firewall", TABLE.to_owned())).into_iter().collect()
@@ -74,18 +81,6 @@ impl Component for Nftables {
 
     fn finding_kinds(&self) -> &'static [FindingKind] {
         health::KINDS
-    }
-
-    fn changed(&self, _: Moment) -> Gate {
-        firewalld::nodes_reach_each_other()
-    }
-
-    fn reload_command(&self) -> Option<&'static str> {
-        Some(RELOAD)
-    }
-
-    fn connects_nodes(&self) -> bool {
-        true
     }
 }
 
@@ -133,7 +128,7 @@ fn desired(node: &NodeInputs, templates: &Templates) -> Result<DesiredNode, Rend
             file(RELOADED, "reloaded.conf", None)?,
             file(TABLE, "firewall.nft", Some(check))?,
         ],
-        told: vec![Service::of(ComponentName::Nftables)],
+        reload_only_services: vec![Service::of(ComponentName::Nftables)],
         ..DesiredNode::default()
     })
 }

@@ -39,9 +39,9 @@ use crate::component::certificates::Purpose;
 use crate::component::desired::{DesiredNode, Program, Service, Trace};
 use crate::component::inputs::{NodeInputs, RenderError};
 use crate::component::parts::{self, directory};
-use crate::component::releases::Fault;
 use crate::component::rules::Rule;
 use crate::component::templates::{Template, Templates, embedded};
+use crate::component::traits::{Health, HostChecks, Render, Rollout, ServiceStatus};
 use crate::component::{Build, Candidate, Component, FindingKind, Gate, KeepsRunning, Moment, Sensitive, Source};
 use crate::health::{Answers, Asked, ClusterState, Doing, Evidence, Finding, Probe};
 use crate::message::Phrase;
@@ -59,14 +59,20 @@ pub const CONFIGURATION: &str = "/etc/patroni/patroni.yml";
 /// The certificate that a node's Patroni shows to etcd, and the cluster's own roles to PostgreSQL; with its key.
 pub const CLIENT_CERTIFICATE: &str = Purpose::EtcdClient.path();
 
-/// The manager of the database's roles.
-pub struct Patroni;
+/// The service that runs PostgreSQL and performs failovers.
+pub(super) static COMPONENT: Component = Component {
+    health: Some(&Patroni),
+    service: Some(&Patroni),
+    host_checks: Some(&Patroni),
+    keeps_running: Some(KeepsRunning::Database),
+    known_bugs: releases::FAULTS,
+    recommended_releases: releases::RECOMMENDED,
+    ..Component::new(ComponentName::Patroni, &Patroni)
+};
 
-impl Component for Patroni {
-    fn name(&self) -> ComponentName {
-        ComponentName::Patroni
-    }
+struct Patroni;
 
+impl Render for Patroni {
     fn desired(&self, node: &NodeInputs<'_>, templates: &Templates) -> Result<DesiredNode, RenderError> {
         desired(node, templates)
     }
@@ -93,15 +99,19 @@ impl Component for Patroni {
     }
 
     fn build(&self, _: InstallMethod) -> Option<Build> {
+        // The script's first line names its final path, which does not exist yet.
+        let smoke_test = &["bin/python3", "bin/patroni", "--version"];
         let only_to_build = include_str!("../../../templates/build/patroni-build.txt");
         let script = include_str!("../../../templates/build/patroni.sh");
-        Some(Build { script, from: Source::Requirements(only_to_build), effort: 30 })
+        Some(Build { script, from: Source::Requirements(only_to_build), effort: 30, smoke_test })
     }
 
     fn traces(&self, platform: &dyn Platform) -> Vec<Trace> {
         std::iter::once(Trace::File(passfile(platform))).chain(scripts::traces(platform)).collect()
     }
+}
 
+impl Rollout for Patroni {
     fn rules(&self) -> &'static [Rule] {
         rules::RULES
     }
@@ -110,46 +120,33 @@ impl Component for Patroni {
         sensitive::sensitive(key, from, to)
     }
 
-    fn faults(&self) -> &'static [Fault] {
-        releases::FAULTS
+    fn changed_last<'a>(&self, cluster_state: &'a ClusterState) -> Option<&'a NodeName> {
+        cluster_state.leader.as_ref()
     }
 
-    fn sound_releases(&self) -> &'static [Version] {
-        releases::SOUND
+    fn reload_command(&self) -> Option<&'static str> {
+        Some(include_str!("reload.sh"))
     }
 
-    fn smoke_test(&self) -> &'static [&'static str] {
-        // The program's own first line names the place where it is not yet.
-        &["bin/python3", "bin/patroni", "--version"]
+    fn gate_after_start(&self) -> Option<Gate> {
+        Some(gates::STREAMS)
     }
 
+    fn gate_after_change(&self, moment: Moment) -> Gate {
+        match moment {
+            Moment::RestartedPaused => gates::ANSWERS,
+            Moment::Reloaded | Moment::Restarted => all_well(90),
+        }
+    }
+}
+
+impl Health for Patroni {
     fn questions(&self, cluster: &Cluster, node: &Node, _: Asked<'_>) -> Vec<(&'static str, String)> {
         vec![("patroni", cluster.url(Endpoint::Patroni, node))]
     }
 
     fn fill_state(&self, cluster: &Cluster, answers: &Answers<'_>, cluster_state: &mut ClusterState) {
         state::fill_state(cluster, answers, cluster_state);
-    }
-
-    fn doing(&self, _: &Node, probe: &Probe, _: &ClusterState) -> Doing {
-        own::doing(probe)
-    }
-
-    fn failures_left(
-        &self,
-        cluster: &Cluster,
-        answers: &Answers<'_>,
-        cluster_state: &ClusterState,
-    ) -> Option<(i64, Phrase)> {
-        Some(failover::failures_left(cluster, answers, cluster_state))
-    }
-
-    fn findings(&self, evidence: &Evidence<'_>) -> Vec<Finding> {
-        health::findings(evidence)
-    }
-
-    fn finding_kinds(&self) -> &'static [FindingKind] {
-        health::KINDS
     }
 
     fn summary(&self, cluster_state: &ClusterState) -> Vec<(&'static str, String)> {
@@ -166,6 +163,29 @@ impl Component for Patroni {
         ]
     }
 
+    fn findings(&self, evidence: &Evidence<'_>) -> Vec<Finding> {
+        health::findings(evidence)
+    }
+
+    fn finding_kinds(&self) -> &'static [FindingKind] {
+        health::KINDS
+    }
+}
+
+impl ServiceStatus for Patroni {
+    fn status(&self, _: &Node, probe: &Probe, _: &ClusterState) -> Doing {
+        own::doing(probe)
+    }
+
+    fn failure_tolerance(
+        &self,
+        cluster: &Cluster,
+        answers: &Answers<'_>,
+        cluster_state: &ClusterState,
+    ) -> Option<(i64, Phrase)> {
+        Some(failover::failures_left(cluster, answers, cluster_state))
+    }
+
     fn symptoms(&self) -> &'static [&'static str] {
         &[
             "patroni.api",
@@ -178,36 +198,11 @@ impl Component for Patroni {
             "host.configuration",
         ]
     }
+}
 
-    fn last<'a>(&self, cluster_state: &'a ClusterState) -> Option<&'a NodeName> {
-        cluster_state.leader.as_ref()
-    }
-
-    fn started(&self) -> Option<Gate> {
-        Some(gates::STREAMS)
-    }
-
+impl HostChecks for Patroni {
     fn preflight(&self, host: &Candidate<'_>) -> Vec<Finding> {
         preflight::watchdog(host).into_iter().collect()
-    }
-
-    fn changed(&self, moment: Moment) -> Gate {
-        match moment {
-            Moment::RestartedPaused => gates::ANSWERS,
-            Moment::Reloaded | Moment::Restarted => all_well(90),
-        }
-    }
-
-    fn keeps_running(&self) -> Option<KeepsRunning> {
-        Some(KeepsRunning::Database)
-    }
-
-    fn reload_command(&self) -> Option<&'static str> {
-        Some(include_str!("reload.sh"))
-    }
-
-    fn reads_at_next_turn(&self) -> bool {
-        true
     }
 }
 

@@ -19,6 +19,7 @@ use crate::component::inputs::{NodeInputs, RenderError};
 use crate::component::parts::{self, directory};
 use crate::component::rules::Rule;
 use crate::component::templates::{Template, Templates, embedded};
+use crate::component::traits::{Health, Render, Rollout};
 use crate::component::{Component, FindingKind, Gate, Moment};
 use crate::health::{Asked, Evidence, Finding, OfDatabase, Scope};
 use crate::message::phrase;
@@ -41,19 +42,13 @@ const STATE: &str = "/var/lib/pgbackrest";
 /// A day, in seconds.
 const DAY: u32 = 86_400;
 
-/// The maker of backups.
-pub struct Pgbackrest;
+/// The backup tool. Backups are optional, and a timer starts them.
+pub(super) static COMPONENT: Component =
+    Component { health: Some(&Pgbackrest), ..Component::new(ComponentName::Pgbackrest, &Pgbackrest) };
 
-impl Component for Pgbackrest {
-    fn name(&self) -> ComponentName {
-        ComponentName::Pgbackrest
-    }
+struct Pgbackrest;
 
-    /// It is a cluster's own choice, so nobody misses it.
-    fn is_service(&self) -> bool {
-        false
-    }
-
+impl Render for Pgbackrest {
     fn desired(&self, node: &NodeInputs<'_>, templates: &Templates) -> Result<DesiredNode, RenderError> {
         desired(node, templates)
     }
@@ -67,11 +62,23 @@ impl Component for Pgbackrest {
             "pgbackrest/quorate-restore"
         ]
     }
+}
 
+impl Rollout for Pgbackrest {
     fn rules(&self) -> &'static [Rule] {
         rules::RULES
     }
 
+    fn gate_after_start(&self) -> Option<Gate> {
+        Some(Gate::new(phrase!("the first backup to start"), Scope::Everything, &["backup.last"], 60))
+    }
+
+    fn gate_after_change(&self, _: Moment) -> Gate {
+        Gate::new(phrase!("the leader to be ready for backups"), Scope::Everything, &["postgresql.primary"], 30)
+    }
+}
+
+impl Health for Pgbackrest {
     fn questions(&self, cluster: &Cluster, _: &Node, asked: Asked<'_>) -> Vec<(&'static str, String)> {
         // Whoever asks PostgreSQL everything asks for that too.
         if asked.database != OfDatabase::Backups {
@@ -87,14 +94,6 @@ impl Component for Pgbackrest {
 
     fn finding_kinds(&self) -> &'static [FindingKind] {
         health::KINDS
-    }
-
-    fn started(&self) -> Option<Gate> {
-        Some(Gate::new(phrase!("the first backup to start"), Scope::Everything, &["backup.last"], 60))
-    }
-
-    fn changed(&self, _: Moment) -> Gate {
-        Gate::new(phrase!("the leader to be ready for backups"), Scope::Everything, &["postgresql.primary"], 30)
     }
 }
 

@@ -31,64 +31,58 @@ pub use slots::{local_slots, unprotected_slots};
 
 use defaults::{Sizing, derived};
 
-use crate::cluster::{
-    COMMAND_PARAMETERS, Cluster, ComponentName, Endpoint, HbaRule, Node, NodeName, OwnRoles, Tls, Version,
-};
+use crate::cluster::{COMMAND_PARAMETERS, Cluster, ComponentName, Endpoint, HbaRule, Node, NodeName, OwnRoles, Tls};
 use crate::component::desired::{DesiredNode, Repository};
 use crate::component::inputs::{Inputs, NodeInputs, RenderError};
 use crate::component::parts::directory;
-use crate::component::patroni::Patroni;
-use crate::component::releases::Fault;
 use crate::component::rules::Rule;
 use crate::component::templates::Templates;
-use crate::component::{Candidate, Component, Data, FindingKind, Gate, KernelFault, Moment, pgbackrest};
+use crate::component::traits::{Health, HostChecks, Render, Rollout};
+use crate::component::{
+    Candidate, Component, DataDirectory, FindingKind, Gate, KernelFault, Moment, patroni, pgbackrest,
+};
 use crate::health::{Answers, Asked, ClusterState, Evidence, Finding, OfDatabase, Probe};
-use crate::message::{Message, msg};
 use crate::platform::POSTGRES_HOMES;
 
-/// The database itself; it runs in Patroni's unit.
-pub struct Postgresql;
+/// The database server, which runs in Patroni's unit.
+pub(super) static COMPONENT: Component = Component {
+    health: Some(&Postgresql),
+    host_checks: Some(&Postgresql),
+    data: Some(DataDirectory {
+        path: |node| node.postgresql_data_dir(),
+        search_paths,
+        account: "postgres",
+        finding: "data.postgresql",
+    }),
+    known_bugs: releases::FAULTS,
+    recommended_releases: releases::RECOMMENDED,
+    ..Component::new(ComponentName::Postgresql, &Postgresql)
+};
 
-impl Component for Postgresql {
-    fn name(&self) -> ComponentName {
-        ComponentName::Postgresql
-    }
+struct Postgresql;
 
-    /// Patroni starts it.
-    fn is_service(&self) -> bool {
-        false
-    }
-
-    fn data(&self) -> Option<Data> {
-        let sought = |cluster: &Cluster| match &cluster.postgresql.data_dir {
-            Some(folder) => vec![folder.display().to_string()],
-            None => POSTGRES_HOMES.map(str::to_owned).to_vec(),
-        };
-        let folder = |node: &NodeInputs<'_>| node.postgresql_data_dir();
-        Some(Data { folder, sought, account: "postgres", finding: "data.postgresql" })
-    }
-
+impl Render for Postgresql {
     fn desired(&self, node: &NodeInputs<'_>, _: &Templates) -> Result<DesiredNode, RenderError> {
         Ok(desired(node))
     }
+}
 
+impl Rollout for Postgresql {
     fn rules(&self) -> &'static [Rule] {
         rules::RULES
     }
 
-    fn faults(&self) -> &'static [Fault] {
-        releases::FAULTS
+    fn changed_last<'a>(&self, cluster_state: &'a ClusterState) -> Option<&'a NodeName> {
+        cluster_state.leader.as_ref()
     }
 
-    fn sound_releases(&self) -> &'static [Version] {
-        releases::SOUND
+    /// Patroni restarts PostgreSQL, so Patroni's health check applies.
+    fn gate_after_change(&self, moment: Moment) -> Gate {
+        patroni::COMPONENT.rollout.gate_after_change(moment)
     }
+}
 
-    /// The inventory names the major version alone: minor ones come with the packages.
-    fn upgrade(&self, _: &Cluster, to: Version) -> Message {
-        msg!("Run `quorate upgrade` as soon as the nodes' package repositories provide PostgreSQL {to} or later.")
-    }
-
+impl Health for Postgresql {
     fn questions(&self, cluster: &Cluster, node: &Node, asked: Asked<'_>) -> Vec<(&'static str, String)> {
         if asked.database != OfDatabase::Everything {
             return Vec::new();
@@ -117,11 +111,9 @@ impl Component for Postgresql {
     fn finding_kinds(&self) -> &'static [FindingKind] {
         health::KINDS
     }
+}
 
-    fn last<'a>(&self, cluster_state: &'a ClusterState) -> Option<&'a NodeName> {
-        cluster_state.leader.as_ref()
-    }
-
+impl HostChecks for Postgresql {
     fn preflight(&self, host: &Candidate<'_>) -> Vec<Finding> {
         [preflight::memory(host), preflight::shared_memory(host)].into_iter().chain(preflight::journal(host)).collect()
     }
@@ -129,10 +121,12 @@ impl Component for Postgresql {
     fn kernel_faults(&self, host: &Candidate<'_>) -> Vec<KernelFault> {
         preflight::kernel(host)
     }
+}
 
-    /// Patroni restarts it, so what is awaited is the same.
-    fn changed(&self, moment: Moment) -> Gate {
-        Patroni.changed(moment)
+fn search_paths(cluster: &Cluster) -> Vec<String> {
+    match &cluster.postgresql.data_dir {
+        Some(directory) => vec![directory.display().to_string()],
+        None => POSTGRES_HOMES.map(str::to_owned).to_vec(),
     }
 }
 

@@ -7,7 +7,7 @@ use crate::component::releases::{Fault, Here};
 use crate::message::phrase;
 
 /// The releases to go to: of each line the newest that can be installed, the oldest line first.
-pub(super) const SOUND: &[Version] = &[
+pub(super) const RECOMMENDED: &[Version] = &[
     Version::of_two(14, 25),
     Version::of_two(15, 20),
     Version::of_two(16, 16),

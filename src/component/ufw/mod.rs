@@ -13,6 +13,7 @@ use crate::component::inputs::{NodeInputs, RenderError};
 use crate::component::parts::{self, directory};
 use crate::component::rules::Rule;
 use crate::component::templates::{Template, Templates, embedded};
+use crate::component::traits::{Render, Rollout};
 use crate::component::{Component, Gate, Moment, firewalld};
 
 /// The script with the rules.
@@ -28,46 +29,37 @@ const RELOAD: &str = concat!(
     "else [ ! -e /run/quorate-ufw ] || sh /run/quorate-ufw remove; systemctl stop quorate-ufw.service 2>/dev/null || true; fi"
 );
 
-/// The firewall of Ubuntu and Debian.
-pub struct Ufw;
+/// The host's ufw.
+pub(super) static COMPONENT: Component = Component::new(ComponentName::Ufw, &Ufw);
 
-impl Component for Ufw {
-    fn name(&self) -> ComponentName {
-        ComponentName::Ufw
-    }
+struct Ufw;
 
-    /// It is the host's own.
-    fn is_service(&self) -> bool {
-        false
+impl Render for Ufw {
+    fn desired(&self, node: &NodeInputs<'_>, templates: &Templates) -> Result<DesiredNode, RenderError> {
+        desired(node, templates)
     }
 
     fn templates(&self) -> &'static [Template] {
         embedded!["ufw/quorate-ufw.service", "ufw/ufw", "ufw/wanted.conf"]
     }
 
-    fn desired(&self, node: &NodeInputs<'_>, templates: &Templates) -> Result<DesiredNode, RenderError> {
-        desired(node, templates)
-    }
-
     /// `firewall: leave` leaves it all as it is: without the rules the nodes would not reach each other.
-    fn stays(&self) -> &'static [&'static str] {
+    fn retained_files(&self) -> &'static [&'static str] {
         &[SCRIPT, UNIT, WANTED]
     }
+}
 
+impl Rollout for Ufw {
     fn rules(&self) -> &'static [Rule] {
         rules::RULES
-    }
-
-    fn changed(&self, _: Moment) -> Gate {
-        firewalld::nodes_reach_each_other()
     }
 
     fn reload_command(&self) -> Option<&'static str> {
         Some(RELOAD)
     }
 
-    fn connects_nodes(&self) -> bool {
-        true
+    fn gate_after_change(&self, _: Moment) -> Gate {
+        firewalld::nodes_reach_each_other()
     }
 }
 
@@ -108,7 +100,7 @@ fn desired(node: &NodeInputs, templates: &Templates) -> Result<DesiredNode, Rend
             .map(|path| directory(path, "root", "root", 0o755))
             .into(),
         files: vec![file(UNIT, "ufw/quorate-ufw.service")?, file(WANTED, "ufw/wanted.conf")?, file(SCRIPT, "ufw/ufw")?],
-        told: vec![Service::of(ComponentName::Ufw)],
+        reload_only_services: vec![Service::of(ComponentName::Ufw)],
         ..DesiredNode::default()
     })
 }

@@ -5,8 +5,8 @@ mod readiness;
 use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
 
-use crate::cluster::{Node, NodeName, Version};
-use crate::component::{self, Component, patroni, rules};
+use crate::cluster::{ComponentName, Node, NodeName, Version};
+use crate::component::{patroni, rules};
 use crate::health::{ClusterState, Finding};
 use crate::message::{Message, ToMessage, msg};
 use crate::plan::{Action, Part, Plan, Preflight, Verb};
@@ -77,7 +77,7 @@ impl Preflight<'_> {
         // An etcd that lost its certificates is cut off, and comes back by getting them.
         let of_silent = |action: &Action| {
             let serves = action.node.as_ref().is_none_or(|node| cluster_state.voters.serving.contains(node));
-            action.verb == Verb::Write && component::of(action.component).votes().is_some() && !serves
+            action.verb == Verb::Write && action.component == ComponentName::Etcd && !serves
         };
         if plan.serving().all(of_silent) {
             return Vec::new();
@@ -102,11 +102,11 @@ impl Preflight<'_> {
         let harmless = |verb| matches!(verb, Verb::Start | Verb::Join | Verb::Leave | Verb::Pause);
         let starting = plan.actions.iter().any(|action| harmless(action.verb) || of_silent(action));
         let (voters, quorum) = (cluster_state.voters.serving.len(), cluster_state.voters.quorum(self.cluster));
-        let stops = |action: &Action| action.verb == Verb::Restart && component::of(action.component).votes().is_some();
+        let stops = |action: &Action| action.verb == Verb::Restart && action.component == ComponentName::Etcd;
         // Without a host that stays away, what stops no voter can be done all the same.
         let harmless = !away.is_empty() && voters >= quorum && !plan.actions.iter().any(stops);
         // Those that start or join here do so before others stop.
-        let voter = |action: &&Action| component::of(action.component).votes().is_some();
+        let voter = |action: &&Action| action.component == ComponentName::Etcd;
         let coming =
             |action: &&Action| matches!(action.verb, Verb::Start | Verb::Join) && voter(action) || of_silent(action);
         let spare = voters + plan.actions.iter().filter(coming).count() > quorum;
@@ -126,14 +126,14 @@ impl Preflight<'_> {
         // A Patroni that is refused the login which it has already can't lead before this.
         let lets_in =
             plan.actions.iter().any(|action| action.verb == Verb::DisableAuth) && !plan.touches(rules::LOGS_IN);
-        let store = component::all().find(|component| component.votes().is_some()).map(Component::name);
-        if let Some(store) = store.filter(|_| cluster_state.failsafe && !lets_in) {
+        if cluster_state.failsafe && !lets_in {
             let starts = |action: &crate::plan::Action| {
-                action.component == store && matches!(action.verb, Verb::Start | Verb::Join)
+                action.component == ComponentName::Etcd && matches!(action.verb, Verb::Start | Verb::Join)
             };
             if !plan.actions.iter().any(starts) {
                 let text = msg!("Patroni is in failsafe mode because it cannot reach etcd");
-                let remedy = msg!("Run `systemctl status {service}` on the nodes.", service = store.as_str());
+                let remedy =
+                    msg!("Run `systemctl status {service}` on the nodes.", service = ComponentName::Etcd.as_str());
                 findings.push(Finding::down("change.failsafe", "cluster", text).remedy(remedy));
             }
         }
@@ -148,7 +148,7 @@ impl Preflight<'_> {
     fn shuts_out(&self, plan: &Plan, cluster_state: &ClusterState) -> bool {
         let line = |version: Version| (version.major(), version.minor());
         let programs = self.desired.iter().flat_map(|desired| desired.nodes.values()).flat_map(|node| &node.programs);
-        let mut wanted = programs.filter(|program| component::of(program.component).votes().is_some());
+        let mut wanted = programs.filter(|program| program.component == ComponentName::Etcd);
         let running = || cluster_state.voters.versions.values();
         let does = |rule: &str| plan.actions.iter().any(|action| action.rules.contains(&rule));
         does(rules::DEMANDS_CERTIFICATES)

@@ -1,7 +1,7 @@
 //! What the preflight says of data that is there: this cluster's, another's, or gone. Pure.
 
 use crate::cluster::{ComponentName, Node, NodeName};
-use crate::component::{self, DataFolders, Votes};
+use crate::component::{self, DataFolders, etcd};
 use crate::health::{Finding, Voters};
 use crate::message::{Message, msg, plural};
 use crate::plan::{Action, HostView, Preflight};
@@ -30,7 +30,7 @@ impl Preflight<'_> {
         let ours = seen.owner.as_deref() == Some(cluster);
         // The database first: it is what people ask for.
         for (component, folder) in folders.iter().rev() {
-            let Some(id) = component::of(*component).data().map(|data| data.finding) else { continue };
+            let Some(id) = component::of(*component).data.map(|data| data.finding) else { continue };
             findings.push(if seen.mounts.contains(folder) && !ours {
                 Finding::down(id, &node.name, msg!("{folder} is a mount point and contains `lost+found`"))
                     .remedy(msg!("A data directory must be empty at first. Set a subdirectory such as {folder}/data in the inventory."))
@@ -43,13 +43,10 @@ impl Preflight<'_> {
         }
         findings.extend(self.others(node, folders));
         let cluster_state = self.cluster_state.cloned().unwrap_or_default();
-        for component in component::all() {
-            let Some(votes) = component.votes() else { continue };
-            let is_new = cluster_state.voters.removed.contains(&node.name);
-            if !is_new && crate::plan::voters::lost(self.cluster, self.hosts, component.name()).contains(&node.name) {
-                let folder = folders.get(&component.name()).map_or("", String::as_str);
-                findings.push(self.lost_voter(node, folder, component.name(), &cluster_state.voters, votes));
-            }
+        let is_new = cluster_state.voters.removed.contains(&node.name);
+        if !is_new && crate::plan::voters::lost(self.cluster, self.hosts).contains(&node.name) {
+            let folder = folders.get(&ComponentName::Etcd).map_or("", String::as_str);
+            findings.push(self.lost_voter(node, folder, &cluster_state.voters));
         }
         let firewall = ComponentName::Firewalld.unit();
         // A distribution's own unit that only starts others is active after each boot, also where it has none to start.
@@ -99,12 +96,12 @@ impl Preflight<'_> {
     }
 
     /// A voter without its data. As long as a majority has its own, they take it in anew.
-    fn lost_voter(&self, node: &Node, folder: &str, of: ComponentName, voters: &Voters, words: Votes) -> Finding {
+    fn lost_voter(&self, node: &Node, folder: &str, voters: &Voters) -> Finding {
         const ID: &str = "data.lost";
         let text = msg!("this etcd member has lost its data: {folder} is empty");
         // Whose log goes furthest, where they say so.
-        let survivor = self.holders(of, None).0.into_iter().max_by_key(|name| voters.logs.get(*name));
-        let (holders, unknown, majority) = self.holders(of, survivor);
+        let survivor = self.holders(ComponentName::Etcd, None).0.into_iter().max_by_key(|name| voters.logs.get(*name));
+        let (holders, unknown, majority) = self.holders(ComponentName::Etcd, survivor);
         if !voters.serving.is_empty() || holders.len() >= majority {
             return Finding::degraded(ID, &node.name, text)
                 .remedy(msg!("Run `quorate apply` to add the member to etcd again."));
@@ -113,7 +110,7 @@ impl Preflight<'_> {
             Message::clauses([text, msg!("too few other members have their data, so etcd cannot form a quorum")]);
         let recover = survivor.map_or_else(
             || msg!("Restore the etcd data directory of one member from a backup."),
-            |survivor| (words.recovery)(survivor.as_str()),
+            |survivor| etcd::recovery_hint(survivor.as_str()),
         );
         Finding::down(ID, &node.name, text).remedy(if holders.len() + unknown.len() >= majority {
             msg!("Recover {nodes} first. If that is not possible: {recover}", nodes = names(unknown))

@@ -99,7 +99,11 @@ impl Preflight<'_> {
             of_host.extend(self.hosts.get(&node.name).and_then(|host| system::release(node, host)));
             of_host.extend(self.fapolicyd(node));
             of_host.extend(self.packages_of(node));
-            of_host.extend(component::all().flat_map(|component| component.preflight(&host)));
+            of_host.extend(
+                component::all()
+                    .filter_map(|component| component.host_checks)
+                    .flat_map(|checks| checks.preflight(&host)),
+            );
             // A component that is not named there comes last.
             of_host.sort_by_key(|finding| ORDER.iter().position(|id| *id == finding.id).unwrap_or(ORDER.len()));
             findings.append(&mut of_host);

@@ -2,7 +2,7 @@
 
 use super::Preflight;
 use crate::cluster::{Daemon, Node, Version};
-use crate::component::{self, Component, parts};
+use crate::component::{etcd, parts};
 use crate::health::{Finding, Login};
 use crate::message::msg;
 use crate::plan::{HostView, host};
@@ -63,10 +63,7 @@ impl Preflight<'_> {
     /// Returns whether authentication is enabled and would be disabled only because of this version.
     fn disables_authentication(&self, daemon: Daemon, version: Version) -> bool {
         let is_enabled = self.cluster_state.is_some_and(|state| state.voters.login == Some(Login::Accepted));
-        is_enabled
-            && component::all()
-                .filter_map(Component::votes)
-                .any(|votes| (votes.prevents_auth)(self.cluster, daemon, version))
+        is_enabled && etcd::prevents_auth(self.cluster, daemon, version)
     }
 
     /// Returns whether any node runs a build of a daemon that quorate installed.

@@ -65,7 +65,8 @@ pub(in crate::plan) fn sessions(node: &Node, survey: &Survey) -> Option<Finding>
 /// Settings of the kernel that any component suffers from, with one command that fixes them all.
 pub(in crate::plan) fn kernel(host: &Candidate<'_>) -> Finding {
     const ID: &str = "kernel.settings";
-    let faults: Vec<KernelFault> = component::all().flat_map(|component| component.kernel_faults(host)).collect();
+    let checks = component::all().filter_map(|component| component.host_checks);
+    let faults: Vec<KernelFault> = checks.flat_map(|checks| checks.kernel_faults(host)).collect();
     if faults.is_empty() {
         return Finding::ok(ID, &host.node.name, msg!("the kernel settings are suitable for PostgreSQL"));
     }

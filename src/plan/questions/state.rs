@@ -193,7 +193,7 @@ pub fn args(node: &DesiredNode, data: &DataFolders) -> Vec<String> {
     for unit in &node.masked {
         push("unit", unit);
     }
-    for service in &node.told {
+    for service in &node.reload_only_services {
         push("unit", &service.unit);
     }
     for repository in &node.repositories {

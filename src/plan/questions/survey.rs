@@ -5,7 +5,7 @@ use std::net::Ipv4Addr;
 
 use super::sections::{self, Section};
 use crate::cluster::{Cluster, Daemon, Os, OsFamily, Version, Watchdog};
-use crate::component::{self, Component};
+use crate::component;
 use crate::health::{Disk, Firewalls, Kernel, Listener, Survey};
 use crate::platform;
 
@@ -62,7 +62,7 @@ pub fn args(cluster: &Cluster, probe: Option<&str>) -> Vec<String> {
         watchdog.to_owned(),
         platform::packaged(cluster).flat_map(platform::main_packages).collect::<Vec<_>>().join(" "),
     ];
-    args.extend(component::all().filter_map(Component::data).flat_map(|data| (data.sought)(cluster)));
+    args.extend(component::all().filter_map(|component| component.data).flat_map(|data| (data.search_paths)(cluster)));
     args
 }
 

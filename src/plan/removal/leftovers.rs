@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Serialize, Serializer};
 
 use crate::cluster::{Cluster, ComponentName, Endpoint};
-use crate::component::{self, Component, DataFolders, DesiredNode, Trace};
+use crate::component::{self, DataFolders, DesiredNode, Trace};
 use crate::message::{Message, msg};
 use crate::plan::questions::sections;
 use crate::platform::Platform;
@@ -53,12 +53,12 @@ impl DataKind {
     }
 
     fn of_word(word: &str) -> Option<Self> {
-        let own = |one: &&dyn Component| one.data().is_some() && one.name().as_str() == word;
+        let own = |one: &&component::Component| one.data.is_some() && one.name.as_str() == word;
         match word {
             "tablespace" => Some(Self::Tablespace),
             "wal" => Some(Self::Wal),
             "failed" => Some(Self::Failed),
-            _ => component::all().find(own).map(|one| Self::of(one.name())),
+            _ => component::all().find(own).map(|one| Self::of(one.name)),
         }
     }
 
@@ -88,7 +88,7 @@ impl DataKind {
             Self::Tablespace | Self::Wal | Self::Failed => ComponentName::Postgresql,
             Self::Folder(Reverse(component)) => component,
         };
-        component::of(component).data().map_or("", |data| data.account)
+        component::of(component).data.map_or("", |data| data.account)
     }
 }
 
@@ -188,7 +188,7 @@ pub fn args(cluster: &Cluster, node: &DesiredNode, data: &DataFolders, platform:
     for path in platform.script_files() {
         push("script", path);
     }
-    for trace in component::all().flat_map(|component| component.traces(platform)) {
+    for trace in component::all().flat_map(|component| component.render.traces(platform)) {
         match trace {
             Trace::File(path) => push("trace", &path),
             Trace::WithFolders(path) => push("alone", &path),

@@ -168,8 +168,8 @@ impl One<'_> {
             }
         }
         for component in component::all() {
-            if let Some(thing) = component.keeps_running().and_then(|one| self.keeps_running(one)) {
-                stages.entry(RemovalStage::of(component.name())).or_default().push(thing);
+            if let Some(thing) = component.keeps_running.and_then(|one| self.keeps_running(one)) {
+                stages.entry(RemovalStage::of(component.name)).or_default().push(thing);
             }
         }
         self.files(wanted, &mut stages, removal);

@@ -44,7 +44,7 @@ impl RemovalStage {
     /// Returns what may outlive the service of the stage.
     pub fn keeps_running(self) -> Option<KeepsRunning> {
         match self {
-            Self::Service(Reverse(component)) => component::of(component).keeps_running(),
+            Self::Service(Reverse(component)) => component::of(component).keeps_running,
             _ => None,
         }
     }

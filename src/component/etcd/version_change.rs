@@ -1,14 +1,15 @@
-//! From which release of etcd its members can go to which, and what they do before.
+//! The version changes that a running etcd cluster supports, and the preparation that they need.
 
-use crate::cluster::Version;
+use super::releases;
+use crate::cluster::{InstallMethod, Version};
 use crate::component::Aside;
 use crate::message::{Phrase, phrase};
 
 /// What makes a member ready.
 const PROGRAM: &str = concat!(include_str!("../../health/http.py"), include_str!("step.py"));
 
-/// Why etcd can't go from one version to the other in one step, if it can't: its members must understand each other on the way.
-pub(super) fn no_step(from: Version, to: Version) -> Option<Phrase> {
+/// Returns why etcd cannot change directly between two versions. Members of both versions must work together during a rolling restart.
+pub fn version_change_refusal(from: Version, to: Version) -> Option<Phrase> {
     let (old, new) = (line(from), line(to));
     // A member that was a learner once comes up as one again before 3.5.26, in both directions.
     let early = |version: Version| version < Version::new(3, 5, 26);
@@ -33,8 +34,18 @@ pub(super) fn no_step(from: Version, to: Version) -> Option<Phrase> {
     }
 }
 
-/// Returns what a member that runs does before it goes to another minor release.
-pub(super) fn before(from: Version, to: Version) -> Option<Aside> {
+/// Returns the release to install first, if a sequence of supported changes leads to `wanted`. A partial sequence is never suggested,
+/// because its changes may be irreversible.
+pub fn intermediate_release(method: InstallMethod, running: Version, wanted: Version) -> Option<Version> {
+    let is_between = |release: &Version| running.min(wanted) < *release && *release < running.max(wanted);
+    let is_supported = |from, to| version_change_refusal(from, to).is_none();
+    let reaches_wanted = |from| is_supported(from, wanted) || intermediate_release(method, from, wanted).is_some();
+    let mut candidates = releases::installable(method).iter().copied().filter(is_between);
+    candidates.find(|release| is_supported(running, *release) && reaches_wanted(*release))
+}
+
+/// Returns the preparation that a running member needs before it changes to another minor version.
+pub fn before_version_change(from: Version, to: Version) -> Option<Aside> {
     let (title, argument) = match (line(from), line(to)) {
         // It fails at every start while its log has an entry of 3.5 to replay.
         (old, new) if old < new && new >= (3, 7) => {
@@ -75,7 +86,7 @@ mod tests {
             ("3.7.3", "3.8.0", Some("does not support")),
         ] {
             let version = |text| Version::parse(text).unwrap();
-            let why = no_step(version(from), version(to)).map(Phrase::english);
+            let why = version_change_refusal(version(from), version(to)).map(Phrase::english);
             assert_eq!(why.is_some(), said.is_some(), "{from} to {to}: {why:?}");
             assert!(why.as_deref().unwrap_or_default().contains(said.unwrap_or_default()), "{from} to {to}: {why:?}");
         }

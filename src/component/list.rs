@@ -1,0 +1,92 @@
+//! The list of components. Each entry says which of the [traits](super::traits) a component implements.
+
+use super::releases::Fault;
+use super::traits::{Health, HostChecks, Render, Rollout, ServiceStatus};
+use super::{KeepsRunning, NodeInputs};
+use super::{etcd, firewalld, haproxy, keepalived, nftables, patroni, pgbackrest, postgresql, ufw};
+use crate::cluster::{Cluster, ComponentName, Version};
+
+/// A service or firewall that quorate manages on the nodes.
+pub struct Component {
+    /// The name, which also determines the systemd unit.
+    pub name: ComponentName,
+    /// Computes what the component installs on a node.
+    pub render: &'static dyn Render,
+    /// Describes how a running cluster is changed.
+    pub rollout: &'static dyn Rollout,
+    /// The health checks.
+    pub health: Option<&'static dyn Health>,
+    /// The column in `quorate status`. Only a component that runs its own service on every node has one.
+    pub service: Option<&'static dyn ServiceStatus>,
+    /// The preflight checks.
+    pub host_checks: Option<&'static dyn HostChecks>,
+    /// The data directory.
+    pub data: Option<DataDirectory>,
+    /// What may remain after the service is killed, so that `quorate destroy` must remove it separately.
+    pub keeps_running: Option<KeepsRunning>,
+    /// The known bugs of its releases, the most severe first.
+    pub known_bugs: &'static [Fault],
+    /// The newest installable release of each minor version, in ascending order. A finding about a known bug recommends one of them.
+    pub recommended_releases: &'static [Version],
+}
+
+impl Component {
+    /// Returns a component that implements only the two required traits.
+    pub(super) const fn new<T: Render + Rollout>(name: ComponentName, implementation: &'static T) -> Self {
+        Self {
+            name,
+            render: implementation,
+            rollout: implementation,
+            health: None,
+            service: None,
+            host_checks: None,
+            data: None,
+            keeps_running: None,
+            known_bugs: &[],
+            recommended_releases: &[],
+        }
+    }
+}
+
+/// The directory in which a component stores its data.
+#[derive(Debug, Clone, Copy)]
+pub struct DataDirectory {
+    /// Returns the path on a node.
+    pub path: fn(&NodeInputs<'_>) -> String,
+    /// Returns the directories to search before the host's operating system is known.
+    pub search_paths: fn(&Cluster) -> Vec<String>,
+    /// The account that owns the data. A directory with another owner is never treated as the component's data.
+    pub account: &'static str,
+    /// The id of the preflight check that reports existing data.
+    pub finding: &'static str,
+}
+
+/// Returns all components, in the order of installation.
+pub fn all() -> impl Iterator<Item = &'static Component> {
+    ComponentName::ALL.into_iter().map(of)
+}
+
+/// Returns the component with this name.
+pub fn of(name: ComponentName) -> &'static Component {
+    match name {
+        ComponentName::Firewalld => &firewalld::COMPONENT,
+        ComponentName::Ufw => &ufw::COMPONENT,
+        ComponentName::Nftables => &nftables::COMPONENT,
+        ComponentName::Etcd => &etcd::COMPONENT,
+        ComponentName::Postgresql => &postgresql::COMPONENT,
+        ComponentName::Patroni => &patroni::COMPONENT,
+        ComponentName::Haproxy => &haproxy::COMPONENT,
+        ComponentName::Keepalived => &keepalived::COMPONENT,
+        ComponentName::Pgbackrest => &pgbackrest::COMPONENT,
+    }
+}
+
+/// Returns the health checks of all components.
+pub fn health() -> impl Iterator<Item = &'static dyn Health> {
+    all().filter_map(|component| component.health)
+}
+
+/// Returns the components that run their own service on every node.
+pub fn services() -> impl Iterator<Item = (ComponentName, &'static dyn ServiceStatus)> {
+    all().filter_map(|component| Some((component.name, component.service?)))
+}

@@ -1,0 +1,124 @@
+//! The behaviour that several components share, with one trait for each concern.
+//!
+//! Behaviour that only one component has is a function or constant in that component's module.
+
+use super::rules::Rule;
+use super::{
+    Build, Candidate, DesiredNode, FindingKind, Gate, KernelFault, Moment, NodeInputs, RenderError, Sensitive,
+    Template, Templates, Trace,
+};
+use crate::cluster::{Cluster, InstallMethod, Node, NodeName};
+use crate::health::{Answers, Asked, ClusterState, Doing, Evidence, Finding, Probe};
+use crate::message::Phrase;
+use crate::platform::Platform;
+
+/// What a component installs on a node.
+pub trait Render: Sync {
+    /// Returns the component's packages, accounts, files and services on a node.
+    ///
+    /// # Errors
+    /// [`RenderError`] if a secret is missing or a template fails.
+    fn desired(&self, node: &NodeInputs<'_>, templates: &Templates) -> Result<DesiredNode, RenderError>;
+
+    /// Returns the built-in templates of its files.
+    fn templates(&self) -> &'static [Template] {
+        &[]
+    }
+
+    /// Returns how to build its program, or `None` if the program comes only from packages.
+    fn build(&self, _method: InstallMethod) -> Option<Build> {
+        None
+    }
+
+    /// Returns the files that its programs create outside its own directories. `quorate destroy` removes them.
+    fn traces(&self, _platform: &dyn Platform) -> Vec<Trace> {
+        Vec::new()
+    }
+
+    /// Returns the files that `quorate apply` keeps on a host when the inventory no longer requires them.
+    fn retained_files(&self) -> &'static [&'static str] {
+        &[]
+    }
+}
+
+/// How a component is changed in a running cluster.
+pub trait Rollout: Sync {
+    /// Returns the cost of each class of change. The first matching rule applies.
+    fn rules(&self) -> &'static [Rule];
+
+    /// Returns the risks of a changed setting that need a separate confirmation. The values are text from a file, or JSON from the DCS.
+    fn sensitive(&self, _key: &str, _from: &str, _to: &str) -> Vec<Sensitive> {
+        Vec::new()
+    }
+
+    /// Returns the node to change last: the leader, or the node that holds the VIP.
+    fn changed_last<'a>(&self, _cluster_state: &'a ClusterState) -> Option<&'a NodeName> {
+        None
+    }
+
+    /// Returns the shell command that reloads the service, if `systemctl reload` is not sufficient.
+    fn reload_command(&self) -> Option<&'static str> {
+        None
+    }
+
+    /// Returns the health check that must pass after the services have started, before the next component starts.
+    fn gate_after_start(&self) -> Option<Gate> {
+        None
+    }
+
+    /// Returns the health check that must pass after a change on one node, before the next node is changed.
+    fn gate_after_change(&self, moment: Moment) -> Gate;
+}
+
+/// The health checks of a component.
+pub trait Health: Sync {
+    /// Returns the parameters that the probe needs to query the component on a node.
+    fn questions(&self, _cluster: &Cluster, _node: &Node, _asked: Asked<'_>) -> Vec<(&'static str, String)>;
+
+    /// Fills in the component's part of the cluster state, such as the leader, from the responses of all nodes.
+    fn fill_state(&self, _cluster: &Cluster, _answers: &Answers<'_>, _cluster_state: &mut ClusterState) {}
+
+    /// Returns the part of the cluster state that a saved plan depends on. Saved plans store the keys, so they must not be reworded.
+    fn summary(&self, _cluster_state: &ClusterState) -> Vec<(&'static str, String)> {
+        Vec::new()
+    }
+
+    /// Returns the results of its health checks.
+    fn findings(&self, evidence: &Evidence<'_>) -> Vec<Finding>;
+
+    /// Returns the properties of its findings. A finding that is not listed has those of [`FindingKind::new`].
+    fn finding_kinds(&self) -> &'static [FindingKind];
+}
+
+/// How `quorate status` reports a service that runs on every node.
+pub trait ServiceStatus: Sync {
+    /// Returns the state of the running service on a node, in one word.
+    fn status(&self, node: &Node, probe: &Probe, cluster_state: &ClusterState) -> Doing;
+
+    /// Returns how many more nodes may fail before clients cannot write, and what limits that number. The number is negative if clients
+    /// already cannot write.
+    fn failure_tolerance(
+        &self,
+        _cluster: &Cluster,
+        _answers: &Answers<'_>,
+        _cluster_state: &ClusterState,
+    ) -> Option<(i64, Phrase)> {
+        None
+    }
+
+    /// Returns the ids of the findings that also fail while the service is stopped.
+    fn symptoms(&self) -> &'static [&'static str];
+}
+
+/// The requirements of a component for a host, which are checked before anything is installed or changed.
+pub trait HostChecks: Sync {
+    /// Returns the results of its preflight checks. A finding of level `down` stops the run.
+    fn preflight(&self, _host: &Candidate<'_>) -> Vec<Finding> {
+        Vec::new()
+    }
+
+    /// Returns the kernel settings of the host that are unsuitable for it.
+    fn kernel_faults(&self, _host: &Candidate<'_>) -> Vec<KernelFault> {
+        Vec::new()
+    }
+}
