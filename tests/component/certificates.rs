@@ -5,7 +5,7 @@
 use std::path::Path;
 use std::process::Command;
 
-use quorate::cluster::{Cluster, ComponentName, InstallMethod, Secret, SecretName, Tls};
+use quorate::cluster::{Cluster, InstallMethod, Secret, SecretName, Tls};
 use quorate::component::{self, Desired, Inputs, Templates, desired};
 
 use crate::common;
