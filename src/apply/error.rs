@@ -1,6 +1,7 @@
 //! Why a run stopped, and what state it left behind.
 
-use super::PackageFailure;
+use super::failure::StepFailure;
+use super::packages_error::{PackageFailure, PackageProblem};
 use crate::artifact::ArtifactError;
 use crate::cluster::{NodeName, exit};
 use crate::component::RenderError;
@@ -8,43 +9,6 @@ use crate::health::Finding;
 use crate::host::{HostError, RUN_AGAIN};
 use crate::message::{Message, ToMessage, impl_error, msg};
 use crate::observe::{ObserveError, REPORT};
-
-/// A step that ended badly on a host.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct StepFailure {
-    /// The host.
-    pub host: String,
-    /// What was tried.
-    pub step: Message,
-    /// How the step failed.
-    pub kind: FailureKind,
-    /// The exit code, or the HTTP status.
-    pub code: i32,
-    /// The last lines it said.
-    pub said: String,
-}
-
-/// How a step failed.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum FailureKind {
-    /// The script exited with an error.
-    Exit,
-    /// Patroni or etcd answered with an HTTP status other than 2xx.
-    Http,
-    /// The query succeeded, and listed errors in `pg_hba.conf`.
-    InvalidHba,
-}
-
-impl ToMessage for StepFailure {
-    fn to_message(&self) -> Message {
-        let Self { host, step, code, .. } = self;
-        match self.kind {
-            FailureKind::Exit => msg!("{host}: {step} failed with exit code {code}"),
-            FailureKind::Http => msg!("{host}: {step} failed with HTTP status {code}"),
-            FailureKind::InvalidHba => msg!("{host}: PostgreSQL rejected the new pg_hba.conf"),
-        }
-    }
-}
 
 /// Why a run stopped.
 #[derive(Debug)]
@@ -291,9 +255,22 @@ impl ApplyError {
     }
 }
 
+impl From<PackageFailure> for ApplyError {
+    fn from(failure: PackageFailure) -> Self {
+        Self::Packages(Box::new(failure))
+    }
+}
+
+/// Returns the first error, but a host that cannot be logged in to comes before all others: its hint must reach the user.
+pub(super) fn most_urgent(errors: impl IntoIterator<Item = ApplyError>) -> Option<ApplyError> {
+    let is_lockout = |error: &ApplyError| matches!(error, ApplyError::Packages(failure) if matches!(failure.problem, PackageProblem::NoLogin { .. }));
+    errors.into_iter().min_by_key(|error| !is_lockout(error))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::apply::FailureKind;
     use crate::message::Language;
 
     fn failed(kind: FailureKind, code: i32) -> ApplyError {

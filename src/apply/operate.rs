@@ -1,15 +1,18 @@
 //! What an operator asks of a running cluster beside its inventory: the same look, lock, journal, steps and gates as a change of it.
 
-use std::time::Instant;
-
-use super::install::build::Workshop;
-use super::{ApplyError, Outcome, Run, Supplies, health, locked, other_runs, record, stop_here};
+use super::error::ApplyError;
+use super::install::upgrade;
+use super::rollout::activate;
+use super::run::{Outcome, Run};
+use super::step::stop_if_requested;
+use super::wait::health;
+use super::{lock, other_runs, record};
 use crate::cluster::ComponentName;
 use crate::component::Gate;
 use crate::health::{Finding, Level, Scope};
 use crate::host::Fleet;
 use crate::message::phrase;
-use crate::observe::{Event, Events, Observation, RunContext, VipWrite, millis, observe};
+use crate::observe::{Event, Events, Observation, RunContext, VipWrite, observe};
 use crate::plan::{Operation, Verb, not_well};
 use crate::verify;
 
@@ -24,13 +27,12 @@ pub async fn operate(
     operation: &Operation,
     approve: impl AsyncFnOnce(&Observation) -> Result<(), ApplyError>,
 ) -> Result<Outcome, ApplyError> {
-    stop_here(events)?;
+    stop_if_requested(events)?;
     events.send(Event::Phase { name: "observe" });
     let mut observation = look(context, fleet, events, operation).await?;
     let offered;
     let operation = if let Operation::Upgrade(asked) = operation {
-        let workshop = Workshop { context, fleet, events };
-        offered = Operation::Upgrade(workshop.offers(&observation, asked).await?);
+        offered = Operation::Upgrade(upgrade::offers(context, fleet, events, &observation, asked).await?);
         &offered
     } else {
         operation
@@ -39,25 +41,17 @@ pub async fn operate(
     if observation.plan.is_empty() {
         return Ok(Outcome { changed: false, generation: None, findings: Vec::new(), goes_on: false });
     }
-    let asked = Instant::now();
-    tokio::select! {
-        approved = approve(&observation) => approved?,
-        () = super::stay_connected(fleet) => {}
-    }
-    events.send(Event::Approved { actions: observation.plan.actions.len(), ms: millis(asked.elapsed()) });
-    let holder = record::holder(context.operator)?;
-    fleet.lock(&holder).await.map_err(locked)?;
-    let done = async {
-        other_runs::no_other_run(fleet, &observation).await?;
-        if !other_runs::fresh(&observation) {
+    lock::wait_for_approval(fleet, events, observation.plan.actions.len(), approve(&observation)).await?;
+    lock::with_lock(context.operator, fleet, async |fleet, run_id| {
+        other_runs::ensure_none_since(fleet, &observation).await?;
+        if !other_runs::is_fresh(&observation) {
             look_again(context, fleet, events, operation, &mut observation).await?;
         }
-        let run = Run { id: holder.run, context, fleet, events, observation: &observation, supplies: Supplies::new() };
-        run.operated().await
-    };
-    let done = done.await;
-    fleet.unlock().await;
-    done
+        let run = Run { context, fleet, events, observation: &observation };
+        record::in_history(&run, run_id, None, activate::run_actions(&run, run_id)).await?;
+        Ok(Outcome { changed: true, generation: None, findings: remaining_findings(&run).await?, goes_on: false })
+    })
+    .await
 }
 
 /// Looks at the cluster; what fixes itself within seconds is waited for.
@@ -73,7 +67,7 @@ async fn look(
         !matches!(operation, Operation::Remove(_) | Operation::Recover(_) | Operation::Failover(_) | Operation::Resume);
     if waits && !not_well(&observation.unexcused(context, observation.health.clone(), &[])).is_empty() {
         // A replica that has just restarted, a standby that is not chosen yet: both come by themselves.
-        health::fixed(context, fleet, &mut observation, events).await;
+        health::refresh_after_transient_faults(context, fleet, &mut observation, events).await;
         observation = observe(context, fleet, events, VipWrite::Tested).await?;
     }
     Ok(observation)
@@ -96,43 +90,32 @@ async fn look_again(
     Ok(())
 }
 
-impl Run<'_> {
-    async fn operated(&self) -> Result<Outcome, ApplyError> {
-        self.begins(None).await?;
-        self.events.send(Event::Phase { name: "activate" });
-        self.events.set_serving(true);
-        let done = self.activate().await;
-        self.events.set_serving(false);
-        self.ends(&done).await?;
-        done?;
-        self.events.send(Event::Phase { name: "verify" });
-        let does = |verbs: &[Verb]| self.observation.plan.actions.iter().any(|action| verbs.contains(&action.verb));
-        // Who goes on alone stays so until others are added.
-        let alone = does(&[Verb::Recover, Verb::Failover]);
-        let healed = async {
-            if alone {
-                // The lease of a leader that is lost is among its data, and ends first.
-                let until = phrase!("a leader to accept writes");
-                let leads = Gate::new(until, Scope::Everything, &["patroni.leader", "sql.write"], 120);
-                return self.wait(leads, ComponentName::Patroni.as_str()).await.map(|()| Vec::new());
-            }
-            health::healed(self.context, self.fleet, self.observation, self.events).await
-        };
-        // What follows from what was asked: a paused cluster, a node that is none of it any more, restored data whose first backup has just begun.
-        let expected = |finding: &Finding| match finding.id {
-            "patroni.flags" => does(&[Verb::Pause]),
-            "backup.last" => does(&[Verb::Restore]),
-            _ => does(&[Verb::Leave]),
-        };
-        let findings = match healed.await {
-            Ok(findings) => {
-                let findings = verify::fold(self.context.cluster, findings);
-                findings.into_iter().filter(|finding| finding.level != Level::Ok && !expected(finding)).collect()
-            }
-            // It is done all the same; how the cluster stands is the answer.
-            Err(ApplyError::Gate { missing, .. }) => missing,
-            Err(error) => return Err(error),
-        };
-        Ok(Outcome { changed: true, generation: None, findings, goes_on: false })
+/// Waits for the cluster to settle after the operation, and returns the problems that remain.
+async fn remaining_findings(run: &Run<'_>) -> Result<Vec<Finding>, ApplyError> {
+    run.events.send(Event::Phase { name: "verify" });
+    let does = |verbs: &[Verb]| run.observation.plan.actions.iter().any(|action| verbs.contains(&action.verb));
+    // After a recovery or a failover, the lost members are still missing, so only the leader is checked.
+    let settled = if does(&[Verb::Recover, Verb::Failover]) {
+        // The recovered data contains the lease of the lost leader, which must expire first.
+        let until = phrase!("a leader to accept writes");
+        let writable = Gate::new(until, Scope::Everything, &["patroni.leader", "sql.write"], 120);
+        health::wait_for(run, writable, ComponentName::Patroni.as_str()).await.map(|()| Vec::new())
+    } else {
+        health::transient_faults_cleared(run).await
+    };
+    // Consequences of the operation: maintenance mode, a first backup that has only just started, a node that has left.
+    let expected = |finding: &Finding| match finding.id {
+        "patroni.flags" => does(&[Verb::Pause]),
+        "backup.last" => does(&[Verb::Restore]),
+        _ => does(&[Verb::Leave]),
+    };
+    match settled {
+        Ok(findings) => {
+            let findings = verify::fold(run.context.cluster, findings);
+            Ok(findings.into_iter().filter(|finding| finding.level != Level::Ok && !expected(finding)).collect())
+        }
+        // The operation itself succeeded, so a timeout only adds findings to the outcome.
+        Err(ApplyError::Gate { missing, .. }) => Ok(missing),
+        Err(error) => Err(error),
     }
 }

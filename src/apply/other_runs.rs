@@ -2,33 +2,34 @@
 
 use std::time::Duration;
 
-use super::{ApplyError, step};
-use crate::host::journal::Record;
-use crate::host::{self, Command, Fleet, Holder, Host, HostError, journal};
+use super::error::ApplyError;
+use super::step::{on_all, step};
+use crate::host::journal::{self, Record};
+use crate::host::{self, Command, Fleet, Holder, Host, HostError};
 use crate::message::msg;
 use crate::observe::{Events, Observation, ObserveError};
 
+/// How long a service may take to serve after a run that died has restarted it.
+pub(super) const RESTART_GRACE: Duration = Duration::from_secs(15);
+
+/// How old a look may be to be acted upon without another one.
+const FRESH: Duration = Duration::from_secs(5);
+
 /// Whoever has the lock now, as the refusal that it would be; `None` if it is free. The first host decides, as for the lock itself.
-pub(super) async fn at_work(fleet: &Fleet) -> Option<ApplyError> {
+pub(super) async fn lock_holder(fleet: &Fleet) -> Option<ApplyError> {
     let host = fleet.hosts().next()?;
     let output = host.run(&host::look()).await.ok()?;
     let Holder { who, host: from, since, command, .. } = serde_json::from_slice(&output.stdout).ok()?;
     Some(ApplyError::Locked(HostError::Locked { host: host.name.to_string(), who, from, since, command }))
 }
 
-/// How long a service may take to serve after a run that died has restarted it.
-pub(super) const PATIENCE: Duration = Duration::from_secs(15);
-
-/// How old a look may be to be acted upon without another one.
-const FRESH: Duration = Duration::from_secs(5);
-
 /// Whether what was seen before the lock need not be looked at again: it was just seen, and nothing was left undone.
-pub(super) fn fresh(seen: &Observation) -> bool {
+pub(super) fn is_fresh(seen: &Observation) -> bool {
     seen.began.elapsed() <= FRESH && seen.states().all(|node| node.undo.is_empty())
 }
 
 /// Refuses to go on if another run was here between the look and the lock: what was approved is about another cluster.
-pub(super) async fn no_other_run(fleet: &Fleet, seen: &Observation) -> Result<(), ApplyError> {
+pub(super) async fn ensure_none_since(fleet: &Fleet, seen: &Observation) -> Result<(), ApplyError> {
     let script =
         "stat -c %s /var/lib/quorate/journal 2>/dev/null; tail -n 200 /var/lib/quorate/journal 2>/dev/null; true";
     let answers =
@@ -58,8 +59,8 @@ fn unconfirmed(seen: &Observation, host: &Host) -> Vec<String> {
 
 /// Changes that a run left unconfirmed when it died are this run's to confirm or to put back: their timers must not fire into it. What it does not
 /// come to, the hosts put back a minute after it.
-pub(super) async fn hold_undo(fleet: &Fleet, events: &Events, seen: &Observation) -> Result<(), ApplyError> {
-    super::on_all(fleet, |host| async {
+pub(super) async fn stop_rollback_timers(fleet: &Fleet, events: &Events, seen: &Observation) -> Result<(), ApplyError> {
+    on_all(fleet, |host| async {
         let units = unconfirmed(seen, host);
         if units.is_empty() {
             return Ok(());

@@ -1,6 +1,6 @@
 //! The failures of a package change that quorate can explain.
 
-use super::{ApplyError, StepFailure};
+use super::failure::StepFailure;
 use crate::cluster::exit;
 use crate::message::{Message, ToMessage, msg};
 
@@ -90,16 +90,4 @@ impl ToMessage for PackageFailure {
             ]),
         }
     }
-}
-
-impl From<PackageFailure> for ApplyError {
-    fn from(failure: PackageFailure) -> Self {
-        Self::Packages(Box::new(failure))
-    }
-}
-
-/// Returns the first error, but a host that cannot be logged in to comes before all others: its hint must reach the user.
-pub(super) fn most_urgent(errors: impl IntoIterator<Item = ApplyError>) -> Option<ApplyError> {
-    let is_lockout = |error: &ApplyError| matches!(error, ApplyError::Packages(failure) if matches!(failure.problem, PackageProblem::NoLogin { .. }));
-    errors.into_iter().min_by_key(|error| !is_lockout(error))
 }

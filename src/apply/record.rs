@@ -1,23 +1,21 @@
 //! What a run leaves on the hosts about itself: who it was, what it did, and the generation that it proved.
 
 use std::collections::BTreeMap;
-use std::time::SystemTime;
 
+use futures_util::future::join_all;
 use serde_json::json;
 
-use super::{ApplyError, Run, step};
+use super::error::ApplyError;
+use super::lock;
+use super::run::{self, Run};
+use super::step::{on_all, step};
 use crate::cluster::sha256;
 use crate::component;
-use crate::host::journal::{ActionState, Record};
-use crate::host::{Command, Fleet, Holder, Host, generations, journal, random_hex};
-use crate::message::{ToMessage, msg};
-use crate::observe::{Events, ObserveError, Operator};
-use crate::plan::{self, Applied, Detour, HostView, PROBING, REMEMBERED, role_mark};
-
-/// Now, as RFC 3339 in UTC.
-pub(super) fn now() -> String {
-    humantime::format_rfc3339_seconds(SystemTime::now()).to_string()
-}
+use crate::host::journal::{self, ActionState, Record};
+use crate::host::{Command, Fleet, Host, generations, random_hex};
+use crate::message::{Message, ToMessage, msg};
+use crate::observe::{Events, Observation, ObserveError, Operator, RunContext};
+use crate::plan::{self, Applied, Begun, Detour, HostView, PROBING, REMEMBERED, role_mark};
 
 /// Whether the files on the way are no state that anybody would go back to. New certificates are: they wait for a host that is away, while other
 /// changes are made.
@@ -25,128 +23,138 @@ const fn is_step(detour: &Detour) -> bool {
     !matches!(detour, Detour::Authorities | Detour::NewCertificates)
 }
 
-/// Who takes the lock, with a new name for the run.
-pub(super) fn holder(operator: &Operator) -> Result<Holder, ApplyError> {
-    let run = random_hex::<4>().map_err(ObserveError::from)?;
-    let Operator { user, machine, command, .. } = operator;
-    Ok(Holder::new(&run, user, machine, &now(), command).map_err(ObserveError::from)?)
+/// The number of the generation that this run will make.
+pub(super) fn next_generation(context: &RunContext<'_>, observation: &Observation) -> u32 {
+    let applied = observation.states().filter_map(|node| node.applied.as_ref());
+    // A step on the way is no state that anybody asked for.
+    let towards = Some(sha256(context.operator.inventory.as_bytes()));
+    let next = |applied: &Applied| applied.generation.saturating_add(u32::from(applied.step != towards));
+    applied.map(next).max().unwrap_or(1)
 }
 
-impl Run<'_> {
-    /// The number of the generation that this run will make.
-    pub(super) fn generation(&self) -> u32 {
-        let applied = self.observation.states().filter_map(|node| node.applied.as_ref());
-        // A step on the way is no state that anybody asked for.
-        let towards = Some(sha256(self.context.operator.inventory.as_bytes()));
-        let next = |applied: &Applied| applied.generation.saturating_add(u32::from(applied.step != towards));
-        applied.map(next).max().unwrap_or(1)
-    }
+/// Runs `work`, and records its start and its result in the run history of every host.
+pub(super) async fn in_history<T>(
+    run: &Run<'_>,
+    run_id: &str,
+    generation: Option<u32>,
+    work: impl Future<Output = Result<T, ApplyError>>,
+) -> Result<T, ApplyError> {
+    write_start(run, run_id, generation).await?;
+    let result = Box::pin(work).await;
+    write_end(run, run_id, &result).await?;
+    result
+}
 
-    /// Writes into every host's journal what is about to be done, and the generation that it will make, if any.
-    pub(super) async fn begins(&self, generation: Option<u32>) -> Result<(), ApplyError> {
-        let (operator, plan) = (self.context.operator, &self.observation.plan);
-        let record = Record::Begin {
-            run: self.id.clone(),
-            at: now(),
-            who: format!("{}@{}", operator.user, operator.machine),
-            command: operator.command.clone(),
-            inventory: sha256(operator.inventory.as_bytes()),
-            generation,
-            actions: plan.actions.iter().map(|action| action.id.clone()).collect(),
-            sensitive: plan::sensitive(plan, &self.observation.hosts)
-                .iter()
-                .map(|change| change.to_message().english().to_owned())
-                .collect(),
+/// Records the planned actions, and the generation that the run will create, if any.
+async fn write_start(run: &Run<'_>, run_id: &str, generation: Option<u32>) -> Result<(), ApplyError> {
+    let (operator, plan) = (run.context.operator, &run.observation.plan);
+    let record = Record::Begin {
+        run: run_id.to_owned(),
+        at: run::now(),
+        who: format!("{}@{}", operator.user, operator.machine),
+        command: operator.command.clone(),
+        inventory: sha256(operator.inventory.as_bytes()),
+        generation,
+        actions: plan.actions.iter().map(|action| action.id.clone()).collect(),
+        sensitive: plan::sensitive(plan, &run.observation.hosts)
+            .iter()
+            .map(|change| change.to_message().english().to_owned())
+            .collect(),
+    };
+    write(run, &[record]).await
+}
+
+/// Writes how it ended. A host that can't be reached any more does not hide why the run failed.
+async fn write_end<T>(run: &Run<'_>, run_id: &str, done: &Result<T, ApplyError>) -> Result<(), ApplyError> {
+    let (exit, result) = match done {
+        Ok(_) => (0, "ok".to_owned()),
+        Err(error) => (i32::from(error.exit_code()), run.context.secrets.redact(&error.to_string())),
+    };
+    let mut records: Vec<Record> = Vec::new();
+    for (id, state) in run.events.actions() {
+        let state = match (state, done) {
+            (ActionState::Failed, Err(ApplyError::RolledBack { .. })) => ActionState::RolledBack,
+            (state, _) => state,
         };
-        self.write(&[record]).await
+        records.push(Record::Action { run: run_id.to_owned(), at: run::now(), id, state });
     }
+    records.push(Record::End { run: run_id.to_owned(), at: run::now(), exit, result });
+    let written = write(run, &records).await;
+    if done.is_ok() { written } else { Ok(()) }
+}
 
-    /// Writes how it ended. A host that can't be reached any more does not hide why the run failed.
-    pub(super) async fn ends<T>(&self, done: &Result<T, ApplyError>) -> Result<(), ApplyError> {
-        let (exit, result) = match done {
-            Ok(_) => (0, "ok".to_owned()),
-            Err(error) => (i32::from(error.exit_code()), self.context.secrets.redact(&error.to_string())),
-        };
-        let mut records: Vec<Record> = Vec::new();
-        for (id, state) in self.events.actions() {
-            let state = match (state, done) {
-                (ActionState::Failed, Err(ApplyError::RolledBack { .. })) => ActionState::RolledBack,
-                (state, _) => state,
-            };
-            records.push(Record::Action { run: self.id.clone(), at: now(), id, state });
+async fn write(run: &Run<'_>, records: &[Record]) -> Result<(), ApplyError> {
+    let written = run.fleet.hosts().map(|host| step(run.events, host, journal::append(records)));
+    let mut written = join_all(written).await;
+    // What an operator asks has no files. It may be about a host whose disk takes nothing any more: the others remember it.
+    if run.observation.plan.nodes.is_empty() && written.iter().any(Result::is_ok) {
+        written.retain(|one| !matches!(one, Err(ApplyError::Step(_))));
+    }
+    written.into_iter().try_for_each(|one| one.map(drop))
+}
+
+/// Keeps what was proven as a generation on every host.
+pub(super) async fn write_generation(run: &Run<'_>, run_id: &str) -> Result<u32, ApplyError> {
+    let number = next_generation(run.context, run.observation);
+    let salt = random_hex::<16>().map_err(ObserveError::from)?;
+    let desired = &run.observation.desired;
+    let roles: BTreeMap<&String, String> =
+        desired.roles.iter().map(|(name, content)| (name, role_mark(&salt, content.expose()))).collect();
+    let operator = run.context.operator;
+    let record = json!({
+        "generation": number,
+        "step": run.observation.detour.filter(is_step).map(|_| sha256(operator.inventory.as_bytes())),
+        "run": run_id,
+        "at": run::now(),
+        "who": format!("{}@{}", operator.user, operator.machine),
+        "command": operator.command,
+        "quorate": env!("CARGO_PKG_VERSION"),
+        "build": env!("QUORATE_VERSION"),
+        "versions": component::versions(desired, run.observation.hosts.values().map(|host| host.postgresql).max()),
+        "salt": salt,
+        "roles": roles,
+    })
+    .to_string();
+    on_all(run.fleet, |host| {
+        let files = desired.nodes.get(&host.name).map(|node| node.files.as_slice()).unwrap_or_default();
+        let paths: Vec<String> = files.iter().map(|file| file.path.clone()).collect();
+        let settings = desired.dcs.to_string();
+        let keep = generations::write(number, &record, &operator.inventory, &settings, paths);
+        let remember = remember(run.observation, host);
+        async move {
+            let (kept, remembered) = tokio::join!(step(run.events, host, keep), step(run.events, host, remember));
+            kept.and(remembered).map(drop)
         }
-        records.push(Record::End { run: self.id.clone(), at: now(), exit, result });
-        let written = self.write(&records).await;
-        if done.is_ok() { written } else { Ok(()) }
-    }
+    })
+    .await?;
+    Ok(number)
+}
 
-    async fn write(&self, records: &[Record]) -> Result<(), ApplyError> {
-        let written = self.fleet.hosts().map(|host| step(self.events, host, journal::append(records)));
-        let mut written = super::all(written).await;
-        // What an operator asks has no files. It may be about a host whose disk takes nothing any more: the others remember it.
-        if self.observation.plan.nodes.is_empty() && written.iter().any(Result::is_ok) {
-            written.retain(|one| !matches!(one, Err(ApplyError::Step(_))));
-        }
-        written.into_iter().try_for_each(|one| one.map(drop))
-    }
-
-    /// Keeps what was proven as a generation on every host.
-    pub(super) async fn keep(&self) -> Result<u32, ApplyError> {
-        let number = self.generation();
-        let salt = random_hex::<16>().map_err(ObserveError::from)?;
-        let desired = &self.observation.desired;
-        let roles: BTreeMap<&String, String> =
-            desired.roles.iter().map(|(name, content)| (name, role_mark(&salt, content.expose()))).collect();
-        let operator = self.context.operator;
-        let record = json!({
-            "generation": number,
-            "step": self.observation.detour.filter(is_step).map(|_| sha256(operator.inventory.as_bytes())),
-            "run": self.id,
-            "at": now(),
-            "who": format!("{}@{}", operator.user, operator.machine),
-            "command": operator.command,
-            "quorate": env!("CARGO_PKG_VERSION"),
-            "build": env!("QUORATE_VERSION"),
-            "versions": component::versions(desired, self.observation.hosts.values().map(|host| host.postgresql).max()),
-            "salt": salt,
-            "roles": roles,
-        })
-        .to_string();
-        super::on_all(self.fleet, |host| {
-            let files = desired.nodes.get(&host.name).map(|node| node.files.as_slice()).unwrap_or_default();
-            let paths: Vec<String> = files.iter().map(|file| file.path.clone()).collect();
-            let settings = desired.dcs.to_string();
-            let keep = generations::write(number, &record, &operator.inventory, &settings, paths);
-            let remember = self.remember(host);
-            async move {
-                let (kept, remembered) = tokio::join!(step(self.events, host, keep), step(self.events, host, remember));
-                kept.and(remembered).map(drop)
-            }
-        })
-        .await?;
-        Ok(number)
-    }
-
-    /// Lets a host remember what it was asked, so that the next look needs one question.
-    fn remember(&self, host: &Host) -> Command {
-        const REMEMBER: &str = r#"
+/// Lets a host remember what it was asked, so that the next look needs one question.
+fn remember(observation: &Observation, host: &Host) -> Command {
+    const REMEMBER: &str = r#"
 printf '%s' "$2" >"$1.new" && mv -f "$1.new" "$1" && printf '%s %s\n' "$4" "$5" >"$3.new" && mv -f "$3.new" "$3""#;
-        let words = |seen: &HostView| [&seen.question, &seen.python, &seen.programs].map(String::clone);
-        let [question, python, programs] = self.observation.hosts.get(&host.name).map(words).unwrap_or_default();
-        let args = [REMEMBERED.to_owned(), question, PROBING.to_owned(), python, programs];
-        Command::new("remember", msg!("saving state for the next run"), REMEMBER).args(args)
-    }
+    let words = |seen: &HostView| [&seen.question, &seen.python, &seen.programs].map(String::clone);
+    let [question, python, programs] = observation.hosts.get(&host.name).map(words).unwrap_or_default();
+    let args = [REMEMBERED.to_owned(), question, PROBING.to_owned(), python, programs];
+    Command::new("remember", msg!("saving state for the next run"), REMEMBER).args(args)
 }
 
-/// Takes former secrets off the hosts, with the former versions of files that hold them.
+/// Deletes the previous secrets from the hosts, together with the previous versions of the files that contain them.
 ///
 /// # Errors
 /// [`ApplyError`]: another run has the lock, or a host fails.
 pub async fn forget_old(operator: &Operator, fleet: &mut Fleet, events: &Events) -> Result<(), ApplyError> {
-    fleet.lock(&holder(operator)?).await.map_err(super::locked)?;
     let command =
         Command::new("forget-old", msg!("removing previous secrets from the hosts"), include_str!("forget-old.sh"));
-    let done = super::on_all(fleet, |host| async { step(events, host, command.clone()).await.map(drop) }).await;
-    fleet.unlock().await;
-    done
+    lock::with_lock(operator, fleet, async |fleet, _| {
+        on_all(fleet, |host| async { step(events, host, command.clone()).await.map(drop) }).await
+    })
+    .await
+}
+
+/// Writes down on every host what is about to be changed.
+pub(super) async fn write_intent(fleet: &Fleet, events: &Events, begun: &Begun) -> Result<(), ApplyError> {
+    let begun = serde_json::to_string(begun).map_err(|error| ApplyError::Bug(Message::verbatim(error)))?;
+    on_all(fleet, |host| async { step(events, host, generations::begin(&begun)).await.map(drop) }).await
 }

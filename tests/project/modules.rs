@@ -45,6 +45,9 @@ const MAY_IMPORT: &[(&str, &[&str])] = &[
     ),
 ];
 
+/// Modules whose files must not import each other in a cycle.
+const ACYCLIC: &[&str] = &["apply"];
+
 /// Modules that compute and nothing else.
 const PURE: &[&str] = &["message", "cluster", "inventory", "platform", "health", "component", "verify", "plan"];
 
@@ -141,35 +144,80 @@ fn code(whole: &str) -> String {
     before_tests.lines().filter(plain).map(|line| line.split(" // ").next().unwrap()).collect::<Vec<_>>().join("\n")
 }
 
-/// The names that follow `root::`, grouped ones too: `crate::{a, b::c}` names a and b.
-fn named(code: &str, root: &str) -> BTreeSet<String> {
-    let mut names = BTreeSet::new();
+/// Returns the paths that follow `root::`, with groups expanded: `crate::{a, b::c}` gives `a` and `b::c`.
+fn paths(code: &str, root: &str) -> Vec<Vec<String>> {
+    let mut paths = Vec::new();
     for (at, _) in code.match_indices(&format!("{root}::")) {
-        let part_of_a_name = code[..at].ends_with(|c: char| c.is_alphanumeric() || c == '_' || c == '$');
-        let rest = &code[at + root.len() + 2..];
-        if part_of_a_name {
-        } else if let Some(group) = rest.strip_prefix('{') {
-            let mut depth = 0;
-            let mut fresh = true;
-            for (at, c) in group.char_indices() {
-                match c {
-                    '{' => depth += 1,
-                    '}' if depth == 0 => break,
-                    '}' => depth -= 1,
-                    ',' if depth == 0 => fresh = true,
-                    c if fresh && c.is_alphanumeric() => {
-                        names.insert(word(&group[at..]));
-                        fresh = false;
-                    }
-                    _ => {}
-                }
-            }
-        } else {
-            names.insert(word(rest));
+        if !code[..at].ends_with(|c: char| c.is_alphanumeric() || "_$:".contains(c)) {
+            expand(&code[at + root.len() + 2..], Vec::new(), &mut paths);
         }
     }
-    names.remove("");
-    names
+    paths
+}
+
+/// Adds the paths of the use tree at the start of `text`, and returns the text after it.
+fn expand<'a>(text: &'a str, mut path: Vec<String>, paths: &mut Vec<Vec<String>>) -> &'a str {
+    let text = text.trim_start();
+    if let Some(mut rest) = text.strip_prefix('{') {
+        while !rest.trim_start().starts_with('}') {
+            rest = expand(rest, path.clone(), paths);
+            rest = rest[rest.find([',', '}']).unwrap()..].trim_start_matches(',');
+        }
+        return &rest.trim_start()[1..];
+    }
+    let segment = word(text);
+    let rest = &text[segment.len()..];
+    path.push(segment);
+    if let Some(rest) = rest.strip_prefix("::") {
+        return expand(rest, path, paths);
+    }
+    paths.push(path);
+    rest
+}
+
+/// Returns the first segments of the paths that follow `root::`.
+fn named(code: &str, root: &str) -> BTreeSet<String> {
+    paths(code, root).into_iter().map(|mut path| path.swap_remove(0)).filter(|name| !name.is_empty()).collect()
+}
+
+/// Returns the imports that are part of a cycle, for pairs of a file's path and its code.
+///
+/// Among its siblings, a directory counts as one module. A parent depends on its children, so a child must not import from it.
+fn imports_in_cycles(files: &[(&str, &str)]) -> Vec<String> {
+    let module_of = |file: &str| -> Vec<String> {
+        file.trim_end_matches(".rs").trim_end_matches("/mod").split('/').map(str::to_owned).collect()
+    };
+    let modules: BTreeSet<Vec<String>> = files.iter().map(|(file, _)| module_of(file)).collect();
+    let mut edges: BTreeMap<(String, String), &str> = BTreeMap::new();
+    for (file, code) in files {
+        let from = module_of(file);
+        edges.insert((from[..from.len() - 1].join("::"), from.join("::")), file);
+        let relative = paths(code, "super").into_iter().map(|path| {
+            let up = path.iter().take_while(|segment| *segment == "super").count();
+            [&from[..from.len().saturating_sub(up + 1)], &path[up..]].concat()
+        });
+        for mut to in paths(code, "crate").into_iter().chain(relative) {
+            while !to.is_empty() && !modules.contains(&to) {
+                to.pop();
+            }
+            let shared = from.iter().zip(&to).take_while(|(a, b)| a == b).count();
+            let sibling = |path: &[String]| path[..path.len().min(shared + 1)].join("::");
+            if shared > 0 && from != to {
+                edges.insert((sibling(&from), sibling(&to)), file);
+            }
+        }
+    }
+    let reaches = |start: &String, goal: &String| {
+        let (mut seen, mut pending) = (BTreeSet::new(), vec![start]);
+        while let Some(module) = pending.pop() {
+            if seen.insert(module) {
+                pending.extend(edges.keys().filter(|(from, _)| from == module).map(|(_, to)| to));
+            }
+        }
+        seen.contains(goal)
+    };
+    let in_cycles = edges.iter().filter(|((from, to), _)| reaches(to, from));
+    in_cycles.map(|((from, to), file)| format!("{from} -> {to} ({file})")).collect()
 }
 
 fn word(text: &str) -> String {
@@ -181,6 +229,29 @@ fn the_reader_of_imports_sees_every_form() {
     let text = "use crate::{cluster::{A, B}, plan, verify::C};\nlet x = crate::host::y(); mycrate::lab::z();";
     assert_eq!(named(text, "crate").into_iter().collect::<Vec<_>>(), ["cluster", "host", "plan", "verify"]);
     assert_eq!(code("use a; // crate::lab::x\n//! crate::cli\nb\n#[cfg(test)]\nmod tests {\nc"), "use a;\nb");
+}
+
+#[test]
+fn cycles_are_found_between_files_directories_and_parents() {
+    let cycles = |a: &str, b: &str, c: &str| {
+        imports_in_cycles(&[("m/mod.rs", ""), ("m/a.rs", a), ("m/d/mod.rs", ""), ("m/d/b.rs", b), ("m/d/c.rs", c)])
+    };
+    assert!(cycles("use super::d::{b, c::X};", "use super::c::f;", "use crate::other::Y;").is_empty());
+    assert_eq!(cycles("", "super::c::f()", "use crate::m::d::{b::X};").len(), 2);
+    assert_eq!(
+        cycles("use super::d::b;", "", "use super::super::a;"),
+        ["m::a -> m::d (m/a.rs)", "m::d -> m::a (m/d/c.rs)"]
+    );
+    assert_eq!(cycles("use super::helper;", "", "").len(), 2);
+}
+
+#[test]
+fn imports_inside_a_module_have_no_cycles() {
+    let sources = sources();
+    let checked = sources.iter().filter(|source| ACYCLIC.contains(&source.module.as_str()) && !source.is_test);
+    let files: Vec<(&str, &str)> = checked.map(|source| (source.path.as_str(), source.code.as_str())).collect();
+    let cycles = imports_in_cycles(&files);
+    assert!(cycles.is_empty(), "these imports form cycles:\n{}", cycles.join("\n"));
 }
 
 #[test]

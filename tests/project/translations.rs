@@ -171,7 +171,7 @@ const NOT_MESSAGES: &[(&str, &str)] = &[
     ("component/format.rs", "these errors become part of the template engine's English report"),
     ("inventory/syntax.rs", "recognizes errors of the YAML parser"),
     ("host/error.rs", "recognizes errors of ssh and sudo"),
-    ("apply/members/membership.rs", "recognizes an error of etcd"),
+    ("apply/members/client.rs", "recognizes an error of etcd"),
     ("component/etcd/auth.rs", "recognizes an error of etcd"),
     ("component/postgresql/health.rs", "recognizes errors of PostgreSQL"),
     ("plan/saved", "keys in the format of saved plans"),

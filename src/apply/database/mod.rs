@@ -1,7 +1,12 @@
 //! Actions on PostgreSQL and Patroni: switchover, restart, reinitialization, roles, settings and maintenance mode.
 
-pub(super) mod candidate;
+pub(super) mod bootstrap;
+mod candidate;
 pub(super) mod pause;
+pub(super) mod reinit;
 pub(super) mod restart;
+pub(super) mod roles;
+mod server;
 pub(super) mod settings;
+pub(super) mod sql;
 pub(super) mod switchover;

@@ -2,155 +2,219 @@
 
 use std::time::Duration;
 
-use crate::apply::{ApplyError, Run};
+use futures_util::future::join_all;
+
+use super::server;
+use crate::apply::error::ApplyError;
+use crate::apply::run::Run;
+use crate::apply::step::{step, waiting_for};
+use crate::apply::wait::{health, state};
+use crate::apply::{call, record, service};
 use crate::cluster::{ComponentName, NodeName};
 use crate::component::{Gate, patroni, postgresql, rules};
 use crate::health::{Finding, Scope};
 use crate::host::journal::ActionState;
-use crate::host::{Command, Host, generations};
+use crate::host::{Command, Host};
 use crate::message::{Message, msg, phrase};
 use crate::observe::probe::{self, Depth};
 use crate::plan::{Action, Begun, Verb};
 use crate::verify;
 
-impl Run<'_> {
-    /// Writes down on every host what is about to be changed.
-    pub(crate) async fn begin(&self, begun: &Begun) -> Result<(), ApplyError> {
-        let begun = serde_json::to_string(begun).map_err(|error| ApplyError::Bug(Message::verbatim(error)))?;
-        crate::apply::on_all(self.fleet, |host| async {
-            crate::apply::step(self.events, host, generations::begin(&begun)).await.map(drop)
-        })
-        .await
-    }
+/// Argument: a file. The generation that was proven last has its former content.
+const RESTORE_PREVIOUS_FILE: &str = r#"
+kept=/var/lib/quorate/generations/current/files$1 new=${1%/*}/.quorate-new-${1##*/}~ mark=/run/quorate/reloaded/patroni.service
+cp -p "$kept" "$new" && flush "$new" && touch "$new" && mv -fT "$new" "$1" && flush "${1%/*}" &&
+    touch "$mark.new" && systemctl reload patroni && mv -f "$mark.new" "$mark""#;
 
-    /// Changes the settings in the DCS, and waits until every member has them.
-    pub(crate) async fn patch(&self) -> Result<(), ApplyError> {
-        let change = &self.observation.plan.settings;
-        self.begin(&Begun { patch: change.patch.clone(), undo: change.undo.clone(), ..Begun::default() }).await?;
-        let leader = self.leader().await?;
-        let limit = Duration::from_secs(10);
-        let title = msg!("updating Patroni's dynamic configuration");
-        self.patroni(&leader, title, "PATCH", "/config", Some(change.patch.clone()), limit).await?;
-        // Members look for themselves only every `loop_wait` seconds; what they do not bear shows once they have looked.
-        self.nudge(None).await;
-        let patroni = ComponentName::Patroni.as_str();
-        let judged = async {
-            self.wait_excusing(patroni::HAS_SETTINGS, &[], patroni).await?;
-            self.runs_with_parameters().await?;
-            // A setting that every new session reads may keep all of them out, while those that are open know nothing of it.
-            // Where clients get another port, nobody serves it yet.
-            let moves = |action: &Action| action.rules.contains(&rules::CLIENTS_PORTS);
-            let moves = self.observation.plan.actions.iter().any(moves);
-            if self.observation.cluster_state.vip_holder.is_some() && !moves {
-                let writes =
-                    Gate::new(phrase!("a new session to write through the VIP"), Scope::Everything, &["sql.write"], 30);
-                self.wait(writes, patroni).await?;
+/// Changes the settings in the DCS, and waits until every member has them.
+pub(crate) async fn patch(run: &Run<'_>) -> Result<(), ApplyError> {
+    let change = &run.observation.plan.settings;
+    record::write_intent(
+        run.fleet,
+        run.events,
+        &Begun { patch: change.patch.clone(), undo: change.undo.clone(), ..Begun::default() },
+    )
+    .await?;
+    let leader = health::current_leader(run).await?;
+    let limit = Duration::from_secs(10);
+    let title = msg!("updating Patroni's dynamic configuration");
+    call::patroni(run, &leader, title, "PATCH", "/config", Some(change.patch.clone()), limit).await?;
+    // Members look for themselves only every `loop_wait` seconds; what they do not bear shows once they have looked.
+    state::wake_patroni(run, None).await;
+    let patroni = ComponentName::Patroni.as_str();
+    let judged = async {
+        health::wait_ignoring(run, patroni::HAS_SETTINGS, &[], patroni).await?;
+        wait_for_parameters(run).await?;
+        // A setting that every new session reads may keep all of them out, while those that are open know nothing of it.
+        // Where clients get another port, nobody serves it yet.
+        let moves = |action: &Action| action.rules.contains(&rules::CLIENTS_PORTS);
+        let moves = run.observation.plan.actions.iter().any(moves);
+        if run.observation.cluster_state.vip_holder.is_some() && !moves {
+            let writes =
+                Gate::new(phrase!("a new session to write through the VIP"), Scope::Everything, &["sql.write"], 30);
+            health::wait_for(run, writes, patroni).await?;
+        }
+        Ok(())
+    };
+    match judged.await {
+        Ok(()) => Ok(()),
+        Err(error) => Err(roll_back_patch(run, "cluster/patroni/patch", error).await),
+    }
+}
+
+/// Waits until PostgreSQL on every member runs with those new parameters that it takes over as it runs.
+async fn wait_for_parameters(run: &Run<'_>) -> Result<(), ApplyError> {
+    let until = msg!("all members to apply the new PostgreSQL parameters");
+    let live = state::wait_until_clear(run, until.clone(), Duration::from_secs(30), None, async || {
+        let missing = unapplied_parameters(run).await;
+        if missing.is_empty() { Ok(()) } else { Err(missing) }
+    });
+    run.events.step("", waiting_for(&until), live).await
+}
+
+/// The parameters that a member runs without, though nothing but a reload is needed. What a node has of its own wins there.
+async fn unapplied_parameters(run: &Run<'_>) -> Vec<Finding> {
+    let wanted: Vec<(&str, &serde_json::Value)> = run.observation.plan.settings.parameters().collect();
+    if wanted.is_empty() {
+        return Vec::new();
+    }
+    let mut probes = probe::ask(run.context, run.fleet, &run.observation.hosts, Depth::Database).await;
+    probes.retain(|name, _| !run.fleet.left_out().contains_key(name));
+    let mut missing = verify::silent(&probes);
+    for (node, database) in verify::cluster_state(run.context.cluster, &probes).databases {
+        let own = |name: &str| run.context.cluster.node(&node).is_some_and(|node| node.has_own(name));
+        for (name, value) in wanted.iter().filter(|(name, _)| !own(name) && !postgresql::is_in_nodes_files(name)) {
+            let guc = database.parameters.get(*name).filter(|guc| !guc.postmaster && !guc.is_of_session());
+            let Some(guc) = guc.filter(|guc| !guc.runs_with(value)) else { continue };
+            let text = msg!("{node} is still running with {name} = {value}", value = guc.shown());
+            let remedy = msg!(
+                "Check whether ALTER SYSTEM overrides the parameter. The `source` and `sourcefile` columns of `pg_settings` show where the value comes from."
+            );
+            missing.push(Finding::degraded("postgresql.parameters", &node, text).remedy(remedy));
+        }
+    }
+    missing
+}
+
+/// Removes parameters from `postgresql.conf` on the hosts whose server rejects new sessions, and returns those hosts. A failure is
+/// ignored, because the rest of the rollback may still succeed.
+pub(crate) async fn unlock_logins<'h>(
+    run: &Run<'_>,
+    hosts: impl Iterator<Item = &'h Host>,
+    names: &[&str],
+) -> Vec<&'h Host> {
+    let unlock = |host: &'h Host| async move {
+        let seen = run.observation.hosts.get(&host.name).filter(|_| !names.is_empty())?;
+        let port = run.context.cluster.postgresql.port.to_string();
+        let title = msg!("checking that PostgreSQL accepts new sessions");
+        let command = Command::new("unlock-logins", title, include_str!("unlock-logins.sh"))
+            .args([seen.programs.as_str(), &port, seen.folder(ComponentName::Postgresql)])
+            .args(names.iter().copied());
+        let output = step(run.events, host, command).await.ok()?;
+        (output.text().trim() == "removed").then_some(host)
+    };
+    join_all(hosts.map(unlock)).await.into_iter().flatten().collect()
+}
+
+/// Takes the settings back, and restarts what had taken them over already.
+async fn roll_back_patch(run: &Run<'_>, action: &str, cause: ApplyError) -> ApplyError {
+    let undo = run.observation.plan.settings.undo.clone();
+    let result = async {
+        if undo.as_object().is_some_and(|undo| !undo.is_empty()) {
+            let names: Vec<&str> = run.observation.plan.settings.parameters().map(|(name, _)| name).collect();
+            let unlocked = unlock_logins(run, run.fleet.hosts(), &names).await;
+            let leader = health::current_leader(run).await?;
+            let title = msg!("rolling back Patroni's dynamic configuration");
+            call::patroni(run, &leader, title, "PATCH", "/config", Some(undo), Duration::from_secs(10)).await?;
+            // Patroni rewrites postgresql.conf on a reload even if it missed the change that is rolled back.
+            for host in unlocked {
+                step(run.events, host, service::reload(&ComponentName::Patroni.unit())).await?;
             }
-            Ok(())
+        }
+        health::all_members_healthy(run, 120).await?;
+        // Those that this run had restarted have the new value still; all others never took it over.
+        let states = run.events.actions();
+        let done = |action: &Action| states.contains(&(action.id.clone(), ActionState::Done));
+        let restarted = |node: &NodeName| {
+            let mut actions = run.observation.plan.actions.iter().filter(|one| one.node.as_ref() == Some(node));
+            actions.any(|action| action.verb == Verb::RestartDatabase && done(action))
         };
-        match judged.await {
-            Ok(()) => Ok(()),
-            Err(error) => Err(self.patch_back("cluster/patroni/patch", error).await),
-        }
-    }
-
-    /// Waits until PostgreSQL on every member runs with those new parameters that it takes over as it runs.
-    async fn runs_with_parameters(&self) -> Result<(), ApplyError> {
-        let until = msg!("all members to apply the new PostgreSQL parameters");
-        let live = self.poll(until.clone(), Duration::from_secs(30), None, async || {
-            let missing = self.not_live().await;
-            if missing.is_empty() { Ok(()) } else { Err(missing) }
-        });
-        self.events.step("", crate::apply::waiting_for(&until), live).await
-    }
-
-    /// The parameters that a member runs without, though nothing but a reload is needed. What a node has of its own wins there.
-    async fn not_live(&self) -> Vec<Finding> {
-        let wanted: Vec<(&str, &serde_json::Value)> = self.observation.plan.settings.parameters().collect();
-        if wanted.is_empty() {
-            return Vec::new();
-        }
-        let mut probes = probe::ask(self.context, self.fleet, &self.observation.hosts, Depth::Database).await;
-        probes.retain(|name, _| !self.fleet.left_out().contains_key(name));
-        let mut missing = verify::silent(&probes);
-        for (node, database) in verify::cluster_state(self.context.cluster, &probes).databases {
-            let own = |name: &str| self.context.cluster.node(&node).is_some_and(|node| node.has_own(name));
-            for (name, value) in wanted.iter().filter(|(name, _)| !own(name) && !postgresql::is_in_nodes_files(name)) {
-                let guc = database.parameters.get(*name).filter(|guc| !guc.postmaster && !guc.is_of_session());
-                let Some(guc) = guc.filter(|guc| !guc.runs_with(value)) else { continue };
-                let text = msg!("{node} is still running with {name} = {value}", value = guc.shown());
-                let remedy = msg!(
-                    "Check whether ALTER SYSTEM overrides the parameter. The `source` and `sourcefile` columns of `pg_settings` show where the value comes from."
-                );
-                missing.push(Finding::degraded("postgresql.parameters", &node, text).remedy(remedy));
+        let leader = health::current_leader(run).await?;
+        for node in run.context.cluster.nodes.iter().map(|node| &node.name).filter(|node| **node != leader) {
+            if !restarted(node) || !server::wait_for_pending_restart(run, node).await? {
+                continue;
             }
+            server::restart(run, node).await?;
+            health::all_members_healthy(run, 120).await?;
         }
-        missing
+        Ok::<_, ApplyError>(())
     }
+    .await;
+    let (action, place, cause) = (action.to_owned(), msg!("Patroni's dynamic configuration"), Box::new(cause));
+    match result {
+        Ok(()) => ApplyError::RolledBack { action, place, cause },
+        Err(again) => ApplyError::RollbackFailed { action, place, cause, again: Box::new(again) },
+    }
+}
 
-    /// Removes parameters from `postgresql.conf` on the hosts whose server rejects new sessions, and returns those hosts. A failure is
-    /// ignored, because the rest of the rollback may still succeed.
-    pub(crate) async fn unlock_logins<'h>(
-        &self,
-        hosts: impl Iterator<Item = &'h Host>,
-        names: &[&str],
-    ) -> Vec<&'h Host> {
-        let unlock = |host: &'h Host| async move {
-            let seen = self.observation.hosts.get(&host.name).filter(|_| !names.is_empty())?;
-            let port = self.context.cluster.postgresql.port.to_string();
-            let title = msg!("checking that PostgreSQL accepts new sessions");
-            let command = Command::new("unlock-logins", title, include_str!("unlock-logins.sh"))
-                .args([seen.programs.as_str(), &port, seen.folder(ComponentName::Postgresql)])
-                .args(names.iter().copied());
-            let output = crate::apply::step(self.events, host, command).await.ok()?;
-            (output.text().trim() == "removed").then_some(host)
+/// Takes back the parameters with which a node's PostgreSQL does not start.
+pub(super) async fn roll_back_parameters(
+    run: &Run<'_>,
+    action: &Action,
+    node: &NodeName,
+    error: ApplyError,
+) -> ApplyError {
+    if matches!(error, ApplyError::Lost(_)) {
+        return error;
+    }
+    let error = server::with_server_log(run.fleet, node, error).await;
+    match restore_node_parameters(run, node).await {
+        Ok(()) => roll_back_patch(run, &action.id, error).await,
+        Err(again) => ApplyError::RollbackFailed {
+            action: action.id.clone(),
+            place: Message::verbatim(node),
+            cause: Box::new(error),
+            again: Box::new(again),
+        },
+    }
+}
+
+/// Puts a node's former file of Patroni back if this run gave the node parameters of its own: the reload that brought them
+/// was well, only the restart was not.
+async fn restore_node_parameters(run: &Run<'_>, node: &NodeName) -> Result<(), ApplyError> {
+    let parameters = rules::of_file(patroni::CONFIGURATION, "postgresql.parameters").map(|rule| rule.id);
+    let mut actions = run.observation.plan.actions.iter();
+    let brought = actions.any(|action| {
+        action.component == ComponentName::Patroni
+            && action.parts.contains_key(node)
+            && action.rules.iter().any(|id| Some(*id) == parameters)
+    });
+    if !brought {
+        return Ok(());
+    }
+    let command = Command::new("former-parameters", msg!("restoring the previous patroni.yml"), RESTORE_PREVIOUS_FILE)
+        .arg(patroni::CONFIGURATION);
+    step(run.events, run.host(node)?, command).await.map(drop)
+}
+
+/// Waits until a Patroni that was told to reload has gone through a whole turn since: only there it reads its file, and gives
+/// a replica's connection a new password. It tells in seconds when it last saw the DCS, which it does in every turn.
+pub(crate) async fn wait_for_reload(run: &Run<'_>, node: &NodeName) -> Result<(), ApplyError> {
+    let until = msg!("Patroni to reload its configuration");
+    let mut first = None;
+    let turns = state::wait_until_clear(run, until.clone(), Duration::from_secs(30), Some(node), async || {
+        let probes = probe::ask_one(run.context, run.fleet, &run.observation.hosts, node).await;
+        let body = probes.get(node).and_then(|probe| probe.as_ref().ok()?.patroni.ok());
+        let seen = body.and_then(|http| http.body.get("dcs_last_seen")).and_then(serde_json::Value::as_i64);
+        let turned = seen.is_some_and(|seen| seen > *first.get_or_insert(seen));
+        let missing = || {
+            Finding::degraded(
+                "patroni.reload",
+                node,
+                msg!("Patroni has not completed a cycle of its HA loop since the reload"),
+            )
         };
-        crate::apply::all(hosts.map(unlock)).await.into_iter().flatten().collect()
-    }
-
-    /// Takes the settings back, and restarts what had taken them over already.
-    pub(crate) async fn patch_back(&self, action: &str, cause: ApplyError) -> ApplyError {
-        let undo = self.observation.plan.settings.undo.clone();
-        let result = async {
-            if undo.as_object().is_some_and(|undo| !undo.is_empty()) {
-                let names: Vec<&str> = self.observation.plan.settings.parameters().map(|(name, _)| name).collect();
-                let unlocked = self.unlock_logins(self.fleet.hosts(), &names).await;
-                let leader = self.leader().await?;
-                let title = msg!("rolling back Patroni's dynamic configuration");
-                self.patroni(&leader, title, "PATCH", "/config", Some(undo), Duration::from_secs(10)).await?;
-                // Patroni rewrites postgresql.conf on a reload even if it missed the change that is rolled back.
-                for host in unlocked {
-                    crate::apply::step(
-                        self.events,
-                        host,
-                        crate::apply::rollout::change::reload(&ComponentName::Patroni.unit()),
-                    )
-                    .await?;
-                }
-            }
-            self.all_well(120).await?;
-            // Those that this run had restarted have the new value still; all others never took it over.
-            let states = self.events.actions();
-            let done = |action: &Action| states.contains(&(action.id.clone(), ActionState::Done));
-            let restarted = |node: &NodeName| {
-                let mut actions = self.observation.plan.actions.iter().filter(|one| one.node.as_ref() == Some(node));
-                actions.any(|action| action.verb == Verb::RestartDatabase && done(action))
-            };
-            let leader = self.leader().await?;
-            for node in self.context.cluster.nodes.iter().map(|node| &node.name).filter(|node| **node != leader) {
-                if !restarted(node) || !self.waits(node).await? {
-                    continue;
-                }
-                self.restart_now(node).await?;
-                self.all_well(120).await?;
-            }
-            Ok::<_, ApplyError>(())
-        }
-        .await;
-        let (action, place, cause) = (action.to_owned(), msg!("Patroni's dynamic configuration"), Box::new(cause));
-        match result {
-            Ok(()) => ApplyError::RolledBack { action, place, cause },
-            Err(again) => ApplyError::RollbackFailed { action, place, cause, again: Box::new(again) },
-        }
-    }
+        if turned { Ok(()) } else { Err(vec![missing()]) }
+    });
+    run.events.step(node.as_str(), waiting_for(&until), turns).await
 }

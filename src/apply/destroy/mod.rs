@@ -1,19 +1,22 @@
 //! Drives a removal: looks, asks for approval, takes the locks, then takes everything away in the removal's order. Each step can be
 //! done again, and the host's own mark goes last, so a run that dies is finished by the next.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use super::{ApplyError, all, locked, record, stay_connected, step};
+use futures_util::future::join_all;
+
+use super::error::ApplyError;
+use super::service::STOP_LIMIT;
+use super::step::{step, stop_if_requested};
+use super::{lock, run};
 use crate::cluster::{ComponentName, NodeName, sha256};
 use crate::component::KeepsRunning;
 use crate::host::journal::{self, Record};
 use crate::host::{Command, Fleet, Host, HostError};
 use crate::message::{Message, msg};
-use crate::observe::{Event, Events, ObserveError, RemovalView, RunContext, millis, removal_view};
+use crate::observe::{Event, Events, ObserveError, RemovalView, RunContext, removal_view};
 use crate::plan::{self, DataFate, KEPT, RemovalStage, RemovalStep, Thing, ThingKind};
 
-/// PostgreSQL's last checkpoint takes as long as its disks need.
-pub(super) const STOP_LIMIT: Duration = Duration::from_secs(1500);
 /// Millions of files are not removed in a moment.
 const DATA_LIMIT: Duration = Duration::from_secs(4 * 3600);
 
@@ -46,17 +49,11 @@ pub async fn destroy(
     if seen.removal.is_empty() {
         return Ok(Destroyed { removal_view: seen, changed: false, folders: Vec::new(), journal: None });
     }
-    let asked = Instant::now();
-    tokio::select! {
-        approved = approve(&seen) => approved?,
-        () = stay_connected(fleet) => {}
-    }
-    events.send(Event::Approved { actions: seen.removal.steps.len(), ms: millis(asked.elapsed()) });
-    let holder = record::holder(context.operator)?;
-    fleet.lock(&holder).await.map_err(locked)?;
-    let outcome = locked_destroy(context, fleet, events, data, seen, &holder.run).await;
-    fleet.unlock().await;
-    outcome
+    lock::wait_for_approval(fleet, events, seen.removal.steps.len(), approve(&seen)).await?;
+    lock::with_lock(context.operator, fleet, async |fleet, run_id| {
+        locked_destroy(context, fleet, events, data, seen, run_id).await
+    })
+    .await
 }
 
 async fn locked_destroy(
@@ -117,7 +114,7 @@ impl Removing<'_> {
         let mut rest = self.seen.removal.steps.as_slice();
         let mut stay = Vec::new();
         while let Some(first) = rest.first() {
-            super::stop_here(self.events)?;
+            stop_if_requested(self.events)?;
             let together = rest.iter().take_while(|step| (step.stage, step.rank) == (first.stage, first.rank)).count();
             let (wave, later) = rest.split_at(together);
             rest = later;
@@ -125,7 +122,7 @@ impl Removing<'_> {
                 // Where the journal stays, it is to tell the end; where it goes, it tells it to whoever comes after a run that died.
                 self.write(&[self.end(0, "ok")]).await?;
             }
-            for done in all(wave.iter().map(|step| self.step(step))).await {
+            for done in join_all(wave.iter().map(|step| self.step(step))).await {
                 stay.extend(done?);
             }
         }
@@ -218,7 +215,7 @@ impl Removing<'_> {
         let operator = self.context.operator;
         let record = Record::Begin {
             run: self.id.to_owned(),
-            at: record::now(),
+            at: run::now(),
             who: format!("{}@{}", operator.user, operator.machine),
             command: operator.command.clone(),
             inventory: sha256(operator.inventory.as_bytes()),
@@ -231,13 +228,13 @@ impl Removing<'_> {
 
     fn end(&self, exit: i32, result: &str) -> Record {
         let result = self.context.secrets.redact(result);
-        Record::End { run: self.id.to_owned(), at: record::now(), exit, result }
+        Record::End { run: self.id.to_owned(), at: run::now(), exit, result }
     }
 
     /// Writes into the journals of the hosts from which something goes.
     async fn write(&self, records: &[Record]) -> Result<(), ApplyError> {
         let hosts = self.fleet.hosts().filter(|host| self.seen.removal.steps.iter().any(|step| step.node == host.name));
         let writes = hosts.map(|host| async { step(self.events, host, journal::append(records)).await.map(drop) });
-        all(writes).await.into_iter().collect()
+        join_all(writes).await.into_iter().collect()
     }
 }

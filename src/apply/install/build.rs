@@ -5,22 +5,23 @@ use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use futures_util::stream::{self, StreamExt};
 use rustix::fs::{FlockOperation, flock};
 use rustix::io::Errno;
 
 use super::packages::UpgradeQueue;
+use super::programs::{self, Archive, Missing, Programs, Wanted};
 use super::spread::Spread;
-use super::supply::bundled;
-use crate::apply::packages_error::most_urgent;
-use crate::apply::{ApplyError, Run, all, failure};
+use super::{build_tools, openssl, proxy};
+use crate::apply::error::{self, ApplyError};
+use crate::apply::poll::{Attempt, Pace, poll};
+use crate::apply::step::failure;
 use crate::artifact::{ArtifactError, Downloader, Recipe, judge};
-use crate::cluster::{Facts, NodeName, SecretName, Via, sha256};
-use crate::component::Program;
+use crate::cluster::{Facts, NodeName, SecretName, Via};
 use crate::host::{Command, Fleet, Host};
 use crate::message::msg;
-use crate::observe::{Events, Observation, RunContext};
-use crate::plan::HostView;
+use crate::observe::{Events, RunContext};
 
 /// A compile on two slow cores takes minutes, not an hour.
 const BUILD_LIMIT: Duration = Duration::from_secs(3600);
@@ -29,6 +30,7 @@ const BUILD_LIMIT: Duration = Duration::from_secs(3600);
 pub(crate) const NOT_FETCHED: i32 = 97;
 
 pub(crate) const BUILD: &str = concat!(include_str!("archive.sh"), include_str!("build.sh"));
+
 pub(crate) const FETCH: &str = include_str!("fetch.sh");
 
 /// Two builds on a host would end each other: the second one waits.
@@ -57,6 +59,13 @@ pub(crate) struct Order<'a> {
     locks: BTreeMap<String, File>,
 }
 
+impl Order<'_> {
+    /// Returns an order that needs no build.
+    pub(super) fn ready(programs: Programs) -> Self {
+        Self { programs, ..Self::default() }
+    }
+}
+
 /// One input of a recipe.
 enum Ingredient {
     /// A text of ours.
@@ -78,280 +87,227 @@ impl Ingredient {
     }
 }
 
-/// Built archives by the host that needs them and the root they are unpacked to.
-pub(crate) type Programs = BTreeMap<(NodeName, String), Archive>;
-
-/// A built archive.
-#[derive(Debug, Clone)]
-pub(crate) struct Archive {
-    pub(crate) program: Program,
-    /// The system that it is for.
-    pub(crate) system: String,
-    /// The key that it is kept under.
-    pub(crate) key: String,
-    pub(crate) bytes: std::sync::Arc<Vec<u8>>,
-    pub(crate) sha256: String,
-}
-
-/// The programs that one host lacks, with what has to be known of the host to build them.
-#[derive(Clone, Copy)]
-pub(crate) struct Missing<'a> {
-    pub(crate) node: &'a NodeName,
-    pub(crate) facts: &'a Facts,
-    /// The package archive that the host's own sources name.
-    pub(crate) archive: Option<&'a str>,
-    pub(crate) programs: &'a [Program],
-}
-
-/// A recipe, and the hosts that need what it makes.
-pub(crate) type Wanted<'a> = (Recipe, Vec<Missing<'a>>);
-
-/// Returns which programs each host lacks by the plan; who leads comes last, since the first one builds.
-pub(crate) fn lacks(observation: &Observation) -> Vec<Missing<'_>> {
-    let mut lacks = Vec::new();
-    for (node, plan) in &observation.plan.nodes {
-        let Some(HostView { facts: Some(facts), survey, .. }) = observation.hosts.get(node) else { continue };
-        let archive = survey.as_ref().and_then(|survey| survey.archive.as_deref());
-        lacks.push(Missing { node, facts, archive, programs: &plan.programs });
-    }
-    lacks.sort_by_key(|lack| observation.cluster_state.leader.as_ref() == Some(lack.node));
-    lacks
-}
-
-impl<'a> Run<'a> {
-    /// Everything that any host lacks, as far as it is at hand.
-    pub(crate) async fn order(&self) -> Result<Order<'a>, ApplyError> {
-        let lacks = lacks(self.observation);
-        match self.context.bundle {
-            Some(bundle) => Ok(Order { programs: bundled(self.context, bundle, &lacks)?, ..Order::default() }),
-            None => self.workshop().order(&lacks, self.serves()).await,
-        }
-    }
-
-    pub(crate) const fn workshop(&self) -> Workshop<'a> {
-        Workshop { context: self.context, fleet: self.fleet, events: self.events }
-    }
-}
-
-/// Builds programs. It needs hosts, and no cluster on them.
-pub(crate) struct Workshop<'a> {
-    pub(crate) context: &'a RunContext<'a>,
-    pub(crate) fleet: &'a Fleet,
-    pub(crate) events: &'a Events,
-}
-
-impl Workshop<'_> {
-    /// Finds what hosts lack in the cache, and downloads what the rest is built from: a wrong download ends the run before any host is
-    /// touched.
-    pub(crate) async fn order<'a>(&self, lacks: &[Missing<'a>], serves: bool) -> Result<Order<'a>, ApplyError> {
-        let (wanted, unknown) = self.recipes(lacks);
-        unknown.into_iter().next().map_or(Ok(()), Err)?;
-        let (mut order, mut missing) = (Order::default(), Vec::new());
-        for (recipe, users) in wanted {
-            let path = self.context.store.built(&recipe.key);
-            let mut kept = self.context.store.read(&path)?;
-            if kept.is_none() {
-                if !order.locks.contains_key(&recipe.system) {
-                    order.locks.insert(recipe.system.clone(), self.alone_for(&recipe.system, &path).await?);
-                }
-                kept = self.context.store.read(&path)?;
+/// Finds what hosts lack in the cache, and downloads what the rest is built from: a wrong download ends the run before any host is
+/// touched.
+pub(super) async fn order<'a>(
+    context: &RunContext<'_>,
+    events: &Events,
+    lacks: &[Missing<'a>],
+    serves: bool,
+) -> Result<Order<'a>, ApplyError> {
+    let (wanted, unknown) = recipes(context, lacks);
+    unknown.into_iter().next().map_or(Ok(()), Err)?;
+    let (mut order, mut missing) = (Order::default(), Vec::new());
+    for (recipe, users) in wanted {
+        let path = context.store.built(&recipe.key);
+        let mut kept = context.store.read(&path)?;
+        if kept.is_none() {
+            if !order.locks.contains_key(&recipe.system) {
+                order.locks.insert(recipe.system.clone(), lock_cache(context, events, &recipe.system, &path).await?);
             }
-            let Some(bytes) = kept else {
-                missing.push((recipe, users));
-                continue;
-            };
-            // Whoever can write to the cache must not be able to write to every host.
-            judge(&bytes, &recipe.system).map_err(|problem| ArtifactError::Archive { path, problem })?;
-            hand_out(&mut order.programs, &archive(&recipe, bytes), users.iter().map(|user| user.node));
+            kept = context.store.read(&path)?;
         }
-        for (recipe, builder, users) in self.spread(serves).over(missing) {
-            let inputs = self.inputs(&recipe, builder.archive).await?;
-            let users = users.iter().map(|user| user.node.clone()).collect();
-            let works = order.works.entry(builder.node).or_insert_with(|| (builder.facts, Vec::new()));
-            works.1.push(Work { recipe, inputs, users });
-        }
-        Ok(order)
+        let Some(bytes) = kept else {
+            missing.push((recipe, users));
+            continue;
+        };
+        // Whoever can write to the cache must not be able to write to every host.
+        judge(&bytes, &recipe.system).map_err(|problem| ArtifactError::Archive { path, problem })?;
+        hand_out(&mut order.programs, &programs::archive(&recipe, bytes), users.iter().map(|user| user.node));
     }
-
-    /// How builds are given to hosts.
-    pub(crate) const fn spread(&self, serves: bool) -> Spread {
-        Spread { via: self.context.cluster.artifacts.via, serves }
+    for (recipe, builder, users) in spread(context, serves).over(missing) {
+        let inputs = inputs(context, events, &recipe, builder.archive).await?;
+        let users = users.iter().map(|user| user.node.clone()).collect();
+        let works = order.works.entry(builder.node).or_insert_with(|| (builder.facts, Vec::new()));
+        works.1.push(Work { recipe, inputs, users });
     }
+    Ok(order)
+}
 
-    /// The recipes of all that hosts lack, each once and with the hosts that need it, in the order of their keys; and what nobody has pinned.
-    pub(crate) fn recipes<'a>(&self, lacks: &[Missing<'a>]) -> (Vec<Wanted<'a>>, Vec<ArtifactError>) {
-        let (mut wanted, mut unknown) = (BTreeMap::<String, Wanted<'a>>::new(), Vec::new());
-        for lack in lacks {
-            for program in lack.programs {
-                match Recipe::of(program, &lack.facts.os, lack.facts.arch, self.context.catalogue) {
-                    Ok(recipe) => {
-                        let recipe = recipe.with_openssl(lack.facts.openssl);
-                        wanted.entry(recipe.key.clone()).or_insert_with(|| (recipe, Vec::new())).1.push(*lack);
-                    }
-                    Err(error) => unknown.push(error),
+/// How builds are given to hosts.
+pub(super) const fn spread(context: &RunContext<'_>, serves: bool) -> Spread {
+    Spread { via: context.cluster.artifacts.via, serves }
+}
+
+/// The recipes of all that hosts lack, each once and with the hosts that need it, in the order of their keys; and what nobody has pinned.
+pub(super) fn recipes<'a>(context: &RunContext<'_>, lacks: &[Missing<'a>]) -> (Vec<Wanted<'a>>, Vec<ArtifactError>) {
+    let (mut wanted, mut unknown) = (BTreeMap::<String, Wanted<'a>>::new(), Vec::new());
+    for lack in lacks {
+        for program in lack.programs {
+            match Recipe::of(program, &lack.facts.os, lack.facts.arch, context.catalogue) {
+                Ok(recipe) => {
+                    let recipe = recipe.with_openssl(lack.facts.openssl);
+                    wanted.entry(recipe.key.clone()).or_insert_with(|| (recipe, Vec::new())).1.push(*lack);
                 }
+                Err(error) => unknown.push(error),
             }
         }
-        (wanted.into_values().collect(), unknown)
     }
+    (wanted.into_values().collect(), unknown)
+}
 
-    /// Builds what is missing, on all hosts that have something to build at once; returns everything that was ordered, ready to ship.
-    pub(crate) async fn make(&self, order: Order<'_>, queue: &UpgradeQueue) -> Result<Programs, ApplyError> {
-        let Order { mut programs, works, locks } = order;
-        let builds = works.into_iter().map(|(builder, (facts, works))| async move {
-            let host = self.fleet.host(builder).ok_or_else(|| ApplyError::not_connected(builder))?;
-            self.build_all(host, facts, works, queue).await
-        });
-        let mut errors = Vec::new();
-        for built in all(builds).await {
-            match built {
-                Ok(built) => built.iter().for_each(|(archive, users)| hand_out(&mut programs, archive, users)),
-                Err(error) => errors.push(error),
-            }
+/// Builds what is missing, on all hosts that have something to build at once; returns everything that was ordered, ready to ship.
+pub(super) async fn make(
+    context: &RunContext<'_>,
+    fleet: &Fleet,
+    events: &Events,
+    order: Order<'_>,
+    queue: &UpgradeQueue,
+) -> Result<Programs, ApplyError> {
+    let Order { mut programs, works, locks } = order;
+    let builds = works.into_iter().map(|(builder, (facts, works))| async move {
+        let host = fleet.host(builder).ok_or_else(|| ApplyError::not_connected(builder))?;
+        build_all(context, events, host, facts, works, queue).await
+    });
+    let mut errors = Vec::new();
+    for built in join_all(builds).await {
+        match built {
+            Ok(built) => built.iter().for_each(|(archive, users)| hand_out(&mut programs, archive, users)),
+            Err(error) => errors.push(error),
         }
-        drop(locks);
-        most_urgent(errors).map_or(Ok(programs), Err)
     }
+    drop(locks);
+    error::most_urgent(errors).map_or(Ok(programs), Err)
+}
 
-    /// Waits until no other run on this machine builds for a system: it may be building the same. All runs take the systems in one order, so
-    /// that none waits for one that waits.
-    async fn alone_for(&self, system: &str, path: &Path) -> Result<File, ApplyError> {
-        let folder = self.context.store.folder(path)?;
-        // Where the file system knows no locks, both build.
-        let busy = || flock(&folder, FlockOperation::NonBlockingLockExclusive) == Err(Errno::WOULDBLOCK);
-        if busy() {
-            let wait = async {
-                while busy() {
-                    tokio::time::sleep(Duration::from_millis(500)).await;
-                }
-                Ok::<_, ApplyError>(())
-            };
-            let title = msg!("waiting for another run to finish its builds for {system}");
-            self.events.step("", title, wait).await?;
+/// Waits until no other run on this machine builds for a system: it may be building the same. All runs take the systems in one order, so
+/// that none waits for one that waits.
+async fn lock_cache(context: &RunContext<'_>, events: &Events, system: &str, path: &Path) -> Result<File, ApplyError> {
+    let folder = context.store.folder(path)?;
+    // Where the file system knows no locks, both build.
+    let busy = || flock(&folder, FlockOperation::NonBlockingLockExclusive) == Err(Errno::WOULDBLOCK);
+    if busy() {
+        let wait = poll(Duration::MAX, Pace::Millis(500), async |_| Ok(Attempt::done_if(!busy(), ())));
+        let title = msg!("waiting for another run to finish its builds for {system}");
+        events.step("", title, wait).await?;
+    }
+    Ok(folder)
+}
+
+/// Builds and keeps what one host is to build, after the packages that it needs for that.
+async fn build_all(
+    context: &RunContext<'_>,
+    events: &Events,
+    host: &Host,
+    facts: &Facts,
+    works: Vec<Work>,
+    queue: &UpgradeQueue,
+) -> Result<Vec<(Archive, Vec<NodeName>)>, ApplyError> {
+    let alone = Command::new("build-lock", msg!("waiting for other builds on this host"), ALONE).timeout(BUILD_LIMIT);
+    let holding = events.step(host.name.as_str(), alone.step.clone(), host.hold(&alone));
+    let (output, held) = holding.await.map_err(ApplyError::Lost)?;
+    if held.is_none() {
+        return Err(ApplyError::Step(Box::new(failure(host, &alone, &output))));
+    }
+    let recipes: Vec<&Recipe> = works.iter().map(|work| &work.recipe).collect();
+    let needs_downloader = works.iter().any(Work::downloads_on_host);
+    build_tools::build_packages(context, events, host, facts, &recipes, needs_downloader, queue).await?;
+    // All at once: while one configures on one core or waits for the package index, another compiles. But packages are being installed too,
+    // two commands hold locks, and sshd may allow no more than a few.
+    let at_once = facts.sessions.map_or(usize::MAX, |allowed| allowed.saturating_sub(3).max(1) as usize);
+    let builds = works.into_iter().map(|Work { recipe, inputs, users }| async move {
+        let bytes = build(context, events, host, &recipe, inputs).await?;
+        let recipe = openssl::as_built(events, host, &facts.os, recipe).await?;
+        judge(&bytes, &recipe.system).map_err(|problem| ApplyError::Archive {
+            program: format!("{} {}", recipe.program.component, recipe.program.version),
+            host: host.name.to_string(),
+            problem,
+        })?;
+        context.store.write(&context.store.built(&recipe.key), &bytes)?;
+        Ok((programs::archive(&recipe, bytes), users))
+    });
+    let built = stream::iter(builds).buffered(at_once).collect::<Vec<_>>().await.into_iter().collect();
+    drop(held);
+    built
+}
+
+/// What this machine downloads by.
+pub(super) fn downloader(context: &RunContext<'_>) -> Downloader {
+    let login = context.secrets.get(&SecretName::ProxyLogin).cloned();
+    Downloader::new(context.cluster.artifacts.clone(), login, context.store.clone())
+}
+
+/// A recipe's inputs: downloaded and verified on this machine, or orders for the host that builds.
+async fn inputs(
+    context: &RunContext<'_>,
+    events: &Events,
+    recipe: &Recipe,
+    archive: Option<&str>,
+) -> Result<Vec<Ingredient>, ApplyError> {
+    let mut inputs: Vec<Ingredient> =
+        recipe.own_inputs.iter().map(|text| Ingredient::Own(text.as_bytes().to_vec())).collect();
+    let downloader = downloader(context);
+    for input in &recipe.inputs {
+        if context.cluster.artifacts.via == Via::Host && downloader.in_folder(input)?.is_none() {
+            inputs.push(Ingredient::Order(downloader.order(input, archive)));
+            continue;
         }
-        Ok(folder)
-    }
-
-    /// Builds and keeps what one host is to build, after the packages that it needs for that.
-    async fn build_all(
-        &self,
-        host: &Host,
-        facts: &Facts,
-        works: Vec<Work>,
-        queue: &UpgradeQueue,
-    ) -> Result<Vec<(Archive, Vec<NodeName>)>, ApplyError> {
-        let alone =
-            Command::new("build-lock", msg!("waiting for other builds on this host"), ALONE).timeout(BUILD_LIMIT);
-        let holding = self.events.step(host.name.as_str(), alone.step.clone(), host.hold(&alone));
-        let (output, held) = holding.await.map_err(ApplyError::Lost)?;
-        if held.is_none() {
-            return Err(ApplyError::Step(Box::new(failure(host, &alone, &output))));
-        }
-        self.build_packages(host, facts, &works, queue).await?;
-        // All at once: while one configures on one core or waits for the package index, another compiles. But packages are being installed too,
-        // two commands hold locks, and sshd may allow no more than a few.
-        let at_once = facts.sessions.map_or(usize::MAX, |allowed| allowed.saturating_sub(3).max(1) as usize);
-        let builds = works.into_iter().map(|Work { recipe, inputs, users }| async move {
-            let bytes = self.build(host, &recipe, inputs).await?;
-            let recipe = self.as_built(host, &facts.os, recipe).await?;
-            judge(&bytes, &recipe.system).map_err(|problem| ApplyError::Archive {
-                program: format!("{} {}", recipe.program.component, recipe.program.version),
-                host: host.name.to_string(),
-                problem,
-            })?;
-            self.context.store.write(&self.context.store.built(&recipe.key), &bytes)?;
-            Ok((archive(&recipe, bytes), users))
-        });
-        let built = stream::iter(builds).buffered(at_once).collect::<Vec<_>>().await.into_iter().collect();
-        drop(held);
-        built
-    }
-
-    /// What this machine downloads by.
-    pub(crate) fn downloader(&self) -> Downloader {
-        let login = self.context.secrets.get(&SecretName::ProxyLogin).cloned();
-        Downloader::new(self.context.cluster.artifacts.clone(), login, self.context.store.clone())
-    }
-
-    /// A recipe's inputs: downloaded and verified on this machine, or orders for the host that builds.
-    async fn inputs(&self, recipe: &Recipe, archive: Option<&str>) -> Result<Vec<Ingredient>, ApplyError> {
-        let mut inputs: Vec<Ingredient> =
-            recipe.own_inputs.iter().map(|text| Ingredient::Own(text.as_bytes().to_vec())).collect();
-        let downloader = self.downloader();
-        for input in &recipe.inputs {
-            if self.context.cluster.artifacts.via == Via::Host && downloader.in_folder(input)?.is_none() {
-                inputs.push(Ingredient::Order(downloader.order(input, archive)));
-                continue;
-            }
-            let (input, downloader, archive) = (input.clone(), downloader.clone(), archive.map(str::to_owned));
-            let name = msg!("downloading {file}", file = input.file);
-            let bytes = self
-                .events
-                .step("", name, async move {
-                    let fetched =
-                        tokio::task::spawn_blocking(move || downloader.bytes(&input, archive.as_deref())).await;
-                    fetched.map_err(|error| ArtifactError::Store {
-                        path: PathBuf::new(),
-                        source: std::io::Error::other(error),
-                    })?
-                })
-                .await?;
-            inputs.push(Ingredient::File(bytes));
-        }
-        Ok(inputs)
-    }
-
-    /// Builds one program on a host, as an unprivileged user, in a folder that is removed afterwards.
-    async fn build(&self, host: &Host, recipe: &Recipe, inputs: Vec<Ingredient>) -> Result<Vec<u8>, ApplyError> {
-        let program = &recipe.program;
-        let title = msg!("building {program} {version}", program = program.component, version = program.version);
-        let mut command = Command::new("build", title.clone(), BUILD).with_files().timeout(BUILD_LIMIT).args([
-            program.version.to_string(),
-            program.root.clone(),
-            recipe.system.clone(),
-            program.interpreter.clone().unwrap_or_default(),
-            FETCH.len().to_string(),
-            recipe.script.len().to_string(),
-        ]);
-        let mut stdin = [FETCH, recipe.script].concat().into_bytes();
-        for input in &inputs {
-            let (word, bytes) = input.word();
-            command = command.arg(format!("{word}:{}", bytes.len()));
-            stdin.extend_from_slice(bytes);
-        }
-        let command = self.reaching(command.stdin(stdin).watched());
-        let output = self
-            .events
-            .step(host.name.as_str(), title, async {
-                let output = host.run(&command).await.map_err(ApplyError::Lost)?;
-                if output.success() {
-                    Ok(output)
-                } else {
-                    if output.code == NOT_FETCHED {
-                        let file = match recipe.inputs.first() {
-                            Some(input) => input.file.clone(),
-                            None => format!("{} {}", program.component, program.version),
-                        };
-                        let said = output.errors().trim().replace('\n', "; ");
-                        return Err(ArtifactError::Host { host: host.name.to_string(), file, said }.into());
-                    }
-                    // The archive would stand in the way of the compiler's last words.
-                    let told = crate::host::Output { stdout: Vec::new(), ..output };
-                    Err(ApplyError::Build { failure: Box::new(failure(host, &command, &told)) })
-                }
+        let (input, downloader, archive) = (input.clone(), downloader.clone(), archive.map(str::to_owned));
+        let name = msg!("downloading {file}", file = input.file);
+        let bytes = events
+            .step("", name, async move {
+                let fetched = tokio::task::spawn_blocking(move || downloader.bytes(&input, archive.as_deref())).await;
+                fetched.map_err(|error| ArtifactError::Store {
+                    path: PathBuf::new(),
+                    source: std::io::Error::other(error),
+                })?
             })
             .await?;
-        Ok(output.stdout)
+        inputs.push(Ingredient::File(bytes));
     }
+    Ok(inputs)
+}
+
+/// Builds one program on a host, as an unprivileged user, in a folder that is removed afterwards.
+async fn build(
+    context: &RunContext<'_>,
+    events: &Events,
+    host: &Host,
+    recipe: &Recipe,
+    inputs: Vec<Ingredient>,
+) -> Result<Vec<u8>, ApplyError> {
+    let program = &recipe.program;
+    let title = msg!("building {program} {version}", program = program.component, version = program.version);
+    let mut command = Command::new("build", title.clone(), BUILD).with_files().timeout(BUILD_LIMIT).args([
+        program.version.to_string(),
+        program.root.clone(),
+        recipe.system.clone(),
+        program.interpreter.clone().unwrap_or_default(),
+        FETCH.len().to_string(),
+        recipe.script.len().to_string(),
+    ]);
+    let mut stdin = [FETCH, recipe.script].concat().into_bytes();
+    for input in &inputs {
+        let (word, bytes) = input.word();
+        command = command.arg(format!("{word}:{}", bytes.len()));
+        stdin.extend_from_slice(bytes);
+    }
+    let command = proxy::with_proxy(context, command.stdin(stdin).watched());
+    let output = events
+        .step(host.name.as_str(), title, async {
+            let output = host.run(&command).await.map_err(ApplyError::Lost)?;
+            if output.success() {
+                Ok(output)
+            } else {
+                if output.code == NOT_FETCHED {
+                    let file = match recipe.inputs.first() {
+                        Some(input) => input.file.clone(),
+                        None => format!("{} {}", program.component, program.version),
+                    };
+                    let said = output.errors().trim().replace('\n', "; ");
+                    return Err(ArtifactError::Host { host: host.name.to_string(), file, said }.into());
+                }
+                // The archive would stand in the way of the compiler's last words.
+                let told = crate::host::Output { stdout: Vec::new(), ..output };
+                Err(ApplyError::Build { failure: Box::new(failure(host, &command, &told)) })
+            }
+        })
+        .await?;
+    Ok(output.stdout)
 }
 
 /// Notes an archive for every host that needs it.
 fn hand_out<'a>(programs: &mut Programs, archive: &Archive, users: impl IntoIterator<Item = &'a NodeName>) {
     let root = &archive.program.root;
     programs.extend(users.into_iter().map(|user| ((user.clone(), root.clone()), archive.clone())));
-}
-
-pub(crate) fn archive(recipe: &Recipe, bytes: Vec<u8>) -> Archive {
-    let (program, system) = (recipe.program.clone(), recipe.system.clone());
-    Archive { program, system, key: recipe.key.clone(), sha256: sha256(&bytes), bytes: std::sync::Arc::new(bytes) }
 }

@@ -1,60 +1,63 @@
 //! Installs what a host needs to build programs: compilers and libraries, a download tool, and the build account.
 
-use super::build::{Work, Workshop};
-use super::packages::UpgradeQueue;
-use super::prepare::ACCOUNTS;
-use crate::apply::{ApplyError, PackageFailure, step};
+use super::packages::{self, UpgradeQueue};
+use crate::apply::error::ApplyError;
+use crate::apply::packages_error::PackageFailure;
+use crate::apply::step::step;
+use crate::artifact::Recipe;
 use crate::cluster::{Daemon, Facts, exit};
 use crate::host::{Command, Host, Output};
 use crate::message::{ToMessage, msg};
+use crate::observe::{Events, RunContext};
 use crate::platform;
 
-/// Terminates the processes that an earlier build left running, because they could modify the next build.
-const END_BUILDERS: &str = include_str!("end-builders.sh");
+/// Creates the build account. Then terminates the processes that an earlier build left running, because they could modify the next build.
+const BUILD_ACCOUNT: &str =
+    concat!(include_str!("made.sh"), include_str!("make-accounts.sh"), include_str!("end-builders.sh"));
 
 /// Prints the path of a download tool, if the host has one.
 const DOWNLOADERS: &str = "for one in curl wget python3; do command -v $one && exit 0; done; exit 0";
 
-impl Workshop<'_> {
-    /// Prepares a host for some builds.
-    pub(crate) async fn build_packages(
-        &self,
-        host: &Host,
-        facts: &Facts,
-        recipes: &[Work],
-        queue: &UpgradeQueue,
-    ) -> Result<(), ApplyError> {
-        let platform = platform::of(&facts.os).map_err(|error| ApplyError::Bug(error.to_message()))?;
-        let mut packages: Vec<String> = platform.archive_packages().iter().map(|&name| name.to_owned()).collect();
-        for Work { recipe, .. } in recipes {
-            let daemon = Daemon::of(recipe.program.component);
-            packages.extend(
-                daemon.into_iter().flat_map(|daemon| platform.build_packages(daemon)).map(|&name| name.to_owned()),
-            );
-        }
-        if recipes.iter().any(Work::downloads_on_host) {
-            let find = Command::new("find-downloader", msg!("checking for a download tool"), DOWNLOADERS);
-            if self.build_step(host, find).await?.text().trim().is_empty() {
-                packages.push("curl".to_owned());
-            }
-        }
-        packages.sort();
-        packages.dedup();
-        if !packages.is_empty() {
-            let install =
-                Command::new("install-packages", msg!("installing the build dependencies"), platform.install_script());
-            self.change_packages(host, queue, self.online(platform, install.args(packages))).await.map_err(as_build)?;
-        }
-        // Once, before the builds that run at the same time.
-        let account =
-            Command::new("make-accounts", msg!("creating the build account"), format!("{ACCOUNTS}{END_BUILDERS}"));
-        self.build_step(host, account.args(["quorate-build", "/nonexistent"])).await.map(drop)
+/// Prepares a host for some builds.
+pub(super) async fn build_packages(
+    context: &RunContext<'_>,
+    events: &Events,
+    host: &Host,
+    facts: &Facts,
+    recipes: &[&Recipe],
+    needs_downloader: bool,
+    queue: &UpgradeQueue,
+) -> Result<(), ApplyError> {
+    let platform = platform::of(&facts.os).map_err(|error| ApplyError::Bug(error.to_message()))?;
+    let mut packages: Vec<String> = platform.archive_packages().iter().map(|&name| name.to_owned()).collect();
+    for recipe in recipes {
+        let daemon = Daemon::of(recipe.program.component);
+        packages
+            .extend(daemon.into_iter().flat_map(|daemon| platform.build_packages(daemon)).map(|&name| name.to_owned()));
     }
+    if needs_downloader {
+        let find = Command::new("find-downloader", msg!("checking for a download tool"), DOWNLOADERS);
+        if build_step(events, host, find).await?.text().trim().is_empty() {
+            packages.push("curl".to_owned());
+        }
+    }
+    packages.sort();
+    packages.dedup();
+    if !packages.is_empty() {
+        let install =
+            Command::new("install-packages", msg!("installing the build dependencies"), platform.install_script());
+        packages::change_packages(events, host, queue, packages::online(context, platform, install.args(packages)))
+            .await
+            .map_err(as_build)?;
+    }
+    // Once, before the builds that run at the same time.
+    let account = Command::new("make-accounts", msg!("creating the build account"), BUILD_ACCOUNT);
+    build_step(events, host, account.args(["quorate-build", "/nonexistent"])).await.map(drop)
+}
 
-    /// Runs a step whose failure counts as a failed build: nothing was activated.
-    async fn build_step(&self, host: &Host, command: Command) -> Result<Output, ApplyError> {
-        step(self.events, host, command).await.map_err(as_build)
-    }
+/// Runs a step whose failure counts as a failed build: nothing was activated.
+async fn build_step(events: &Events, host: &Host, command: Command) -> Result<Output, ApplyError> {
+    step(events, host, command).await.map_err(as_build)
 }
 
 /// Converts the failure of a step into that of a build.

@@ -3,10 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use super::build::{Missing, Programs, Workshop};
-use super::packages::UpgradeQueue;
-use super::prepare::PACKAGES_LIMIT;
-use crate::apply::{ApplyError, PackageFailure, failure, record, step};
+use super::packages::{self, PACKAGES_LIMIT, UpgradeQueue};
+use super::programs::{Missing, Programs};
+use super::{build, openssl, proxy};
+use crate::apply::error::ApplyError;
+use crate::apply::packages_error::PackageFailure;
+use crate::apply::run;
+use crate::apply::step::{failure, step};
 use crate::artifact::ArtifactError;
 use crate::artifact::bundle::{BundleWriter, BundledProgram, Manifest, Sum, Written, package_entry, program_entry};
 use crate::cluster::{Facts, NodeName, exit, sha256};
@@ -53,19 +56,26 @@ pub async fn create_bundle(
     let host = fleet.host(on).ok_or_else(|| ApplyError::not_connected(on))?;
     events.send(Event::Phase { name: "look" });
     let survey = observe::survey(context, host, events).await?;
-    let workshop = Workshop { context, fleet, events };
     let mut facts = facts(context, host, &survey)?;
-    facts.openssl = workshop.openssl(host, &facts.os).await?;
+    facts.openssl = openssl::installed_version(events, host, &facts.os).await?;
     let wanted = wanted(context, &facts)?;
     events.send(Event::Phase { name: "build" });
     // It lacks every program: what building for it gives is what the bundle takes.
     let lack = Missing { node: on, facts: &facts, archive: survey.archive.as_deref(), programs: &wanted.programs };
-    let making = workshop.order(&[lack], false).await?;
-    let programs = workshop.with_certificates(&[host], workshop.make(making, &UpgradeQueue::default())).await?;
+    let making = build::order(context, events, &[lack], false).await?;
+    let programs = proxy::with_certificates(
+        context,
+        events,
+        &[host],
+        build::make(context, fleet, events, making, &UpgradeQueue::default()),
+    )
+    .await?;
     events.send(Event::Phase { name: "fetch" });
     let (folder, held) = folder(host).await?;
     let repository = format!("{folder}/packages");
-    let fetched = workshop.with_certificates(&[host], fetch(&workshop, host, &facts, &repository, &wanted)).await;
+    let fetched =
+        proxy::with_certificates(context, events, &[host], fetch(context, events, host, &facts, &repository, &wanted))
+            .await;
     let made = match fetched {
         Ok(files) => {
             events.send(Event::Phase { name: "write" });
@@ -122,16 +132,17 @@ async fn folder(host: &Host) -> Result<(String, Box<dyn Held>), ApplyError> {
 
 /// Fetches packages, from the archives that the nodes would have them from; what came, by path.
 async fn fetch(
-    workshop: &Workshop<'_>,
+    context: &RunContext<'_>,
+    events: &Events,
     host: &Host,
     facts: &Facts,
     folder: &str,
     wanted: &Wanted,
 ) -> Result<BTreeMap<String, Sum>, ApplyError> {
     let platform = platform::of(&facts.os).map_err(|error| ApplyError::Bug(error.to_message()))?;
-    let (events, queue) = (workshop.events, UpgradeQueue::default());
+    let queue = UpgradeQueue::default();
     for one in &wanted.repositories {
-        workshop.set_up(host, platform, &queue, one).await.map_err(as_fetch)?;
+        packages::set_up_repository(context, events, host, platform, &queue, one).await.map_err(as_fetch)?;
     }
     let packages = &wanted.packages;
     let title = plural!(
@@ -141,7 +152,9 @@ async fn fetch(
     );
     let command = Command::new("fetch-packages", title, platform.fetch_script()).arg(folder).args(packages);
     // It may install the program that creates the index.
-    workshop.change_packages(host, &queue, workshop.online(platform, command)).await.map_err(as_fetch)?;
+    packages::change_packages(events, host, &queue, packages::online(context, platform, command))
+        .await
+        .map_err(as_fetch)?;
     let list = Command::new(
         "list-packages",
         msg!("computing the checksums of the packages"),
@@ -233,7 +246,7 @@ impl Shelf<'_> {
         Manifest {
             format_version: Manifest::format_version(),
             quorate: env!("CARGO_PKG_VERSION").to_owned(),
-            created: record::now(),
+            created: run::now(),
             cluster: self.context.cluster.name.to_string(),
             inventory_sha256: sha256(self.context.operator.inventory.as_bytes()),
             os: self.facts.os.to_string(),

@@ -4,9 +4,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::build::{Missing, Workshop, lacks};
-use super::updates;
-use crate::apply::{ApplyError, all, preview, step};
+use futures_util::future::join_all;
+
+use super::programs::{self, Missing};
+use super::{build, forecast, proxy, updates};
+use crate::apply::error::ApplyError;
+use crate::apply::step::step;
 use crate::artifact::{ArtifactError, Input, Recipe};
 use crate::cluster::{NodeName, Via};
 use crate::component::{self, Program, Source};
@@ -16,7 +19,7 @@ use crate::message::{Message, Phrase, ToMessage, msg, phrase};
 use crate::observe::{Events, Observation, ObserveError, RunContext, VipWrite};
 use crate::platform;
 
-pub(crate) const ID: &str = "net.downloads";
+pub(super) const ID: &str = "net.downloads";
 
 /// Whom a finding is about that is none of a host's.
 const HERE: &str = "this machine";
@@ -24,7 +27,7 @@ const HERE: &str = "this machine";
 /// An address that does not answer costs 10 seconds, and all are tried at once.
 const LIMIT: Duration = Duration::from_secs(90);
 
-pub(crate) const REMEDY: Phrase = phrase!(
+pub(super) const REMEDY: Phrase = phrase!(
     "Set a proxy or mirrors in the inventory (see docs/guides/downloads.md), or install from an offline bundle, which needs no internet access (see docs/guides/air-gap.md)."
 );
 
@@ -34,7 +37,7 @@ pub(crate) const REMEDY: Phrase = phrase!(
 /// # Errors
 /// [`ApplyError`] when a host does not answer.
 pub async fn check(context: &RunContext<'_>, fleet: &Fleet, events: &Events) -> Result<Vec<Finding>, ApplyError> {
-    let observation = match preview(context, fleet, events, VipWrite::Untested).await {
+    let observation = match forecast::preview(context, fleet, events, VipWrite::Untested).await {
         Ok(observation) => observation,
         Err(ApplyError::Observe(ObserveError::Refused(findings))) => return Ok(findings),
         Err(error) => return Err(error),
@@ -51,11 +54,10 @@ async fn downloads(
     events: &Events,
     observation: &Observation,
 ) -> Vec<Finding> {
-    let workshop = Workshop { context, fleet, events };
-    let needs = workshop.needs(observation);
+    let needs = needs(context, observation);
     let hosts = fleet.hosts().filter_map(|host| Some((host, needs.hosts.get(&host.name)?)));
-    let hosts = all(hosts.map(|(host, scripts)| workshop.tried(host, scripts)));
-    let (hosts, here) = tokio::join!(hosts, workshop.tried_here(&needs.here));
+    let hosts = join_all(hosts.map(|(host, scripts)| test_on_host(context, events, host, scripts)));
+    let (hosts, here) = tokio::join!(hosts, test_locally(context, &needs.here));
     let wrong = needs.wrong.iter().map(|error| Finding::degraded(ID, HERE, error.to_message()).remedy(error.hint()));
     hosts.into_iter().chain(here).chain(wrong).collect()
 }
@@ -71,106 +73,104 @@ struct Needs {
     wrong: Vec<ArtifactError>,
 }
 
-impl Workshop<'_> {
-    fn needs(&self, observation: &Observation) -> Needs {
-        let lacks = lacks(observation);
-        let (mut wanted, wrong) = self.recipes(&lacks);
-        let mut needs = Needs { wrong, ..Needs::default() };
-        wanted.retain(|(recipe, _)| !self.context.store.built(&recipe.key).exists());
-        // By the host that builds: what it downloads for that.
-        let mut builders = BTreeMap::<&NodeName, BTreeSet<String>>::new();
-        for (recipe, builder, _) in self.spread(observation.cluster_state.leader.is_some()).over(wanted) {
-            let words = builders.entry(builder.node).or_default();
-            words.extend(of_index(&recipe));
-            needs.wrong.extend(self.files(&recipe, builder.archive, words, &mut needs.here).err());
-        }
-        for Missing { node, facts, .. } in lacks {
-            let (Some(plan), Ok(platform)) = (observation.plan.nodes.get(node), platform::of(&facts.os)) else {
-                continue;
-            };
-            let mut scripts = Vec::new();
-            let builds = builders.remove(node);
-            // A build needs packages too.
-            if builds.is_some() || !plan.packages.is_empty() {
-                let new = plan.repositories.iter().filter(|one| plan.new_repositories.contains(&one.name));
-                let command = Command::new(
-                    "try-archives",
-                    msg!("checking access to the package repositories"),
-                    platform.reach_script(),
-                );
-                scripts.push(command.args(new.filter_map(|one| one.args.first())));
-            }
-            let words = builds.unwrap_or_default();
-            if !words.is_empty() {
-                let script = [platform.download_function(), include_str!("try-downloads.sh")].concat();
-                scripts.push(
-                    Command::new("try-downloads", msg!("checking access to the source downloads"), script).args(words),
-                );
-            }
-            if !scripts.is_empty() {
-                needs.hosts.insert(node.clone(), scripts);
-            }
-        }
-        needs
+fn needs(context: &RunContext<'_>, observation: &Observation) -> Needs {
+    let lacks = programs::missing_programs(observation);
+    let (mut wanted, wrong) = build::recipes(context, &lacks);
+    let mut needs = Needs { wrong, ..Needs::default() };
+    wanted.retain(|(recipe, _)| !context.store.built(&recipe.key).exists());
+    // By the host that builds: what it downloads for that.
+    let mut builders = BTreeMap::<&NodeName, BTreeSet<String>>::new();
+    for (recipe, builder, _) in build::spread(context, observation.cluster_state.leader.is_some()).over(wanted) {
+        let words = builders.entry(builder.node).or_default();
+        words.extend(of_index(&recipe));
+        needs.wrong.extend(files(context, &recipe, builder.archive, words, &mut needs.here).err());
     }
-
-    /// Adds the files that a program is built from to what the host that builds downloads, or this machine.
-    fn files(
-        &self,
-        recipe: &Recipe,
-        archive: Option<&str>,
-        words: &mut BTreeSet<String>,
-        here: &mut Vec<(Input, Option<String>)>,
-    ) -> Result<(), ArtifactError> {
-        let downloader = self.downloader();
-        for input in &recipe.inputs {
-            if self.context.cluster.artifacts.via == Via::Host && downloader.in_folder(input)?.is_none() {
-                words.insert(downloader.addresses(input, archive).join(" "));
-            } else {
-                here.push((input.clone(), archive.map(str::to_owned)));
-            }
-        }
-        Ok(())
-    }
-
-    /// Tries what a host downloads.
-    async fn tried(&self, host: &Host, scripts: &[Command]) -> Finding {
-        let tries = scripts.iter().cloned();
-        let tries = tries.map(|command| step(self.events, host, self.reaching(command.timeout(LIMIT))));
-        let tries = async { all(tries).await.into_iter().collect::<Result<Vec<_>, _>>() };
-        let text = match self.with_certificates(&[host], tries).await {
-            Ok(answers) => {
-                let problems: Vec<Message> = answers.iter().flat_map(|answer| problems(&answer.text())).collect();
-                if problems.is_empty() {
-                    return Finding::ok(ID, &host.name, msg!("all required downloads are reachable"));
-                }
-                msg!("could not reach {addresses}", addresses = Message::clauses(problems))
-            }
-            Err(error) => {
-                let last_line = match &error {
-                    ApplyError::Step(failure) => failure.said.lines().last(),
-                    _ => None,
-                };
-                let error = last_line.map_or_else(|| error.to_message(), Message::verbatim);
-                msg!("could not check access to the downloads: {error}")
-            }
+    for Missing { node, facts, .. } in lacks {
+        let (Some(plan), Ok(platform)) = (observation.plan.nodes.get(node), platform::of(&facts.os)) else {
+            continue;
         };
-        Finding::degraded(ID, &host.name, text).remedy(REMEDY.to_message())
-    }
-
-    /// Tries what this machine downloads.
-    async fn tried_here(&self, files: &[(Input, Option<String>)]) -> Option<Finding> {
-        let tries = files.iter().cloned().map(|(input, archive)| {
-            let downloader = self.downloader();
-            tokio::task::spawn_blocking(move || downloader.reach(&input, archive.as_deref()))
-        });
-        let problems: Vec<ArtifactError> = all(tries).await.into_iter().flatten().filter_map(Result::err).collect();
-        let text = Message::clauses(problems.iter().map(ToMessage::to_message));
-        match problems.first() {
-            Some(first) => Some(Finding::degraded(ID, HERE, text).remedy(first.hint())),
-            None if files.is_empty() => None,
-            None => Some(Finding::ok(ID, HERE, msg!("all required downloads are reachable"))),
+        let mut scripts = Vec::new();
+        let builds = builders.remove(node);
+        // A build needs packages too.
+        if builds.is_some() || !plan.packages.is_empty() {
+            let new = plan.repositories.iter().filter(|one| plan.new_repositories.contains(&one.name));
+            let command = Command::new(
+                "try-archives",
+                msg!("checking access to the package repositories"),
+                platform.reach_script(),
+            );
+            scripts.push(command.args(new.filter_map(|one| one.args.first())));
         }
+        let words = builds.unwrap_or_default();
+        if !words.is_empty() {
+            let script = [platform.download_function(), include_str!("try-downloads.sh")].concat();
+            scripts.push(
+                Command::new("try-downloads", msg!("checking access to the source downloads"), script).args(words),
+            );
+        }
+        if !scripts.is_empty() {
+            needs.hosts.insert(node.clone(), scripts);
+        }
+    }
+    needs
+}
+
+/// Adds the files that a program is built from to what the host that builds downloads, or this machine.
+fn files(
+    context: &RunContext<'_>,
+    recipe: &Recipe,
+    archive: Option<&str>,
+    words: &mut BTreeSet<String>,
+    here: &mut Vec<(Input, Option<String>)>,
+) -> Result<(), ArtifactError> {
+    let downloader = build::downloader(context);
+    for input in &recipe.inputs {
+        if context.cluster.artifacts.via == Via::Host && downloader.in_folder(input)?.is_none() {
+            words.insert(downloader.addresses(input, archive).join(" "));
+        } else {
+            here.push((input.clone(), archive.map(str::to_owned)));
+        }
+    }
+    Ok(())
+}
+
+/// Tries what a host downloads.
+async fn test_on_host(context: &RunContext<'_>, events: &Events, host: &Host, scripts: &[Command]) -> Finding {
+    let tries = scripts.iter().cloned();
+    let tries = tries.map(|command| step(events, host, proxy::with_proxy(context, command.timeout(LIMIT))));
+    let tries = async { join_all(tries).await.into_iter().collect::<Result<Vec<_>, _>>() };
+    let text = match proxy::with_certificates(context, events, &[host], tries).await {
+        Ok(answers) => {
+            let problems: Vec<Message> = answers.iter().flat_map(|answer| problems(&answer.text())).collect();
+            if problems.is_empty() {
+                return Finding::ok(ID, &host.name, msg!("all required downloads are reachable"));
+            }
+            msg!("could not reach {addresses}", addresses = Message::clauses(problems))
+        }
+        Err(error) => {
+            let last_line = match &error {
+                ApplyError::Step(failure) => failure.said.lines().last(),
+                _ => None,
+            };
+            let error = last_line.map_or_else(|| error.to_message(), Message::verbatim);
+            msg!("could not check access to the downloads: {error}")
+        }
+    };
+    Finding::degraded(ID, &host.name, text).remedy(REMEDY.to_message())
+}
+
+/// Tries what this machine downloads.
+async fn test_locally(context: &RunContext<'_>, files: &[(Input, Option<String>)]) -> Option<Finding> {
+    let tries = files.iter().cloned().map(|(input, archive)| {
+        let downloader = build::downloader(context);
+        tokio::task::spawn_blocking(move || downloader.reach(&input, archive.as_deref()))
+    });
+    let problems: Vec<ArtifactError> = join_all(tries).await.into_iter().flatten().filter_map(Result::err).collect();
+    let text = Message::clauses(problems.iter().map(ToMessage::to_message));
+    match problems.first() {
+        Some(first) => Some(Finding::degraded(ID, HERE, text).remedy(first.hint())),
+        None if files.is_empty() => None,
+        None => Some(Finding::ok(ID, HERE, msg!("all required downloads are reachable"))),
     }
 }
 
@@ -194,7 +194,7 @@ fn of_index(recipe: &Recipe) -> Option<String> {
 /// What a script says of addresses that do not answer; what has the same reason stands once.
 fn problems(told: &str) -> Vec<Message> {
     let mut of_reason: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
-    let told = without_logins(told);
+    let told = proxy::without_logins(told);
     for (address, reason) in told.lines().filter_map(|line| line.split_once('\t')) {
         of_reason.entry(reason).or_default().push(address);
     }
@@ -203,18 +203,6 @@ fn problems(told: &str) -> Vec<Message> {
         all => msg!("{address} ({reason})", address = all.concat()),
     };
     of_reason.into_iter().map(text).collect()
-}
-
-/// Takes the logins out of addresses: those of a host's own sources are none of our secrets, and secrets all the same.
-pub(crate) fn without_logins(text: &str) -> String {
-    let mut parts = text.split("://");
-    let mut whole = parts.next().unwrap_or_default().to_owned();
-    for part in parts {
-        let end = part.find(['/', ' ', '\t', '\n']).unwrap_or(part.len());
-        let login = part.get(..end).and_then(|place| place.rfind('@')).map_or(0, |at| at + 1);
-        whole.extend(["://", part.get(login..).unwrap_or_default()]);
-    }
-    whole
 }
 
 #[cfg(test)]

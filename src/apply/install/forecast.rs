@@ -4,11 +4,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::build::{Missing, Workshop, lacks};
-use super::check::without_logins;
-use super::openssl::series;
+use futures_util::future::join_all;
+
+use super::programs::{self, Missing};
 use super::supply::Supply;
-use crate::apply::{ApplyError, all};
+use super::{build, openssl, proxy};
+use crate::apply::error::ApplyError;
 use crate::artifact::{ArtifactError, Recipe};
 use crate::cluster::{Daemon, NodeName, Version};
 use crate::host::{Command, Fleet, Host};
@@ -45,7 +46,7 @@ pub async fn preview(
         }
         observed => (observed?, false),
     };
-    let forecasts = Workshop { context, fleet, events }.forecasts(&mut observation).await?;
+    let forecasts = forecasts(context, fleet, events, &mut observation).await?;
     let (offered, rendered) = (offered(&forecasts), observation.package_versions(context));
     let differs = |(node, daemons): (&NodeName, &BTreeMap<Daemon, Version>)| {
         let mut rendered = rendered.get(node).into_iter().flatten();
@@ -139,7 +140,8 @@ impl Subject<'_> {
 
     /// Returns the version of OpenSSL after the simulated installation.
     fn openssl(&self) -> Option<Version> {
-        let upgraded = || series(self.forecast.transaction.as_ref()?.installs.get(self.platform.changing_openssl()?)?);
+        let upgraded =
+            || openssl::series(self.forecast.transaction.as_ref()?.installs.get(self.platform.changing_openssl()?)?);
         self.installed_openssl.map(|installed| upgraded().unwrap_or(installed))
     }
 
@@ -157,128 +159,140 @@ impl Subject<'_> {
 
 type Subjects<'a> = BTreeMap<NodeName, Subject<'a>>;
 
-impl Workshop<'_> {
-    /// Simulates the installation on every host that lacks packages or builds a program.
-    async fn forecasts(&self, observation: &mut Observation) -> Result<Forecasts, ApplyError> {
-        let mut subjects = self.subjects(observation).await;
-        let forecasts = |subjects: &Subjects<'_>| -> Forecasts {
-            subjects.iter().map(|(name, subject)| (name.clone(), subject.forecast.clone())).collect()
-        };
-        for _ in 0..ROUNDS {
-            let before = forecasts(&subjects);
-            observation.set_openssl(&before);
-            let builders = self.assign_builds(observation, &mut subjects);
-            let changed = subjects.values_mut().filter(|subject| subject.packages() != subject.simulated);
-            all(changed.map(|subject| self.simulate(subject))).await.into_iter().collect::<Result<(), _>>()?;
-            let built_against: BTreeMap<&NodeName, Option<Version>> = builders
-                .iter()
-                .map(|(user, builder)| (user, subjects.get(builder).and_then(Subject::openssl)))
-                .collect();
-            for (name, subject) in &mut subjects {
-                subject.require_openssl(built_against.get(name).copied().flatten());
-            }
-            if forecasts(&subjects) == before {
-                break;
-            }
+/// Simulates the installation on every host that lacks packages or builds a program.
+async fn forecasts(
+    context: &RunContext<'_>,
+    fleet: &Fleet,
+    events: &Events,
+    observation: &mut Observation,
+) -> Result<Forecasts, ApplyError> {
+    let mut subjects = subjects(context, fleet, events, observation).await;
+    let forecasts = |subjects: &Subjects<'_>| -> Forecasts {
+        subjects.iter().map(|(name, subject)| (name.clone(), subject.forecast.clone())).collect()
+    };
+    for _ in 0..ROUNDS {
+        let before = forecasts(&subjects);
+        observation.set_openssl(&before);
+        let builders = assign_builds(context, observation, &mut subjects);
+        let changed = subjects.values_mut().filter(|subject| subject.packages() != subject.simulated);
+        join_all(changed.map(|subject| simulate(context, events, subject)))
+            .await
+            .into_iter()
+            .collect::<Result<(), _>>()?;
+        let built_against: BTreeMap<&NodeName, Option<Version>> =
+            builders.iter().map(|(user, builder)| (user, subjects.get(builder).and_then(Subject::openssl))).collect();
+        for (name, subject) in &mut subjects {
+            subject.require_openssl(built_against.get(name).copied().flatten());
         }
-        Ok(forecasts(&subjects))
+        if forecasts(&subjects) == before {
+            break;
+        }
     }
+    Ok(forecasts(&subjects))
+}
 
-    /// Returns the nodes that lack packages or programs.
-    async fn subjects(&self, observation: &Observation) -> Subjects<'_> {
-        let subject = async |missing: Missing<'_>| {
-            let plan = observation
-                .plan
-                .nodes
-                .get(missing.node)
-                .filter(|plan| !plan.packages.is_empty() || !plan.programs.is_empty())?;
-            let (host, platform) = (self.fleet.host(missing.node)?, platform::of(&missing.facts.os).ok()?);
-            let linked: Vec<Recipe> = self
-                .recipes(&[missing])
-                .0
-                .into_iter()
-                .map(|(recipe, _)| recipe)
-                .filter(Recipe::links_openssl)
-                .collect();
-            let installed_openssl =
-                if linked.is_empty() { None } else { self.openssl(host, &missing.facts.os).await.ok().flatten() };
-            let bundled = self.context.bundle.and_then(|bundle| {
-                linked.into_iter().filter_map(|recipe| recipe.as_bundled(&bundle.manifest.programs).openssl()).max()
-            });
-            let forecast = Forecast {
-                openssl: installed_openssl.map(|own| bundled.map_or(own, |one| one.max(own))),
-                ..Forecast::default()
-            };
-            let (plan, tools, simulated) = (plan.clone(), BTreeSet::new(), BTreeSet::new());
-            let subject = Subject { host, platform, plan, installed_openssl, tools, simulated, forecast };
-            Some((host.name.clone(), subject))
+/// Returns the nodes that lack packages or programs.
+async fn subjects<'a>(
+    context: &RunContext<'_>,
+    fleet: &'a Fleet,
+    events: &Events,
+    observation: &Observation,
+) -> Subjects<'a> {
+    let subject = async |missing: Missing<'_>| {
+        let plan = observation
+            .plan
+            .nodes
+            .get(missing.node)
+            .filter(|plan| !plan.packages.is_empty() || !plan.programs.is_empty())?;
+        let (host, platform) = (fleet.host(missing.node)?, platform::of(&missing.facts.os).ok()?);
+        let linked: Vec<Recipe> = build::recipes(context, &[missing])
+            .0
+            .into_iter()
+            .map(|(recipe, _)| recipe)
+            .filter(Recipe::links_openssl)
+            .collect();
+        let installed_openssl = if linked.is_empty() {
+            None
+        } else {
+            openssl::installed_version(events, host, &missing.facts.os).await.ok().flatten()
         };
-        all(lacks(observation).into_iter().map(subject)).await.into_iter().flatten().collect()
-    }
-
-    /// Notes which nodes build, and their tools. Returns pairs of a node and the node that builds a program for it against OpenSSL.
-    fn assign_builds(&self, observation: &Observation, subjects: &mut Subjects<'_>) -> Vec<(NodeName, NodeName)> {
-        for subject in subjects.values_mut() {
-            subject.tools.clear();
-            subject.forecast.builds = false;
-        }
-        let (mut wanted, _) = self.recipes(&lacks(observation));
-        wanted.retain(|(recipe, _)| self.context.bundle.is_none() && !self.context.store.built(&recipe.key).exists());
-        let mut pairs = Vec::new();
-        for (recipe, builder, users) in self.spread(observation.cluster_state.leader.is_some()).over(wanted) {
-            let Some(subject) = subjects.get_mut(builder.node) else { continue };
-            subject.forecast.builds = true;
-            subject.tools.extend(subject.platform.archive_packages());
-            subject.tools.extend(
-                Daemon::of(recipe.program.component)
-                    .into_iter()
-                    .flat_map(|daemon| subject.platform.build_packages(daemon)),
-            );
-            if recipe.links_openssl() {
-                pairs.extend(users.iter().map(|user| (user.node.clone(), builder.node.clone())));
-            }
-        }
-        pairs
-    }
-
-    async fn simulate(&self, subject: &mut Subject<'_>) -> Result<(), ApplyError> {
-        subject.simulated = subject.packages();
-        if subject.simulated.is_empty() {
-            subject.forecast.transaction = None;
-            return Ok(());
-        }
-        let command = self.simulation(subject)?.args(subject.simulated.clone()).timeout(LIMIT);
-        let answer = async { Ok::<_, ApplyError>(subject.host.run(&command).await) };
-        let text = |text: &str| self.context.secrets.redact(&without_logins(text));
-        let transaction = match self.events.step(subject.host.name.as_str(), command.step.clone(), answer).await? {
-            Ok(output) => match output.errors().lines().last().filter(|_| !output.success()) {
-                Some(error) => Transaction::unknown(Message::verbatim(text(error))),
-                None => Transaction::parse(&text(&output.text())),
-            },
-            Err(error) => Transaction::unknown(error.to_message()),
+        let bundled = context.bundle.and_then(|bundle| {
+            linked.into_iter().filter_map(|recipe| recipe.as_bundled(&bundle.manifest.programs).openssl()).max()
+        });
+        let forecast = Forecast {
+            openssl: installed_openssl.map(|own| bundled.map_or(own, |one| one.max(own))),
+            ..Forecast::default()
         };
-        subject.forecast.transaction = Some(transaction);
-        Ok(())
-    }
+        let (plan, tools, simulated) = (plan.clone(), BTreeSet::new(), BTreeSet::new());
+        let subject = Subject { host, platform, plan, installed_openssl, tools, simulated, forecast };
+        Some((host.name.clone(), subject))
+    };
+    join_all(programs::missing_programs(observation).into_iter().map(subject)).await.into_iter().flatten().collect()
+}
 
-    /// Returns the command that simulates an installation, without the packages.
-    fn simulation(&self, subject: &Subject<'_>) -> Result<Command, ApplyError> {
-        const ID: &str = "forecast";
-        let (platform, plan) = (subject.platform, &subject.plan);
-        let title = msg!("simulating the package installation");
-        if let Some(bundle) = self.context.bundle {
-            return Ok(Supply::on_index(bundle, platform, ID, title, platform.bundle_forecast_script())?.arg("0"));
-        }
-        // One that is set up already may be about to get another URL.
-        let repositories = &plan.repositories;
-        let words =
-            repositories.iter().flat_map(|one| (0..3).map(|index| one.args.get(index).cloned().unwrap_or_default()));
-        let command =
-            Command::new(ID, title, platform.forecast_script()).arg(repositories.len().to_string()).args(words);
-        let certificates = match &self.context.cluster.artifacts.ca {
-            Some(path) => std::fs::read(path).map_err(|source| ArtifactError::Store { path: path.clone(), source })?,
-            None => Vec::new(),
-        };
-        Ok(self.reaching(command.stdin(certificates)))
+/// Notes which nodes build, and their tools. Returns pairs of a node and the node that builds a program for it against OpenSSL.
+fn assign_builds(
+    context: &RunContext<'_>,
+    observation: &Observation,
+    subjects: &mut Subjects<'_>,
+) -> Vec<(NodeName, NodeName)> {
+    for subject in subjects.values_mut() {
+        subject.tools.clear();
+        subject.forecast.builds = false;
     }
+    let (mut wanted, _) = build::recipes(context, &programs::missing_programs(observation));
+    wanted.retain(|(recipe, _)| context.bundle.is_none() && !context.store.built(&recipe.key).exists());
+    let mut pairs = Vec::new();
+    for (recipe, builder, users) in build::spread(context, observation.cluster_state.leader.is_some()).over(wanted) {
+        let Some(subject) = subjects.get_mut(builder.node) else { continue };
+        subject.forecast.builds = true;
+        subject.tools.extend(subject.platform.archive_packages());
+        subject.tools.extend(
+            Daemon::of(recipe.program.component).into_iter().flat_map(|daemon| subject.platform.build_packages(daemon)),
+        );
+        if recipe.links_openssl() {
+            pairs.extend(users.iter().map(|user| (user.node.clone(), builder.node.clone())));
+        }
+    }
+    pairs
+}
+
+async fn simulate(context: &RunContext<'_>, events: &Events, subject: &mut Subject<'_>) -> Result<(), ApplyError> {
+    subject.simulated = subject.packages();
+    if subject.simulated.is_empty() {
+        subject.forecast.transaction = None;
+        return Ok(());
+    }
+    let command = simulation(context, subject)?.args(subject.simulated.clone()).timeout(LIMIT);
+    let answer = async { Ok::<_, ApplyError>(subject.host.run(&command).await) };
+    let text = |text: &str| context.secrets.redact(&proxy::without_logins(text));
+    let transaction = match events.step(subject.host.name.as_str(), command.step.clone(), answer).await? {
+        Ok(output) => match output.errors().lines().last().filter(|_| !output.success()) {
+            Some(error) => Transaction::unknown(Message::verbatim(text(error))),
+            None => Transaction::parse(&text(&output.text())),
+        },
+        Err(error) => Transaction::unknown(error.to_message()),
+    };
+    subject.forecast.transaction = Some(transaction);
+    Ok(())
+}
+
+/// Returns the command that simulates an installation, without the packages.
+fn simulation(context: &RunContext<'_>, subject: &Subject<'_>) -> Result<Command, ApplyError> {
+    const ID: &str = "forecast";
+    let (platform, plan) = (subject.platform, &subject.plan);
+    let title = msg!("simulating the package installation");
+    if let Some(bundle) = context.bundle {
+        return Ok(Supply::on_index(bundle, platform, ID, title, platform.bundle_forecast_script())?.arg("0"));
+    }
+    // One that is set up already may be about to get another URL.
+    let repositories = &plan.repositories;
+    let words =
+        repositories.iter().flat_map(|one| (0..3).map(|index| one.args.get(index).cloned().unwrap_or_default()));
+    let command = Command::new(ID, title, platform.forecast_script()).arg(repositories.len().to_string()).args(words);
+    let certificates = match &context.cluster.artifacts.ca {
+        Some(path) => std::fs::read(path).map_err(|source| ArtifactError::Store { path: path.clone(), source })?,
+        None => Vec::new(),
+    };
+    Ok(proxy::with_proxy(context, command.stdin(certificates)))
 }

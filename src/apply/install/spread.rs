@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use super::build::{Missing, Wanted};
+use super::programs::{Missing, Wanted};
 use crate::artifact::Recipe;
 use crate::cluster::{NodeName, Via};
 

@@ -4,15 +4,18 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::build::{Missing, Programs, archive};
-use crate::apply::{ApplyError, Run, all};
+use futures_util::future::join_all;
+
+use super::programs::{self, Missing, Programs};
+use crate::apply::error::ApplyError;
+use crate::apply::run::Run;
 use crate::artifact::bundle::package_entry;
 use crate::artifact::{ArtifactError, Bundle, Recipe, judge};
 use crate::cluster::{Facts, NodeName};
 use crate::component::Program;
 use crate::host::{Command, Host};
 use crate::message::{Message, msg};
-use crate::observe::{Observation, RunContext};
+use crate::observe::{Events, Observation, RunContext};
 use crate::plan::Detour;
 use crate::platform::{self, Platform};
 
@@ -77,7 +80,7 @@ impl Supply {
 ///
 /// # Errors
 /// [`ArtifactError::Unfit`] with everything that is missing.
-pub(crate) fn fits(context: &RunContext<'_>, observation: &Observation) -> Result<(), ApplyError> {
+pub(crate) fn check_bundle(context: &RunContext<'_>, observation: &Observation) -> Result<(), ApplyError> {
     let Some(bundle) = context.bundle else { return Ok(()) };
     let manifest = &bundle.manifest;
     let mut reasons = BTreeSet::new();
@@ -151,7 +154,7 @@ fn unfit(bundle: &Bundle, reasons: impl IntoIterator<Item = Message>) -> Artifac
 }
 
 /// Every program that a host lacks, from a bundle.
-pub(crate) fn bundled(
+pub(super) fn bundled(
     context: &RunContext<'_>,
     bundle: &Bundle,
     lacks: &[Missing<'_>],
@@ -166,7 +169,7 @@ pub(crate) fn bundled(
                     unfit(bundle, [msg!("the offline bundle does not contain {program}", program = key)])
                 })?;
                 judge(&bytes, &recipe.system).map_err(|problem| unfit(bundle, [msg!("{key}: {problem}")]))?;
-                known.insert(key.clone(), archive(&recipe, bytes));
+                known.insert(key.clone(), programs::archive(&recipe, bytes));
             }
             if let Some(archive) = known.get(key) {
                 programs.insert(((*node).clone(), program.root.clone()), archive.clone());
@@ -176,79 +179,82 @@ pub(crate) fn bundled(
     Ok(programs)
 }
 
-impl Run<'_> {
-    /// What each host has to be sent of a bundle's packages: it is asked, by the index alone.
-    pub(crate) async fn supplies(&self) -> Result<Supplies, ApplyError> {
-        let Some(bundle) = self.context.bundle else { return Ok(Supplies::new()) };
-        let missing = |host: &&Host| self.packages(host).is_some();
-        let answers = all(self
-            .fleet
+/// What each host has to be sent of a bundle's packages: it is asked, by the index alone.
+pub(crate) async fn supplies(run: &Run<'_>) -> Result<Supplies, ApplyError> {
+    let Some(bundle) = run.context.bundle else { return Ok(Supplies::new()) };
+    let missing = |host: &&Host| packages(run.observation, host).is_some();
+    let answers = join_all(
+        run.fleet
             .hosts()
             .filter(missing)
-            .map(|host| async move { (host.name.clone(), self.needs(bundle, host).await) }))
-        .await;
-        let (mut supplies, mut shared) = (Supplies::new(), BTreeMap::<Vec<String>, Supply>::new());
-        for (name, files) in answers {
-            let files = files?;
-            if !shared.contains_key(&files) {
-                shared.insert(files.clone(), Supply::of(bundle, files.iter().map(String::as_str))?);
-            }
-            if let Some(supply) = shared.get(&files) {
-                supplies.insert(name, supply.clone());
-            }
+            .map(|host| async move { (host.name.clone(), needs(run.events, run.observation, bundle, host).await) }),
+    )
+    .await;
+    let (mut supplies, mut shared) = (Supplies::new(), BTreeMap::<Vec<String>, Supply>::new());
+    for (name, files) in answers {
+        let files = files?;
+        if !shared.contains_key(&files) {
+            shared.insert(files.clone(), Supply::of(bundle, files.iter().map(String::as_str))?);
         }
-        Ok(supplies)
+        if let Some(supply) = shared.get(&files) {
+            supplies.insert(name, supply.clone());
+        }
     }
+    Ok(supplies)
+}
 
-    /// The packages that a host lacks, and its platform.
-    fn packages(&self, host: &Host) -> Option<(Vec<String>, &'static dyn Platform)> {
-        let packages = self.observation.plan.nodes.get(&host.name)?.packages.clone();
-        let facts = self.observation.facts_of(&host.name)?;
-        Some((packages, platform::of(&facts.os).ok()?)).filter(|(packages, _)| !packages.is_empty())
-    }
+/// The packages that a host lacks, and its platform.
+fn packages(observation: &Observation, host: &Host) -> Option<(Vec<String>, &'static dyn Platform)> {
+    let packages = observation.plan.nodes.get(&host.name)?.packages.clone();
+    let facts = observation.facts_of(&host.name)?;
+    Some((packages, platform::of(&facts.os).ok()?)).filter(|(packages, _)| !packages.is_empty())
+}
 
-    /// The files of a bundle that a host needs, the index first.
-    async fn needs(&self, bundle: &Bundle, host: &Host) -> Result<Vec<String>, ApplyError> {
-        let Some((packages, platform)) = self.packages(host) else { return Ok(Vec::new()) };
-        let is_index = |name: &str| name.starts_with(platform.bundle_index());
-        let index: Vec<String> =
-            bundle.packages().map(|(name, _)| name.to_owned()).filter(|name| is_index(name)).collect();
-        let command = Supply::of(bundle, index.iter().map(String::as_str))?
-            .command(
-                "bundle-needs",
-                msg!("determining the packages needed from the offline bundle"),
-                around(include_str!("bundle-question-folder.sh"), platform.bundle_needs_script()),
+/// The files of a bundle that a host needs, the index first.
+async fn needs(
+    events: &Events,
+    observation: &Observation,
+    bundle: &Bundle,
+    host: &Host,
+) -> Result<Vec<String>, ApplyError> {
+    let Some((packages, platform)) = packages(observation, host) else { return Ok(Vec::new()) };
+    let is_index = |name: &str| name.starts_with(platform.bundle_index());
+    let index: Vec<String> = bundle.packages().map(|(name, _)| name.to_owned()).filter(|name| is_index(name)).collect();
+    let command = Supply::of(bundle, index.iter().map(String::as_str))?
+        .command(
+            "bundle-needs",
+            msg!("determining the packages needed from the offline bundle"),
+            around(include_str!("bundle-question-folder.sh"), platform.bundle_needs_script()),
+        )
+        .args(packages)
+        .timeout(Duration::from_secs(120));
+    let title = command.step.clone();
+    let ask = async {
+        let output = host.run(&command).await.map_err(ApplyError::Lost)?;
+        if !output.success() {
+            let said = output.errors();
+            let said: Vec<&str> = said.lines().map(str::trim).filter(|line| !line.is_empty()).collect();
+            let said = said.get(said.len().saturating_sub(6)..).unwrap_or_default().join("; ");
+            return Err(unfit(
+                bundle,
+                [msg!(
+                    "the package manager on {host} could not resolve the dependencies from the bundle: {said}",
+                    host = host.name
+                )],
             )
-            .args(packages)
-            .timeout(Duration::from_secs(120));
-        let title = command.step.clone();
-        let ask = async {
-            let output = host.run(&command).await.map_err(ApplyError::Lost)?;
-            if !output.success() {
-                let said = output.errors();
-                let said: Vec<&str> = said.lines().map(str::trim).filter(|line| !line.is_empty()).collect();
-                let said = said.get(said.len().saturating_sub(6)..).unwrap_or_default().join("; ");
-                return Err(unfit(
-                    bundle,
-                    [msg!(
-                        "the package manager on {host} could not resolve the dependencies from the bundle: {said}",
-                        host = host.name
-                    )],
-                )
-                .into());
-            }
-            let known: BTreeSet<&str> = bundle.packages().map(|(name, _)| name).collect();
-            let told = output.text();
-            let files: Vec<&str> = told.lines().map(str::trim).filter(|line| !line.is_empty()).collect();
-            match files.iter().find(|file| !known.contains(*file)) {
-                Some(file) => Err(unfit(
-                    bundle,
-                    [msg!("{host} needs {file}, which the offline bundle does not contain", host = host.name)],
-                )
-                .into()),
-                None => Ok(index.iter().map(String::as_str).chain(files).map(str::to_owned).collect()),
-            }
-        };
-        self.events.step(host.name.as_str(), title, ask).await
-    }
+            .into());
+        }
+        let known: BTreeSet<&str> = bundle.packages().map(|(name, _)| name).collect();
+        let told = output.text();
+        let files: Vec<&str> = told.lines().map(str::trim).filter(|line| !line.is_empty()).collect();
+        match files.iter().find(|file| !known.contains(*file)) {
+            Some(file) => Err(unfit(
+                bundle,
+                [msg!("{host} needs {file}, which the offline bundle does not contain", host = host.name)],
+            )
+            .into()),
+            None => Ok(index.iter().map(String::as_str).chain(files).map(str::to_owned).collect()),
+        }
+    };
+    events.step(host.name.as_str(), title, ask).await
 }

@@ -1,6 +1,7 @@
 //! The check `host.updates`: whether automatic updates can upgrade the cluster's packages or reboot a host.
 
-use crate::apply::all;
+use futures_util::future::join_all;
+
 use crate::cluster::{Cluster, NodeName, PackageSource};
 use crate::health::Finding;
 use crate::host::{Command, Fleet, Host};
@@ -11,7 +12,7 @@ use crate::platform::{self, AutomaticUpdates};
 const ID: &str = "host.updates";
 
 /// Queries all hosts, and returns a warning for each one whose automatic updates can affect the cluster.
-pub(crate) async fn check(cluster: &Cluster, fleet: &Fleet, observation: &Observation) -> Vec<Finding> {
+pub(super) async fn check(cluster: &Cluster, fleet: &Fleet, observation: &Observation) -> Vec<Finding> {
     let query = async |host: &Host| {
         let view = observation.hosts.get(&host.name)?;
         let platform = platform::of(&view.facts.as_ref()?.os).ok()?;
@@ -32,7 +33,7 @@ pub(crate) async fn check(cluster: &Cluster, fleet: &Fleet, observation: &Observ
             }
         }
     };
-    all(fleet.hosts().map(query)).await.into_iter().flatten().collect()
+    join_all(fleet.hosts().map(query)).await.into_iter().flatten().collect()
 }
 
 fn finding(node: &NodeName, updates: AutomaticUpdates, output: &str) -> Option<Finding> {

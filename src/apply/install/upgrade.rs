@@ -2,69 +2,68 @@
 
 use std::collections::BTreeMap;
 
-use super::build::Workshop;
-use super::check;
-use super::packages::UpgradeQueue;
-use super::prepare::PACKAGES_LIMIT;
-use crate::apply::packages_error::most_urgent;
-use crate::apply::{ApplyError, Run, all, step};
-use crate::component::Repository;
+use futures_util::future::join_all;
+
+use super::packages::{self, PACKAGES_LIMIT, UpgradeQueue};
+use super::{check, proxy};
+use crate::apply::error::{self, ApplyError};
+use crate::apply::run::Run;
+use crate::apply::step::step;
 use crate::health::Finding;
-use crate::host::{Command, Host};
+use crate::host::{Command, Fleet, Host};
 use crate::message::{ToMessage, msg};
-use crate::observe::{Observation, ObserveError};
+use crate::observe::{Events, Observation, ObserveError, RunContext};
 use crate::plan::{Action, Offer, Upgrade};
 use crate::platform::{self, Platform};
 
-impl Workshop<'_> {
-    /// Sets up an archive on a host, if the host has another one or none.
-    pub(crate) async fn set_up(
-        &self,
-        host: &Host,
-        platform: &dyn Platform,
-        queue: &UpgradeQueue,
-        archive: &Repository,
-    ) -> Result<(), ApplyError> {
-        let command =
-            Command::new("add-repository", msg!("setting up {repository}", repository = archive.name), archive.script);
-        self.change_packages(host, queue, self.online(platform, command.args(&archive.args))).await
-    }
-
-    /// Asks hosts which release of PostgreSQL's packages they have, and whether they could have what is asked for.
-    pub(crate) async fn offers(&self, observation: &Observation, asked: &Upgrade) -> Result<Upgrade, ApplyError> {
-        let named = |host: &&Host| asked.offers.is_empty() || asked.offers.contains_key(&host.name);
-        let hosts = self.fleet.hosts().filter(named);
-        let queue = UpgradeQueue::default();
-        let offers = hosts.map(|host| async {
-            let title = msg!("checking the available PostgreSQL packages");
-            // `apply` sets archives up only where a package is missing.
-            let (platform, server) = server_package(observation, host)?;
-            let archives = observation.desired.nodes.get(&host.name).map(|node| node.repositories.as_slice());
-            if let Some(archive) = archives.unwrap_or_default().iter().find(|one| one.args.contains(&server)) {
-                self.with_certificates(&[host], self.set_up(host, platform, &queue, archive)).await.map_err(unasked)?;
-            }
-            let command = Command::new("offer-packages", title, platform.offer_script());
-            let command = self.reaching(command.arg(server).args(&asked.release).timeout(PACKAGES_LIMIT));
-            let output = self.with_certificates(&[host], step(self.events, host, command)).await.map_err(unasked)?;
-            let (answer, irreversible) = (output.text(), output.errors().lines().any(|line| line == "irreversible"));
-            let offer = Offer::parse(&answer).ok_or_else(|| {
-                ApplyError::Bug(msg!(
-                    "could not parse the PostgreSQL package versions from {host}: {output}",
-                    host = host.name,
-                    output = answer.trim()
-                ))
-            })?;
-            Ok::<_, ApplyError>((host.name.clone(), Offer { irreversible, ..offer }))
-        });
-        let (mut known, mut errors) = (BTreeMap::new(), Vec::new());
-        for offer in all(offers).await {
-            match offer {
-                Ok((name, offer)) => drop(known.insert(name, offer)),
-                Err(error) => errors.push(error),
-            }
+/// Asks hosts which release of PostgreSQL's packages they have, and whether they could have what is asked for.
+pub(crate) async fn offers(
+    context: &RunContext<'_>,
+    fleet: &Fleet,
+    events: &Events,
+    observation: &Observation,
+    asked: &Upgrade,
+) -> Result<Upgrade, ApplyError> {
+    let named = |host: &&Host| asked.offers.is_empty() || asked.offers.contains_key(&host.name);
+    let hosts = fleet.hosts().filter(named);
+    let queue = UpgradeQueue::default();
+    let offers = hosts.map(|host| async {
+        let title = msg!("checking the available PostgreSQL packages");
+        // `apply` sets archives up only where a package is missing.
+        let (platform, server) = server_package(observation, host)?;
+        let archives = observation.desired.nodes.get(&host.name).map(|node| node.repositories.as_slice());
+        if let Some(archive) = archives.unwrap_or_default().iter().find(|one| one.args.contains(&server)) {
+            proxy::with_certificates(
+                context,
+                events,
+                &[host],
+                packages::set_up_repository(context, events, host, platform, &queue, archive),
+            )
+            .await
+            .map_err(unasked)?;
         }
-        most_urgent(errors).map_or_else(|| Ok(Upgrade { offers: known, ..asked.clone() }), Err)
+        let command = Command::new("offer-packages", title, platform.offer_script());
+        let command = proxy::with_proxy(context, command.arg(server).args(&asked.release).timeout(PACKAGES_LIMIT));
+        let output =
+            proxy::with_certificates(context, events, &[host], step(events, host, command)).await.map_err(unasked)?;
+        let (answer, irreversible) = (output.text(), output.errors().lines().any(|line| line == "irreversible"));
+        let offer = Offer::parse(&answer).ok_or_else(|| {
+            ApplyError::Bug(msg!(
+                "could not parse the PostgreSQL package versions from {host}: {output}",
+                host = host.name,
+                output = answer.trim()
+            ))
+        })?;
+        Ok::<_, ApplyError>((host.name.clone(), Offer { irreversible, ..offer }))
+    });
+    let (mut known, mut errors) = (BTreeMap::new(), Vec::new());
+    for offer in join_all(offers).await {
+        match offer {
+            Ok((name, offer)) => drop(known.insert(name, offer)),
+            Err(error) => errors.push(error),
+        }
     }
+    error::most_urgent(errors).map_or_else(|| Ok(Upgrade { offers: known, ..asked.clone() }), Err)
 }
 
 /// A host's platform, and the package of its PostgreSQL server.
@@ -94,17 +93,20 @@ fn unasked(error: ApplyError) -> ApplyError {
     }
 }
 
-impl Run<'_> {
-    /// Installs the release that is asked for on one node. Its server runs on from the former program until its restart.
-    pub(crate) async fn upgrade(&self, action: &Action) -> Result<(), ApplyError> {
-        let Some(node) = &action.node else { return Ok(()) };
-        let title = msg!("upgrading the PostgreSQL packages");
-        let (workshop, host) = (self.workshop(), self.on(node)?);
-        let (platform, server) = server_package(self.observation, host)?;
-        let command =
-            Command::new("upgrade-packages", title, platform.upgrade_script()).arg(server).args(&action.release);
-        // The plan upgrades one node at a time and stops at the first failure.
-        let (queue, change) = (UpgradeQueue::default(), workshop.online(platform, command));
-        workshop.with_certificates(&[host], workshop.change_packages(host, &queue, change)).await
-    }
+/// Installs the release that is asked for on one node. Its server runs on from the former program until its restart.
+pub(crate) async fn upgrade(run: &Run<'_>, action: &Action) -> Result<(), ApplyError> {
+    let Some(node) = &action.node else { return Ok(()) };
+    let title = msg!("upgrading the PostgreSQL packages");
+    let host = run.host(node)?;
+    let (platform, server) = server_package(run.observation, host)?;
+    let command = Command::new("upgrade-packages", title, platform.upgrade_script()).arg(server).args(&action.release);
+    // The plan upgrades one node at a time and stops at the first failure.
+    let (queue, change) = (UpgradeQueue::default(), packages::online(run.context, platform, command));
+    proxy::with_certificates(
+        run.context,
+        run.events,
+        &[host],
+        packages::change_packages(run.events, host, &queue, change),
+    )
+    .await
 }

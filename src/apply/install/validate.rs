@@ -2,7 +2,10 @@
 
 use std::time::Duration;
 
-use crate::apply::{ApplyError, Run, step};
+use crate::apply::call;
+use crate::apply::error::ApplyError;
+use crate::apply::run::Run;
+use crate::apply::step::step;
 use crate::cluster::ComponentName;
 use crate::component::patroni;
 use crate::component::postgresql::{self, Changes, Rehearsal};
@@ -10,57 +13,56 @@ use crate::host::Host;
 use crate::message::{Message, msg};
 
 const CERTIFICATES: &str = concat!(include_str!("../certificate_chain.py"), include_str!("../judge-certificates.py"));
+
 /// The time limit for the temporary instance, including `initdb` on a busy host.
 const REHEARSAL_LIMIT: Duration = Duration::from_secs(300);
 
-impl Run<'_> {
-    /// Tests the new parameters and `pg_hba.conf` rules on a temporary instance, with the host's own libraries.
-    pub(crate) async fn judge_parameters(&self, host: &Host) -> Result<(), ApplyError> {
-        let (cluster, observation) = (self.context.cluster, self.observation);
-        let Some((seen, node)) = observation.hosts.get(&host.name).zip(cluster.node(&host.name)) else { return Ok(()) };
-        let changes = Changes {
-            parameters: observation.plan.settings.parameters().map(|(name, _)| name.to_owned()).collect(),
-            node_file: self.missing(host).files.iter().any(|file| file.path == patroni::CONFIGURATION),
-            roles: &observation.plan.roles,
-        };
-        let state = &observation.cluster_state;
-        let (server, leader) =
-            (state.databases.get(&host.name), state.leader.as_ref().and_then(|leader| state.databases.get(leader)));
-        let Some(rehearsal) = Rehearsal::of(cluster, node, &observation.desired, changes, server, leader) else {
-            return Ok(());
-        };
-        let input = serde_json::to_string(&rehearsal).map_err(|error| ApplyError::Bug(Message::verbatim(error)))?;
-        let args = [seen.programs.as_str(), seen.folder(ComponentName::Postgresql)];
-        let title = msg!("testing the configuration on a temporary PostgreSQL instance");
-        let command = self.python("judge-parameters", host, title, include_str!("../rehearse.py"), &args);
-        Self::judged(step(self.events, host, command.stdin(input).timeout(REHEARSAL_LIMIT)).await)
-    }
+/// Tests the new parameters and `pg_hba.conf` rules on a temporary instance, with the host's own libraries.
+pub(super) async fn parameters(run: &Run<'_>, host: &Host) -> Result<(), ApplyError> {
+    let (cluster, observation) = (run.context.cluster, run.observation);
+    let Some((seen, node)) = observation.hosts.get(&host.name).zip(cluster.node(&host.name)) else { return Ok(()) };
+    let changes = Changes {
+        parameters: observation.plan.settings.parameters().map(|(name, _)| name.to_owned()).collect(),
+        node_file: run.node_plan(host).files.iter().any(|file| file.path == patroni::CONFIGURATION),
+        roles: &observation.plan.roles,
+    };
+    let state = &observation.cluster_state;
+    let (server, leader) =
+        (state.databases.get(&host.name), state.leader.as_ref().and_then(|leader| state.databases.get(leader)));
+    let Some(rehearsal) = Rehearsal::of(cluster, node, &observation.desired, changes, server, leader) else {
+        return Ok(());
+    };
+    let input = serde_json::to_string(&rehearsal).map_err(|error| ApplyError::Bug(Message::verbatim(error)))?;
+    let args = [seen.programs.as_str(), seen.folder(ComponentName::Postgresql)];
+    let title = msg!("testing the configuration on a temporary PostgreSQL instance");
+    let command = call::python(run.observation, "judge-parameters", host, title, include_str!("../rehearse.py"), &args);
+    as_validation_error(step(run.events, host, command.stdin(input).timeout(REHEARSAL_LIMIT)).await)
+}
 
-    /// Whether its certificates can be used, where the inventory names others than the cluster's own; on new hosts too.
-    pub(crate) async fn judge_certificates(&self, host: &Host) -> Result<(), ApplyError> {
-        let files = postgresql::certificates(self.context.cluster, &host.name, &self.observation.desired.dcs);
-        let (false, Some(seen)) = (files.is_empty(), self.observation.hosts.get(&host.name)) else { return Ok(()) };
-        let title = msg!("validating PostgreSQL's TLS certificates");
-        let folder = seen.folder(ComponentName::Postgresql);
-        let changes = self.missing(host).files.iter().any(|file| file.component == ComponentName::Patroni)
-            || self.observation.plan.settings.changes.iter().any(|change| change.path.contains(".ssl_"));
-        let is_new = self.observation.plan.settings.parameters().any(|(name, _)| name == "ssl_cert_file");
-        let args = ["postgres", folder]
-            .into_iter()
-            .chain(files.iter().map(String::as_str))
-            .chain((!changes).then_some("unchanged"))
-            .chain(is_new.then_some("new"))
-            .collect::<Vec<_>>();
-        let command = self.python("judge-certificates", host, title, CERTIFICATES, &args);
-        Self::judged(step(self.events, host, command).await)
-    }
+/// Whether its certificates can be used, where the inventory names others than the cluster's own; on new hosts too.
+pub(super) async fn certificates(run: &Run<'_>, host: &Host) -> Result<(), ApplyError> {
+    let files = postgresql::certificates(run.context.cluster, &host.name, &run.observation.desired.dcs);
+    let (false, Some(seen)) = (files.is_empty(), run.observation.hosts.get(&host.name)) else { return Ok(()) };
+    let title = msg!("validating PostgreSQL's TLS certificates");
+    let folder = seen.folder(ComponentName::Postgresql);
+    let changes = run.node_plan(host).files.iter().any(|file| file.component == ComponentName::Patroni)
+        || run.observation.plan.settings.changes.iter().any(|change| change.path.contains(".ssl_"));
+    let is_new = run.observation.plan.settings.parameters().any(|(name, _)| name == "ssl_cert_file");
+    let args = ["postgres", folder]
+        .into_iter()
+        .chain(files.iter().map(String::as_str))
+        .chain((!changes).then_some("unchanged"))
+        .chain(is_new.then_some("new"))
+        .collect::<Vec<_>>();
+    let command = call::python(run.observation, "judge-certificates", host, title, CERTIFICATES, &args);
+    as_validation_error(step(run.events, host, command).await)
+}
 
-    /// What is refused here is refused before anything was changed.
-    fn judged<T>(result: Result<T, ApplyError>) -> Result<(), ApplyError> {
-        match result {
-            Err(ApplyError::Step(failure)) => Err(ApplyError::Check(failure)),
-            other => other.map(drop),
-        }
+/// What is refused here is refused before anything was changed.
+fn as_validation_error<T>(result: Result<T, ApplyError>) -> Result<(), ApplyError> {
+    match result {
+        Err(ApplyError::Step(failure)) => Err(ApplyError::Check(failure)),
+        other => other.map(drop),
     }
 }
 

@@ -1,4 +1,6 @@
 //! Actions on the members of the DCS: join, leave, recovery and maintenance.
 
+pub(super) mod client;
 pub(super) mod leave;
+pub(super) mod maintenance;
 pub(super) mod membership;

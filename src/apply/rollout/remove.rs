@@ -1,30 +1,30 @@
 //! Removes from a node what the inventory does not ask for any more.
 
-use crate::apply::destroy::STOP_LIMIT;
-use crate::apply::{ApplyError, Run, step};
+use crate::apply::error::ApplyError;
+use crate::apply::run::Run;
+use crate::apply::service::STOP_LIMIT;
+use crate::apply::step::step;
 use crate::host::Command;
 use crate::message::msg;
 use crate::plan::{self, Action};
 
-impl Run<'_> {
-    /// Stops the units among an action's files for good, and removes the files.
-    pub(crate) async fn retire(&self, action: &Action) -> Result<(), ApplyError> {
-        let Some(node) = &action.node else { return Ok(()) };
-        let files = action.parts.get(node).into_iter().flat_map(|part| &part.files);
-        let files: Vec<String> = files.map(|file| file.path.clone()).collect();
-        let mut units: Vec<String> = files.iter().filter_map(|path| plan::unit(path)).map(str::to_owned).collect();
-        plan::stop_order(&mut units);
-        // Neither the VIP nor the database stops with them.
-        let command = Command::new(
-            "retire",
-            msg!("removing services and files that the inventory no longer needs"),
-            include_str!("../retire.sh"),
-        )
-        .args([units.len(), files.len(), 0].map(|count| count.to_string()))
-        .args(["", "", ""])
-        .args(units)
-        .args(files)
-        .timeout(STOP_LIMIT);
-        step(self.events, self.on(node)?, command).await.map(drop)
-    }
+/// Stops the units among an action's files for good, and removes the files.
+pub(super) async fn remove_files(run: &Run<'_>, action: &Action) -> Result<(), ApplyError> {
+    let Some(node) = &action.node else { return Ok(()) };
+    let files = action.parts.get(node).into_iter().flat_map(|part| &part.files);
+    let files: Vec<String> = files.map(|file| file.path.clone()).collect();
+    let mut units: Vec<String> = files.iter().filter_map(|path| plan::unit(path)).map(str::to_owned).collect();
+    plan::stop_order(&mut units);
+    // Neither the VIP nor the database stops with them.
+    let command = Command::new(
+        "retire",
+        msg!("removing services and files that the inventory no longer needs"),
+        include_str!("../retire.sh"),
+    )
+    .args([units.len(), files.len(), 0].map(|count| count.to_string()))
+    .args(["", "", ""])
+    .args(units)
+    .args(files)
+    .timeout(STOP_LIMIT);
+    step(run.events, run.host(node)?, command).await.map(drop)
 }

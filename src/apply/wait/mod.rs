@@ -1,4 +1,7 @@
 //! Waits for the cluster to reach a state.
 
+pub(super) mod gate;
 pub(super) mod health;
+pub(super) mod logs;
 pub(super) mod progress;
+pub(super) mod state;

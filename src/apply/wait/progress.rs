@@ -1,4 +1,4 @@
-//! Which time of a wait counts: none in which one of those that are waited for came nearer.
+//! Detects whether replicas make progress, so that a wait does not time out during a long copy or replay.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -8,58 +8,50 @@ use tokio::time::Instant;
 use crate::cluster::NodeName;
 use crate::health::ClusterState;
 
-/// How long PostgreSQL may take to start after a copy: it replays what was written meanwhile.
+/// How long PostgreSQL may take to start after a copy: it replays the WAL that was written in the meantime.
 pub(crate) const LONGEST_START: Duration = Duration::from_secs(3600);
 
-/// The time that a wait has used up. None of it is that in which some member came nearer.
-pub(crate) struct Patience {
-    spent: Duration,
-    looked: Instant,
-    /// How long members were starting, and nothing else moved.
+/// The progress of the members during one wait.
+pub(crate) struct Progress {
+    updated: Instant,
+    /// The total time in which a member was starting and no other progress was seen.
     starting: Duration,
-    /// The furthest that each has replayed.
-    replaying: BTreeMap<NodeName, u64>,
+    /// The highest WAL position that each member has replayed.
+    replayed: BTreeMap<NodeName, u64>,
     copying: BTreeSet<NodeName>,
-    /// Those that have ended a copy. Who copies again has failed, and the next one takes as long and fails too.
+    /// The members that have finished a copy. A second copy means that the first one failed, so it is not progress.
     copied: BTreeSet<NodeName>,
 }
 
-impl Patience {
-    pub(crate) const fn new(began: Instant) -> Self {
+impl Progress {
+    pub(crate) fn new() -> Self {
         Self {
-            spent: Duration::ZERO,
-            looked: began,
+            updated: Instant::now(),
             starting: Duration::ZERO,
-            replaying: BTreeMap::new(),
+            replayed: BTreeMap::new(),
             copying: BTreeSet::new(),
             copied: BTreeSet::new(),
         }
     }
 
-    /// Returns the time that counts.
-    pub(crate) const fn spent(&self) -> Duration {
-        self.spent
-    }
-
-    /// Takes down another look; returns whether the time since the last one does not count, since one of those that are waited for came nearer.
-    pub(crate) fn look(&mut self, now: &ClusterState, waits: impl Fn(&NodeName) -> bool) -> bool {
-        let since = std::mem::replace(&mut self.looked, Instant::now()).elapsed();
-        let ended = self.copying.difference(&now.copying).filter(|name| now.members.contains(*name));
-        self.copied.extend(ended.cloned());
-        self.copying.clone_from(&now.copying);
-        let mut moves = self.copying.iter().any(|name| waits(name) && !self.copied.contains(name));
-        for (name, position) in &now.replaying {
-            let furthest = self.replaying.entry(name.clone()).or_insert(*position);
-            moves |= *furthest < *position && waits(name);
-            *furthest = (*furthest).max(*position);
+    /// Records the current state. Returns whether an `awaited` member has made progress since the previous call.
+    pub(crate) fn update(&mut self, state: &ClusterState, awaited: impl Fn(&NodeName) -> bool) -> bool {
+        let interval = std::mem::replace(&mut self.updated, Instant::now()).elapsed();
+        let finished = self.copying.difference(&state.copying).filter(|name| state.members.contains(*name));
+        self.copied.extend(finished.cloned());
+        self.copying.clone_from(&state.copying);
+        let mut progressed = self.copying.iter().any(|name| awaited(name) && !self.copied.contains(name));
+        for (name, position) in &state.replaying {
+            let highest = self.replayed.entry(name.clone()).or_insert(*position);
+            progressed |= *highest < *position && awaited(name);
+            *highest = (*highest).max(*position);
         }
-        // Until it lets anybody in, PostgreSQL does not say how far it is.
-        if !moves && now.starting.iter().any(&waits) && self.starting < LONGEST_START {
-            self.starting += since;
-            moves = true;
+        // PostgreSQL does not report its position until it accepts connections.
+        if !progressed && state.starting.iter().any(&awaited) && self.starting < LONGEST_START {
+            self.starting += interval;
+            progressed = true;
         }
-        self.spent += if moves { Duration::ZERO } else { since };
-        moves
+        progressed
     }
 }
 
@@ -67,7 +59,7 @@ impl Patience {
 mod tests {
     use super::*;
 
-    /// What a look finds of one replica: whether it copies, whether it starts, up to where it has replayed.
+    /// Returns the state of a cluster with one replica.
     fn found(copies: bool, starts: bool, replayed: Option<u64>) -> ClusterState {
         let name = || NodeName::new("db04").unwrap();
         ClusterState {
@@ -80,9 +72,9 @@ mod tests {
     }
 
     #[test]
-    fn only_what_brings_a_member_nearer_takes_no_time() {
-        let mut patience = Patience::new(Instant::now());
-        for (state, moves) in [
+    fn only_a_first_copy_a_start_or_new_wal_is_progress() {
+        let mut progress = Progress::new();
+        for (state, progressed) in [
             (found(true, false, None), true),
             (found(true, false, None), true),
             // Patroni calls it stopped for a moment.
@@ -94,12 +86,12 @@ mod tests {
             // It has crashed, and replays the same again.
             (found(false, false, Some(8)), false),
             (found(false, false, Some(9)), false),
-            // The copy was of no use.
+            // The first copy failed.
             (found(true, false, None), false),
         ] {
-            assert_eq!(patience.look(&state, |_| true), moves, "{state:?}");
+            assert_eq!(progress.update(&state, |_| true), progressed, "{state:?}");
         }
-        patience.starting = LONGEST_START;
-        assert!(!patience.look(&found(false, true, None), |_| true), "a start that hangs is waited for without an end");
+        progress.starting = LONGEST_START;
+        assert!(!progress.update(&found(false, true, None), |_| true), "a start that hangs never times out");
     }
 }

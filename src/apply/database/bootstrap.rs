@@ -1,0 +1,62 @@
+//! Creates the database of a new cluster on its first node.
+
+use crate::apply::error::ApplyError;
+use crate::apply::run::Run;
+use crate::apply::service::{self, START};
+use crate::apply::step::step;
+use crate::apply::wait::health;
+use crate::cluster::{ComponentName, NodeName};
+use crate::component::{File, Gate, Inputs, patroni};
+use crate::health::Scope;
+use crate::host::{Command, commit};
+use crate::message::{msg, phrase};
+use crate::observe::{Observation, RunContext};
+use crate::plan::Action;
+
+/// The database is created by one node, from a file that alone can create it.
+pub(crate) async fn bootstrap(run: &Run<'_>, action: &Action) -> Result<(), ApplyError> {
+    let Some(first) = &action.node else { return Ok(()) };
+    let host = run.host(first)?;
+    let bootstrap = [bootstrap_file(run.context, run.observation, first)?];
+    service::stage_files(run.events, host, &bootstrap).await.map_err(after_first_change)?;
+    service::activate_files(run.events, host, action).await?;
+    let unit = ComponentName::Patroni.unit();
+    step(
+        run.events,
+        host,
+        Command::new("start", msg!("starting {service}", service = ComponentName::Patroni), START).arg(unit.clone()),
+    )
+    .await?;
+    let leads = Gate::new(
+        phrase!("the first node to become the leader"),
+        Scope::Leader,
+        &["patroni.leader", "patroni.settings"],
+        120,
+    );
+    health::wait_for(run, leads, action.component.as_str()).await?;
+    // From now on no file can create a second database.
+    let wanted = run.observation.desired.nodes.get(first);
+    let last: Vec<File> = wanted
+        .into_iter()
+        .flat_map(|node| &node.files)
+        .filter(|file| file.path == patroni::CONFIGURATION)
+        .cloned()
+        .collect();
+    service::stage_files(run.events, host, &last).await.map_err(after_first_change)?;
+    step(run.events, host, commit([patroni::CONFIGURATION.to_owned()])).await?;
+    step(run.events, host, service::reload(&unit)).await.map(drop)
+}
+
+fn bootstrap_file(context: &RunContext<'_>, observation: &Observation, node: &NodeName) -> Result<File, ApplyError> {
+    let facts = observation.facts();
+    let inputs = Inputs { cluster: context.cluster, facts: &facts, secrets: context.secrets };
+    Ok(patroni::bootstrap_file(inputs, context.templates, node)?)
+}
+
+/// A check that refuses after etcd was started: the run stopped half-way, and must not say that nothing was activated.
+fn after_first_change(error: ApplyError) -> ApplyError {
+    match error {
+        ApplyError::Check(failure) => ApplyError::Step(failure),
+        other => other,
+    }
+}

@@ -1,0 +1,155 @@
+//! Reinitializes a replica: Patroni replaces its data with a new copy of the leader's.
+
+use std::time::Duration;
+
+use serde_json::json;
+
+use crate::apply::call;
+use crate::apply::error::ApplyError;
+use crate::apply::poll::{Attempt, Pace, ensure_hosts_held, poll};
+use crate::apply::run::Run;
+use crate::apply::step::{step, waiting_for};
+use crate::apply::wait::progress::Progress;
+use crate::apply::wait::{health, logs, state};
+use crate::cluster::{ComponentName, NodeName};
+use crate::component::patroni;
+use crate::health::{Finding, Scope};
+use crate::host::Command;
+use crate::message::msg;
+use crate::observe::probe::{self, Depth};
+use crate::plan::Action;
+
+/// How long a replica that is to copy may do neither that, nor start, nor replay.
+const STALL_LIMIT: Duration = Duration::from_secs(300);
+
+/// Argument: PostgreSQL's data folder. Prints something if a run of the last day has had it replaced, and was cut off before that was done. What
+/// ended long ago is no work to go on with, whatever became of it.
+const COPY_IN_PROGRESS: &str = r#"
+mark=/run/quorate/copying
+[ -n "$(find "$1/backup_manifest" -newer "$mark" -mmin +10 2>/dev/null)" ] || find "$mark" -mmin -1440 2>/dev/null
+true"#;
+
+const MARK_COPY: &str = "mkdir -p /run/quorate && touch /run/quorate/copying";
+
+/// While this file exists, `templates/patroni/copy` deletes the files of the previous data in the tablespace locations.
+const ALLOW_COPY: &str = "touch /run/quorate-reinit";
+
+/// Lets a replica copy the leader's data anew, and waits until it streams.
+pub(crate) async fn reinit(run: &Run<'_>, action: &Action) -> Result<(), ApplyError> {
+    let Some(node) = &action.node else { return Ok(()) };
+    if health::current_leader(run).await? == *node {
+        return Err(ApplyError::Moved(msg!("{node} has become the leader, so it was not reinitialized")));
+    }
+    let host = run.host(node)?;
+    // A run that was cut off may have begun it: then this one goes on with that, whether it copies, replays or streams by now.
+    let folders = run.observation.hosts.get(node).map(|host| &host.folders);
+    let data = folders.and_then(|folders| folders.get(&ComponentName::Postgresql)).cloned().unwrap_or_default();
+    let command =
+        Command::new("copy-begun", msg!("checking for a reinitialization in progress"), COPY_IN_PROGRESS).arg(data);
+    let is_copying = member_field(run, node, "state").await.is_some_and(|state| state.starts_with("creating"));
+    let begun = is_copying || !step(run.events, host, command).await?.text().trim().is_empty();
+    let before = if begun { None } else { postmaster_start_time(run, node).await };
+    step(
+        run.events,
+        host,
+        Command::new("allow-copy", msg!("allowing the copy to replace tablespace files"), ALLOW_COPY),
+    )
+    .await?;
+    if !begun {
+        let body = Some(json!({"force": true}));
+        let title = msg!("starting to copy the data from the leader");
+        call::patroni(run, node, title, "POST", "/reinitialize", body, Duration::from_secs(60)).await?;
+        let mark = Command::new("mark-copy", msg!("recording the start of the reinitialization"), MARK_COPY);
+        step(run.events, host, mark).await?;
+    }
+    let copied = wait_for_copy(run, node, before.as_deref()).await;
+    // Only a run that is cut off leaves the next one something to go on with.
+    let unmark = Command::new(
+        "unmark-copy",
+        msg!("recording the end of the reinitialization"),
+        "rm -f /run/quorate/copying /run/quorate-reinit",
+    );
+    copied.and(step(run.events, host, unmark).await.map(drop))
+}
+
+/// Waits until the replica streams from a server with another start time than `previous_start`. It fails when the copy stalls.
+async fn wait_for_copy(run: &Run<'_>, node: &NodeName, previous_start: Option<&str>) -> Result<(), ApplyError> {
+    let until = msg!("{node} to copy the data and start streaming");
+    let mut progress = Progress::new();
+    let wait = async {
+        let streams = poll(STALL_LIMIT, Pace::Millis(500), async |timer| {
+            let state = state::query(run).await;
+            // Patroni lists the previous server as streaming for a while.
+            let restarted = postmaster_start_time(run, node).await.is_some_and(|start| Some(&*start) != previous_start);
+            if restarted && state.streaming.contains(node) {
+                return Ok(Attempt::Done(true));
+            }
+            ensure_hosts_held(run.fleet, &until)?;
+            if progress.update(&state, |name| name == node) {
+                timer.extend();
+            }
+            if timer.report_due(Duration::from_secs(15)) {
+                timer.report(run.events, &until, &rejoin_failures(run, node).await);
+            }
+            state::wake_patroni(run, None).await;
+            Ok(Attempt::Pending(false))
+        });
+        if streams.await? {
+            return Ok(());
+        }
+        let mut missing = rejoin_failures(run, node).await;
+        missing.push(Finding::degraded("patroni.replicas", node, msg!("the copy from the leader has not finished")));
+        let journal = logs::of_host(run.host(node)?, ComponentName::Patroni.as_str()).await;
+        Err(ApplyError::Gate { until: until.clone(), seconds: STALL_LIMIT.as_secs(), missing, journal })
+    };
+    run.events.step(node.as_str(), waiting_for(&until), Box::pin(wait)).await
+}
+
+/// Returns why a node's last attempt to rejoin failed, if it did.
+async fn rejoin_failures(run: &Run<'_>, node: &NodeName) -> Vec<Finding> {
+    let probes = probe::ask(run.context, run.fleet, &run.observation.hosts, Depth::Database).await;
+    let mut findings = run.observation.judge(run.context, &probes, Scope::Everything);
+    findings.retain(|finding| finding.id == patroni::REJOIN && finding.subject == node.as_str());
+    findings
+}
+
+/// When a node's PostgreSQL began, by its own Patroni's word.
+async fn postmaster_start_time(run: &Run<'_>, node: &NodeName) -> Option<String> {
+    member_field(run, node, "postmaster_start_time").await
+}
+
+/// What a node's Patroni says of it.
+async fn member_field(run: &Run<'_>, node: &NodeName, field: &str) -> Option<String> {
+    let probes = probe::ask_one(run.context, run.fleet, &run.observation.hosts, node).await;
+    let body = &probes.get(node)?.as_ref().ok()?.patroni.ok()?.body;
+    body.get(field)?.as_str().map(str::to_owned)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::process::Command;
+
+    use super::COPY_IN_PROGRESS;
+
+    /// A copy that ended long ago is no work to go on with.
+    #[test]
+    fn only_a_copy_that_was_cut_off_is_gone_on_with() {
+        let folder = tempfile::tempdir().unwrap();
+        let place = folder.path().to_str().unwrap();
+        let script = COPY_IN_PROGRESS.replace("/run/quorate", place);
+        let begun = |setup: &str| {
+            let script = format!("cd {place} && rm -f * && {setup}\n{script}");
+            let output = Command::new("sh").args(["-c", &script, "sh", place]).output().unwrap();
+            !output.stdout.is_empty()
+        };
+        assert!(!begun("true"), "nobody has begun one");
+        assert!(begun("touch -d -2hours copying"), "it copies still");
+        assert!(begun("touch -d -2hours copying && touch backup_manifest"), "it has just ended");
+        assert!(
+            begun("touch -d -3hours backup_manifest && touch -d -2hours copying"),
+            "the manifest is the former data's"
+        );
+        assert!(!begun("touch -d -2hours copying && touch -d -1hour backup_manifest"), "it ended long ago");
+        assert!(!begun("touch -d -2days copying"), "nobody means that one any more");
+    }
+}

@@ -1,0 +1,67 @@
+//! Restarts one PostgreSQL server through Patroni.
+
+use std::time::Duration;
+
+use serde_json::json;
+
+use super::sql;
+use crate::apply::call;
+use crate::apply::error::ApplyError;
+use crate::apply::run::Run;
+use crate::apply::wait::progress::LONGEST_START;
+use crate::apply::wait::state;
+use crate::cluster::NodeName;
+use crate::host::{Command, Fleet};
+use crate::message::msg;
+
+/// How long the leader's PostgreSQL may take to stop and start again.
+const RESTART_LIMIT: Duration = Duration::from_secs(300);
+
+/// Adds what PostgreSQL itself said: Patroni only says that it failed.
+pub(super) async fn with_server_log(fleet: &Fleet, node: &NodeName, error: ApplyError) -> ApplyError {
+    let ApplyError::Step(mut failure) = error else { return error };
+    let script = r"journalctl -u patroni --since '-90s' -o cat --no-pager | grep -E 'FATAL|PANIC|HINT|DETAIL' | grep -v 'terminating connection' | tail -n 4";
+    if let Some(host) = fleet.host(node)
+        && let Ok(output) = host.run(&Command::new("log", msg!("reading errors from the PostgreSQL log"), script)).await
+    {
+        failure.said = format!("{}\n{}", failure.said, output.text().trim_end());
+    }
+    ApplyError::Step(failure)
+}
+
+pub(super) async fn restart(run: &Run<'_>, node: &NodeName) -> Result<(), ApplyError> {
+    let leader = state::query(run).await.leader;
+    let leads = leader.as_ref() == Some(node);
+    // Nobody waits for a replica that has much to replay. A short stop needs a checkpoint before it.
+    let limit = if leads { RESTART_LIMIT } else { LONGEST_START };
+    let _ = sql::checkpoint(run, node).await;
+    let body = json!({"timeout": limit.as_secs()});
+    let restart = call::patroni(run, node, msg!("restarting PostgreSQL"), "POST", "/restart", Some(body), limit);
+    if leads {
+        restart.await?;
+        // HAProxy's checks need seconds to believe that it is back.
+        return call::follow(run, node, None).await;
+    }
+    // A synchronous standby that goes away makes commits wait until the leader's Patroni has chosen another: it is woken for that.
+    let restarted = async {
+        tokio::select! {
+            result = restart => result.map(drop),
+            () = keep_waking_patroni(run, leader.as_ref()) => Ok(()),
+        }
+    };
+    restarted.await
+}
+
+/// Wakes the leader's Patroni again and again, or all where none is known; never ends by itself.
+async fn keep_waking_patroni(run: &Run<'_>, leader: Option<&NodeName>) {
+    loop {
+        tokio::time::sleep(Duration::from_millis(150)).await;
+        state::wake_patroni(run, leader).await;
+    }
+}
+
+/// Waits until Patroni on the node reports a pending restart, which shows that it has the new parameters. Returns false on timeout.
+/// That is no error: Patroni sees no difference between two spellings of the same value.
+pub(super) async fn wait_for_pending_restart(run: &Run<'_>, node: &NodeName) -> Result<bool, ApplyError> {
+    state::wait_for_patroni(run, Duration::from_secs(30), Some(node), |state| state.pending.contains(node)).await
+}

@@ -1,0 +1,40 @@
+//! The failure of one step on one host.
+
+use crate::message::{Message, ToMessage, msg};
+
+/// A step that ended badly on a host.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct StepFailure {
+    /// The host.
+    pub host: String,
+    /// What was tried.
+    pub step: Message,
+    /// How the step failed.
+    pub kind: FailureKind,
+    /// The exit code, or the HTTP status.
+    pub code: i32,
+    /// The last lines it said.
+    pub said: String,
+}
+
+/// How a step failed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum FailureKind {
+    /// The script exited with an error.
+    Exit,
+    /// Patroni or etcd answered with an HTTP status other than 2xx.
+    Http,
+    /// The query succeeded, and listed errors in `pg_hba.conf`.
+    InvalidHba,
+}
+
+impl ToMessage for StepFailure {
+    fn to_message(&self) -> Message {
+        let Self { host, step, code, .. } = self;
+        match self.kind {
+            FailureKind::Exit => msg!("{host}: {step} failed with exit code {code}"),
+            FailureKind::Http => msg!("{host}: {step} failed with HTTP status {code}"),
+            FailureKind::InvalidHba => msg!("{host}: PostgreSQL rejected the new pg_hba.conf"),
+        }
+    }
+}

@@ -1,0 +1,185 @@
+//! The phases of `quorate apply`, in their order.
+//!
+//! Everything that can fail without affecting clients comes first, on all hosts at once: downloads, builds, packages, and the
+//! validation of staged files. Only then are files activated and services restarted, with a health check after each action.
+
+use super::error::ApplyError;
+use super::install::build::Order;
+use super::install::supply::{self, Supplies};
+use super::install::{forecast, prepare};
+use super::poll::{Attempt, Pace, poll};
+use super::rollout::activate;
+use super::run::{Outcome, Run};
+use super::step::{on_all, stop_if_requested};
+use super::wait::health;
+use super::{lock, other_runs, record, service};
+use crate::health::{Finding, Level, Verdict};
+use crate::host::Fleet;
+use crate::observe::{Event, Events, Observation, RunContext, VipWrite};
+
+/// Brings a cluster to the state that the inventory describes. `approve` receives the observation and its plan before anything is
+/// changed, and may refuse it.
+///
+/// # Errors
+/// [`ApplyError`]: its exit code tells whether anything was changed.
+pub async fn apply(
+    context: &RunContext<'_>,
+    fleet: &mut Fleet,
+    events: &Events,
+    approve: impl AsyncFnOnce(&Observation) -> Result<(), ApplyError>,
+) -> Result<Outcome, ApplyError> {
+    let approved = observe(context, fleet, events).await?;
+    // A change that takes several runs, such as an upgrade through an intermediate version, is planned one part at a time.
+    let part = approved.part.clone();
+    let context = &RunContext { cluster: part.as_ref().unwrap_or(context.cluster), ..*context };
+    check_preconditions(context, fleet, &approved).await?;
+    if approved.plan.is_empty() {
+        return Box::pin(verify_unchanged(context, fleet, events, approved)).await;
+    }
+    lock::wait_for_approval(fleet, events, approved.plan.actions.len(), approve(&approved)).await?;
+    lock::with_lock(context.operator, fleet, async |fleet, run_id| {
+        let refreshed = revalidate(context, fleet, events, &approved).await?;
+        let run = Run { context, fleet, events, observation: refreshed.as_ref().unwrap_or(&approved) };
+        let (order, supplies) = fetch(&run).await?;
+        let generation = Some(record::next_generation(context, run.observation));
+        let (findings, generation) = record::in_history(&run, run_id, generation, async {
+            let replanned = install(&run, order, &supplies).await?;
+            let run = Run { observation: replanned.as_ref().unwrap_or(run.observation), ..run };
+            activate(&run, run_id).await?;
+            let findings = verify(&run).await?;
+            Ok((findings, record::write_generation(&run, run_id).await?))
+        })
+        .await?;
+        events.send(Event::Judged { findings: findings.clone() });
+        let changed = !run.observation.plan.is_empty();
+        Ok(Outcome { changed, generation: Some(generation), findings, goes_on: approved.detour.is_some() })
+    })
+    .await
+}
+
+/// Queries the hosts and computes the plan.
+async fn observe(context: &RunContext<'_>, fleet: &Fleet, events: &Events) -> Result<Observation, ApplyError> {
+    // A signal may have arrived during the previous part of the change.
+    stop_if_requested(events)?;
+    events.send(Event::Phase { name: "observe" });
+    observe_after_restarts(context, fleet, events, None).await
+}
+
+/// Observes the cluster. A service that an interrupted run has just restarted looks faulty, so it gets some time to start.
+/// `approved` is the observation from before the lock was taken; without it, this run does not hold the lock yet.
+async fn observe_after_restarts(
+    context: &RunContext<'_>,
+    fleet: &Fleet,
+    events: &Events,
+    approved: Option<&Observation>,
+) -> Result<Observation, ApplyError> {
+    poll(other_runs::RESTART_GRACE, Pace::Millis(2000), async |_| {
+        let observation = match approved {
+            Some(approved) => Box::pin(forecast::refresh(context, fleet, events, approved)).await?,
+            None => Box::pin(forecast::preview(context, fleet, events, VipWrite::Tested)).await?,
+        };
+        let cluster = observation.part.as_ref().unwrap_or(context.cluster);
+        let refused = observation.permitted(&RunContext { cluster, ..*context }).is_err();
+        if !refused || observation.states().all(|node| node.undo.is_empty()) {
+            return Ok(Attempt::Done(observation));
+        }
+        // The unconfirmed change may belong to a run that is still in progress.
+        if approved.is_none()
+            && let Some(locked) = other_runs::lock_holder(fleet).await
+        {
+            return Err(locked);
+        }
+        Ok(Attempt::Pending(observation))
+    })
+    .await
+}
+
+/// Fails if the offline bundle lacks something that the plan needs, or a preflight check refuses the plan.
+async fn check_preconditions(
+    context: &RunContext<'_>,
+    fleet: &Fleet,
+    observation: &Observation,
+) -> Result<(), ApplyError> {
+    supply::check_bundle(context, observation)?;
+    match observation.permitted(context) {
+        Ok(()) => Ok(()),
+        // A service that another run is restarting looks faulty, so that run is reported instead.
+        Err(refused) => Err(other_runs::lock_holder(fleet).await.unwrap_or_else(|| refused.into())),
+    }
+}
+
+/// Checks under the lock that the approved plan is still valid. Returns a new observation if the approved one is too old.
+async fn revalidate(
+    context: &RunContext<'_>,
+    fleet: &Fleet,
+    events: &Events,
+    approved: &Observation,
+) -> Result<Option<Observation>, ApplyError> {
+    other_runs::ensure_none_since(fleet, approved).await?;
+    if other_runs::is_fresh(approved) {
+        return Ok(None);
+    }
+    other_runs::stop_rollback_timers(fleet, events, approved).await?;
+    let current = observe_after_restarts(context, fleet, events, Some(approved)).await?;
+    current.permitted(context)?;
+    if !current.plan.is_within(&approved.plan) {
+        return Err(ApplyError::changed_since_planning());
+    }
+    Ok(Some(current))
+}
+
+/// Collects programs, sources and packages from the cache, the network or the offline bundle. No host is changed.
+async fn fetch<'a>(run: &Run<'a>) -> Result<(Order<'a>, Supplies), ApplyError> {
+    run.events.send(Event::Phase { name: "fetch" });
+    Ok((prepare::fetch_programs(run).await?, supply::supplies(run).await?))
+}
+
+/// Installs packages and programs, then stages and validates the files. Returns a new observation if a package was installed in
+/// another version than the plan assumed.
+async fn install(run: &Run<'_>, order: Order<'_>, supplies: &Supplies) -> Result<Option<Observation>, ApplyError> {
+    run.events.send(Event::Phase { name: "install" });
+    let programs = prepare::packages_and_programs(run, supplies, order).await?;
+    let replanned =
+        Box::pin(forecast::with_installed_versions(run.context, run.fleet, run.events, run.observation)).await?;
+    prepare::hosts(&Run { observation: replanned.as_ref().unwrap_or(run.observation), ..*run }, &programs).await?;
+    Ok(replanned)
+}
+
+/// Performs the actions that affect running services. After a failure, it deletes the staged files that were not activated.
+async fn activate(run: &Run<'_>, run_id: &str) -> Result<(), ApplyError> {
+    let result = activate::run_actions(run, run_id).await;
+    if result.is_err() {
+        let _ = on_all(run.fleet, |host| service::discard_staged_files(run, host)).await;
+    }
+    result
+}
+
+/// Waits until the cluster passes all health checks.
+async fn verify(run: &Run<'_>) -> Result<Vec<Finding>, ApplyError> {
+    run.events.send(Event::Phase { name: "verify" });
+    health::all_checks_pass(run).await
+}
+
+/// Verifies a cluster that needs no change. Records a generation if an earlier run was interrupted after its last change.
+async fn verify_unchanged(
+    context: &RunContext<'_>,
+    fleet: &mut Fleet,
+    events: &Events,
+    mut observation: Observation,
+) -> Result<Outcome, ApplyError> {
+    events.send(Event::Phase { name: "verify" });
+    health::refresh_after_transient_faults(context, fleet, &mut observation, events).await;
+    let findings = observation.findings(context);
+    events.send(Event::Judged { findings: findings.clone() });
+    let mut generation = None;
+    if Verdict::of(&findings).level() == Level::Ok && !observation.is_kept() {
+        let recorded = lock::with_lock(context.operator, fleet, async |fleet, run_id| {
+            other_runs::ensure_none_since(fleet, &observation).await?;
+            let run = Run { context, fleet, events, observation: &observation };
+            let next = Some(record::next_generation(context, &observation));
+            record::in_history(&run, run_id, next, record::write_generation(&run, run_id)).await
+        });
+        generation = Some(recorded.await?);
+    }
+    Ok(Outcome { changed: false, generation, findings, goes_on: observation.detour.is_some() })
+}

@@ -1,0 +1,73 @@
+//! The inputs that the steps of a run share.
+
+use std::time::SystemTime;
+
+use super::error::ApplyError;
+use crate::cluster::{Endpoint, NodeName};
+use crate::health::{Finding, Level, Verdict};
+use crate::host::{Fleet, Host};
+use crate::message::msg;
+use crate::observe::{Events, Observation, RunContext};
+use crate::plan::NodePlan;
+
+/// Now, as RFC 3339 in UTC.
+pub(super) fn now() -> String {
+    humantime::format_rfc3339_seconds(SystemTime::now()).to_string()
+}
+
+/// What a run ended with.
+#[derive(Debug)]
+pub struct Outcome {
+    /// Whether anything was changed.
+    pub changed: bool,
+    /// The generation that was proven and kept, if anything was changed.
+    pub generation: Option<u32>,
+    /// The final judgement.
+    pub findings: Vec<Finding>,
+    /// Whether this was only the first part of the way to a version: another run brings the next one.
+    pub goes_on: bool,
+}
+
+impl Outcome {
+    /// Returns whether the hosts' current generation is all that the inventory asks for.
+    pub fn is_complete(&self) -> bool {
+        !self.goes_on && (self.generation.is_some() || Verdict::of(&self.findings).level() == Level::Ok)
+    }
+}
+
+/// The read-only inputs of the steps that perform a plan. A function that needs only one or two of them takes those instead.
+#[derive(Clone, Copy)]
+pub(crate) struct Run<'a> {
+    /// The inventory, the secrets and the options of the command.
+    pub(crate) context: &'a RunContext<'a>,
+    /// The connected hosts.
+    pub(crate) fleet: &'a Fleet,
+    /// Receives the progress.
+    pub(crate) events: &'a Events,
+    /// The plan, and the state of the cluster when the plan was made.
+    pub(crate) observation: &'a Observation,
+}
+
+impl<'a> Run<'a> {
+    /// Returns the connection to a node.
+    pub(crate) fn host(&self, node: &NodeName) -> Result<&'a Host, ApplyError> {
+        self.fleet.host(node).ok_or_else(|| ApplyError::not_connected(node))
+    }
+
+    /// Returns the URL of a service on a node.
+    pub(crate) fn url(&self, endpoint: Endpoint, node: &NodeName) -> Result<String, ApplyError> {
+        let cluster = self.context.cluster;
+        let found = cluster.node(node).map(|node| cluster.url(endpoint, node));
+        found.ok_or_else(|| ApplyError::Bug(msg!("{node} is not in the inventory")))
+    }
+
+    /// Returns whether the cluster had a leader when the plan was made.
+    pub(crate) const fn had_leader(&self) -> bool {
+        self.observation.cluster_state.leader.is_some()
+    }
+
+    /// Returns the packages, programs and files that the plan installs on a host.
+    pub(crate) fn node_plan(&self, host: &Host) -> NodePlan {
+        self.observation.plan.nodes.get(&host.name).cloned().unwrap_or_default()
+    }
+}

@@ -1,0 +1,105 @@
+//! Stages and activates the files of a service, and starts or reloads its unit.
+
+use std::time::Duration;
+
+use super::error::ApplyError;
+use super::run::Run;
+use super::step::{failure, step};
+use crate::component::File;
+use crate::host::{CHECK_FAILED, Command, Host, StagedFile, commit, discard, stage};
+use crate::message::msg;
+use crate::observe::Events;
+use crate::plan::Action;
+
+/// The mark's time is taken first: whatever is written after it is newer than what this reload reads. The mark itself counts
+/// only once the reload is done: one that failed, or was cut off before it, must be made by the next run.
+const RELOAD: &str = r#"
+mark=/run/quorate/reloaded/$1
+mkdir -p "${mark%/*}" && touch "$mark.new" && systemctl daemon-reload && systemctl reload "$1" && mv -f "$mark.new" "$mark""#;
+
+pub(super) const START: &str = include_str!("start.sh");
+
+/// PostgreSQL's last checkpoint takes as long as its disks need.
+pub(super) const STOP_LIMIT: Duration = Duration::from_secs(1500);
+
+/// Makes a running unit read its files anew.
+pub(super) fn reload(unit: &str) -> Command {
+    Command::new("reload", msg!("reloading {service}", service = unit.trim_end_matches(".service")), RELOAD).arg(unit)
+}
+
+/// A service's files go live, and it starts.
+pub(super) async fn start(events: &Events, host: &Host, action: &Action) -> Result<(), ApplyError> {
+    activate_files(events, host, action).await?;
+    let title = msg!("starting {service}", service = action.component);
+    let unit = action.component.unit();
+    step(events, host, Command::new("start", title, START).arg(unit)).await.map(drop)
+}
+
+/// Files of a service that does not run go live; nothing reads them yet.
+pub(super) async fn activate_files(events: &Events, host: &Host, action: &Action) -> Result<(), ApplyError> {
+    let paths: Vec<String> =
+        action.parts.get(&host.name).into_iter().flat_map(|part| &part.files).map(|file| file.path.clone()).collect();
+    if paths.is_empty() {
+        return Ok(());
+    }
+    step(events, host, commit(paths)).await.map(drop)
+}
+
+/// Stages files on a host; a refusal by a check is [`ApplyError::Check`]: right only as long as nothing is live yet.
+pub(super) async fn stage_files(events: &Events, host: &Host, files: &[File]) -> Result<(), ApplyError> {
+    if files.is_empty() {
+        return Ok(());
+    }
+    let candidates: Vec<StagedFile> = files.iter().map(staged_file).collect();
+    let command = stage(&candidates);
+    let title = command.step.clone();
+    events
+        .step(host.name.as_str(), title, async {
+            let output = host.run(&command).await.map_err(ApplyError::Lost)?;
+            match output.code {
+                0 => Ok(()),
+                CHECK_FAILED => Err(ApplyError::Check(Box::new(failure(host, &command, &output)))),
+                _ => Err(ApplyError::Step(Box::new(failure(host, &command, &output)))),
+            }
+        })
+        .await
+}
+
+/// Throws away what was staged and did not go live.
+pub(super) async fn discard_staged_files(run: &Run<'_>, host: &Host) -> Result<(), ApplyError> {
+    let paths: Vec<String> = run.node_plan(host).files.into_iter().map(|file| file.path).collect();
+    host.run(&discard(paths)).await.map(drop).map_err(ApplyError::Lost)
+}
+
+fn staged_file(file: &File) -> StagedFile {
+    StagedFile {
+        path: file.path.clone(),
+        owner: file.owner.clone(),
+        group: file.group.clone(),
+        mode: file.mode,
+        bytes: file.content.expose().as_bytes().to_vec(),
+        sha256: file.content.sha256(),
+        check: file.check.as_ref().map(|check| check.argv.clone()),
+        check_user: file.check.as_ref().and_then(|check| check.user.clone()),
+        keep_name: file.check.as_ref().is_some_and(|check| check.keep_name),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::RELOAD;
+
+    #[test]
+    fn only_a_reload_that_was_made_leaves_its_mark() {
+        let folder = tempfile::tempdir().unwrap();
+        let run = |systemctl: &str| {
+            let script = RELOAD.replace("/run/quorate", folder.path().to_str().unwrap());
+            let script = format!("systemctl() {{ {systemctl}; }}\n{script}");
+            std::process::Command::new("sh").args(["-c", &script, "sh", "x.service"]).status().unwrap().success()
+        };
+        let mark = folder.path().join("reloaded/x.service");
+        assert!(!run(r#"[ "$1" != reload ]"#) && !mark.exists(), "a refused reload counts as made");
+        assert!(!run(r#"[ "$1" != reload ] || exit 1"#) && !mark.exists(), "a reload that was cut off counts as made");
+        assert!(run("true") && mark.exists());
+    }
+}

@@ -1,0 +1,62 @@
+//! Runs commands on hosts as steps, which are the units of progress and failure that the user sees.
+
+use futures_util::future::join_all;
+
+use super::error::ApplyError;
+use super::failure::{FailureKind, StepFailure};
+use crate::host::{Command, Fleet, Host, Output};
+use crate::message::{Message, msg};
+use crate::observe::Events;
+use crate::plan::Action;
+
+/// Stops the run here if that was wished.
+pub(super) fn stop_if_requested(events: &Events) -> Result<(), ApplyError> {
+    events.wished_end().map_or(Ok(()), |code| Err(ApplyError::Stopped(code)))
+}
+
+/// Returns the step of a wait.
+pub(super) fn waiting_for(until: &Message) -> Message {
+    msg!("waiting for {until}")
+}
+
+/// Runs one command on a host as a step; an exit code other than 0 is a failure of the step.
+pub(super) async fn step(events: &Events, host: &Host, command: Command) -> Result<Output, ApplyError> {
+    events
+        .step(host.name.as_str(), command.step.clone(), async {
+            let output = host.run(&command).await.map_err(ApplyError::Lost)?;
+            if output.success() {
+                Ok(output)
+            } else {
+                Err(ApplyError::Step(Box::new(failure(host, &command, &output))))
+            }
+        })
+        .await
+}
+
+/// What failed, and its last words: the last lines of both streams, standard error last.
+pub(super) fn failure(host: &Host, command: &Command, output: &Output) -> StepFailure {
+    let text = format!("{}\n{}", output.text(), output.errors());
+    let all: Vec<&str> = text.lines().filter(|line| !line.trim().is_empty()).collect();
+    let said = all.get(all.len().saturating_sub(20)..).unwrap_or_default().join("\n");
+    StepFailure {
+        host: host.name.to_string(),
+        step: command.step.clone(),
+        kind: FailureKind::Exit,
+        code: output.code,
+        said,
+    }
+}
+
+/// Runs the same work on all hosts at once, waits for all, and reports the first failure in the order of names.
+pub(super) async fn on_all<'a, F>(fleet: &'a Fleet, work: impl Fn(&'a Host) -> F) -> Result<(), ApplyError>
+where
+    F: Future<Output = Result<(), ApplyError>> + 'a,
+{
+    join_all(fleet.hosts().map(work)).await.into_iter().collect()
+}
+
+/// Describes an action for the progress display.
+pub(super) fn label(action: &Action) -> Message {
+    let description = action.description();
+    action.node.as_ref().map_or_else(|| description.clone(), |node| msg!("{node}: {description}"))
+}

@@ -1,0 +1,172 @@
+//! The health check between two actions: polls the cluster until the findings that a [`Gate`] names are good.
+
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use super::progress::Progress;
+use super::{logs, state};
+use crate::apply::error::ApplyError;
+use crate::apply::poll::{Attempt, Pace, ensure_hosts_held, poll};
+use crate::apply::run::Run;
+use crate::apply::step::waiting_for;
+use crate::cluster::NodeName;
+use crate::component::{self, Ends, Gate, patroni};
+use crate::health::{Finding, Level, Probes, Scope};
+use crate::message::{Message, ToMessage, msg};
+use crate::observe::probe::{self, Depth};
+use crate::observe::{Events, Observation, RunContext};
+use crate::plan::{Action, Verb};
+use crate::verify;
+
+/// The minimum time between two requests that trigger Patroni's HA loop.
+const WAKE_INTERVAL: Duration = Duration::from_millis(500);
+/// How long a wait gives the change to repair a fault that existed before the run.
+const REPAIR_GRACE: Duration = Duration::from_secs(5);
+/// The interval between progress messages.
+const REPORT_INTERVAL: Duration = Duration::from_secs(5);
+
+/// One health check, with its exceptions.
+pub(super) struct Check<'a> {
+    /// The findings that must be good, and the time limit.
+    pub(super) gate: Gate,
+    /// Prefixes of finding ids that are ignored although the gate names them.
+    pub(super) ignored: &'a [&'a str],
+    /// Faults that existed before the run. They do not fail the check.
+    pub(super) preexisting: &'a [Finding],
+    /// The unit whose journal is shown on timeout; none if empty.
+    pub(super) unit: &'a str,
+    /// Whether to trigger Patroni's HA loop, which otherwise runs every `loop_wait` seconds.
+    pub(super) wake: bool,
+    /// The changed node, for a gate that needs only that node's response.
+    pub(super) node: Option<&'a NodeName>,
+}
+
+impl Check<'_> {
+    /// Waits until the check passes, as one step. Returns all findings of the last attempt.
+    pub(super) async fn wait(&self, run: &Run<'_>) -> Result<Vec<Finding>, ApplyError> {
+        let until = self.gate.until.to_message();
+        run.events.step("", waiting_for(&until), Box::pin(self.poll_until_passed(run, &until))).await
+    }
+
+    async fn poll_until_passed(&self, run: &Run<'_>, until: &Message) -> Result<Vec<Finding>, ApplyError> {
+        let mut progress = Progress::new();
+        let mut woken = None;
+        // A full check is the last chance to see a repair take effect.
+        let grace = if self.is_full() { REPAIR_GRACE * 3 } else { REPAIR_GRACE };
+        let last = poll(Duration::from_secs(self.gate.seconds), Pace::Adaptive, async |timer| {
+            let (probes, non_members) = self.probe(run).await;
+            let findings = run.observation.judge(run.context, &probes, self.gate.scope);
+            let missing = self.failing(run, &findings, &non_members);
+            let new: Vec<&Finding> = missing.iter().filter(|finding| !self.is_preexisting(finding)).collect();
+            if missing.is_empty() || (new.is_empty() && timer.elapsed() > grace) {
+                return Ok(Attempt::Done(Ok(findings)));
+            }
+            ensure_hosts_held(run.fleet, until)?;
+            let awaited = |name: &NodeName| {
+                new.iter().any(|finding| finding.nodes.is_empty() || finding.nodes.contains(name.as_str()))
+            };
+            let progressing =
+                !self.gate.hurries && progress.update(&verify::cluster_state(run.context.cluster, &probes), awaited);
+            if progressing {
+                timer.extend();
+            }
+            if timer.report_due(REPORT_INTERVAL) {
+                timer.report(run.events, until, &missing);
+            }
+            // Patroni reports a failed copy as stopped only until its next cycle, so it is not woken during a copy.
+            if self.wake && !progressing && woken.is_none_or(|at: Instant| at.elapsed() >= WAKE_INTERVAL) {
+                woken = Some(Instant::now());
+                state::wake_patroni(run, None).await;
+            }
+            Ok(Attempt::Pending(Err(missing)))
+        });
+        match last.await? {
+            Ok(findings) => Ok(findings),
+            Err(missing) => {
+                let journal = logs::of_all_hosts(run.fleet, self.unit).await;
+                Err(ApplyError::Gate { until: until.clone(), seconds: self.gate.seconds, missing, journal })
+            }
+        }
+    }
+
+    /// Returns whether the gate needs the expensive probes: SQL queries, a write through the VIP, and connections between the nodes.
+    fn is_full(&self) -> bool {
+        let ids = self.gate.findings;
+        let needs_sql = ids.is_empty() || ids.iter().any(|id| id.starts_with("sql") || id.starts_with("backup"));
+        self.gate.scope == Scope::Everything && needs_sql
+    }
+
+    /// Probes the hosts. Also returns the nodes that are not members at this step, whose responses are discarded.
+    async fn probe<'r>(&self, run: &Run<'r>) -> (Probes, Vec<&'r NodeName>) {
+        let Run { context, fleet, events, observation } = *run;
+        let depth = if self.is_full() { Depth::Everything } else { Depth::Health };
+        let mut probes = match self.node.filter(|_| self.gate.own_answer) {
+            Some(node) => probe::ask_one(context, fleet, &observation.hosts, node).await,
+            None => probe::ask(context, fleet, &observation.hosts, depth).await,
+        };
+        let non_members = non_members(context, observation, events);
+        for name in &non_members {
+            probes.insert((*name).clone(), Err(msg!("the node is not a member of the cluster at this step").into()));
+        }
+        if self.is_full() && !non_members.is_empty() {
+            probe::write_elsewhere(context, fleet, &observation.hosts, &mut probes).await;
+        }
+        (probes, non_members)
+    }
+
+    /// Returns the findings that keep the check from passing.
+    fn failing(&self, run: &Run<'_>, findings: &[Finding], non_members: &[&NodeName]) -> Vec<Finding> {
+        // Reads fail or are stale while replicas lag. That is caused by the workload, and is reported at the end.
+        let lags = findings.iter().any(|finding| finding.id == patroni::LAG);
+        let mut failing = run.observation.unexcused(run.context, findings.to_vec(), non_members);
+        failing.retain(|finding| {
+            finding.level != Level::Ok && self.requires(finding) && !(lags && finding.id == "sql.read")
+        });
+        failing
+    }
+
+    fn requires(&self, finding: &Finding) -> bool {
+        let matches = |ids: &[&str]| ids.iter().any(|id| finding.id.starts_with(id));
+        match self.gate.findings {
+            [] => component::finding_kind(finding.id).ends != Ends::Never,
+            ids => matches(ids) && !matches(self.ignored),
+        }
+    }
+
+    /// Whether it was so before. What is said of a replica changes its words with its state.
+    fn is_preexisting(&self, finding: &Finding) -> bool {
+        let replicas = patroni::OF_REPLICAS.contains(&finding.id) && !finding.nodes.is_empty();
+        // Replicas that wait for a new password recover one at a time, as each gets its file.
+        let same =
+            |one: &Finding| one.id == finding.id && one.nodes.is_superset(&finding.nodes) && one.level == finding.level;
+        // Two findings of one check on one subject can describe different faults, such as two different parameters. Only an identical
+        // finding is excused, so that a change cannot add a fault unnoticed. The remedy changes once the cause is repaired.
+        let equal = |one: &Finding| *one == Finding { remedy: one.remedy.clone(), ..finding.clone() };
+        self.preexisting.iter().any(|one| equal(one) || (replicas && same(one)))
+    }
+}
+
+/// Returns the nodes that do not belong to the cluster at this moment: those that leave it, and those to which the component under way comes only
+/// after it has told the others. What is said of them is no fault.
+pub(crate) fn non_members<'a>(
+    context: &RunContext<'_>,
+    observation: &'a Observation,
+    events: &Events,
+) -> Vec<&'a NodeName> {
+    let (actions, states) = (&observation.plan.actions, events.actions());
+    let mut leaving = actions.iter().filter(|action| action.verb == Verb::Leave).peekable();
+    if leaving.peek().is_some() {
+        let leaving = leaving.filter_map(|action| action.node.as_ref());
+        let out = leaving.chain(&observation.cluster_state.voters.removed);
+        return out.filter(|name| context.cluster.node(name).is_some()).collect();
+    }
+    let under_way = states.last().and_then(|(id, _)| actions.iter().find(|action| action.id == *id));
+    let starts_later = |action: &&Action| {
+        // Before a firewall lets newcomers in, nothing of them runs.
+        let comes = action.node.as_ref().is_some_and(|name| !observation.cluster_state.members.contains(name));
+        let waits = |one: &Action| one.component == action.component || (comes && one.component.is_firewall());
+        action.verb == Verb::Start && under_way.is_some_and(waits) && !states.iter().any(|(id, _)| *id == action.id)
+    };
+    actions.iter().filter(starts_later).filter_map(|action| action.node.as_ref()).collect()
+}

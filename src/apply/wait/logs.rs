@@ -1,0 +1,28 @@
+//! Reads the journal of a unit, which an error shows after a timeout.
+
+use crate::host::{Command, Fleet, Host};
+use crate::message::msg;
+
+/// The last lines of a unit's journal on every host.
+pub(super) async fn of_all_hosts(fleet: &Fleet, unit: &str) -> String {
+    if unit.is_empty() {
+        return String::new();
+    }
+    let mut text = String::new();
+    for (name, answer) in fleet.ask_all(|_| last_lines(unit)).await {
+        for line in answer.map(|output| output.text()).unwrap_or_default().lines() {
+            text.extend([name.as_str(), " ", unit, ": ", line, "\n"]);
+        }
+    }
+    text
+}
+
+/// The last lines of a unit's journal on one host; none if it can't be asked.
+pub(crate) async fn of_host(host: &Host, unit: &str) -> String {
+    host.run(&last_lines(unit)).await.map(|output| output.text()).unwrap_or_default()
+}
+
+fn last_lines(unit: &str) -> Command {
+    let script = r#"journalctl -u "$1" -n 12 --no-pager -o cat 2>/dev/null || systemctl status --no-pager -n 12 "$1""#;
+    Command::new("log", msg!("reading the service log"), script).arg(unit)
+}

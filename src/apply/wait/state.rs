@@ -1,0 +1,88 @@
+//! Queries the state of the cluster, once or until it meets a condition.
+
+use std::time::Duration;
+
+use serde_json::json;
+
+use crate::apply::call::CALL;
+use crate::apply::error::ApplyError;
+use crate::apply::poll::{Attempt, Pace, poll};
+use crate::apply::run::Run;
+use crate::cluster::{Endpoint, NodeName};
+use crate::health::{ClusterState, Finding};
+use crate::host::{Command, Host};
+use crate::message::{Message, msg};
+use crate::observe::probe::{self, Depth};
+use crate::verify;
+
+/// How the cluster stands now.
+pub(crate) async fn query(run: &Run<'_>) -> ClusterState {
+    let probes = probe::ask(run.context, run.fleet, &run.observation.hosts, Depth::Health).await;
+    verify::cluster_state(run.context.cluster, &probes)
+}
+
+/// Wakes every Patroni, or `only` one; one that does not listen yet is no failure. The request takes out a setting that nobody has: Patroni
+/// compares, writes nothing, and looks at its cluster at once (api.py, `do_PATCH_config`).
+pub(crate) async fn wake_patroni(run: &Run<'_>, only: Option<&NodeName>) {
+    let cluster = run.context.cluster;
+    let question = |host: &Host| {
+        let node = cluster.node(&host.name);
+        let url = node.map(|node| cluster.url(Endpoint::Patroni, node) + "/config").unwrap_or_default();
+        let asked = json!({"method": "PATCH", "url": url, "body": {"quorate-wake": null}, "login": true, "timeout": 2});
+        let python = run.observation.python(&host.name);
+        Command::new("wake", msg!("triggering Patroni's HA loop"), r#"exec "$1" -I -c "$2""#)
+            .args([python, CALL.to_owned()])
+            .stdin(asked.to_string())
+    };
+    run.fleet.ask_some(|host| only.is_none_or(|name| *name == host.name).then(|| question(host))).await;
+}
+
+/// Repeats `check` until it returns no findings, and fails with the last ones after `limit`. Between two attempts it triggers the HA
+/// loop of every Patroni, or of `only` one.
+pub(crate) async fn wait_until_clear(
+    run: &Run<'_>,
+    until: Message,
+    limit: Duration,
+    only: Option<&NodeName>,
+    mut check: impl AsyncFnMut() -> Result<(), Vec<Finding>>,
+) -> Result<(), ApplyError> {
+    let last = poll(limit, Pace::Adaptive, async |_| {
+        let result = check().await;
+        if result.is_err() {
+            wake_patroni(run, only).await;
+        }
+        Ok(Attempt::done_if(result.is_ok(), result))
+    });
+    last.await?.map_err(|missing| ApplyError::Gate { until, seconds: limit.as_secs(), missing, journal: String::new() })
+}
+
+/// Queries the cluster until its state meets `condition`. On timeout, returns the last state.
+pub(crate) async fn wait_for(
+    run: &Run<'_>,
+    limit: Duration,
+    condition: impl Fn(&ClusterState) -> bool,
+) -> Result<ClusterState, ApplyError> {
+    poll(limit, Pace::Millis(200), async |_| {
+        let state = query(run).await;
+        Ok(Attempt::done_if(condition(&state), state))
+    })
+    .await
+}
+
+/// Like [`wait_for`], for a condition that Patroni brings about in its HA loop. It triggers that loop on every node, or on `only` one,
+/// and returns whether the condition was met in time.
+pub(crate) async fn wait_for_patroni(
+    run: &Run<'_>,
+    limit: Duration,
+    only: Option<&NodeName>,
+    condition: impl Fn(&ClusterState) -> bool,
+) -> Result<bool, ApplyError> {
+    poll(limit, Pace::Millis(200), async |_| {
+        let met = condition(&query(run).await);
+        if !met {
+            wake_patroni(run, only).await;
+        }
+        Ok(Attempt::done_if(met, met))
+    })
+    .await
+}
