@@ -15,6 +15,7 @@ extern crate self as quorate;
 
 pub mod apply;
 pub mod artifact;
+pub mod backup;
 pub mod cluster;
 pub mod component;
 pub mod health;

@@ -1,5 +1,6 @@
 //! What an operator asks of a running cluster beside its inventory: the same look, lock, journal, steps and gates as a change of it.
 
+use super::database::restore;
 use super::error::ApplyError;
 use super::install::upgrade;
 use super::rollout::activate;
@@ -30,12 +31,15 @@ pub async fn operate(
     stop_if_requested(events)?;
     events.send(Event::Phase { name: "observe" });
     let mut observation = look(context, fleet, events, operation).await?;
-    let offered;
-    let operation = if let Operation::Upgrade(asked) = operation {
-        offered = Operation::Upgrade(upgrade::offers(context, fleet, events, &observation, asked).await?);
-        &offered
-    } else {
-        operation
+    let operation = &match operation {
+        Operation::Upgrade(asked) => {
+            Operation::Upgrade(upgrade::offers(context, fleet, events, &observation, asked).await?)
+        }
+        // A restart of all nodes excludes the skipped hosts.
+        Operation::Restart(named) if named.is_empty() && !fleet.left_out().is_empty() => {
+            Operation::Restart(fleet.hosts().map(|host| host.name.clone()).collect())
+        }
+        other => other.clone(),
     };
     observation.turn_to(context, operation)?;
     if observation.plan.is_empty() {
@@ -49,7 +53,13 @@ pub async fn operate(
         }
         let run = Run { context, fleet, events, observation: &observation };
         record::in_history(&run, run_id, None, activate::run_actions(&run, run_id)).await?;
-        Ok(Outcome { changed: true, generation: None, findings: remaining_findings(&run).await?, goes_on: false })
+        let findings = remaining_findings(&run).await?;
+        // A backup makes the replicas lag, so it starts only after the verification.
+        let restored = observation.plan.actions.iter().find(|action| action.verb == Verb::Restore);
+        if let Some(leader) = restored.and_then(|action| action.node.as_ref()) {
+            restore::start_backup(&run, leader).await?;
+        }
+        Ok(Outcome { changed: true, generation: None, findings, goes_on: false })
     })
     .await
 }
@@ -103,7 +113,7 @@ async fn remaining_findings(run: &Run<'_>) -> Result<Vec<Finding>, ApplyError> {
     } else {
         health::transient_faults_cleared(run).await
     };
-    // Consequences of the operation: maintenance mode, a first backup that has only just started, a node that has left.
+    // Consequences of the operation: maintenance mode, restored data without a backup, a node that has left.
     let expected = |finding: &Finding| match finding.id {
         "patroni.flags" => does(&[Verb::Pause]),
         "backup.last" => does(&[Verb::Restore]),

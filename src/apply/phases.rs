@@ -57,6 +57,34 @@ pub async fn apply(
     .await
 }
 
+/// The options of [`apply_stages`].
+#[derive(Debug, Clone, Copy)]
+pub struct Options {
+    /// Stop after the first stage of a change that has several.
+    pub one_stage: bool,
+    /// Once the change is complete, delete old passwords and keys from the earlier generations.
+    pub forget_old: bool,
+}
+
+/// Repeats [`apply`] until a change with several stages is complete, or its next stage needs a host that was skipped.
+pub async fn apply_stages(
+    context: &RunContext<'_>,
+    fleet: &mut Fleet,
+    events: &Events,
+    options: Options,
+    approve: impl AsyncFn(&Observation) -> Result<(), ApplyError>,
+) -> Result<Outcome, ApplyError> {
+    loop {
+        let outcome = Box::pin(apply(context, fleet, events, &approve)).await?;
+        if options.one_stage || !outcome.goes_on || !outcome.changed {
+            if options.forget_old && outcome.is_complete() {
+                record::forget_old(context.operator, fleet, events).await?;
+            }
+            return Ok(outcome);
+        }
+    }
+}
+
 /// Queries the hosts and computes the plan.
 async fn observe(context: &RunContext<'_>, fleet: &Fleet, events: &Events) -> Result<Observation, ApplyError> {
     // A signal may have arrived during the previous part of the change.

@@ -45,23 +45,54 @@ pub(super) async fn in_history<T>(
     result
 }
 
+/// Runs an operator's request that has no plan under the cluster lock, and records it in the run history as one action.
+pub(crate) async fn locked_and_recorded<E: From<ApplyError> + ToString>(
+    operator: &Operator,
+    fleet: &mut Fleet,
+    action: &str,
+    exit_code: fn(&E) -> u8,
+    work: impl AsyncFnOnce(&Fleet) -> Result<(), E>,
+) -> Result<(), E> {
+    let (events, _received) = Events::channel();
+    lock::with_lock(operator, fleet, async |fleet, run_id| {
+        append(fleet, &events, &[start_record(operator, run_id, None, vec![action.to_owned()], Vec::new())], true)
+            .await?;
+        let done = work(fleet).await;
+        let (exit, result) =
+            done.as_ref().map_or_else(|error| (exit_code(error), error.to_string()), |()| (0, "ok".to_owned()));
+        let end = Record::End { run: run_id.to_owned(), at: run::now(), exit: exit.into(), result };
+        let written = append(fleet, &events, &[end], true).await;
+        Ok(done.and(written.map_err(E::from)))
+    })
+    .await?
+}
+
 /// Records the planned actions, and the generation that the run will create, if any.
 async fn write_start(run: &Run<'_>, run_id: &str, generation: Option<u32>) -> Result<(), ApplyError> {
     let (operator, plan) = (run.context.operator, &run.observation.plan);
-    let record = Record::Begin {
+    let actions = plan.actions.iter().map(|action| action.id.clone()).collect();
+    let sensitive = plan::sensitive(plan, &run.observation.hosts);
+    let sensitive = sensitive.iter().map(|change| change.to_message().english().to_owned()).collect();
+    write(run, &[start_record(operator, run_id, generation, actions, sensitive)]).await
+}
+
+fn start_record(
+    operator: &Operator,
+    run_id: &str,
+    generation: Option<u32>,
+    actions: Vec<String>,
+    sensitive: Vec<String>,
+) -> Record {
+    Record::Begin {
         run: run_id.to_owned(),
         at: run::now(),
         who: format!("{}@{}", operator.user, operator.machine),
         command: operator.command.clone(),
         inventory: sha256(operator.inventory.as_bytes()),
         generation,
-        actions: plan.actions.iter().map(|action| action.id.clone()).collect(),
-        sensitive: plan::sensitive(plan, &run.observation.hosts)
-            .iter()
-            .map(|change| change.to_message().english().to_owned())
-            .collect(),
-    };
-    write(run, &[record]).await
+        actions,
+        sensitive,
+    }
 }
 
 /// Writes how it ended. A host that can't be reached any more does not hide why the run failed.
@@ -84,10 +115,14 @@ async fn write_end<T>(run: &Run<'_>, run_id: &str, done: &Result<T, ApplyError>)
 }
 
 async fn write(run: &Run<'_>, records: &[Record]) -> Result<(), ApplyError> {
-    let written = run.fleet.hosts().map(|host| step(run.events, host, journal::append(records)));
-    let mut written = join_all(written).await;
-    // What an operator asks has no files. It may be about a host whose disk takes nothing any more: the others remember it.
-    if run.observation.plan.nodes.is_empty() && written.iter().any(Result::is_ok) {
+    append(run.fleet, run.events, records, run.observation.plan.nodes.is_empty()).await
+}
+
+/// Appends to the run history of every host. For an operator's request, one host is enough: the request may be the remedy for a
+/// full disk on another host.
+async fn append(fleet: &Fleet, events: &Events, records: &[Record], is_request: bool) -> Result<(), ApplyError> {
+    let mut written = join_all(fleet.hosts().map(|host| step(events, host, journal::append(records)))).await;
+    if is_request && written.iter().any(Result::is_ok) {
         written.retain(|one| !matches!(one, Err(ApplyError::Step(_))));
     }
     written.into_iter().try_for_each(|one| one.map(drop))

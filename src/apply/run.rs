@@ -1,7 +1,5 @@
 //! The inputs that the steps of a run share.
 
-use std::time::SystemTime;
-
 use super::error::ApplyError;
 use crate::cluster::{Endpoint, NodeName};
 use crate::health::{Finding, Level, Verdict};
@@ -12,7 +10,7 @@ use crate::plan::NodePlan;
 
 /// Now, as RFC 3339 in UTC.
 pub(super) fn now() -> String {
-    humantime::format_rfc3339_seconds(SystemTime::now()).to_string()
+    format!("{:.0}", jiff::Timestamp::now())
 }
 
 /// What a run ended with.

@@ -17,6 +17,7 @@ mod error;
 pub(crate) mod hostile;
 mod looks;
 mod part;
+mod pin;
 mod recipe;
 #[cfg(test)]
 pub(crate) mod server;
@@ -28,5 +29,6 @@ pub use bundle::Bundle;
 pub use catalogue::{Catalogue, Input};
 pub use download::{Downloader, fetch};
 pub use error::ArtifactError;
+pub use pin::{PinError, pin_modules};
 pub use recipe::{Recipe, system};
 pub use store::Store;

@@ -1,13 +1,8 @@
-//! Reads the inventory and the secrets file, and reports their errors and warnings with file, line and column.
+//! The errors and warnings about the inventory and the secrets file, in the form that `--json` prints.
 
-use quorate::cluster::{Cluster, Secrets};
 use quorate::inventory::{self, Diagnostics, Line, SecretError};
 use quorate::report::Style;
 use serde::Serialize;
-use unicode_width::UnicodeWidthStr as _;
-
-use super::context::Context;
-use super::failure::Failure;
 
 /// An error or a warning about one position in a file, as `--json` prints it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -59,58 +54,19 @@ pub(super) struct Warnings {
 }
 
 impl Warnings {
+    /// Records warnings. Returns whether they are new.
+    pub(super) fn add(&mut self, diagnostics: &Diagnostics) -> bool {
+        let problems = FileProblem::all(diagnostics);
+        let is_new = problems.first().is_some_and(|first| !self.shown.contains(first));
+        if is_new {
+            self.shown.extend(problems);
+        }
+        is_new
+    }
+
     /// Returns the warnings that were not yet written as JSON records, and marks them as written.
     pub(super) fn unwritten(&mut self) -> &[FileProblem] {
         &self.shown[std::mem::replace(&mut self.written, self.shown.len())..]
-    }
-}
-
-impl Context {
-    /// Reads and validates the inventory.
-    pub(crate) fn cluster(&self) -> Result<Cluster, Failure> {
-        self.cluster_of(&inventory::read_text(&self.inventory)?)
-    }
-
-    /// Validates the text of the inventory, and shows its warnings.
-    pub(crate) fn cluster_of(&self, text: &str) -> Result<Cluster, Failure> {
-        let (cluster, warnings) = inventory::load_for(self.purpose, text, &self.inventory)?;
-        self.warn(&warnings);
-        Ok(cluster)
-    }
-
-    /// Reads the secrets of a cluster, for a command that does not need the `certificates` secret.
-    pub(crate) fn secrets(cluster: &Cluster) -> Result<Secrets, Failure> {
-        Ok(inventory::read_secrets_with_warnings(&mut cluster.clone())?.0)
-    }
-
-    /// Reads the secrets of a cluster, and shows the warnings about the secrets file. Turns TLS off for the files of a release
-    /// without TLS.
-    pub(crate) fn checked_secrets(&self, cluster: &mut Cluster) -> Result<Secrets, Failure> {
-        let (secrets, warnings) = inventory::read_secrets_with_warnings(cluster)?;
-        self.warn(&warnings);
-        Ok(secrets)
-    }
-
-    fn warn(&self, diagnostics: &Diagnostics) {
-        let (problems, mut warnings) = (FileProblem::all(diagnostics), self.warnings.borrow_mut());
-        if problems.first().is_some_and(|first| !warnings.shown.contains(first)) {
-            print(diagnostics, self.err);
-            warnings.shown.extend(problems);
-        }
-    }
-}
-
-/// Prints diagnostics on standard error. The explanations are wrapped; the lines from the file are not.
-pub(super) fn print(diagnostics: &Diagnostics, style: Style) {
-    for line in diagnostics.lines() {
-        match line {
-            Line::Prose { head, text } => {
-                let head = head.translate(style.language);
-                let text = style.lines(head.width(), &style.translate(text)).join("\n");
-                Context::note(&format!("{head}{}", text.trim_start()));
-            }
-            Line::Source(text) => Context::note(&text.translate(style.language)),
-        }
     }
 }
 

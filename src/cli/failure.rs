@@ -4,8 +4,10 @@ use std::fmt;
 use std::path::Path;
 
 use quorate::apply::ApplyError;
+use quorate::backup::BackupError;
 use quorate::cluster::{Secrets, exit};
 use quorate::health::Finding;
+use quorate::host::HostError;
 use quorate::inventory::{Diagnostics, SecretError};
 use quorate::message::{Language, Message, ToMessage, msg};
 use quorate::observe::ObserveError;
@@ -19,8 +21,8 @@ pub(crate) struct Failure {
     pub(crate) code: u8,
     /// What went wrong; may have many lines.
     pub(crate) message: Message,
-    /// What the failing program said.
-    pub(crate) detail: Option<String>,
+    /// The output of the program that failed.
+    pub(crate) detail: Option<Message>,
     /// What was found, where findings are the reason.
     pub(crate) findings: Vec<Finding>,
     /// What to do next.
@@ -60,19 +62,19 @@ impl Failure {
         )
     }
 
-    /// The last net: what programs on hosts said is shown only without secrets.
+    /// Hides secrets in the output of programs on the hosts.
     pub(crate) fn redacted(mut self, secrets: &Secrets) -> Self {
         let redact = |text: &str| secrets.redact(text);
         self.message = self.message.map_verbatim(&redact);
-        self.detail = self.detail.as_deref().map(redact);
+        self.detail = self.detail.map(|detail| detail.map_verbatim(&redact));
         for finding in &mut self.findings {
             finding.text = finding.text.map_verbatim(&redact);
         }
         self
     }
 
-    /// Returns whether an operator has ended it: by an answer, or by a signal. A terminal also goes away with its line.
-    pub(crate) fn was_wished(&self) -> bool {
+    /// Returns whether the operator canceled the command, at a prompt or by a signal. A hangup may be a lost connection instead.
+    pub(crate) fn was_canceled(&self) -> bool {
         (self.code >= exit::SIGNALS && self.code != exit::HANGUP) || self.is_declined
     }
 
@@ -95,14 +97,14 @@ impl Failure {
         serde_json::json!({
             "exit": self.code,
             "message": message,
-            "detail": self.detail,
+            "detail": self.detail.as_ref().map(Message::english),
             "hints": self.hints_in(Language::English),
             "findings": self.findings,
             "diagnostics": diagnostics,
         })
     }
 
-    /// Our own fault.
+    /// An internal error.
     pub(crate) fn bug(message: Message) -> Self {
         Self {
             code: exit::BUG,
@@ -126,7 +128,7 @@ impl From<ApplyError> for Failure {
     fn from(error: ApplyError) -> Self {
         Self {
             code: error.exit_code(),
-            detail: error.detail().filter(|detail| !detail.is_empty()),
+            detail: error.detail().filter(|detail| !detail.is_empty()).map(Message::verbatim),
             findings: error.findings().to_vec(),
             hints: error.hints(),
             is_declined: matches!(error, ApplyError::Declined),
@@ -138,6 +140,24 @@ impl From<ApplyError> for Failure {
 impl From<ObserveError> for Failure {
     fn from(error: ObserveError) -> Self {
         ApplyError::from(error).into()
+    }
+}
+
+impl From<Vec<HostError>> for Failure {
+    fn from(errors: Vec<HostError>) -> Self {
+        ObserveError::Hosts(errors).into()
+    }
+}
+
+impl From<HostError> for Failure {
+    fn from(error: HostError) -> Self {
+        vec![error].into()
+    }
+}
+
+impl From<BackupError> for Failure {
+    fn from(error: BackupError) -> Self {
+        Self { code: error.exit_code(), detail: error.detail(), hints: error.hints(), ..Self::bug(error.to_message()) }
     }
 }
 
@@ -207,10 +227,10 @@ mod tests {
     }
 
     #[test]
-    fn only_a_declined_prompt_counts_as_the_wish_of_the_user() {
-        assert!(Failure::from(ApplyError::Declined).was_wished());
-        assert!(!Failure::bug(ApplyError::Declined.to_message()).was_wished());
-        assert!(!Failure::from(ApplyError::NotApproved(no_terminal())).was_wished());
+    fn only_a_declined_prompt_counts_as_canceled() {
+        assert!(Failure::from(ApplyError::Declined).was_canceled());
+        assert!(!Failure::bug(ApplyError::Declined.to_message()).was_canceled());
+        assert!(!Failure::from(ApplyError::NotApproved(no_terminal())).was_canceled());
     }
 
     #[test]

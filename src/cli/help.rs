@@ -1,6 +1,5 @@
 //! The structure of `--help`: the groups of commands, and the notes and examples below the options.
 
-use clap::CommandFactory as _;
 use quorate::component::store::VERB;
 use quorate::message::{Language, Phrase, phrase};
 use quorate::report::{CommandGroup, grouped_help};
@@ -19,8 +18,8 @@ const GROUPS: &[CommandGroup] = &[
 ];
 
 /// Returns the command line definition with help pages in that language.
-pub(super) fn command(language: Language) -> clap::Command {
-    grouped_help(super::Cli::command(), language, GROUPS)
+pub(super) fn command(root: clap::Command, language: Language) -> clap::Command {
+    grouped_help(root, language, GROUPS)
 }
 
 /// Returns the English `after_help` of a command. An example is a command and its description, which may be empty.

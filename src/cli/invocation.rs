@@ -3,12 +3,11 @@
 use std::ffi::{OsStr, OsString};
 use std::path::Path;
 
-use clap::{ArgMatches, CommandFactory as _};
+use clap::{ArgMatches, Command};
 use quorate::cluster::{shell_path, shell_word};
 use quorate::report::Invocation;
 
-/// The environment variable that names the inventory.
-pub(super) const VARIABLE: &str = "QUORATE_INVENTORY";
+use super::options::{INVENTORY, VARIABLE};
 
 /// The options that another command may need. `--yes` and `--max-impact` are not among them, because they approve a change.
 const REPEATED: [&str; 7] =
@@ -37,9 +36,8 @@ pub(super) fn parsed(mut matches: &ArgMatches, inventory: &Path) -> Invocation {
 }
 
 /// Returns the invocation of a command line that the parser rejected, and whether it has `--json`.
-pub(super) fn rejected(arguments: &[OsString]) -> (Invocation, bool) {
-    let root = super::Cli::command();
-    let (mut command, mut names) = (&root, Vec::new());
+pub(super) fn rejected(root: &Command, arguments: &[OsString]) -> (Invocation, bool) {
+    let (mut command, mut names) = (root, Vec::new());
     let (mut inventory, mut templates, mut json) = (std::env::var_os(VARIABLE), None, false);
     let mut words = arguments.iter().skip(1).take_while(|word| *word != "--");
     while let Some(word) = words.next() {
@@ -62,12 +60,12 @@ pub(super) fn rejected(arguments: &[OsString]) -> (Invocation, bool) {
     if let Some(templates) = templates {
         invocation = invocation.with("--templates", &shell_path(templates));
     }
-    (with_inventory(invocation, Path::new(inventory.as_deref().unwrap_or(OsStr::new(super::INVENTORY)))), json)
+    (with_inventory(invocation, Path::new(inventory.as_deref().unwrap_or(OsStr::new(INVENTORY)))), json)
 }
 
 /// Adds `-i`, unless a command without it reads the same file.
 fn with_inventory(invocation: Invocation, inventory: &Path) -> Invocation {
-    let is_default = |path: &OsStr| path == super::INVENTORY;
+    let is_default = |path: &OsStr| path == INVENTORY;
     if is_default(inventory.as_os_str()) && std::env::var_os(VARIABLE).is_none_or(|path| is_default(&path)) {
         invocation
     } else {

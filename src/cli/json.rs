@@ -8,8 +8,10 @@ use quorate::message::msg;
 use quorate::report::JsonLines;
 use serde::Serialize;
 
-use super::context::{Context, Patient};
+use super::context::Context;
+use super::diagnostics;
 use super::failure::{Failed, Failure};
+use super::output::{self, Stdout};
 
 fn unwritten() -> Failed {
     Failed(msg!("could not write the JSON output"))
@@ -17,9 +19,9 @@ fn unwritten() -> Failed {
 
 impl Context {
     /// Returns the JSON lines on standard output. The first call writes the version record.
-    pub(crate) fn json_lines(&self, command: &str) -> Result<RefMut<'_, JsonLines<Patient>>, Failure> {
+    pub(crate) fn json_lines(&self, command: &str) -> Result<RefMut<'_, JsonLines<Stdout>>, Failure> {
         if self.lines.borrow().is_none() {
-            let lines = JsonLines::begin_with_inventory(Patient::new(), command, Some(&self.inventory))
+            let lines = JsonLines::begin_with_inventory(Stdout::new(), command, Some(&self.inventory))
                 .with_context(unwritten)?;
             *self.lines.borrow_mut() = Some(lines.completing(self.invocation.clone()));
         }
@@ -29,6 +31,24 @@ impl Context {
             lines.record("warning", warning).with_context(unwritten)?;
         }
         Ok(lines)
+    }
+
+    /// With `--json`, writes the version record now, so that it precedes everything else.
+    pub(crate) fn begin_json(&self, command: &str) -> Result<(), Failure> {
+        if self.json { self.json_lines(command).map(drop) } else { Ok(()) }
+    }
+
+    /// With `--json`, writes the `error` record of a failed command.
+    pub(super) fn error_record(&self, failure: &Failure) {
+        if self.json
+            && let Ok(mut lines) = self.json_lines("error")
+        {
+            let message = match failure.diagnostics() {
+                Some(diagnostics) => diagnostics::english(diagnostics, self.err),
+                None => self.err.completed(failure.message.english()),
+            };
+            let _ = lines.record("error", &failure.record(&message));
+        }
     }
 
     /// Ends a command that succeeded. With `--json`, the fields become its `result` record.
@@ -42,7 +62,7 @@ impl Context {
     /// Ends a command whose output is one text. With `--json`, the text becomes the field `text` of the `result` record.
     pub(crate) fn text_result(&self, text: &str) -> Result<ExitCode, Failure> {
         if !self.json {
-            Self::print(text);
+            output::print(text);
         }
         self.result(&serde_json::json!({"text": text}))
     }

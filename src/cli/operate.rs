@@ -1,4 +1,4 @@
-//! What `switchover` and its like share: the plan, the question, the run, the last words.
+//! Runs an operator request, such as `switchover`: shows its plan, asks for confirmation and prints the result.
 
 use std::collections::BTreeSet;
 use std::process::ExitCode;
@@ -6,18 +6,20 @@ use std::process::ExitCode;
 use clap::builder::PossibleValuesParser;
 use quorate::apply::{self, ApplyError};
 use quorate::cluster::NodeName;
+use quorate::health::Verdict;
 use quorate::message::{Message, msg};
 use quorate::observe::{Events, Observation, ObserveError, RunContext};
 use quorate::plan::Operation;
-use quorate::report::{self, Progress, table};
+use quorate::report::{self, table};
 use serde_json::json;
 
 use super::context::Context;
 use super::failure::{Failure, no_terminal};
 use super::run_input::RunInput;
 use super::skip::Skip;
+use super::{output, plan_output, progress};
 
-/// Options of the verbs that go from node to node.
+/// Options of the commands that act on one node at a time.
 #[derive(Debug, clap::Args)]
 pub(crate) struct NodeByNode {
     /// Act only on these nodes (default: all nodes)
@@ -33,12 +35,12 @@ pub(crate) struct NodeByNode {
     ignore: Vec<String>,
 }
 
-/// What makes a switchover dear, and not unsafe.
+/// The checks for conditions that make a switchover slow or disruptive, but not unsafe.
 pub(crate) const IGNORABLE: [&str; 5] =
     ["change.transaction", "change.lag", "change.slot_sync", "change.roles", "change.extensions"];
 
 impl NodeByNode {
-    /// Does on the named nodes, or on all, what an operator asks; nobody named is an empty set.
+    /// Runs an operation on the named nodes. An empty set means all nodes.
     pub(crate) fn run(
         &self,
         context: &Context,
@@ -58,64 +60,45 @@ impl NodeByNode {
     }
 }
 
-/// What an operator asks, and how.
+/// An operator request with its options.
 pub(crate) struct Request<'a> {
-    /// The verb with its arguments, as it is typed.
+    /// The command with its arguments, as it is typed.
     pub(crate) words: &'a str,
     pub(crate) operation: Operation,
-    /// Whether it was said already that it may be done.
+    /// Whether the confirmation is skipped.
     pub(crate) yes: bool,
-    /// Checks that do not forbid it.
+    /// The checks to ignore.
     pub(crate) ignored: BTreeSet<String>,
-    /// Hosts that it may do without.
+    /// The nodes that may be skipped.
     pub(crate) skip: &'a Skip,
 }
 
 impl Request<'_> {
-    /// The verb alone.
+    /// Returns the name of the command.
     fn verb(&self) -> &str {
         self.words.split(' ').next().unwrap_or_default()
     }
 }
 
-/// Shows what would be done, asks, does it, and says how the cluster stands.
+/// Runs a request, and prints the remaining problems of the cluster.
 pub(crate) fn run(context: &Context, request: &Request<'_>) -> Result<ExitCode, Failure> {
     let input = RunInput::read(context, request.words, request.ignored.clone())?;
     let run = input.run_context();
-    if context.json {
-        drop(context.json_lines(request.verb())?);
-    }
-    let mut progress = Progress::new(context.err, context.live, Context::note);
-    let (events, received) = Events::channel();
-    let switch = events.switch();
-    let work = async {
+    let (outcome, progress) = progress::follow(context, request.verb(), async |events| {
         let mut fleet = request.skip.fleet(&input.cluster).await?;
-        let operation = match &request.operation {
-            // All that there are.
-            Operation::Restart(named) if named.is_empty() && !fleet.left_out().is_empty() => {
-                Operation::Restart(fleet.hosts().map(|host| host.name.clone()).collect())
-            }
-            other => other.clone(),
-        };
-        let work = async {
-            let approve = async |observation: &Observation| ask(context, request, &run, observation).await;
-            let outcome = apply::operate(&run, &mut fleet, &events, &operation, approve).await;
-            drop(events);
-            outcome
-        };
-        let (outcome, ()) = tokio::join!(work, super::apply::show(context, request.verb(), received, &mut progress));
+        let approve = async |observation: &Observation| ask(context, request, &run, observation).await;
+        let outcome = apply::operate(&run, &mut fleet, events, &request.operation, approve).await;
         fleet.close().await;
         outcome.map_err(|error| failed(context, request, error).redacted(&input.secrets))
-    };
-    let outcome = Context::block_on_run(&switch, work)?;
-    let code = super::verify::code(&outcome.findings);
+    })?;
+    let code = Verdict::of(&outcome.findings).level().exit_code();
     if context.json {
         let result = json!({"exit": code, "changed": outcome.changed, "findings": outcome.findings});
         context.json_lines(request.verb())?.record("result", &result)?;
         return Ok(ExitCode::from(code));
     }
     if !outcome.findings.is_empty() {
-        Context::print(&table(&outcome.findings, true, context.out));
+        output::print(&table(&outcome.findings, true, context.out));
     }
     context.say(match progress.moved() {
         Some(moved) => report::moved(moved),
@@ -125,14 +108,14 @@ pub(crate) fn run(context: &Context, request: &Request<'_>) -> Result<ExitCode, 
     Ok(ExitCode::from(code))
 }
 
-/// Says at once what would refuse it, and does nothing: for what is asked only after hours.
-pub(crate) fn possible(context: &Context, request: &Request<'_>) -> Result<(), Failure> {
+/// Runs only the preflight checks of a request, so that it is not refused after hours of preparation.
+pub(crate) fn preflight(context: &Context, request: &Request<'_>) -> Result<(), Failure> {
     if !request.yes && !context.can_ask() {
         return Err(failed(context, request, ApplyError::NotApproved(no_terminal())));
     }
     let input = RunInput::read(context, request.words, request.ignored.clone())?;
     let run = input.run_context();
-    let (events, _nobody) = Events::channel();
+    let (events, _received) = Events::channel();
     let work = async {
         let mut fleet = request.skip.fleet(&input.cluster).await?;
         let declined = async |_: &Observation| Err(ApplyError::Declined);
@@ -143,7 +126,7 @@ pub(crate) fn possible(context: &Context, request: &Request<'_>) -> Result<(), F
             Err(error) => Err(failed(context, request, error).redacted(&input.secrets)),
         }
     };
-    Context::block_on(context.watched(msg!("running the preflight checks"), work))
+    context.step(msg!("running the preflight checks"), work)
 }
 
 /// Shows the plan, and asks at a terminal.
@@ -153,8 +136,8 @@ async fn ask(
     run: &RunContext<'_>,
     observation: &Observation,
 ) -> Result<(), ApplyError> {
-    super::apply::shown_so_far().await;
-    super::plan::show_before_approval(context, run, observation);
+    progress::flush().await;
+    plan_output::show_before_approval(context, run, observation);
     if request.yes {
         return Ok(());
     }
@@ -169,7 +152,7 @@ async fn ask(
     }
 }
 
-/// Says how the same is done where nobody can be asked.
+/// Converts the error of a prompt. Without a terminal, the hint names `--yes`.
 pub(super) fn not_approved(context: &Context, words: &str, error: ApplyError) -> Failure {
     let hints = match &error {
         ApplyError::NotApproved(_) => {
@@ -186,7 +169,7 @@ pub(super) fn run_again(command: &str) -> Message {
     msg!("Run `{command}` again to start from the current state of the cluster.")
 }
 
-/// What `apply` would say to do next is not what whoever typed another verb does.
+/// Converts an error, and replaces the hints that name `apply`.
 fn failed(context: &Context, request: &Request<'_>, error: ApplyError) -> Failure {
     let command = context.command(request.words);
     let hint = match &error {
@@ -198,7 +181,7 @@ fn failed(context: &Context, request: &Request<'_>, error: ApplyError) -> Failur
         ApplyError::Step(_) | ApplyError::Lost(_) | ApplyError::Gate { .. } | ApplyError::Moved(_)
             if matches!(request.operation, Operation::Restore(_)) =>
         {
-            // To do it again would exchange the data a second time, if it is exchanged already.
+            // If the data was already replaced, repeating the command would replace it again.
             msg!(
                 "Run `quorate verify` to check the state of the cluster, and `quorate apply` to complete the remaining steps. Then check which data the cluster has before you do anything else."
             )

@@ -1,26 +1,32 @@
-//! The operator's side of a run: the inventory and all that comes with it, read once.
+//! The inputs of a run on the control machine: the inventory, secrets, templates, download catalog and cache.
 
 use std::collections::BTreeSet;
+use std::path::PathBuf;
 
+use quorate::apply::{self, ApplyError};
 use quorate::artifact::{Bundle, Catalogue, Store};
 use quorate::cluster::{Cluster, Secrets};
 use quorate::component::Templates;
 use quorate::inventory;
-use quorate::message::{Message, msg};
-use quorate::observe::{Operator, RunContext};
+use quorate::message::{Message, Phrase, msg, phrase};
+use quorate::observe::{Events, Observation, Operator, RunContext, VipWrite};
 
 use super::context::Context;
 use super::failure::Failure;
 use super::skip::Skip;
+use super::sudo;
 
-/// All that a run works with.
+/// The step that is shown while a command collects the state of the hosts.
+pub(super) const CHECKING_HOSTS: Phrase = phrase!("checking all hosts");
+
+/// The inputs of a run.
 pub(crate) struct RunInput {
     pub(crate) cluster: Cluster,
     pub(crate) secrets: Secrets,
     pub(crate) operator: Operator,
     /// The bundle that packages and programs come from, if one was named.
     pub(crate) bundle: Option<Bundle>,
-    /// Hosts that it may do without.
+    /// The nodes that the run may skip.
     pub(crate) skip: Skip,
     templates: Templates,
     catalogue: Catalogue,
@@ -29,14 +35,14 @@ pub(crate) struct RunInput {
 }
 
 impl RunInput {
-    /// Reads the inventory and its secrets for a verb.
+    /// Reads the inventory and its secrets for a command.
     pub(crate) fn read(context: &Context, command: &str, ignored: BTreeSet<String>) -> Result<Self, Failure> {
         let text = inventory::read_text(&context.inventory)?;
         let cluster = context.cluster_of(&text)?;
         Self::of(context, &text, cluster, command, ignored)
     }
 
-    /// The same for another cluster than the inventory's; `text` is what the hosts keep of it.
+    /// Like [`Self::read`], for an inventory that is already parsed. The hosts store `text` with the generation.
     pub(crate) fn of(
         context: &Context,
         text: &str,
@@ -44,13 +50,13 @@ impl RunInput {
         command: &str,
         ignored: BTreeSet<String>,
     ) -> Result<Self, Failure> {
-        super::sudo::ready(&cluster)?;
+        sudo::ready(&cluster)?;
         Ok(Self {
             secrets: context.checked_secrets(&mut cluster)?,
             templates: context.templates()?,
-            catalogue: Context::catalogue(&cluster)?,
-            store: Context::store()?,
-            operator: Context::operator(command, text),
+            catalogue: catalogue(&cluster)?,
+            store: store()?,
+            operator: operator(command, text),
             cluster,
             ignored,
             bundle: None,
@@ -71,7 +77,7 @@ impl RunInput {
         self.bundle = bundle;
     }
 
-    /// Own versions that are used instead of the catalogue's: said with every plan.
+    /// Returns a note for each pinned checksum that overrides a built-in one.
     pub(crate) fn replaced(&self) -> Vec<Message> {
         let note = |pin: &String| {
             msg!(
@@ -81,7 +87,18 @@ impl RunInput {
         self.catalogue.replaced().iter().map(note).collect()
     }
 
-    /// As a run takes it.
+    /// Collects the state of the hosts and computes the plan, without changing anything.
+    pub(crate) fn preview(&self, context: &Context) -> Result<Observation, Failure> {
+        context.step(CHECKING_HOSTS, async {
+            let fleet = self.skip.fleet(&self.cluster).await?;
+            let (events, _received) = Events::channel();
+            let observation = apply::preview(&self.run_context(), &fleet, &events, VipWrite::Untested).await;
+            fleet.close().await;
+            observation.map_err(Failure::from)
+        })
+    }
+
+    /// Returns the inputs as the library takes them.
     pub(crate) fn run_context(&self) -> RunContext<'_> {
         RunContext {
             cluster: &self.cluster,
@@ -94,4 +111,36 @@ impl RunInput {
             bundle: self.bundle.as_ref(),
         }
     }
+}
+
+/// Returns the user, machine, command and inventory that the hosts record for a run.
+pub(crate) fn operator(command: &str, inventory: &str) -> Operator {
+    let text = |path: &str| std::fs::read_to_string(path).map(|text| text.trim().to_owned()).ok();
+    let var = |name: &str| std::env::var(name).ok().filter(|value| !value.is_empty());
+    Operator {
+        user: var("SUDO_USER").or_else(|| var("USER")).or_else(|| var("LOGNAME")).unwrap_or_else(|| "root".to_owned()),
+        machine: text("/proc/sys/kernel/hostname").unwrap_or_else(|| "unknown".to_owned()),
+        command: command.to_owned(),
+        inventory: inventory.to_owned(),
+    }
+}
+
+/// Returns the catalog of pinned downloads, including the inventory's pins.
+pub(crate) fn catalogue(cluster: &Cluster) -> Result<Catalogue, Failure> {
+    let embedded = Catalogue::embedded()
+        .map_err(|error| Failure::bug(msg!("the built-in download catalog is invalid: {error}")))?;
+    embedded.with(&cluster.artifacts.pins).map_err(|error| ApplyError::from(error).into())
+}
+
+/// Returns the cache of the control machine.
+fn store() -> Result<Store, Failure> {
+    let folder = |name: &str| std::env::var_os(name).filter(|value| !value.is_empty()).map(PathBuf::from);
+    let cache = folder("XDG_CACHE_HOME").or_else(|| folder("HOME").map(|home| home.join(".cache")));
+    let cache = cache.ok_or_else(|| {
+        Failure::usage(
+            msg!("could not determine the cache directory"),
+            msg!("Set the environment variable HOME or XDG_CACHE_HOME."),
+        )
+    })?;
+    Ok(Store::new(cache.join("quorate")))
 }

@@ -2,66 +2,49 @@
 
 use std::error::Error as _;
 use std::ffi::OsString;
-use std::ops::RangeInclusive;
 use std::process::ExitCode;
 
 use clap::error::{ContextKind, ContextValue, Error, ErrorKind};
 use quorate::cluster::{InvalidName, InvalidVersion, exit};
-use quorate::message::{Message, ToMessage, impl_error, msg, phrase};
+use quorate::message::{Message, ToMessage, msg, phrase};
 use quorate::report::{ColorChoice, JsonLines, Style, columns};
 
-use super::context::{Context, Patient};
 use super::failure::Failure;
+use super::options::InvalidValue;
+use super::output::{self, Stdout};
 use super::{habit, help, invocation};
 
-/// The reason why one of our value parsers rejected a value.
-#[derive(Debug)]
-pub(super) struct InvalidValue(pub(super) Message);
-
-impl ToMessage for InvalidValue {
-    fn to_message(&self) -> Message {
-        self.0.clone()
-    }
-}
-
-impl_error!(InvalidValue);
-
-/// Parses a number in a range. Unlike clap's parser for ranges, it returns an error that can be translated.
-pub(super) fn number(text: &str, range: RangeInclusive<u32>) -> Result<u32, InvalidValue> {
-    let (min, max) = (range.start(), range.end());
-    let number = text.parse().ok().filter(|number| range.contains(number));
-    number.ok_or_else(|| InvalidValue(msg!("expected an integer from {min} to {max}")))
-}
-
 /// Prints the error with a hint, and with `--json` an `error` record too. Help and version are printed here as well, with exit code 0.
-pub(super) fn report(error: &Error, arguments: &[OsString]) -> ExitCode {
+pub(super) fn report(root: &clap::Command, error: &Error, arguments: &[OsString]) -> ExitCode {
     let width = if error.use_stderr() { columns(std::io::stderr()) } else { columns(std::io::stdout()) };
     let style = Style::decide(ColorChoice::Auto, width, |name| std::env::var(name).ok());
     let is_help = matches!(error.kind(), ErrorKind::DisplayHelp | ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand);
     if is_help || !error.use_stderr() {
         // The help pages are laid out only when one of them is needed.
-        let page = is_help.then(|| help::command(style.language).try_get_matches_from(arguments).err()).flatten();
+        let page = is_help
+            .then(|| help::command(root.clone(), style.language).try_get_matches_from(arguments).err())
+            .flatten();
         let _ = page.as_ref().unwrap_or(error).print();
     }
     if !error.use_stderr() {
         return ExitCode::SUCCESS;
     }
-    let (invocation, json) = invocation::rejected(arguments);
+    let (invocation, json) = invocation::rejected(root, arguments);
     let invocation = &*Box::leak(Box::new(invocation));
     let style = Style { invocation: Some(invocation), ..style };
-    Context::use_styles(style, style);
+    output::use_styles(style, style);
     let command = format!("quorate {}", invocation.command());
     let see_help = msg!("Run `{command} --help` for more information.", command = command.trim_end());
     let hints = habit::hint(error, invocation.command()).into_iter().chain(values(error)).chain([see_help]).collect();
     let failure = Failure { code: exit::USAGE, hints, ..Failure::bug(message(error)) };
     if !is_help {
-        failure.print(style);
+        output::print_failure(&failure, style);
         if let Some((_, usage)) = context(error, ContextKind::Usage).split_once(' ') {
-            Context::note(&format!("\n{} {usage}", style.strong(style.translate(phrase!("Usage:")))));
+            output::note(&format!("\n{} {usage}", style.strong(style.translate(phrase!("Usage:")))));
         }
     }
     if json {
-        let lines = JsonLines::begin(Patient::new(), "error").map(|lines| lines.completing(invocation.clone()));
+        let lines = JsonLines::begin(Stdout::new(), "error").map(|lines| lines.completing(invocation.clone()));
         let _ = lines.and_then(|mut lines| lines.record("error", &failure.record(failure.message.english())));
     }
     ExitCode::from(exit::USAGE)

@@ -97,7 +97,8 @@ pub fn runs(journals: &BTreeMap<NodeName, Vec<Record>>, running: &BTreeSet<Strin
 pub fn last_change(runs: &[PastRun]) -> Option<&PastRun> {
     let changed = |run: &PastRun| run.result == Ending::Ok || run.is_unfinished();
     let beside = |run: &PastRun| matches!(run.command.split(' ').next(), Some("upgrade" | "restore")) && changed(run);
-    runs.iter().find(|run| run.generation.is_some() || beside(run))
+    // `restore --forget` deletes only data that is no longer in use.
+    runs.iter().find(|run| run.generation.is_some() || (beside(run) && run.command != "restore --forget"))
 }
 
 /// A run of which the journal has lost the beginning.
@@ -175,8 +176,8 @@ impl PastRun {
 }
 
 fn seconds(from: &str, to: &str) -> Option<u64> {
-    let at = |text: &str| humantime::parse_rfc3339(text).ok();
-    at(to)?.duration_since(at(from)?).ok().map(|time| time.as_secs())
+    let at = |text: &str| text.parse::<jiff::Timestamp>().ok();
+    u64::try_from(at(to)?.duration_since(at(from)?).as_secs()).ok()
 }
 
 #[cfg(test)]
@@ -248,6 +249,7 @@ mod tests {
             (run("upgrade db02", None, Ending::Ok, Some(0)), true),
             (run("upgrade", None, Ending::Interrupted, None), true),
             (run("restore 2026-12-20", None, Ending::Ok, Some(0)), true),
+            (run("restore --forget", None, Ending::Ok, Some(0)), false),
             (run("upgrade", None, Ending::Failed, Some(7)), false),
             (run("switchover db02", None, Ending::Ok, Some(0)), false),
         ] {

@@ -20,12 +20,14 @@ mod keys;
 mod lock;
 mod login;
 mod master;
+mod reach;
 #[cfg(test)]
 mod real_shell;
 mod settings;
 mod ssh;
 mod state_format;
 mod sudo;
+mod unlock;
 
 pub use change::{FileDate, Mode, NOT_ACTIVATED, UNDONE, UnitChange, confirm, undo_now};
 pub use error::HostError;
@@ -38,9 +40,11 @@ pub use hold::{Held, Hold};
 pub use keys::{HostKey, unknown_keys};
 pub use lock::{Holder, break_lock, look};
 pub use login::{as_root, log_in};
+pub use reach::{Unreachable, connect_all, connect_skipping};
 pub use ssh::connect;
 pub use state_format::STATE_FORMAT;
 pub use sudo::{give_sudo_password, has_sudo_password, sudoers};
+pub use unlock::{Locks, UnlockError};
 
 use std::pin::Pin;
 

@@ -24,6 +24,7 @@ mod schema;
 mod secret_error;
 mod secret_lines;
 mod secret_words;
+mod secrets_change;
 mod secrets_edit;
 mod secrets_file;
 mod starter;
@@ -43,6 +44,7 @@ pub use loader::{
 pub use render::Line;
 pub use schema::{document, json_schema, reference};
 pub use secret_error::SecretError;
+pub use secrets_change::{complete_rotation_hint, keys_to_add, keys_to_rotate};
 pub use secrets_edit::quoted_secret_key;
 pub use secrets_file::{keys_of_secrets_file, new_secrets, new_secrets_file, placeholder_secrets};
 pub use starter::{Login, starter};

@@ -16,6 +16,13 @@ pub(super) const WHOLE_FILE: &str = "secrets";
 pub enum SecretError {
     /// The operating system returned no random bytes.
     Random(getrandom::Error),
+    /// The requested secrets must not be added or rotated.
+    Refused {
+        /// The reason.
+        problem: Message,
+        /// What to do instead.
+        hint: Message,
+    },
     /// A file could not be read.
     File {
         /// The secret's key.
@@ -86,6 +93,7 @@ pub enum SecretError {
 impl ToMessage for SecretError {
     fn to_message(&self) -> Message {
         match self {
+            Self::Refused { problem, .. } => problem.clone(),
             Self::Random(error) => msg!("could not get random bytes from the operating system: {error}"),
             Self::File { key, file, cause, .. } if key == WHOLE_FILE => {
                 msg!("could not read the secrets file {file}: {cause}", file = file.display())
@@ -129,6 +137,7 @@ impl SecretError {
     pub fn hint(&self) -> Option<Message> {
         Some(match self {
             Self::Random(_) => return None,
+            Self::Refused { hint, .. } => hint.clone(),
             Self::File { help, .. } => help.clone(),
             Self::Permissions { file, .. } => msg!(
                 "Run `chmod 600 {file}`. If another user may have read the file, replace its secrets (docs/guides/change.md).",

@@ -1,80 +1,18 @@
 //! The backups of a cluster as a table.
 
 use std::fmt::Write as _;
-use std::time::{Duration, UNIX_EPOCH};
-
-use serde::Serialize;
-use serde_json::Value;
 
 use super::Style;
-use super::removal::size;
-use crate::message::{Message, msg, phrase};
-
-/// A backup, as pgBackRest tells of it.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct BackupSet {
-    /// Its name there.
-    pub label: String,
-    /// `full` or `incr`.
-    pub kind: String,
-    /// When it was done, in seconds since 1970: from then on every moment can be restored.
-    pub done: u64,
-    /// How long it took, in seconds.
-    pub seconds: u64,
-    /// The size of the database, in bytes.
-    pub size: u64,
-    /// What it takes in the repository, in bytes, beside those that it builds on.
-    pub stored: u64,
-    /// Whether pgBackRest found page checksum errors in it.
-    pub error: bool,
-    /// The files with these errors, relative to the data directory.
-    pub corrupt_files: Vec<String>,
-}
-
-impl BackupSet {
-    /// Reads what `pgbackrest info --output=json` prints: all backups of one cluster, the oldest first; or why there is no telling.
-    ///
-    /// # Errors
-    /// What pgBackRest says of its repository, which it answers with an empty list as well.
-    pub fn read(answer: &[u8]) -> Result<Vec<Self>, Message> {
-        let invalid = || msg!("`pgbackrest info` returned no valid output");
-        let all: Value = serde_json::from_slice(answer).map_err(|_| invalid())?;
-        // 0: all is well; 2: there is no backup yet.
-        let code = all.pointer("/0/status/code").and_then(Value::as_u64);
-        let sets = all.pointer("/0/backup").and_then(Value::as_array).filter(|_| matches!(code, Some(0 | 2)));
-        let said =
-            ["/0/repo/0/status/message", "/0/status/message"].into_iter().find_map(|path| all.pointer(path)?.as_str());
-        let sets = sets.ok_or_else(|| said.map_or_else(invalid, Message::verbatim))?;
-        Ok(sets.iter().filter_map(Self::of).collect())
-    }
-
-    fn of(set: &Value) -> Option<Self> {
-        let number = |path: &str| set.pointer(path).and_then(Value::as_u64);
-        let text = |path: &str| set.pointer(path).and_then(Value::as_str).map(str::to_owned);
-        let done = number("/timestamp/stop")?;
-        Some(Self {
-            label: text("/label")?,
-            kind: text("/type")?,
-            done,
-            seconds: done.saturating_sub(number("/timestamp/start")?),
-            size: number("/info/size")?,
-            // Bundled backups tell the second one alone.
-            stored: number("/info/repository/delta").or_else(|| number("/info/repository/size"))?,
-            error: set.pointer("/error").and_then(Value::as_bool).unwrap_or(false),
-            corrupt_files: Vec::new(),
-        })
-    }
-}
+use super::removal::{size, timestamp};
+use crate::backup::BackupSet;
+use crate::message::{msg, phrase};
 
 /// Returns the table, with how far back one can go.
 pub fn backups(sets: &[BackupSet], style: Style) -> String {
     let Some(first) = sets.first() else {
         return format!("{}\n", style.translate(msg!("There is no backup yet. Run `quorate backup now` to take one.")));
     };
-    let time = |seconds| {
-        let text = humantime::format_rfc3339_seconds(UNIX_EPOCH + Duration::from_secs(seconds)).to_string();
-        text.replace('T', " ").trim_end_matches('Z').to_owned()
-    };
+    let time = |seconds| timestamp(seconds).strftime("%F %T");
     let head = [
         phrase!("FINISHED (UTC)"),
         phrase!("TYPE"),
@@ -117,6 +55,7 @@ pub fn backups(sets: &[BackupSet], style: Style) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::message::Message;
 
     #[test]
     fn backups_are_shown_with_how_far_back_one_can_go() {

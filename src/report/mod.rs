@@ -21,7 +21,7 @@ mod removal;
 mod status;
 mod style;
 
-pub use backups::{BackupSet, backups};
+pub use backups::backups;
 pub use certificates::certificates;
 pub use change::KeyChanges;
 pub use commands::Invocation;
@@ -30,7 +30,7 @@ pub use findings::table;
 pub use help::{CommandGroup, grouped_help, help_texts, translate_help};
 pub use history::history;
 pub use json::JsonLines;
-pub use logs::{LogLine, log_lines, logs};
+pub use logs::logs;
 pub use monitoring::{nagios, prometheus};
 pub use page::page;
 pub use pages::{exit_codes, explained};

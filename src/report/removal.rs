@@ -1,7 +1,6 @@
 //! A removal for people: what goes from which host, the data and its clients last, and the sum.
 
 use std::fmt::Write as _;
-use std::time::{Duration, UNIX_EPOCH};
 
 use unicode_width::UnicodeWidthStr as _;
 
@@ -130,7 +129,7 @@ fn about(thing: &Thing) -> Message {
         facts.push(msg!("empty directory"));
     } else {
         let size = size(data.bytes);
-        let time = humantime::format_rfc3339_seconds(UNIX_EPOCH + Duration::from_secs(data.written));
+        let time = timestamp(data.written);
         facts.push(if data.whole { Message::verbatim(size) } else { msg!("more than {size}") });
         facts.push(msg!("last written {time}"));
     }
@@ -163,6 +162,15 @@ fn sum(removal: &Removal) -> Message {
         if folders > 0 { msg!("the data listed above is deleted permanently") } else { msg!("no data is deleted") };
     let impact = msg!("impact: {class} ({meaning})", class = removal.impact().as_str());
     Message::clauses([msg!("to be removed: {counts}"), impact])
+}
+
+/// Converts a Unix time that a host reported. A value beyond the year 9999 is clamped.
+pub(super) fn timestamp(seconds: u64) -> jiff::Timestamp {
+    seconds
+        .try_into()
+        .ok()
+        .and_then(|seconds| jiff::Timestamp::from_second(seconds).ok())
+        .unwrap_or(jiff::Timestamp::MAX)
 }
 
 #[cfg(test)]

@@ -3,7 +3,7 @@
 use std::fs::File;
 use std::io::{Seek as _, Write as _};
 use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant, SystemTime};
+use std::time::{Duration, Instant};
 
 use super::error::last_lines;
 use super::report::{Report, without_url_logins};
@@ -47,7 +47,7 @@ impl SelfTest {
         let summary = vec![
             ("version", settings.version.clone()),
             ("control machine", format!("{} {}", std::env::consts::OS, std::env::consts::ARCH)),
-            ("started", humantime::format_rfc3339_seconds(SystemTime::now()).to_string()),
+            ("started", format!("{:.0}", jiff::Timestamp::now())),
             ("cluster", name),
             ("durability", cluster.durability.to_string()),
             ("tls", cluster.tls.to_string()),

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::path::PathBuf;
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 
 use super::client::{Client, Login, Writer};
 use super::command::{Finished, Runner};
@@ -160,7 +160,7 @@ impl Scenario {
 
         // `restore` rejects a time that is still in the future on the control machine.
         let deadline = Deadline::after(Duration::from_secs(300));
-        while humantime::parse_rfc3339(&time).is_ok_and(|time| time > SystemTime::now()) {
+        while time.parse().is_ok_and(|time: jiff::Timestamp| time > jiff::Timestamp::now()) {
             deadline.retry(msg!("the clock of the control machine to reach {time}")).await?;
         }
         let (database, count) = (self.login.role.as_str(), "SELECT count(*) FROM written");

@@ -12,5 +12,6 @@ pub(crate) mod forecast;
 mod host_away;
 mod leave;
 mod operations;
+mod restore;
 mod rollback;
 mod secrets;

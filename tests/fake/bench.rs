@@ -156,7 +156,7 @@ impl Bench {
         world
     }
 
-    fn within<T>(&self, world: &Shared, work: impl AsyncFnOnce(&RunContext<'_>) -> T) -> T {
+    pub(crate) fn within<T>(&self, world: &Shared, work: impl AsyncFnOnce(&RunContext<'_>) -> T) -> T {
         let Self { cluster, secrets, templates, catalogue, store, operator, .. } = self;
         let bundle = self.bundle.as_ref();
         let ignored = BTreeSet::new();

@@ -409,6 +409,8 @@ impl World {
             | "checkpoint" | "copy-begun" | "allow-copy" | "mark-copy" | "unmark-copy" | "automatic-updates" => {
                 at_once(0, String::new())
             }
+            // The lab tests cover the effects of a restore. The fake only records its commands.
+            "restore" | "afterwards" | "patroni" | "backup" => at_once(0, String::new()),
             "holder" => at_once(0, self.machines[name].lock.as_ref().map(|lock| lock.line.clone()).unwrap_or_default()),
             "retire" | "remove-data" | "remove-rest" | "forget" => {
                 let (code, text) = self.remove(name, command);

@@ -22,7 +22,8 @@ const MAY_IMPORT: &[(&str, &[&str])] = &[
     ("artifact", &["cluster", "component"]),
     ("observe", &["artifact", "cluster", "component", "health", "host", "plan", "platform", "verify"]),
     ("apply", &["artifact", "cluster", "component", "health", "host", "observe", "plan", "platform", "verify"]),
-    ("report", &["health", "host", "observe", "plan"]),
+    ("backup", &["apply", "cluster", "component", "health", "host", "observe"]),
+    ("report", &["backup", "health", "host", "observe", "plan"]),
     ("selftest", &["cluster", "host", "inventory"]),
     ("lab", &["cluster", "inventory", "report"]),
     (
@@ -30,6 +31,7 @@ const MAY_IMPORT: &[(&str, &[&str])] = &[
         &[
             "apply",
             "artifact",
+            "backup",
             "cluster",
             "component",
             "health",
@@ -46,7 +48,7 @@ const MAY_IMPORT: &[(&str, &[&str])] = &[
 ];
 
 /// Modules whose files must not import each other in a cycle.
-const ACYCLIC: &[&str] = &["apply"];
+const ACYCLIC: &[&str] = &["apply", "backup", "cli"];
 
 /// Modules that compute and nothing else.
 const PURE: &[&str] = &["message", "cluster", "inventory", "platform", "health", "component", "verify", "plan"];
@@ -59,6 +61,7 @@ const IMPURE: &[&str] = &[
     "rustix",
     "tempfile",
     "getrandom",
+    "jiff",
     "std::fs",
     "std::io",
     "std::process",
@@ -104,7 +107,7 @@ pub(crate) fn sources() -> Vec<Source> {
         .into_iter()
         .map(|path| {
             let whole = std::fs::read_to_string(&path).unwrap();
-            // `src/cli/lab.rs` is called cli/lab.rs here, and `lab/src/up.rs` lab/up.rs.
+            // `src/cli/json.rs` is called cli/json.rs here, and `lab/src/up.rs` lab/up.rs.
             let path = path.strip_prefix(project).unwrap().to_str().unwrap().replacen("src/", "", 1);
             let module = path.split('/').next().unwrap().trim_end_matches(".rs").to_owned();
             let code = code(&whole);
@@ -370,6 +373,25 @@ fn only_the_command_line_prints_and_ends_the_process() {
             assert!(!source.code.contains(word), "{} uses {word}", source.path);
         }
     }
+}
+
+/// The command line may connect to hosts and pass the connections to the library, but it sends them nothing itself.
+#[test]
+fn the_command_line_runs_nothing_on_a_host() {
+    const FROM_HOST: [&str; 8] = ["Command", "Call", "Host", "Output", "as_root", "generations", "journal", "look"];
+    const CALLS: [&str; 6] = [".ask_all(", ".ask_some(", ".call_all(", ".call(", ".hold(", ".lock(&"];
+    for source in sources().iter().filter(|source| source.module == "cli" && !source.is_test) {
+        let imported = named(&source.code, "host");
+        let used = FROM_HOST.iter().filter(|name| imported.contains(**name));
+        let used: Vec<_> = used.chain(CALLS.iter().filter(|call| source.code.contains(**call))).collect();
+        assert!(used.is_empty(), "{} uses {used:?}: move that workflow to the library", source.path);
+    }
+    let (directory, mut scripts) = (Path::new(env!("CARGO_MANIFEST_DIR")).join("src/cli"), Vec::new());
+    for extension in ["sh", "py", "sql"] {
+        walk(&directory, extension, &mut scripts);
+    }
+    // This script starts the user's editor on the control machine.
+    assert_eq!(scripts, [directory.join("commands/edit.sh")]);
 }
 
 #[test]

@@ -2,11 +2,12 @@
 
 #![allow(clippy::unwrap_used, reason = "a fixture that does not fit has failed")]
 
+use quorate::backup::BackupSet;
 use quorate::cluster::{Backup, Repository};
 use quorate::component::{Ends, finding_kind};
 use quorate::health::{Finding, Level};
 use quorate::message::Language;
-use quorate::report::{BackupSet, Style, backups};
+use quorate::report::{Style, backups};
 use serde_json::json;
 
 use super::findings::{LEADER, Lab, SYNC};

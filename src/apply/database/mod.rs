@@ -1,10 +1,11 @@
-//! Actions on PostgreSQL and Patroni: switchover, restart, reinitialization, roles, settings and maintenance mode.
+//! Actions on PostgreSQL and Patroni: switchover, restart, reinitialization, restore, roles, settings and maintenance mode.
 
 pub(super) mod bootstrap;
 mod candidate;
 pub(super) mod pause;
 pub(super) mod reinit;
 pub(super) mod restart;
+pub(super) mod restore;
 pub(super) mod roles;
 mod server;
 pub(super) mod settings;

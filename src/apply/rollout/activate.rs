@@ -3,14 +3,14 @@
 use futures_util::future::join_all;
 
 use super::{change, paused_restart, remove};
-use crate::apply::database::{bootstrap, pause, reinit, restart, roles, settings, sql, switchover};
+use crate::apply::database::{bootstrap, pause, reinit, restart, restore, roles, settings, sql, switchover};
 use crate::apply::error::ApplyError;
 use crate::apply::install::upgrade;
 use crate::apply::members::{leave, maintenance, membership};
 use crate::apply::run::Run;
+use crate::apply::service;
 use crate::apply::step::{label, step, stop_if_requested};
 use crate::apply::wait::health;
-use crate::apply::{restore, service};
 use crate::cluster::ComponentName;
 use crate::component;
 use crate::host::confirm;

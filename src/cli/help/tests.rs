@@ -58,7 +58,7 @@ fn every_entry_of_the_help_catalog_is_used() {
 #[test]
 fn example_commands_parse_and_are_never_wrapped() {
     for language in [Language::English, Language::Japanese] {
-        let mut root = command(language);
+        let mut root = command(Cli::command(), language);
         root.build();
         for command in tree(&root) {
             let page = command.clone().render_help().to_string();
@@ -82,7 +82,7 @@ fn example_commands_parse_and_are_never_wrapped() {
 
 #[test]
 fn japanese_pages_have_no_english_heading_or_text() {
-    let mut root = command(Language::Japanese);
+    let mut root = command(Cli::command(), Language::Japanese);
     root.build();
     let texts = help_texts(&Cli::command());
     for command in tree(&root) {

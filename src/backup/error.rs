@@ -1,0 +1,233 @@
+//! The errors of backups and restores, with their exit codes and hints.
+
+use super::script::Errors;
+use crate::apply::ApplyError;
+use crate::cluster::{NodeName, exit};
+use crate::host::{HostError, Output};
+use crate::message::{Message, Phrase, ToMessage, impl_error, msg, phrase};
+use crate::observe::ObserveError;
+
+/// The exit code of the restore script if another restore is using the node.
+const BUSY: i32 = 75;
+
+/// What a script on the nodes was doing.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Task {
+    /// Taking a backup.
+    Backup,
+    /// Checking the repository and the WAL archive.
+    Check,
+    /// Restoring a copy from a backup.
+    Restore,
+    /// Preparing the data from before the last restore as the copy.
+    Undo,
+    /// Keeping or deleting the copy.
+    CleanUp,
+    /// Deleting the data from before the last restore.
+    Forget,
+}
+
+impl Task {
+    const fn is_restore(self) -> bool {
+        !matches!(self, Self::Backup | Self::Check)
+    }
+}
+
+/// A backup or restore script that exited with an error.
+#[derive(Debug)]
+pub struct ScriptFailure {
+    task: Task,
+    node: NodeName,
+    code: i32,
+    errors: Errors,
+}
+
+impl ScriptFailure {
+    pub(super) fn new(task: Task, node: &NodeName, output: &Output) -> Self {
+        Self { task, node: node.clone(), code: output.code, errors: Errors::parse(&output.errors()) }
+    }
+
+    /// Returns whether the script refused to run because another restore is using the node.
+    pub(super) const fn is_busy(&self) -> bool {
+        self.code == BUSY
+    }
+
+    fn message(&self) -> Message {
+        let node = &self.node;
+        let summary = match self.task {
+            Task::Backup => msg!("backup failed on {node}"),
+            Task::Check => msg!("backup check failed on {node}"),
+            Task::Restore | Task::Undo => msg!("could not restore on {node}"),
+            Task::CleanUp => msg!("could not clean up the restored copy on {node}"),
+            Task::Forget => msg!("could not delete the data from before the restore on {node}"),
+        };
+        match &self.errors.known {
+            Some((reason, _)) => msg!("{summary}: {reason}"),
+            None => summary,
+        }
+    }
+
+    fn hint(&self) -> Option<Message> {
+        match &self.errors.known {
+            Some((_, hint)) if !hint.is_empty() => Some(hint.clone()),
+            _ if !self.task.is_restore() => Some(RUN_AGAIN.to_message()),
+            _ if self.task == Task::Restore && self.errors.detail.is_some() => {
+                Some(msg!("Run `quorate backup list` to see the available backups."))
+            }
+            _ => None,
+        }
+    }
+}
+
+const RUN_AGAIN: Phrase = phrase!("Correct the problem shown above, then run the command again.");
+
+/// Why a backup or a restore failed.
+#[derive(Debug)]
+pub enum BackupError {
+    /// The hosts could not be reached or locked.
+    Hosts(ApplyError),
+    /// A script failed on a node.
+    Script(Box<ScriptFailure>),
+    /// Every node responded, but none of them is the leader.
+    NoLeader(Task),
+    /// No node could read the repository. Contains the error of each node.
+    UnreadableRepository(Message),
+    /// The recovery target is not a time with a UTC offset.
+    InvalidTime(String),
+    /// The recovery target is in the future.
+    FutureTime(String),
+    /// No node has data from before a restore.
+    NothingToUndo,
+    /// The inspection program failed on a node. Contains its standard error.
+    Inspection(NodeName, String),
+    /// An unfinished `DROP DATABASE` has left these databases invalid in the copy.
+    InvalidDatabases(Vec<String>),
+    /// The `--show` query failed with this error.
+    QueryFailed(String),
+    /// The query waited for a lock of a transaction that was open at the recovery target.
+    QueryBlocked(String),
+    /// The query exceeded its time limit.
+    QueryTimedOut {
+        /// The limit, as `--show-timeout` takes it.
+        timeout: String,
+        /// PostgreSQL's error.
+        error: String,
+    },
+    /// No role can safely run the query in this database.
+    NoQueryRole(String),
+}
+
+impl ToMessage for BackupError {
+    fn to_message(&self) -> Message {
+        match self {
+            Self::Hosts(error) => error.to_message(),
+            Self::Script(failure) => failure.message(),
+            Self::NoLeader(Task::Backup) => msg!("could not take a backup: the cluster has no leader"),
+            Self::NoLeader(Task::Check) => msg!("could not check the WAL archive: the cluster has no leader"),
+            Self::NoLeader(_) => msg!("could not restore: the cluster has no leader"),
+            Self::UnreadableRepository(_) => msg!("no node could read the backup repository"),
+            Self::InvalidTime(time) => msg!("{time} is not a valid time", time = format!("{time:?}")),
+            Self::FutureTime(time) => msg!("recovery target {time} is in the future", time = format!("{time:?}")),
+            Self::NothingToUndo => msg!("there is nothing to undo: no node has data from before a restore"),
+            Self::Inspection(node, _) => msg!("could not inspect the restored copy on {node}"),
+            Self::InvalidDatabases(names) => {
+                Message::lines(names.iter().map(|name| msg!("database \"{name}\" is invalid in the restored copy")))
+            }
+            Self::QueryFailed(_) => msg!("the --show query failed"),
+            Self::QueryBlocked(_) => msg!(
+                "the --show query is blocked by a lock of a transaction that was open or prepared at the recovery target"
+            ),
+            Self::QueryTimedOut { timeout, .. } => msg!("the --show query did not finish within {timeout}"),
+            Self::NoQueryRole(database) => msg!(
+                "no role can run the --show query in database \"{database}\": its objects belong to roles without LOGIN, and querying them as a superuser is not safe"
+            ),
+        }
+    }
+}
+
+impl_error!(BackupError);
+
+impl From<ApplyError> for BackupError {
+    fn from(error: ApplyError) -> Self {
+        Self::Hosts(error)
+    }
+}
+
+impl From<Vec<HostError>> for BackupError {
+    fn from(errors: Vec<HostError>) -> Self {
+        Self::Hosts(ObserveError::Hosts(errors).into())
+    }
+}
+
+impl From<HostError> for BackupError {
+    fn from(error: HostError) -> Self {
+        vec![error].into()
+    }
+}
+
+impl BackupError {
+    /// Returns the exit code, as listed in `docs/reference/exit-codes.md`.
+    pub fn exit_code(&self) -> u8 {
+        match self {
+            Self::Hosts(error) => error.exit_code(),
+            Self::InvalidTime(_) | Self::FutureTime(_) => exit::USAGE,
+            Self::Script(failure) if !failure.task.is_restore() => exit::HALF_WAY,
+            Self::NoLeader(Task::Backup | Task::Check) | Self::UnreadableRepository(_) => exit::HALF_WAY,
+            _ => exit::REFUSED,
+        }
+    }
+
+    /// Returns what to do next.
+    pub fn hints(&self) -> Vec<Message> {
+        let unchanged = || msg!("The cluster's live data was not changed.");
+        match self {
+            Self::Hosts(error) => error.hints(),
+            Self::Script(failure) => {
+                failure.hint().into_iter().chain(failure.task.is_restore().then(unchanged)).collect()
+            }
+            Self::NoLeader(_) => vec![msg!("Run `quorate verify` to find out why the cluster has no leader.")],
+            Self::UnreadableRepository(_) => {
+                vec![msg!("Run `quorate backup now`, which reports the cause in more detail.")]
+            }
+            Self::InvalidTime(_) => vec![msg!(
+                "Give the date, the time and the UTC offset, as in '2026-12-01 14:03:00+09:00'. For UTC, write '2026-12-01 05:03:00Z'."
+            )],
+            Self::FutureTime(_) => {
+                vec![msg!("Choose a time at least a few seconds in the past, and check the UTC offset.")]
+            }
+            Self::NothingToUndo => {
+                vec![msg!("Use `quorate restore --time TIME` to restore to any time that the backups cover.")]
+            }
+            Self::Inspection(..) => vec![RUN_AGAIN.to_message(), unchanged()],
+            Self::InvalidDatabases(_) => vec![
+                msg!(
+                    "DROP DATABASE was in progress at the recovery target. Choose a --time before it began. If you do not need the database, add --allow-invalid-databases."
+                ),
+                unchanged(),
+            ],
+            Self::QueryFailed(_) => vec![msg!("Check the query, --database and the recovery target."), unchanged()],
+            Self::QueryBlocked(_) => vec![
+                msg!("Query another table, or choose a --time before that transaction began or after it ended."),
+                unchanged(),
+            ],
+            Self::QueryTimedOut { .. } => {
+                vec![msg!("Use a faster query, or allow more time with --show-timeout."), unchanged()]
+            }
+            Self::NoQueryRole(_) => vec![msg!("Choose another --database, or omit --show."), unchanged()],
+        }
+    }
+
+    /// Returns the output of the failed program.
+    pub fn detail(&self) -> Option<Message> {
+        match self {
+            Self::Hosts(error) => error.detail().map(Message::verbatim),
+            Self::Script(failure) => failure.errors.detail.as_ref().map(Message::verbatim),
+            Self::UnreadableRepository(errors) => Some(errors.clone()),
+            Self::Inspection(_, error)
+            | Self::QueryFailed(error)
+            | Self::QueryBlocked(error)
+            | Self::QueryTimedOut { error, .. } => Some(Message::verbatim(error)),
+            _ => None,
+        }
+    }
+}

@@ -1,0 +1,105 @@
+//! Takes a backup, and checks the repository and the WAL archive.
+
+use std::collections::BTreeMap;
+
+use super::error::{BackupError, Task};
+use super::nodes::{self, Nodes};
+use super::script;
+use crate::cluster::{Cluster, NodeName};
+use crate::component::pgbackrest::{self, PROGRAM};
+use crate::health::{Database, Finding, Level};
+use crate::host::{Fleet, split_answers};
+use crate::message::{Message, Phrase, ToMessage, phrase};
+use crate::observe::psql;
+
+/// The title of [`take`].
+pub const TAKING: Phrase = phrase!("taking a backup");
+/// The title of [`check`] and [`warnings`].
+pub const CHECKING: Phrase = phrase!("checking the backups");
+
+/// A completed backup.
+#[derive(Debug)]
+pub struct Taken {
+    /// The leader, which took the backup.
+    pub node: NodeName,
+    /// The requested type: `full` or `incr`.
+    pub kind: &'static str,
+    /// The output of the backup script.
+    pub report: Message,
+    /// Warnings about corrupt pages.
+    pub findings: Vec<Finding>,
+}
+
+/// The result of [`check`].
+#[derive(Debug)]
+pub struct Checked {
+    /// The output of the backup script on each node.
+    pub reports: BTreeMap<NodeName, Message>,
+    /// The current warnings about backups.
+    pub findings: Vec<Finding>,
+}
+
+/// Takes a backup. The script runs on every reachable node, and does nothing on a replica.
+pub async fn take(cluster: &Cluster, is_full: bool) -> Result<Taken, BackupError> {
+    let kind = if is_full { "full" } else { "incr" };
+    let outputs = nodes::run_detached(cluster, TAKING, &[PROGRAM, kind]).await?.successful(Task::Backup)?;
+    let (node, output) = outputs.acting_node()?.ok_or(BackupError::NoLeader(Task::Backup))?;
+    // The archiver may not have recovered yet from a fault that this backup shows to be fixed.
+    let (_, mut findings) = warnings(cluster).await?;
+    findings.retain(|finding| finding.id == pgbackrest::CORRUPT);
+    Ok(Taken { node, kind, report: Message::lines(script::messages(&output)), findings })
+}
+
+/// Checks that every node can read the repository. The leader also checks the WAL archive, and takes a backup if it has a gap.
+pub async fn check(cluster: &Cluster) -> Result<Checked, BackupError> {
+    let outputs = nodes::run(cluster, Nodes::All, CHECKING, &[PROGRAM, "check"]).await?.successful(Task::Check)?;
+    let (leader, findings) = warnings(cluster).await?;
+    if !outputs.by_node.iter().any(|(node, output)| checked_archive(&output.text(), leader.as_ref() == Some(node))) {
+        return Err(BackupError::NoLeader(Task::Check));
+    }
+    let reports = outputs.by_node.into_iter();
+    let reports = reports.map(|(node, output)| (node, Message::lines(script::messages(&output.text())))).collect();
+    Ok(Checked { reports, findings })
+}
+
+/// Returns whether a node has checked the WAL archive. A script without tokens does not tell, but the leader's always checks it.
+fn checked_archive(output: &str, is_leader: bool) -> bool {
+    script::lines(output)
+        .any(|line| line.token().map_or(is_leader, |token| matches!(token, "archive_complete" | "archive_gap")))
+}
+
+/// Returns the leader, and the warnings about backups that `verify` would report. There are none if no leader responds.
+pub async fn warnings(cluster: &Cluster) -> Result<(Option<NodeName>, Vec<Finding>), BackupError> {
+    let role = "SELECT pg_catalog.json_build_array('server', pg_catalog.pg_is_in_recovery());";
+    let sql = format!("SET statement_timeout = 5000;\n{role}\n{}", pgbackrest::question(cluster));
+    let query = psql::command(cluster, "backup", CHECKING.to_message()).arg("-XAtq").stdin(sql);
+    let (fleet, _) = Fleet::connect(cluster).await?;
+    let (outputs, _) = split_answers(fleet.ask_all(|_| query.clone()).await);
+    fleet.close().await;
+    let responded = outputs.iter().filter(|(_, output)| output.success() && !output.stdout.is_empty());
+    let servers: Vec<(&NodeName, Database)> =
+        responded.map(|(node, output)| (node, Database::from(output.text()))).collect();
+    let Some((leader, _)) = servers.iter().find(|(_, server)| !server.in_recovery) else {
+        return Ok((None, Vec::new()));
+    };
+    let archives = servers.iter().map(|(node, server)| (*node, &server.archive)).collect();
+    let mut findings = pgbackrest::backup_findings(cluster, leader, &archives);
+    findings.retain(|finding| finding.level != Level::Ok);
+    Ok((Some((*leader).clone()), findings))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::checked_archive;
+
+    #[test]
+    fn only_a_leader_checks_the_archive_whatever_its_script_prints() {
+        assert!(checked_archive("any text\t@archive_complete\n", false));
+        assert!(checked_archive("any text\t@archive_gap\t@01\nany text\t@backup_done\t@incr\n", false));
+        // This node was promoted after its script had run.
+        assert!(!checked_archive("any text\t@readable\n", true));
+        assert!(checked_archive("text of the previous release\n", true));
+        assert!(!checked_archive("text of the previous release about the archive\n", false));
+        assert!(!checked_archive("", true));
+    }
+}

@@ -1,0 +1,197 @@
+//! The translatable form of the messages of `templates/pgbackrest/quorate-backup` and `quorate-restore`.
+
+use crate::message::{Message, msg};
+
+/// Returns the message and the hint for a token and its values. The hint may be empty.
+pub(super) fn of(fields: &[&str]) -> Option<(Message, Message)> {
+    let failure = backup_failure(fields).or_else(|| directory_failure(fields)).or_else(|| restore_failure(fields));
+    failure.or_else(|| Some((notice(fields)?, Message::default())))
+}
+
+/// Progress and results.
+fn notice(fields: &[&str]) -> Option<Message> {
+    Some(match fields {
+        ["readable"] => msg!("the backup repository is readable"),
+        ["archive_complete"] => msg!("all WAL since the last backup is in the archive"),
+        ["archive_gap", segment] => msg!("WAL file {segment} is missing from the archive, so a new backup is taken"),
+        ["backup_done", kind] => msg!("backup completed (type {kind})"),
+        ["incomplete", segment, newest] => msg!(
+            "warning: the archive extends to WAL segment {newest}, but the segment after {segment} is missing; the restored copy contains no changes after {segment}"
+        ),
+        ["former_cluster", cluster] => msg!(
+            "this is the data of the former cluster {cluster}; that cluster must never run again, because both would write to the same backup repository"
+        ),
+        ["last_transaction", time] => msg!("last replayed transaction: {time}"),
+        ["no_transaction"] => msg!("no transaction was replayed after the backup"),
+        _ => return None,
+    })
+}
+
+/// Why a backup or a check failed.
+fn backup_failure(fields: &[&str]) -> Option<(Message, Message)> {
+    Some(match fields {
+        ["other_cluster", repository, cluster] => (
+            msg!("backup repository {repository} contains backups of another cluster that is also named {cluster}"),
+            msg!(
+                "If the other cluster is still running, or you do not need its data, choose another `backup.repository`. If that cluster is lost, run `quorate restore --latest` to replace the data of this cluster with its data."
+            ),
+        ),
+        ["wrong_passphrase", repository] => (
+            msg!("the backups in {repository} are encrypted with a different `backup_passphrase`"),
+            msg!("Set the original passphrase in the secrets file, or choose another `backup.repository`."),
+        ),
+        ["untrusted_certificate", endpoint, reason] => (
+            msg!("the host does not trust the certificate of {endpoint} ({reason})"),
+            msg!("If your own CA signed the certificate, add that CA to the trust store of every host."),
+        ),
+        ["sftp_login", server, user] => (
+            msg!("SFTP server {server} rejected the public key for user {user}"),
+            msg!("Add the output of `quorate backup key` to that user's authorized_keys file on the server."),
+        ),
+        ["sftp_host_key", server, port] => (
+            msg!("the host key of SFTP server {server} does not match `backup.host_key`"),
+            msg!(
+                "If this is the correct server, set `backup.host_key` to the key printed by `ssh-keyscan -p {port} -t ecdsa {server}`."
+            ),
+        ),
+        ["killed"] => (msg!("pgbackrest exited without a message; it may have been killed"), Message::default()),
+        ["unreadable_repository", repository] => {
+            (msg!("could not read backup repository {repository}"), Message::default())
+        }
+        ["no_postgresql"] => (msg!("PostgreSQL is not accepting connections"), Message::default()),
+        ["archiving_off"] => (msg!("WAL archiving is off until PostgreSQL is restarted"), Message::default()),
+        ["no_directory", repository] => {
+            (msg!("the backup repository directory {repository} does not exist"), Message::default())
+        }
+        ["local_disk", repository] => (
+            msg!("backup repository {repository} is on the same file system as / or the data directory"),
+            msg!("Check that the backup repository directory is mounted from another machine."),
+        ),
+        ["emptied", repository] => (
+            msg!("backup repository {repository} no longer contains the backups of this cluster"),
+            msg!(
+                "Check the mount of the backup repository. If the repository was emptied on purpose, run `quorate backup now --full` to start over."
+            ),
+        ),
+        ["not_writable", repository] => {
+            (msg!("user postgres cannot write to backup repository {repository}"), Message::default())
+        }
+        ["replaced", repository] => (
+            msg!("backup repository {repository} contains different backups than it did at the last backup"),
+            msg!(
+                "Check the mount of the backup repository. If the repository was replaced on purpose, run `quorate backup now --full` to start using it."
+            ),
+        ),
+        ["interrupted", node] => (msg!("the backup on {node} was interrupted"), Message::default()),
+        ["not_read_back", repository] => {
+            (msg!("the backup finished, but pgBackRest could not read it back from {repository}"), Message::default())
+        }
+        _ => return None,
+    })
+}
+
+/// Why the state of a node prevents a restore.
+fn directory_failure(fields: &[&str]) -> Option<(Message, Message)> {
+    Some(match fields {
+        ["busy"] => (msg!("another restore is running on this node"), msg!("Wait for the other restore to finish.")),
+        ["awaiting_confirmation"] => (
+            msg!("another restore has prepared a restored copy on this node and is waiting for confirmation"),
+            msg!(
+                "Answer the confirmation prompt of the other restore, or cancel it. If it was abandoned, try again 15 minutes after its copy was restored."
+            ),
+        ),
+        ["not_stopped", copy] => (msg!("could not stop the temporary PostgreSQL server in {copy}"), Message::default()),
+        ["both_exist", copy, previous] => (
+            msg!("both {copy} and {previous} exist, and either may hold the data from before the last restore"),
+            msg!("Inspect both directories before you delete one of them."),
+        ),
+        ["previous_data", previous] => (
+            msg!("{previous} still holds the data from before the last restore"),
+            msg!(
+                "If you no longer need the data from before the last restore, run `quorate restore --forget` to delete it."
+            ),
+        ),
+        ["data_is_link", data] => (
+            msg!("data directory {data} is a symbolic link, so a restore cannot replace it"),
+            msg!("Set `postgresql.data_dir` to the target of the link."),
+        ),
+        ["data_is_mount", data] => {
+            (msg!("data directory {data} is a mount point, so a restore cannot replace it"), Message::default())
+        }
+        ["parent_not_writable", parent] => (
+            msg!("user postgres cannot write to {parent}, so a restore cannot replace the data directory in it"),
+            msg!("If the directory contains nothing else, run `chown postgres {parent}` on the host."),
+        ),
+        ["backup_running", node] => (
+            msg!("a backup is running on {node}"),
+            msg!(
+                "Wait for the backup to finish. Alternatively, cancel it with `quorate ssh {node} -- sudo timeout 9 pkill -x pgbackrest` and start the restore within two minutes, before the backup is retried."
+            ),
+        ),
+        ["undo_other_cluster", previous] => (
+            msg!(
+                "the last restore cannot be undone: it brought in the data of another cluster, so the previous data in {previous} does not match the backup repository"
+            ),
+            Message::default(),
+        ),
+        ["undo_not_leader", previous, node] => (
+            msg!("the data from before the last restore is in {previous} on {node}, which is not the leader"),
+            msg!("Run `quorate switchover --to {node}`, then repeat the command."),
+        ),
+        ["no_space", needed, free] => (
+            msg!(
+                "not enough free space next to the data directory: the restored copy needs {needed} MiB, and {free} MiB are free"
+            ),
+            Message::default(),
+        ),
+        _ => return None,
+    })
+}
+
+/// Why the backups cannot be restored.
+fn restore_failure(fields: &[&str]) -> Option<(Message, Message)> {
+    Some(match fields {
+        ["wal_gap", segment] => (
+            msg!("the WAL segment after {segment} is missing from the archive, so recovery cannot continue past it"),
+            msg!(
+                "Choose a time before the gap in the WAL archive, or after a later backup. `quorate backup list` shows the backups."
+            ),
+        ),
+        ["has_tables", database] => (
+            msg!(
+                "the backups belong to another cluster, and restoring them would destroy the tables in database {database} of this cluster"
+            ),
+            msg!("Restore into a cluster that has no tables."),
+        ),
+        ["no_history", timeline] => {
+            (msg!("the history file of timeline {timeline} is missing from the WAL archive"), Message::default())
+        }
+        ["unreadable_wal", segment, reason] => {
+            (msg!("could not read the archived WAL in or after segment {segment}: {reason}"), Message::default())
+        }
+        ["wrong_mount", repository, node] => (
+            msg!("{repository} is not the backup repository of this cluster"),
+            msg!("Check that the backup repository is mounted on {node}."),
+        ),
+        ["too_early", time] => (
+            msg!("there is no backup from before {time}"),
+            msg!("Run `quorate backup list` to see the earliest recovery point."),
+        ),
+        ["no_backup"] => (
+            msg!("the backup repository contains no backup, or could not be read"),
+            msg!("Run `quorate backup list` for details."),
+        ),
+        ["unreadable_history", file] => (msg!("could not read {file} from the WAL archive"), Message::default()),
+        ["ambiguous_time"] => (
+            msg!(
+                "the lost cluster may have been restored before, so the requested time could lie on more than one timeline"
+            ),
+            msg!("Run `quorate restore --latest` first, then restore to the time that you need."),
+        ),
+        ["tablespaces"] => {
+            (msg!("the cluster or the backup has tablespaces, which quorate cannot restore"), Message::default())
+        }
+        ["no_wal"] => (msg!("the WAL archive is empty, or could not be read"), Message::default()),
+        _ => return None,
+    })
+}

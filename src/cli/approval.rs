@@ -1,0 +1,131 @@
+//! The options that limit and approve a plan, and the confirmation prompts of `apply` and `rollback`.
+
+use std::collections::BTreeSet;
+
+use clap::builder::PossibleValuesParser;
+use quorate::apply::ApplyError;
+use quorate::cluster::NodeName;
+use quorate::component::Sensitive;
+use quorate::message::{Message, msg};
+use quorate::observe::Observation;
+use quorate::plan::{self, Impact, Plan, Summary};
+
+use super::context::Context;
+use super::skip::Skip;
+
+/// The limits of a run.
+#[derive(Debug, clap::Args)]
+pub(crate) struct Limits {
+    /// Refuse a plan whose impact on clients is higher than this; `apply` and `rollback` run any other plan without confirmation
+    #[arg(long, value_name = "CLASS", value_parser = PossibleValuesParser::new(Impact::WORDS))]
+    max_impact: Option<String>,
+    /// Continue even if this preflight check fails (can be repeated)
+    #[arg(long, value_name = "CHECK", value_parser = PossibleValuesParser::new(IGNORABLE))]
+    ignore: Vec<String>,
+    #[command(flatten)]
+    pub(crate) skip: Skip,
+}
+
+/// The limits of a run, and the options that approve it.
+#[derive(Debug, clap::Args)]
+pub(crate) struct Approval {
+    #[command(flatten)]
+    pub(crate) limits: Limits,
+    /// Do not ask for confirmation
+    #[arg(short, long)]
+    yes: bool,
+    /// Allow all internal passwords of the cluster to change at once; without this option, such a change is refused because it suggests a wrong secrets file
+    #[arg(long)]
+    rotate_secrets: bool,
+    /// After a successful run, delete old passwords and keys from the copies of earlier configurations that the hosts keep
+    #[arg(long, conflicts_with = "skip_unreachable")]
+    pub(crate) forget_old: bool,
+}
+
+/// The advisory checks. Checks that protect data, addresses or the quorum cannot be ignored.
+const IGNORABLE: [&str; 10] = [
+    "memory.shared_buffers",
+    "disk.space",
+    "clock.offset",
+    "data.others",
+    "host.fapolicyd",
+    "package.available",
+    "change.lag",
+    "change.slot_sync",
+    "change.roles",
+    "change.extensions",
+];
+
+impl Limits {
+    pub(crate) fn ignored(&self) -> BTreeSet<String> {
+        self.ignore.iter().cloned().collect()
+    }
+
+    fn ceiling(&self) -> Option<Impact> {
+        self.max_impact.as_deref().and_then(Impact::of_word)
+    }
+
+    /// Returns the refusal if the plan has actions above `--max-impact`.
+    pub(crate) fn above(&self, plan: &Plan) -> Option<Message> {
+        let ceiling = self.ceiling()?;
+        let above = plan.actions.iter().filter(|action| action.impact > ceiling);
+        let ids: Vec<&str> = above.map(|action| action.id.as_str()).collect();
+        let (ceiling, actions) = (ceiling.to_string(), ids.join(", "));
+        (!ids.is_empty()).then(|| msg!("these actions exceed `--max-impact {ceiling}`: {actions}"))
+    }
+}
+
+impl Approval {
+    pub(crate) fn ignored(&self) -> BTreeSet<String> {
+        self.limits.ignored()
+    }
+
+    /// Approves or refuses a plan. At a terminal, every change needs a confirmation. Without one, an impact above `reload` needs an
+    /// option. A saved plan is already approved.
+    pub(crate) async fn ask(
+        &self,
+        context: &Context,
+        observation: &Observation,
+        saved: bool,
+    ) -> Result<(), ApplyError> {
+        let plan = &observation.plan;
+        if let Some(above) = self.limits.above(plan) {
+            return Err(ApplyError::NotApproved(above));
+        }
+        let sensitive = plan::sensitive(plan, &observation.hosts);
+        if Sensitive::is_every_password(&sensitive) && !self.rotate_secrets {
+            return Err(ApplyError::OtherSecrets);
+        }
+        if self.yes || saved || self.limits.ceiling().is_some() || plan.is_empty() {
+            return Ok(());
+        }
+        let summary = Summary::of(&plan.actions);
+        let questions =
+            [question(plan, summary)].into_iter().chain(sensitive.iter().map(|change| msg!("{change}. Are you sure?")));
+        for question in questions {
+            match context.confirm(&question).await {
+                Some(false) => return Err(ApplyError::Declined),
+                None if summary.impact > Impact::Reload => {
+                    return Err(ApplyError::NotApproved(msg!(
+                        "a plan with impact `{impact}` requires confirmation, but no terminal is available",
+                        impact = summary.impact.to_string()
+                    )));
+                }
+                Some(true) | None => {}
+            }
+        }
+        Ok(())
+    }
+}
+
+fn question(plan: &Plan, summary: Summary) -> Message {
+    if plan.bootstrap.is_some() {
+        let nodes: Vec<&str> = plan.nodes.keys().map(NodeName::as_str).collect();
+        msg!("Install the cluster on {nodes}?", nodes = nodes.join(", "))
+    } else if summary.impact == Impact::None {
+        msg!("No connection will be closed. Continue?")
+    } else {
+        // The line above says what clients will notice.
+        msg!("Continue?")
+    }
+}

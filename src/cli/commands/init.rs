@@ -1,0 +1,207 @@
+//! `quorate init`.
+
+use std::collections::BTreeMap;
+use std::net::Ipv4Addr;
+use std::os::unix::fs::OpenOptionsExt as _;
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+
+use quorate::cluster::{ClusterName, NodeName, SecretName};
+use quorate::host::{HostKey, unknown_keys};
+use quorate::inventory::{self, Login};
+use quorate::message::{Message, ToMessage, msg, phrase};
+
+use crate::cli::context::Context;
+use crate::cli::failure::Failure;
+use crate::cli::{output, signals};
+
+/// Options of `init`.
+#[derive(Debug, Clone, clap::Args)]
+#[command(after_help = phrase!("At a terminal, this command prompts for the missing values if the nodes or the VIP are omitted. It never overwrites an inventory or a secrets file.").english())]
+pub(crate) struct Init {
+    /// The name of the cluster (default: pg)
+    #[arg(long, value_parser = ClusterName::new)]
+    name: Option<ClusterName>,
+    /// The virtual IP address that clients connect to
+    #[arg(long, value_name = "ADDRESS")]
+    vip: Option<Ipv4Addr>,
+    /// The SSH user: root, or a user with sudo privileges
+    #[arg(long, value_name = "NAME")]
+    user: Option<String>,
+    /// The SSH private key file
+    #[arg(long, value_name = "FILE")]
+    key: Option<String>,
+    /// The addresses of three or five nodes; unnamed nodes are called db01, db02 and so on
+    #[arg(value_name = "[NAME=]ADDRESS")]
+    nodes: Vec<String>,
+}
+
+fn address(text: &str) -> Result<Ipv4Addr, Message> {
+    text.parse().map_err(|_| msg!("`{text}` is not a valid IPv4 address"))
+}
+
+fn node(name: &str, address_text: &str) -> Result<(NodeName, Ipv4Addr), Message> {
+    let name = NodeName::new(name).map_err(|error| msg!("invalid node name `{name}`: {error}"))?;
+    Ok((name, address(address_text)?))
+}
+
+/// Reads the nodes: addresses alone are named db01, db02 and so on.
+fn nodes(text: &str) -> Result<Vec<(NodeName, Ipv4Addr)>, Message> {
+    let words = text.split([' ', ',', '\t']).filter(|word| !word.is_empty());
+    let named = words.zip(1..).map(|(word, number)| match word.split_once('=') {
+        Some((name, address)) => node(name, address),
+        None => node(&format!("db{number:02}"), word),
+    });
+    let nodes: Vec<_> = named.collect::<Result<_, _>>()?;
+    if matches!(nodes.len(), 3 | 5) { Ok(nodes) } else { Err(msg!("a cluster requires three or five nodes")) }
+}
+
+/// Asks until an answer can be read.
+async fn ask<T>(context: &Context, question: Message, read: impl Fn(&str) -> Result<T, Message>) -> Result<T, Failure> {
+    loop {
+        let line = context.typed(&question).await.filter(|line| !line.is_empty());
+        let Some(line) = line else { return Err(usage(msg!("the input ended; no file was created"))) };
+        match read(line.trim()) {
+            Ok(answer) => return Ok(answer),
+            Err(problem) => context.remark(problem),
+        }
+    }
+}
+
+fn usage(problem: Message) -> Failure {
+    let hint = msg!(
+        "Run `quorate init --vip 192.168.13.48 db01=192.168.13.45 db02=192.168.13.46 db03=192.168.13.47` with your own addresses."
+    );
+    Failure::usage(problem, hint)
+}
+
+/// What a starter says.
+struct Answers {
+    name: ClusterName,
+    nodes: Vec<(NodeName, Ipv4Addr)>,
+    vip: Ipv4Addr,
+    user: Option<String>,
+    key: Option<String>,
+}
+
+/// Asks for what was left out, if there is a terminal to ask at.
+async fn completed(context: &Context, verb: &Init) -> Result<Answers, Failure> {
+    let given = (!verb.nodes.is_empty()).then(|| nodes(&verb.nodes.join(" "))).transpose();
+    let given = given.map_err(usage)?;
+    let (mut name, mut user, mut key) = (verb.name.clone(), verb.user.clone(), verb.key.clone());
+    let asks = given.is_none() || verb.vip.is_none();
+    if asks && !context.can_ask() {
+        return Err(usage(msg!("the node addresses and the VIP are required")));
+    }
+    let optional = |text: &str| Ok(Some(text.to_owned()).filter(|text| !text.is_empty()));
+    if asks && name.is_none() {
+        let question = msg!("Cluster name (cannot be changed later; default: pg):");
+        let read = |text: &str| {
+            ClusterName::new(if text.is_empty() { "pg" } else { text }).map_err(|error| error.to_message())
+        };
+        name = Some(ask(context, question, read).await?);
+    }
+    let nodes = if let Some(nodes) = given {
+        nodes
+    } else {
+        ask(context, msg!("IP addresses of the hosts (three or five, separated by spaces):"), nodes).await?
+    };
+    let free = |text: &str| {
+        let vip = address(text)?;
+        let taken = nodes.iter().find(|(_, address)| *address == vip);
+        taken
+            .map_or(Ok(vip), |(name, _)| Err(msg!("{vip} is the address of {name}; the VIP must be an unused address")))
+    };
+    let vip = if let Some(vip) = verb.vip {
+        vip
+    } else {
+        ask(context, msg!("VIP (an unused address in the same subnet):"), free).await?
+    };
+    if asks && user.is_none() {
+        let question = msg!("SSH user (root, or a user with sudo privileges; default: from your SSH configuration):");
+        user = ask(context, question, optional).await?;
+    }
+    if asks && key.is_none() {
+        key = ask(context, msg!("SSH private key file (default: from your SSH configuration):"), optional).await?;
+    }
+    let name = name.map_or_else(|| ClusterName::new("pg"), Ok).map_err(|error| Failure::bug(error.to_message()))?;
+    Ok(Answers { name, nodes, vip, user, key })
+}
+
+/// Shows the keys of hosts that ssh does not know yet; returns them if they are the right ones.
+async fn pinned(context: &Context, nodes: &[(NodeName, Ipv4Addr)]) -> BTreeMap<Ipv4Addr, String> {
+    if !context.can_ask() {
+        return BTreeMap::new();
+    }
+    let addresses = nodes.iter().map(|(_, address)| *address);
+    let keys = context.watched(msg!("fetching the SSH host keys"), unknown_keys(addresses)).await;
+    if keys.is_empty() {
+        return BTreeMap::new();
+    }
+    context.remark(msg!("These hosts are not in your known_hosts file. Their host key fingerprints are:"));
+    for (name, address) in nodes {
+        if let Some(fingerprint) = keys.get(address).and_then(HostKey::fingerprint) {
+            output::note(&format!("  {name}  {address}  {fingerprint}"));
+        }
+    }
+    let kind = keys.values().next().map_or("ed25519", HostKey::kind);
+    context.hint(msg!("Compare each fingerprint with the output of `ssh-keygen -lf /etc/ssh/ssh_host_{kind}_key.pub` on the console of that host."));
+    match context.confirm(msg!("Trust these host keys and save them in the inventory?")).await {
+        Some(true) => keys.into_iter().map(|(address, key)| (address, key.as_str().to_owned())).collect(),
+        _ => BTreeMap::new(),
+    }
+}
+
+/// Writes the starter inventory, its secrets and a `.gitignore` line; never over anything.
+pub(crate) fn run(context: &Context, verb: &Init) -> Result<ExitCode, Failure> {
+    let secrets_path = context.inventory.with_extension("secrets.yml");
+    for path in [&context.inventory, &secrets_path] {
+        if path.exists() {
+            return Err(Failure::usage(
+                msg!("{path} already exists", path = path.display()),
+                msg!(
+                    "Choose another inventory file with `-i FILE`, or move the existing file. This command never overwrites it."
+                ),
+            ));
+        }
+    }
+    let Answers { name, nodes, vip, user, key } = signals::block_on(completed(context, verb))?;
+    let mut login = Login { user: user.as_deref(), key: key.as_deref(), ..Login::default() };
+    let text = inventory::starter(&name, &nodes, vip, &login);
+    // What the starter says must be an inventory: a wrong VIP or an even number of nodes is told now, not at apply.
+    inventory::parse(&text, &context.inventory)?;
+    login.host_keys = signals::block_on(async { Ok(pinned(context, &nodes).await) })?;
+    let text = inventory::starter(&name, &nodes, vip, &login);
+    let secrets_text = inventory::new_secrets_file(&SecretName::BUILT_IN)?;
+    create(&secrets_path, &secrets_text, 0o600)?;
+    create(&context.inventory, &text, 0o644)?;
+    // The inventory's first line names it to editors; one that is there may belong to other inventories too.
+    let schema = context.inventory.with_file_name("quorate.schema.json");
+    if !schema.exists() {
+        create(&schema, &super::generate::schema_text()?, 0o644)?;
+    }
+    ignore(&secrets_path)?;
+    let (shown, secrets) = (context.inventory.display(), secrets_path.display());
+    context.remark(msg!("created {inventory} and {secrets}", inventory = shown));
+    context.hint(msg!("Keep a copy of the secrets file in a safe place. It has mode 0600 and is ignored by git."));
+    context.next("check");
+    context.result(&serde_json::json!({"inventory": shown.to_string(), "secrets_file": secrets.to_string()}))
+}
+
+fn create(path: &Path, text: &str, mode: u32) -> Result<(), Failure> {
+    let failed = |error: std::io::Error| Failure::unwritable(path, &error);
+    let mut file = std::fs::OpenOptions::new().write(true).create_new(true).mode(mode).open(path).map_err(failed)?;
+    std::io::Write::write_all(&mut file, text.as_bytes()).map_err(failed)
+}
+
+/// Sees to it that git does not take the secrets file.
+fn ignore(secrets: &Path) -> Result<(), Failure> {
+    let Some(name) = secrets.file_name().map(|name| name.to_string_lossy().into_owned()) else { return Ok(()) };
+    let path: PathBuf = secrets.with_file_name(".gitignore");
+    let known = std::fs::read_to_string(&path).unwrap_or_default();
+    if known.lines().any(|line| line.trim() == name || line.trim() == "*.secrets.yml") {
+        return Ok(());
+    }
+    let text = format!("{known}{}{name}\n", if known.is_empty() || known.ends_with('\n') { "" } else { "\n" });
+    std::fs::write(&path, text).map_err(Failure::from)
+}

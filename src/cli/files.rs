@@ -1,0 +1,18 @@
+//! Writes files on the control machine.
+
+use std::io::Write as _;
+use std::path::Path;
+
+/// Returns the directory that contains a file.
+pub(super) fn directory(file: &Path) -> &Path {
+    file.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or_else(|| Path::new("."))
+}
+
+/// Creates or replaces a file atomically, with mode 0600.
+pub(super) fn replace(file: &Path, content: &[u8]) -> std::io::Result<()> {
+    let mut new = tempfile::NamedTempFile::new_in(directory(file))?;
+    new.write_all(content)?;
+    new.as_file().sync_all()?;
+    new.persist(file)?;
+    Ok(())
+}

@@ -1,0 +1,102 @@
+//! Reads the files that the command line names: the inventory, its secrets and the templates.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use quorate::cluster::{Cluster, NodeName, Secrets};
+use quorate::component::{TemplateError, Templates};
+use quorate::inventory::{self, Diagnostics};
+use quorate::message::{Message, ToMessage, msg};
+
+use super::context::Context;
+use super::failure::Failure;
+use super::{output, sudo};
+
+impl Context {
+    /// Reads and validates the inventory.
+    pub(crate) fn cluster(&self) -> Result<Cluster, Failure> {
+        self.cluster_of(&inventory::read_text(&self.inventory)?)
+    }
+
+    /// Validates the text of the inventory, and shows its warnings.
+    pub(crate) fn cluster_of(&self, text: &str) -> Result<Cluster, Failure> {
+        let (cluster, warnings) = inventory::load_for(self.purpose, text, &self.inventory)?;
+        self.warn(&warnings);
+        Ok(cluster)
+    }
+
+    /// Reads the secrets of a cluster, for a command that does not need the `certificates` secret.
+    pub(crate) fn secrets(cluster: &Cluster) -> Result<Secrets, Failure> {
+        Ok(inventory::read_secrets_with_warnings(&mut cluster.clone())?.0)
+    }
+
+    /// Reads the secrets of a cluster, and shows the warnings about the secrets file. Turns TLS off for the files of a release
+    /// without TLS.
+    pub(crate) fn checked_secrets(&self, cluster: &mut Cluster) -> Result<Secrets, Failure> {
+        let (secrets, warnings) = inventory::read_secrets_with_warnings(cluster)?;
+        self.warn(&warnings);
+        Ok(secrets)
+    }
+
+    /// Reads the inventory, and the sudo password if the hosts require one.
+    pub(crate) fn cluster_to_ask(&self) -> Result<Cluster, Failure> {
+        let cluster = self.cluster()?;
+        sudo::ready(&cluster)?;
+        Ok(cluster)
+    }
+
+    /// Returns the node of that name, if the inventory has it.
+    pub(crate) fn node(&self, name: &str) -> Result<NodeName, Failure> {
+        Self::node_of(&self.cluster()?, name)
+    }
+
+    /// Returns the node of that name, if the cluster has it.
+    pub(crate) fn node_of(cluster: &Cluster, name: &str) -> Result<NodeName, Failure> {
+        let names: Vec<&str> = cluster.nodes.iter().map(|node| node.name.as_str()).collect();
+        let found = cluster.nodes.iter().find(|node| node.name.as_str().eq_ignore_ascii_case(name));
+        found.map(|node| node.name.clone()).ok_or_else(|| {
+            Failure::usage(
+                msg!("node `{name}` is not in the inventory"),
+                msg!("Specify one of these nodes: {nodes}.", nodes = names.join(", ")),
+            )
+        })
+    }
+
+    /// Returns the built-in templates with the overrides of `--templates`.
+    pub(crate) fn templates(&self) -> Result<Templates, Failure> {
+        let mut overrides = BTreeMap::new();
+        if let Some(directory) = &self.templates {
+            read_directory(directory, directory, &mut overrides)?;
+        }
+        Templates::with_overrides(&overrides).map_err(|error| Failure {
+            detail: error.report().map(Message::verbatim),
+            ..Failure::usage(error.headline(), TemplateError::HINT.to_message())
+        })
+    }
+
+    fn warn(&self, diagnostics: &Diagnostics) {
+        if self.warnings.borrow_mut().add(diagnostics) {
+            output::print_diagnostics(diagnostics, self.err);
+        }
+    }
+}
+
+/// Reads all files below `directory` into a map by their path relative to `root`.
+fn read_directory(root: &Path, directory: &Path, into: &mut BTreeMap<String, String>) -> Result<(), Failure> {
+    let failed = |error: std::io::Error| {
+        Failure::usage(
+            msg!("could not read the templates in {directory}: {error}", directory = directory.display()),
+            msg!("Pass a directory that contains only text files to `--templates`."),
+        )
+    };
+    for entry in std::fs::read_dir(directory).map_err(failed)? {
+        let path = entry.map_err(failed)?.path();
+        if path.is_dir() {
+            read_directory(root, &path, into)?;
+        } else {
+            let name = path.strip_prefix(root).unwrap_or(&path).to_string_lossy().into_owned();
+            into.insert(name, std::fs::read_to_string(&path).map_err(failed)?);
+        }
+    }
+    Ok(())
+}
