@@ -10,7 +10,7 @@ use crate::observe::ObserveError;
 /// The exit code of the restore script if another restore is using the node.
 const BUSY: i32 = 75;
 
-/// What a script on the nodes was doing.
+/// The purpose of a script on the nodes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Task {
     /// Taking a backup.

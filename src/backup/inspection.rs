@@ -18,7 +18,7 @@ use crate::observe::psql;
 /// The title of the inspection.
 pub const INSPECTING: Phrase = phrase!("inspecting the restored copy");
 
-/// What a restored copy must pass.
+/// The checks that a restored copy must pass.
 #[derive(Debug)]
 pub struct Checks<'a> {
     /// A query that must succeed.

@@ -19,11 +19,11 @@ use super::diagnostics::FileProblem;
 pub(crate) struct Failure {
     /// The process's exit code.
     pub(crate) code: u8,
-    /// What went wrong; may have many lines.
+    /// The error message, which may have several lines.
     pub(crate) message: Message,
     /// The output of the program that failed.
     pub(crate) detail: Option<Message>,
-    /// What was found, where findings are the reason.
+    /// The findings that caused the failure, if any.
     pub(crate) findings: Vec<Finding>,
     /// What to do next.
     pub(crate) hints: Vec<Message>,
@@ -49,7 +49,7 @@ impl Failure {
         Self { code, hints: vec![hint], ..Self::bug(message) }
     }
 
-    /// A wrong use or input: nothing was contacted.
+    /// Invalid usage or input. No host was contacted.
     pub(crate) fn usage(message: Message, hint: Message) -> Self {
         Self::new(exit::USAGE, message, hint)
     }

@@ -245,7 +245,7 @@ impl World {
                 self.awaited.insert(node);
                 (200, "{}".to_owned(), 0.0)
             }
-            "/v3/cluster/member/update" | "/v3/maintenance/alarm" => (200, "{}".to_owned(), 0.0),
+            "/v3/cluster/member/update" | "/v3/maintenance/alarm" | "/v3/kv/deleterange" => (200, "{}".to_owned(), 0.0),
             "/v3/maintenance/transfer-leadership" => {
                 let target = IDS.iter().find(|(_, id)| asked["body"]["targetID"] == *id).unwrap().0;
                 self.etcd_leader = Some(NodeName::new(target).unwrap());

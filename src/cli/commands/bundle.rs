@@ -53,7 +53,7 @@ pub(crate) struct Verify {
     signer: Signer,
 }
 
-/// Who has to have signed a bundle.
+/// The required signer of a bundle.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Signer {
     /// Require a bundle signature by a key listed in this file (see ALLOWED SIGNERS in ssh-keygen(1))
@@ -64,7 +64,7 @@ pub(crate) struct Signer {
     signer: Option<String>,
 }
 
-/// Where a run takes packages and programs from.
+/// The source of packages and programs for a run.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Source {
     /// Install packages and programs only from this bundle, without any download
@@ -100,10 +100,10 @@ fn verify_details() -> String {
     )
 }
 
-/// The node that a host outside of the inventory is, for the time of the making.
+/// The node name of a build host that is not in the inventory.
 const STAGING: &str = "staging";
 
-/// Makes or reads a bundle.
+/// Creates or verifies a bundle.
 pub(crate) fn run(context: &Context, verb: &Bundle) -> Result<ExitCode, Failure> {
     match verb {
         Bundle::Create(verb) => create(context, verb),
@@ -117,7 +117,7 @@ pub(crate) fn run(context: &Context, verb: &Bundle) -> Result<ExitCode, Failure>
 }
 
 impl Source {
-    /// Opens the bundle that was named, if one was, having read all of it.
+    /// Opens and verifies the bundle of `--bundle`, if the option is given.
     pub(crate) fn open(&self, context: &Context) -> Result<Option<artifact::Bundle>, Failure> {
         let Some(file) = &self.bundle else {
             return match self.signer.allowed_signers {
@@ -158,7 +158,7 @@ fn create(context: &Context, verb: &Create) -> Result<ExitCode, Failure> {
     show(context, "bundle create", &verb.output, &manifest, &written, None)
 }
 
-/// Connects to the host that the bundle is made on, and makes it.
+/// Connects to the build host and creates the bundle.
 async fn make(
     input: &RunInput,
     staging: Option<Node>,
@@ -181,7 +181,7 @@ async fn make(
     Ok(made?)
 }
 
-/// The host of `--on`: a node, or one that is reached as the nodes are.
+/// Parses `--on`: a node, or another host, which gets the first node's sudo, agent and SSH configuration.
 fn staging(cluster: &Cluster, on: &str) -> Result<Node, Failure> {
     if let Some(node) = cluster.nodes.iter().find(|node| node.name.as_str() == on) {
         return Ok(node.clone());
@@ -217,7 +217,7 @@ fn staging(cluster: &Cluster, on: &str) -> Result<Node, Failure> {
     Ok(Node { name, ssh, ..like.clone() })
 }
 
-/// A bundle may be written over, anything else not: an inventory is easily named by mistake.
+/// Refuses to overwrite anything but a bundle, because `-o` is easily confused with `-i`.
 fn writable(file: &Path) -> Result<(), Failure> {
     match artifact::bundle::looks_like_one(file) {
         Ok(true) => Ok(()),
@@ -230,7 +230,7 @@ fn writable(file: &Path) -> Result<(), Failure> {
     }
 }
 
-/// Shows a bundle; of one that was read, how many files its packages are and whether it is signed.
+/// Prints a bundle. For a verified bundle, `read` has the number of package files and whether it is signed.
 fn show(
     context: &Context,
     command: &str,

@@ -30,17 +30,17 @@ const DETAILS: Phrase = phrase!(
     "In maintenance mode, Patroni does not replace a failed leader, and `quorate apply` makes no changes. The cluster stays in this mode until you run `quorate resume`."
 );
 
-/// Stops failovers.
+/// Disables automatic failover.
 pub(crate) fn pause(context: &Context, verb: &Pause) -> Result<ExitCode, Failure> {
     run(context, "pause", Operation::Pause, &verb.skip)
 }
 
-/// Lets them happen again.
+/// Enables automatic failover.
 pub(crate) fn resume(context: &Context, verb: &Resume) -> Result<ExitCode, Failure> {
     run(context, "resume", Operation::Resume, &verb.skip)
 }
 
-/// No client notices either, so nobody is asked.
+/// Neither command affects clients, so there is no confirmation.
 fn run(context: &Context, words: &str, operation: Operation, skip: &Skip) -> Result<ExitCode, Failure> {
     operate::run(context, &Request { words, operation, yes: true, ignored: BTreeSet::new(), skip })
 }

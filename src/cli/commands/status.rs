@@ -26,7 +26,7 @@ const EVERY: Duration = Duration::from_secs(1);
 /// How many of the last changes are shown; a small terminal has room for less.
 const PAST: usize = 30;
 
-/// What a Nagios plugin ends with if it can't tell.
+/// The Nagios exit code for an unknown state.
 const UNKNOWN: u8 = 3;
 
 /// Options of `status`.
