@@ -51,6 +51,9 @@ pub struct Finding {
     /// The service that does not run as it shall, if it is about one.
     #[serde(skip)]
     pub unit: Option<String>,
+    /// A key for each fault that the finding reports, such as a parameter's name, if the other fields do not identify them.
+    #[serde(skip)]
+    pub faults: BTreeSet<String>,
 }
 
 impl Finding {
@@ -65,6 +68,7 @@ impl Finding {
             follows: None,
             nodes: BTreeSet::new(),
             unit: None,
+            faults: BTreeSet::new(),
         }
     }
 
@@ -83,6 +87,19 @@ impl Finding {
     pub fn naming<T: Display>(mut self, nodes: impl IntoIterator<Item = T>) -> Self {
         self.nodes.extend(nodes.into_iter().map(|node| node.to_string()));
         self
+    }
+
+    /// Adds the keys of the faults that it reports.
+    #[must_use]
+    pub fn with_faults<T: Display>(mut self, keys: impl IntoIterator<Item = T>) -> Self {
+        self.faults.extend(keys.into_iter().map(|key| key.to_string()));
+        self
+    }
+
+    /// Returns whether two findings report the same faults. Their texts may differ, for example in a duration or an error message.
+    pub fn has_same_faults(&self, other: &Self) -> bool {
+        (self.id, &self.subject, self.level, &self.nodes, &self.unit, &self.faults)
+            == (other.id, &other.subject, other.level, &other.nodes, &other.unit, &other.faults)
     }
 
     /// Adds what to do.

@@ -38,7 +38,8 @@ pub(super) fn findings(cluster: &Cluster, answers: &Answers<'_>, silent: &BTreeS
             } else if state.enabled != "enabled" {
                 let remedy = msg!("Run `quorate apply{without}`, or run `systemctl enable {unit}` on the node.");
                 // It runs: nothing else follows from that.
-                wrong.push(Finding::degraded(ID, name, msg!("{unit} is not enabled to start at boot")).remedy(remedy));
+                let text = msg!("{unit} is not enabled to start at boot");
+                wrong.push(Finding::degraded(ID, name, text).with_faults([unit]).remedy(remedy));
             }
         }
     }

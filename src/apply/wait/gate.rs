@@ -134,21 +134,18 @@ impl Check<'_> {
         }
     }
 
-    /// Whether it was so before. What is said of a replica changes its words with its state.
+    /// Returns whether a finding reports only faults that existed before the run.
     fn is_preexisting(&self, finding: &Finding) -> bool {
-        let replicas = patroni::OF_REPLICAS.contains(&finding.id) && !finding.nodes.is_empty();
+        let about_replicas = patroni::OF_REPLICAS.contains(&finding.id) && !finding.nodes.is_empty();
         // Replicas that wait for a new password recover one at a time, as each gets its file.
-        let same =
-            |one: &Finding| one.id == finding.id && one.nodes.is_superset(&finding.nodes) && one.level == finding.level;
-        // Two findings of one check on one subject can describe different faults, such as two different parameters. Only an identical
-        // finding is excused, so that a change cannot add a fault unnoticed. The remedy changes once the cause is repaired.
-        let equal = |one: &Finding| *one == Finding { remedy: one.remedy.clone(), ..finding.clone() };
-        self.preexisting.iter().any(|one| equal(one) || (replicas && same(one)))
+        let fewer_replicas =
+            |old: &Finding| old.id == finding.id && old.level == finding.level && old.nodes.is_superset(&finding.nodes);
+        self.preexisting.iter().any(|old| old.has_same_faults(finding) || (about_replicas && fewer_replicas(old)))
     }
 }
 
-/// Returns the nodes that do not belong to the cluster at this moment: those that leave it, and those to which the component under way comes only
-/// after it has told the others. What is said of them is no fault.
+/// Returns the nodes that are not members at this step: those that leave the cluster, and those on which the current
+/// action's component starts later in the plan. Findings about them are not faults.
 pub(crate) fn non_members<'a>(
     context: &RunContext<'_>,
     observation: &'a Observation,
@@ -163,10 +160,36 @@ pub(crate) fn non_members<'a>(
     }
     let under_way = states.last().and_then(|(id, _)| actions.iter().find(|action| action.id == *id));
     let starts_later = |action: &&Action| {
-        // Before a firewall lets newcomers in, nothing of them runs.
+        // No service runs on a new node until the firewalls of the other nodes accept it.
         let comes = action.node.as_ref().is_some_and(|name| !observation.cluster_state.members.contains(name));
         let waits = |one: &Action| one.component == action.component || (comes && one.component.is_firewall());
         action.verb == Verb::Start && under_way.is_some_and(waits) && !states.iter().any(|(id, _)| *id == action.id)
     };
     actions.iter().filter(starts_later).filter_map(|action| action.node.as_ref()).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_fault_from_before_the_run_is_recognized_by_its_fields_and_not_by_its_text() {
+        let finding = |text: &str| {
+            Finding::degraded("postgresql.parameters", "cluster", Message::verbatim(text))
+                .with_faults(["db01/work_mem"])
+        };
+        let gate = patroni::all_well(1);
+        let check = Check { gate, ignored: &[], preexisting: &[finding("for 5 s")], unit: "", wake: false, node: None };
+        assert!(check.is_preexisting(&finding("for 9 s")));
+        let old = || finding("for 5 s");
+        for new in [
+            old().with_faults(["db01/jit"]),
+            old().naming(["db02"]),
+            Finding { level: Level::Down, ..old() },
+            Finding { subject: "db01".to_owned(), ..old() },
+            Finding { id: "postgresql.hba", ..old() },
+        ] {
+            assert!(!check.is_preexisting(&new), "{new:?}");
+        }
+    }
 }

@@ -75,7 +75,7 @@ fn routes(evidence: &Evidence<'_>) -> Vec<Finding> {
                 msg!("the Patroni members report no common leader")
             };
             Finding::degraded("haproxy.routes", name, Message::clauses([text, expected]))
-                .naming(named)
+                .naming(named).with_faults([format!("{PRIMARY}/{primary:?}"), format!("{REPLICAS}/{replicas:?}")])
                 .remedy(msg!("HAProxy checks each Patroni every few seconds. To see the results of these health checks, run `journalctl -u haproxy -n 20 --no-pager` on {name}."))
         });
     }

@@ -52,7 +52,9 @@ fn name_of(cluster: &Cluster, address: &str) -> String {
 fn read(cluster: &Cluster, sql: &Sql, leader: Option<&NodeName>) -> Finding {
     const ID: &str = "sql.read";
     let address = format!("{}:{}", cluster.vip.address, cluster.haproxy.replica_port);
-    let degraded = |text| Finding::degraded(ID, "cluster", text).remedy(CHECK_ROUTES.to_message());
+    let degraded = |fault: &str, text| {
+        Finding::degraded(ID, "cluster", text).with_faults([fault]).remedy(CHECK_ROUTES.to_message())
+    };
     let is_offered = |node: &Node| Some(&node.name) != leader && !node.tags.noloadbalance;
     if !cluster.nodes.iter().any(is_offered) {
         return Finding::ok(
@@ -62,10 +64,10 @@ fn read(cluster: &Cluster, sql: &Sql, leader: Option<&NodeName>) -> Finding {
         );
     }
     if let Some(error) = &sql.read_error {
-        return degraded(msg!("could not read through {address}: {error}"));
+        return degraded("error", msg!("could not read through {address}: {error}"));
     }
     let Some(server) = &sql.replica else {
-        return degraded(msg!("reads through the VIP were not tested, because the test write failed"));
+        return degraded("untested", msg!("reads through the VIP were not tested, because the test write failed"));
     };
     let node = name_of(cluster, &server.address);
     if server.in_recovery && sql.seen {
@@ -76,12 +78,12 @@ fn read(cluster: &Cluster, sql: &Sql, leader: Option<&NodeName>) -> Finding {
             msg!("{address} routes to the replica {node}; the test row was read after {took} ms"),
         )
     } else if server.in_recovery {
-        degraded(msg!("the test row that was written on the leader is not visible on the replica {node}"))
+        degraded("stale", msg!("the test row that was written on the leader is not visible on the replica {node}"))
             .remedy(msg!("Check the replica's lag with `quorate status`. WAL replay may be slow or paused."))
     } else if cluster.haproxy.replica_fallback && server.address == sql.primary.address {
-        degraded(msg!("{address} routes to the leader {node}, because no replica is available"))
+        degraded("fallback", msg!("{address} routes to the leader {node}, because no replica is available"))
             .remedy(msg!("Resolve the reported problems of the replicas first."))
     } else {
-        degraded(msg!("{address} routes to {node}, which is not a replica"))
+        degraded("misrouted", msg!("{address} routes to {node}, which is not a replica"))
     }
 }

@@ -47,7 +47,7 @@ impl Flag {
 /// Judges whether any member says that it would not fail over.
 pub(super) fn judge(answers: &Answers<'_>) -> Finding {
     let told = own_words(answers);
-    let (mut raised, mut members, mut worst) = (Vec::new(), Vec::new(), None);
+    let (mut raised, mut fields, mut members, mut worst) = (Vec::new(), Vec::new(), Vec::new(), None);
     for (field, flag) in [
         ("watchdog_failed", Flag::Unwatched),
         ("pause", Flag::Paused),
@@ -58,6 +58,7 @@ pub(super) fn judge(answers: &Answers<'_>) -> Finding {
         let names: Vec<&str> = told.iter().filter(|(_, body)| is_set(body)).map(|(name, _)| *name).collect();
         if !names.is_empty() {
             raised.push(flag.describe(&names.join(", ")));
+            fields.push(field);
             members.extend(names);
             worst = worst.max(Some(flag));
         }
@@ -70,7 +71,10 @@ pub(super) fn judge(answers: &Answers<'_>) -> Finding {
         )
         .remedy(hints::service_status("patroni"))
     } else if let Some(worst) = worst {
-        Finding::degraded("patroni.flags", "cluster", Message::clauses(raised)).naming(members).remedy(worst.remedy())
+        Finding::degraded("patroni.flags", "cluster", Message::clauses(raised))
+            .naming(members)
+            .with_faults(fields)
+            .remedy(worst.remedy())
     } else {
         let names: Vec<&str> = told.into_keys().collect();
         Finding::ok(

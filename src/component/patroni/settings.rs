@@ -91,6 +91,7 @@ pub(super) fn judge(wanted: &Value, answers: &Answers<'_>) -> Finding {
                 settings = differing.join(", ")
             ),
         )
+        .with_faults(differing)
         .remedy(msg!("Run `quorate diff` to see both values, and `quorate apply` to set the inventory's values."))
     }
 }

@@ -87,6 +87,6 @@ pub(super) fn judge(wanted: &Value, answers: &Answers<'_>) -> Option<Finding> {
             settings = found.join(", ")
         );
         Finding::degraded(ID, "cluster", text)
-            .remedy(msg!("Find out who added these settings to Patroni's dynamic configuration. Run `quorate diff` to see their values, and `quorate apply` to remove them."))
+            .with_faults(found).remedy(msg!("Find out who added these settings to Patroni's dynamic configuration. Run `quorate diff` to see their values, and `quorate apply` to remove them."))
     })
 }

@@ -178,13 +178,14 @@ fn parameters(
             msg!("the PostgreSQL parameters were not checked: the expected values depend on an unreachable host"),
         );
     }
-    let mut wrong = Vec::new();
+    let (mut wrong, mut faults) = (Vec::new(), Vec::new());
     for (name, database) in told {
         let probe = answers.get(name);
         let live = probe.and_then(|probe| probe.patroni_config.ok()).filter(|http| http.status == 200);
         let waits = probe.and_then(|probe| patroni::own(probe)).is_some_and(|own| own.pending_restart);
         for one in deviations(cluster, name, wanted.dcs, live.map(|http| &http.body), database, waits) {
             let (parameter, running, wanted) = (one.name, one.running, one.wanted);
+            faults.push(format!("{name}/{parameter}"));
             wrong.push(if one.by_system {
                 msg!("{name} has {parameter} = {running} from ALTER SYSTEM (expected: {wanted})")
             } else {
@@ -202,16 +203,16 @@ fn parameters(
             ),
         );
     }
-    Finding::degraded(ID, "cluster", Message::clauses(wrong)).remedy(msg!(
-        "Run `quorate apply` to restore the expected parameter values. To keep a changed value, add it to the inventory first."
+    Finding::degraded(ID, "cluster", Message::clauses(wrong)).with_faults(faults).remedy(msg!(
+"Run `quorate apply` to restore the expected parameter values. To keep a changed value, add it to the inventory first."
     ))
 }
 
 fn hba(wanted: Wanted<'_>, told: &BTreeMap<&NodeName, &Database>) -> Finding {
     const ID: &str = "postgresql.hba";
-    let wrong: Vec<Message> = told
-        .iter()
-        .filter_map(|(name, database)| Some((name, login_lines(wanted.hba, database)?)))
+    let differences = told.iter().filter_map(|(name, database)| Some((name, login_lines(wanted.hba, database)?)));
+    let faults = differences.clone().map(|(name, lines)| format!("{name}/{lines:?}"));
+    let wrong: Vec<Message> = differences
         .map(|(name, lines)| match lines {
             (None, Some(missing)) => msg!("pg_hba.conf on {name} lacks the rule `{missing}`"),
             (Some(extra), None) => msg!("pg_hba.conf on {name} has the rule `{extra}`, which is not in the inventory"),
@@ -220,12 +221,13 @@ fn hba(wanted: Wanted<'_>, told: &BTreeMap<&NodeName, &Database>) -> Finding {
         })
         .collect();
     let refused = told.iter().filter_map(|(name, database)| Some((name, database.refused.as_ref()?)));
-    let errors = Message::clauses(refused.map(|(name, (line, error))| msg!("line {line} on {name}: {error}")));
+    let errors = Message::clauses(refused.clone().map(|(name, (line, error))| msg!("line {line} on {name}: {error}")));
     if !errors.is_empty() {
         let text = msg!(
             "pg_hba.conf is invalid ({errors}); PostgreSQL keeps using the previous rules, and would fail to restart"
         );
         return Finding::degraded(ID, "cluster", text)
+            .with_faults(refused.map(|(name, (line, _))| format!("{name}/{line}")))
             .remedy(msg!("Correct the rule in `postgresql.hba` in the inventory, then run `quorate apply`."));
     }
     if wrong.is_empty() {
@@ -235,7 +237,7 @@ fn hba(wanted: Wanted<'_>, told: &BTreeMap<&NodeName, &Database>) -> Finding {
             msg!("pg_hba.conf matches the inventory on {nodes}", nodes = parts::listed(told.keys().copied())),
         );
     }
-    Finding::degraded(ID, "cluster", Message::clauses(wrong)).remedy(msg!(
+    Finding::degraded(ID, "cluster", Message::clauses(wrong)).with_faults(faults).remedy(msg!(
         "Run `quorate apply` to restore the inventory's rules. To keep a rule, add it to `postgresql.hba` first."
     ))
 }
@@ -255,5 +257,6 @@ fn role_findings(cluster: &Cluster, database: &Database) -> Finding {
         );
     }
     Finding::degraded(ID, "cluster", Message::clauses(wrong))
+        .with_faults(all.keys())
         .remedy(msg!("Run `quorate apply` to repair the roles and databases."))
 }

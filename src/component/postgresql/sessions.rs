@@ -137,5 +137,5 @@ pub(super) fn judge(cluster: &Cluster, asked: Wanted<'_>, database: &Database, l
         "Run `quorate psql -- -c '{writable}{statements}'` to remove the overrides. To keep a value, add it to the `parameters` of that role or database in the inventory.",
         statements = back.join(" ")
     );
-    Finding::degraded(ID, place, Message::clauses(wrong)).remedy(remedy)
+    Finding::degraded(ID, place, Message::clauses(wrong)).with_faults(back).remedy(remedy)
 }
