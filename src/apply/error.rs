@@ -14,9 +14,9 @@ use crate::observe::{ObserveError, REPORT};
 #[derive(Debug)]
 #[non_exhaustive]
 pub enum ApplyError {
-    /// The look at the hosts gave nothing to go on with; nothing was changed.
+    /// The hosts could not be observed, or a preflight check failed; nothing was changed.
     Observe(ObserveError),
-    /// The host that a bundle was to be made on is of no use for it; nothing was changed.
+    /// The host cannot create a bundle for this cluster; nothing was changed.
     Unsuited(Message),
     /// A download or the cache failed; nothing was activated.
     Artifact(ArtifactError),
@@ -25,18 +25,18 @@ pub enum ApplyError {
         /// Where and how it failed.
         failure: Box<StepFailure>,
     },
-    /// A program or its archive is not fit for a host; nothing was activated.
+    /// A program does not run on a host, or its archive is invalid; nothing was activated.
     Unfit(Box<StepFailure>),
     /// A built archive must not be unpacked; nothing was activated.
     Archive {
-        /// What was built.
+        /// The program and its version.
         program: String,
-        /// Where.
+        /// The build host.
         host: String,
-        /// What is wrong with it; an entry is named.
+        /// The problem, with the name of the archive entry.
         problem: Message,
     },
-    /// A file was refused by its own daemon; nothing was activated.
+    /// A file failed validation; nothing was activated.
     Check(Box<StepFailure>),
     /// A step failed after the first change.
     Step(Box<StepFailure>),
@@ -44,32 +44,33 @@ pub enum ApplyError {
     Packages(Box<PackageFailure>),
     /// A host was lost after the first change.
     Lost(HostError),
-    /// The cluster did not become as wanted in time.
+    /// A wait timed out.
     Gate {
         /// The awaited condition. It completes "waiting for".
         until: Message,
-        /// The limit.
+        /// The time limit.
         seconds: u64,
-        /// What was not so.
+        /// The findings that were still failing.
         missing: Vec<Finding>,
         /// The last lines of the journals concerned.
         journal: String,
     },
     /// Another run has the lock; nothing was changed.
     Locked(HostError),
-    /// The plan that was to be applied is not the plan any more; nothing was changed.
+    /// The plan is out of date; nothing was changed.
     Stale(Message),
-    /// The cluster moved while it was being changed, and what is left to do would do more to clients than was approved.
+    /// The state of the cluster changed during the run, and the remaining actions would affect clients more than was
+    /// approved.
     Moved(Message),
-    /// What would be done was not approved; nothing was changed.
+    /// The plan was not approved; nothing was changed.
     NotApproved(Message),
-    /// Somebody said no.
+    /// The user declined at the prompt.
     Declined,
-    /// All passwords of the cluster itself would change, and that was not asked for; nothing was changed.
+    /// The passwords of all internal roles would change without `--rotate-secrets`; nothing was changed.
     OtherSecrets,
-    /// A signal asked the run to stop, and it did between two actions.
+    /// A signal stopped the run between two actions.
     Stopped(u8),
-    /// A change failed, and what it had changed was put back.
+    /// A change failed and was rolled back.
     RolledBack {
         /// The action that failed.
         action: String,
@@ -78,7 +79,7 @@ pub enum ApplyError {
         /// Why it failed.
         cause: Box<ApplyError>,
     },
-    /// A change failed, and putting it back did too.
+    /// A change failed, and so did its rollback.
     RollbackFailed {
         /// The action that failed.
         action: String,
@@ -86,10 +87,10 @@ pub enum ApplyError {
         place: Message,
         /// Why it failed.
         cause: Box<ApplyError>,
-        /// What is wrong now.
+        /// Why the rollback failed.
         again: Box<ApplyError>,
     },
-    /// Our own fault.
+    /// A bug in quorate.
     Bug(Message),
 }
 
@@ -228,7 +229,7 @@ impl ApplyError {
         vec![hint]
     }
 
-    /// What was not as it should be, if that is the reason.
+    /// Returns the findings that caused the error, if any.
     pub fn findings(&self) -> &[Finding] {
         match self {
             Self::Observe(error) => error.findings(),

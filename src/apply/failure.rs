@@ -2,18 +2,18 @@
 
 use crate::message::{Message, ToMessage, msg};
 
-/// A step that ended badly on a host.
+/// A step that failed on a host.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StepFailure {
     /// The host.
     pub host: String,
-    /// What was tried.
+    /// The title of the step.
     pub step: Message,
     /// How the step failed.
     pub kind: FailureKind,
     /// The exit code, or the HTTP status.
     pub code: i32,
-    /// The last lines it said.
+    /// The last lines of the output, or the body of the HTTP response.
     pub said: String,
 }
 

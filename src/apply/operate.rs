@@ -1,4 +1,5 @@
-//! What an operator asks of a running cluster beside its inventory: the same look, lock, journal, steps and gates as a change of it.
+//! The phases of an operator's request, such as a switchover. It uses the same lock, history, actions and health checks
+//! as `apply`.
 
 use super::database::restore;
 use super::error::ApplyError;
@@ -17,7 +18,8 @@ use crate::observe::{Event, Events, Observation, RunContext, VipWrite, observe};
 use crate::plan::{Operation, Verb, not_well};
 use crate::verify;
 
-/// Does what an operator asks, if it is possible at this moment and approved. The outcome's findings are what is not well after it.
+/// Performs an operation, if the cluster's state permits it and it is approved. The outcome's findings are the problems
+/// that remain.
 ///
 /// # Errors
 /// [`ApplyError`]: its exit code tells whether anything was changed.
@@ -30,7 +32,7 @@ pub async fn operate(
 ) -> Result<Outcome, ApplyError> {
     stop_if_requested(events)?;
     events.send(Event::Phase { name: "observe" });
-    let mut observation = look(context, fleet, events, operation).await?;
+    let mut observation = observe_settled(context, fleet, events, operation).await?;
     let operation = &match operation {
         Operation::Upgrade(asked) => {
             Operation::Upgrade(upgrade::offers(context, fleet, events, &observation, asked).await?)
@@ -49,7 +51,7 @@ pub async fn operate(
     lock::with_lock(context.operator, fleet, async |fleet, run_id| {
         other_runs::ensure_none_since(fleet, &observation).await?;
         if !other_runs::is_fresh(&observation) {
-            look_again(context, fleet, events, operation, &mut observation).await?;
+            replan(context, fleet, events, operation, &mut observation).await?;
         }
         let run = Run { context, fleet, events, observation: &observation };
         record::in_history(&run, run_id, None, activate::run_actions(&run, run_id)).await?;
@@ -64,34 +66,35 @@ pub async fn operate(
     .await
 }
 
-/// Looks at the cluster; what fixes itself within seconds is waited for.
-async fn look(
+/// Observes the cluster, and waits for transient faults to clear.
+async fn observe_settled(
     context: &RunContext<'_>,
     fleet: &Fleet,
     events: &Events,
     operation: &Operation,
 ) -> Result<Observation, ApplyError> {
     let mut observation = observe(context, fleet, events, VipWrite::Tested).await?;
-    // Whoever asks for these does it because of what does not come back by itself.
+    // These operations repair faults that do not clear without intervention.
     let waits =
         !matches!(operation, Operation::Remove(_) | Operation::Recover(_) | Operation::Failover(_) | Operation::Resume);
     if waits && !not_well(&observation.unexcused(context, observation.health.clone(), &[])).is_empty() {
-        // A replica that has just restarted, a standby that is not chosen yet: both come by themselves.
+        // For example, a replica has just restarted, or Patroni has not chosen a synchronous standby yet.
         health::refresh_after_transient_faults(context, fleet, &mut observation, events).await;
         observation = observe(context, fleet, events, VipWrite::Tested).await?;
     }
     Ok(observation)
 }
 
-/// Whoever was asked may have thought for long: a node that has come to lead since then is not taken out, and no other's data is exchanged.
-async fn look_again(
+/// Plans the operation again, because the approval may have taken long. For example, the node to remove may have become
+/// the leader.
+async fn replan(
     context: &RunContext<'_>,
     fleet: &Fleet,
     events: &Events,
     operation: &Operation,
     approved: &mut Observation,
 ) -> Result<(), ApplyError> {
-    let mut now = look(context, fleet, events, operation).await?;
+    let mut now = observe_settled(context, fleet, events, operation).await?;
     now.turn_to(context, operation)?;
     if now.plan.is_empty() || !now.plan.is_within(&approved.plan) {
         return Err(ApplyError::changed_since_planning());

@@ -1,4 +1,4 @@
-//! What runs before or beside this one have done: who has the lock, whether what was seen still holds, what a dead one has left unconfirmed.
+//! Detects concurrent and interrupted runs.
 
 use std::time::Duration;
 
@@ -9,13 +9,14 @@ use crate::host::{self, Command, Fleet, Holder, Host, HostError};
 use crate::message::msg;
 use crate::observe::{Events, Observation, ObserveError};
 
-/// How long a service may take to serve after a run that died has restarted it.
+/// How long a service may take to become healthy after an interrupted run has restarted it.
 pub(super) const RESTART_GRACE: Duration = Duration::from_secs(15);
 
-/// How old a look may be to be acted upon without another one.
+/// The maximum age of an observation that is used without being repeated.
 const FRESH: Duration = Duration::from_secs(5);
 
-/// Whoever has the lock now, as the refusal that it would be; `None` if it is free. The first host decides, as for the lock itself.
+/// Returns the error that names the current holder of the lock, or `None` if the lock is free. Only the first host is
+/// checked, because a run locks that one first.
 pub(super) async fn lock_holder(fleet: &Fleet) -> Option<ApplyError> {
     let host = fleet.hosts().next()?;
     let output = host.run(&host::look()).await.ok()?;
@@ -23,12 +24,12 @@ pub(super) async fn lock_holder(fleet: &Fleet) -> Option<ApplyError> {
     Some(ApplyError::Locked(HostError::Locked { host: host.name.to_string(), who, from, since, command }))
 }
 
-/// Whether what was seen before the lock need not be looked at again: it was just seen, and nothing was left undone.
+/// Returns whether an observation from before the lock is still usable: it is recent, and shows no unconfirmed change.
 pub(super) fn is_fresh(seen: &Observation) -> bool {
     seen.began.elapsed() <= FRESH && seen.states().all(|node| node.undo.is_empty())
 }
 
-/// Refuses to go on if another run was here between the look and the lock: what was approved is about another cluster.
+/// Fails if another run changed the cluster between the observation and the lock.
 pub(super) async fn ensure_none_since(fleet: &Fleet, seen: &Observation) -> Result<(), ApplyError> {
     let script =
         "stat -c %s /var/lib/quorate/journal 2>/dev/null; tail -n 200 /var/lib/quorate/journal 2>/dev/null; true";
@@ -36,7 +37,7 @@ pub(super) async fn ensure_none_since(fleet: &Fleet, seen: &Observation) -> Resu
         fleet.ask_all(|_| Command::new("journal-end", msg!("checking the run history for other runs"), script)).await;
     for (name, answer) in answers {
         let text = answer.map_err(ObserveError::from)?.text();
-        // Without a journal there is no first line either.
+        // The output is empty if the host has no history.
         let (size, rest) = text.split_once('\n').unwrap_or(("", ""));
         if seen.state(&name).is_some_and(|node| node.journal == size.trim()) {
             continue;
@@ -51,14 +52,15 @@ pub(super) async fn ensure_none_since(fleet: &Fleet, seen: &Observation) -> Resu
     Ok(())
 }
 
-/// The units of a host whose change a run left unconfirmed when it died. Its pause is none of them: that ends by itself until another ends it.
+/// Returns the units on a host whose change an interrupted run left unconfirmed. The timer that ends maintenance mode
+/// is left running.
 fn unconfirmed(seen: &Observation, host: &Host) -> Vec<String> {
     let units = seen.state(&host.name).into_iter().flat_map(|node| &node.undo);
     units.filter(|unit| *unit != "pause").cloned().collect()
 }
 
-/// Changes that a run left unconfirmed when it died are this run's to confirm or to put back: their timers must not fire into it. What it does not
-/// come to, the hosts put back a minute after it.
+/// Stops the rollback timers of an interrupted run, so that they cannot fire during this one. This run confirms or
+/// rolls back those changes. The hosts roll back the remaining ones a minute after it ends.
 pub(super) async fn stop_rollback_timers(fleet: &Fleet, events: &Events, seen: &Observation) -> Result<(), ApplyError> {
     on_all(fleet, |host| async {
         let units = unconfirmed(seen, host);

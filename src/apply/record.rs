@@ -1,4 +1,4 @@
-//! What a run leaves on the hosts about itself: who it was, what it did, and the generation that it proved.
+//! Writes the run history and the generations on the hosts.
 
 use std::collections::BTreeMap;
 
@@ -17,16 +17,16 @@ use crate::message::{Message, ToMessage, msg};
 use crate::observe::{Events, Observation, ObserveError, Operator, RunContext};
 use crate::plan::{self, Applied, Begun, Detour, HostView, PROBING, REMEMBERED, role_mark};
 
-/// Whether the files on the way are no state that anybody would go back to. New certificates are: they wait for a host that is away, while other
-/// changes are made.
-const fn is_step(detour: &Detour) -> bool {
+/// Returns whether a detour leaves an intermediate state, which is no target for a rollback. A change of certificates
+/// does not count: it can wait for an unreachable host while other changes are made.
+const fn is_intermediate(detour: &Detour) -> bool {
     !matches!(detour, Detour::Authorities | Detour::NewCertificates)
 }
 
-/// The number of the generation that this run will make.
+/// Returns the number of the generation that this run will create.
 pub(super) fn next_generation(context: &RunContext<'_>, observation: &Observation) -> u32 {
     let applied = observation.states().filter_map(|node| node.applied.as_ref());
-    // A step on the way is no state that anybody asked for.
+    // An intermediate state on the way to the same inventory shares its number with the final state.
     let towards = Some(sha256(context.operator.inventory.as_bytes()));
     let next = |applied: &Applied| applied.generation.saturating_add(u32::from(applied.step != towards));
     applied.map(next).max().unwrap_or(1)
@@ -95,7 +95,8 @@ fn start_record(
     }
 }
 
-/// Writes how it ended. A host that can't be reached any more does not hide why the run failed.
+/// Records the state of each action and the result. After a failed run, a failure to write is ignored, so it does not
+/// hide the cause.
 async fn write_end<T>(run: &Run<'_>, run_id: &str, done: &Result<T, ApplyError>) -> Result<(), ApplyError> {
     let (exit, result) = match done {
         Ok(_) => (0, "ok".to_owned()),
@@ -128,7 +129,7 @@ async fn append(fleet: &Fleet, events: &Events, records: &[Record], is_request: 
     written.into_iter().try_for_each(|one| one.map(drop))
 }
 
-/// Keeps what was proven as a generation on every host.
+/// Saves the verified configuration as a generation on every host.
 pub(super) async fn write_generation(run: &Run<'_>, run_id: &str) -> Result<u32, ApplyError> {
     let number = next_generation(run.context, run.observation);
     let salt = random_hex::<16>().map_err(ObserveError::from)?;
@@ -138,7 +139,7 @@ pub(super) async fn write_generation(run: &Run<'_>, run_id: &str) -> Result<u32,
     let operator = run.context.operator;
     let record = json!({
         "generation": number,
-        "step": run.observation.detour.filter(is_step).map(|_| sha256(operator.inventory.as_bytes())),
+        "step": run.observation.detour.filter(is_intermediate).map(|_| sha256(operator.inventory.as_bytes())),
         "run": run_id,
         "at": run::now(),
         "who": format!("{}@{}", operator.user, operator.machine),
@@ -165,7 +166,7 @@ pub(super) async fn write_generation(run: &Run<'_>, run_id: &str) -> Result<u32,
     Ok(number)
 }
 
-/// Lets a host remember what it was asked, so that the next look needs one question.
+/// Caches the state query on the host, so that the next observation needs only one command.
 fn remember(observation: &Observation, host: &Host) -> Command {
     const REMEMBER: &str = r#"
 printf '%s' "$2" >"$1.new" && mv -f "$1.new" "$1" && printf '%s %s\n' "$4" "$5" >"$3.new" && mv -f "$3.new" "$3""#;
@@ -188,7 +189,7 @@ pub async fn forget_old(operator: &Operator, fleet: &mut Fleet, events: &Events)
     .await
 }
 
-/// Writes down on every host what is about to be changed.
+/// Records on every host which settings and roles are about to change, for the next run if this one is interrupted.
 pub(super) async fn write_intent(fleet: &Fleet, events: &Events, begun: &Begun) -> Result<(), ApplyError> {
     let begun = serde_json::to_string(begun).map_err(|error| ApplyError::Bug(Message::verbatim(error)))?;
     on_all(fleet, |host| async { step(events, host, generations::begin(&begun)).await.map(drop) }).await

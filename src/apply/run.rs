@@ -8,26 +8,26 @@ use crate::message::msg;
 use crate::observe::{Events, Observation, RunContext};
 use crate::plan::NodePlan;
 
-/// Now, as RFC 3339 in UTC.
+/// Returns the current time as RFC 3339 in UTC.
 pub(super) fn now() -> String {
     format!("{:.0}", jiff::Timestamp::now())
 }
 
-/// What a run ended with.
+/// The result of a successful run.
 #[derive(Debug)]
 pub struct Outcome {
     /// Whether anything was changed.
     pub changed: bool,
-    /// The generation that was proven and kept, if anything was changed.
+    /// The generation that the run recorded, if any.
     pub generation: Option<u32>,
-    /// The final judgement.
+    /// The findings of the final health check.
     pub findings: Vec<Finding>,
-    /// Whether this was only the first part of the way to a version: another run brings the next one.
+    /// Whether this run was one part of a longer change, so another run must follow.
     pub goes_on: bool,
 }
 
 impl Outcome {
-    /// Returns whether the hosts' current generation is all that the inventory asks for.
+    /// Returns whether the hosts' current generation matches the whole inventory.
     pub fn is_complete(&self) -> bool {
         !self.goes_on && (self.generation.is_some() || Verdict::of(&self.findings).level() == Level::Ok)
     }

@@ -11,23 +11,24 @@ use crate::message::msg;
 use crate::observe::Events;
 use crate::plan::Action;
 
-/// The mark's time is taken first: whatever is written after it is newer than what this reload reads. The mark itself counts
-/// only once the reload is done: one that failed, or was cut off before it, must be made by the next run.
+/// Reloads a unit and updates its marker file. The marker is timestamped before the reload, so a file that is written
+/// later counts as not loaded. It is renamed into place after the reload, so the next run repeats a failed or
+/// interrupted reload.
 const RELOAD: &str = r#"
 mark=/run/quorate/reloaded/$1
 mkdir -p "${mark%/*}" && touch "$mark.new" && systemctl daemon-reload && systemctl reload "$1" && mv -f "$mark.new" "$mark""#;
 
 pub(super) const START: &str = include_str!("start.sh");
 
-/// PostgreSQL's last checkpoint takes as long as its disks need.
+/// The time limit for stopping services. PostgreSQL's shutdown checkpoint can take long on slow disks.
 pub(super) const STOP_LIMIT: Duration = Duration::from_secs(1500);
 
-/// Makes a running unit read its files anew.
+/// Returns the command that reloads a running unit.
 pub(super) fn reload(unit: &str) -> Command {
     Command::new("reload", msg!("reloading {service}", service = unit.trim_end_matches(".service")), RELOAD).arg(unit)
 }
 
-/// A service's files go live, and it starts.
+/// Activates the staged files of a service, and starts it.
 pub(super) async fn start(events: &Events, host: &Host, action: &Action) -> Result<(), ApplyError> {
     activate_files(events, host, action).await?;
     let title = msg!("starting {service}", service = action.component);
@@ -35,7 +36,7 @@ pub(super) async fn start(events: &Events, host: &Host, action: &Action) -> Resu
     step(events, host, Command::new("start", title, START).arg(unit)).await.map(drop)
 }
 
-/// Files of a service that does not run go live; nothing reads them yet.
+/// Activates the staged files of a service that is not running. This needs no rollback timer.
 pub(super) async fn activate_files(events: &Events, host: &Host, action: &Action) -> Result<(), ApplyError> {
     let paths: Vec<String> =
         action.parts.get(&host.name).into_iter().flat_map(|part| &part.files).map(|file| file.path.clone()).collect();
@@ -45,7 +46,8 @@ pub(super) async fn activate_files(events: &Events, host: &Host, action: &Action
     step(events, host, commit(paths)).await.map(drop)
 }
 
-/// Stages files on a host; a refusal by a check is [`ApplyError::Check`]: right only as long as nothing is live yet.
+/// Stages and validates files on a host. A rejected file is [`ApplyError::Check`], which tells the user that nothing
+/// was activated; a caller that has already activated something must convert it.
 pub(super) async fn stage_files(events: &Events, host: &Host, files: &[File]) -> Result<(), ApplyError> {
     if files.is_empty() {
         return Ok(());
@@ -65,7 +67,7 @@ pub(super) async fn stage_files(events: &Events, host: &Host, files: &[File]) ->
         .await
 }
 
-/// Throws away what was staged and did not go live.
+/// Deletes the staged files that were not activated.
 pub(super) async fn discard_staged_files(run: &Run<'_>, host: &Host) -> Result<(), ApplyError> {
     let paths: Vec<String> = run.node_plan(host).files.into_iter().map(|file| file.path).collect();
     host.run(&discard(paths)).await.map(drop).map_err(ApplyError::Lost)

@@ -9,12 +9,12 @@ use crate::message::{Message, msg};
 use crate::observe::Events;
 use crate::plan::Action;
 
-/// Stops the run here if that was wished.
+/// Fails if a signal has asked the run to stop.
 pub(super) fn stop_if_requested(events: &Events) -> Result<(), ApplyError> {
     events.wished_end().map_or(Ok(()), |code| Err(ApplyError::Stopped(code)))
 }
 
-/// Returns the step of a wait.
+/// Returns the title of a step that waits.
 pub(super) fn waiting_for(until: &Message) -> Message {
     msg!("waiting for {until}")
 }
@@ -33,7 +33,7 @@ pub(super) async fn step(events: &Events, host: &Host, command: Command) -> Resu
         .await
 }
 
-/// What failed, and its last words: the last lines of both streams, standard error last.
+/// Describes a failed command, with the last lines of its standard output and then its standard error.
 pub(super) fn failure(host: &Host, command: &Command, output: &Output) -> StepFailure {
     let text = format!("{}\n{}", output.text(), output.errors());
     let all: Vec<&str> = text.lines().filter(|line| !line.trim().is_empty()).collect();

@@ -1,5 +1,5 @@
-//! Drives a removal: looks, asks for approval, takes the locks, then takes everything away in the removal's order. Each step can be
-//! done again, and the host's own mark goes last, so a run that dies is finished by the next.
+//! The phases of `quorate destroy`: observe, approve, lock, then remove everything in the planned order. Each step is
+//! idempotent and the host's cluster marker is deleted last, so the next run can finish an interrupted one.
 
 use std::time::Duration;
 
@@ -17,22 +17,22 @@ use crate::message::{Message, msg};
 use crate::observe::{Event, Events, ObserveError, RemovalView, RunContext, removal_view};
 use crate::plan::{self, DataFate, KEPT, RemovalStage, RemovalStep, Thing, ThingKind};
 
-/// Millions of files are not removed in a moment.
+/// The time limit for deleting data directories, which can contain millions of files.
 const DATA_LIMIT: Duration = Duration::from_secs(4 * 3600);
 
-/// What a run ended with.
+/// The result of a successful removal.
 pub struct Destroyed {
-    /// What was to go.
+    /// The planned removal.
     pub removal_view: RemovalView,
     /// Whether anything was done.
     pub changed: bool,
-    /// Folders that stay, because something of others is in them.
+    /// The directories that were kept because they contain files that quorate did not create.
     pub folders: Vec<(NodeName, String)>,
-    /// The last line of the journal, which the hosts have no more.
+    /// The last record of the run history, which was deleted from the hosts.
     pub journal: Option<String>,
 }
 
-/// Takes a cluster away. `approve` sees what would go before anything is changed, and may refuse it.
+/// Removes a cluster. `approve` receives the planned removal before anything is changed, and may refuse it.
 ///
 /// # Errors
 /// [`ApplyError`]: its exit code tells whether anything was changed.
@@ -64,32 +64,32 @@ async fn locked_destroy(
     approved: RemovalView,
     id: &str,
 ) -> Result<Destroyed, ApplyError> {
-    // Whoever typed a name thought about it for a while: what was shown is looked at once more.
+    // The confirmation takes time, so the hosts are observed again.
     let seen = removal_view(context, fleet, events, data).await?;
     seen.permitted()?;
     if seen.removal.shape() != approved.removal.shape() {
-        let _ = tidy(fleet, &seen).await;
+        let _ = remove_lock_directories(fleet, &seen).await;
         return Err(ApplyError::changed_since_planning());
     }
     let run = Removing { id, context, fleet, events, seen: &seen, data };
-    run.begins().await?;
+    run.write_start().await?;
     events.send(Event::Phase { name: "destroy" });
     events.set_serving(true);
-    let done = run.carry_out().await;
+    let done = run.perform().await;
     events.set_serving(false);
     if let Err(error) = &done {
-        // Where the journal is gone already, so is the lock: nothing is written there.
+        // A host whose history is already deleted has no lock either, so nothing is written there.
         let _ = run.write(&[run.end(i32::from(error.exit_code()), &error.to_string())]).await;
     }
-    let tidied = tidy(fleet, &seen).await;
+    let tidied = remove_lock_directories(fleet, &seen).await;
     let folders = done?;
     tidied?;
     let journal = Some(run.end(0, "ok").line().trim_end().to_owned());
     Ok(Destroyed { removal_view: seen, changed: true, folders, journal })
 }
 
-/// On hosts from which nothing was to go, the lock has left its folder.
-async fn tidy(fleet: &Fleet, seen: &RemovalView) -> Result<(), ObserveError> {
+/// Deletes the lock directory on the hosts that had nothing to remove.
+async fn remove_lock_directories(fleet: &Fleet, seen: &RemovalView) -> Result<(), ObserveError> {
     let concerned = |host: &Host| seen.removal.steps.iter().any(|step| step.node == host.name);
     let question = |host: &Host| {
         (!concerned(host)).then(|| Command::new("tidy", msg!("removing the lock directory"), "rm -rf /run/quorate"))
@@ -98,7 +98,7 @@ async fn tidy(fleet: &Fleet, seen: &RemovalView) -> Result<(), ObserveError> {
     if failed.is_empty() { Ok(()) } else { Err(ObserveError::Hosts(failed)) }
 }
 
-/// A removal under way.
+/// A removal in progress.
 struct Removing<'a> {
     id: &'a str,
     context: &'a RunContext<'a>,
@@ -109,8 +109,9 @@ struct Removing<'a> {
 }
 
 impl Removing<'_> {
-    /// Does all steps; those of one stage and rank at once. The folders that stay.
-    async fn carry_out(&self) -> Result<Vec<(NodeName, String)>, ApplyError> {
+    /// Performs all steps; those of the same stage and rank run at the same time. Returns the directories that were
+    /// kept.
+    async fn perform(&self) -> Result<Vec<(NodeName, String)>, ApplyError> {
         let mut rest = self.seen.removal.steps.as_slice();
         let mut stay = Vec::new();
         while let Some(first) = rest.first() {
@@ -119,7 +120,7 @@ impl Removing<'_> {
             let (wave, later) = rest.split_at(together);
             rest = later;
             if first.stage == RemovalStage::Memory {
-                // Where the journal stays, it is to tell the end; where it goes, it tells it to whoever comes after a run that died.
+                // The end is recorded first. The history may be kept, or survive because this run is interrupted.
                 self.write(&[self.end(0, "ok")]).await?;
             }
             for done in join_all(wave.iter().map(|step| self.step(step))).await {
@@ -211,7 +212,7 @@ impl Removing<'_> {
             .timeout(STOP_LIMIT)
     }
 
-    async fn begins(&self) -> Result<(), ApplyError> {
+    async fn write_start(&self) -> Result<(), ApplyError> {
         let operator = self.context.operator;
         let record = Record::Begin {
             run: self.id.to_owned(),
@@ -231,7 +232,7 @@ impl Removing<'_> {
         Record::End { run: self.id.to_owned(), at: run::now(), exit, result }
     }
 
-    /// Writes into the journals of the hosts from which something goes.
+    /// Appends to the run history of the hosts that have something to remove.
     async fn write(&self, records: &[Record]) -> Result<(), ApplyError> {
         let hosts = self.fleet.hosts().filter(|host| self.seen.removal.steps.iter().any(|step| step.node == host.name));
         let writes = hosts.map(|host| async { step(self.events, host, journal::append(records)).await.map(drop) });

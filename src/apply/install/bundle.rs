@@ -1,4 +1,5 @@
-//! Makes a bundle on one host that reaches the registries: programs are built and packages fetched there, and all of it comes back here.
+//! Creates an offline bundle. One host with internet access builds the programs and downloads the packages, and the
+//! control machine writes the file.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -20,32 +21,33 @@ use crate::message::{ToMessage, msg, plural};
 use crate::observe::{self, Event, Events, ObserveError, RunContext};
 use crate::platform;
 
-/// Arguments: a folder, files in it.
+/// Arguments: a directory, and files in it.
 const READ: &str = r#"cd "$1" && shift && cat -- "$@""#;
 
-/// How much is read at once.
-const PIECE: u64 = 32 << 20;
+/// The number of bytes that one command reads.
+const BATCH_BYTES: u64 = 32 << 20;
 
-/// Where a bundle goes, and whether it is signed.
+/// The output file of a bundle, and its signing key.
 #[derive(Debug, Clone, Copy)]
 pub struct BundleOrder<'a> {
     /// The file.
     pub place: &'a Path,
-    /// The key that signs its list of sums.
+    /// The key that signs the list of checksums.
     pub key: Option<&'a Path>,
 }
 
-/// What the nodes of a cluster need, all together.
+/// The combined requirements of all nodes.
 struct Wanted {
     programs: Vec<Program>,
     packages: Vec<String>,
     repositories: Vec<Repository>,
 }
 
-/// Makes a bundle of all that the nodes need, on that host of the fleet. Nothing is changed there but what building needs.
+/// Creates a bundle of everything that the nodes need, using the host `on`. That host is changed only as far as the
+/// builds require.
 ///
 /// # Errors
-/// [`ApplyError`]: no half bundle is left.
+/// [`ApplyError`]: no partial bundle is left behind.
 pub async fn create_bundle(
     context: &RunContext<'_>,
     fleet: &Fleet,
@@ -60,7 +62,7 @@ pub async fn create_bundle(
     facts.openssl = openssl::installed_version(events, host, &facts.os).await?;
     let wanted = wanted(context, &facts)?;
     events.send(Event::Phase { name: "build" });
-    // It lacks every program: what building for it gives is what the bundle takes.
+    // The host is treated as missing every program, so that all of them are built for the bundle.
     let lack = Missing { node: on, facts: &facts, archive: survey.archive.as_deref(), programs: &wanted.programs };
     let making = build::order(context, events, &[lack], false).await?;
     let programs = proxy::with_certificates(
@@ -71,7 +73,7 @@ pub async fn create_bundle(
     )
     .await?;
     events.send(Event::Phase { name: "fetch" });
-    let (folder, held) = folder(host).await?;
+    let (folder, held) = temporary_directory(host).await?;
     let repository = format!("{folder}/packages");
     let fetched =
         proxy::with_certificates(context, events, &[host], fetch(context, events, host, &facts, &repository, &wanted))
@@ -79,8 +81,9 @@ pub async fn create_bundle(
     let made = match fetched {
         Ok(files) => {
             events.send(Event::Phase { name: "write" });
-            let shelf = Shelf { context, host, survey: &survey, facts: &facts, wanted: &wanted, programs: &programs };
-            let writing = shelf.write(&repository, files, order);
+            let contents =
+                Contents { context, host, survey: &survey, facts: &facts, wanted: &wanted, programs: &programs };
+            let writing = contents.write(&repository, files, order);
             events.step("", msg!("writing the offline bundle"), writing).await
         }
         Err(error) => Err(error),
@@ -89,7 +92,8 @@ pub async fn create_bundle(
     made
 }
 
-/// The facts of a node of this host's system; what else a node is does not bear on packages and programs.
+/// Returns the facts of a node with this host's system and architecture. Other facts do not affect packages and
+/// programs.
 fn facts(context: &RunContext<'_>, host: &Host, survey: &Survey) -> Result<Facts, ApplyError> {
     let like = component::assumed_facts(context.cluster).facts.into_values().next();
     let arch = crate::cluster::Arch::from_machine(&survey.machine);
@@ -118,8 +122,8 @@ fn wanted(context: &RunContext<'_>, facts: &Facts) -> Result<Wanted, ApplyError>
     Ok(Wanted { programs, packages: packages.into_iter().collect(), repositories })
 }
 
-/// A folder on the host that is removed when the guard is dropped, or we are gone.
-async fn folder(host: &Host) -> Result<(String, Box<dyn Held>), ApplyError> {
+/// Creates a temporary directory on the host. It is deleted when the guard is dropped or the connection is lost.
+async fn temporary_directory(host: &Host) -> Result<(String, Box<dyn Held>), ApplyError> {
     let command =
         Command::new("bundle-folder", msg!("creating a temporary directory"), include_str!("bundle-folder.sh"));
     let (output, held) = host.hold(&command).await.map_err(ObserveError::from)?;
@@ -130,7 +134,8 @@ async fn folder(host: &Host) -> Result<(String, Box<dyn Held>), ApplyError> {
     }
 }
 
-/// Fetches packages, from the archives that the nodes would have them from; what came, by path.
+/// Downloads the packages from the repositories that the nodes would use. Returns the size and checksum of each file,
+/// by path.
 async fn fetch(
     context: &RunContext<'_>,
     events: &Events,
@@ -178,7 +183,7 @@ async fn fetch(
 }
 
 /// Everything that goes into a bundle.
-struct Shelf<'a> {
+struct Contents<'a> {
     context: &'a RunContext<'a>,
     host: &'a Host,
     survey: &'a Survey,
@@ -187,7 +192,7 @@ struct Shelf<'a> {
     programs: &'a Programs,
 }
 
-impl Shelf<'_> {
+impl Contents<'_> {
     async fn write(
         &self,
         folder: &str,
@@ -258,12 +263,12 @@ impl Shelf<'_> {
     }
 }
 
-/// Files in their order, in groups that are not too large to hold: entry, path and size of each.
+/// Groups the files, in order, into batches that fit in memory. Each file is its entry, path and size.
 fn batches(packages: BTreeMap<String, (String, Sum)>) -> Vec<Vec<(String, String, u64)>> {
-    let (mut all, mut size) = (Vec::<Vec<_>>::new(), PIECE);
+    let (mut all, mut size) = (Vec::<Vec<_>>::new(), BATCH_BYTES);
     for (entry, (path, sum)) in packages {
         match all.last_mut() {
-            Some(last) if size + sum.size <= PIECE => {
+            Some(last) if size + sum.size <= BATCH_BYTES => {
                 size += sum.size;
                 last.push((entry, path, sum.size));
             }
@@ -276,7 +281,7 @@ fn batches(packages: BTreeMap<String, (String, Sum)>) -> Vec<Vec<(String, String
     all
 }
 
-/// What could not be fetched is an artifact that can't be had: nothing was changed anywhere.
+/// Converts a failed download into an artifact error, which tells the user that the cluster was not changed.
 fn as_fetch(error: ApplyError) -> ApplyError {
     match error {
         ApplyError::Step(failure) => ArtifactError::Fetch { host: failure.host, said: failure.said }.into(),

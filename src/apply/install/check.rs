@@ -1,5 +1,5 @@
-//! Says whether a cluster may be installed on its hosts, and tries the ways by which an installation downloads, each from the machine that
-//! will take it. Changes nothing.
+//! `quorate check`: runs the preflight checks, and tests each download from the machine that will perform it. Changes
+//! nothing.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -21,18 +21,18 @@ use crate::platform;
 
 pub(super) const ID: &str = "net.downloads";
 
-/// Whom a finding is about that is none of a host's.
+/// The subject of a finding about the control machine.
 const HERE: &str = "this machine";
 
-/// An address that does not answer costs 10 seconds, and all are tried at once.
+/// An address that does not respond costs 10 seconds, and all addresses are tested at once.
 const LIMIT: Duration = Duration::from_secs(90);
 
 pub(super) const REMEDY: Phrase = phrase!(
     "Set a proxy or mirrors in the inventory (see docs/guides/downloads.md), or install from an offline bundle, which needs no internet access (see docs/guides/air-gap.md)."
 );
 
-/// Returns every host's verdict on whether the cluster may be installed or changed there, and whether hosts and this machine reach what has to
-/// be downloaded for it: packages, and what programs are built from.
+/// Returns the preflight findings, and whether the hosts and the control machine can reach the required packages and
+/// sources.
 ///
 /// # Errors
 /// [`ApplyError`] when a host does not answer.
@@ -62,14 +62,14 @@ async fn downloads(
     hosts.into_iter().chain(here).chain(wrong).collect()
 }
 
-/// What is downloaded, by whom.
+/// The required downloads.
 #[derive(Default)]
 struct Needs {
-    /// By hosts: the scripts that try it.
+    /// The scripts that test the downloads of each host.
     hosts: BTreeMap<NodeName, Vec<Command>>,
-    /// By this machine: files, each with the archive that the host which builds uses.
+    /// The files that the control machine downloads, each with the package repository of its build host.
     here: Vec<(Input, Option<String>)>,
-    /// What nobody has pinned, and files here that are not the pinned ones.
+    /// Versions without a pinned checksum, and local files that do not match theirs.
     wrong: Vec<ArtifactError>,
 }
 
@@ -78,7 +78,7 @@ fn needs(context: &RunContext<'_>, observation: &Observation) -> Needs {
     let (mut wanted, wrong) = build::recipes(context, &lacks);
     let mut needs = Needs { wrong, ..Needs::default() };
     wanted.retain(|(recipe, _)| !context.store.built(&recipe.key).exists());
-    // By the host that builds: what it downloads for that.
+    // The downloads of each build host.
     let mut builders = BTreeMap::<&NodeName, BTreeSet<String>>::new();
     for (recipe, builder, _) in build::spread(context, observation.cluster_state.leader.is_some()).over(wanted) {
         let words = builders.entry(builder.node).or_default();
@@ -115,7 +115,7 @@ fn needs(context: &RunContext<'_>, observation: &Observation) -> Needs {
     needs
 }
 
-/// Adds the files that a program is built from to what the host that builds downloads, or this machine.
+/// Adds the source files of a program to the downloads of the build host or of the control machine.
 fn files(
     context: &RunContext<'_>,
     recipe: &Recipe,
@@ -134,7 +134,7 @@ fn files(
     Ok(())
 }
 
-/// Tries what a host downloads.
+/// Tests the downloads of a host.
 async fn test_on_host(context: &RunContext<'_>, events: &Events, host: &Host, scripts: &[Command]) -> Finding {
     let tries = scripts.iter().cloned();
     let tries = tries.map(|command| step(events, host, proxy::with_proxy(context, command.timeout(LIMIT))));
@@ -159,7 +159,7 @@ async fn test_on_host(context: &RunContext<'_>, events: &Events, host: &Host, sc
     Finding::degraded(ID, &host.name, text).remedy(REMEDY.to_message())
 }
 
-/// Tries what this machine downloads.
+/// Tests the downloads of the control machine.
 async fn test_locally(context: &RunContext<'_>, files: &[(Input, Option<String>)]) -> Option<Finding> {
     let tries = files.iter().cloned().map(|(input, archive)| {
         let downloader = build::downloader(context);
@@ -174,12 +174,12 @@ async fn test_locally(context: &RunContext<'_>, files: &[(Input, Option<String>)
     }
 }
 
-/// The first thing that a recipe takes from an index of modules or packages, in the words of the script that tries it.
+/// Returns the first Go module or Python package that a recipe downloads, as an argument for `try-downloads.sh`.
 fn of_index(recipe: &Recipe) -> Option<String> {
     let Program { component, method, .. } = recipe.program;
     let mut lines = recipe.own_inputs.first()?.lines().map(str::trim);
     match component::of(component).render.build(method)?.from {
-        // `PATH VERSION`; the index has capital letters written in another way.
+        // The line is `PATH VERSION`. The module proxy escapes capital letters, so such paths are skipped.
         Source::Modules => lines.find_map(|line| {
             let (path, rest) = line.split_once(' ')?;
             let version = rest.split(' ').next().filter(|version| version.starts_with('v'))?;
@@ -191,11 +191,11 @@ fn of_index(recipe: &Recipe) -> Option<String> {
     }
 }
 
-/// What a script says of addresses that do not answer; what has the same reason stands once.
-fn problems(told: &str) -> Vec<Message> {
+/// Parses the unreachable addresses from a script's output, and groups them by reason.
+fn problems(output: &str) -> Vec<Message> {
     let mut of_reason: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
-    let told = proxy::without_logins(told);
-    for (address, reason) in told.lines().filter_map(|line| line.split_once('\t')) {
+    let output = proxy::without_logins(output);
+    for (address, reason) in output.lines().filter_map(|line| line.split_once('\t')) {
         of_reason.entry(reason).or_default().push(address);
     }
     let text = |(reason, addresses): (&str, Vec<&str>)| match addresses.as_slice() {
@@ -211,11 +211,11 @@ mod tests {
 
     #[test]
     fn addresses_that_fail_alike_stand_once() {
-        let problems = |told| problems(told).iter().map(|problem| problem.english().to_owned()).collect::<Vec<_>>();
-        let told = "http://a/x\tno route\nhttp://a/y\tno route\nhttp://b\tHTTP 403\n";
-        assert_eq!(problems(told), ["http://b (HTTP 403)", "http://a/x and 1 more (no route)"]);
+        let problems = |output| problems(output).iter().map(|problem| problem.english().to_owned()).collect::<Vec<_>>();
+        let output = "http://a/x\tno route\nhttp://a/y\tno route\nhttp://b\tHTTP 403\n";
+        assert_eq!(problems(output), ["http://b (HTTP 403)", "http://a/x and 1 more (no route)"]);
         assert!(problems("").is_empty());
-        let told = "https://me:word@a/x/@v/list\tno way to https://me:word@a\n";
-        assert_eq!(problems(told), ["https://a/x/@v/list (no way to https://a)"]);
+        let output = "https://me:word@a/x/@v/list\tno way to https://me:word@a\n";
+        assert_eq!(problems(output), ["https://a/x/@v/list (no way to https://a)"]);
     }
 }

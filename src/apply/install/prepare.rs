@@ -1,4 +1,4 @@
-//! Brings everything a host lacks, on all hosts at once, up to files that stand checked beside their places.
+//! Installs what the hosts are missing and stages their files, on all hosts at once.
 
 use std::time::Duration;
 
@@ -20,11 +20,12 @@ use crate::observe::Observation;
 use crate::plan::{Action, Verb};
 use crate::platform::{self, Platform};
 
-/// Marks the host as this cluster's, before the first thing is made on it that another run could take for foreign.
+/// Marks the host as a node of this cluster. It runs first, so that another run does not mistake the new files for
+/// foreign ones.
 const CLAIM: &str =
     r#"mkdir -p /var/lib/quorate && chmod 0700 /var/lib/quorate && printf '%s\n' "$1" >/var/lib/quorate/cluster"#;
 
-/// Masks units; those that are masked already were not given.
+/// Masks units. Arguments: the units that are not masked yet.
 const MASK: &str = concat!(
     include_str!("made.sh"),
     r#"
@@ -37,10 +38,10 @@ const ACCOUNTS: &str = concat!(include_str!("made.sh"), include_str!("make-accou
 const DIRECTORIES: &str =
     concat!(include_str!("../account.sh"), include_str!("made.sh"), include_str!("make-folders.sh"));
 
-/// Puts a program in its place, if it is whole, for this host, and runs there.
+/// Installs a program, if its archive is complete, was built for this system, and the program runs.
 pub(crate) const PROGRAM: &str = concat!(include_str!("archive.sh"), include_str!("ship-program.sh"));
 
-/// The exit code of [`PROGRAM`] for what is not fit for the host.
+/// The exit code of [`PROGRAM`] for a program that is unusable on the host.
 pub(crate) const UNFIT: i32 = 93;
 
 /// Installs the packages while the programs are being built, and returns the programs.
@@ -64,7 +65,8 @@ pub(crate) async fn packages_and_programs(
     proxy::with_certificates(run.context, run.events, &lacking, work).await
 }
 
-/// Brings accounts, folders and programs, then stages every file that can be judged already: all of them, and PostgreSQL's parameters too.
+/// Creates accounts and directories and installs programs. Then stages and validates the files and PostgreSQL's
+/// parameters.
 pub(crate) async fn hosts(run: &Run<'_>, programs: &Programs) -> Result<(), ApplyError> {
     on_all(run.fleet, |host| prepare_host(run, host, programs)).await?;
     let staged = on_all(run.fleet, |host| async {
@@ -74,13 +76,13 @@ pub(crate) async fn hosts(run: &Run<'_>, programs: &Programs) -> Result<(), Appl
     })
     .await;
     if staged.is_err() {
-        // The other hosts' staged files must not lie about; the failing one has removed its own.
+        // The failing host has deleted its staged files; this deletes those of the other hosts.
         let _ = on_all(run.fleet, |host| service::discard_staged_files(run, host)).await;
     }
     staged
 }
 
-/// The plan's action that brings a host what it lacks, if it lacks anything.
+/// Returns the plan's action that prepares a host, if there is one.
 fn preparation<'a>(observation: &'a Observation, host: &Host) -> Option<&'a Action> {
     let mut actions = observation.plan.actions.iter();
     actions.find(|action| action.verb == Verb::Prepare && action.node.as_ref() == Some(&host.name))
@@ -93,7 +95,7 @@ async fn prepare_host(run: &Run<'_>, host: &Host, programs: &Programs) -> Result
     }
 }
 
-/// Marks a host as this cluster's, sets up the archives that it lacks, and installs packages from them.
+/// Marks a host as a node of this cluster, sets up the missing repositories, and installs packages.
 async fn install_packages(
     run: &Run<'_>,
     supplies: &Supplies,
@@ -138,7 +140,7 @@ fn platform(observation: &Observation, host: &Host) -> Result<&'static dyn Platf
     platform::of(&facts.os).map_err(|error| ApplyError::Bug(error.to_message()))
 }
 
-/// Brings what does not come as a package.
+/// Installs everything except packages: accounts, programs, symbolic links, directories and SELinux settings.
 async fn install_programs(run: &Run<'_>, host: &Host, programs: &Programs) -> Result<(), ApplyError> {
     let plan = run.node_plan(host);
     if !plan.accounts.is_empty() {
@@ -182,7 +184,7 @@ async fn install_programs(run: &Run<'_>, host: &Host, programs: &Programs) -> Re
         step(run.events, host, Command::new("make-folders", msg!("creating directories"), DIRECTORIES).args(args))
             .await?;
     }
-    // Last: what has just been brought has the label of wherever it was made.
+    // This comes last, because new files have the SELinux label of the directory in which they were created.
     let booleans = plan.booleans.into_iter().map(|name| ("boolean".to_owned(), name));
     let labels = plan.labels.into_iter().map(|path| ("path".to_owned(), path));
     let args: Vec<String> = booleans.chain(labels).flat_map(|(kind, what)| [kind, what]).collect();
@@ -198,7 +200,8 @@ async fn install_programs(run: &Run<'_>, host: &Host, programs: &Programs) -> Re
     Ok(())
 }
 
-/// Everything that any host lacks, as far as it is at hand.
+/// Reads the missing programs from the offline bundle or the cache, and downloads the sources of those that must be
+/// built.
 pub(crate) async fn fetch_programs<'a>(run: &Run<'a>) -> Result<Order<'a>, ApplyError> {
     let lacks = programs::missing_programs(run.observation);
     match run.context.bundle {

@@ -8,35 +8,35 @@ use crate::component::Program;
 use crate::observe::Observation;
 use crate::plan::HostView;
 
-/// Built archives by the host that needs them and the root they are unpacked to.
+/// Built archives, by node and installation directory.
 pub(crate) type Programs = BTreeMap<(NodeName, String), Archive>;
 
 /// A built archive.
 #[derive(Debug, Clone)]
 pub(crate) struct Archive {
     pub(crate) program: Program,
-    /// The system that it is for.
+    /// The system that it was built for.
     pub(crate) system: String,
-    /// The key that it is kept under.
+    /// Its key in the cache.
     pub(crate) key: String,
     pub(crate) bytes: std::sync::Arc<Vec<u8>>,
     pub(crate) sha256: String,
 }
 
-/// The programs that one host lacks, with what has to be known of the host to build them.
+/// The programs that one host is missing, with the facts needed to build them.
 #[derive(Clone, Copy)]
 pub(crate) struct Missing<'a> {
     pub(crate) node: &'a NodeName,
     pub(crate) facts: &'a Facts,
-    /// The package archive that the host's own sources name.
+    /// The package repository that the host is configured to use.
     pub(crate) archive: Option<&'a str>,
     pub(crate) programs: &'a [Program],
 }
 
-/// A recipe, and the hosts that need what it makes.
+/// A recipe, and the hosts that need its program.
 pub(crate) type Wanted<'a> = (Recipe, Vec<Missing<'a>>);
 
-/// Returns which programs each host lacks by the plan; who leads comes last, since the first one builds.
+/// Returns the programs that each host is missing. The leader comes last, because the first host builds.
 pub(super) fn missing_programs(observation: &Observation) -> Vec<Missing<'_>> {
     let mut lacks = Vec::new();
     for (node, plan) in &observation.plan.nodes {

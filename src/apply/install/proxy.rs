@@ -1,4 +1,4 @@
-//! What the hosts' own downloads (packages, pip, `via: host`) go by: the inventory's proxy, and its certificates.
+//! Applies the inventory's proxy and CA certificates to downloads on the hosts (packages, pip, `via: host`).
 
 use futures_util::future::join_all;
 
@@ -10,13 +10,14 @@ use crate::host::{Command, Host};
 use crate::message::msg;
 use crate::observe::{Events, RunContext};
 
-/// The path on the hosts of a bundle of certificates; its folder is gone with the next boot, and at the end of the installation.
+/// The path of the CA bundle on the hosts. Its directory is deleted at the end of the installation, or at the next
+/// boot.
 const BUNDLE: &str = "/run/quorate-ca/bundle.pem";
 
-/// A command whose programs reach out by the inventory's proxy and certificates, as far as it names any.
+/// Adds the inventory's proxy and CA certificates to a command, if it has any.
 ///
-/// They read both from their environment: apt, dnf, curl, wget, pip and what stands on OpenSSL. `QUORATE_CA` is for
-/// programs that want the bundle's path as an option.
+/// apt, dnf, curl, wget, pip and OpenSSL read both from the environment. `QUORATE_CA` is for programs that need the
+/// path of the CA bundle as an option.
 pub(super) fn with_proxy(context: &RunContext<'_>, mut command: Command) -> Command {
     let artifacts = &context.cluster.artifacts;
     if let Some(proxy) = &artifacts.proxy {
@@ -44,7 +45,7 @@ pub(super) fn with_proxy(context: &RunContext<'_>, mut command: Command) -> Comm
     command
 }
 
-/// Does what reaches out from hosts while the inventory's certificates lie there, and takes them away whatever became of it.
+/// Uploads the inventory's CA certificates to the hosts, runs `work`, and removes them whatever the result is.
 pub(super) async fn with_certificates<T>(
     context: &RunContext<'_>,
     events: &Events,
@@ -60,12 +61,12 @@ pub(super) async fn with_certificates<T>(
         Err(error) => Err(error),
     };
     let forgotten = join_all(hosts.iter().map(|host| remove_certificates(events, host))).await;
-    // The work's own failure says more.
+    // A failure of the work takes precedence over a failure of the cleanup.
     let done = done?;
     forgotten.into_iter().collect::<Result<(), ApplyError>>().map(|()| done)
 }
 
-/// Brings the inventory's certificates to a host, if it names any.
+/// Uploads the inventory's CA certificates to a host, if it has any.
 async fn upload_certificates(context: &RunContext<'_>, events: &Events, host: &Host) -> Result<(), ApplyError> {
     let Some(path) = &context.cluster.artifacts.ca else { return Ok(()) };
     let pem = std::fs::read(path).map_err(|source| ArtifactError::Store { path: path.clone(), source })?;
@@ -75,7 +76,7 @@ async fn upload_certificates(context: &RunContext<'_>, events: &Events, host: &H
     step(events, host, command).await.map(drop)
 }
 
-/// Takes them away again: nothing that serves needs them.
+/// Removes the CA certificates; no service needs them.
 async fn remove_certificates(events: &Events, host: &Host) -> Result<(), ApplyError> {
     step(
         events,
@@ -90,7 +91,8 @@ async fn remove_certificates(events: &Events, host: &Host) -> Result<(), ApplyEr
     .map(drop)
 }
 
-/// Takes the logins out of addresses: those of a host's own sources are none of our secrets, and secrets all the same.
+/// Removes the credentials from URLs. Those in a host's own repository configuration are not in the secrets file, so
+/// they would not be redacted.
 pub(super) fn without_logins(text: &str) -> String {
     let mut parts = text.split("://");
     let mut whole = parts.next().unwrap_or_default().to_owned();

@@ -1,4 +1,4 @@
-//! Which host builds what.
+//! Assigns builds to hosts.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -7,18 +7,19 @@ use super::programs::{Missing, Wanted};
 use crate::artifact::Recipe;
 use crate::cluster::{NodeName, Via};
 
-/// How builds are given to hosts.
+/// The conditions for assigning builds.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Spread {
-    /// Who downloads sources that are files.
+    /// Which machine downloads the source files.
     pub(crate) via: Via,
-    /// Whether the cluster serves: one host builds then, and the others have only their clients' work.
+    /// Whether the cluster is in service. Only one host builds then, so the others stay free for clients.
     pub(crate) serves: bool,
 }
 
 impl Spread {
-    /// Gives each build to one of the hosts that need it. What is built from a host's own downloads is all built on the first, so that no other
-    /// host needs a way out for that. The rest goes, the longest first, to whichever will have built all of its own the soonest.
+    /// Assigns each build to one of the hosts that need its program. Builds that download on the host all run on the
+    /// first host, so that no other host needs internet access. The others go, longest first, to the host that would
+    /// finish earliest.
     pub(crate) fn over(self, mut missing: Vec<Wanted<'_>>) -> Vec<(Recipe, Missing<'_>, Vec<Missing<'_>>)> {
         let on_first = |recipe: &Recipe| self.serves || self.via == Via::Host || !recipe.own_inputs.is_empty();
         missing.sort_by_key(|(recipe, _)| Reverse((on_first(recipe), recipe.effort)));

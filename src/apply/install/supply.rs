@@ -1,4 +1,4 @@
-//! What a bundle brings to each host: built programs, and those of its packages that the host lacks.
+//! Selects what each host receives from an offline bundle: built programs, and the packages that it is missing.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -19,25 +19,26 @@ use crate::observe::{Events, Observation, RunContext};
 use crate::plan::Detour;
 use crate::platform::{self, Platform};
 
-/// What each host is sent.
+/// The bundle files for each host.
 pub(crate) type Supplies = BTreeMap<NodeName, Supply>;
 
-/// Index and packages for one host; hosts that need the same share the bytes.
+/// The package index and the packages for one host. Hosts that need the same files share the bytes.
 #[derive(Debug, Clone)]
 pub(crate) struct Supply {
-    /// Path, size and sum of each file, in the order of the bytes.
+    /// The path, size and checksum of each file, in the order of the bytes.
     files: Vec<String>,
     bytes: Arc<Vec<u8>>,
 }
 
-/// A script of a platform's, with the folder that it works on made by `place`, filled before and removed after.
-fn around(place: &str, script: &str) -> String {
+/// Wraps a platform's script: `place` creates a temporary directory, which receives the files and is deleted
+/// afterwards.
+fn in_temporary_directory(place: &str, script: &str) -> String {
     let receive = include_str!("receive.sh");
     format!("{place}{receive}(\n{script}\n)\nexit \"$?\"\n")
 }
 
 impl Supply {
-    /// Some of a bundle's files.
+    /// Reads the named files from a bundle.
     fn of<'a>(bundle: &Bundle, names: impl IntoIterator<Item = &'a str>) -> Result<Self, ApplyError> {
         let (mut files, mut bytes) = (Vec::new(), Vec::new());
         let known: BTreeMap<_, _> = bundle.packages().collect();
@@ -63,20 +64,24 @@ impl Supply {
         script: &str,
     ) -> Result<Command, ApplyError> {
         let index = bundle.packages().map(|(name, _)| name).filter(|name| name.starts_with(platform.bundle_index()));
-        Ok(Self::of(bundle, index)?.command(id, title, around(include_str!("bundle-question-folder.sh"), script)))
+        Ok(Self::of(bundle, index)?.command(
+            id,
+            title,
+            in_temporary_directory(include_str!("bundle-question-folder.sh"), script),
+        ))
     }
 
-    /// The command that installs packages from this alone; the packages' names are still to be given.
+    /// Returns the command that installs packages from these files only. The caller adds the package names.
     pub(crate) fn install(&self, title: Message, platform: &dyn Platform) -> Command {
         self.command(
             "install-packages",
             title,
-            around(include_str!("bundle-install-folder.sh"), platform.bundle_install_script()),
+            in_temporary_directory(include_str!("bundle-install-folder.sh"), platform.bundle_install_script()),
         )
     }
 }
 
-/// Whether a bundle is for these hosts and has what the plan takes. To be asked before anything is changed.
+/// Checks that the bundle matches the hosts' system and contains everything that the plan needs.
 ///
 /// # Errors
 /// [`ArtifactError::Unfit`] with everything that is missing.
@@ -94,7 +99,7 @@ pub(crate) fn check_bundle(context: &RunContext<'_>, observation: &Observation) 
             ));
         }
     }
-    // What it lacks for another system would be all of it.
+    // For another system, every program and package would be reported as missing.
     if !reasons.is_empty() {
         return Err(unfit(bundle, reasons).into());
     }
@@ -153,7 +158,7 @@ fn unfit(bundle: &Bundle, reasons: impl IntoIterator<Item = Message>) -> Artifac
     ArtifactError::Unfit { file: bundle.path().to_owned(), reasons: reasons.into_iter().collect() }
 }
 
-/// Every program that a host lacks, from a bundle.
+/// Reads every missing program from a bundle.
 pub(super) fn bundled(
     context: &RunContext<'_>,
     bundle: &Bundle,
@@ -179,7 +184,7 @@ pub(super) fn bundled(
     Ok(programs)
 }
 
-/// What each host has to be sent of a bundle's packages: it is asked, by the index alone.
+/// Sends the bundle's package index to each host, and returns the files that its package manager needs.
 pub(crate) async fn supplies(run: &Run<'_>) -> Result<Supplies, ApplyError> {
     let Some(bundle) = run.context.bundle else { return Ok(Supplies::new()) };
     let missing = |host: &&Host| packages(run.observation, host).is_some();
@@ -203,14 +208,14 @@ pub(crate) async fn supplies(run: &Run<'_>) -> Result<Supplies, ApplyError> {
     Ok(supplies)
 }
 
-/// The packages that a host lacks, and its platform.
+/// Returns the packages that a host is missing, and its platform.
 fn packages(observation: &Observation, host: &Host) -> Option<(Vec<String>, &'static dyn Platform)> {
     let packages = observation.plan.nodes.get(&host.name)?.packages.clone();
     let facts = observation.facts_of(&host.name)?;
     Some((packages, platform::of(&facts.os).ok()?)).filter(|(packages, _)| !packages.is_empty())
 }
 
-/// The files of a bundle that a host needs, the index first.
+/// Returns the files of a bundle that a host needs, the index first.
 async fn needs(
     events: &Events,
     observation: &Observation,
@@ -224,7 +229,7 @@ async fn needs(
         .command(
             "bundle-needs",
             msg!("determining the packages needed from the offline bundle"),
-            around(include_str!("bundle-question-folder.sh"), platform.bundle_needs_script()),
+            in_temporary_directory(include_str!("bundle-question-folder.sh"), platform.bundle_needs_script()),
         )
         .args(packages)
         .timeout(Duration::from_secs(120));

@@ -1,4 +1,4 @@
-//! PostgreSQL's minor releases: what the archives of each host offer, and how a host gets it.
+//! Minor upgrades of PostgreSQL: queries the releases that each host's repositories offer, and installs one.
 
 use std::collections::BTreeMap;
 
@@ -16,7 +16,7 @@ use crate::observe::{Events, Observation, ObserveError, RunContext};
 use crate::plan::{Action, Offer, Upgrade};
 use crate::platform::{self, Platform};
 
-/// Asks hosts which release of PostgreSQL's packages they have, and whether they could have what is asked for.
+/// Queries the installed release of PostgreSQL on the hosts, and whether the requested release is available.
 pub(crate) async fn offers(
     context: &RunContext<'_>,
     fleet: &Fleet,
@@ -29,7 +29,7 @@ pub(crate) async fn offers(
     let queue = UpgradeQueue::default();
     let offers = hosts.map(|host| async {
         let title = msg!("checking the available PostgreSQL packages");
-        // `apply` sets archives up only where a package is missing.
+        // `apply` sets up repositories only where a package is missing.
         let (platform, server) = server_package(observation, host)?;
         let archives = observation.desired.nodes.get(&host.name).map(|node| node.repositories.as_slice());
         if let Some(archive) = archives.unwrap_or_default().iter().find(|one| one.args.contains(&server)) {
@@ -40,12 +40,13 @@ pub(crate) async fn offers(
                 packages::set_up_repository(context, events, host, platform, &queue, archive),
             )
             .await
-            .map_err(unasked)?;
+            .map_err(as_refusal)?;
         }
         let command = Command::new("offer-packages", title, platform.offer_script());
         let command = proxy::with_proxy(context, command.arg(server).args(&asked.release).timeout(PACKAGES_LIMIT));
-        let output =
-            proxy::with_certificates(context, events, &[host], step(events, host, command)).await.map_err(unasked)?;
+        let output = proxy::with_certificates(context, events, &[host], step(events, host, command))
+            .await
+            .map_err(as_refusal)?;
         let (answer, irreversible) = (output.text(), output.errors().lines().any(|line| line == "irreversible"));
         let offer = Offer::parse(&answer).ok_or_else(|| {
             ApplyError::Bug(msg!(
@@ -66,19 +67,19 @@ pub(crate) async fn offers(
     error::most_urgent(errors).map_or_else(|| Ok(Upgrade { offers: known, ..asked.clone() }), Err)
 }
 
-/// A host's platform, and the package of its PostgreSQL server.
+/// Returns a host's platform and the name of its PostgreSQL server package.
 fn server_package(observation: &Observation, host: &Host) -> Result<(&'static dyn Platform, String), ApplyError> {
     let facts = observation.facts_of(&host.name);
     let facts = facts
         .ok_or_else(|| ApplyError::Bug(msg!("no system information was collected from {host}", host = host.name)))?;
     let platform = platform::of(&facts.os).map_err(|error| ApplyError::Bug(error.to_message()))?;
     let major = observation.hosts.get(&host.name).map_or(0, |host| host.postgresql);
-    // The last one is the server's own.
+    // The server package is the last one.
     Ok((platform, platform.postgresql_packages(major).pop().unwrap_or_default()))
 }
 
-/// Nothing was approved yet, let alone changed: a host that can't say what it is offered is a reason not to begin.
-fn unasked(error: ApplyError) -> ApplyError {
+/// Converts a failure of the query into a refusal, because nothing was approved or changed yet.
+fn as_refusal(error: ApplyError) -> ApplyError {
     match error {
         ApplyError::Lost(error) => ObserveError::from(error).into(),
         ApplyError::Step(failure) => {
@@ -93,7 +94,7 @@ fn unasked(error: ApplyError) -> ApplyError {
     }
 }
 
-/// Installs the release that is asked for on one node. Its server runs on from the former program until its restart.
+/// Installs the requested release on one node. PostgreSQL keeps running the previous version until it is restarted.
 pub(crate) async fn upgrade(run: &Run<'_>, action: &Action) -> Result<(), ApplyError> {
     let Some(node) = &action.node else { return Ok(()) };
     let title = msg!("upgrading the PostgreSQL packages");

@@ -1,4 +1,4 @@
-//! Whether PostgreSQL would start with what the inventory gives it: judged on each host, before anything goes live there.
+//! Validates PostgreSQL's configuration and certificates on each host, before anything is activated.
 
 use std::time::Duration;
 
@@ -39,7 +39,7 @@ pub(super) async fn parameters(run: &Run<'_>, host: &Host) -> Result<(), ApplyEr
     as_validation_error(step(run.events, host, command.stdin(input).timeout(REHEARSAL_LIMIT)).await)
 }
 
-/// Whether its certificates can be used, where the inventory names others than the cluster's own; on new hosts too.
+/// Validates the certificates that the inventory provides instead of the cluster's own, also on new hosts.
 pub(super) async fn certificates(run: &Run<'_>, host: &Host) -> Result<(), ApplyError> {
     let files = postgresql::certificates(run.context.cluster, &host.name, &run.observation.desired.dcs);
     let (false, Some(seen)) = (files.is_empty(), run.observation.hosts.get(&host.name)) else { return Ok(()) };
@@ -58,7 +58,7 @@ pub(super) async fn certificates(run: &Run<'_>, host: &Host) -> Result<(), Apply
     as_validation_error(step(run.events, host, command).await)
 }
 
-/// What is refused here is refused before anything was changed.
+/// Converts a failed step into a validation error, which tells the user that nothing was activated.
 fn as_validation_error<T>(result: Result<T, ApplyError>) -> Result<(), ApplyError> {
     match result {
         Err(ApplyError::Step(failure)) => Err(ApplyError::Check(failure)),

@@ -3,7 +3,7 @@
 use crate::host::{Command, Fleet, Host};
 use crate::message::msg;
 
-/// The last lines of a unit's journal on every host.
+/// Returns the last lines of a unit's journal on every host.
 pub(super) async fn of_all_hosts(fleet: &Fleet, unit: &str) -> String {
     if unit.is_empty() {
         return String::new();
@@ -17,7 +17,7 @@ pub(super) async fn of_all_hosts(fleet: &Fleet, unit: &str) -> String {
     text
 }
 
-/// The last lines of a unit's journal on one host; none if it can't be asked.
+/// Returns the last lines of a unit's journal on one host, or nothing if the host does not respond.
 pub(crate) async fn of_host(host: &Host, unit: &str) -> String {
     host.run(&last_lines(unit)).await.map(|output| output.text()).unwrap_or_default()
 }

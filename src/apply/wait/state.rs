@@ -15,14 +15,14 @@ use crate::message::{Message, msg};
 use crate::observe::probe::{self, Depth};
 use crate::verify;
 
-/// How the cluster stands now.
+/// Returns the current state of the cluster.
 pub(crate) async fn query(run: &Run<'_>) -> ClusterState {
     let probes = probe::ask(run.context, run.fleet, &run.observation.hosts, Depth::Health).await;
     verify::cluster_state(run.context.cluster, &probes)
 }
 
-/// Wakes every Patroni, or `only` one; one that does not listen yet is no failure. The request takes out a setting that nobody has: Patroni
-/// compares, writes nothing, and looks at its cluster at once (api.py, `do_PATCH_config`).
+/// Triggers the HA loop of every Patroni, or of `only` one, and ignores failures. The request deletes a setting that
+/// does not exist, so Patroni writes nothing but starts a cycle at once (api.py, `do_PATCH_config`).
 pub(crate) async fn wake_patroni(run: &Run<'_>, only: Option<&NodeName>) {
     let cluster = run.context.cluster;
     let question = |host: &Host| {
