@@ -15,7 +15,7 @@ use crate::health::{Finding, Level, Scope};
 use crate::host::Fleet;
 use crate::message::phrase;
 use crate::observe::{Event, Events, Observation, RunContext, VipWrite, observe};
-use crate::plan::{Operation, Verb, not_well};
+use crate::plan::{Action, ActionKind, Operation, Verb, not_well};
 use crate::verify;
 
 /// Performs an operation, if the cluster's state permits it and it is approved. The outcome's findings are the problems
@@ -57,8 +57,7 @@ pub async fn operate(
         record::in_history(&run, run_id, None, activate::run_actions(&run, run_id)).await?;
         let findings = remaining_findings(&run).await?;
         // A backup makes the replicas lag, so it starts only after the verification.
-        let restored = observation.plan.actions.iter().find(|action| action.verb == Verb::Restore);
-        if let Some(leader) = restored.and_then(|action| action.node.as_ref()) {
+        if let [Action { kind: ActionKind::Restore { leader, .. }, .. }] = observation.plan.actions.as_slice() {
             restore::start_backup(&run, leader).await?;
         }
         Ok(Outcome { changed: true, generation: None, findings, goes_on: false })
@@ -106,7 +105,7 @@ async fn replan(
 /// Waits for the cluster to settle after the operation, and returns the problems that remain.
 async fn remaining_findings(run: &Run<'_>) -> Result<Vec<Finding>, ApplyError> {
     run.events.send(Event::Phase { name: "verify" });
-    let does = |verbs: &[Verb]| run.observation.plan.actions.iter().any(|action| verbs.contains(&action.verb));
+    let does = |verbs: &[Verb]| run.observation.plan.actions.iter().any(|action| verbs.contains(&action.verb()));
     // After a recovery or a failover, the lost members are still missing, so only the leader is checked.
     let settled = if does(&[Verb::Recover, Verb::Failover]) {
         // The recovered data contains the lease of the lost leader, which must expire first.

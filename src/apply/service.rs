@@ -5,11 +5,12 @@ use std::time::Duration;
 use super::error::ApplyError;
 use super::run::Run;
 use super::step::{failure, step};
+use crate::cluster::ComponentName;
 use crate::component::File;
 use crate::host::{CHECK_FAILED, Command, Host, StagedFile, commit, discard, stage};
 use crate::message::msg;
 use crate::observe::Events;
-use crate::plan::Action;
+use crate::plan::Part;
 
 /// Reloads a unit and updates its marker file. The marker is timestamped before the reload, so a file that is written
 /// later counts as not loaded. It is renamed into place after the reload, so the next run repeats a failed or
@@ -18,7 +19,7 @@ const RELOAD: &str = r#"
 mark=/run/quorate/reloaded/$1
 mkdir -p "${mark%/*}" && touch "$mark.new" && systemctl daemon-reload && systemctl reload "$1" && mv -f "$mark.new" "$mark""#;
 
-pub(super) const START: &str = include_str!("start.sh");
+const START: &str = include_str!("start.sh");
 
 /// The time limit for stopping services. PostgreSQL's shutdown checkpoint can take long on slow disks.
 pub(super) const STOP_LIMIT: Duration = Duration::from_secs(1500);
@@ -28,22 +29,18 @@ pub(super) fn reload(unit: &str) -> Command {
     Command::new("reload", msg!("reloading {service}", service = unit.trim_end_matches(".service")), RELOAD).arg(unit)
 }
 
-/// Activates the staged files of a service, and starts it.
-pub(super) async fn start(events: &Events, host: &Host, action: &Action) -> Result<(), ApplyError> {
-    activate_files(events, host, action).await?;
-    let title = msg!("starting {service}", service = action.component);
-    let unit = action.component.unit();
-    step(events, host, Command::new("start", title, START).arg(unit)).await.map(drop)
-}
-
-/// Activates the staged files of a service that is not running. This needs no rollback timer.
-pub(super) async fn activate_files(events: &Events, host: &Host, action: &Action) -> Result<(), ApplyError> {
-    let paths: Vec<String> =
-        action.parts.get(&host.name).into_iter().flat_map(|part| &part.files).map(|file| file.path.clone()).collect();
-    if paths.is_empty() {
-        return Ok(());
+/// Activates the files of a stopped service, then starts and enables it.
+pub(super) async fn start(
+    events: &Events,
+    host: &Host,
+    component: ComponentName,
+    part: &Part,
+) -> Result<(), ApplyError> {
+    if !part.files.is_empty() {
+        step(events, host, commit(part.files.iter().map(|file| file.path.clone()))).await?;
     }
-    step(events, host, commit(paths)).await.map(drop)
+    let title = msg!("starting {service}", service = component);
+    step(events, host, Command::new("start", title, START).arg(component.unit())).await.map(drop)
 }
 
 /// Stages and validates files on a host. A rejected file is [`ApplyError::Check`], which tells the user that nothing

@@ -58,5 +58,5 @@ where
 /// Describes an action for the progress display.
 pub(super) fn label(action: &Action) -> Message {
     let description = action.description();
-    action.node.as_ref().map_or_else(|| description.clone(), |node| msg!("{node}: {description}"))
+    action.node().map_or_else(|| description.clone(), |node| msg!("{node}: {description}"))
 }

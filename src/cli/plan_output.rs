@@ -2,7 +2,7 @@
 
 use quorate::cluster::Secrets;
 use quorate::observe::{Observation, RunContext};
-use quorate::plan::{Action, Difference, PackageUpgrade, Summary, ValueChange, Verb};
+use quorate::plan::{Action, ActionJson, ActionKind, Difference, PackageUpgrade, Summary, ValueChange};
 use quorate::report::{self, JsonLines};
 use serde::Serialize;
 
@@ -53,7 +53,7 @@ pub(super) fn show_before_approval(context: &Context, run: &RunContext<'_>, obse
 #[derive(Serialize)]
 struct ActionRecord<'a> {
     #[serde(flatten)]
-    action: &'a Action,
+    action: ActionJson<'a>,
     changes: Vec<ValueChange>,
     #[serde(flatten)]
     preparation: Option<Preparation<'a>>,
@@ -67,7 +67,8 @@ struct Preparation<'a> {
 }
 
 fn preparation<'a>(action: &Action, observation: &'a Observation) -> Option<Preparation<'a>> {
-    let host = observation.hosts.get(action.node.as_ref().filter(|_| action.verb == Verb::Prepare)?)?;
+    let ActionKind::Prepare { node } = &action.kind else { return None };
+    let host = observation.hosts.get(node)?;
     let upgrades = match host.forecast.as_ref().and_then(|forecast| forecast.transaction.as_ref()) {
         Some(transaction) => transaction.problem.is_none().then_some(transaction.upgrades.as_slice()),
         None => Some([].as_slice()),
@@ -81,7 +82,11 @@ fn write_actions(lines: &mut JsonLines<Stdout>, observation: &Observation, secre
     actions.try_for_each(|action| {
         lines.record(
             "action",
-            &ActionRecord { action, changes: difference.values(action), preparation: preparation(action, observation) },
+            &ActionRecord {
+                action: action.json(),
+                changes: difference.values(action),
+                preparation: preparation(action, observation),
+            },
         )
     })
 }

@@ -1,8 +1,12 @@
-//! One thing to be done to a cluster, as data: what preview shows is what apply does.
+//! One step of a plan: what it does, why it is needed, and how it affects clients.
+
+mod kind;
 
 use std::collections::BTreeMap;
 
 use serde::Serialize;
+
+pub use kind::{ActionKind, LiveFile, Part, ServiceChange, Switchover, UnloggedTables, Verb};
 
 use super::Reason;
 use crate::cluster::{ComponentName, NodeName, words};
@@ -10,190 +14,103 @@ use crate::component::{patroni, rules};
 use crate::message::{Message, ToMessage};
 
 words! {
-    /// What an action does to clients, from nothing to the worst. The order is the order of a ceiling.
+    /// The effect of an action on clients, in ascending order. `--max-impact` compares in this order.
     #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
     pub enum Impact {
-        /// Nobody notices.
+        /// Clients are not affected.
         #[default]
         None = "none",
-        /// A daemon reads its files anew; no connection is lost.
+        /// A service reloads its files. Sessions stay connected.
         Reload = "reload",
-        /// A member that does not lead restarts: reads on it are cut, or one voter is away for a moment.
+        /// A replica or an etcd member restarts. Sessions on that replica are terminated.
         RestartReplica = "restart-replica",
-        /// The leader or the VIP moves: one pause of seconds, and sessions there end.
+        /// The leader or the VIP moves. Writes stop for a few seconds, and sessions on the old node are terminated.
         Switchover = "switchover",
-        /// The leader restarts in place: one pause of seconds, and all its sessions end.
+        /// The leader restarts in place. Writes stop for a few seconds, and all its sessions are terminated.
         RestartLeader = "restart-leader",
-        /// Clients lose the service for longer, or must change themselves.
+        /// The service is unavailable for longer, or clients must use another address or port.
         Outage = "outage",
         /// Data is deleted.
         DestroysData = "destroys-data",
     }
 }
 
-words! {
-    /// What kind of thing it is.
-    #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-    pub enum Verb {
-        /// Packages, accounts, folders and programs are brought; nothing that serves is touched.
-        Prepare = "prepare",
-        /// Files go live that no running process has to read.
-        Write = "write",
-        /// A service is started, or enabled for the boot.
-        Start = "start",
-        /// A voter that has lost its data is taken out of etcd's members, added anew and started.
-        Join = "join",
-        /// The database is created.
-        Bootstrap = "bootstrap",
-        /// Roles and databases are made or changed, on the leader.
-        Sql = "sql",
-        /// Roles and databases that left the inventory are no longer managed. They are not dropped.
-        Unmanage = "unmanage",
-        /// etcd's database is made smaller, and its alarm ended.
-        Compact = "compact",
-        /// etcd's users are made, and it demands a login from then on.
-        EnableAuth = "enable-auth",
-        /// etcd demands no login any more, only a certificate.
-        DisableAuth = "disable-auth",
-        /// What `ALTER SYSTEM` has set over the inventory's values is taken back.
-        Reset = "reset",
-        /// A service reads its files anew.
-        Reload = "reload",
-        /// A service is restarted.
-        Restart = "restart",
-        /// Patroni's settings in the DCS are changed.
-        Patch = "patch",
-        /// Patroni is restarted on these nodes while the cluster is paused.
-        PauseRestart = "pause-restart",
-        /// A pause is ended: an operator's who asks for that, or one that a run of ours has left.
-        Resume = "resume",
-        /// The cluster is paused until somebody ends that.
-        Pause = "pause",
-        /// A replica's data is replaced by a copy of the leader's.
-        Reinit = "reinit",
-        /// Newer packages are installed; what runs goes on.
-        Upgrade = "upgrade",
-        /// PostgreSQL is restarted.
-        RestartDatabase = "restart-database",
-        /// The leader hands over to another member, and starts again as a replica.
-        Switchover = "switchover",
-        /// A replica leads where nobody did, whatever it may lack.
-        Failover = "failover",
-        /// A node's services stop for good, and the other members forget it.
-        Leave = "leave",
-        /// The last voter that has its data goes on without the others.
-        Recover = "recover",
-        /// The state of an earlier moment takes the place of the data on all nodes.
-        Restore = "restore",
-        /// Services and files that the inventory asks for no more are removed.
-        Remove = "remove",
+/// The cause of an action. An action with several causes has the greatest of them.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Origin {
+    /// The cluster no longer matches the last generation, because of a failure, a manual change or an interrupted run.
+    #[default]
+    Repair,
+    /// The target state differs from the last generation, or there is no generation yet.
+    Inventory,
+    /// An operator requested it with a command such as `quorate switchover`.
+    Operator,
+}
+
+impl Origin {
+    /// Returns [`Self::Inventory`] if the target state has changed since the last generation, and otherwise [`Self::Repair`].
+    pub(super) const fn of(target_changed: bool) -> Self {
+        if target_changed { Self::Inventory } else { Self::Repair }
     }
 }
 
-/// A file that goes live with an action.
+/// One step of a plan.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct LiveFile {
-    /// Its path.
-    pub path: String,
-    /// Whether it keeps the date of the file that it replaces: nothing that a process reads differs, so none has to read it.
-    pub keep_date: bool,
-}
-
-/// One thing to be done.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Action {
-    /// Stable name: `db01/haproxy/reload`.
+    /// The stable name, such as `db01/haproxy/reload`. It is unique within a plan.
     pub id: String,
-    /// Where; none for what concerns the cluster as a whole.
-    pub node: Option<NodeName>,
-    /// Of which component.
-    pub component: ComponentName,
-    /// What.
-    pub verb: Verb,
-    /// Why: the keys that changed, or what is missing.
+    /// What it does, and where.
+    pub kind: ActionKind,
+    /// Its cause.
+    pub origin: Origin,
+    /// The reasons that are shown, such as the keys that changed.
     pub why: Vec<Reason>,
-    /// What it does to clients.
+    /// The class of its effect on clients.
     pub impact: Impact,
-    /// That in words.
+    /// The description of that effect.
     pub effect: Message,
-    /// Whether the effect is one that clients can notice.
-    #[serde(skip)]
+    /// Whether clients can notice the effect.
     pub affects_clients: bool,
-    /// Whether an operator's command asked for it, and not a difference from the inventory.
-    #[serde(skip)]
-    pub requested: bool,
-    /// Whether it restarts a replica for the second time in one plan.
-    #[serde(skip)]
-    pub second_pass: bool,
-    /// The replication slots that a switchover leaves behind on the old leader.
-    #[serde(skip)]
-    pub local_slots: Vec<String>,
-    /// The rows of the table of changes that demand it.
+    /// The ids of the change rules that require it.
     pub rules: Vec<&'static str>,
-    /// Who shall lead after a switchover; if nobody is named, whoever fits then.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub to: Option<NodeName>,
-    /// To which moment a restore goes, as PostgreSQL writes it.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub moment: Option<String>,
-    /// Which release of packages an upgrade brings, if that is not to be the newest.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub release: Option<String>,
-    /// The unlogged tables that a switchover empties.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub unlogged: Option<UnloggedTables>,
-    /// What goes live with it, by node.
-    #[serde(skip)]
-    pub parts: BTreeMap<NodeName, Part>,
 }
 
-/// Unlogged tables that contain data.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct UnloggedTables {
-    /// How many there are.
-    pub count: usize,
-    /// The first of them, as `database.schema.table`.
-    pub tables: Vec<String>,
-}
-
-/// What goes live on one node with an action.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Part {
-    /// Files.
-    pub files: Vec<LiveFile>,
-    /// Links to programs that change with it: (link, target).
-    pub links: Vec<(String, String)>,
-}
-
-impl Part {
-    /// Returns whether nothing goes live with it.
-    pub fn is_empty(&self) -> bool {
-        self.files.is_empty() && self.links.is_empty()
-    }
+/// An action as it appears in `--json` output and in saved plans.
+#[derive(Debug, Serialize)]
+pub struct ActionJson<'a> {
+    id: &'a str,
+    node: Option<&'a NodeName>,
+    component: ComponentName,
+    verb: Verb,
+    why: &'a [Reason],
+    impact: Impact,
+    effect: &'a Message,
+    rules: &'a [&'static str],
+    #[serde(skip_serializing_if = "Option::is_none")]
+    to: Option<&'a NodeName>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    moment: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    release: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    unlogged: Option<&'a UnloggedTables>,
 }
 
 impl Action {
-    /// An action without reasons yet.
-    pub fn new(node: Option<&NodeName>, component: ComponentName, verb: Verb, impact: Impact) -> Self {
-        let place = node.map_or("cluster", NodeName::as_str);
+    /// Creates an action without reasons.
+    pub fn new(kind: ActionKind, origin: Origin, impact: Impact) -> Self {
+        let place = kind.node().map_or("cluster", NodeName::as_str);
+        let component = kind.component().map_or("host", ComponentName::as_str);
+        let pass = if matches!(kind, ActionKind::RestartDatabase { second_pass: true, .. }) { "-2" } else { "" };
         Self {
-            id: format!("{place}/{component}/{}", verb.as_str()),
-            node: node.cloned(),
-            component,
-            verb,
+            id: format!("{place}/{component}/{}{pass}", kind.verb()),
+            kind,
+            origin,
             why: Vec::new(),
             impact,
             effect: rules::NOTHING.text.to_message(),
             affects_clients: false,
-            requested: false,
-            second_pass: false,
-            local_slots: Vec::new(),
             rules: Vec::new(),
-            to: None,
-            moment: None,
-            release: None,
-            unlogged: None,
-            parts: BTreeMap::new(),
         }
     }
 
@@ -216,24 +133,72 @@ impl Action {
         Self { effect, affects_clients: false, ..self }
     }
 
+    /// See [`ActionKind::verb`].
+    pub const fn verb(&self) -> Verb {
+        self.kind.verb()
+    }
+
+    /// See [`ActionKind::node`].
+    pub const fn node(&self) -> Option<&NodeName> {
+        self.kind.node()
+    }
+
+    /// See [`ActionKind::component`].
+    pub const fn component(&self) -> Option<ComponentName> {
+        self.kind.component()
+    }
+
+    /// See [`ActionKind::parts`].
+    pub fn parts(&self) -> BTreeMap<&NodeName, &Part> {
+        self.kind.parts()
+    }
+
+    /// Returns the details of a switchover, or `None` for any other action.
+    pub const fn switchover(&self) -> Option<&Switchover> {
+        if let ActionKind::Switchover(switchover) = &self.kind { Some(switchover) } else { None }
+    }
+
+    /// Returns whether it starts or enables the service of a component.
+    pub fn starts(&self, component: ComponentName) -> bool {
+        self.component() == Some(component) && matches!(self.verb(), Verb::Start | Verb::Join)
+    }
+
+    /// Returns the JSON form.
+    pub fn json(&self) -> ActionJson<'_> {
+        ActionJson {
+            id: &self.id,
+            node: self.node(),
+            // The field is never null: the published format has `postgresql` for an action on the host as a whole.
+            component: self.component().unwrap_or(ComponentName::Postgresql),
+            verb: self.verb(),
+            why: &self.why,
+            impact: self.impact,
+            effect: &self.effect,
+            rules: &self.rules,
+            to: self.switchover().and_then(|switchover| switchover.to.as_ref()),
+            moment: if let ActionKind::Restore { moment, .. } = &self.kind { Some(moment) } else { None },
+            release: if let ActionKind::Upgrade { release, .. } = &self.kind { release.as_deref() } else { None },
+            unlogged: self.switchover().and_then(|switchover| switchover.unlogged.as_ref()),
+        }
+    }
+
     /// Returns whether Patroni reports a pending restart before this action. It does not for a restart that an operator requested, nor
     /// for an option in the server's environment.
     pub fn expects_pending_restart(&self) -> bool {
-        !self.requested && self.why.iter().any(|why| why.key.as_deref() != Some(patroni::SENDER_TIMEOUT))
+        self.origin != Origin::Operator
+            && self.why.iter().any(|why| why.key.as_deref() != Some(patroni::SENDER_TIMEOUT))
     }
 
-    /// Returns whether it is one of these actions, or what is left of one: a service that was to be started runs by now, and only its change
-    /// is to be confirmed.
-    pub(super) fn is_left_of(&self, approved: &[Self]) -> bool {
-        let what = |one: &Self| (one.id.clone(), one.impact, one.effect.clone(), one.to.clone(), one.moment.clone());
-        // With files, the reasons are what differs in them, or states that pass; without, they are all that it is about.
-        let reasons = |other: &Self| !self.parts.is_empty() || self.why.iter().all(|why| other.why.contains(why));
-        let same = |other: &Self| what(self) == what(other) && self.parts == other.parts && reasons(other);
-        let left = |other: &Self| {
-            let part_of = |(node, part)| other.parts.get(node) == Some(part);
-            self.verb == Verb::Write && self.component == other.component && self.parts.iter().all(part_of)
-        };
-        approved.iter().any(|other| same(other) || (!self.parts.is_empty() && left(other)))
+    /// Returns whether an approved action covers this one. The approved action is either the same, or it changes the same files of a
+    /// service that has started since, so that only the confirmation of the change remains.
+    pub(super) fn is_covered_by(&self, approved: &Self) -> bool {
+        let parts = self.parts();
+        // The reasons of a service change can include transient states. For other actions, they define the scope.
+        let same_scope = !parts.is_empty() || self.why.iter().all(|why| approved.why.contains(why));
+        let same = (&self.kind, self.impact, &self.effect) == (&approved.kind, approved.impact, &approved.effect);
+        let confirms = matches!(&self.kind, ActionKind::Write(change)
+            if approved.component() == Some(change.component) && approved.parts().get(&change.node) == Some(&&change.part));
+        (same && same_scope) || confirms
     }
 
     /// Returns whether clients may notice it.
@@ -242,36 +207,36 @@ impl Action {
     }
 }
 
-/// The sum of a plan.
+/// The totals of a plan.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize)]
 pub struct Summary {
-    /// How many actions.
+    /// The number of actions.
     pub actions: usize,
-    /// How many files.
+    /// The number of files.
     pub files: usize,
-    /// How many reloads.
+    /// The number of reloads.
     pub reloads: usize,
-    /// How many restarts, of services and of PostgreSQL.
+    /// The number of restarts, of services and of PostgreSQL.
     pub restarts: usize,
-    /// How many switchovers.
+    /// The number of switchovers.
     pub switchovers: usize,
-    /// The worst of their impacts.
+    /// The highest impact.
     pub impact: Impact,
-    /// How long writes are expected to pause, in seconds, from and to: as measured in the lab on small databases.
+    /// The shortest and the longest expected pause of writes, in seconds, as measured in the lab on small databases.
     pub write_pause_s: Option<(u32, u32)>,
 }
 
 impl Summary {
-    /// Sums actions up.
+    /// Computes the totals.
     pub fn of(actions: &[Action]) -> Self {
-        let count = |verbs: &[Verb]| actions.iter().filter(|action| verbs.contains(&action.verb)).count();
+        let count = |verbs: &[Verb]| actions.iter().filter(|action| verbs.contains(&action.verb())).count();
         let impact = actions.iter().map(|action| action.impact).max().unwrap_or_default();
         let pauses =
             actions.iter().filter(|action| matches!(action.impact, Impact::Switchover | Impact::RestartLeader)).count();
         let pauses = u32::try_from(pauses).unwrap_or(u32::MAX);
         Self {
             actions: actions.len(),
-            files: actions.iter().flat_map(|action| action.parts.values()).map(|part| part.files.len()).sum(),
+            files: actions.iter().flat_map(|action| action.parts().into_values()).map(|part| part.files.len()).sum(),
             reloads: count(&[Verb::Reload]),
             restarts: count(&[Verb::Restart, Verb::RestartDatabase, Verb::PauseRestart]),
             switchovers: count(&[Verb::Switchover]),

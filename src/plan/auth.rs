@@ -1,19 +1,18 @@
 //! When the voters begin and cease to demand a login. A leader whose Patroni can't log in steps down, so the login is off from before the first
 //! Patroni changes its password until after the last one has. Certificates are demanded all along.
 
-use super::{Action, Impact, Plan, Situation, Verb};
+use super::{Action, ActionKind, Impact, Origin, Plan, Situation};
 use crate::cluster::{ComponentName, Tls};
 use crate::component::{etcd, patroni, rules};
 use crate::health::Login;
 use crate::message::{Message, msg};
 
 /// Puts both around the other changes of a plan.
-pub(super) fn add(plan: &mut Plan, situation: Situation<'_>) {
+pub(super) fn add(plan: &mut Plan, situation: Situation<'_>, origin: Origin) {
     let name = ComponentName::Etcd;
     let nodes = &situation.desired.nodes;
     let wanted = nodes.values().all(etcd::can_log_in);
-    let starts = |action: &Action| action.component == name && matches!(action.verb, Verb::Start | Verb::Join);
-    let started = plan.actions.iter().rposition(starts).map(|last| last + 1);
+    let started = plan.actions.iter().rposition(|action| action.starts(name)).map(|last| last + 1);
     let is_new = situation.hosts.values().all(|host| host.has_data(name) == Some(false));
     let login = situation.cluster_state.voters.login.or(is_new.then_some(Login::NotDemanded));
     // Patroni's file changes everywhere; which of its keys do, a plan says only of those that run.
@@ -37,14 +36,15 @@ pub(super) fn add(plan: &mut Plan, situation: Situation<'_>) {
         }),
         Some(_) => None,
     };
-    let action = |verb, why: Message| Action::new(None, name, verb, Impact::None).because(why);
+    let action = |kind, why: Message| Action::new(kind, origin, Impact::None).because(why);
     let disables = disable.is_some();
     if let Some((at, why)) = disable {
-        plan.actions.insert(at, action(Verb::DisableAuth, why));
+        plan.actions.insert(at, action(ActionKind::DisableAuth, why));
     }
     // The Patroni of a host that is away may not have the password.
     let all_here = nodes.keys().all(|name| situation.host(name).is_some());
     if wanted && all_here && (disables || login == Some(Login::NotDemanded)) {
-        plan.actions.push(action(Verb::EnableAuth, msg!("Patroni is not yet restricted to its own keys in etcd")));
+        plan.actions
+            .push(action(ActionKind::EnableAuth, msg!("Patroni is not yet restricted to its own keys in etcd")));
     }
 }

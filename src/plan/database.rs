@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use super::need::Parts;
 use super::running::Running;
-use super::{Action, Impact, Reason, SettingsChange, Situation, UnloggedTables, Verb};
+use super::{Action, ActionKind, Impact, Origin, Reason, SettingsChange, Situation, Switchover, UnloggedTables};
 use crate::cluster::{Cluster, ComponentName, Durability, Node, NodeName};
 use crate::component::patroni;
 use crate::component::postgresql::{self, ORDERED};
@@ -38,15 +38,14 @@ impl Waits {
     }
 }
 
-/// The restarts of PostgreSQL, in order.
-pub(super) fn restarts(
-    situation: Situation<'_>,
+/// Returns the members that need a restart of PostgreSQL, with the reasons.
+fn pending_restarts<'a>(
+    situation: Situation<'a>,
     change: &SettingsChange,
     parts: &BTreeMap<NodeName, Parts>,
     running: &Running,
-) -> Vec<Action> {
+) -> BTreeMap<&'a NodeName, Waits> {
     let cluster_state = situation.cluster_state;
-    let Some(leader) = &cluster_state.leader else { return Vec::new() };
     let wanted = merged(cluster_state.settings.as_ref(), &change.patch);
     // Otherwise every member has taken over what it was asked to.
     let changes = !change.changes.is_empty() || !cluster_state.pending.is_empty();
@@ -78,53 +77,41 @@ pub(super) fn restarts(
             waits.insert(&node.name, one);
         }
     }
-    let replicas = || situation.cluster.nodes.iter().map(|node| &node.name).filter(|name| *name != leader);
-    let mut actions = Vec::new();
-    let restart = |name: &NodeName, impact, why: Vec<Reason>| {
-        let action = match impact {
-            Impact::RestartReplica => of_replica(situation.cluster, cluster_state, name),
-            _ => Action::new(Some(name), ComponentName::Postgresql, Verb::RestartDatabase, impact)
-                .effect(msg!("writes stop for a few seconds, and all sessions on the leader are terminated")),
-        };
-        Action { why, ..action }
-    };
-    let reasons = |waits: &Waits| [waits.reasons_now(), texts(&waits.shrinking)].concat();
-    for name in replicas() {
-        if let Some(waits) = waits.get(name).filter(|waits| waits.is_due_now()) {
-            actions.push(restart(name, Impact::RestartReplica, waits.reasons_now()));
-        }
-    }
+    waits
+}
+
+/// Returns the restarts of PostgreSQL in order: the replicas, the leader, then the replicas again if a limit shrinks.
+pub(super) fn restarts(
+    situation: Situation<'_>,
+    change: &SettingsChange,
+    parts: &BTreeMap<NodeName, Parts>,
+    running: &Running,
+    origin: Origin,
+) -> Vec<Action> {
+    let Situation { cluster, cluster_state: state, .. } = situation;
+    let Some(leader) = &state.leader else { return Vec::new() };
+    let waits = pending_restarts(situation, change, parts, running);
+    let replicas = cluster.nodes.iter().map(|node| &node.name).filter(|name| *name != leader);
+    let replicas = replicas.filter_map(|name| Some((name, waits.get(name)?)));
+    let restart = |name, second_pass, why| Action { why, ..restart_replica(cluster, state, name, second_pass, origin) };
+    let first = replicas.clone().filter(|(_, waits)| waits.is_due_now());
+    let mut actions: Vec<Action> = first.map(|(name, waits)| restart(name, false, waits.reasons_now())).collect();
     let Some(of_leader) = waits.get(leader) else {
-        // The leader has all of it already: what shrinks, its standbys can take over now.
-        let done: Vec<&NodeName> = actions.iter().filter_map(|action| action.node.as_ref()).collect();
-        let rest: Vec<Action> = replicas()
-            .filter(|name| !done.contains(name))
-            .filter_map(|name| Some(restart(name, Impact::RestartReplica, reasons(waits.get(name)?))))
-            .collect();
-        actions.extend(rest);
+        // The leader already runs with the smaller limits, so one restart of each standby is enough.
+        let rest = replicas.filter(|(_, waits)| !waits.is_due_now());
+        actions.extend(rest.map(|(name, waits)| restart(name, false, texts(&waits.shrinking))));
         return actions;
     };
-    let candidate = candidate(situation.cluster, cluster_state, leader).filter(|_| of_leader.shrinking.is_empty());
-    if candidate.is_some() {
-        let mut action = Action::new(Some(leader), ComponentName::Postgresql, Verb::Switchover, Impact::Switchover)
-            .effect(switchover_effect(None));
-        action.why = reasons(of_leader);
-        actions.push(with_local_slots(action, situation.cluster, cluster_state, leader));
+    let action = if of_leader.shrinking.is_empty() && candidate(cluster, state, leader).is_some() {
+        switchover(cluster, state, leader, None, None, origin)
     } else {
-        actions.push(restart(leader, Impact::RestartLeader, reasons(of_leader)));
-    }
-    let second: Vec<Action> = replicas()
-        .filter_map(|name| {
-            let waits = waits.get(name).filter(|waits| !waits.shrinking.is_empty())?;
-            let mut action = restart(name, Impact::RestartReplica, texts(&waits.shrinking));
-            if waits.is_due_now() {
-                action.id.push_str("-2");
-                action.second_pass = true;
-            }
-            Some(action)
-        })
-        .collect();
-    actions.extend(second);
+        let kind = ActionKind::RestartDatabase { node: leader.clone(), second_pass: false };
+        Action::new(kind, origin, Impact::RestartLeader)
+            .effect(msg!("writes stop for a few seconds, and all sessions on the leader are terminated"))
+    };
+    actions.push(Action { why: [of_leader.reasons_now(), texts(&of_leader.shrinking)].concat(), ..action });
+    let second = replicas.filter(|(_, waits)| !waits.shrinking.is_empty());
+    actions.extend(second.map(|(name, waits)| restart(name, waits.is_due_now(), texts(&waits.shrinking))));
     actions
 }
 
@@ -132,7 +119,7 @@ pub(super) fn restarts(
 pub(super) const REPLICA_STOPS: Phrase = phrase!("sessions on this replica are terminated; writes continue");
 
 /// Returns the effect of a switchover, with the candidate if it is known.
-pub(super) fn switchover_effect(candidate: Option<&NodeName>) -> Message {
+fn switchover_effect(candidate: Option<&NodeName>) -> Message {
     match candidate {
         Some(node) => msg!(
             "writes stop for a few seconds while {node} is promoted, and sessions on the old leader are terminated"
@@ -143,8 +130,14 @@ pub(super) fn switchover_effect(candidate: Option<&NodeName>) -> Message {
     }
 }
 
-/// The restart of a replica's PostgreSQL, and what clients notice of it: where each commit waits for a standby and no other one streams, writes too.
-pub(super) fn of_replica(cluster: &Cluster, cluster_state: &ClusterState, name: &NodeName) -> Action {
+/// Returns the restart of a replica. With strict synchronous replication, it blocks writes if too few other standbys stream.
+pub(super) fn restart_replica(
+    cluster: &Cluster,
+    cluster_state: &ClusterState,
+    name: &NodeName,
+    second_pass: bool,
+    origin: Origin,
+) -> Action {
     let others = cluster_state.streaming.iter().filter(|other| *other != name).count();
     let needed = usize::try_from(cluster.patroni.synchronous_node_count).unwrap_or(usize::MAX);
     let waits = cluster.durability == Durability::SyncStrict && others < needed;
@@ -158,24 +151,29 @@ pub(super) fn of_replica(cluster: &Cluster, cluster_state: &ClusterState, name: 
     } else {
         (Impact::RestartReplica, REPLICA_STOPS.to_message())
     };
-    Action::new(Some(name), ComponentName::Postgresql, Verb::RestartDatabase, impact).effect(effect)
+    Action::new(ActionKind::RestartDatabase { node: name.clone(), second_pass }, origin, impact).effect(effect)
 }
 
-/// Adds the losses of a switchover to its effect: slots stay on the former leader, and unlogged tables are empty afterwards.
-pub(super) fn with_local_slots(
-    mut action: Action,
+/// Returns a switchover. Its effect names the `expected` candidate and the losses: local slots stay on the old leader, and unlogged
+/// tables are empty afterwards.
+pub(super) fn switchover(
     cluster: &Cluster,
     state: &ClusterState,
     leader: &NodeName,
+    to: Option<&NodeName>,
+    expected: Option<&NodeName>,
+    origin: Origin,
 ) -> Action {
+    let mut switchover = Switchover { from: leader.clone(), to: to.cloned(), local_slots: Vec::new(), unlogged: None };
+    let mut effect = switchover_effect(expected);
     let slots = state.databases.get(leader).map(|database| postgresql::local_slots(cluster, database));
     if let Some(slots) = slots.filter(|slots| !slots.is_empty()) {
         let note = msg!(
             "these replication slots are not in `postgresql.slots` and stay on {leader}: {slots}",
             slots = slots.join(", ")
         );
-        action.effect = Message::clauses([action.effect, note]);
-        action.local_slots = slots.iter().map(ToString::to_string).collect();
+        effect = Message::clauses([effect, note]);
+        switchover.local_slots = slots.iter().map(ToString::to_string).collect();
     }
     if let Some(database) = state.databases.get(leader).filter(|database| !database.unlogged.is_empty()) {
         let tables = database.unlogged.clone();
@@ -183,10 +181,10 @@ pub(super) fn with_local_slots(
         let (names, more) = (Message::verbatim(tables.join(", ")), count - tables.len());
         let names = if more > 0 { msg!("{names} (and {more} more)") } else { names };
         let note = msg!("these unlogged tables are not replicated and lose all their rows: {names}");
-        action.effect = Message::clauses([action.effect, note]);
-        action.unlogged = Some(UnloggedTables { count, tables });
+        effect = Message::clauses([effect, note]);
+        switchover.unlogged = Some(UnloggedTables { count, tables });
     }
-    action
+    Action::new(ActionKind::Switchover(switchover), origin, Impact::Switchover).effect(effect)
 }
 
 /// Returns whether a parameter requires a restart to change, and the server already runs with the value that it will be given.

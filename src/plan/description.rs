@@ -1,14 +1,15 @@
 //! Readable names for actions, impact classes, roles and databases.
 
-use super::{Action, Impact, Verb};
+use super::{Action, ActionKind, Impact, Verb};
+use crate::cluster::ComponentName;
 use crate::component::postgresql::Object;
 use crate::message::{Message, ToMessage, msg};
 
 impl Action {
     /// Returns what the action does, without its node: `restart PostgreSQL (second pass)`.
     pub fn description(&self) -> Message {
-        let component = self.component.title();
-        match self.verb {
+        let component = self.component().map_or("", ComponentName::title);
+        match self.verb() {
             Verb::Prepare => msg!("prepare the host"),
             Verb::Write => msg!("update {component} files"),
             Verb::Start => msg!("start {component}"),
@@ -21,7 +22,9 @@ impl Action {
             Verb::DisableAuth => msg!("disable {component} authentication"),
             Verb::Reset => msg!("reset ALTER SYSTEM values"),
             Verb::Reload => msg!("reload {component}"),
-            Verb::RestartDatabase if self.second_pass => msg!("restart PostgreSQL (second pass)"),
+            Verb::RestartDatabase if matches!(self.kind, ActionKind::RestartDatabase { second_pass: true, .. }) => {
+                msg!("restart PostgreSQL (second pass)")
+            }
             Verb::Restart | Verb::RestartDatabase => msg!("restart {component}"),
             Verb::Patch => msg!("update dynamic configuration"),
             Verb::PauseRestart => msg!("restart Patroni only"),

@@ -6,7 +6,7 @@ use serde::Serialize;
 use serde_json::Value;
 use similar::{ChangeTag, TextDiff};
 
-use super::{Entry, HBA_FILE, HBA_KEY, HostView, Hosts, ObservedNode, Plan, Verb, host};
+use super::{Action, Entry, HBA_FILE, HBA_KEY, HostView, Hosts, ObservedNode, Plan, Verb, host};
 use crate::cluster::{NodeName, Secrets};
 use crate::component::{File, changes, masking};
 use crate::message::Message;
@@ -127,7 +127,7 @@ impl Difference {
                 }
             }
         }
-        for (node, part) in plan.actions.iter().filter(|one| one.verb == Verb::Remove).flat_map(|one| &one.parts) {
+        for (node, part) in plan.actions.iter().filter(|one| one.verb() == Verb::Remove).flat_map(Action::parts) {
             for file in &part.files {
                 match files.iter_mut().find(|other| other.retired && other.path == file.path) {
                     Some(other) => other.nodes.push(node.clone()),

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use super::need::{Need, Parts, base, newer, restart};
-use super::{Action, HostView, Impact, ObservedNode, Reason, Refusal, Verb, step};
-use crate::cluster::{ComponentName, NodeName};
+use super::{Action, ActionKind, HostView, Impact, ObservedNode, Origin, Reason, Refusal, step};
+use crate::cluster::NodeName;
 use crate::component::rules::Cost;
 use crate::component::{Account, DesiredNode, Directory, File, Program, Repository};
 use crate::health::ClusterState;
@@ -54,10 +54,9 @@ impl NodePlan {
             && within(&self.links, &other.links)
     }
 
-    /// The action that brings what must be there before: none if all of it is.
-    pub(super) fn prepare(&self, node: &NodeName) -> Option<Action> {
-        let mut action = Action::new(Some(node), ComponentName::Postgresql, Verb::Prepare, Impact::None);
-        action.id = format!("{node}/host/prepare");
+    /// Returns the action that prepares the host, or `None` if the host needs no preparation.
+    pub(super) fn prepare(&self, node: &NodeName, origin: Origin) -> Option<Action> {
+        let mut action = Action::new(ActionKind::Prepare { node: node.clone() }, origin, Impact::None);
         let programs = self.programs.iter().map(|program| format!("{} {}", program.component, program.version));
         let programs = programs.collect::<Vec<_>>().join(", ");
         let counted = |count: usize, text: Message| (count > 0).then_some(text);
@@ -195,15 +194,16 @@ pub(super) fn of(
         }
         for file in wanted.files.iter().filter(|file| file.component == service.component) {
             let live = node.sums.get(&file.path);
+            let is_new_content = !node.applied.as_ref().is_some_and(|last| last.has(file));
+            need.origin = need.origin.max(Origin::of(is_new_content));
             if live != Some(&file.content.sha256()) {
                 let edited = live.is_some() && newer(file, node, &unit);
                 let text = host.live.get(&file.path);
-                // What was applied last may always be put back.
-                let asked = !node.applied.as_ref().is_some_and(|last| last.has(file));
+                // Restoring the content of the last generation is never refused.
                 need.content(file, live.is_some(), edited, text, database, &mut |key, rule| {
                     let (node, rule, instead) = (name.clone(), rule.id, rule.effect);
-                    refused.extend(asked.then_some(Refusal { node, key, rule, instead, by_way_of: None }));
-                    asked
+                    refused.extend(is_new_content.then_some(Refusal { node, key, rule, instead, by_way_of: None }));
+                    is_new_content
                 });
             } else if !node.has_attributes(&file.path, &file.owner, &file.group, file.mode) {
                 need.file(file, true);

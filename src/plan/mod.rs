@@ -36,7 +36,10 @@ mod voters;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-pub use action::{Action, Impact, LiveFile, Part, Summary, UnloggedTables, Verb};
+pub use action::{
+    Action, ActionJson, ActionKind, Impact, LiveFile, Origin, Part, ServiceChange, Summary, Switchover, UnloggedTables,
+    Verb,
+};
 pub use database::candidate;
 pub use description::object_label;
 pub use difference::{Cause, Difference, FileDifference, ObjectDifference, RunningDifference, SettingDifference};
@@ -115,7 +118,7 @@ impl Plan {
 
     /// Returns the actions that touch what serves: all but those that bring what has to be there before.
     pub fn serving(&self) -> impl Iterator<Item = &Action> {
-        self.actions.iter().filter(|action| action.verb != Verb::Prepare)
+        self.actions.iter().filter(|action| action.verb() != Verb::Prepare)
     }
 
     /// Returns whether no more is to be done than by an earlier plan. It may be less: what a run that died had begun, such as the work of
@@ -124,7 +127,8 @@ impl Plan {
         let no_more = |(name, node): (&NodeName, &NodePlan)| {
             approved.nodes.get(name).is_some_and(|approved| node.brings_no_more_than(approved))
         };
-        self.serving().all(|action| action.is_left_of(&approved.actions)) && self.nodes.iter().all(no_more)
+        let is_covered = |action: &Action| approved.actions.iter().any(|other| action.is_covered_by(other));
+        self.serving().all(is_covered) && self.nodes.iter().all(no_more)
     }
 
     /// Returns the way to a version that can't be reached in one step, if there is one.
@@ -135,17 +139,17 @@ impl Plan {
     /// Returns whether etcd would refuse those without a certificate while a Patroni that runs has none to show.
     pub fn locks_out(&self) -> bool {
         let refuses = self.actions.iter().any(|action| action.rules.contains(&rules::DEMANDS_CERTIFICATES));
-        refuses && self.actions.iter().any(|action| action.verb == Verb::PauseRestart)
+        refuses && self.actions.iter().any(|action| action.verb() == Verb::PauseRestart)
     }
 
     /// Returns whether anything changes of what leads clients to the leader.
     pub fn changes_routes(&self) -> bool {
-        self.serving().any(|action| action.component == ComponentName::Haproxy)
+        self.serving().any(|action| action.component() == Some(ComponentName::Haproxy))
     }
 
     /// Returns whether a row of the table concerns something that runs.
     pub fn touches(&self, rule: &str) -> bool {
-        self.serving().any(|action| action.verb != Verb::Start && action.rules.contains(&rule))
+        self.serving().any(|action| action.verb() != Verb::Start && action.rules.contains(&rule))
     }
 
     /// Adds the result of a simulated installation to the preparation of a node.
@@ -155,8 +159,10 @@ impl Plan {
             node.packages.push(package.clone());
             node.openssl = Some(package.clone());
         }
-        let prepares = |action: &&mut Action| action.verb == Verb::Prepare && action.node.as_ref() == Some(name);
-        if let (Some(action), Some(mut new)) = (self.actions.iter_mut().find(prepares), node.prepare(name)) {
+        let prepares = |action: &&mut Action| action.verb() == Verb::Prepare && action.node() == Some(name);
+        if let Some(action) = self.actions.iter_mut().find(prepares)
+            && let Some(mut new) = node.prepare(name, action.origin)
+        {
             new.why.extend(forecast.transaction.as_ref().and_then(Transaction::describe).map(Reason::from));
             *action = new;
         }
@@ -180,7 +186,8 @@ impl Plan {
             let stopped = is_stranger.then(|| node.with_stopped(&ComponentName::Patroni.unit()));
             let node = stopped.as_ref().unwrap_or(node);
             let (missing, of_components, refused) = missing::of(name, wanted, node, host, situation.cluster_state);
-            plan.actions.extend(missing.prepare(name));
+            let origin = of_components.values().map(|need| need.origin).max().unwrap_or_default();
+            plan.actions.extend(missing.prepare(name, origin));
             plan.nodes.insert(name.clone(), missing);
             plan.refused.extend(refused.into_iter().chain(services::torn(name, &of_components)));
             parts.insert(name.clone(), of_components);
@@ -197,13 +204,12 @@ impl Plan {
             plan.actions.append(&mut firewall);
         }
         let mut of_members = services::patroni_files(situation, &parts);
-        let is_read = |action: &Action| matches!(action.verb, Verb::Write | Verb::Reload);
-        let comes = |action: &Action| {
-            action.verb == Verb::Start && action.node.as_ref().is_some_and(|name| situation.comes(name))
-        };
+        let is_read = |action: &Action| matches!(action.verb(), Verb::Write | Verb::Reload);
+        let comes =
+            |action: &Action| action.verb() == Verb::Start && action.node().is_some_and(|name| situation.comes(name));
         for name in others {
             let mut actions = services::actions(situation, name, &parts, plan.bootstrap.as_ref());
-            let starts = actions.iter().any(|action| action.verb == Verb::Start);
+            let starts = actions.iter().any(|action| action.verb() == Verb::Start);
             if name != ComponentName::Etcd && serves && starts {
                 if name == ComponentName::Patroni {
                     let grows = actions.iter().any(comes);
@@ -211,7 +217,7 @@ impl Plan {
                 }
                 // Those that serve learn of a member before it comes, be it by a restart: they let it in, and a keepalived that hears nobody takes
                 // the VIP.
-                actions.sort_by_key(|action| match action.verb {
+                actions.sort_by_key(|action| match action.verb() {
                     Verb::Resume | Verb::Bootstrap => 0,
                     Verb::Write | Verb::Reload => 1,
                     _ if comes(action) => 3,
@@ -230,7 +236,7 @@ impl Plan {
         plan.fewer_connections_first();
         plan.actions.append(&mut firewall);
         plan.actions.extend(retired::actions(situation));
-        auth::add(&mut plan, situation);
+        auth::add(&mut plan, situation, patroni_origin(&parts));
         plan
     }
 
@@ -240,10 +246,11 @@ impl Plan {
         let fewer = self.settings.changes.iter().any(|change| {
             change.path == "postgresql.parameters.max_connections" && change.to.as_u64() < change.from.as_u64()
         });
-        let Some(patch) = self.actions.iter().position(|action| action.verb == Verb::Patch).filter(|_| fewer) else {
+        let Some(patch) = self.actions.iter().position(|action| action.verb() == Verb::Patch).filter(|_| fewer) else {
             return;
         };
-        let leads = |action: &mut Action| action.verb == Verb::Reload && action.component == ComponentName::Haproxy;
+        let leads =
+            |action: &mut Action| action.verb() == Verb::Reload && action.component() == Some(ComponentName::Haproxy);
         let reloads: Vec<Action> = self.actions.extract_if(patch.., leads).collect();
         self.actions.splice(patch..patch, reloads);
     }
@@ -252,7 +259,8 @@ impl Plan {
     fn patroni(&mut self, situation: Situation<'_>, parts: &BTreeMap<NodeName, need::Parts>, of_members: Vec<Action>) {
         if !self.roles.is_empty() {
             let rule = rules::of_roles();
-            let mut action = Action::new(None, ComponentName::Postgresql, Verb::Sql, Impact::None)
+            let origin = Origin::of(self.roles.iter().any(|name| !situation.role_was_applied(name)));
+            let mut action = Action::new(ActionKind::Sql, origin, Impact::None)
                 .effect(rule.map_or(Phrase::EMPTY, |rule| rule.effect).to_message());
             action.rules.extend(rule.map(|rule| rule.id));
             action.why = self.roles.iter().map(|key| Reason::about(key, object_label(key))).collect();
@@ -261,10 +269,21 @@ impl Plan {
         self.actions.extend(situation.unmanaged());
         self.actions.extend(running::resets(&self.running));
         self.actions.extend(of_members);
-        let restarts = database::restarts(situation, &self.settings, parts, &self.running);
+        let origin = self.settings.origin().max(patroni_origin(parts));
+        let restarts = database::restarts(situation, &self.settings, parts, &self.running, origin);
         self.actions.extend(patch::action(situation, &self.settings, !restarts.is_empty()));
         self.actions.extend(restarts);
     }
+}
+
+/// Returns the origin of the changes to Patroni's files.
+fn patroni_origin(parts: &BTreeMap<NodeName, need::Parts>) -> Origin {
+    parts
+        .values()
+        .filter_map(|needs| needs.get(&ComponentName::Patroni))
+        .map(|need| need.origin)
+        .max()
+        .unwrap_or_default()
 }
 
 impl<'a> Situation<'a> {
@@ -326,34 +345,32 @@ impl<'a> Situation<'a> {
         change
     }
 
-    /// The roles and databases whose statements are not those that were applied last, or that somebody has changed since: a run that did not
-    /// end well among them.
+    /// Returns whether the last generation applied the current definition of a role or database.
+    fn role_was_applied(self, name: &str) -> bool {
+        applied(self.hosts).zip(self.desired.roles.get(name)).is_some_and(|(applied, statements)| {
+            applied.roles.get(name) == Some(&role_mark(&applied.salt, statements.expose()))
+        })
+    }
+
+    /// Returns the roles and databases to create or update: their definition has changed, an interrupted run began to change them, or
+    /// they were changed manually. A new database needs all of them.
     fn roles(self) -> BTreeSet<String> {
-        let applied = applied(self.hosts);
         let begun = |name: &String| self.states().any(|node| node.begun.iter().any(|one| one.roles.contains(name)));
-        // What was made in a former database is not in a new one.
         let is_new = self.bootstrap().is_some();
-        let same = |name: &String, statements: &str| {
-            !is_new
-                && !begun(name)
-                && applied.is_some_and(|applied| applied.roles.get(name) == Some(&role_mark(&applied.salt, statements)))
-        };
         let database = self.cluster_state.leader.as_ref().and_then(|leader| self.cluster_state.databases.get(leader));
         let changed = database
             .map(|database| crate::component::postgresql::wrong_roles(self.cluster, database))
             .unwrap_or_default();
-        let wanted = self.desired.roles.iter();
-        wanted
-            .filter(|(name, content)| !same(name, content.expose()) || changed.contains_key(*name))
-            .map(|(name, _)| name.clone())
-            .collect()
+        let differs =
+            |name: &&String| is_new || begun(name) || !self.role_was_applied(name) || changed.contains_key(*name);
+        self.desired.roles.keys().filter(differs).cloned().collect()
     }
 
     /// Returns the action for roles and databases that the last generation managed and the inventory no longer lists.
     fn unmanaged(self) -> Option<Action> {
         let last = applied(self.hosts).filter(|_| !self.desired.roles.is_empty() && self.bootstrap().is_none())?;
         let removed = last.roles.keys().filter(|name| !self.desired.roles.contains_key(*name));
-        let mut action = Action::new(None, ComponentName::Postgresql, Verb::Unmanage, Impact::None);
+        let mut action = Action::new(ActionKind::Unmanage, Origin::Inventory, Impact::None);
         let reason = |key: &String| {
             Reason::about(key, msg!("{object} is no longer managed and is not dropped", object = object_label(key)))
         };

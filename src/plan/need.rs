@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{LiveFile, NodePlan, ObservedNode, Part, Reason, UnitState};
+use super::{LiveFile, NodePlan, ObservedNode, Origin, Part, Reason, UnitState};
 use crate::cluster::ComponentName;
 use crate::component::rules::{self, Cost, Rule};
 use crate::component::{Activation, DesiredNode, File, Service, changed};
@@ -16,6 +16,8 @@ pub(super) struct Need {
     pub(super) stopped: bool,
     /// The reason to report if the service is not enabled at boot.
     pub(super) disabled: Option<Reason>,
+    /// Whether the component's target state has changed since the last generation.
+    pub(super) origin: Origin,
     /// The action that makes the running service load all changes, or `None` if it needs none.
     pub(super) cost: Option<Cost>,
     /// The rules that determined the cost.
@@ -142,6 +144,7 @@ impl Need {
                 Some(program) => msg!("the version changes to {version}", version = program.version),
                 None => msg!("the package was replaced after the service started"),
             };
+            self.origin = self.origin.max(Origin::of(program.is_some()));
             let rule = rules::of_program(service.component);
             self.takes(restart(service.component), rule, why);
             // A new link affects no running process, and the validation of the new unit needs it.

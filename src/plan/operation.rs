@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use super::{Action, Impact, Upgrade, Verb, upgrade};
-use crate::cluster::{Cluster, ComponentName, Durability, NodeName};
+use super::{Action, ActionKind, Impact, Origin, Upgrade, database, upgrade};
+use crate::cluster::{Cluster, Durability, NodeName};
 use crate::component::{patroni, postgresql};
 use crate::health::{ClusterState, Finding, Level};
 use crate::message::{Message, ToMessage, msg};
@@ -46,11 +46,6 @@ impl Operation {
 
     /// Returns what is to be done for it; nothing where it is so already.
     pub fn actions(&self, cluster: &Cluster, cluster_state: &ClusterState) -> Vec<Action> {
-        let actions = self.steps(cluster, cluster_state).into_iter();
-        actions.map(|action| Action { requested: true, ..action }).collect()
-    }
-
-    fn steps(&self, cluster: &Cluster, cluster_state: &ClusterState) -> Vec<Action> {
         if let Self::Recover(survivor) = self {
             return vec![super::recovery::action(cluster, cluster_state, survivor)];
         }
@@ -58,33 +53,32 @@ impl Operation {
             return failover(cluster_state, node).into_iter().collect();
         }
         if *self == Self::Resume && cluster_state.paused {
-            return vec![Action::new(None, ComponentName::Patroni, Verb::Resume, Impact::None)];
+            return vec![requested(ActionKind::Resume, Impact::None)];
         }
         let Some(leader) = &cluster_state.leader else { return Vec::new() };
         match self {
             Self::Recover(_) | Self::Resume | Self::Failover(_) => Vec::new(),
             Self::Switchover(Some(to)) if to == leader => Vec::new(),
             Self::Switchover(to) => {
-                let to = &to.clone().or_else(|| complete_candidate(cluster, cluster_state, leader));
-                let who = to.as_ref().or_else(|| super::candidate(cluster, cluster_state, leader));
-                vec![Action { to: to.clone(), ..switchover(cluster, cluster_state, leader, who) }]
+                let to = to.clone().or_else(|| complete_candidate(cluster, cluster_state, leader));
+                let expected = to.as_ref().or_else(|| super::candidate(cluster, cluster_state, leader));
+                vec![database::switchover(cluster, cluster_state, leader, to.as_ref(), expected, Origin::Operator)]
             }
             Self::Restart(nodes) => {
                 let asked = |name: &&NodeName| nodes.is_empty() || nodes.contains(*name);
                 let names = || cluster.nodes.iter().map(|node| &node.name).filter(asked);
                 let replicas = names().filter(|name| *name != leader);
-                let replicas = replicas.map(|name| super::database::of_replica(cluster, cluster_state, name));
-                // Who takes over is known only then: a standby that restarts may be the synchronous one no more.
-                replicas
-                    .chain(
-                        names().find(|name| *name == leader).map(|name| switchover(cluster, cluster_state, name, None)),
-                    )
-                    .collect()
+                let replicas = replicas
+                    .map(|name| database::restart_replica(cluster, cluster_state, name, false, Origin::Operator));
+                // The candidate is chosen later, because the restarts can change which standby is synchronous.
+                let switchover =
+                    |name| database::switchover(cluster, cluster_state, name, None, None, Origin::Operator);
+                replicas.chain(names().find(|name| *name == leader).map(switchover)).collect()
             }
             Self::Upgrade(upgrade) => upgrade::actions(cluster, cluster_state, upgrade),
             Self::Pause if cluster_state.paused => Vec::new(),
             Self::Pause => vec![
-                Action::new(None, ComponentName::Patroni, Verb::Pause, Impact::None)
+                requested(ActionKind::Pause, Impact::None)
                     .because(msg!("automatic failover and changes to the cluster are disabled until `quorate resume`")),
             ],
             Self::Reinit(node) => {
@@ -98,7 +92,7 @@ impl Operation {
                         "the replica's data is deleted and copied from the leader again; no failover is possible until then"
                     )
                 };
-                let action = Action::new(Some(node), ComponentName::Postgresql, Verb::Reinit, Impact::RestartReplica);
+                let action = requested(ActionKind::Reinit { node: node.clone() }, Impact::RestartReplica);
                 vec![action.effect(effect)]
             }
             Self::Restore(moment) => vec![restore(cluster, leader, moment)],
@@ -158,8 +152,8 @@ impl Operation {
         let Some(last) = actions.last() else { return unfit };
         let mut refusals = not_well(health);
         refusals.extend(unfit);
-        if last.verb == Verb::Switchover {
-            let to = last.to.as_ref().or_else(|| super::candidate(cluster, cluster_state, leader));
+        if let Some(switchover) = last.switchover() {
+            let to = switchover.to.as_ref().or_else(|| super::candidate(cluster, cluster_state, leader));
             match to.map(|to| (to, candidate(cluster, cluster_state, leader, to))) {
                 None => refusals.push(no_candidate(leader)),
                 Some((_, Some(refusal))) => refusals.push(refusal),
@@ -196,9 +190,8 @@ fn ill(health: &[Finding], ids: &[&str]) -> Vec<Finding> {
     health.iter().filter(ill).map(|finding| Finding { level: Level::Down, ..finding.clone() }).collect()
 }
 
-fn switchover(cluster: &Cluster, state: &ClusterState, leader: &NodeName, to: Option<&NodeName>) -> Action {
-    let action = Action::new(Some(leader), ComponentName::Postgresql, Verb::Switchover, Impact::Switchover);
-    super::database::with_local_slots(action.effect(super::database::switchover_effect(to)), cluster, state, leader)
+fn requested(kind: ActionKind, impact: Impact) -> Action {
+    Action::new(kind, Origin::Operator, impact)
 }
 
 /// The action that makes a replica the leader; none if it leads already.
@@ -206,7 +199,7 @@ fn failover(state: &ClusterState, node: &NodeName) -> Option<Action> {
     if state.leader.as_ref() == Some(node) {
         return None;
     }
-    let action = Action::new(Some(node), ComponentName::Postgresql, Verb::Failover, Impact::DestroysData);
+    let action = requested(ActionKind::Failover { to: node.clone() }, Impact::DestroysData);
     let effect = msg!(
         "{node} starts accepting writes; commits that it has not received are lost, even if the old leader comes back"
     );
@@ -214,7 +207,7 @@ fn failover(state: &ClusterState, node: &NodeName) -> Option<Action> {
 }
 
 fn restore(cluster: &Cluster, leader: &NodeName, moment: &str) -> Action {
-    let action = Action::new(Some(leader), ComponentName::Postgresql, Verb::Restore, Impact::Outage);
+    let action = requested(ActionKind::Restore { leader: leader.clone(), moment: moment.to_owned() }, Impact::Outage);
     let away = if cluster.durability == Durability::SyncStrict {
         msg!("reads stop for a few seconds, and writes block until a replica has been reinitialized")
     } else {
@@ -223,21 +216,20 @@ fn restore(cluster: &Cluster, leader: &NodeName, moment: &str) -> Action {
     let lost = msg!(
         "changes made after {moment} are removed from the database, but the previous data directory is kept on {leader}"
     );
-    let effect = Message::clauses([away, lost]);
-    Action { moment: Some(moment.to_owned()), ..action.effect(effect) }
+    action.effect(Message::clauses([away, lost]))
 }
 
 fn leave(name: &NodeName, cluster_state: &ClusterState) -> Action {
-    let action = |impact| Action::new(Some(name), ComponentName::Postgresql, Verb::Leave, impact);
+    let action = |impact| requested(ActionKind::Leave { node: name.clone() }, impact);
     let action = if cluster_state.vip_holder.as_ref() == Some(name) {
         action(Impact::Switchover).effect(crate::component::rules::VIP_MOVES.text.to_message())
     } else if cluster_state.streaming.contains(name) {
-        action(Impact::RestartReplica).effect(super::database::REPLICA_STOPS.to_message())
+        action(Impact::RestartReplica).effect(database::REPLICA_STOPS.to_message())
     } else {
         action(Impact::None)
     };
     let why = msg!(
         "the node's services are stopped and disabled, and the node is removed from etcd and Patroni; its data is kept"
     );
-    Action { id: format!("{name}/host/leave"), ..action.because(why) }
+    action.because(why)
 }

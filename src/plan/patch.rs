@@ -1,7 +1,6 @@
 //! The action that changes the settings in the DCS, and its effect on clients.
 
-use super::{Action, Impact, Reason, SettingChange, SettingsChange, Situation, Verb};
-use crate::cluster::ComponentName;
+use super::{Action, ActionKind, Impact, Reason, SettingChange, SettingsChange, Situation};
 use crate::component::rules::{self, ClientEffect, Cost, Rule};
 use crate::message::{Message, Phrase, ToMessage, phrase};
 
@@ -15,7 +14,7 @@ pub(super) fn action(situation: Situation<'_>, settings: &SettingsChange, restar
     let ends = rules.iter().any(|rule| rule.clients == ClientEffect::SessionsEnd);
     let copies_slot = settings.adds_logical_slot();
     let impact = if ends || copies_slot { Impact::RestartReplica } else { Impact::None };
-    let mut action = Action::new(None, ComponentName::Patroni, Verb::Patch, impact);
+    let mut action = Action::new(ActionKind::Patch, settings.origin(), impact);
     action.affects_clients = ends || copies_slot;
     let is_running =
         !restarts && situation.cluster_state.leader.is_some() && !situation.cluster_state.databases.is_empty();

@@ -33,7 +33,7 @@ fn additions(hosts: &Hosts) -> Option<Finding> {
 fn configuration(plan: &Plan, hosts: &Hosts) -> Finding {
     const ID: &str = "host.configuration";
     // A role or database that is no longer managed is no difference on any host.
-    if plan.actions.iter().all(|action| action.verb == Verb::Unmanage) && plan.refused.is_empty() {
+    if plan.actions.iter().all(|action| action.verb() == Verb::Unmanage) && plan.refused.is_empty() {
         return Finding::ok(
             ID,
             "cluster",
@@ -50,10 +50,10 @@ fn configuration(plan: &Plan, hosts: &Hosts) -> Finding {
     let actions = plan.actions.iter().map(|action| {
         let why = action.why.first();
         let what = action.description();
-        let what = action.node.as_ref().map_or_else(|| what.clone(), |node| msg!("{what} on {node}"));
+        let what = action.node().map_or_else(|| what.clone(), |node| msg!("{what} on {node}"));
         let text = why.map_or_else(|| what.clone(), |why| msg!("{what} ({why})"));
         // An action on the whole cluster names the node that its first reason is about.
-        let node = action.node.as_ref().map(ToString::to_string);
+        let node = action.node().map(ToString::to_string);
         (text, node.or_else(|| why?.node.clone()))
     });
     let (all, nodes): (Vec<Message>, Vec<Option<String>>) = refused.chain(actions).take(NAMED).unzip();

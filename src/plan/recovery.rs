@@ -1,15 +1,15 @@
 //! A store that has lost its majority for good: one member that has its data goes on alone, and others join it then. Pure.
 
 use super::preflight::names;
-use super::{Action, Impact, Verb};
-use crate::cluster::{Cluster, ComponentName, NodeName};
+use super::{Action, ActionKind, Impact, Origin};
+use crate::cluster::{Cluster, NodeName};
 use crate::component::etcd;
 use crate::health::{ClusterState, Finding};
 use crate::message::{Message, ToMessage, msg};
 
-/// Returns the action that restarts etcd as a single-member cluster on `survivor`.
+/// Returns the action that restarts etcd with `survivor` as its only member.
 pub(super) fn action(cluster: &Cluster, state: &ClusterState, survivor: &NodeName) -> Action {
-    let action = Action::new(Some(survivor), ComponentName::Etcd, Verb::Recover, Impact::None);
+    let action = Action::new(ActionKind::Recover { survivor: survivor.clone() }, Origin::Operator, Impact::None);
     let why = msg!(
         "etcd restarts as a single-member cluster with this node's data; the next `quorate apply` adds the other members"
     );

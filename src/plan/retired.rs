@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use super::{Action, Impact, LiveFile, ObservedNode, Part, Situation, Verb};
-use crate::cluster::{ComponentName, sha256};
+use super::{Action, ActionKind, Impact, LiveFile, ObservedNode, Origin, Part, Situation};
+use crate::cluster::sha256;
 use crate::component::{self, DesiredNode};
 use crate::message::{Message, msg};
 
@@ -38,12 +38,10 @@ pub(super) fn actions(situation: Situation<'_>) -> Vec<Action> {
             let name = path.rsplit('/').next().unwrap_or(path);
             if was_edited(path, text) { msg!("{name} (changed manually)") } else { Message::verbatim(name) }
         });
-        let mut action = Action::new(Some(name), ComponentName::Postgresql, Verb::Remove, Impact::None)
-            .because(msg!("no longer required by the inventory: {files}", files = Message::list(names)));
-        action.id = format!("{name}/host/remove");
+        let why = msg!("no longer required by the inventory: {files}", files = Message::list(names));
         let files = there.into_keys().map(|path| LiveFile { path: path.clone(), keep_date: false }).collect();
-        action.parts.insert(name.clone(), Part { files, links: Vec::new() });
-        actions.push(action);
+        let kind = ActionKind::Remove { node: name.clone(), part: Part { files, links: Vec::new() } };
+        actions.push(Action::new(kind, Origin::Inventory, Impact::None).because(why));
     }
     actions
 }

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use super::need::Parts;
-use super::{Action, HBA_KEY, Impact, Reason, Situation, Verb};
+use super::{Action, ActionKind, HBA_KEY, Impact, Origin, Reason, Situation};
 use crate::cluster::hba::normalized;
 use crate::cluster::{ComponentName, NodeName};
 use crate::component::postgresql::{Deviation, deviations, login_rules};
@@ -79,7 +79,7 @@ pub(super) fn hba(situation: Situation<'_>) -> BTreeMap<NodeName, [Vec<String>; 
 /// The actions that take back what `ALTER SYSTEM` has set.
 pub(super) fn resets(running: &Running) -> impl Iterator<Item = Action> {
     running.iter().filter_map(|(name, found)| {
-        let mut action = Action::new(Some(name), ComponentName::Postgresql, Verb::Reset, Impact::None);
+        let mut action = Action::new(ActionKind::Reset { node: name.clone() }, Origin::Repair, Impact::None);
         let by_system = found.iter().filter(|one| one.by_system);
         let reason = |one: &Deviation| {
             let text = msg!("{name} = {value} was set with ALTER SYSTEM", name = one.name, value = one.running);

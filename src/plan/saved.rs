@@ -90,7 +90,7 @@ impl SavedPlan {
             salt: salt.to_owned(),
             desired: salted(&desired(situation)),
             observed,
-            actions: actions.iter().filter_map(|action| serde_json::to_value(action).ok()).collect(),
+            actions: actions.iter().filter_map(|action| serde_json::to_value(action.json()).ok()).collect(),
             subjects: Some(actions.iter().map(|action| (action.id.clone(), subjects(action))).collect()),
         }
     }
@@ -190,7 +190,8 @@ impl SavedPlan {
 
 /// Returns the names that the reasons and the effect of an action mention.
 fn subjects(action: &Action) -> BTreeSet<String> {
-    action.why.iter().filter_map(|why| why.key.clone()).chain(action.local_slots.iter().cloned()).collect()
+    let slots = action.switchover().into_iter().flat_map(|switchover| &switchover.local_slots);
+    action.why.iter().filter_map(|why| why.key.as_ref()).chain(slots).cloned().collect()
 }
 
 /// Everything that all nodes shall hold, as text. It depends on secrets, so it is kept as a sum alone.

@@ -26,7 +26,7 @@ pub fn sensitive(plan: &Plan, hosts: &Hosts) -> BTreeSet<Sensitive> {
     let prefix = hosts.values().find_map(|host| Some(host.facts.as_ref()?.prefix));
     let versions: BTreeSet<&[Vec<String>; 2]> = plan.hba.values().collect();
     found.extend(versions.into_iter().flat_map(|[from, to]| access_losses(from, to, prefix)).map(Sensitive::Access));
-    let emptied = plan.actions.iter().filter_map(|action| action.unlogged.as_ref());
+    let emptied = plan.actions.iter().filter_map(|action| action.switchover()?.unlogged.as_ref());
     found.extend(emptied.map(|tables| Sensitive::UnloggedTables(tables.count)));
     // Of a role only a mark is kept: which part of it changes, nobody knows.
     let applied = |name: &&String| applied(hosts).is_some_and(|last| last.roles.contains_key(*name));

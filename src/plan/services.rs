@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::need::{Need, Parts};
-use super::{Action, Impact, Reason, Refusal, Situation, Verb};
+use super::{Action, ActionKind, Impact, Origin, Part, Reason, Refusal, ServiceChange, Situation, Verb};
 use crate::cluster::{ComponentName, NodeName};
 use crate::component::rules::{ClientEffect, Cost, Rule, VIP_MOVES};
 use crate::component::{self, keepalived};
@@ -29,32 +29,32 @@ pub(super) fn actions(
         } else {
             msg!("an interrupted run left its maintenance mode marker file on a host")
         };
-        actions.push(Action::new(None, component, Verb::Resume, Impact::None).because(why));
+        actions.push(Action::new(ActionKind::Resume, Origin::Repair, Impact::None).because(why));
     }
     let gone = super::voters::gone(situation, component);
     for (name, need) in &needs {
         let joins = gone.get(*name);
         if need.stopped || need.disabled.is_some() || joins.is_some() {
             let creates = component == ComponentName::Patroni && bootstrap == Some(*name);
-            let verb = match (joins.is_some(), creates) {
-                (true, _) => Verb::Join,
-                (false, true) => Verb::Bootstrap,
-                (false, false) => Verb::Start,
+            let (node, part) = ((*name).clone(), need.part.clone());
+            let kind = match (joins.is_some(), creates, need.stopped) {
+                (true, _, _) => ActionKind::Join { node, part },
+                (false, true, true) => ActionKind::Bootstrap { node, part },
+                (false, true, false) => ActionKind::Bootstrap { node, part: Part::default() },
+                (false, false, true) => ActionKind::Start(ServiceChange { node, component, part }),
+                (false, false, false) => ActionKind::Enable { node, component },
             };
-            let mut action = Action::new(Some(*name), component, verb, Impact::None);
+            let mut action = Action::new(kind, need.origin, Impact::None);
             // If the service runs, its other reasons are listed at its reload or restart.
             action.why = if need.stopped { need.why.clone() } else { need.disabled.iter().cloned().collect() };
             if let Some(why) = joins {
                 action.why.insert(0, (*why).into());
             }
-            if need.stopped || joins.is_some() {
-                action.parts.insert((*name).clone(), need.part.clone());
-            }
             actions.push(action);
         }
     }
     // The node that creates the database comes before those that copy it, and voters that have their data before those that join them.
-    actions.sort_by_key(|action| match action.verb {
+    actions.sort_by_key(|action| match action.verb() {
         Verb::Resume | Verb::Bootstrap => 0,
         Verb::Join => 2,
         _ => 1,
@@ -97,17 +97,18 @@ fn running(component: ComponentName, needs: &Needs<'_>, last: Option<&NodeName>)
     let mut actions = Vec::new();
     for cost in [Cost::Write, Cost::Reload, Cost::Restart] {
         for (name, need) in running.iter().filter(|(_, need)| need.cost == Some(cost)) {
-            let (verb, impact) = match cost {
-                Cost::Write => (Verb::Write, Impact::None),
-                Cost::Reload if ends_sessions(need) => (Verb::Reload, Impact::RestartReplica),
-                Cost::Reload => (Verb::Reload, Impact::Reload),
-                _ if must_change(need) => (Verb::Restart, Impact::Outage),
-                // Whoever holds the VIP is not known while it changes: it may be any of them.
-                _ => (Verb::Restart, restart_impact(component, last.is_none_or(|last| last == *name))),
+            let change = ServiceChange { node: (*name).clone(), component, part: need.part.clone() };
+            let (kind, impact) = match cost {
+                Cost::Write => (ActionKind::Write(change), Impact::None),
+                Cost::Reload if ends_sessions(need) => (ActionKind::Reload(change), Impact::RestartReplica),
+                Cost::Reload => (ActionKind::Reload(change), Impact::Reload),
+                _ if must_change(need) => (ActionKind::Restart(change), Impact::Outage),
+                // If the holder of the VIP is unknown, any node may be the holder.
+                _ => (ActionKind::Restart(change), restart_impact(component, last.is_none_or(|last| last == *name))),
             };
-            let mut action = Action::new(Some(*name), component, verb, impact);
+            let mut action = Action::new(kind, need.origin, impact);
             fill(&mut action, name, need);
-            if verb == Verb::Restart && impact == Impact::RestartReplica && keepalived::vip_depends_on(component) {
+            if cost == Cost::Restart && impact == Impact::RestartReplica && keepalived::vip_depends_on(component) {
                 action = action.harmless_effect(msg!("clients are not affected: the VIP is on another node"));
             }
             // No rule describes a restart that an earlier run left unfinished.
@@ -122,11 +123,12 @@ fn running(component: ComponentName, needs: &Needs<'_>, last: Option<&NodeName>)
         if concerned.is_empty() {
             continue;
         }
-        let (verb, impact) = match cost {
-            Cost::ReloadTogether => (Verb::Reload, together_impact(&concerned)),
-            _ => (Verb::PauseRestart, Impact::RestartReplica),
+        let parts = concerned.iter().map(|(name, need)| ((*name).clone(), need.part.clone())).collect();
+        let (kind, impact) = match cost {
+            Cost::ReloadTogether => (ActionKind::ReloadTogether { component, parts }, together_impact(&concerned)),
+            _ => (ActionKind::PauseRestart { parts }, Impact::RestartReplica),
         };
-        let mut action = Action::new(None, component, verb, impact);
+        let mut action = Action::new(kind, Origin::Repair, impact);
         for (name, need) in concerned {
             fill(&mut action, name, need);
         }
@@ -136,9 +138,9 @@ fn running(component: ComponentName, needs: &Needs<'_>, last: Option<&NodeName>)
 }
 
 fn fill(action: &mut Action, name: &NodeName, need: &Need) {
-    action.parts.insert(name.clone(), need.part.clone());
+    action.origin = action.origin.max(need.origin);
     for why in &need.why {
-        let why = if action.node.is_some() { why.clone() } else { why.clone().on(name) };
+        let why = if action.node().is_some() { why.clone() } else { why.clone().on(name) };
         action.why.push(why);
     }
     for rule in &need.rules {

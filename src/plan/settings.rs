@@ -6,7 +6,7 @@
 use serde::Serialize;
 use serde_json::{Map, Value};
 
-use super::Begun;
+use super::{Begun, Origin};
 use crate::component::patroni::{same, unexpected};
 
 /// One setting that changes.
@@ -81,6 +81,11 @@ impl SettingsChange {
             }
         }
         self.changes.sort_by(|a, b| a.path.cmp(&b.path));
+    }
+
+    /// Returns whether the inventory causes any of the changes, or all of them revert manual changes.
+    pub(super) fn origin(&self) -> Origin {
+        Origin::of(self.changes.iter().any(|change| !change.drift))
     }
 
     /// Returns whether a permanent logical slot is added. Patroni restarts the replicas to copy it.

@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Action, Impact, Operation, Verb};
-use crate::cluster::{Cluster, ComponentName, NodeName};
+use super::{Action, ActionKind, Impact, Operation, Origin};
+use crate::cluster::{Cluster, NodeName};
 use crate::health::{ClusterState, Finding};
 use crate::message::{Message, msg};
 
@@ -60,7 +60,7 @@ pub(super) fn actions(cluster: &Cluster, state: &ClusterState, Upgrade { release
     }
     let mut actions = Vec::new();
     for restart in Operation::Restart(due).actions(cluster, state) {
-        if let Some((name, offer)) = restart.node.as_ref().and_then(|name| Some((name, another(name)?))) {
+        if let Some((name, offer)) = restart.node().and_then(|name| Some((name, another(name)?))) {
             let change = Message::verbatim(format!("{} → {}", offer.installed, offer.offered));
             let reason = if offer.irreversible {
                 msg!(
@@ -70,10 +70,11 @@ pub(super) fn actions(cluster: &Cluster, state: &ClusterState, Upgrade { release
             } else {
                 change
             };
-            let mut packages = Action::new(Some(name), ComponentName::Postgresql, Verb::Upgrade, Impact::None)
-                .because(reason)
-                .harmless_effect(msg!("clients are not affected: the server keeps running until its restart"));
-            packages.release = release.as_ref().map(|_| offer.offered.clone());
+            let release = release.as_ref().map(|_| offer.offered.clone());
+            let packages =
+                Action::new(ActionKind::Upgrade { node: name.clone(), release }, Origin::Operator, Impact::None)
+                    .because(reason)
+                    .harmless_effect(msg!("clients are not affected: the server keeps running until its restart"));
             actions.push(packages);
         }
         actions.push(restart);

@@ -102,7 +102,7 @@ impl Difference {
     /// Returns the old and new rules of `pg_hba.conf` that an action replaces, for each group of nodes with the same old rules.
     pub fn hba_of(&self, action: &Action) -> Vec<ValueChange> {
         let mut changes: Vec<ValueChange> = Vec::new();
-        let nodes = action.parts.keys().filter(|_| action.component == ComponentName::Patroni);
+        let nodes = action.parts().into_keys().filter(|_| action.component() == Some(ComponentName::Patroni));
         for (node, [from, to]) in nodes.filter_map(|node| self.hba.get_key_value(node)) {
             let (from, to) = (Value::from(from.as_slice()), Value::from(to.as_slice()));
             if let Some(same) = changes.iter_mut().find(|change| change.from == from) {
@@ -130,7 +130,7 @@ impl Difference {
                 derived: self.is_derived(key, values),
             }));
         }
-        let settings = self.settings.iter().filter(|_| action.verb == Verb::Patch);
+        let settings = self.settings.iter().filter(|_| action.verb() == Verb::Patch);
         changes.extend(settings.map(|setting| ValueChange {
             nodes: Vec::new(),
             file: None,
@@ -139,8 +139,8 @@ impl Difference {
             to: setting.to.as_deref().map(json).unwrap_or_default(),
             derived: self.derived.contains(&setting.path),
         }));
-        let resets = self.running.iter().filter(|one| one.by_system && action.verb == Verb::Reset);
-        changes.extend(resets.filter(|one| action.node.as_ref() == Some(&one.node)).map(|one| ValueChange {
+        let resets = self.running.iter().filter(|one| one.by_system && action.verb() == Verb::Reset);
+        changes.extend(resets.filter(|one| action.node() == Some(&one.node)).map(|one| ValueChange {
             nodes: vec![one.node.clone()],
             file: None,
             key: one.name.clone(),
@@ -154,8 +154,8 @@ impl Difference {
 
 /// Returns the nodes on which an action writes a file.
 fn nodes_of(action: &Action, file: &FileDifference) -> Vec<NodeName> {
-    let writes = |node: &&NodeName| {
-        action.parts.get(*node).is_some_and(|part| part.files.iter().any(|live| live.path == file.path))
-    };
+    let parts = action.parts();
+    let writes =
+        |node: &&NodeName| parts.get(*node).is_some_and(|part| part.files.iter().any(|live| live.path == file.path));
     file.nodes.iter().filter(writes).cloned().collect()
 }

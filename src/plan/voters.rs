@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Action, Hosts, Impact, Situation, Verb};
+use super::{Action, ActionKind, Hosts, Impact, Origin, Situation};
 use crate::cluster::{Cluster, ComponentName, NodeName};
 use crate::message::{Phrase, msg, phrase};
 
@@ -36,7 +36,7 @@ pub(super) fn compaction(situation: Situation<'_>, starts: bool) -> Option<Actio
     } else {
         return None;
     };
-    let action = Action::new(None, ComponentName::Etcd, Verb::Compact, Impact::None);
+    let action = Action::new(ActionKind::Compact, Origin::Repair, Impact::None);
     Some(action.because(condition).because(msg!("old revisions are discarded and each member is defragmented")))
 }
 

@@ -186,8 +186,8 @@ impl<'a> Row<'a> {
         Self {
             id: action.id.split_once('/').map_or(&action.id, |(_, id)| id),
             description: action.description(),
-            verb: action.verb,
-            places: vec![action.node.as_ref().map_or_else(|| msg!("cluster"), Message::verbatim)],
+            verb: action.verb(),
+            places: vec![action.node().map_or_else(|| msg!("cluster"), Message::verbatim)],
             impact: action.impact,
             effect: &action.effect,
             noticed: action.is_noticed(),
@@ -239,7 +239,7 @@ fn settings(action: &Action, difference: &Difference) -> Vec<Message> {
 
 /// What an action is about, a line each: what is wrong with a service, and what changes in files and settings.
 fn changes(action: &Action, difference: &Difference) -> Vec<Message> {
-    if action.verb == Verb::Patch {
+    if action.verb() == Verb::Patch {
         return settings(action, difference);
     }
     let files: Vec<&FileDifference> = difference.files_of(action).collect();
@@ -247,7 +247,7 @@ fn changes(action: &Action, difference: &Difference) -> Vec<Message> {
         files.iter().filter(|file| file.created || !file.keys.is_empty()).map(|file| name(file)).collect();
     let others = action.why.iter().filter(|why| why.file.as_deref().is_none_or(|file| !shown.contains(file)));
     let others = others.map(ToMessage::to_message);
-    let mut lines: Vec<Message> = match action.verb {
+    let mut lines: Vec<Message> = match action.verb() {
         Verb::Unmanage | Verb::Prepare | Verb::Recover => others.collect(),
         Verb::Sql | Verb::RestartDatabase | Verb::Switchover => vec![Message::list(others)],
         _ => vec![Message::clauses(others)],

@@ -165,7 +165,7 @@ fn etcd_authentication_is_enabled_last_and_only_when_every_host_supports_it() {
     assert!(!live(&world, "db01", "/etc/patroni/patroni.yml").contains("username: patroni"));
 
     offer(&world, &NODES, "etcd-server", "3.5.35-1");
-    assert_eq!(bench.plan(&world).unwrap().actions.last().unwrap().verb, Verb::EnableAuth);
+    assert_eq!(bench.plan(&world).unwrap().actions.last().unwrap().verb(), Verb::EnableAuth);
     bench.run(&world).outcome.unwrap();
     assert!(world.with(|world| world.login.is_some()));
     assert_eq!(world.with(|world| world.violations.clone()), [""; 0]);

@@ -10,7 +10,7 @@ use quorate::host::Command;
 use quorate::host::journal::Record;
 use quorate::message::Message;
 use quorate::observe::Event;
-use quorate::plan::{Offer, Operation, Upgrade};
+use quorate::plan::{Offer, Operation, Origin, Upgrade};
 
 use crate::common;
 use crate::fake::bench::{Bench, Ran, changed};
@@ -352,10 +352,13 @@ fn a_switchover_that_breaks_anywhere_is_no_trouble_to_the_next() {
 fn only_the_actions_of_an_operation_count_as_requested() {
     let mut look = common::look::Look::settled();
     let restarts = Operation::Restart(BTreeSet::new()).actions(&look.cluster, &look.cluster_state);
-    assert!(restarts.len() == 3 && restarts.iter().all(|one| one.requested && !one.expects_pending_restart()));
+    assert!(
+        restarts.len() == 3
+            && restarts.iter().all(|one| one.origin == Origin::Operator && !one.expects_pending_restart())
+    );
     look.cluster_state.pending.insert(name("db03"));
     let mut planned = common::look::only(&look.plan()).clone();
-    assert!(!planned.requested && planned.expects_pending_restart());
+    assert!(planned.origin != Origin::Operator && planned.expects_pending_restart());
     planned.why = vec![quorate::plan::Reason::setting("wal_sender_timeout")];
     assert!(!planned.expects_pending_restart(), "Patroni does not see an option in the environment");
 }

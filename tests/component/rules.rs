@@ -458,7 +458,7 @@ fn limits_grow_on_replicas_first_and_shrink_on_the_leader_first() {
     use Impact::{RestartLeader, RestartReplica, Switchover};
     let database = |look: &Look| -> Vec<(String, Impact)> {
         let plan = look.plan();
-        let those = plan.actions.iter().filter(|action| action.component == ComponentName::Postgresql);
+        let those = plan.actions.iter().filter(|action| action.component() == Some(ComponentName::Postgresql));
         those.map(|action| (action.id.replace("postgresql/", ""), action.impact)).collect()
     };
     let own = |list: &[(&str, Impact)]| list.iter().map(|(id, impact)| ((*id).to_owned(), *impact)).collect::<Vec<_>>();
@@ -534,7 +534,7 @@ fn what_ends_sessions_is_told_beside_a_restart() {
                 set(look, "statement_timeout", timeout);
             }
         });
-        let patch = look.plan().actions.into_iter().find(|action| action.verb == quorate::plan::Verb::Patch).unwrap();
+        let patch = look.plan().actions.into_iter().find(|action| action.verb() == quorate::plan::Verb::Patch).unwrap();
         assert!(patch.effect.english().starts_with(told), "{:?}", patch.effect);
     }
 }
@@ -631,8 +631,8 @@ fn holds(look: &Look, plan: &Plan) -> Result<(), TestCaseError> {
     };
     for action in &plan.actions {
         // More than one node in one action: by a rule alone, and never a voter of etcd.
-        if action.parts.len() > 1 {
-            prop_assert!(action.component != ComponentName::Etcd, "{} takes several voters", action.id);
+        if action.parts().len() > 1 {
+            prop_assert!(action.component() != Some(ComponentName::Etcd), "{} takes several voters", action.id);
             prop_assert!(action.rules.iter().any(|id| together(id)), "{}: {:?}", action.id, action.rules);
         }
         prop_assert!(!action.why.is_empty() && !action.effect.is_empty(), "{} has no reason", action.id);
@@ -645,10 +645,10 @@ fn holds(look: &Look, plan: &Plan) -> Result<(), TestCaseError> {
         .actions
         .iter()
         .filter(|action| matches!(action.impact, Impact::Switchover | Impact::RestartLeader))
-        .filter(|action| action.component == ComponentName::Postgresql);
+        .filter(|action| action.component() == Some(ComponentName::Postgresql));
     prop_assert!(pauses.count() <= 1, "{:?}", ids(plan));
     let leads = plan.actions.iter().position(|action| {
-        action.node == Some(name(LEADER)) && matches!(action.verb, Verb::Switchover | Verb::RestartDatabase)
+        action.node() == Some(&name(LEADER)) && matches!(action.verb(), Verb::Switchover | Verb::RestartDatabase)
     });
     for replica in ["db02", "db03"] {
         let first = place(&format!("{replica}/postgresql/restart-database"));
@@ -678,7 +678,7 @@ fn holds(look: &Look, plan: &Plan) -> Result<(), TestCaseError> {
     }
     // Settings are there before anything restarts for them.
     let patch = place("cluster/patroni/patch");
-    let restart = plan.actions.iter().position(|action| action.verb == Verb::RestartDatabase);
+    let restart = plan.actions.iter().position(|action| action.verb() == Verb::RestartDatabase);
     prop_assert!(patch.is_none() || restart.is_none() || patch < restart);
     Ok(())
 }

@@ -2,16 +2,14 @@
 
 #![allow(clippy::unwrap_used, reason = "a fixture that does not fit has failed")]
 
-use std::collections::BTreeMap;
-
 use proptest::prelude::*;
 use quorate::cluster::{ComponentName, FirewallMode, sha256};
 use quorate::component::{Account, Activation, DesiredNode, Directory, postgresql};
 use quorate::health::ClusterState;
 use quorate::message::{Message, phrase};
 use quorate::plan::{
-    Action, Applied, Impact, LiveFile, ObservedNode, Part, Plan, Reason, SavedPlan, SettingChange, Situation, Summary,
-    Verb,
+    Action, ActionKind, Applied, Impact, LiveFile, ObservedNode, Origin, Part, Plan, Reason, SavedPlan, ServiceChange,
+    SettingChange, Situation, Summary, Verb,
 };
 use serde_json::{Value, json};
 
@@ -94,7 +92,8 @@ fn a_bare_host_lacks_everything_and_the_first_one_creates_the_database() {
         ]
     );
     assert!(plan.actions.iter().all(|action| action.impact == Impact::None), "a bare host has no clients");
-    let live: usize = plan.actions.iter().flat_map(|action| action.parts.values()).map(|part| part.files.len()).sum();
+    let live: usize =
+        plan.actions.iter().flat_map(|action| action.parts().into_values()).map(|part| part.files.len()).sum();
     assert_eq!(live, look.desired.nodes.values().map(|node| node.files.len()).sum::<usize>(), "a file never goes live");
 }
 
@@ -139,7 +138,7 @@ fn what_the_inventory_does_not_ask_for_any_more_is_removed_last() {
     let plan = look.plan();
     assert_eq!(ids(&plan), ["db01/haproxy/start", "db01/host/remove"]);
     let action = &plan.actions[1];
-    let gone: Vec<&str> = action.parts[&name("db01")].files.iter().map(|file| file.path.as_str()).collect();
+    let gone: Vec<&str> = action.parts()[&name("db01")].files.iter().map(|file| file.path.as_str()).collect();
     assert_eq!((gone, action.impact), (files.to_vec(), Impact::None));
     assert_eq!(reasons(action), ["no longer required by the inventory: pgbackrest.conf, quorate-backup.timer"]);
     look.live.get_mut(&name("db01")).unwrap().insert(files[0].to_owned(), "edited".to_owned());
@@ -184,7 +183,7 @@ fn each_missing_thing_is_named_alone() {
         (ids(&plan), reasons(only(&plan)).as_slice()),
         (vec!["db01/etcd/start"], ["etcd.service is not enabled at boot".to_owned()].as_slice())
     );
-    assert!(only(&plan).parts.is_empty());
+    assert!(only(&plan).parts().is_empty());
     let plan = after(|node, host| host.units.get_mut(&unit(node)).unwrap().stale = true);
     assert_eq!(
         (ids(&plan), reasons(only(&plan)).as_slice()),
@@ -204,7 +203,7 @@ fn a_file_that_is_missing_or_has_another_owner() {
         let expected = usual(file.component, file.activation);
         let action = only(&plan);
         assert_eq!(action.id, expected, "{}", file.path);
-        assert_eq!(action.parts[&name("db01")].files, [LiveFile { path: file.path.clone(), keep_date: false }]);
+        assert_eq!(action.parts()[&name("db01")].files, [LiveFile { path: file.path.clone(), keep_date: false }]);
         assert_eq!(plan.nodes[&name("db01")].files.iter().map(|file| &file.path).collect::<Vec<_>>(), [&file.path]);
 
         let plan = look
@@ -212,8 +211,8 @@ fn a_file_that_is_missing_or_has_another_owner() {
             .has("db01", |_, host| "nobody".clone_into(&mut host.entries.get_mut(&file.path).unwrap().owner))
             .plan();
         let action = only(&plan);
-        assert_eq!((action.verb, action.impact), (Verb::Write, Impact::None), "{}", file.path);
-        assert_eq!(action.parts[&name("db01")].files, [LiveFile { path: file.path.clone(), keep_date: true }]);
+        assert_eq!((action.verb(), action.impact), (Verb::Write, Impact::None), "{}", file.path);
+        assert_eq!(action.parts()[&name("db01")].files, [LiveFile { path: file.path.clone(), keep_date: true }]);
     }
 }
 
@@ -247,7 +246,7 @@ fn a_file_newer_than_its_process_is_activated_by_its_kind() {
             continue;
         }
         assert_eq!(ids(&unread), [expected.as_str()], "{}", file.path);
-        let part = &only(&unread).parts[&name("db01")];
+        let part = only(&unread).parts()[&name("db01")];
         assert!(part.files.is_empty() && part.links.is_empty(), "{} is as desired, only not read", file.path);
         // A reload reads no new unit file: its mark must not stand for the restart that is still due.
         assert_eq!(reloaded.is_empty(), file.activation == Activation::Reload, "{}: {:?}", file.path, ids(&reloaded));
@@ -303,7 +302,7 @@ fn a_restart_that_was_begun_stays_due_until_the_process_is_newer() {
             let unit = host.units.get_mut(unit).unwrap();
             (unit.restart_due, unit.active) = (STARTED + 0.5, "inactive".to_owned());
         });
-        assert_eq!(only(&plan).verb, Verb::Start, "what does not run is started, not restarted");
+        assert_eq!(only(&plan).verb(), Verb::Start, "what does not run is started, not restarted");
     }
 }
 
@@ -392,7 +391,7 @@ fn another_version_of_a_program_is_a_restart_with_its_links() {
             .clone();
         let links: Vec<_> =
             wanted.links.iter().map(|(link, to)| (link.clone(), format!("{}/{to}", wanted.root))).collect();
-        assert_eq!(action.parts[&name("db01")], Part { files: vec![], links });
+        assert_eq!(*action.parts()[&name("db01")], Part { files: vec![], links });
         assert!(plan.nodes[&name("db01")].links.is_empty(), "links of a serving program changed before its restart");
         // Brought and linked by a run that died: the process is the old one still.
         let plan = after(|_, host| {
@@ -474,7 +473,7 @@ fn comments_go_live_with_the_date_of_the_former_file() {
             file.path
         );
         assert!(action.why[0].text.english() == "comments only" && action.rules.is_empty(), "{:?}", action.why);
-        assert_eq!(action.parts[&name("db02")].files, [LiveFile { path: file.path.clone(), keep_date: true }]);
+        assert_eq!(action.parts()[&name("db02")].files, [LiveFile { path: file.path.clone(), keep_date: true }]);
     }
 }
 
@@ -487,7 +486,7 @@ fn a_file_that_was_edited_since_it_was_read_is_read_anew() {
         let plan =
             edited.has("db01", |_, host| host.entries.get_mut(&file.path).unwrap().modified = STARTED + 1.0).plan();
         assert_eq!(only(&plan).id, usual(file.component, file.activation), "{}", file.path);
-        assert_eq!(only(&plan).parts[&name("db01")].files, [LiveFile { path: file.path.clone(), keep_date: false }]);
+        assert_eq!(only(&plan).parts()[&name("db01")].files, [LiveFile { path: file.path.clone(), keep_date: false }]);
     }
 }
 
@@ -548,28 +547,20 @@ fn every_field_of_an_action_is_told() {
         *first,
         Action {
             id: "db01/etcd/restart".to_owned(),
-            node: Some(name("db01")),
-            component: ComponentName::Etcd,
-            verb: Verb::Restart,
+            kind: ActionKind::Restart(ServiceChange {
+                node: name("db01"),
+                component: ComponentName::Etcd,
+                part: Part { files: vec![LiveFile { path, keep_date: false }], links: vec![] },
+            }),
+            origin: Origin::Inventory,
             why: vec![Reason::in_file("etcd.env", Reason::setting("ETCD_HEARTBEAT_INTERVAL"))],
             impact: Impact::RestartReplica,
             effect: Message::verbatim("clients are not affected: etcd keeps its quorum"),
             affects_clients: false,
-            requested: false,
-            second_pass: false,
-            local_slots: Vec::new(),
-            to: None,
-            moment: None,
-            release: None,
-            unlogged: None,
             rules: vec!["etcd.runtime"],
-            parts: BTreeMap::from([(
-                name("db01"),
-                Part { files: vec![LiveFile { path, keep_date: false }], links: vec![] }
-            )]),
         }
     );
-    let mut told = serde_json::to_value(first).unwrap();
+    let mut told = serde_json::to_value(first.json()).unwrap();
     assert_eq!(
         told.as_object_mut().map(std::mem::take).map(Value::Object),
         Some(json!({
@@ -622,7 +613,7 @@ fn the_node_that_matters_most_comes_last() {
     };
     let order = |plan: &Plan, what: &str| -> Vec<String> {
         let those = plan.actions.iter().filter(|action| action.id.contains(what));
-        those.map(|action| action.node.as_ref().unwrap().to_string()).collect()
+        those.map(|action| action.node().unwrap().to_string()).collect()
     };
     for (last, expected) in
         [("db01", ["db02", "db03", "db01"]), ("db02", ["db01", "db03", "db02"]), ("db03", ["db01", "db02", "db03"])]
@@ -632,7 +623,10 @@ fn the_node_that_matters_most_comes_last() {
         let plan = plan(last, "db02", "db01");
         assert_eq!(order(&plan, "/patroni/reload"), expected);
         assert_eq!(order(&plan, "/postgresql/"), expected);
-        assert_eq!(plan.actions.iter().find(|action| action.verb == Verb::Switchover).unwrap().node, Some(name(last)));
+        assert_eq!(
+            plan.actions.iter().find(|action| action.verb() == Verb::Switchover).unwrap().node(),
+            Some(&name(last))
+        );
     }
 }
 
@@ -700,7 +694,7 @@ fn a_leader_without_a_standby_that_may_lead_restarts_in_place() {
         (vec!["db01/postgresql/restart-database"], Impact::RestartLeader)
     );
     look.cluster_state.streaming = [name("db02"), name("db03")].into();
-    assert_eq!(only(&look.plan()).verb, Verb::Switchover);
+    assert_eq!(only(&look.plan()).verb(), Verb::Switchover);
     look.cluster.nodes[1].tags.nofailover = true;
     look.cluster.nodes[2].tags.nofailover = true;
     assert_eq!(only(&look.plan()).impact, Impact::RestartLeader);
@@ -812,12 +806,12 @@ proptest! {
             host.units.insert(unit.clone(), whole.units[unit].clone());
         }
         for action in &plan.actions {
-            let unit = format!("{}.service", action.component);
+            let Some(unit) = action.component().map(ComponentName::unit) else { continue };
             host.undo.remove(&unit);
-            if action.verb == Verb::Start {
-                host.units.insert(unit, whole.units[&format!("{}.service", action.component)].clone());
+            if action.verb() == Verb::Start {
+                host.units.insert(unit.clone(), whole.units[&unit].clone());
             }
-            for part in action.parts.values() {
+            for part in action.parts().into_values() {
                 host.links.extend(part.links.iter().cloned());
                 for file in &part.files {
                     host.entries.insert(file.path.clone(), whole.entries[&file.path].clone());
@@ -934,7 +928,7 @@ fn links_that_are_not_there_come_before_the_unit_that_names_them() {
     });
     let plan = look.plan();
     assert_eq!(ids(&plan), ["db01/host/prepare", "db01/etcd/restart"]);
-    assert!(plan.actions[1].parts[&name("db01")].links.is_empty());
+    assert!(plan.actions[1].parts()[&name("db01")].links.is_empty());
 }
 
 fn saved(look: &Look) -> SavedPlan {

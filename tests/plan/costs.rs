@@ -54,7 +54,7 @@ fn every_switchover_names_the_unlogged_tables() {
     for actions in plans.chain([look.plan().actions]) {
         let named: Vec<&Action> =
             actions.iter().filter(|action| action.effect.english().contains("unlogged")).collect();
-        assert_eq!(named.iter().map(|action| action.verb).collect::<Vec<_>>(), [Verb::Switchover]);
+        assert_eq!(named.iter().map(|action| action.verb()).collect::<Vec<_>>(), [Verb::Switchover]);
         assert!(
             named[0].effect.english().ends_with("rows: shop.public.staging, a.b.c (and 23 more)"),
             "{:?}",
@@ -65,7 +65,7 @@ fn every_switchover_names_the_unlogged_tables() {
             "{:?}",
             named[0].effect
         );
-        assert_eq!(json!(named[0])["unlogged"]["count"], 25);
+        assert_eq!(json!(named[0].json())["unlogged"]["count"], 25);
     }
     assert_eq!(notes(&look), ["the switchover deletes all rows of 25 unlogged tables"]);
 }

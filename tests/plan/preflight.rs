@@ -10,7 +10,8 @@ use quorate::cluster::{Cluster, ComponentName, Identifier, ParameterValue, Watch
 use quorate::component::{DataFolders, DesiredNode};
 use quorate::health::{ClusterState, Finding, Kernel, Level, Listener, Survey};
 use quorate::plan::{
-    Action, Impact, ObservedNode, Plan, Preflight, UnitState, Verb, state_args, state_script, survey_script,
+    Action, ActionKind, Impact, ObservedNode, Origin, Part, Plan, Preflight, ServiceChange, UnitState, state_args,
+    state_script, survey_script,
 };
 
 use crate::common;
@@ -182,7 +183,8 @@ fn a_port_is_taken_unless_the_cluster_s_own_service_has_it() {
 #[test]
 fn whoever_goes_on_alone_has_its_data_and_no_majority_beside_it() {
     let cluster = common::cluster(3);
-    let recover = Action::new(Some(&common::look::name("db01")), ComponentName::Etcd, Verb::Recover, Impact::None);
+    let recover =
+        Action::new(ActionKind::Recover { survivor: common::look::name("db01") }, Origin::Operator, Impact::None);
     let plan = Plan { actions: vec![recover], ..Plan::default() };
     let cases: [(&[&str], _); 4] = [
         (&["db01"], None),
@@ -219,7 +221,9 @@ fn a_voter_that_is_cut_off_gets_its_files_back() {
     let mut cluster_state = ClusterState { failsafe: true, ..ClusterState::default() };
     cluster_state.voters.serving = ["db01", "db02"].map(common::look::name).into();
     let found = |node: &str| {
-        let write = Action::new(Some(&common::look::name(node)), ComponentName::Etcd, Verb::Write, Impact::None);
+        let change =
+            ServiceChange { node: common::look::name(node), component: ComponentName::Etcd, part: Part::default() };
+        let write = Action::new(ActionKind::Write(change), Origin::Repair, Impact::None);
         let plan = Plan { actions: vec![write], ..Plan::default() };
         let (plan, cluster_state) = (Some(&plan), Some(&cluster_state));
         Preflight { cluster: &cluster, hosts: &hosts, desired: None, plan, cluster_state }.moment().len()

@@ -56,11 +56,11 @@ fn a_switchover_prefers_a_candidate_that_has_the_extensions() {
     let mut state = quorate::verify::cluster_state(&lab.cluster, &lab.probes());
     state.synchronous.clear();
     let actions = Operation::Switchover(None).actions(&lab.cluster, &state);
-    assert_eq!(actions[0].to, Some(NodeName::new(ASYNC).unwrap()));
+    assert_eq!(actions[0].switchover().unwrap().to, Some(NodeName::new(ASYNC).unwrap()));
     // A library that no node has is no reason against any candidate.
     let lab = with_vector([None; 3]);
     let state = quorate::verify::cluster_state(&lab.cluster, &lab.probes());
-    assert_eq!(Operation::Switchover(None).actions(&lab.cluster, &state)[0].to, None);
+    assert_eq!(Operation::Switchover(None).actions(&lab.cluster, &state)[0].switchover().unwrap().to, None);
 }
 
 #[test]

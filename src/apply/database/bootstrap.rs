@@ -2,38 +2,30 @@
 
 use crate::apply::error::ApplyError;
 use crate::apply::run::Run;
-use crate::apply::service::{self, START};
+use crate::apply::service;
 use crate::apply::step::step;
 use crate::apply::wait::health;
 use crate::cluster::{ComponentName, NodeName};
 use crate::component::{File, Gate, Inputs, patroni};
 use crate::health::Scope;
-use crate::host::{Command, commit};
-use crate::message::{msg, phrase};
+use crate::host::commit;
+use crate::message::phrase;
 use crate::observe::{Observation, RunContext};
-use crate::plan::Action;
+use crate::plan::Part;
 
 /// The database is created by one node, from a file that alone can create it.
-pub(crate) async fn bootstrap(run: &Run<'_>, action: &Action) -> Result<(), ApplyError> {
-    let Some(first) = &action.node else { return Ok(()) };
+pub(crate) async fn bootstrap(run: &Run<'_>, first: &NodeName, part: &Part) -> Result<(), ApplyError> {
     let host = run.host(first)?;
     let bootstrap = [bootstrap_file(run.context, run.observation, first)?];
     service::stage_files(run.events, host, &bootstrap).await.map_err(after_first_change)?;
-    service::activate_files(run.events, host, action).await?;
-    let unit = ComponentName::Patroni.unit();
-    step(
-        run.events,
-        host,
-        Command::new("start", msg!("starting {service}", service = ComponentName::Patroni), START).arg(unit.clone()),
-    )
-    .await?;
+    service::start(run.events, host, ComponentName::Patroni, part).await?;
     let leads = Gate::new(
         phrase!("the first node to become the leader"),
         Scope::Leader,
         &["patroni.leader", "patroni.settings"],
         120,
     );
-    health::wait_for(run, leads, action.component.as_str()).await?;
+    health::wait_for(run, leads, ComponentName::Patroni.as_str()).await?;
     // From now on no file can create a second database.
     let wanted = run.observation.desired.nodes.get(first);
     let last: Vec<File> = wanted
@@ -44,7 +36,7 @@ pub(crate) async fn bootstrap(run: &Run<'_>, action: &Action) -> Result<(), Appl
         .collect();
     service::stage_files(run.events, host, &last).await.map_err(after_first_change)?;
     step(run.events, host, commit([patroni::CONFIGURATION.to_owned()])).await?;
-    step(run.events, host, service::reload(&unit)).await.map(drop)
+    step(run.events, host, service::reload(&ComponentName::Patroni.unit())).await.map(drop)
 }
 
 fn bootstrap_file(context: &RunContext<'_>, observation: &Observation, node: &NodeName) -> Result<File, ApplyError> {

@@ -17,7 +17,6 @@ use crate::health::{Finding, Scope};
 use crate::host::Command;
 use crate::message::msg;
 use crate::observe::probe::{self, Depth};
-use crate::plan::Action;
 
 /// How long a replica that is to copy may do neither that, nor start, nor replay.
 const STALL_LIMIT: Duration = Duration::from_secs(300);
@@ -35,8 +34,7 @@ const MARK_COPY: &str = "mkdir -p /run/quorate && touch /run/quorate/copying";
 const ALLOW_COPY: &str = "touch /run/quorate-reinit";
 
 /// Lets a replica copy the leader's data anew, and waits until it streams.
-pub(crate) async fn reinit(run: &Run<'_>, action: &Action) -> Result<(), ApplyError> {
-    let Some(node) = &action.node else { return Ok(()) };
+pub(crate) async fn reinit(run: &Run<'_>, node: &NodeName) -> Result<(), ApplyError> {
     if health::current_leader(run).await? == *node {
         return Err(ApplyError::Moved(msg!("{node} has become the leader, so it was not reinitialized")));
     }

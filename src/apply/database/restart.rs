@@ -6,17 +6,16 @@ use crate::apply::run::Run;
 use crate::apply::wait::health;
 use crate::cluster::NodeName;
 use crate::message::msg;
-use crate::plan::{Action, Impact, Verb};
+use crate::plan::{Action, Impact, Origin, Verb};
 
 /// Restarts PostgreSQL on one node; the settings go back if it does not come up.
-pub(crate) async fn restart_database(run: &Run<'_>, action: &Action) -> Result<(), ApplyError> {
-    let Some(node) = &action.node else { return Ok(()) };
+pub(crate) async fn restart_database(run: &Run<'_>, action: &Action, node: &NodeName) -> Result<(), ApplyError> {
     health::all_members_healthy(run, 60).await?;
     if action.impact != Impact::RestartLeader && health::current_leader(run).await? == *node {
         return restart_new_leader(run, action, node).await;
     }
     // A restart that an operator requested has no new parameters to wait for or to roll back.
-    let asked = action.requested;
+    let asked = action.origin == Origin::Operator;
     if action.expects_pending_restart() {
         server::wait_for_pending_restart(run, node).await?;
     }
@@ -35,9 +34,9 @@ pub(crate) async fn restart_database(run: &Run<'_>, action: &Action) -> Result<(
 /// A replica has become the leader since the plan was made. To restart it in place was not approved; to hand its lead over is no more than
 /// what the plan does to the former leader, if it does that.
 async fn restart_new_leader(run: &Run<'_>, action: &Action, node: &NodeName) -> Result<(), ApplyError> {
-    if !run.observation.plan.actions.iter().any(|action| action.verb == Verb::Switchover) {
+    if !run.observation.plan.actions.iter().any(|action| action.verb() == Verb::Switchover) {
         let text = msg!("{node} has become the leader, and the approved plan does not include restarting the leader");
         return Err(ApplyError::Moved(text));
     }
-    switchover::switchover(run, &Action { node: Some(node.clone()), ..action.clone() }).await
+    switchover::switchover(run, action, node, None).await
 }

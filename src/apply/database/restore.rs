@@ -16,7 +16,6 @@ use crate::component::{Gate, patroni, postgresql};
 use crate::health::Scope;
 use crate::host::Command;
 use crate::message::{Phrase, ToMessage, msg, phrase};
-use crate::plan::Action;
 
 /// Patroni's keys that describe the previous data. With them, no node would be eligible as the leader. Patroni reads the new system
 /// identifier from the only node that has data. The dynamic configuration is kept.
@@ -46,8 +45,7 @@ fn script(title: Phrase, words: &[&str]) -> Command {
 }
 
 /// Replaces the data of all nodes. Until the leader's directories are swapped, starting Patroni brings the previous data back.
-pub(crate) async fn replace_data(run: &Run<'_>, action: &Action) -> Result<(), ApplyError> {
-    let (Some(leader), Some(moment)) = (&action.node, &action.moment) else { return Ok(()) };
+pub(crate) async fn replace_data(run: &Run<'_>, leader: &NodeName, moment: &str) -> Result<(), ApplyError> {
     let all: Vec<&NodeName> = run.fleet.hosts().map(|host| &host.name).collect();
     let replicas: Vec<&NodeName> = all.iter().copied().filter(|name| *name != leader).collect();
     // Another restore may have run since the copy was made. No service is stopped yet.

@@ -136,8 +136,8 @@ async fn roll_back_patch(run: &Run<'_>, action: &str, cause: ApplyError) -> Appl
         let states = run.events.actions();
         let done = |action: &Action| states.contains(&(action.id.clone(), ActionState::Done));
         let restarted = |node: &NodeName| {
-            let mut actions = run.observation.plan.actions.iter().filter(|one| one.node.as_ref() == Some(node));
-            actions.any(|action| action.verb == Verb::RestartDatabase && done(action))
+            let mut actions = run.observation.plan.actions.iter().filter(|one| one.node() == Some(node));
+            actions.any(|action| action.verb() == Verb::RestartDatabase && done(action))
         };
         let leader = health::current_leader(run).await?;
         for node in run.context.cluster.nodes.iter().map(|node| &node.name).filter(|node| **node != leader) {
@@ -185,8 +185,8 @@ async fn restore_node_parameters(run: &Run<'_>, node: &NodeName) -> Result<(), A
     let parameters = rules::of_file(patroni::CONFIGURATION, "postgresql.parameters").map(|rule| rule.id);
     let mut actions = run.observation.plan.actions.iter();
     let brought = actions.any(|action| {
-        action.component == ComponentName::Patroni
-            && action.parts.contains_key(node)
+        action.component() == Some(ComponentName::Patroni)
+            && action.parts().contains_key(node)
             && action.rules.iter().any(|id| Some(*id) == parameters)
     });
     if !brought {

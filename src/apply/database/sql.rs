@@ -10,7 +10,6 @@ use crate::cluster::NodeName;
 use crate::host::Command;
 use crate::message::{Message, msg};
 use crate::observe::{Observation, RunContext};
-use crate::plan::Action;
 
 /// Arguments: PostgreSQL's program folder and port. Standard input: SQL, run as the account postgres. It finds no functions but the
 /// system's own: others might be traps for a superuser.
@@ -21,8 +20,7 @@ PGCLIENTENCODING=UTF8 PGOPTIONS='-c search_path=pg_catalog' exec setpriv --reuid
 pub(super) const CHECKPOINT_LIMIT: Duration = Duration::from_secs(3600);
 
 /// Takes back what `ALTER SYSTEM` has set over the inventory's values.
-pub(crate) async fn reset_parameters(run: &Run<'_>, action: &Action) -> Result<(), ApplyError> {
-    let Some(node) = &action.node else { return Ok(()) };
+pub(crate) async fn reset_parameters(run: &Run<'_>, node: &NodeName) -> Result<(), ApplyError> {
     let found = run.observation.plan.running.get(node).into_iter().flatten();
     // A name with a point in it is an extension's, and quoted in two parts.
     let names = found.filter(|one| one.by_system).map(|one| one.name.replace('.', "\".\""));

@@ -21,7 +21,7 @@ use crate::health::ClusterState;
 use crate::host::Command;
 use crate::message::msg;
 use crate::observe::{Event, Moved, RunContext, millis};
-use crate::plan::{Action, Verb};
+use crate::plan::{Action, Origin, Verb};
 
 /// How often it is asked.
 const TRIES: u32 = 3;
@@ -37,11 +37,15 @@ mark=/run/quorate-handover; echo "$(($(date +%s) + 60))" >$mark.new && chmod 064
 /// Hands the lead over; the former leader starts again as a replica, with all that waited for a restart.
 ///
 /// Patroni gives a switchover up, and stays as it is, where the next leader was silent or behind at that moment. So it is asked again.
-pub(crate) async fn switchover(run: &Run<'_>, action: &Action) -> Result<(), ApplyError> {
-    let Some(leader) = &action.node else { return Ok(()) };
+pub(crate) async fn switchover(
+    run: &Run<'_>,
+    action: &Action,
+    leader: &NodeName,
+    to: Option<&NodeName>,
+) -> Result<(), ApplyError> {
     let mut tries = 1;
     loop {
-        match try_switchover(run, action, leader).await {
+        match try_switchover(run, action, leader, to).await {
             Err(ApplyError::Step(failure)) if patroni_declined(&failure) && tries < TRIES => {
                 tries += 1;
                 wait_for_synchronous_standby(run).await?;
@@ -59,8 +63,7 @@ pub(crate) async fn switchover(run: &Run<'_>, action: &Action) -> Result<(), App
 }
 
 /// Makes a replica the leader where nobody leads: Patroni itself lets nobody lead that may lack a commit.
-pub(crate) async fn failover(run: &Run<'_>, action: &Action) -> Result<(), ApplyError> {
-    let Some(node) = &action.node else { return Ok(()) };
+pub(crate) async fn failover(run: &Run<'_>, node: &NodeName) -> Result<(), ApplyError> {
     let body = Some(json!({"candidate": node}));
     match call::patroni(run, node, msg!("promoting the replica to leader"), "POST", "/failover", body, SWITCHOVER_LIMIT)
         .await
@@ -80,7 +83,13 @@ async fn wait_for_synchronous_standby(run: &Run<'_>) -> Result<(), ApplyError> {
     Ok(())
 }
 
-async fn try_switchover(run: &Run<'_>, action: &Action, leader: &NodeName) -> Result<(), ApplyError> {
+async fn try_switchover(
+    run: &Run<'_>,
+    action: &Action,
+    leader: &NodeName,
+    to: Option<&NodeName>,
+) -> Result<(), ApplyError> {
+    let requested = action.origin == Origin::Operator;
     health::all_members_healthy(run, 60).await?;
     // A moment without an answer is no other leader.
     let leads = health::current_leader(run).await?;
@@ -88,28 +97,28 @@ async fn try_switchover(run: &Run<'_>, action: &Action, leader: &NodeName) -> Re
     if leads != *leader {
         // The lead moved by itself meanwhile, which restarted the former leader; mostly with what it waited for, but before its new packages.
         let mut actions = run.observation.plan.actions.iter();
-        let upgraded = actions.any(|one| one.verb == Verb::Upgrade && one.node.as_ref() == Some(leader));
+        let upgraded = actions.any(|one| one.verb() == Verb::Upgrade && one.node() == Some(leader));
         if upgraded || cluster_state.pending.contains(leader) {
             server::restart(run, leader).await?;
         }
         health::all_members_healthy(run, 90).await?;
         // Whoever named a node, and gives no other reason, wants that one to lead.
-        return match &action.to {
-            Some(to) if action.requested && *to != leads => {
+        return match to {
+            Some(to) if requested && *to != leads => {
                 Err(ApplyError::Moved(msg!("{leads} became the leader in the meantime, instead of {to}")))
             }
             _ => Ok(()),
         };
     }
     // Where no setting is the reason, there is none that Patroni has to learn of before.
-    if !action.requested {
+    if !requested {
         server::wait_for_pending_restart(run, leader).await?;
     }
-    let candidate = candidate::wait_until_ready(run, leader, action.to.as_ref(), cluster_state.clone()).await?;
+    let candidate = candidate::wait_until_ready(run, leader, to, cluster_state.clone()).await?;
     let gap_ms = switch_leader(run, leader, &candidate, &cluster_state).await?;
     let began = Instant::now();
     match health::all_members_recovered(run, 120).await {
-        Err(error) if action.requested => Err(error),
+        Err(error) if requested => Err(error),
         // The lead stays where it is; the settings that the former leader does not start with go back.
         Err(error) => Err(settings::roll_back_parameters(run, action, leader, error).await),
         Ok(()) => {

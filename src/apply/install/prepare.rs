@@ -85,7 +85,7 @@ pub(crate) async fn hosts(run: &Run<'_>, programs: &Programs) -> Result<(), Appl
 /// Returns the plan's action that prepares a host, if there is one.
 fn preparation<'a>(observation: &'a Observation, host: &Host) -> Option<&'a Action> {
     let mut actions = observation.plan.actions.iter();
-    actions.find(|action| action.verb == Verb::Prepare && action.node.as_ref() == Some(&host.name))
+    actions.find(|action| action.verb() == Verb::Prepare && action.node() == Some(&host.name))
 }
 
 async fn prepare_host(run: &Run<'_>, host: &Host, programs: &Programs) -> Result<(), ApplyError> {

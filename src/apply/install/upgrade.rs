@@ -9,11 +9,12 @@ use super::{check, proxy};
 use crate::apply::error::{self, ApplyError};
 use crate::apply::run::Run;
 use crate::apply::step::step;
+use crate::cluster::NodeName;
 use crate::health::Finding;
 use crate::host::{Command, Fleet, Host};
 use crate::message::{ToMessage, msg};
 use crate::observe::{Events, Observation, ObserveError, RunContext};
-use crate::plan::{Action, Offer, Upgrade};
+use crate::plan::{Offer, Upgrade};
 use crate::platform::{self, Platform};
 
 /// Queries the installed release of PostgreSQL on the hosts, and whether the requested release is available.
@@ -95,12 +96,11 @@ fn as_refusal(error: ApplyError) -> ApplyError {
 }
 
 /// Installs the requested release on one node. PostgreSQL keeps running the previous version until it is restarted.
-pub(crate) async fn upgrade(run: &Run<'_>, action: &Action) -> Result<(), ApplyError> {
-    let Some(node) = &action.node else { return Ok(()) };
+pub(crate) async fn upgrade(run: &Run<'_>, node: &NodeName, release: Option<&str>) -> Result<(), ApplyError> {
     let title = msg!("upgrading the PostgreSQL packages");
     let host = run.host(node)?;
     let (platform, server) = server_package(run.observation, host)?;
-    let command = Command::new("upgrade-packages", title, platform.upgrade_script()).arg(server).args(&action.release);
+    let command = Command::new("upgrade-packages", title, platform.upgrade_script()).arg(server).args(release);
     // The plan upgrades one node at a time and stops at the first failure.
     let (queue, change) = (UpgradeQueue::default(), packages::online(run.context, platform, command));
     proxy::with_certificates(

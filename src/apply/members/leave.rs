@@ -9,11 +9,10 @@ use crate::cluster::{ComponentName, NodeName};
 use crate::host::{Command, Host};
 use crate::message::msg;
 use crate::observe::{Observation, RunContext};
-use crate::plan::{Action, Verb};
+use crate::plan::Verb;
 
 /// Takes one node out. A host that is gone is only forgotten; one whose services run has to be stopped before, or it would take the VIP.
-pub(crate) async fn leave(run: &Run<'_>, action: &Action) -> Result<(), ApplyError> {
-    let Some(node) = &action.node else { return Ok(()) };
+pub(crate) async fn leave(run: &Run<'_>, node: &NodeName) -> Result<(), ApplyError> {
     if let Some(host) = run.fleet.host(node) {
         if run.context.cluster.backup.is_some() {
             let data = data_folder(run.observation, host);
@@ -24,7 +23,7 @@ pub(crate) async fn leave(run: &Run<'_>, action: &Action) -> Result<(), ApplyErr
     }
     let leaves = |name: &NodeName| {
         let mut actions = run.observation.plan.actions.iter();
-        actions.any(|action| action.verb == Verb::Leave && action.node.as_ref() == Some(name))
+        actions.any(|action| action.verb() == Verb::Leave && action.node() == Some(name))
     };
     let stays = run.observation.cluster_state.voters.serving.iter().find(|name| !leaves(name));
     let other =

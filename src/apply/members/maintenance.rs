@@ -9,17 +9,14 @@ use crate::apply::poll::{Attempt, Pace, poll};
 use crate::apply::run::Run;
 use crate::apply::step::step;
 use crate::cluster::NodeName;
-use crate::component;
+use crate::component::Aside;
 use crate::message::msg;
-use crate::plan::{Action, Verb};
 
 /// By how many bytes the data of two members may differ that hold the same.
 const SLACK: u64 = 4 << 20;
 
 /// Makes etcd demand a login, or none any more.
-pub(crate) async fn switch_auth(run: &Run<'_>, action: &Action) -> Result<(), ApplyError> {
-    let aside =
-        if action.verb == Verb::EnableAuth { component::etcd::ENABLE_AUTH } else { component::etcd::DISABLE_AUTH };
+pub(crate) async fn switch_auth(run: &Run<'_>, aside: Aside) -> Result<(), ApplyError> {
     // Of a new cluster none served when the run began, and all do by now.
     let serving = &run.observation.cluster_state.voters.serving;
     let Some(host) = run.fleet.hosts().min_by_key(|host| !serving.contains(&host.name)) else { return Ok(()) };

@@ -16,7 +16,7 @@ use crate::health::{ClusterState, Finding};
 use crate::host::{Command, Host};
 use crate::message::{Message, msg, phrase};
 use crate::observe::{Events, Observation};
-use crate::plan::{Action, Verb};
+use crate::plan::{Action, Part, Verb};
 
 /// How long members may take to copy their data, some gigabytes at most, and to start with it.
 const RECOVERY_LIMIT: Duration = Duration::from_secs(300);
@@ -46,8 +46,7 @@ pub(crate) async fn allow_bootstrap(events: &Events, observation: &Observation, 
 }
 
 /// Puts a new member in the place of one that has lost its data: a member that forgot how it voted must not vote again.
-pub(crate) async fn join(run: &Run<'_>, action: &Action) -> Result<(), ApplyError> {
-    let Some(node) = &action.node else { return Ok(()) };
+pub(crate) async fn join(run: &Run<'_>, node: &NodeName, part: &Part) -> Result<(), ApplyError> {
     let host = run.host(node)?;
     let folder = run.context.cluster.etcd.data_dir.display().to_string();
     let seen = &run.observation.cluster_state;
@@ -67,9 +66,9 @@ pub(crate) async fn join(run: &Run<'_>, action: &Action) -> Result<(), ApplyErro
     // All that are to join anew go first: some releases of etcd take nobody in while one of their members is away.
     let serving = state::query(run).await.voters.serving;
     let joins = |name: &str| {
-        let later = run.observation.plan.actions.iter().skip_while(|one| one.id != action.id).skip(1);
-        let actions = later.filter(|one| one.verb == Verb::Join);
-        let mut waiting = actions.filter_map(|one| one.node.as_ref()).filter(|node| !serving.contains(*node));
+        let joining =
+            run.observation.plan.actions.iter().filter(|one| one.verb() == Verb::Join).filter_map(Action::node);
+        let mut waiting = joining.skip_while(|one| *one != node).skip(1).filter(|one| !serving.contains(*one));
         waiting.any(|node| node.as_str() == name)
     };
     let mut added = false;
@@ -111,13 +110,12 @@ pub(crate) async fn join(run: &Run<'_>, action: &Action) -> Result<(), ApplyErro
         Command::new("etcd-joins", msg!("preparing etcd to join the existing cluster"), JOINS).args(settings),
     )
     .await?;
-    service::start(run.events, host, action).await?;
+    service::start(run.events, host, ComponentName::Etcd, part).await?;
     wait_for_join(run, node, other).await
 }
 
 /// Lets the one member that has its data go on without the others.
-pub(crate) async fn recover(run: &Run<'_>, action: &Action) -> Result<(), ApplyError> {
-    let Some(node) = &action.node else { return Ok(()) };
+pub(crate) async fn recover(run: &Run<'_>, node: &NodeName) -> Result<(), ApplyError> {
     // Somebody may have brought the others back while we asked.
     if !state::query(run).await.voters.serving.is_empty() {
         return Err(ApplyError::Stale(msg!("etcd has a leader again")));

@@ -1,7 +1,8 @@
-//! Carries out a plan's actions, in its order: what may go together goes at once, what serves goes one node at a time behind gates.
+//! Performs the actions of a plan in order. Independent actions run concurrently; running services change one node at a time.
 
 use futures_util::future::join_all;
 
+use super::update::{Method, Update};
 use super::{change, paused_restart, remove};
 use crate::apply::database::{bootstrap, pause, reinit, restart, restore, roles, settings, sql, switchover};
 use crate::apply::error::ApplyError;
@@ -11,11 +12,11 @@ use crate::apply::run::Run;
 use crate::apply::service;
 use crate::apply::step::{label, step, stop_if_requested};
 use crate::apply::wait::health;
-use crate::cluster::ComponentName;
-use crate::component;
+use crate::cluster::{ComponentName, NodeName};
+use crate::component::{self, etcd};
 use crate::host::confirm;
 use crate::observe::Event;
-use crate::plan::{Action, Verb};
+use crate::plan::{Action, ActionKind, Origin, Part, ServiceChange, Switchover, Verb};
 
 /// Performs the actions of the plan, except those of the install phase.
 pub(crate) async fn run_actions(run: &Run<'_>, run_id: &str) -> Result<(), ApplyError> {
@@ -37,96 +38,108 @@ async fn run_in_waves(run: &Run<'_>, run_id: &str) -> Result<(), ApplyError> {
         rest = later;
         let results = join_all(wave.iter().map(|action| run_action(run, run_id, action))).await;
         results.into_iter().collect::<Result<(), ApplyError>>()?;
-        let after = rest.first().map(|action| (action.component, action.verb));
-        verify_started(run, first, after).await?;
+        verify_started(run, first, rest.first().copied()).await?;
     }
     Ok(())
 }
 
-/// One action between its two events.
+/// Performs one action, and emits the events for its start and its end.
 async fn run_action(run: &Run<'_>, run_id: &str, action: &Action) -> Result<(), ApplyError> {
-    run.events
-        .action(&action.id, label(action), async {
-            match action.verb {
-                Verb::Prepare | Verb::Unmanage => Ok(()),
-                Verb::Start => start_service(run, action).await,
-                Verb::Join => membership::join(run, action).await,
-                Verb::Bootstrap => bootstrap::bootstrap(run, action).await,
-                Verb::Sql => roles::apply_roles(run).await,
-                Verb::Compact => maintenance::compact(run).await,
-                Verb::EnableAuth | Verb::DisableAuth => maintenance::switch_auth(run, action).await,
-                Verb::Reset => sql::reset_parameters(run, action).await,
-                Verb::Write | Verb::Reload | Verb::Restart if action.node.is_some() => {
-                    change::change_node(run, run_id, action).await
-                }
-                Verb::Write | Verb::Reload | Verb::Restart => change::change_all_nodes(run, run_id, action).await,
-                Verb::Patch => settings::patch(run).await,
-                Verb::PauseRestart => paused_restart::restart_patroni(run, run_id, action).await,
-                // An operator may have paused it for what is not well yet.
-                Verb::Resume if action.requested => pause::resume_on_request(run).await,
-                Verb::Resume => pause::resume(run).await,
-                Verb::Pause => pause::pause_on_request(run).await,
-                Verb::Reinit => reinit::reinit(run, action).await,
-                Verb::Upgrade => upgrade::upgrade(run, action).await,
-                Verb::RestartDatabase => restart::restart_database(run, action).await,
-                Verb::Switchover => switchover::switchover(run, action).await,
-                Verb::Failover => switchover::failover(run, action).await,
-                Verb::Leave => leave::leave(run, action).await,
-                Verb::Recover => membership::recover(run, action).await,
-                Verb::Restore => restore::replace_data(run, action).await,
-                Verb::Remove => remove::remove_files(run, action).await,
+    let update = |component, method| Update { run_id, action_id: &action.id, component, method, parts: action.parts() };
+    let update_node = async |ServiceChange { node, component, part }: &ServiceChange, method| {
+        change::change_node(run, &update(*component, method), node, part).await
+    };
+    let perform = async {
+        match &action.kind {
+            // The install phase has prepared the host, and the new generation omits the unmanaged roles.
+            ActionKind::Prepare { .. } | ActionKind::Unmanage => Ok(()),
+            ActionKind::Start(ServiceChange { node, component, part }) => {
+                start_service(run, node, *component, part).await
             }
-        })
-        .await
+            ActionKind::Enable { node, component } => start_service(run, node, *component, &Part::default()).await,
+            ActionKind::Join { node, part } => membership::join(run, node, part).await,
+            ActionKind::Bootstrap { node, part } => bootstrap::bootstrap(run, node, part).await,
+            ActionKind::Write(change) => update_node(change, Method::Write).await,
+            ActionKind::Reload(change) => update_node(change, Method::Reload).await,
+            ActionKind::Restart(change) => update_node(change, Method::Restart).await,
+            ActionKind::ReloadTogether { component, .. } => {
+                change::change_all_nodes(run, &update(*component, Method::Reload)).await
+            }
+            ActionKind::PauseRestart { .. } => {
+                paused_restart::restart_patroni(run, &update(ComponentName::Patroni, Method::RestartPaused)).await
+            }
+            ActionKind::Remove { node, part } => remove::remove_files(run, node, part).await,
+            ActionKind::Sql => roles::apply_roles(run).await,
+            ActionKind::Reset { node } => sql::reset_parameters(run, node).await,
+            ActionKind::Patch => settings::patch(run).await,
+            ActionKind::RestartDatabase { node, .. } => restart::restart_database(run, action, node).await,
+            ActionKind::Switchover(Switchover { from, to, .. }) => {
+                switchover::switchover(run, action, from, to.as_ref()).await
+            }
+            ActionKind::Failover { to } => switchover::failover(run, to).await,
+            ActionKind::Pause => pause::pause_on_request(run).await,
+            // An operator may resume a cluster that is still unhealthy.
+            ActionKind::Resume if action.origin == Origin::Operator => pause::resume_on_request(run).await,
+            ActionKind::Resume => pause::resume(run).await,
+            ActionKind::Reinit { node } => reinit::reinit(run, node).await,
+            ActionKind::Upgrade { node, release } => upgrade::upgrade(run, node, release.as_deref()).await,
+            ActionKind::Restore { leader, moment } => restore::replace_data(run, leader, moment).await,
+            ActionKind::Leave { node } => leave::leave(run, node).await,
+            ActionKind::Recover { survivor } => membership::recover(run, survivor).await,
+            ActionKind::Compact => maintenance::compact(run).await,
+            ActionKind::EnableAuth => maintenance::switch_auth(run, etcd::ENABLE_AUTH).await,
+            ActionKind::DisableAuth => maintenance::switch_auth(run, etcd::DISABLE_AUTH).await,
+        }
+    };
+    run.events.action(&action.id, label(action), perform).await
 }
 
-/// The gate behind services that were started: what comes next builds upon them.
-async fn verify_started(run: &Run<'_>, done: &Action, next: Option<(ComponentName, Verb)>) -> Result<(), ApplyError> {
-    let starts = |verb| matches!(verb, Verb::Start | Verb::Join);
-    // Voters that were started can't be whole before the others have joined them.
-    let goes_on = next.is_some_and(|(component, verb)| component == done.component && starts(verb));
-    let started = starts(done.verb) && !goes_on;
-    let component = component::of(done.component);
-    if !started {
-        return Ok(());
-    }
+/// Waits for the health check of a component after the last of its starts.
+async fn verify_started(run: &Run<'_>, done: &Action, next: Option<&Action>) -> Result<(), ApplyError> {
+    // etcd is not healthy until its remaining members have joined.
+    let is_last_start = |name: &ComponentName| done.starts(*name) && !next.is_some_and(|next| next.starts(*name));
+    let Some(name) = done.component().filter(is_last_start) else { return Ok(()) };
     // A failed backup stops only the run that sets backups up, and not one that adds a node or restarts a timer.
-    let had_backups = done.component == ComponentName::Pgbackrest
+    let had_backups = name == ComponentName::Pgbackrest
         && run.observation.states().any(|state| state.sums.contains_key(component::pgbackrest::PROGRAM));
-    if let Some(gate) = component.rollout.gate_after_start().filter(|_| !had_backups) {
-        health::wait_for(run, gate, done.component.as_str()).await?;
+    if let Some(gate) = component::of(name).rollout.gate_after_start().filter(|_| !had_backups) {
+        health::wait_for(run, gate, name.as_str()).await?;
     }
-    confirm_started(run, done.component).await
+    confirm_started(run, name).await
 }
 
-/// Settles what a dead run had changed of services that this one has started.
+/// Confirms the changes that an interrupted run made to the services that this run has started.
 async fn confirm_started(run: &Run<'_>, component: ComponentName) -> Result<(), ApplyError> {
     let unit = &component.unit();
-    let started = |action: &&Action| action.component == component && matches!(action.verb, Verb::Start | Verb::Join);
-    let nodes = run.observation.plan.actions.iter().filter(started).filter_map(|action| action.node.as_ref());
+    let started = |action: &&Action| action.starts(component);
+    let nodes = run.observation.plan.actions.iter().filter(started).filter_map(Action::node);
     let open = nodes.filter(|name| run.observation.state(name).is_some_and(|node| node.undo.contains(unit)));
     let confirmed = open.map(|name| async move { step(run.events, run.host(name)?, confirm(unit)).await.map(drop) });
     join_all(confirmed).await.into_iter().collect()
 }
 
-/// Starts a service that does not run, or enables it for the boot; its files go live before.
-async fn start_service(run: &Run<'_>, action: &Action) -> Result<(), ApplyError> {
-    let Some(node) = &action.node else { return Ok(()) };
+/// Activates the files of a service, then starts and enables it.
+async fn start_service(
+    run: &Run<'_>,
+    node: &NodeName,
+    component: ComponentName,
+    part: &Part,
+) -> Result<(), ApplyError> {
     let host = run.host(node)?;
-    if action.component == ComponentName::Etcd {
+    if component == ComponentName::Etcd {
         membership::allow_bootstrap(run.events, run.observation, host).await?;
     }
-    service::start(run.events, host, action).await
+    service::start(run.events, host, component, part).await
 }
 
-/// What may be done at the same time as the one before it: starts of one component, and files that no process reads.
+/// Returns whether an action may run concurrently with the first action of a wave.
 fn can_overlap(first: &Action, action: &Action, serves: bool) -> bool {
-    let same = (first.component, first.verb) == (action.component, action.verb);
-    let together = match first.verb {
+    let same = (first.component(), first.verb()) == (action.component(), action.verb());
+    let together = match first.verb() {
         // The first node takes the VIP, so it does not have to move later.
-        Verb::Start => first.component != ComponentName::Keepalived,
-        Verb::Reload => first.component.is_firewall() && !serves,
-        Verb::Write => first.node.is_some() && action.node.is_some(),
+        Verb::Start => first.component() != Some(ComponentName::Keepalived),
+        Verb::Reload => first.component().is_some_and(ComponentName::is_firewall) && !serves,
+        Verb::Write => true,
         _ => false,
     };
     first.id == action.id || (same && together)

@@ -5,6 +5,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 
 use super::rollback;
+use super::update::{Method, Update};
 use crate::apply::call;
 use crate::apply::database::{settings, sql};
 use crate::apply::error::ApplyError;
@@ -15,13 +16,10 @@ use crate::apply::wait::{health, state};
 use crate::cluster::{ComponentName, NodeName, Version};
 use crate::component::{self, Aside, Gate, Moment, etcd, haproxy, keepalived};
 use crate::health::Scope;
-use crate::host::{self, Command, FileDate, Fleet, Host, Mode, UnitChange};
+use crate::host::{self, Command, Fleet, Host, Mode, UnitChange};
 use crate::message::{msg, phrase};
 use crate::observe::{Events, Observation};
-use crate::plan::{Action, Impact, Verb};
-
-/// How much longer than its gate a host waits before it takes a change back by itself.
-const GRACE: Duration = Duration::from_secs(15);
+use crate::plan::{Action, ActionKind, Impact, Part};
 
 /// What a member does before it goes to another version ends by itself after 4 minutes.
 const STEP_LIMIT: Duration = Duration::from_secs(300);
@@ -35,32 +33,36 @@ systemd-run --quiet --collect --unit="$again" --on-active=150 systemctl start "$
 const STAND_BY: &str =
     r#"systemctl start "$1" && { systemctl stop "quorate-again-${1%.*}.timer" 2>/dev/null || true; }"#;
 
-/// One action on one node that runs.
-pub(super) async fn change_node(run: &Run<'_>, run_id: &str, action: &Action) -> Result<(), ApplyError> {
-    let Some(node) = &action.node else { return Ok(()) };
+/// Updates a running service on one node, and rolls the change back if the health check fails.
+pub(super) async fn change_node(
+    run: &Run<'_>,
+    update: &Update<'_>,
+    node: &NodeName,
+    part: &Part,
+) -> Result<(), ApplyError> {
     let host = run.host(node)?;
-    if action.verb == Verb::Restart {
+    if update.method == Method::Restart {
         // Nothing is restarted while something else is not well.
-        health::wait_without_logs(run, health_check(action)).await?;
-        if action.component == ComponentName::Etcd {
+        health::wait_without_logs(run, update.health_check()).await?;
+        if update.component == ComponentName::Etcd {
             membership::update_peer_url(run, node).await?;
         }
     }
-    if let Some(aside) = before_version_change(run.observation, action, node) {
+    if let Some(aside) = before_version_change(run.observation, update, node) {
         step(run.events, host, call::aside(run.observation, host, aside).timeout(STEP_LIMIT)).await?;
     }
-    let stopped = transfer_duty(run, action, node).await?;
+    let stopped = transfer_duty(run, update, node).await?;
     let change = UnitChange {
-        stays: is_irreversible(run.fleet, run.observation, action, node),
-        ..unit_change(run.observation, run_id, action, host)
+        stays: is_irreversible(run.fleet, run.observation, update, node),
+        ..update.unit_change(run, node, part)
     };
-    let mut done = apply_change(run.events, run.observation, action, host, &change).await;
+    let mut done = apply_change(run.events, run.observation, update, host, &change).await;
     let no_way_back = done.is_ok() && change.stays;
     if done.is_ok() {
-        done = verify_node(run, action, host).await;
+        done = verify_node(run, update, host).await;
     }
     let done = match done {
-        Err(error) if !no_way_back => Err(rollback::roll_back(run, &[host], &change.unit, action, error).await),
+        Err(error) if !no_way_back => Err(rollback::roll_back(run, &[host], &change.unit, update, error).await),
         Ok(()) if !no_way_back => step(run.events, host, host::confirm(&change.unit)).await.map(drop),
         done => done,
     };
@@ -73,15 +75,15 @@ pub(super) async fn change_node(run: &Run<'_>, run_id: &str, action: &Action) ->
 }
 
 /// Returns the preparation for a restart that changes the version of an etcd member.
-fn before_version_change(observation: &Observation, action: &Action, node: &NodeName) -> Option<Aside> {
+fn before_version_change(observation: &Observation, update: &Update<'_>, node: &NodeName) -> Option<Aside> {
     let runs = observation
         .cluster_state
         .voters
         .versions
         .get(node)
-        .filter(|_| action.verb == Verb::Restart && action.component == ComponentName::Etcd)?;
+        .filter(|_| update.method == Method::Restart && update.component == ComponentName::Etcd)?;
     let programs = &observation.desired.nodes.get(node)?.programs;
-    let wanted = programs.iter().find(|program| program.component == action.component)?.version;
+    let wanted = programs.iter().find(|program| program.component == update.component)?.version;
     etcd::before_version_change(*runs, wanted)
 }
 
@@ -89,11 +91,11 @@ fn before_version_change(observation: &Observation, action: &Action, node: &Node
 async fn apply_change(
     events: &Events,
     observation: &Observation,
-    action: &Action,
+    update: &Update<'_>,
     host: &Host,
     change: &UnitChange,
 ) -> Result<(), ApplyError> {
-    let reloads_haproxy = action.component == ComponentName::Haproxy && change.mode == Mode::Reload;
+    let reloads_haproxy = update.component == ComponentName::Haproxy && change.mode == Mode::Reload;
     if reloads_haproxy {
         step(events, host, call::aside(observation, host, haproxy::BEFORE_RELOAD)).await?;
     }
@@ -105,84 +107,50 @@ async fn apply_change(
 }
 
 /// Whether this is the last voter that goes to another minor release: its former program would not start on what all of them agree on then.
-fn is_irreversible(fleet: &Fleet, observation: &Observation, action: &Action, node: &NodeName) -> bool {
-    let restarts = |other: &&Action| other.component == action.component && other.verb == Verb::Restart;
-    let is_last = observation.plan.actions.iter().rfind(restarts).is_some_and(|last| last.id == action.id);
+fn is_irreversible(fleet: &Fleet, observation: &Observation, update: &Update<'_>, node: &NodeName) -> bool {
+    let restarts =
+        |other: &&Action| matches!(&other.kind, ActionKind::Restart(change) if change.component == update.component);
+    let is_last = observation.plan.actions.iter().rfind(restarts).is_some_and(|last| last.id == update.action_id);
     let wanted = observation.desired.nodes.get(node);
-    let wanted = wanted.and_then(|wanted| wanted.programs.iter().find(|one| one.component == action.component));
+    let wanted = wanted.and_then(|wanted| wanted.programs.iter().find(|one| one.component == update.component));
     let runs = observation.cluster_state.voters.versions.get(node);
     let line = |version: &Version| (version.major(), version.minor());
     // Who goes back to what the others run may turn round again. Who is away holds the others' common version down.
     is_last
         && fleet.left_out().is_empty()
-        && action.component == ComponentName::Etcd
+        && update.component == ComponentName::Etcd
         && wanted.map(|wanted| wanted.version).zip(runs).is_some_and(|(new, old)| line(&new) > line(old))
 }
 
 /// Waits until all is well after a change on one host.
-async fn verify_node(run: &Run<'_>, action: &Action, host: &Host) -> Result<(), ApplyError> {
+async fn verify_node(run: &Run<'_>, update: &Update<'_>, host: &Host) -> Result<(), ApplyError> {
     // Before there is a cluster, nobody can be asked whether its nodes reach each other.
-    let nobody = action.component.is_firewall() && !run.had_leader();
-    if action.verb == Verb::Write || nobody {
+    let nobody = update.component.is_firewall() && !run.had_leader();
+    if update.method == Method::Write || nobody {
         return Ok(());
     }
-    if action.component == ComponentName::Patroni {
+    if update.component == ComponentName::Patroni {
         settings::wait_for_reload(run, &host.name).await?;
         sql::check_hba_rules(run, &host.name).await?;
     }
-    health::wait_for_node(run, health_check(action), &host.name).await
+    health::wait_for_node(run, update.health_check(), &host.name).await
 }
 
-/// An action that all nodes take at the same moment.
-pub(super) async fn change_all_nodes(run: &Run<'_>, run_id: &str, action: &Action) -> Result<(), ApplyError> {
-    let hosts: Vec<&Host> = run.fleet.hosts().filter(|host| action.parts.contains_key(&host.name)).collect();
-    let unit = &action.component.unit();
-    let results = join_all(hosts.iter().map(|host| async move {
-        apply_change(run.events, run.observation, action, host, &unit_change(run.observation, run_id, action, host))
-            .await
-    }))
-    .await;
+/// Updates a running service on all its nodes at the same time.
+pub(super) async fn change_all_nodes(run: &Run<'_>, update: &Update<'_>) -> Result<(), ApplyError> {
+    let changes = update.unit_changes(run)?;
+    let hosts: Vec<&Host> = changes.iter().map(|(host, _)| *host).collect();
+    let unit = &update.component.unit();
+    let results =
+        join_all(changes.iter().map(|(host, change)| apply_change(run.events, run.observation, update, host, change)))
+            .await;
     let mut done: Result<(), ApplyError> = results.into_iter().collect();
     if done.is_ok() {
-        done = health::wait_without_logs(run, health_check(action)).await;
+        done = health::wait_without_logs(run, update.health_check()).await;
     }
     match done {
         Ok(()) => on_all(run.fleet, |host| async { step(run.events, host, host::confirm(unit)).await.map(drop) }).await,
-        Err(error) => Err(rollback::roll_back(run, &hosts, unit, action, error).await),
-    }
-}
-
-/// What a node's host has to do for an action.
-pub(super) fn unit_change(observation: &Observation, run_id: &str, action: &Action, host: &Host) -> UnitChange {
-    let part = action.parts.get(&host.name).cloned().unwrap_or_default();
-    let mode = match action.verb {
-        Verb::Reload => Mode::Reload,
-        Verb::Restart | Verb::PauseRestart => Mode::Restart,
-        _ => Mode::None,
-    };
-    let mut limit = Duration::from_secs(health_check(action).seconds);
-    if action.verb == Verb::PauseRestart {
-        // All are confirmed at the end; and whatever is taken back must be before the pause ends by itself.
-        let nodes = u32::try_from(action.parts.len()).unwrap_or(u32::MAX);
-        limit = limit.saturating_mul(nodes).min(Duration::from_secs(225));
-    }
-    let node = observation.state(&host.name);
-    let stale = node.and_then(|node| node.units.get(&action.component.unit())).is_some_and(|unit| unit.stale);
-    UnitChange {
-        unit: action.component.unit(),
-        mode,
-        reload: component::of(action.component).rollout.reload_command(),
-        // It takes longer than all the rest, so only where a unit changes.
-        daemon_reload: stale || part.files.iter().any(|file| file.path.starts_with("/etc/systemd/")),
-        paths: part
-            .files
-            .into_iter()
-            .map(|file| (file.path, if file.keep_date { FileDate::Kept } else { FileDate::Now }))
-            .collect(),
-        links: part.links,
-        undo_after: limit + GRACE,
-        run: run_id.to_owned(),
-        ..UnitChange::default()
+        Err(error) => Err(rollback::roll_back(run, &hosts, unit, update, error).await),
     }
 }
 
@@ -192,21 +160,26 @@ async fn start_again(events: &Events, host: &Host, holder: ComponentName) -> Res
 }
 
 /// Moves etcd's leadership or the VIP away from a node before its etcd or HAProxy restarts. Returns the service that was stopped for that.
-async fn transfer_duty(run: &Run<'_>, action: &Action, node: &NodeName) -> Result<Option<ComponentName>, ApplyError> {
-    if action.verb != Verb::Restart || !matches!(action.component, ComponentName::Etcd | ComponentName::Haproxy) {
+async fn transfer_duty(
+    run: &Run<'_>,
+    update: &Update<'_>,
+    node: &NodeName,
+) -> Result<Option<ComponentName>, ApplyError> {
+    if update.method != Method::Restart || !matches!(update.component, ComponentName::Etcd | ComponentName::Haproxy) {
         return Ok(None);
     }
-    let rollout = component::of(action.component).rollout;
+    let rollout = component::of(update.component).rollout;
     let cluster_state =
         state::wait_for(run, Duration::from_secs(10), |state| rollout.changed_last(state).is_some()).await?;
     if rollout.changed_last(&cluster_state) != Some(node) {
         return Ok(None);
     }
-    if action.component == ComponentName::Etcd {
+    if update.component == ComponentName::Etcd {
         return membership::transfer_leadership(run, node).await.map(|()| None);
     }
     let holder = ComponentName::Keepalived;
-    let moves_vip = |one: &Action| one.impact >= Impact::Switchover && keepalived::vip_depends_on(one.component);
+    let moves_vip =
+        |one: &Action| one.impact >= Impact::Switchover && one.component().is_some_and(keepalived::vip_depends_on);
     if !run.observation.plan.actions.iter().any(moves_vip) {
         let text = msg!("{node} now holds the VIP, and the approved plan does not include moving the VIP");
         return Err(ApplyError::Moved(text));
@@ -220,15 +193,6 @@ async fn transfer_duty(run: &Run<'_>, action: &Action, node: &NodeName) -> Resul
         return Err(error);
     }
     Ok(Some(holder))
-}
-
-/// What must be well after an action on a service that runs.
-fn health_check(action: &Action) -> Gate {
-    component::of(action.component).rollout.gate_after_change(match action.verb {
-        Verb::PauseRestart => Moment::RestartedPaused,
-        Verb::Restart => Moment::Restarted,
-        _ => Moment::Reloaded,
-    })
 }
 
 #[cfg(test)]

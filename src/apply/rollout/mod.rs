@@ -5,3 +5,4 @@ mod change;
 mod paused_restart;
 mod remove;
 mod rollback;
+mod update;

@@ -2,7 +2,8 @@
 
 use futures_util::future::join_all;
 
-use super::{change, rollback};
+use super::rollback;
+use super::update::Update;
 use crate::apply::call;
 use crate::apply::database::pause;
 use crate::apply::error::ApplyError;
@@ -10,13 +11,13 @@ use crate::apply::run::Run;
 use crate::apply::step::{on_all, step};
 use crate::apply::wait::health;
 use crate::cluster::ComponentName;
-use crate::component::{self, Moment, patroni};
+use crate::component::patroni;
 use crate::host::{self, Host};
-use crate::plan::Action;
 
 /// Restarts Patroni on all nodes named while the cluster is paused: PostgreSQL runs on.
-pub(super) async fn restart_patroni(run: &Run<'_>, run_id: &str, action: &Action) -> Result<(), ApplyError> {
-    let hosts: Vec<&Host> = run.fleet.hosts().filter(|host| action.parts.contains_key(&host.name)).collect();
+pub(super) async fn restart_patroni(run: &Run<'_>, update: &Update<'_>) -> Result<(), ApplyError> {
+    let mut changes = update.unit_changes(run)?;
+    let hosts: Vec<&Host> = changes.iter().map(|(host, _)| *host).collect();
     // A member may not stream for want of what this brings it: a password that was changed while it was away.
     let well = |host: &Host| run.observation.cluster_state.is_well(&host.name);
     let excused = if hosts.iter().all(|host| well(host)) {
@@ -30,13 +31,11 @@ pub(super) async fn restart_patroni(run: &Run<'_>, run_id: &str, action: &Action
     let unit = &ComponentName::Patroni.unit();
     let result = async {
         // Replicas first, those that do not stream first of all, each until it answers again; a bad one stops the rest.
-        let mut order = hosts.clone();
-        order.sort_by_key(|host| (host.name == leader, well(host)));
-        for host in order {
+        changes.sort_by_key(|(host, _)| (host.name == leader, well(host)));
+        for (host, change) in changes {
             let restart = async {
-                step(run.events, host, change::unit_change(run.observation, run_id, action, host).command()).await?;
-                let answers = component::of(action.component).rollout.gate_after_change(Moment::RestartedPaused);
-                health::wait_ignoring(run, answers, excused, action.component.as_str()).await
+                step(run.events, host, change.command()).await?;
+                health::wait_ignoring(run, update.health_check(), excused, update.component.as_str()).await
             };
             if host.name == leader {
                 let (restarted, held) = tokio::join!(restart, call::hold_up(run, &leader));
@@ -61,7 +60,7 @@ pub(super) async fn restart_patroni(run: &Run<'_>, run_id: &str, action: &Action
             join_all(hosts.iter().map(|host| step(run.events, host, host::undo_now(unit)))).await;
             return Err(lost);
         }
-        Err(error) => Err(rollback::roll_back(run, &hosts, unit, action, error).await),
+        Err(error) => Err(rollback::roll_back(run, &hosts, unit, update, error).await),
     };
     match (outcome, pause::resume(run).await) {
         (Err(ApplyError::RolledBack { action, place, cause }), Err(again)) => {

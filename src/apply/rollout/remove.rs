@@ -4,15 +4,14 @@ use crate::apply::error::ApplyError;
 use crate::apply::run::Run;
 use crate::apply::service::STOP_LIMIT;
 use crate::apply::step::step;
+use crate::cluster::NodeName;
 use crate::host::Command;
 use crate::message::msg;
-use crate::plan::{self, Action};
+use crate::plan::{self, Part};
 
-/// Stops the units among an action's files for good, and removes the files.
-pub(super) async fn remove_files(run: &Run<'_>, action: &Action) -> Result<(), ApplyError> {
-    let Some(node) = &action.node else { return Ok(()) };
-    let files = action.parts.get(node).into_iter().flat_map(|part| &part.files);
-    let files: Vec<String> = files.map(|file| file.path.clone()).collect();
+/// Stops and disables the units among the files, and deletes the files.
+pub(super) async fn remove_files(run: &Run<'_>, node: &NodeName, part: &Part) -> Result<(), ApplyError> {
+    let files: Vec<String> = part.files.iter().map(|file| file.path.clone()).collect();
     let mut units: Vec<String> = files.iter().filter_map(|path| plan::unit(path)).map(str::to_owned).collect();
     plan::stop_order(&mut units);
     // Neither the VIP nor the database stops with them.

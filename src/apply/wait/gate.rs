@@ -10,7 +10,7 @@ use crate::apply::error::ApplyError;
 use crate::apply::poll::{Attempt, Pace, ensure_hosts_held, poll};
 use crate::apply::run::Run;
 use crate::apply::step::waiting_for;
-use crate::cluster::NodeName;
+use crate::cluster::{ComponentName, NodeName};
 use crate::component::{self, Ends, Gate, patroni};
 use crate::health::{Finding, Level, Probes, Scope};
 use crate::message::{Message, ToMessage, msg};
@@ -152,20 +152,22 @@ pub(crate) fn non_members<'a>(
     events: &Events,
 ) -> Vec<&'a NodeName> {
     let (actions, states) = (&observation.plan.actions, events.actions());
-    let mut leaving = actions.iter().filter(|action| action.verb == Verb::Leave).peekable();
+    let mut leaving = actions.iter().filter(|action| action.verb() == Verb::Leave).peekable();
     if leaving.peek().is_some() {
-        let leaving = leaving.filter_map(|action| action.node.as_ref());
+        let leaving = leaving.filter_map(Action::node);
         let out = leaving.chain(&observation.cluster_state.voters.removed);
         return out.filter(|name| context.cluster.node(name).is_some()).collect();
     }
     let under_way = states.last().and_then(|(id, _)| actions.iter().find(|action| action.id == *id));
     let starts_later = |action: &&Action| {
         // No service runs on a new node until the firewalls of the other nodes accept it.
-        let comes = action.node.as_ref().is_some_and(|name| !observation.cluster_state.members.contains(name));
-        let waits = |one: &Action| one.component == action.component || (comes && one.component.is_firewall());
-        action.verb == Verb::Start && under_way.is_some_and(waits) && !states.iter().any(|(id, _)| *id == action.id)
+        let comes = action.node().is_some_and(|name| !observation.cluster_state.members.contains(name));
+        let waits = |one: &Action| {
+            one.component() == action.component() || (comes && one.component().is_some_and(ComponentName::is_firewall))
+        };
+        action.verb() == Verb::Start && under_way.is_some_and(waits) && !states.iter().any(|(id, _)| *id == action.id)
     };
-    actions.iter().filter(starts_later).filter_map(|action| action.node.as_ref()).collect()
+    actions.iter().filter(starts_later).filter_map(Action::node).collect()
 }
 
 #[cfg(test)]

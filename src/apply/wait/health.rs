@@ -58,7 +58,7 @@ fn tolerated_faults(observation: &Observation) -> &[Finding] {
         .plan
         .actions
         .iter()
-        .all(|action| matches!(action.verb, Verb::Sql | Verb::Write | Verb::Reload | Verb::Unmanage));
+        .all(|action| matches!(action.verb(), Verb::Sql | Verb::Write | Verb::Reload | Verb::Unmanage));
     if reloads { &observation.health } else { &[] }
 }
 

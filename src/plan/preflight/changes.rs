@@ -9,7 +9,7 @@ use crate::cluster::{ComponentName, Node, NodeName, Version};
 use crate::component::{patroni, rules};
 use crate::health::{ClusterState, Finding};
 use crate::message::{Message, ToMessage, msg};
-use crate::plan::{Action, Part, Plan, Preflight, Verb};
+use crate::plan::{Action, ActionKind, Origin, Part, Plan, Preflight, Verb};
 
 impl Preflight<'_> {
     /// Changes that the table of changes refuses, each with what to do instead.
@@ -62,28 +62,29 @@ impl Preflight<'_> {
         let (Some(plan), Some(cluster_state)) = (self.plan, self.cluster_state) else { return Vec::new() };
         let touching: Vec<&str> = plan.serving().map(|action| action.id.as_str()).collect();
         // An operator ends a pause whatever else is wrong: without a leader, it is what keeps another one from taking over.
-        let resumes_only = plan.actions.iter().all(|action| action.verb == Verb::Resume && action.requested);
+        let resumes_only =
+            plan.actions.iter().all(|action| action.verb() == Verb::Resume && action.origin == Origin::Operator);
         if touching.is_empty() || resumes_only {
             return Vec::new();
         }
         // Without a majority, none of the rest could be as it should.
-        if let Some(action) = plan.actions.iter().find(|action| action.verb == Verb::Recover) {
-            return self.not_lost(action).into_iter().collect();
+        if let [Action { kind: ActionKind::Recover { survivor }, .. }] = plan.actions.as_slice() {
+            return self.not_lost(survivor).into_iter().collect();
         }
         // Nor where the hosts of the leader and its standby are lost.
-        if plan.actions.iter().any(|action| action.verb == Verb::Failover) {
+        if plan.actions.iter().any(|action| action.verb() == Verb::Failover) {
             return Vec::new();
         }
         // An etcd that lost its certificates is cut off, and comes back by getting them.
         let of_silent = |action: &Action| {
-            let serves = action.node.as_ref().is_none_or(|node| cluster_state.voters.serving.contains(node));
-            action.verb == Verb::Write && action.component == ComponentName::Etcd && !serves
+            let serves = action.node().is_none_or(|node| cluster_state.voters.serving.contains(node));
+            action.verb() == Verb::Write && action.component() == Some(ComponentName::Etcd) && !serves
         };
         if plan.serving().all(of_silent) {
             return Vec::new();
         }
         let mut findings = readiness::refusals(self.cluster, plan, cluster_state);
-        let resumes = plan.actions.iter().any(|action| action.verb == Verb::Resume);
+        let resumes = plan.actions.iter().any(|action| action.verb() == Verb::Resume);
         if cluster_state.paused && !resumes {
             let text = msg!(
                 "the cluster is in maintenance mode (paused), so Patroni would not fail over if one of these actions failed: {actions}",
@@ -95,20 +96,20 @@ impl Preflight<'_> {
         let shuts_out = self.shuts_out(plan, cluster_state);
         // A cluster that only has to be started is, as far as it goes.
         let only_starts = crate::plan::voters::exists(self.cluster, self.hosts)
-            && plan.serving().all(|action| action.verb == Verb::Start && action.parts.values().all(Part::is_empty));
+            && plan
+                .serving()
+                .all(|action| action.verb() == Verb::Start && action.parts().into_values().all(Part::is_empty));
         let needed = |name: &&NodeName| needed(name, plan, cluster_state, shuts_out, only_starts);
         findings.extend(away.iter().filter_map(needed));
         // What takes a member out judges the others by itself, and a pause stops nobody.
         let harmless = |verb| matches!(verb, Verb::Start | Verb::Join | Verb::Leave | Verb::Pause);
-        let starting = plan.actions.iter().any(|action| harmless(action.verb) || of_silent(action));
+        let starting = plan.actions.iter().any(|action| harmless(action.verb()) || of_silent(action));
         let (voters, quorum) = (cluster_state.voters.serving.len(), cluster_state.voters.quorum(self.cluster));
-        let stops = |action: &Action| action.verb == Verb::Restart && action.component == ComponentName::Etcd;
+        let stops = |action: &Action| action.verb() == Verb::Restart && action.component() == Some(ComponentName::Etcd);
         // Without a host that stays away, what stops no voter can be done all the same.
         let harmless = !away.is_empty() && voters >= quorum && !plan.actions.iter().any(stops);
         // Those that start or join here do so before others stop.
-        let voter = |action: &&Action| action.component == ComponentName::Etcd;
-        let coming =
-            |action: &&Action| matches!(action.verb, Verb::Start | Verb::Join) && voter(action) || of_silent(action);
+        let coming = |action: &&Action| action.starts(ComponentName::Etcd) || of_silent(action);
         let spare = voters + plan.actions.iter().filter(coming).count() > quorum;
         // Without a majority, all that can start does, and then the others.
         let one_too_many = voters >= quorum && !spare && plan.actions.iter().any(stops);
@@ -125,17 +126,12 @@ impl Preflight<'_> {
         }
         // A Patroni that is refused the login which it has already can't lead before this.
         let lets_in =
-            plan.actions.iter().any(|action| action.verb == Verb::DisableAuth) && !plan.touches(rules::LOGS_IN);
-        if cluster_state.failsafe && !lets_in {
-            let starts = |action: &crate::plan::Action| {
-                action.component == ComponentName::Etcd && matches!(action.verb, Verb::Start | Verb::Join)
-            };
-            if !plan.actions.iter().any(starts) {
-                let text = msg!("Patroni is in failsafe mode because it cannot reach etcd");
-                let remedy =
-                    msg!("Run `systemctl status {service}` on the nodes.", service = ComponentName::Etcd.as_str());
-                findings.push(Finding::down("change.failsafe", "cluster", text).remedy(remedy));
-            }
+            plan.actions.iter().any(|action| action.verb() == Verb::DisableAuth) && !plan.touches(rules::LOGS_IN);
+        let store = ComponentName::Etcd;
+        if cluster_state.failsafe && !lets_in && !plan.actions.iter().any(|action| action.starts(store)) {
+            let text = msg!("Patroni is in failsafe mode because it cannot reach etcd");
+            let remedy = msg!("Run `systemctl status {service}` on the nodes.", service = store.as_str());
+            findings.push(Finding::down("change.failsafe", "cluster", text).remedy(remedy));
         }
         if cluster_state.leader.is_none() && !starting && !lets_in && plan.bootstrap.is_none() {
             findings.push(no_leader());
@@ -217,21 +213,21 @@ fn needed(
     shuts_out: bool,
     only_starts: bool,
 ) -> Option<Finding> {
-    let mut there = plan.actions.iter().filter(|action| action.node.as_ref() == Some(name));
+    let mut there = plan.actions.iter().filter(|action| action.node() == Some(name));
     let why = match &cluster_state.leader {
         None if only_starts => return None,
         None => msg!("all hosts are needed to install or start a cluster"),
         Some(leader) if leader == name => msg!("it is the leader"),
-        Some(_) if there.any(|action| action.verb != Verb::Leave) => msg!("the plan has actions for this node"),
+        Some(_) if there.any(|action| action.verb() != Verb::Leave) => msg!("the plan has actions for this node"),
         // One that etcd has taken out counts no more among those that would have to agree.
         Some(_)
             if !cluster_state.voters.removed.contains(name)
-                && plan.actions.iter().any(|action| action.verb == Verb::Join) =>
+                && plan.actions.iter().any(|action| action.verb() == Verb::Join) =>
         {
             msg!("an etcd member cannot be added while another one is unavailable")
         }
         // Until all have it, they do not understand each other: a host that comes back with the former values would take the VIP, too.
-        Some(_) if plan.actions.iter().any(|action| action.node.is_none() && action.verb == Verb::Reload) => {
+        Some(_) if plan.actions.iter().any(|action| matches!(action.kind, ActionKind::ReloadTogether { .. })) => {
             msg!("part of the change must reach all hosts at the same time")
         }
         Some(_) if shuts_out => msg!("with its old configuration the node could not rejoin etcd after this change"),

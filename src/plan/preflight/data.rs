@@ -4,7 +4,7 @@ use crate::cluster::{ComponentName, Node, NodeName};
 use crate::component::{self, DataFolders, etcd};
 use crate::health::{Finding, Voters};
 use crate::message::{Message, msg, plural};
-use crate::plan::{Action, HostView, Preflight};
+use crate::plan::{HostView, Preflight};
 
 impl Preflight<'_> {
     /// Data that is there already and is not this cluster's.
@@ -120,11 +120,10 @@ impl Preflight<'_> {
     }
 
     /// Says why a voter must not go on without the others, if their data is there or its own is not.
-    pub(in crate::plan) fn not_lost(&self, action: &Action) -> Option<Finding> {
-        let survivor = action.node.as_ref()?;
-        let (holders, _, majority) = self.holders(action.component, Some(survivor));
+    pub(in crate::plan) fn not_lost(&self, survivor: &NodeName) -> Option<Finding> {
+        let (holders, _, majority) = self.holders(ComponentName::Etcd, Some(survivor));
         if !holders.contains(&survivor) {
-            let text = msg!("no {component} data was found on {survivor}", component = action.component.title());
+            let text = msg!("no {component} data was found on {survivor}", component = ComponentName::Etcd.title());
             let remedy =
                 msg!("Choose a node that still has its data: {nodes}.", nodes = names(holders.iter().copied()));
             return Some(Finding::down("change.candidate", survivor, text).remedy(remedy));

@@ -4,12 +4,12 @@ use crate::cluster::{Cluster, NodeName};
 use crate::component::postgresql;
 use crate::health::{ClusterState, Finding};
 use crate::message::{Message, ToMessage, msg};
-use crate::plan::{Action, Plan, Verb};
+use crate::plan::{Action, Plan, Switchover, Verb};
 
 /// Returns the refusals for a plan.
 pub(super) fn refusals(cluster: &Cluster, plan: &Plan, state: &ClusterState) -> Vec<Finding> {
     let Some(leader) = state.leader.as_ref().and_then(|leader| state.databases.get(leader)) else { return Vec::new() };
-    let has = |verb| plan.actions.iter().any(|action| action.verb == verb);
+    let has = |verb| plan.actions.iter().any(|action| action.verb() == verb);
     let failures: Vec<Message> = if has(Verb::Sql) {
         // The plan repairs the roles first.
         Vec::new()
@@ -28,8 +28,8 @@ pub(super) fn refusals(cluster: &Cluster, plan: &Plan, state: &ClusterState) -> 
         Finding::down("change.roles", "cluster", text)
             .remedy(msg!("Run `quorate apply` first to repair the roles and databases."))
     });
-    let switchovers = plan.actions.iter().filter(|action| action.verb == Verb::Switchover);
-    let extensions = switchovers.flat_map(|action| candidates(cluster, action)).filter_map(|name| {
+    let switchovers = plan.actions.iter().filter_map(Action::switchover);
+    let extensions = switchovers.flat_map(|switchover| candidates(cluster, switchover)).filter_map(|name| {
         let missing = postgresql::lost_by_promotion(name, state.databases.get(name)?, leader);
         let finding = || Finding::down("change.extensions", name, Message::clauses(missing.clone()));
         (!missing.is_empty()).then(|| finding().remedy(postgresql::INSTALL_EXTENSION.to_message()))
@@ -38,7 +38,7 @@ pub(super) fn refusals(cluster: &Cluster, plan: &Plan, state: &ClusterState) -> 
 }
 
 /// Returns the nodes that a switchover may promote. If it names none, the choice is made when it starts.
-fn candidates<'a>(cluster: &'a Cluster, action: &'a Action) -> impl Iterator<Item = &'a NodeName> {
+fn candidates<'a>(cluster: &'a Cluster, switchover: &'a Switchover) -> impl Iterator<Item = &'a NodeName> {
     let eligible = cluster.nodes.iter().filter(|node| !node.tags.nofailover).map(|node| &node.name);
-    eligible.filter(|name| action.node.as_ref() != Some(name) && action.to.as_ref().is_none_or(|to| to == *name))
+    eligible.filter(|name| switchover.from != **name && switchover.to.as_ref().is_none_or(|to| to == *name))
 }
