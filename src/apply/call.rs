@@ -1,4 +1,4 @@
-//! Requests to the cluster's own HTTP services, made by a host of it: Patroni's REST API and etcd's gateway.
+//! HTTP requests that a host sends to Patroni's REST API and etcd's gateway.
 
 use std::time::Duration;
 
@@ -14,29 +14,29 @@ use crate::host::{Command, Host};
 use crate::message::{Message, ToMessage, msg};
 use crate::observe::{Events, Observation};
 
-/// The program that asks.
+/// The program that sends a request.
 pub(super) const CALL: &str = concat!(
     include_str!("../health/http.py"),
     include_str!("call.py"),
     "json.dump(call(json.load(sys.stdin)), sys.stdout)\n"
 );
 
-/// How long Patroni may take until the lead has moved.
+/// How long a switchover or failover may take.
 pub(super) const SWITCHOVER_LIMIT: Duration = Duration::from_secs(60);
 
-/// An answer of a service.
+/// The response of a service.
 #[derive(Debug, serde::Deserialize)]
 pub(super) struct Answer {
     /// The HTTP status.
     pub(super) status: u16,
-    /// The body as it came.
+    /// The raw body.
     pub(super) body: String,
-    /// For how many milliseconds a client could not write meanwhile, if one tried and that was measured.
+    /// The write outage in milliseconds, if it was measured.
     #[serde(default)]
     pub(super) gap_ms: Option<u64>,
 }
 
-/// Asks Patroni on a node, as one who may change things; any status other than 2xx fails the step.
+/// Sends an authenticated request to Patroni on a node. Any status other than 2xx fails the step.
 pub(super) async fn patroni(
     run: &Run<'_>,
     node: &NodeName,
@@ -48,47 +48,47 @@ pub(super) async fn patroni(
 ) -> Result<Answer, ApplyError> {
     let host = run.host(node)?;
     let url = run.url(Endpoint::Patroni, node)? + path;
-    let asked = json!({"method": method, "url": url, "body": body, "login": true, "timeout": limit.as_secs()});
-    call(run.events, run.observation, host, title, &asked, limit).await
+    let request = json!({"method": method, "url": url, "body": body, "login": true, "timeout": limit.as_secs()});
+    call(run.events, run.observation, host, title, &request, limit).await
 }
 
-/// One request from a host.
+/// Sends one request from a host, as a step.
 pub(super) async fn call(
     events: &Events,
     observation: &Observation,
     host: &Host,
     title: Message,
-    asked: &Value,
+    request: &Value,
     limit: Duration,
 ) -> Result<Answer, ApplyError> {
-    answered(events, host, python(observation, "http", host, title, CALL, &[]), asked, limit).await
+    answered(events, host, python(observation, "http", host, title, CALL, &[]), request, limit).await
 }
 
-/// The same by another program that answers in that way.
+/// Like [`call`], with another program that has the same input and output.
 pub(super) async fn answered(
     events: &Events,
     host: &Host,
     program: Command,
-    asked: &Value,
+    request: &Value,
     limit: Duration,
 ) -> Result<Answer, ApplyError> {
-    let command = program.stdin(asked.to_string()).timeout(limit + Duration::from_secs(5));
+    let command = program.stdin(request.to_string()).timeout(limit + Duration::from_secs(5));
     events.step(host.name.as_str(), command.step.clone(), answer(host, &command)).await
 }
 
-/// One request of several that are one step.
+/// Sends one request without a step of its own, for a caller that retries.
 pub(super) async fn tried(
     observation: &Observation,
     host: &Host,
     title: Message,
-    asked: &Value,
+    request: &Value,
     limit: Duration,
 ) -> Result<Answer, ApplyError> {
-    let command = python(observation, "http", host, title, CALL, &[]).stdin(asked.to_string()).timeout(limit);
+    let command = python(observation, "http", host, title, CALL, &[]).stdin(request.to_string()).timeout(limit);
     answer(host, &command).await
 }
 
-/// A Python program under Patroni's own interpreter.
+/// Returns the command that runs a Python program with Patroni's interpreter.
 pub(super) fn python(
     observation: &Observation,
     id: &'static str,
@@ -103,46 +103,47 @@ pub(super) fn python(
         .args(args.iter().copied())
 }
 
-/// A program of a component beside a step.
+/// Returns the command that runs a component's helper program.
 pub(super) fn aside(observation: &Observation, host: &Host, aside: Aside) -> Command {
     python(observation, "aside", host, aside.title.to_message(), aside.program, &[aside.argument])
 }
 
-/// Leads clients to a new leader as soon as its Patroni says that it leads, and away from the former one as soon as that stops.
+/// Makes every HAProxy route to `leader` as soon as its Patroni reports the role, and no longer to `former` as soon as
+/// that server stops.
 pub(super) async fn follow(run: &Run<'_>, leader: &NodeName, former: Option<&NodeName>) -> Result<(), ApplyError> {
     let names = run.context.cluster.nodes.iter().map(|node| &node.name);
     let others: Vec<&NodeName> = names.filter(|name| *name != leader).collect();
-    let mut asked = json!({"url": leads_at(run, leader)?, "leader": leader, "others": others, "seconds": SWITCHOVER_LIMIT.as_secs()});
+    let mut request = json!({"url": primary_url(run, leader)?, "leader": leader, "others": others, "seconds": SWITCHOVER_LIMIT.as_secs()});
     if let Some(former) = former {
         let url = run.url(Endpoint::Patroni, former)? + "/health";
-        asked["former"] = json!({"name": former, "url": url});
+        request["former"] = json!({"name": former, "url": url});
     }
-    guide(run, &asked, haproxy::FOLLOW_LEADER).await
+    control_haproxy(run, &request, haproxy::FOLLOW_LEADER).await
 }
 
-/// Leads clients to the leader on while its Patroni restarts and PostgreSQL runs on.
+/// Makes every HAProxy keep routing to the leader while its Patroni restarts.
 pub(super) async fn hold_up(run: &Run<'_>, leader: &NodeName) -> Result<(), ApplyError> {
-    let asked = json!({"url": leads_at(run, leader)?, "leader": leader, "seconds": 40, "patience": 8});
-    guide(run, &asked, haproxy::HOLD_LEADER).await
+    let request = json!({"url": primary_url(run, leader)?, "leader": leader, "seconds": 40, "patience": 8});
+    control_haproxy(run, &request, haproxy::HOLD_LEADER).await
 }
 
-/// Where a member says whether it leads.
-fn leads_at(run: &Run<'_>, node: &NodeName) -> Result<String, ApplyError> {
+/// Returns the URL at which a member reports whether it is the leader.
+fn primary_url(run: &Run<'_>, node: &NodeName) -> Result<String, ApplyError> {
     Ok(run.url(Endpoint::Patroni, node)? + "/primary")
 }
 
 /// Runs an HAProxy control program on all nodes at once.
-async fn guide(run: &Run<'_>, asked: &Value, program: Aside) -> Result<(), ApplyError> {
+async fn control_haproxy(run: &Run<'_>, request: &Value, program: Aside) -> Result<(), ApplyError> {
     on_all(run.fleet, |host| {
         let command = aside(run.observation, host, program)
-            .stdin(asked.to_string())
+            .stdin(request.to_string())
             .timeout(SWITCHOVER_LIMIT + Duration::from_secs(5));
         async move { step(run.events, host, command).await.map(drop) }
     })
     .await
 }
 
-/// Runs a program that asks a service; any status other than 2xx is a failure of the step.
+/// Runs a program that sends a request. Any status other than 2xx is a failure.
 async fn answer(host: &Host, command: &Command) -> Result<Answer, ApplyError> {
     let output = host.run(command).await.map_err(ApplyError::Lost)?;
     let failed = || Box::new(failure(host, command, &output));

@@ -137,14 +137,14 @@ mod tests {
     async fn progress_postpones_the_timeout() {
         assert_eq!(
             attempts(99, |count, timer| if matches!(count, 5..=7) {
-                timer.extend()
+                timer.extend();
             })
             .await,
             15
         );
         assert_eq!(
             attempts(99, |count, timer| if count == 9 {
-                timer.reset()
+                timer.reset();
             })
             .await,
             20

@@ -13,20 +13,20 @@ use crate::message::phrase;
 use crate::observe::{Observation, RunContext};
 use crate::plan::Part;
 
-/// The database is created by one node, from a file that alone can create it.
+/// Starts Patroni on the first node with a temporary configuration, the only one that allows `initdb`.
 pub(crate) async fn bootstrap(run: &Run<'_>, first: &NodeName, part: &Part) -> Result<(), ApplyError> {
     let host = run.host(first)?;
     let bootstrap = [bootstrap_file(run.context, run.observation, first)?];
     service::stage_files(run.events, host, &bootstrap).await.map_err(after_first_change)?;
     service::start(run.events, host, ComponentName::Patroni, part).await?;
-    let leads = Gate::new(
+    let elected = Gate::new(
         phrase!("the first node to become the leader"),
         Scope::Leader,
         &["patroni.leader", "patroni.settings"],
         120,
     );
-    health::wait_for(run, leads, ComponentName::Patroni.as_str()).await?;
-    // From now on no file can create a second database.
+    health::wait_for(run, elected, ComponentName::Patroni.as_str()).await?;
+    // The final configuration cannot create a second database.
     let wanted = run.observation.desired.nodes.get(first);
     let last: Vec<File> = wanted
         .into_iter()
@@ -45,7 +45,7 @@ fn bootstrap_file(context: &RunContext<'_>, observation: &Observation, node: &No
     Ok(patroni::bootstrap_file(inputs, context.templates, node)?)
 }
 
-/// A check that refuses after etcd was started: the run stopped half-way, and must not say that nothing was activated.
+/// Converts a validation error, which would say that nothing was activated although etcd is already running.
 fn after_first_change(error: ApplyError) -> ApplyError {
     match error {
         ApplyError::Check(failure) => ApplyError::Step(failure),

@@ -1,4 +1,4 @@
-//! Restarts of Patroni itself while the cluster is paused: PostgreSQL runs on, and no failover happens meanwhile.
+//! Enables and disables Patroni's maintenance mode (pause).
 
 use std::time::Duration;
 
@@ -21,18 +21,19 @@ use crate::observe::probe::{self, Depth};
 
 const PAUSE_UNMARK: &str = "systemctl stop quorate-undo-pause.timer 2>/dev/null; rm -rf /var/lib/quorate/undo/pause";
 
-/// What is thought of a member that does not answer.
+/// How a wait treats a member that does not respond.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Silent {
-    /// It reads in the DCS how things are, once it is back.
+    /// It is skipped. It reads the mode from the DCS when it is back.
     Passes,
-    /// Its answer is waited for: it is about to be restarted.
+    /// It is waited for, because it is about to be restarted.
     Waits,
 }
 
+/// Enables maintenance mode, with a timer on each host that ends it if this run is interrupted.
 pub(crate) async fn pause_with_timer(run: &Run<'_>, leader: &NodeName) -> Result<(), ApplyError> {
     on_all(run.fleet, |host| async move {
-        // Its own Patroni: the password stays on the host, and no other has to serve then.
+        // Each timer calls the local Patroni, so the password stays on the host and no other node must be up.
         let url = run.url(Endpoint::Patroni, &host.name)? + "/config";
         let request = json!({"method": "PATCH", "url": url, "body": {"pause": null}, "login": true, "timeout": 10});
         let program = CALL;
@@ -51,7 +52,7 @@ pub(crate) async fn pause_with_timer(run: &Run<'_>, leader: &NodeName) -> Result
     wait_for_pause_state(run, msg!("all members to enter maintenance mode"), true, Silent::Waits).await
 }
 
-/// Pauses the cluster.
+/// Enables maintenance mode.
 async fn set_pause(run: &Run<'_>, leader: &NodeName) -> Result<(), ApplyError> {
     // Patroni drops unknown slots when a pause ends. A cluster from an earlier release does not have `ignore_slots` yet.
     let body = Some(json!({"pause": true, "ignore_slots": patroni::ignored_slots()}));
@@ -60,15 +61,15 @@ async fn set_pause(run: &Run<'_>, leader: &NodeName) -> Result<(), ApplyError> {
         .map(drop)
 }
 
-/// Ends a pause of ours; all is well then.
+/// Ends the maintenance mode that a run enabled, and waits until all members are healthy.
 pub(crate) async fn resume(run: &Run<'_>) -> Result<(), ApplyError> {
     end_pause(run).await?;
     health::all_members_healthy(run, 60).await
 }
 
-/// Ends any pause. Any member can do it, and one has to: if the leader is lost in a pause, nobody takes over before its end.
+/// Disables maintenance mode through any member. The leader may be lost, and no failover starts until the mode ends.
 async fn end_pause(run: &Run<'_>) -> Result<(), ApplyError> {
-    // A Patroni that has just restarted does not answer yet.
+    // A Patroni that has just restarted does not respond yet.
     let mut hosts = run.fleet.hosts().cycle();
     poll(Duration::from_secs(30), Pace::Millis(300), async |_| {
         let Some(host) = hosts.next() else { return Ok(Attempt::Done(Ok(()))) };
@@ -77,13 +78,13 @@ async fn end_pause(run: &Run<'_>) -> Result<(), ApplyError> {
         Ok(Attempt::done_if(result.is_ok(), result.map(drop)))
     })
     .await??;
-    // A host whose disk takes nothing any more keeps its mark.
+    // This can fail on a host whose disk is not writable.
     let _ = unmark_pause(run.fleet, run.events).await;
     wait_for_pause_state(run, msg!("all members to leave maintenance mode"), false, Silent::Passes).await
 }
 
-/// Ends a pause that an operator asks to end. A run that died in it may have left changes of Patroni to the hosts' timers: without a pause, those
-/// would restart PostgreSQL too.
+/// Disables maintenance mode on an operator's request. It first rolls back the unconfirmed changes of Patroni that an
+/// interrupted run left: outside maintenance mode, their timers would also restart PostgreSQL.
 pub(crate) async fn resume_on_request(run: &Run<'_>) -> Result<(), ApplyError> {
     let unit = &ComponentName::Patroni.unit();
     let open = |host: &&Host| run.observation.state(&host.name).is_some_and(|node| node.undo.contains(unit));
@@ -92,7 +93,8 @@ pub(crate) async fn resume_on_request(run: &Run<'_>) -> Result<(), ApplyError> {
     end_pause(run).await
 }
 
-/// Pauses the cluster until an operator ends it. A mark that a run has left on a host that was away would let the next `apply` end it.
+/// Enables maintenance mode until an operator ends it. It removes the markers of earlier runs, with which the next
+/// `apply` would end it.
 pub(crate) async fn pause_on_request(run: &Run<'_>) -> Result<(), ApplyError> {
     unmark_pause(run.fleet, run.events).await?;
     set_pause(run, &health::current_leader(run).await?).await?;
@@ -112,7 +114,7 @@ async fn unmark_pause(fleet: &Fleet, events: &Events) -> Result<(), ApplyError> 
     .await
 }
 
-/// Waits until every member says whether it is paused.
+/// Waits until every member reports the expected mode.
 async fn wait_for_pause_state(run: &Run<'_>, until: Message, paused: bool, silent: Silent) -> Result<(), ApplyError> {
     let says = |probe: &Result<crate::health::Probe, _>| {
         let http = probe.as_ref().ok().and_then(|probe| probe.patroni.ok());

@@ -18,11 +18,11 @@ use crate::host::Command;
 use crate::message::msg;
 use crate::observe::probe::{self, Depth};
 
-/// How long a replica that is to copy may do neither that, nor start, nor replay.
+/// How long the replica may go without copying, starting or replaying.
 const STALL_LIMIT: Duration = Duration::from_secs(300);
 
-/// Argument: PostgreSQL's data folder. Prints something if a run of the last day has had it replaced, and was cut off before that was done. What
-/// ended long ago is no work to go on with, whatever became of it.
+/// Prints a path if a reinitialization started within the last day and was interrupted, unless its copy finished more
+/// than 10 minutes ago. Argument: PostgreSQL's data directory.
 const COPY_IN_PROGRESS: &str = r#"
 mark=/run/quorate/copying
 [ -n "$(find "$1/backup_manifest" -newer "$mark" -mmin +10 2>/dev/null)" ] || find "$mark" -mmin -1440 2>/dev/null
@@ -33,13 +33,13 @@ const MARK_COPY: &str = "mkdir -p /run/quorate && touch /run/quorate/copying";
 /// While this file exists, `templates/patroni/copy` deletes the files of the previous data in the tablespace locations.
 const ALLOW_COPY: &str = "touch /run/quorate-reinit";
 
-/// Lets a replica copy the leader's data anew, and waits until it streams.
+/// Reinitializes a replica, and waits until it streams.
 pub(crate) async fn reinit(run: &Run<'_>, node: &NodeName) -> Result<(), ApplyError> {
     if health::current_leader(run).await? == *node {
         return Err(ApplyError::Moved(msg!("{node} has become the leader, so it was not reinitialized")));
     }
     let host = run.host(node)?;
-    // A run that was cut off may have begun it: then this one goes on with that, whether it copies, replays or streams by now.
+    // If an interrupted run has started the copy, this run waits for that one.
     let folders = run.observation.hosts.get(node).map(|host| &host.folders);
     let data = folders.and_then(|folders| folders.get(&ComponentName::Postgresql)).cloned().unwrap_or_default();
     let command =
@@ -61,7 +61,7 @@ pub(crate) async fn reinit(run: &Run<'_>, node: &NodeName) -> Result<(), ApplyEr
         step(run.events, host, mark).await?;
     }
     let copied = wait_for_copy(run, node, before.as_deref()).await;
-    // Only a run that is cut off leaves the next one something to go on with.
+    // The marker remains only if this run is interrupted.
     let unmark = Command::new(
         "unmark-copy",
         msg!("recording the end of the reinitialization"),
@@ -111,12 +111,12 @@ async fn rejoin_failures(run: &Run<'_>, node: &NodeName) -> Vec<Finding> {
     findings
 }
 
-/// When a node's PostgreSQL began, by its own Patroni's word.
+/// Returns the start time of a node's PostgreSQL, as its Patroni reports it.
 async fn postmaster_start_time(run: &Run<'_>, node: &NodeName) -> Option<String> {
     member_field(run, node, "postmaster_start_time").await
 }
 
-/// What a node's Patroni says of it.
+/// Returns a field of the status that a node's Patroni reports.
 async fn member_field(run: &Run<'_>, node: &NodeName, field: &str) -> Option<String> {
     let probes = probe::ask_one(run.context, run.fleet, &run.observation.hosts, node).await;
     let body = &probes.get(node)?.as_ref().ok()?.patroni.ok()?.body;
@@ -129,9 +129,9 @@ mod tests {
 
     use super::COPY_IN_PROGRESS;
 
-    /// A copy that ended long ago is no work to go on with.
+    /// A copy that finished long ago is not continued.
     #[test]
-    fn only_a_copy_that_was_cut_off_is_gone_on_with() {
+    fn only_an_interrupted_copy_is_continued() {
         let folder = tempfile::tempdir().unwrap();
         let place = folder.path().to_str().unwrap();
         let script = COPY_IN_PROGRESS.replace("/run/quorate", place);
@@ -140,14 +140,14 @@ mod tests {
             let output = Command::new("sh").args(["-c", &script, "sh", place]).output().unwrap();
             !output.stdout.is_empty()
         };
-        assert!(!begun("true"), "nobody has begun one");
-        assert!(begun("touch -d -2hours copying"), "it copies still");
+        assert!(!begun("true"), "no copy was started");
+        assert!(begun("touch -d -2hours copying"), "the copy is running");
         assert!(begun("touch -d -2hours copying && touch backup_manifest"), "it has just ended");
         assert!(
             begun("touch -d -3hours backup_manifest && touch -d -2hours copying"),
-            "the manifest is the former data's"
+            "the manifest belongs to the previous data"
         );
         assert!(!begun("touch -d -2hours copying && touch -d -1hour backup_manifest"), "it ended long ago");
-        assert!(!begun("touch -d -2days copying"), "nobody means that one any more");
+        assert!(!begun("touch -d -2days copying"), "the marker has expired");
     }
 }

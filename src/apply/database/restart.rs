@@ -1,4 +1,4 @@
-//! Restarts of PostgreSQL: by Patroni, which alone may start it.
+//! The action that restarts PostgreSQL on one node.
 
 use super::{server, settings, switchover};
 use crate::apply::error::ApplyError;
@@ -8,14 +8,14 @@ use crate::cluster::NodeName;
 use crate::message::msg;
 use crate::plan::{Action, Impact, Origin, Verb};
 
-/// Restarts PostgreSQL on one node; the settings go back if it does not come up.
+/// Restarts PostgreSQL on one node, and rolls back the new parameters if it does not start.
 pub(crate) async fn restart_database(run: &Run<'_>, action: &Action, node: &NodeName) -> Result<(), ApplyError> {
     health::all_members_healthy(run, 60).await?;
     if action.impact != Impact::RestartLeader && health::current_leader(run).await? == *node {
         return restart_new_leader(run, action, node).await;
     }
     // A restart that an operator requested has no new parameters to wait for or to roll back.
-    let asked = action.origin == Origin::Operator;
+    let requested = action.origin == Origin::Operator;
     if action.expects_pending_restart() {
         server::wait_for_pending_restart(run, node).await?;
     }
@@ -26,13 +26,13 @@ pub(crate) async fn restart_database(run: &Run<'_>, action: &Action, node: &Node
     .await;
     match result {
         Ok(()) => Ok(()),
-        Err(error) if asked => Err(server::with_server_log(run.fleet, node, error).await),
+        Err(error) if requested => Err(server::with_server_log(run.fleet, node, error).await),
         Err(error) => Err(settings::roll_back_parameters(run, action, node, error).await),
     }
 }
 
-/// A replica has become the leader since the plan was made. To restart it in place was not approved; to hand its lead over is no more than
-/// what the plan does to the former leader, if it does that.
+/// Handles a replica that has become the leader since the plan was made. A restart in place was not approved, but a
+/// switchover is acceptable if the plan contains one.
 async fn restart_new_leader(run: &Run<'_>, action: &Action, node: &NodeName) -> Result<(), ApplyError> {
     if !run.observation.plan.actions.iter().any(|action| action.verb() == Verb::Switchover) {
         let text = msg!("{node} has become the leader, and the approved plan does not include restarting the leader");

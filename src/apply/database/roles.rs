@@ -15,7 +15,7 @@ use crate::host::{Command, Host};
 use crate::message::msg;
 use crate::plan::Begun;
 
-/// Makes roles and databases on the leader; the statements change only what is not so yet.
+/// Creates or updates the plan's roles and databases on the leader. The statements are idempotent.
 pub(crate) async fn apply_roles(run: &Run<'_>) -> Result<(), ApplyError> {
     record::write_intent(
         run.fleet,
@@ -24,19 +24,19 @@ pub(crate) async fn apply_roles(run: &Run<'_>) -> Result<(), ApplyError> {
     )
     .await?;
     for _ in 0..3 {
-        // Every host is asked; only the one that leads acts.
-        let asked = run.fleet.hosts().map(|host| apply_on_host(run, host, &run.observation.plan.roles));
-        let made: Vec<bool> = join_all(asked).await.into_iter().collect::<Result<_, _>>()?;
-        if made.contains(&true) {
+        // The script runs on every host, and does nothing on a replica.
+        let attempts = run.fleet.hosts().map(|host| apply_on_host(run, host, &run.observation.plan.roles));
+        let applied: Vec<bool> = join_all(attempts).await.into_iter().collect::<Result<_, _>>()?;
+        if applied.contains(&true) {
             return Ok(());
         }
-        // The lead was on its way from one to another.
+        // The leader was changing.
         health::leader_elected(run).await?;
     }
     Err(ApplyError::Moved(msg!("could not create the roles and databases because the leader kept changing")))
 }
 
-/// The same on one host, for the roles and databases that are named; returns whether it leads, so that they are made.
+/// Runs the statements for the named roles and databases on one host. Returns whether the host was the leader.
 async fn apply_on_host(run: &Run<'_>, host: &Host, named: &BTreeSet<String>) -> Result<bool, ApplyError> {
     let Some(seen) = run.observation.hosts.get(&host.name) else { return Ok(false) };
     let sql = postgresql::roles_sql(&run.observation.desired.roles, named);

@@ -17,7 +17,7 @@ use crate::message::msg;
 /// How long the leader's PostgreSQL may take to stop and start again.
 const RESTART_LIMIT: Duration = Duration::from_secs(300);
 
-/// Adds what PostgreSQL itself said: Patroni only says that it failed.
+/// Adds PostgreSQL's recent errors to a failed step, because Patroni does not report the cause.
 pub(super) async fn with_server_log(fleet: &Fleet, node: &NodeName, error: ApplyError) -> ApplyError {
     let ApplyError::Step(mut failure) = error else { return error };
     let script = r"journalctl -u patroni --since '-90s' -o cat --no-pager | grep -E 'FATAL|PANIC|HINT|DETAIL' | grep -v 'terminating connection' | tail -n 4";
@@ -29,20 +29,21 @@ pub(super) async fn with_server_log(fleet: &Fleet, node: &NodeName, error: Apply
     ApplyError::Step(failure)
 }
 
+/// Restarts PostgreSQL with Patroni's `POST /restart`.
 pub(super) async fn restart(run: &Run<'_>, node: &NodeName) -> Result<(), ApplyError> {
     let leader = state::query(run).await.leader;
-    let leads = leader.as_ref() == Some(node);
-    // Nobody waits for a replica that has much to replay. A short stop needs a checkpoint before it.
-    let limit = if leads { RESTART_LIMIT } else { LONGEST_START };
+    let is_leader = leader.as_ref() == Some(node);
+    // A replica may take long to replay its WAL, and no client depends on it. The checkpoint shortens the shutdown.
+    let limit = if is_leader { RESTART_LIMIT } else { LONGEST_START };
     let _ = sql::checkpoint(run, node).await;
     let body = json!({"timeout": limit.as_secs()});
     let restart = call::patroni(run, node, msg!("restarting PostgreSQL"), "POST", "/restart", Some(body), limit);
-    if leads {
+    if is_leader {
         restart.await?;
-        // HAProxy's checks need seconds to believe that it is back.
+        // HAProxy's own health checks would need seconds to route to the leader again.
         return call::follow(run, node, None).await;
     }
-    // A synchronous standby that goes away makes commits wait until the leader's Patroni has chosen another: it is woken for that.
+    // While a synchronous standby is down, commits wait until the leader's Patroni has chosen another one.
     let restarted = async {
         tokio::select! {
             result = restart => result.map(drop),
@@ -52,7 +53,8 @@ pub(super) async fn restart(run: &Run<'_>, node: &NodeName) -> Result<(), ApplyE
     restarted.await
 }
 
-/// Wakes the leader's Patroni again and again, or all where none is known; never ends by itself.
+/// Keeps triggering the HA loop of the leader's Patroni, or of every Patroni if the leader is unknown. It never
+/// returns.
 async fn keep_waking_patroni(run: &Run<'_>, leader: Option<&NodeName>) {
     loop {
         tokio::time::sleep(Duration::from_millis(150)).await;

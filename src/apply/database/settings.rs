@@ -1,4 +1,4 @@
-//! Patroni's settings in the DCS: changed, proven on every member, and taken back if a member does not live with them.
+//! Changes Patroni's dynamic configuration, verifies it on every member, and rolls it back after a failure.
 
 use std::time::Duration;
 
@@ -20,13 +20,13 @@ use crate::observe::probe::{self, Depth};
 use crate::plan::{Action, Begun, Verb};
 use crate::verify;
 
-/// Argument: a file. The generation that was proven last has its former content.
+/// Restores a file from the last verified generation, and reloads Patroni. Argument: the file.
 const RESTORE_PREVIOUS_FILE: &str = r#"
 kept=/var/lib/quorate/generations/current/files$1 new=${1%/*}/.quorate-new-${1##*/}~ mark=/run/quorate/reloaded/patroni.service
 cp -p "$kept" "$new" && flush "$new" && touch "$new" && mv -fT "$new" "$1" && flush "${1%/*}" &&
     touch "$mark.new" && systemctl reload patroni && mv -f "$mark.new" "$mark""#;
 
-/// Changes the settings in the DCS, and waits until every member has them.
+/// Changes the dynamic configuration, and waits until every member has applied it.
 pub(crate) async fn patch(run: &Run<'_>) -> Result<(), ApplyError> {
     let change = &run.observation.plan.settings;
     record::write_intent(
@@ -39,30 +39,30 @@ pub(crate) async fn patch(run: &Run<'_>) -> Result<(), ApplyError> {
     let limit = Duration::from_secs(10);
     let title = msg!("updating Patroni's dynamic configuration");
     call::patroni(run, &leader, title, "PATCH", "/config", Some(change.patch.clone()), limit).await?;
-    // Members look for themselves only every `loop_wait` seconds; what they do not bear shows once they have looked.
+    // Members read the change only in their next cycle, and a harmful setting shows only then.
     state::wake_patroni(run, None).await;
     let patroni = ComponentName::Patroni.as_str();
-    let judged = async {
+    let verified = async {
         health::wait_ignoring(run, patroni::HAS_SETTINGS, &[], patroni).await?;
         wait_for_parameters(run).await?;
-        // A setting that every new session reads may keep all of them out, while those that are open know nothing of it.
-        // Where clients get another port, nobody serves it yet.
-        let moves = |action: &Action| action.rules.contains(&rules::CLIENTS_PORTS);
-        let moves = run.observation.plan.actions.iter().any(moves);
-        if run.observation.cluster_state.vip_holder.is_some() && !moves {
+        // A parameter can block new sessions while open ones keep working, so a new session is tested. The test is
+        // skipped if the client port changes, because HAProxy does not listen on the new one yet.
+        let changes_port = |action: &Action| action.rules.contains(&rules::CLIENTS_PORTS);
+        let changes_port = run.observation.plan.actions.iter().any(changes_port);
+        if run.observation.cluster_state.vip_holder.is_some() && !changes_port {
             let writes =
                 Gate::new(phrase!("a new session to write through the VIP"), Scope::Everything, &["sql.write"], 30);
             health::wait_for(run, writes, patroni).await?;
         }
         Ok(())
     };
-    match judged.await {
+    match verified.await {
         Ok(()) => Ok(()),
         Err(error) => Err(roll_back_patch(run, "cluster/patroni/patch", error).await),
     }
 }
 
-/// Waits until PostgreSQL on every member runs with those new parameters that it takes over as it runs.
+/// Waits until every member runs with the new parameters that need no restart.
 async fn wait_for_parameters(run: &Run<'_>) -> Result<(), ApplyError> {
     let until = msg!("all members to apply the new PostgreSQL parameters");
     let live = state::wait_until_clear(run, until.clone(), Duration::from_secs(30), None, async || {
@@ -72,7 +72,8 @@ async fn wait_for_parameters(run: &Run<'_>) -> Result<(), ApplyError> {
     run.events.step("", waiting_for(&until), live).await
 }
 
-/// The parameters that a member runs without, though nothing but a reload is needed. What a node has of its own wins there.
+/// Returns a finding for each reloadable parameter that a member has not applied. A node's own parameters take
+/// precedence.
 async fn unapplied_parameters(run: &Run<'_>) -> Vec<Finding> {
     let wanted: Vec<(&str, &serde_json::Value)> = run.observation.plan.settings.parameters().collect();
     if wanted.is_empty() {
@@ -116,7 +117,7 @@ pub(crate) async fn unlock_logins<'h>(
     join_all(hosts.map(unlock)).await.into_iter().flatten().collect()
 }
 
-/// Takes the settings back, and restarts what had taken them over already.
+/// Rolls back the dynamic configuration, and restarts the replicas that already run with the new values.
 async fn roll_back_patch(run: &Run<'_>, action: &str, cause: ApplyError) -> ApplyError {
     let undo = run.observation.plan.settings.undo.clone();
     let result = async {
@@ -132,7 +133,7 @@ async fn roll_back_patch(run: &Run<'_>, action: &str, cause: ApplyError) -> Appl
             }
         }
         health::all_members_healthy(run, 120).await?;
-        // Those that this run had restarted have the new value still; all others never took it over.
+        // Only the replicas that this run has restarted have the new values.
         let states = run.events.actions();
         let done = |action: &Action| states.contains(&(action.id.clone(), ActionState::Done));
         let restarted = |node: &NodeName| {
@@ -157,7 +158,7 @@ async fn roll_back_patch(run: &Run<'_>, action: &str, cause: ApplyError) -> Appl
     }
 }
 
-/// Takes back the parameters with which a node's PostgreSQL does not start.
+/// Rolls back the parameters with which a node's PostgreSQL does not start.
 pub(super) async fn roll_back_parameters(
     run: &Run<'_>,
     action: &Action,
@@ -179,17 +180,17 @@ pub(super) async fn roll_back_parameters(
     }
 }
 
-/// Puts a node's former file of Patroni back if this run gave the node parameters of its own: the reload that brought them
-/// was well, only the restart was not.
+/// Restores a node's previous patroni.yml if this run changed the node's own parameters. That change was already
+/// confirmed, because the reload succeeded and only the restart failed.
 async fn restore_node_parameters(run: &Run<'_>, node: &NodeName) -> Result<(), ApplyError> {
     let parameters = rules::of_file(patroni::CONFIGURATION, "postgresql.parameters").map(|rule| rule.id);
     let mut actions = run.observation.plan.actions.iter();
-    let brought = actions.any(|action| {
+    let changed = actions.any(|action| {
         action.component() == Some(ComponentName::Patroni)
             && action.parts().contains_key(node)
             && action.rules.iter().any(|id| Some(*id) == parameters)
     });
-    if !brought {
+    if !changed {
         return Ok(());
     }
     let command = Command::new("former-parameters", msg!("restoring the previous patroni.yml"), RESTORE_PREVIOUS_FILE)
@@ -197,16 +198,16 @@ async fn restore_node_parameters(run: &Run<'_>, node: &NodeName) -> Result<(), A
     step(run.events, run.host(node)?, command).await.map(drop)
 }
 
-/// Waits until a Patroni that was told to reload has gone through a whole turn since: only there it reads its file, and gives
-/// a replica's connection a new password. It tells in seconds when it last saw the DCS, which it does in every turn.
+/// Waits until Patroni has completed a cycle of its HA loop after a reload. Only then has it read its file and updated
+/// the replication password. Each cycle updates `dcs_last_seen`, which has a resolution of one second.
 pub(crate) async fn wait_for_reload(run: &Run<'_>, node: &NodeName) -> Result<(), ApplyError> {
     let until = msg!("Patroni to reload its configuration");
     let mut first = None;
-    let turns = state::wait_until_clear(run, until.clone(), Duration::from_secs(30), Some(node), async || {
+    let wait = state::wait_until_clear(run, until.clone(), Duration::from_secs(30), Some(node), async || {
         let probes = probe::ask_one(run.context, run.fleet, &run.observation.hosts, node).await;
         let body = probes.get(node).and_then(|probe| probe.as_ref().ok()?.patroni.ok());
         let seen = body.and_then(|http| http.body.get("dcs_last_seen")).and_then(serde_json::Value::as_i64);
-        let turned = seen.is_some_and(|seen| seen > *first.get_or_insert(seen));
+        let has_cycled = seen.is_some_and(|seen| seen > *first.get_or_insert(seen));
         let missing = || {
             Finding::degraded(
                 "patroni.reload",
@@ -214,7 +215,7 @@ pub(crate) async fn wait_for_reload(run: &Run<'_>, node: &NodeName) -> Result<()
                 msg!("Patroni has not completed a cycle of its HA loop since the reload"),
             )
         };
-        if turned { Ok(()) } else { Err(vec![missing()]) }
+        if has_cycled { Ok(()) } else { Err(vec![missing()]) }
     });
-    run.events.step(node.as_str(), waiting_for(&until), turns).await
+    run.events.step(node.as_str(), waiting_for(&until), wait).await
 }

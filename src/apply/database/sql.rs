@@ -11,18 +11,18 @@ use crate::host::Command;
 use crate::message::{Message, msg};
 use crate::observe::{Observation, RunContext};
 
-/// Arguments: PostgreSQL's program folder and port. Standard input: SQL, run as the account postgres. It finds no functions but the
-/// system's own: others might be traps for a superuser.
+/// Runs the SQL on standard input as `postgres`. The search path is only `pg_catalog`, so the superuser never calls a
+/// user's function. Arguments: PostgreSQL's program directory and port.
 const PSQL: &str = r#"
 PGCLIENTENCODING=UTF8 PGOPTIONS='-c search_path=pg_catalog' exec setpriv --reuid=postgres --regid=postgres --init-groups "$1/psql" -XAtq -v ON_ERROR_STOP=1 -h /var/run/postgresql -p "$2" -d postgres"#;
 
-/// How long all that is not on the leader's disk may take to get there.
+/// The time limit for a checkpoint.
 pub(super) const CHECKPOINT_LIMIT: Duration = Duration::from_secs(3600);
 
-/// Takes back what `ALTER SYSTEM` has set over the inventory's values.
+/// Resets the parameters that `ALTER SYSTEM` has set to other values than the inventory.
 pub(crate) async fn reset_parameters(run: &Run<'_>, node: &NodeName) -> Result<(), ApplyError> {
     let found = run.observation.plan.running.get(node).into_iter().flatten();
-    // A name with a point in it is an extension's, and quoted in two parts.
+    // The name of an extension's parameter contains a period, and each part is quoted separately.
     let names = found.filter(|one| one.by_system).map(|one| one.name.replace('.', "\".\""));
     let resets: Vec<String> = names.map(|name| format!("ALTER SYSTEM RESET \"{name}\";\n")).collect();
     let statements = format!("{}SELECT pg_catalog.pg_reload_conf();\n", resets.concat());
@@ -37,7 +37,7 @@ pub(crate) async fn reset_parameters(run: &Run<'_>, node: &NodeName) -> Result<(
     step(run.events, run.host(node)?, command).await.map(drop)
 }
 
-/// Statements as the superuser, on the node itself.
+/// Returns the command that runs statements on a node as the superuser.
 fn psql(
     context: &RunContext<'_>,
     observation: &Observation,
@@ -51,7 +51,8 @@ fn psql(
     Command::new(id, title, PSQL).args([bin, port]).stdin(statements)
 }
 
-/// Ends with an error if a node's PostgreSQL refuses its `pg_hba.conf`: it keeps the former lines then, and would not start again.
+/// Fails if a node's PostgreSQL rejects its `pg_hba.conf`. The server keeps the previous rules then, but would not
+/// start again.
 pub(crate) async fn check_hba_rules(run: &Run<'_>, node: &NodeName) -> Result<(), ApplyError> {
     let question = "SELECT 'pg_hba.conf, line ' || line_number || ': ' || coalesce(error, 'invalid authentication option or value') FROM pg_hba_file_rules WHERE type IS NULL;\n";
     let command = psql(
@@ -64,15 +65,15 @@ pub(crate) async fn check_hba_rules(run: &Run<'_>, node: &NodeName) -> Result<()
     );
     let host = run.host(node)?;
     let output = host.run(&command).await.map_err(ApplyError::Lost)?;
-    // One that does not run reads them when it starts.
+    // A server that is not running cannot be queried.
     if !output.success() || output.text().trim().is_empty() {
         return Ok(());
     }
     Err(ApplyError::Step(Box::new(StepFailure { kind: FailureKind::InvalidHba, ..failure(host, &command, &output) })))
 }
 
-/// Writes a checkpoint before a server is stopped. PostgreSQL writes another one then, which is short by this; Patroni and systemd give up
-/// on one that takes long.
+/// Runs a checkpoint before a server is stopped. This keeps the shutdown checkpoint within the timeouts of Patroni and
+/// systemd.
 pub(crate) async fn checkpoint(run: &Run<'_>, node: &NodeName) -> Result<(), ApplyError> {
     let statements = "SET statement_timeout = 0;\nCHECKPOINT;\n".to_owned();
     let checkpoint = psql(run.context, run.observation, node, "checkpoint", msg!("running a checkpoint"), statements);

@@ -1,7 +1,9 @@
-//! The switchover: the leader hands over to a standby, and starts again as one.
+//! Switchover and manual failover.
 //!
-//! Patroni does it. Around it, each HAProxy is told who stops and who leads as soon as that is so, the former leader is spared Patroni's own
-//! pause between two looks, and a client of the VIP measures how long nobody can write.
+//! A switchover waits until all members are healthy and the candidate has caught up, runs a checkpoint, and sends `POST
+//! /switchover` to the leader's Patroni. Patroni performs it. Meanwhile, quorate updates every HAProxy without waiting
+//! for its health checks, and measures how long writes through the VIP fail. The switchover is complete when the
+//! previous leader streams as a replica.
 
 use std::time::Duration;
 
@@ -23,20 +25,22 @@ use crate::message::msg;
 use crate::observe::{Event, Moved, RunContext, millis};
 use crate::plan::{Action, Origin, Verb};
 
-/// How often it is asked.
+/// How many times the switchover is requested.
 const TRIES: u32 = 3;
 
-/// The program that asks for it, and measures.
+/// The program that sends the request and measures the write outage.
 const HANDOVER: &str =
     concat!(include_str!("../../health/http.py"), include_str!("../call.py"), include_str!("../handover.py"));
 
-/// What lets `templates/patroni/handover` stop PostgreSQL: the second until which it may. A run that dies leaves nothing that lasts.
-const MARK: &str = r#"
+/// Writes the time until which `templates/patroni/handover` may stop PostgreSQL, so that the leader does not wait for
+/// Patroni's next check. The marker expires after 60 s, in case this run is interrupted.
+const ALLOW_FAST_STOP: &str = r#"
 mark=/run/quorate-handover; echo "$(($(date +%s) + 60))" >$mark.new && chmod 0644 $mark.new && mv -f $mark.new $mark"#;
 
-/// Hands the lead over; the former leader starts again as a replica, with all that waited for a restart.
+/// Switches over from `leader` to `to`, or to the best candidate. The previous leader restarts as a replica, which also
+/// applies its pending parameters.
 ///
-/// Patroni gives a switchover up, and stays as it is, where the next leader was silent or behind at that moment. So it is asked again.
+/// Patroni declines if the candidate is unreachable or lagging at that moment, so the request is repeated.
 pub(crate) async fn switchover(
     run: &Run<'_>,
     action: &Action,
@@ -51,7 +55,7 @@ pub(crate) async fn switchover(
                 wait_for_synchronous_standby(run).await?;
             }
             Err(ApplyError::Step(mut failure)) if patroni_declined(&failure) => {
-                // Only there it says why, behind each member's whole answer.
+                // Only Patroni's log has the reason. The lines with each member's full response are omitted.
                 let journal = logs::of_host(run.host(leader)?, ComponentName::Patroni.as_str()).await;
                 let why = journal.lines().filter(|line| !line.contains("Got response"));
                 failure.said = std::iter::once(&*failure.said).chain(why).collect::<Vec<_>>().join("\n");
@@ -62,13 +66,14 @@ pub(crate) async fn switchover(
     }
 }
 
-/// Makes a replica the leader where nobody leads: Patroni itself lets nobody lead that may lack a commit.
+/// Promotes a replica when the cluster has no leader. Patroni does not automatically promote a replica that may lack
+/// commits.
 pub(crate) async fn failover(run: &Run<'_>, node: &NodeName) -> Result<(), ApplyError> {
     let body = Some(json!({"candidate": node}));
     match call::patroni(run, node, msg!("promoting the replica to leader"), "POST", "/failover", body, SWITCHOVER_LIMIT)
         .await
     {
-        // Patroni did not see the end of it in its time: who leads then says more.
+        // Patroni timed out waiting for the result, so the health check decides.
         Err(ApplyError::Step(failure)) if failure.code == 503 => {}
         answer => drop(answer?),
     }
@@ -83,6 +88,7 @@ async fn wait_for_synchronous_standby(run: &Run<'_>) -> Result<(), ApplyError> {
     Ok(())
 }
 
+/// Makes one attempt, with the health checks before and after it.
 async fn try_switchover(
     run: &Run<'_>,
     action: &Action,
@@ -91,26 +97,28 @@ async fn try_switchover(
 ) -> Result<(), ApplyError> {
     let requested = action.origin == Origin::Operator;
     health::all_members_healthy(run, 60).await?;
-    // A moment without an answer is no other leader.
-    let leads = health::current_leader(run).await?;
+    // This waits for an election, so a missing response is not mistaken for a change of leader.
+    let current = health::current_leader(run).await?;
     let cluster_state = state::query(run).await;
-    if leads != *leader {
-        // The lead moved by itself meanwhile, which restarted the former leader; mostly with what it waited for, but before its new packages.
+    if current != *leader {
+        // A failover has already restarted the previous leader. It needs another restart if its packages were upgraded
+        // since, or a parameter is still pending.
         let mut actions = run.observation.plan.actions.iter();
         let upgraded = actions.any(|one| one.verb() == Verb::Upgrade && one.node() == Some(leader));
         if upgraded || cluster_state.pending.contains(leader) {
             server::restart(run, leader).await?;
         }
         health::all_members_healthy(run, 90).await?;
-        // Whoever named a node, and gives no other reason, wants that one to lead.
+        // An operator who named a candidate wants exactly that node as the leader.
         return match to {
-            Some(to) if requested && *to != leads => {
-                Err(ApplyError::Moved(msg!("{leads} became the leader in the meantime, instead of {to}")))
-            }
+            Some(to) if requested && *to != current => Err(ApplyError::Moved(msg!(
+                "{leads} became the leader in the meantime, instead of {to}",
+                leads = current
+            ))),
             _ => Ok(()),
         };
     }
-    // Where no setting is the reason, there is none that Patroni has to learn of before.
+    // Patroni must have the new parameters before the restart. An operator's request changes none.
     if !requested {
         server::wait_for_pending_restart(run, leader).await?;
     }
@@ -119,7 +127,7 @@ async fn try_switchover(
     let began = Instant::now();
     match health::all_members_recovered(run, 120).await {
         Err(error) if requested => Err(error),
-        // The lead stays where it is; the settings that the former leader does not start with go back.
+        // The new leader stays. The parameters with which the previous leader does not start are rolled back.
         Err(error) => Err(settings::roll_back_parameters(run, action, leader, error).await),
         Ok(()) => {
             let redundant_ms = millis(began.elapsed());
@@ -129,7 +137,7 @@ async fn try_switchover(
     }
 }
 
-/// The switchover itself; returns for how long a client could not write, if that was measured.
+/// Performs the switchover. Returns the write outage in milliseconds, if it was measured.
 async fn switch_leader(
     run: &Run<'_>,
     leader: &NodeName,
@@ -138,23 +146,24 @@ async fn switch_leader(
 ) -> Result<Option<u64>, ApplyError> {
     let host = run.host(leader)?;
     sql::checkpoint(run, leader).await?;
-    step(run.events, host, Command::new("mark-handover", msg!("preparing the switchover"), MARK)).await?;
-    let asked = async {
+    step(run.events, host, Command::new("mark-handover", msg!("preparing the switchover"), ALLOW_FAST_STOP)).await?;
+    let request = async {
         match request_switchover(run, leader, candidate, cluster_state).await {
-            // Patroni did not see the end of it in its time: who leads then says more.
+            // Patroni timed out waiting for the result, so the health check decides.
             Err(ApplyError::Step(failure)) if failure.code == 503 && !patroni_declined(&failure) => Ok(None),
             answer => answer.map(|answer| answer.gap_ms),
         }
     };
-    let moved = tokio::try_join!(asked, call::follow(run, candidate, Some(leader)));
-    // It ends by itself too.
+    let moved = tokio::try_join!(request, call::follow(run, candidate, Some(leader)));
+    // A failure is harmless, because the marker expires.
     let _ = host
         .run(&Command::new("unmark-handover", msg!("cleaning up after the switchover"), "rm -f /run/quorate-handover"))
         .await;
     moved.map(|(gap_ms, ())| gap_ms)
 }
 
-/// Asks Patroni, from a host that neither leads nor shall, if there is one: a client there loses its connection and nothing else.
+/// Sends the request to the leader's Patroni. It is sent from a host that is neither leader nor candidate, if there is
+/// one, so that the measured outage is that of an ordinary client.
 async fn request_switchover(
     run: &Run<'_>,
     leader: &NodeName,
@@ -163,34 +172,34 @@ async fn request_switchover(
 ) -> Result<Answer, ApplyError> {
     let third = run.fleet.hosts().find(|host| host.name != *leader && host.name != *candidate);
     let host = third.map_or_else(|| run.host(candidate), Ok)?;
-    // A cluster that was not turned to TLS yet, or back, speaks as before.
+    // The running Patroni may still use the previous TLS setting.
     let scheme = if cluster_state.api_in_the_clear.contains(leader) { "http" } else { "https" };
     let url = run.url(Endpoint::Patroni, leader)?;
     let place = url.split_once(':').map_or(&*url, |(_, place)| place);
-    let mut asked = json!({
+    let mut request = json!({
         "method": "POST",
         "url": format!("{scheme}:{place}/switchover"),
         "body": {"leader": leader, "candidate": candidate},
         "login": true,
         "timeout": SWITCHOVER_LIMIT.as_secs(),
     });
-    asked["client"] = client(run.context);
+    request["client"] = outage_probe(run.context);
     let title = msg!("requesting the switchover from {leader} to {candidate}");
     call::answered(
         run.events,
         host,
         call::python(run.observation, "switchover", host, title, HANDOVER, &[]),
-        &asked,
+        &request,
         SWITCHOVER_LIMIT,
     )
     .await
 }
 
-/// How a client logs in through the VIP, and what it writes there.
-fn client(context: &RunContext<'_>) -> Value {
+/// Returns the connection parameters and the statement of the client that measures the outage.
+fn outage_probe(context: &RunContext<'_>) -> Value {
     let cluster = context.cluster;
     let password = context.secrets.get(&SecretName::Probe).map(Secret::expose);
-    // Without a value, psycopg leaves it out.
+    // psycopg omits a parameter whose value is null.
     let certificate = cluster.own_roles_show_certificates().then_some(patroni::CLIENT_CERTIFICATE);
     let statement = format!(
         "INSERT INTO {} (id, token, at) VALUES (2, 'switchover', now()) ON CONFLICT (id) DO UPDATE SET at = excluded.at",
@@ -212,7 +221,8 @@ fn client(context: &RunContext<'_>) -> Value {
     })
 }
 
-/// Returns whether Patroni did nothing: it refused at once, or looked at the members and stayed as it was (api.py, `poll_failover_result`).
+/// Returns whether Patroni changed nothing: it rejected the request, or gave up after checking the members (api.py,
+/// `poll_failover_result`).
 fn patroni_declined(failure: &StepFailure) -> bool {
     /// Patroni sends status 503 both for this result and for "status unknown", so only its response body tells them apart.
     const PATRONI_GAVE_UP: &str = "Switchover failed";

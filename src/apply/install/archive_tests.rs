@@ -1,4 +1,4 @@
-//! The scripts that download and judge archives on a host, run by the real shell, tar and awk.
+//! Tests the scripts that download and validate archives on a host, with the real shell, tar and awk.
 
 use std::io::Write as _;
 use std::path::Path;
@@ -113,7 +113,7 @@ fn a_host_refuses_what_is_no_archive_and_a_cut_one() {
     }
 }
 
-/// Runs the script with a folder of programs as its only PATH beside the tools that it needs.
+/// Runs the script with a PATH that has only the tools that it needs.
 fn fetch(order: &str, without: &[&str]) -> (Output, Option<Vec<u8>>) {
     fetch_with(order, without, &[])
 }
@@ -142,7 +142,7 @@ fn fetch_with(order: &str, without: &[&str], environment: &[(&str, &Path)]) -> (
     (output, std::fs::read(&out).ok())
 }
 
-/// A server on a loopback port that gives each path its bytes; it ends with the test's process.
+/// Starts a server on a loopback port that returns the bytes of each path. It runs until the test process exits.
 fn serve(files: Vec<(&'static str, Vec<u8>)>) -> String {
     let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let address = format!("http://{}", listener.local_addr().unwrap());
@@ -193,7 +193,7 @@ fn a_host_downloads_by_whatever_it_has_and_keeps_only_the_pinned_bytes() {
             assert_eq!((output.status.code(), kept), (Some(97), None), "{has}: {said}");
             assert!(said.contains(problem), "{has}: {said:?} instead of {problem:?}");
         }
-        // Wrong bytes end the search.
+        // A wrong checksum stops the script before it tries the next address.
         let (output, _) = fetch(&format!("{sum}\nx.tar.gz\n{server}/cut\n{server}/good\n"), without);
         assert_eq!(output.status.code(), Some(97), "{has}");
     }

@@ -1,4 +1,4 @@
-//! Gets every program that a host lacks: from the cache, or built once per system.
+//! Gets every missing program from the cache, or builds it once per system.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -23,20 +23,20 @@ use crate::host::{Command, Fleet, Host};
 use crate::message::msg;
 use crate::observe::{Events, RunContext};
 
-/// A compile on two slow cores takes minutes, not an hour.
+/// The time limit for one build, which takes minutes on two slow cores.
 const BUILD_LIMIT: Duration = Duration::from_secs(3600);
 
-/// What [`BUILD`] ends with when a download failed.
+/// The exit code of [`BUILD`] for a failed download.
 pub(crate) const NOT_FETCHED: i32 = 97;
 
 pub(crate) const BUILD: &str = concat!(include_str!("archive.sh"), include_str!("build.sh"));
 
 pub(crate) const FETCH: &str = include_str!("fetch.sh");
 
-/// Two builds on a host would end each other: the second one waits.
-const ALONE: &str = "mkdir -p /run/quorate && exec 9>>/run/quorate/build && flock -w 3600 9 && keep";
+/// Takes the host's build lock. Builds of two runs would terminate each other's processes.
+const BUILD_LOCK: &str = "mkdir -p /run/quorate && exec 9>>/run/quorate/build && flock -w 3600 9 && keep";
 
-/// A recipe with its inputs, and the hosts that need what it makes.
+/// A recipe with its inputs, and the hosts that need its program.
 pub(crate) struct Work {
     pub(crate) recipe: Recipe,
     inputs: Vec<Ingredient>,
@@ -50,12 +50,12 @@ impl Work {
     }
 }
 
-/// What hosts lack: programs that are at hand, and what each host is to build of the rest.
+/// The missing programs: those that are already built, and the builds for each host.
 #[derive(Default)]
 pub(crate) struct Order<'a> {
     programs: Programs,
     works: BTreeMap<&'a NodeName, (&'a Facts, Vec<Work>)>,
-    /// By system; no other run on this machine builds for it until they are closed.
+    /// The cache locks, by system. They keep other runs on this machine from building for it.
     locks: BTreeMap<String, File>,
 }
 
@@ -68,16 +68,16 @@ impl Order<'_> {
 
 /// One input of a recipe.
 enum Ingredient {
-    /// A text of ours.
+    /// A text that is embedded in quorate.
     Own(Vec<u8>),
     /// Downloaded and verified on this machine.
     File(Vec<u8>),
-    /// The sum, the name and the addresses: the host that builds downloads it.
+    /// The checksum, name and URLs of a file that the build host downloads.
     Order(String),
 }
 
 impl Ingredient {
-    /// Its word for `build.sh`, and its bytes.
+    /// Returns its kind for `build.sh`, and its bytes.
     fn word(&self) -> (&'static str, &[u8]) {
         match self {
             Self::Own(bytes) => ("own", bytes),
@@ -87,8 +87,8 @@ impl Ingredient {
     }
 }
 
-/// Finds what hosts lack in the cache, and downloads what the rest is built from: a wrong download ends the run before any host is
-/// touched.
+/// Looks up the missing programs in the cache, and downloads the sources of the others. A failed download therefore
+/// stops the run before any host is changed.
 pub(super) async fn order<'a>(
     context: &RunContext<'_>,
     events: &Events,
@@ -111,7 +111,7 @@ pub(super) async fn order<'a>(
             missing.push((recipe, users));
             continue;
         };
-        // Whoever can write to the cache must not be able to write to every host.
+        // Write access to the cache must not allow writing arbitrary files on the hosts.
         judge(&bytes, &recipe.system).map_err(|problem| ArtifactError::Archive { path, problem })?;
         hand_out(&mut order.programs, &programs::archive(&recipe, bytes), users.iter().map(|user| user.node));
     }
@@ -124,12 +124,13 @@ pub(super) async fn order<'a>(
     Ok(order)
 }
 
-/// How builds are given to hosts.
+/// Returns the conditions for assigning builds to hosts.
 pub(super) const fn spread(context: &RunContext<'_>, serves: bool) -> Spread {
     Spread { via: context.cluster.artifacts.via, serves }
 }
 
-/// The recipes of all that hosts lack, each once and with the hosts that need it, in the order of their keys; and what nobody has pinned.
+/// Returns the recipes of the missing programs with the hosts that need them, sorted by key, and an error for each
+/// version without a pinned checksum.
 pub(super) fn recipes<'a>(context: &RunContext<'_>, lacks: &[Missing<'a>]) -> (Vec<Wanted<'a>>, Vec<ArtifactError>) {
     let (mut wanted, mut unknown) = (BTreeMap::<String, Wanted<'a>>::new(), Vec::new());
     for lack in lacks {
@@ -146,7 +147,7 @@ pub(super) fn recipes<'a>(context: &RunContext<'_>, lacks: &[Missing<'a>]) -> (V
     (wanted.into_values().collect(), unknown)
 }
 
-/// Builds what is missing, on all hosts that have something to build at once; returns everything that was ordered, ready to ship.
+/// Runs the builds on all build hosts at once. Returns all programs of the order.
 pub(super) async fn make(
     context: &RunContext<'_>,
     fleet: &Fleet,
@@ -170,11 +171,11 @@ pub(super) async fn make(
     error::most_urgent(errors).map_or(Ok(programs), Err)
 }
 
-/// Waits until no other run on this machine builds for a system: it may be building the same. All runs take the systems in one order, so
-/// that none waits for one that waits.
+/// Waits until no other run on this machine builds for a system, because it may build the same programs. All runs lock
+/// the systems in the same order, which prevents a deadlock.
 async fn lock_cache(context: &RunContext<'_>, events: &Events, system: &str, path: &Path) -> Result<File, ApplyError> {
     let folder = context.store.folder(path)?;
-    // Where the file system knows no locks, both build.
+    // On a file system without locks, both runs build.
     let busy = || flock(&folder, FlockOperation::NonBlockingLockExclusive) == Err(Errno::WOULDBLOCK);
     if busy() {
         let wait = poll(Duration::MAX, Pace::Millis(500), async |_| Ok(Attempt::done_if(!busy(), ())));
@@ -184,7 +185,7 @@ async fn lock_cache(context: &RunContext<'_>, events: &Events, system: &str, pat
     Ok(folder)
 }
 
-/// Builds and keeps what one host is to build, after the packages that it needs for that.
+/// Installs the build dependencies on a host, runs its builds, and stores the results in the cache.
 async fn build_all(
     context: &RunContext<'_>,
     events: &Events,
@@ -193,17 +194,18 @@ async fn build_all(
     works: Vec<Work>,
     queue: &UpgradeQueue,
 ) -> Result<Vec<(Archive, Vec<NodeName>)>, ApplyError> {
-    let alone = Command::new("build-lock", msg!("waiting for other builds on this host"), ALONE).timeout(BUILD_LIMIT);
-    let holding = events.step(host.name.as_str(), alone.step.clone(), host.hold(&alone));
+    let build_lock =
+        Command::new("build-lock", msg!("waiting for other builds on this host"), BUILD_LOCK).timeout(BUILD_LIMIT);
+    let holding = events.step(host.name.as_str(), build_lock.step.clone(), host.hold(&build_lock));
     let (output, held) = holding.await.map_err(ApplyError::Lost)?;
     if held.is_none() {
-        return Err(ApplyError::Step(Box::new(failure(host, &alone, &output))));
+        return Err(ApplyError::Step(Box::new(failure(host, &build_lock, &output))));
     }
     let recipes: Vec<&Recipe> = works.iter().map(|work| &work.recipe).collect();
     let needs_downloader = works.iter().any(Work::downloads_on_host);
     build_tools::build_packages(context, events, host, facts, &recipes, needs_downloader, queue).await?;
-    // All at once: while one configures on one core or waits for the package index, another compiles. But packages are being installed too,
-    // two commands hold locks, and sshd may allow no more than a few.
+    // Concurrent builds keep the cores busy while one of them configures or downloads. sshd's session limit must leave
+    // room for the package installation and two locks.
     let at_once = facts.sessions.map_or(usize::MAX, |allowed| allowed.saturating_sub(3).max(1) as usize);
     let builds = works.into_iter().map(|Work { recipe, inputs, users }| async move {
         let bytes = build(context, events, host, &recipe, inputs).await?;
@@ -221,13 +223,13 @@ async fn build_all(
     built
 }
 
-/// What this machine downloads by.
+/// Returns the downloader of the control machine.
 pub(super) fn downloader(context: &RunContext<'_>) -> Downloader {
     let login = context.secrets.get(&SecretName::ProxyLogin).cloned();
     Downloader::new(context.cluster.artifacts.clone(), login, context.store.clone())
 }
 
-/// A recipe's inputs: downloaded and verified on this machine, or orders for the host that builds.
+/// Returns a recipe's inputs: downloaded and verified on this machine, or download instructions for the build host.
 async fn inputs(
     context: &RunContext<'_>,
     events: &Events,
@@ -258,7 +260,7 @@ async fn inputs(
     Ok(inputs)
 }
 
-/// Builds one program on a host, as an unprivileged user, in a folder that is removed afterwards.
+/// Builds one program on a host, as an unprivileged user, in a temporary directory.
 async fn build(
     context: &RunContext<'_>,
     events: &Events,
@@ -297,16 +299,16 @@ async fn build(
                     let said = output.errors().trim().replace('\n', "; ");
                     return Err(ArtifactError::Host { host: host.name.to_string(), file, said }.into());
                 }
-                // The archive would stand in the way of the compiler's last words.
-                let told = crate::host::Output { stdout: Vec::new(), ..output };
-                Err(ApplyError::Build { failure: Box::new(failure(host, &command, &told)) })
+                // Standard output is the archive, which would hide the compiler's errors.
+                let without_archive = crate::host::Output { stdout: Vec::new(), ..output };
+                Err(ApplyError::Build { failure: Box::new(failure(host, &command, &without_archive)) })
             }
         })
         .await?;
     Ok(output.stdout)
 }
 
-/// Notes an archive for every host that needs it.
+/// Assigns an archive to every host that needs it.
 fn hand_out<'a>(programs: &mut Programs, archive: &Archive, users: impl IntoIterator<Item = &'a NodeName>) {
     let root = &archive.program.root;
     programs.extend(users.into_iter().map(|user| ((user.clone(), root.clone()), archive.clone())));

@@ -140,7 +140,7 @@ fn platform(observation: &Observation, host: &Host) -> Result<&'static dyn Platf
     platform::of(&facts.os).map_err(|error| ApplyError::Bug(error.to_message()))
 }
 
-/// Installs everything except packages: accounts, programs, symbolic links, directories and SELinux settings.
+/// Installs everything except packages: accounts, programs, symbolic links, directories and security labels.
 async fn install_programs(run: &Run<'_>, host: &Host, programs: &Programs) -> Result<(), ApplyError> {
     let plan = run.node_plan(host);
     if !plan.accounts.is_empty() {

@@ -1,5 +1,4 @@
-//! The scripts that build and that put a program in its place, run by the real shell: what they take, what they leave, and
-//! what they end with.
+//! Tests the scripts that build and install a program, with the real shell.
 
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
@@ -10,7 +9,7 @@ use super::prepare::{PROGRAM, UNFIT};
 use crate::artifact::hostile::{archive, entry, file, mark};
 use crate::cluster::sha256;
 
-/// Runs a script with arguments and an input; `tools` is the first folder of its PATH.
+/// Runs a script with arguments and an input; `tools` is the first directory of its PATH.
 fn run(script: &str, args: &[&str], input: &[u8], tools: &Path) -> Output {
     let path = format!("{}:{}", tools.display(), std::env::var("PATH").unwrap_or_default());
     let mut child = Command::new("/bin/sh")
@@ -42,7 +41,7 @@ fn words(output: &Output) -> String {
     String::from_utf8_lossy(&output.stderr).into_owned()
 }
 
-/// A program of one line, in an archive for that system.
+/// Returns an archive for that system with a program of one line.
 fn program(line: &str, system: &str) -> Vec<u8> {
     let script = format!("#!/bin/sh\n{line}\n");
     archive(&[mark(system), entry("bin/tool", b'0', "0000755", "", script.as_bytes())])
@@ -102,12 +101,12 @@ fn a_program_is_put_in_its_place_only_if_it_is_whole_and_for_this_host_and_runs(
     let mut names: Vec<_> = std::fs::read_dir(&root).unwrap().map(|entry| entry.unwrap().file_name()).collect();
     names.sort();
     assert_eq!(names, [".quorate-build", ".quorate-sum", "bin"]);
-    // A worse one does not take the place of a good one.
+    // A failed installation does not replace a working program.
     place(&cases[0].0, &sha256(&cases[0].0));
     assert_eq!(std::fs::read_to_string(root.join(".quorate-sum")).unwrap().trim(), sha256(&good));
 }
 
-/// Stand-ins for what needs root: nothing is given away, and the account that builds is whoever runs this.
+/// Creates substitutes for the tools that need root, so the build runs as the current user.
 fn stand_ins(folder: &Path) -> PathBuf {
     let tools = folder.join("tools");
     std::fs::create_dir(&tools).unwrap();
@@ -121,7 +120,7 @@ fn stand_ins(folder: &Path) -> PathBuf {
     tools
 }
 
-/// Runs a build whose recipe says what it was given and makes an archive of that.
+/// Runs a build with a recipe and its inputs.
 fn build(recipe: &str, inputs: &[(&str, &[u8])]) -> Output {
     let folder = tempfile::tempdir().unwrap();
     let tools = stand_ins(folder.path());
@@ -169,13 +168,13 @@ fn a_host_that_can_not_have_its_download_says_so_by_its_own_exit_code() {
     assert_eq!((output.status.code(), output.stdout.len()), (Some(NOT_FETCHED), 0), "{}", words(&output));
     assert!(words(&output).contains("http://127.0.0.1:9/tool-1.0.tar.gz: "), "{}", words(&output));
     assert!(!words(&output).contains("root /opt"), "the recipe ran");
-    // A recipe that downloads by itself ends in the same way.
+    // A recipe's own download fails with the same exit code.
     let recipe = r#"/bin/sh "$QUORATE_FETCH" "$1" "$3/file" || exit 97"#;
     let output = build(recipe, &[("own", order.as_bytes())]);
     assert_eq!((output.status.code(), output.stdout.len()), (Some(NOT_FETCHED), 0), "{}", words(&output));
 }
 
-/// What a leader had not archived when it handed over is sent before its node leaves; where that fails, it stays.
+/// WAL that a previous leader has not archived is archived before its node is removed. If that fails, the node stays.
 #[test]
 fn wal_that_the_backups_lack_is_sent_before_a_node_leaves() {
     use std::os::unix::fs::PermissionsExt as _;
@@ -194,6 +193,6 @@ fn wal_that_the_backups_lack_is_sent_before_a_node_leaves() {
     assert!(send("exit 0", &sends).status.success() && !ready.exists());
     let refused = send("exit 0", "exit 1");
     assert!(!refused.status.success() && words(&refused).contains("journalctl -u quorate-backup"), "{refused:?}");
-    // A run that died has stopped the timer, or whoever does without.
+    // The timer was stopped by an interrupted run or by an operator.
     assert!(send("exit 3", "exit 1").status.success() && ready.exists());
 }

@@ -250,8 +250,8 @@ async fn needs(
             .into());
         }
         let known: BTreeSet<&str> = bundle.packages().map(|(name, _)| name).collect();
-        let told = output.text();
-        let files: Vec<&str> = told.lines().map(str::trim).filter(|line| !line.is_empty()).collect();
+        let stdout = output.text();
+        let files: Vec<&str> = stdout.lines().map(str::trim).filter(|line| !line.is_empty()).collect();
         match files.iter().find(|file| !known.contains(*file)) {
             Some(file) => Err(unfit(
                 bundle,

@@ -32,13 +32,13 @@ pub(crate) async fn offers(
         let title = msg!("checking the available PostgreSQL packages");
         // `apply` sets up repositories only where a package is missing.
         let (platform, server) = server_package(observation, host)?;
-        let archives = observation.desired.nodes.get(&host.name).map(|node| node.repositories.as_slice());
-        if let Some(archive) = archives.unwrap_or_default().iter().find(|one| one.args.contains(&server)) {
+        let repositories = observation.desired.nodes.get(&host.name).map(|node| node.repositories.as_slice());
+        if let Some(repository) = repositories.unwrap_or_default().iter().find(|one| one.args.contains(&server)) {
             proxy::with_certificates(
                 context,
                 events,
                 &[host],
-                packages::set_up_repository(context, events, host, platform, &queue, archive),
+                packages::set_up_repository(context, events, host, platform, &queue, repository),
             )
             .await
             .map_err(as_refusal)?;

@@ -1,4 +1,4 @@
-//! The scripts that ask for newer packages and install them, run by the real shell between made-up package managers.
+//! Tests the scripts that query and install newer packages, with the real shell and simulated package managers.
 
 use std::os::unix::fs::PermissionsExt as _;
 use std::process::Command;
@@ -6,7 +6,7 @@ use std::process::Command;
 use crate::cluster::{Os, OsFamily, PackageSource, Version};
 use crate::platform::{self, Platform};
 
-/// Runs a script on a package; `tools` are programs that it finds, by name. Whether it succeeds, and what it says.
+/// Runs a script for a package, with `tools` in its PATH. Returns whether it succeeded, and its output.
 fn run(script: &str, package: &str, tools: &[(&str, &str)]) -> (bool, String) {
     let folder = tempfile::tempdir().unwrap();
     let here = folder.path().to_str().unwrap();
@@ -70,13 +70,13 @@ END";
         let (done, said) = offers(related, POLICY);
         assert!(!done && said.contains(related), "{said}");
     }
-    // No archive is known to have it: any may.
+    // No repository is known to have the package, so any of them may.
     assert!(!offers("https://packages.example/tools", "[ $1 = policy ] || echo 'Version: 17.6-1'").0);
 }
 
 #[test]
 fn an_installed_package_is_no_archive() {
-    // On offer as soon as the archive is among apt's sources.
+    // The package is offered as soon as the repository is in apt's sources.
     let cache = r#"case $1 in
 policy) echo '  Candidate: 17.6-1.pgdg13+1' ;;
 *) [ ! -e "${0%/*}/pgdg.sources" ] || echo ' postgresql-17 | 17.6-1.pgdg13+1 | https://mirror.example/apt trixie-pgdg/main amd64 Packages' ;;

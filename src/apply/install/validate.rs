@@ -73,7 +73,7 @@ mod tests {
 
     use super::CERTIFICATES;
 
-    /// Makes two certificates of other keys, one of them long expired.
+    /// Creates valid, expired and mismatched certificates and chains.
     const MAKE: &str = r"
 for one in a b; do
     openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=$one -days 9 -keyout $one.key -out $one.crt
@@ -98,7 +98,7 @@ for one in shortened renewed; do cp chain.crt $one.crt; done
 cp leaf.crt .quorate-new-shortened.crt~
 cat chain.crt root.crt >.quorate-new-renewed.crt~";
 
-    fn judged(folder: &Path, files: [&str; 2]) -> String {
+    fn errors_of(folder: &Path, files: [&str; 2]) -> String {
         let account = Command::new("id").arg("-un").output().unwrap().stdout;
         let [certificate, key] = files.map(|file| folder.join(file).display().to_string());
         let output = Command::new("python3")
@@ -130,10 +130,10 @@ cat chain.crt root.crt >.quorate-new-renewed.crt~";
             (["text", "a.key"], "could not load the certificate and private key"),
             (["gone", "a.key"], "the postgres user could not read the file: No such file"),
         ] {
-            let said = judged(folder.path(), files);
+            let said = errors_of(folder.path(), files);
             assert!(said.contains(why) && why.is_empty() == said.is_empty(), "{files:?}: {said}");
         }
         std::process::Command::new("chmod").arg("644").arg(folder.path().join("a.key")).status().unwrap();
-        assert!(judged(folder.path(), ["a.crt", "a.key"]).contains("with mode 0600"));
+        assert!(errors_of(folder.path(), ["a.crt", "a.key"]).contains("with mode 0600"));
     }
 }

@@ -14,13 +14,14 @@ use crate::cluster::{Endpoint, NodeName};
 use crate::message::{Message, msg};
 use crate::observe::RunContext;
 
-/// How long the others may find themselves too unwell to take a member in: etcd wants to have seen all of them for five seconds.
+/// How long etcd may refuse a membership change. It requires that all members have been connected for five seconds.
 pub(super) const RETRY_LIMIT: Duration = Duration::from_secs(20);
 
-/// How they say so: one is away, one that was just added has not started yet, or the one that led has just left.
+/// etcd's errors for a temporary refusal: a member is down, a new member has not started yet, or the leader has just
+/// left.
 const REFUSALS: [&str; 3] = ["unhealthy cluster", "not enough started members", "no leader"];
 
-/// How long one request may take: to defragment some gigabytes takes its time.
+/// The time limit for one request. Defragmenting several gigabytes is slow.
 pub(super) const ETCD_LIMIT: Duration = Duration::from_secs(60);
 
 pub(super) async fn maintenance(
@@ -34,14 +35,14 @@ pub(super) async fn maintenance(
     Ok(serde_json::from_str(&answer).unwrap_or_default())
 }
 
-/// The members of etcd, as a node's own lists them.
+/// Returns the member list from a node's etcd.
 pub(super) async fn members(run: &Run<'_>, on: &NodeName) -> Result<Vec<Value>, ApplyError> {
     let answer = ask_etcd(run, on, msg!("listing the etcd members"), "/v3/cluster/member/list", &json!({})).await?;
     let list: Value = serde_json::from_str(&answer).unwrap_or_default();
     Ok(list.pointer("/members").and_then(Value::as_array).cloned().unwrap_or_default())
 }
 
-/// Changes the list of members; the others refuse that for some seconds after one of them came or went.
+/// Changes the membership, and retries while etcd refuses because a member has just joined or left.
 pub(super) async fn change_membership(
     run: &Run<'_>,
     on: &NodeName,
@@ -49,11 +50,11 @@ pub(super) async fn change_membership(
     verb: &str,
     body: &Value,
 ) -> Result<(), ApplyError> {
-    let asked = to_etcd(run, on, &format!("/v3/cluster/member/{verb}"), body)?;
+    let request = to_etcd(run, on, &format!("/v3/cluster/member/{verb}"), body)?;
     let host = run.host(on)?;
     let work = async {
         poll(RETRY_LIMIT, Pace::Millis(500), async |_| {
-            let result = call::tried(run.observation, host, title.clone(), &asked, ETCD_LIMIT).await;
+            let result = call::tried(run.observation, host, title.clone(), &request, ETCD_LIMIT).await;
             let refused = matches!(&result, Err(ApplyError::Step(failure)) if REFUSALS.iter().any(|text| failure.said.contains(text)));
             Ok(Attempt::done_if(!refused, result.map(drop)))
         })
@@ -62,7 +63,7 @@ pub(super) async fn change_membership(
     run.events.step(on.as_str(), title.clone(), work).await
 }
 
-/// Takes some of Patroni's keys out of the store.
+/// Deletes some of Patroni's keys from etcd.
 pub(crate) async fn delete_keys(run: &Run<'_>, on: &NodeName, keys: &[&str]) -> Result<(), ApplyError> {
     for key in keys {
         let title = msg!("deleting Patroni's key `{key}` from etcd");
@@ -71,13 +72,13 @@ pub(crate) async fn delete_keys(run: &Run<'_>, on: &NodeName, keys: &[&str]) -> 
     Ok(())
 }
 
-/// A key of Patroni, as the store takes it.
+/// Returns the full name of a Patroni key in Base64, as etcd's gateway expects it.
 fn encoded_key(context: &RunContext<'_>, name: &str) -> String {
     let cluster = context.cluster;
     STANDARD.encode(format!("/{}/{}/{name}", cluster.patroni.namespace, cluster.name))
 }
 
-/// One request to a node's own etcd.
+/// Sends one request to a node's etcd.
 pub(super) async fn ask_etcd(
     run: &Run<'_>,
     node: &NodeName,

@@ -1,4 +1,4 @@
-//! Takes a node out of a running cluster: its services stop for good, and the other voters forget it.
+//! Removes a node from a running cluster: stops and disables its services, and removes its etcd member.
 
 use super::membership;
 use crate::apply::error::ApplyError;
@@ -11,11 +11,11 @@ use crate::message::msg;
 use crate::observe::{Observation, RunContext};
 use crate::plan::Verb;
 
-/// Takes one node out. A host that is gone is only forgotten; one whose services run has to be stopped before, or it would take the VIP.
+/// Removes one node. The services of a reachable host are stopped first, or it could take the VIP.
 pub(crate) async fn leave(run: &Run<'_>, node: &NodeName) -> Result<(), ApplyError> {
     if let Some(host) = run.fleet.host(node) {
         if run.context.cluster.backup.is_some() {
-            let data = data_folder(run.observation, host);
+            let data = data_directory(run.observation, host);
             let send = Command::new("send-wal", msg!("archiving the remaining WAL"), include_str!("send-wal.sh"));
             step(run.events, host, send.arg(data).timeout(STOP_LIMIT)).await?;
         }
@@ -31,12 +31,12 @@ pub(crate) async fn leave(run: &Run<'_>, node: &NodeName) -> Result<(), ApplyErr
     membership::remove_member(run, other, node).await
 }
 
-fn data_folder(observation: &Observation, host: &Host) -> String {
+fn data_directory(observation: &Observation, host: &Host) -> String {
     let seen = observation.hosts.get(&host.name);
     seen.map(|seen| seen.folder(ComponentName::Postgresql).to_owned()).unwrap_or_default()
 }
 
-/// Stops all services of a host in order, also for its next boot: clients are sent away first, and its vote goes last.
+/// Returns the command that stops and disables all services of a host, those for clients first and etcd last.
 fn stop_and_disable(context: &RunContext<'_>, observation: &Observation, host: &Host) -> Command {
     let wanted = observation.desired.nodes.get(&host.name);
     let services = wanted.into_iter().flat_map(|wanted| wanted.services.iter().rev());
@@ -45,7 +45,7 @@ fn stop_and_disable(context: &RunContext<'_>, observation: &Observation, host: &
     let programs = seen.map(|seen| seen.programs.clone()).unwrap_or_default();
     Command::new("retire", msg!("stopping and disabling all services"), include_str!("../retire.sh"))
         .args([units.len().to_string(), "0".to_owned(), "0".to_owned()])
-        .args([context.cluster.vip.address.to_string(), programs, data_folder(observation, host)])
+        .args([context.cluster.vip.address.to_string(), programs, data_directory(observation, host)])
         .args(units)
         .timeout(STOP_LIMIT)
 }

@@ -12,12 +12,12 @@ use crate::cluster::NodeName;
 use crate::component::Aside;
 use crate::message::msg;
 
-/// By how many bytes the data of two members may differ that hold the same.
+/// The number of bytes by which the sizes of two members with the same data may differ.
 const SLACK: u64 = 4 << 20;
 
-/// Makes etcd demand a login, or none any more.
+/// Enables or disables etcd authentication.
 pub(crate) async fn switch_auth(run: &Run<'_>, aside: Aside) -> Result<(), ApplyError> {
-    // Of a new cluster none served when the run began, and all do by now.
+    // In a new cluster, no member was healthy when the run began, and all are by now.
     let serving = &run.observation.cluster_state.voters.serving;
     let Some(host) = run.fleet.hosts().min_by_key(|host| !serving.contains(&host.name)) else { return Ok(()) };
     step(run.events, host, call::aside(run.observation, host, aside).timeout(ETCD_LIMIT)).await.map(drop)
@@ -25,7 +25,7 @@ pub(crate) async fn switch_auth(run: &Run<'_>, aside: Aside) -> Result<(), Apply
 
 /// If etcd's database is full, compacts it, defragments each member and clears the alarm.
 pub(crate) async fn compact(run: &Run<'_>) -> Result<(), ApplyError> {
-    // All of them run by now, and one that was away has a full database too.
+    // All members are running by now. One that was down has a full database too.
     let members: Vec<&NodeName> = run.fleet.hosts().map(|host| &host.name).collect();
     let Some(first) = members.first().copied() else { return Ok(()) };
     if members_without_space(run, first).await?.is_empty() {
@@ -35,13 +35,13 @@ pub(crate) async fn compact(run: &Run<'_>) -> Result<(), ApplyError> {
     let revision = status.pointer("/header/revision").cloned().unwrap_or_default();
     let body = json!({"revision": revision, "physical": true});
     match client::ask_etcd(run, first, msg!("compacting etcd's revision history"), "/v3/kv/compaction", &body).await {
-        // Somebody, or a run that died, did it just before.
+        // An operator or an interrupted run has already compacted this revision.
         Err(ApplyError::Step(failure)) if failure.said.contains("compacted") => {}
         answer => drop(answer?),
     }
     let live = size_in_use(run, first).await?;
     for node in members {
-        // The first one has answered once it had forgotten. The others do so by and by, and only what is forgotten by then is given back.
+        // Only the first member has finished the compaction. Defragmentation frees only what a member has compacted.
         poll(RETRY_LIMIT, Pace::Millis(500), async |_| {
             Ok(Attempt::done_if(size_in_use(run, node).await? <= live + SLACK, ()))
         })
@@ -59,12 +59,12 @@ pub(crate) async fn compact(run: &Run<'_>) -> Result<(), ApplyError> {
 async fn size_in_use(run: &Run<'_>, on: &NodeName) -> Result<u64, ApplyError> {
     let status =
         client::maintenance(run, on, msg!("checking the size of etcd's database"), "status", &json!({})).await?;
-    // Numbers of 64 bits are texts there.
+    // The gateway encodes 64-bit numbers as strings.
     let size = status.get("dbSizeInUse").and_then(Value::as_str).and_then(|size| size.parse().ok());
     Ok(size.unwrap_or_default())
 }
 
-/// Returns the members, by their ids, that have raised the alarm that their database is full.
+/// Returns the ids of the members that have raised the NOSPACE alarm.
 async fn members_without_space(run: &Run<'_>, on: &NodeName) -> Result<Vec<Value>, ApplyError> {
     let alarms =
         client::maintenance(run, on, msg!("checking etcd's alarms"), "alarm", &json!({"action": "GET"})).await?;

@@ -1,4 +1,4 @@
-//! Starts members of etcd that have no data: those of a new cluster, and one that has lost it.
+//! Changes the membership of etcd: bootstrap, join, removal, recovery and leadership transfer.
 
 use std::time::Duration;
 
@@ -18,19 +18,20 @@ use crate::message::{Message, msg, phrase};
 use crate::observe::{Events, Observation};
 use crate::plan::{Action, Part, Verb};
 
-/// How long members may take to copy their data, some gigabytes at most, and to start with it.
+/// How long a member may take to copy several gigabytes of data and start.
 const RECOVERY_LIMIT: Duration = Duration::from_secs(300);
 
-/// Arguments: settings with which a member without data finds its cluster. Its unit starts an empty one only if this file is there.
-const JOINS: &str = r#"
+/// Writes the initial cluster settings for a member without data. Its unit starts an empty member only if this file
+/// exists. Arguments: the settings.
+const WRITE_INITIAL_CLUSTER: &str = r#"
 mkdir -p /run/quorate && printf 'ETCD_INITIAL_%s\n' "$@" >/run/quorate/etcd-joins"#;
 
-/// Whether a text has only what URLs of members have.
+/// Returns whether a text has only the characters of a peer URL.
 fn is_url(text: &str) -> bool {
     !text.is_empty() && text.chars().all(|one| one.is_ascii_alphanumeric() || "-.:/[]".contains(one))
 }
 
-/// Lets a member without data start as one of a new cluster; any other needs nothing.
+/// Allows a member without data to start as part of a new cluster. Does nothing for a member with data.
 pub(crate) async fn allow_bootstrap(events: &Events, observation: &Observation, host: &Host) -> Result<(), ApplyError> {
     let seen = observation.hosts.get(&host.name);
     if seen.and_then(|seen| seen.has_data(ComponentName::Etcd)) != Some(false) {
@@ -39,16 +40,18 @@ pub(crate) async fn allow_bootstrap(events: &Events, observation: &Observation, 
     step(
         events,
         host,
-        Command::new("etcd-joins", msg!("preparing etcd to bootstrap a new cluster"), JOINS).arg("CLUSTER_STATE=new"),
+        Command::new("etcd-joins", msg!("preparing etcd to bootstrap a new cluster"), WRITE_INITIAL_CLUSTER)
+            .arg("CLUSTER_STATE=new"),
     )
     .await
     .map(drop)
 }
 
-/// Puts a new member in the place of one that has lost its data: a member that forgot how it voted must not vote again.
+/// Adds a member, and removes its previous entry. A member that has lost its data has lost its votes, so it needs a new
+/// id.
 pub(crate) async fn join(run: &Run<'_>, node: &NodeName, part: &Part) -> Result<(), ApplyError> {
     let host = run.host(node)?;
-    let folder = run.context.cluster.etcd.data_dir.display().to_string();
+    let directory = run.context.cluster.etcd.data_dir.display().to_string();
     let seen = &run.observation.cluster_state;
     let state = if seen.voters.removed.contains(node) { "removed" } else { "listed" };
     let former = seen.is_stranger(node).then(|| ComponentName::Patroni.unit());
@@ -57,13 +60,13 @@ pub(crate) async fn join(run: &Run<'_>, node: &NodeName, part: &Part) -> Result<
         run.events,
         host,
         Command::new("empty-voter", msg!("stopping the previous etcd member"), script)
-            .args([folder, state.to_owned()].into_iter().chain(former))
+            .args([directory, state.to_owned()].into_iter().chain(former))
             .timeout(STOP_LIMIT),
     )
     .await?;
     let other = &other_healthy_voter(run, node).await?;
     let peer = run.url(Endpoint::EtcdPeer, node)?;
-    // All that are to join anew go first: some releases of etcd take nobody in while one of their members is away.
+    // The members that will join later are removed now: some etcd releases add no member while another one is down.
     let serving = state::query(run).await.voters.serving;
     let joins = |name: &str| {
         let joining =
@@ -72,12 +75,13 @@ pub(crate) async fn join(run: &Run<'_>, node: &NodeName, part: &Part) -> Result<
         waiting.any(|node| node.as_str() == name)
     };
     let mut added = false;
-    // Those that there are, and no others: a second one that has lost its data is not among them until its turn comes.
+    // The initial cluster must list exactly the current members, so it omits those that will join later.
     let mut cluster = vec![format!("{node}={peer}")];
     for member in client::members(run, other).await? {
         let is = |key: &str| member.pointer(key).and_then(Value::as_str).unwrap_or_default();
         if is("/name") != node.as_str() && is("/peerURLs/0") != peer && !joins(is("/name")) {
-            // Another host says this, and root reads it here. Names are compared by nobody; URLs have letters, digits and these.
+            // The URL comes from another host and goes into a file that root reads, so it is validated. etcd does not
+            // compare the names.
             let url = is("/peerURLs/0");
             if !is_url(url) {
                 return Err(ApplyError::Moved(msg!("the etcd member list on {other} contains an invalid peer URL")));
@@ -85,7 +89,7 @@ pub(crate) async fn join(run: &Run<'_>, node: &NodeName, part: &Part) -> Result<
             cluster.push(format!("member{}={url}", cluster.len()));
             continue;
         }
-        // One without a name was added by a run that died, and never started: it has nothing to forget.
+        // An entry without a name was added by an interrupted run and never started, so it is reused.
         if is("/name").is_empty() {
             added = true;
         } else {
@@ -107,39 +111,40 @@ pub(crate) async fn join(run: &Run<'_>, node: &NodeName, part: &Part) -> Result<
     step(
         run.events,
         host,
-        Command::new("etcd-joins", msg!("preparing etcd to join the existing cluster"), JOINS).args(settings),
+        Command::new("etcd-joins", msg!("preparing etcd to join the existing cluster"), WRITE_INITIAL_CLUSTER)
+            .args(settings),
     )
     .await?;
     service::start(run.events, host, ComponentName::Etcd, part).await?;
     wait_for_join(run, node, other).await
 }
 
-/// Lets the one member that has its data go on without the others.
+/// Restarts the surviving member as a single-member cluster.
 pub(crate) async fn recover(run: &Run<'_>, node: &NodeName) -> Result<(), ApplyError> {
-    // Somebody may have brought the others back while we asked.
+    // The other members may have been restored while the approval was pending.
     if !state::query(run).await.voters.serving.is_empty() {
         return Err(ApplyError::Stale(msg!("etcd has a leader again")));
     }
-    let folder = run.context.cluster.etcd.data_dir.display().to_string();
+    let directory = run.context.cluster.etcd.data_dir.display().to_string();
     let script = concat!(include_str!("../account.sh"), include_str!("recover-etcd.sh"));
-    let command = Command::new("alone", msg!("restarting etcd as a single-member cluster"), script).arg(folder);
+    let command = Command::new("alone", msg!("restarting etcd as a single-member cluster"), script).arg(directory);
     step(run.events, run.host(node)?, command.timeout(RECOVERY_LIMIT)).await.map(drop)
 }
 
-/// Returns a voter that serves; this run may have started it just now.
-async fn other_healthy_voter(run: &Run<'_>, than: &NodeName) -> Result<NodeName, ApplyError> {
-    let serves = |state: &ClusterState| state.voters.serving.iter().find(|other| *other != than).cloned();
+/// Waits for another healthy voting member. This run may have only just started it.
+async fn other_healthy_voter(run: &Run<'_>, except: &NodeName) -> Result<NodeName, ApplyError> {
+    let serves = |state: &ClusterState| state.voters.serving.iter().find(|other| *other != except).cloned();
     let found = serves(&state::wait_for(run, RECOVERY_LIMIT, |state| serves(state).is_some()).await?);
     found.ok_or_else(|| ApplyError::Gate {
-        until: msg!("a healthy etcd member that {node} can join", node = than),
+        until: msg!("a healthy etcd member that {node} can join", node = except),
         seconds: RECOVERY_LIMIT.as_secs(),
         missing: vec![Finding::down("etcd.health", "cluster", msg!("no other etcd voting member is healthy"))],
         journal: String::new(),
     })
 }
 
-/// Waits until a new member has found the others: before that, it takes no other list of them than the one that it was started with. One
-/// that they have never heard of counts as a voter that is down, so it is taken out again.
+/// Waits until a new member has joined, because the member list must not change before that. A member that never
+/// connects counts as a failed voter, so it is removed again.
 async fn wait_for_join(run: &Run<'_>, node: &NodeName, other: &NodeName) -> Result<(), ApplyError> {
     let has_joined = |state: &ClusterState| state.voters.serving.contains(node);
     let work = async { state::wait_for(run, ETCD_LIMIT, has_joined).await.map(|state| has_joined(&state)) };
@@ -151,7 +156,7 @@ async fn wait_for_join(run: &Run<'_>, node: &NodeName, other: &NodeName) -> Resu
     let open_port = msg!("Allow connections between the nodes on port {port}.");
     let text = msg!("the etcd members on {other} and {node} cannot reach each other");
     let alone = state::query(run).await.voters.serving.is_empty();
-    // With a second member that is down, one that was alone has no majority any more: nobody could take the new one out.
+    // A single member loses its quorum when a second one is added and does not start, so it cannot remove that one.
     let recover =
         alone.then(|| msg!("Then run `quorate etcd recover --survivor {other}`, followed by `quorate apply`."));
     let remedy = Message::sentences([open_port].into_iter().chain(recover));
@@ -166,7 +171,7 @@ async fn wait_for_join(run: &Run<'_>, node: &NodeName, other: &NodeName) -> Resu
     let members = client::members(run, other).await?;
     let Some(own) = members.iter().find(|member| is(member, "/peerURLs/0", &peer)) else { return Ok(()) };
     if own.get("name").is_some_and(|name| name != "") {
-        // The gate behind this says what it lacks.
+        // The member has connected. The next health check reports any remaining problem.
         return Ok(());
     }
     client::change_membership(
@@ -180,8 +185,8 @@ async fn wait_for_join(run: &Run<'_>, node: &NodeName, other: &NodeName) -> Resu
     Err(failed)
 }
 
-/// Tells the members by which URL one of them can be reached once it has restarted, if that is another one than before. Until then they
-/// still hear it: it calls them.
+/// Updates the peer URL of a member before the restart that changes it. Until then, the member stays connected through
+/// its own outgoing connections.
 pub(crate) async fn update_peer_url(run: &Run<'_>, node: &NodeName) -> Result<(), ApplyError> {
     let peer = run.url(Endpoint::EtcdPeer, node)?;
     let members = client::members(run, node).await?;
@@ -193,9 +198,9 @@ pub(crate) async fn update_peer_url(run: &Run<'_>, node: &NodeName) -> Result<()
     client::change_membership(run, node, msg!("updating the peer URL of the etcd member"), "update", &body).await
 }
 
-/// Moves etcd's lead to a follower before its leader is restarted.
+/// Transfers etcd's leadership to a follower before the leader is restarted.
 pub(crate) async fn transfer_leadership(run: &Run<'_>, leader: &NodeName) -> Result<(), ApplyError> {
-    // The list has those too that are down: to one of them etcd would wait in vain.
+    // The list includes members that are down, and a transfer to one of them would time out.
     let serving = state::query(run).await.voters.serving;
     let serves = |name: &str| name != leader.as_str() && serving.iter().any(|one| one.as_str() == name);
     let target = client::members(run, leader)
@@ -203,25 +208,25 @@ pub(crate) async fn transfer_leadership(run: &Run<'_>, leader: &NodeName) -> Res
         .into_iter()
         .find(|member| member.get("name").and_then(serde_json::Value::as_str).is_some_and(serves));
     let Some(id) = target.and_then(|member| member.get("ID").cloned()) else { return Ok(()) };
-    let asked = json!({"targetID": id});
+    let request = json!({"targetID": id});
     client::ask_etcd(
         run,
         leader,
         msg!("transferring the etcd leadership to another member"),
         "/v3/maintenance/transfer-leadership",
-        &asked,
+        &request,
     )
     .await?;
     let gate = component::of(ComponentName::Etcd).rollout.gate_after_change(Moment::Restarted);
     health::wait_for(run, Gate { until: phrase!("etcd to have a new leader"), seconds: 30, ..gate }, "etcd").await
 }
 
-/// Takes a node out of the members for good.
+/// Removes a node from etcd's member list.
 pub(super) async fn remove_member(run: &Run<'_>, on: &NodeName, node: &NodeName) -> Result<(), ApplyError> {
     let url = run.url(Endpoint::EtcdPeer, node).unwrap_or_default();
     for member in client::members(run, on).await? {
         let is = |key: &str, text: &str| member.pointer(key).and_then(Value::as_str) == Some(text);
-        // One that never started is listed without a name, and where it was to run may not be in the inventory any more.
+        // A member that never started has no name, and its address may no longer be in the inventory.
         let known = |node: &Node| run.url(Endpoint::EtcdPeer, &node.name).is_ok_and(|url| is("/peerURLs/0", &url));
         let nameless = member.get("name").is_none_or(|name| name == "");
         let stranger = nameless && !run.context.cluster.nodes.iter().any(known);

@@ -1,4 +1,5 @@
-//! Changes what serves, node by node: gate, change with a way back on the host itself, gate, confirm; or back it goes.
+//! Updates a running service: change it with a rollback timer on the host, run the health check, then confirm or roll
+//! back.
 
 use std::time::Duration;
 
@@ -21,16 +22,16 @@ use crate::message::{msg, phrase};
 use crate::observe::{Events, Observation};
 use crate::plan::{Action, ActionKind, Impact, Part};
 
-/// What a member does before it goes to another version ends by itself after 4 minutes.
-const STEP_LIMIT: Duration = Duration::from_secs(300);
+/// The time limit for preparing a version change. The program itself gives up after 4 minutes.
+const PREPARATION_LIMIT: Duration = Duration::from_secs(300);
 
-/// Stops a service for a while: the host starts it again if nobody does.
-const STAND_BACK: &str = r#"
+/// Stops a service, with a timer that starts it again if this run is interrupted.
+const STOP_TEMPORARILY: &str = r#"
 again=quorate-again-${1%.*}
 systemctl stop "$again.timer" 2>/dev/null
 systemd-run --quiet --collect --unit="$again" --on-active=150 systemctl start "$1" && systemctl stop "$1""#;
 
-const STAND_BY: &str =
+const START_AGAIN: &str =
     r#"systemctl start "$1" && { systemctl stop "quorate-again-${1%.*}.timer" 2>/dev/null || true; }"#;
 
 /// Updates a running service on one node, and rolls the change back if the health check fails.
@@ -42,41 +43,41 @@ pub(super) async fn change_node(
 ) -> Result<(), ApplyError> {
     let host = run.host(node)?;
     if update.method == Method::Restart {
-        // Nothing is restarted while something else is not well.
+        // A service is restarted only while it is healthy on all nodes.
         health::wait_without_logs(run, update.health_check()).await?;
         if update.component == ComponentName::Etcd {
             membership::update_peer_url(run, node).await?;
         }
     }
     if let Some(aside) = before_version_change(run.observation, update, node) {
-        step(run.events, host, call::aside(run.observation, host, aside).timeout(STEP_LIMIT)).await?;
+        step(run.events, host, call::aside(run.observation, host, aside).timeout(PREPARATION_LIMIT)).await?;
     }
     let stopped = transfer_duty(run, update, node).await?;
     let change = UnitChange {
         stays: is_irreversible(run.fleet, run.observation, update, node),
         ..update.unit_change(run, node, part)
     };
-    let mut done = apply_change(run.events, run.observation, update, host, &change).await;
-    let no_way_back = done.is_ok() && change.stays;
-    if done.is_ok() {
-        done = verify_node(run, update, host).await;
+    let mut result = apply_change(run.events, run.observation, update, host, &change).await;
+    let irreversible = result.is_ok() && change.stays;
+    if result.is_ok() {
+        result = verify_node(run, update, host).await;
     }
-    let done = match done {
-        Err(error) if !no_way_back => Err(rollback::roll_back(run, &[host], &change.unit, update, error).await),
-        Ok(()) if !no_way_back => step(run.events, host, host::confirm(&change.unit)).await.map(drop),
-        done => done,
+    let result = match result {
+        Err(error) if !irreversible => Err(rollback::roll_back(run, &[host], &change.unit, update, error).await),
+        Ok(()) if !irreversible => step(run.events, host, host::confirm(&change.unit)).await.map(drop),
+        result => result,
     };
     if let Some(holder) = stopped {
-        // However it went: this node has to be able to hold the VIP again.
+        // The node must be able to hold the VIP again, whatever the result was.
         start_again(run.events, host, holder).await?;
         health::wait_without_logs(run, component::of(holder).rollout.gate_after_change(Moment::Restarted)).await?;
     }
-    done
+    result
 }
 
 /// Returns the preparation for a restart that changes the version of an etcd member.
 fn before_version_change(observation: &Observation, update: &Update<'_>, node: &NodeName) -> Option<Aside> {
-    let runs = observation
+    let running = observation
         .cluster_state
         .voters
         .versions
@@ -84,10 +85,10 @@ fn before_version_change(observation: &Observation, update: &Update<'_>, node: &
         .filter(|_| update.method == Method::Restart && update.component == ComponentName::Etcd)?;
     let programs = &observation.desired.nodes.get(node)?.programs;
     let wanted = programs.iter().find(|program| program.component == update.component)?.version;
-    etcd::before_version_change(*runs, wanted)
+    etcd::before_version_change(*running, wanted)
 }
 
-/// Makes a change on one host, with what its service is told before and after a reload.
+/// Applies a change on one host. A reload of HAProxy has additional steps before and after it.
 async fn apply_change(
     events: &Events,
     observation: &Observation,
@@ -106,27 +107,29 @@ async fn apply_change(
     Ok(())
 }
 
-/// Whether this is the last voter that goes to another minor release: its former program would not start on what all of them agree on then.
+/// Returns whether this restart upgrades the last etcd member to a new minor version. The cluster version then rises,
+/// and the previous program would no longer start.
 fn is_irreversible(fleet: &Fleet, observation: &Observation, update: &Update<'_>, node: &NodeName) -> bool {
     let restarts =
         |other: &&Action| matches!(&other.kind, ActionKind::Restart(change) if change.component == update.component);
     let is_last = observation.plan.actions.iter().rfind(restarts).is_some_and(|last| last.id == update.action_id);
     let wanted = observation.desired.nodes.get(node);
     let wanted = wanted.and_then(|wanted| wanted.programs.iter().find(|one| one.component == update.component));
-    let runs = observation.cluster_state.voters.versions.get(node);
-    let line = |version: &Version| (version.major(), version.minor());
-    // Who goes back to what the others run may turn round again. Who is away holds the others' common version down.
+    let running = observation.cluster_state.voters.versions.get(node);
+    let series = |version: &Version| (version.major(), version.minor());
+    // A downgrade stays reversible. So does an upgrade while a member is unreachable, which keeps the cluster version
+    // low.
     is_last
         && fleet.left_out().is_empty()
         && update.component == ComponentName::Etcd
-        && wanted.map(|wanted| wanted.version).zip(runs).is_some_and(|(new, old)| line(&new) > line(old))
+        && wanted.map(|wanted| wanted.version).zip(running).is_some_and(|(new, old)| series(&new) > series(old))
 }
 
-/// Waits until all is well after a change on one host.
+/// Runs the health checks after a change on one host.
 async fn verify_node(run: &Run<'_>, update: &Update<'_>, host: &Host) -> Result<(), ApplyError> {
-    // Before there is a cluster, nobody can be asked whether its nodes reach each other.
-    let nobody = update.component.is_firewall() && !run.had_leader();
-    if update.method == Method::Write || nobody {
+    // The connections between the nodes cannot be checked before the cluster exists.
+    let is_new_firewall = update.component.is_firewall() && !run.had_leader();
+    if update.method == Method::Write || is_new_firewall {
         return Ok(());
     }
     if update.component == ComponentName::Patroni {
@@ -144,18 +147,18 @@ pub(super) async fn change_all_nodes(run: &Run<'_>, update: &Update<'_>) -> Resu
     let results =
         join_all(changes.iter().map(|(host, change)| apply_change(run.events, run.observation, update, host, change)))
             .await;
-    let mut done: Result<(), ApplyError> = results.into_iter().collect();
-    if done.is_ok() {
-        done = health::wait_without_logs(run, update.health_check()).await;
+    let mut result: Result<(), ApplyError> = results.into_iter().collect();
+    if result.is_ok() {
+        result = health::wait_without_logs(run, update.health_check()).await;
     }
-    match done {
+    match result {
         Ok(()) => on_all(run.fleet, |host| async { step(run.events, host, host::confirm(unit)).await.map(drop) }).await,
         Err(error) => Err(rollback::roll_back(run, &hosts, unit, update, error).await),
     }
 }
 
 async fn start_again(events: &Events, host: &Host, holder: ComponentName) -> Result<(), ApplyError> {
-    let start = Command::new("start", msg!("starting {service}", service = holder), STAND_BY).arg(holder.unit());
+    let start = Command::new("start", msg!("starting {service}", service = holder), START_AGAIN).arg(holder.unit());
     step(events, host, start).await.map(drop)
 }
 
@@ -184,11 +187,11 @@ async fn transfer_duty(
         let text = msg!("{node} now holds the VIP, and the approved plan does not include moving the VIP");
         return Err(ApplyError::Moved(text));
     }
-    let stop = Command::new("stop", msg!("stopping {service}", service = holder), STAND_BACK).arg(holder.unit());
+    let stop = Command::new("stop", msg!("stopping {service}", service = holder), STOP_TEMPORARILY).arg(holder.unit());
     step(run.events, run.host(node)?, stop).await?;
-    let left = Gate::new(phrase!("the VIP to move to another node"), Scope::Everything, &["vip.holder"], 20);
-    if let Err(error) = health::wait_without_logs(run, left).await {
-        // Nobody else can: better here than nowhere.
+    let vip_moved = Gate::new(phrase!("the VIP to move to another node"), Scope::Everything, &["vip.holder"], 20);
+    if let Err(error) = health::wait_without_logs(run, vip_moved).await {
+        // No other node took the VIP, so this node takes it back.
         start_again(run.events, run.host(node)?, holder).await?;
         return Err(error);
     }
@@ -197,20 +200,20 @@ async fn transfer_duty(
 
 #[cfg(test)]
 mod tests {
-    use super::{STAND_BACK, STAND_BY};
+    use super::{START_AGAIN, STOP_TEMPORARILY};
 
     #[test]
-    fn a_service_that_stands_back_is_started_again_by_its_host() {
+    fn a_temporary_stop_sets_a_timer_that_starts_the_service() {
         let run = |script: &str| {
-            // A function's name has no hyphen.
+            // The name of a shell function cannot contain a hyphen.
             let calls = "systemctl() { echo \"$@\"; }; systemd_run() { echo run \"$@\"; }";
             let script = format!("{calls}\n{}", script.replace("systemd-run", "systemd_run"));
             let output = std::process::Command::new("sh").args(["-c", &script, "sh", "x.service"]).output().unwrap();
             String::from_utf8(output.stdout).unwrap()
         };
-        let calls = run(STAND_BACK);
+        let calls = run(STOP_TEMPORARILY);
         let timer = "run --quiet --collect --unit=quorate-again-x --on-active=150 systemctl start x.service\n";
         assert!(calls.ends_with(&format!("{timer}stop x.service\n")), "{calls}");
-        assert_eq!(run(STAND_BY), "start x.service\nstop quorate-again-x.timer\n");
+        assert_eq!(run(START_AGAIN), "start x.service\nstop quorate-again-x.timer\n");
     }
 }

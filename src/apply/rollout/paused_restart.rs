@@ -14,28 +14,28 @@ use crate::cluster::ComponentName;
 use crate::component::patroni;
 use crate::host::{self, Host};
 
-/// Restarts Patroni on all nodes named while the cluster is paused: PostgreSQL runs on.
+/// Restarts Patroni on the nodes of the update, one at a time, in maintenance mode.
 pub(super) async fn restart_patroni(run: &Run<'_>, update: &Update<'_>) -> Result<(), ApplyError> {
     let mut changes = update.unit_changes(run)?;
     let hosts: Vec<&Host> = changes.iter().map(|(host, _)| *host).collect();
-    // A member may not stream for want of what this brings it: a password that was changed while it was away.
-    let well = |host: &Host| run.observation.cluster_state.is_well(&host.name);
-    let excused = if hosts.iter().all(|host| well(host)) {
+    // A replica may need this change to stream again, such as a password that changed while it was unreachable.
+    let healthy = |host: &Host| run.observation.cluster_state.is_well(&host.name);
+    let ignored = if hosts.iter().all(|host| healthy(host)) {
         health::pending_findings(run.observation)
     } else {
         patroni::OF_REPLICAS
     };
-    health::wait_ignoring(run, patroni::all_well(60), excused, ComponentName::Patroni.as_str()).await?;
+    health::wait_ignoring(run, patroni::all_well(60), ignored, ComponentName::Patroni.as_str()).await?;
     let leader = health::current_leader(run).await?;
     pause::pause_with_timer(run, &leader).await?;
     let unit = &ComponentName::Patroni.unit();
     let result = async {
-        // Replicas first, those that do not stream first of all, each until it answers again; a bad one stops the rest.
-        changes.sort_by_key(|(host, _)| (host.name == leader, well(host)));
+        // Unhealthy replicas come first and the leader last. The first failure stops the rest.
+        changes.sort_by_key(|(host, _)| (host.name == leader, healthy(host)));
         for (host, change) in changes {
             let restart = async {
                 step(run.events, host, change.command()).await?;
-                health::wait_ignoring(run, update.health_check(), excused, update.component.as_str()).await
+                health::wait_ignoring(run, update.health_check(), ignored, update.component.as_str()).await
             };
             if host.name == leader {
                 let (restarted, held) = tokio::join!(restart, call::hold_up(run, &leader));
@@ -56,7 +56,8 @@ pub(super) async fn restart_patroni(run: &Run<'_>, update: &Update<'_>) -> Resul
             }
         }
         Err(lost @ ApplyError::Lost(_)) => {
-            // That host takes its change back by itself, and needs the pause for it: the hosts end that later. The others do it now.
+            // The lost host rolls back on its timer and needs maintenance mode for that, so the hosts' timers end it
+            // later. The other hosts roll back now.
             join_all(hosts.iter().map(|host| step(run.events, host, host::undo_now(unit)))).await;
             return Err(lost);
         }
@@ -66,7 +67,7 @@ pub(super) async fn restart_patroni(run: &Run<'_>, update: &Update<'_>) -> Resul
         (Err(ApplyError::RolledBack { action, place, cause }), Err(again)) => {
             Err(ApplyError::RollbackFailed { action, place, cause, again: Box::new(again) })
         }
-        // Why the change failed says more than what that does to the end of the pause.
+        // A failure of the change takes precedence over a failure to end maintenance mode.
         (outcome, resumed) => outcome.and(resumed),
     }
 }

@@ -1,4 +1,4 @@
-//! Removes from a node what the inventory does not ask for any more.
+//! Removes the services and files that the inventory no longer needs.
 
 use crate::apply::error::ApplyError;
 use crate::apply::run::Run;
@@ -14,7 +14,7 @@ pub(super) async fn remove_files(run: &Run<'_>, node: &NodeName, part: &Part) ->
     let files: Vec<String> = part.files.iter().map(|file| file.path.clone()).collect();
     let mut units: Vec<String> = files.iter().filter_map(|path| plan::unit(path)).map(str::to_owned).collect();
     plan::stop_order(&mut units);
-    // Neither the VIP nor the database stops with them.
+    // The three empty arguments mean that neither the VIP nor PostgreSQL is stopped.
     let command = Command::new(
         "retire",
         msg!("removing services and files that the inventory no longer needs"),

@@ -13,7 +13,7 @@ use crate::component::{self, Moment, patroni};
 use crate::host::{self, Host};
 use crate::message::Message;
 
-/// Takes a change back on some hosts, and says how that went.
+/// Rolls back a change on some hosts. Returns the error for the user, which says whether the rollback succeeded.
 pub(super) async fn roll_back(
     run: &Run<'_>,
     hosts: &[&Host],
@@ -22,11 +22,11 @@ pub(super) async fn roll_back(
     error: ApplyError,
 ) -> ApplyError {
     if matches!(error, ApplyError::Lost(_)) {
-        // The host can't be reached or answers no more; it takes the change back by itself.
+        // The host is unreachable, and rolls back on its timer.
         return error;
     }
     if update.component == ComponentName::Patroni {
-        // Patroni cannot apply its former file while a parameter of the node locks it out.
+        // Patroni cannot apply its previous file while a parameter of the node prevents its login.
         let nodes = run.context.cluster.nodes.iter().filter(|node| update.parts.contains_key(&node.name));
         let names: Vec<&str> = nodes.flat_map(|node| node.parameters.keys()).map(Identifier::as_str).collect();
         settings::unlock_logins(run, hosts.iter().copied(), &names).await;
@@ -37,19 +37,19 @@ pub(super) async fn roll_back(
             .into_iter()
             .collect();
     let moment = if update.method == Method::RestartPaused { Moment::RestartedPaused } else { Moment::Restarted };
-    let judged = match undone {
-        // Who streams is judged once the pause has ended.
+    let verified = match undone {
+        // Replication is checked after maintenance mode has ended.
         Ok(_) if moment == Moment::RestartedPaused => {
             let gate = component::of(update.component).rollout.gate_after_change(moment);
             health::wait_ignoring(run, gate, patroni::OF_REPLICAS, update.component.as_str()).await
         }
         Ok(_) => verify_previous_files(run, hosts, update.component, moment).await,
-        // Lost on the way back: it takes the change back by itself.
+        // The host became unreachable during the rollback, and finishes it on its timer.
         Err(lost @ ApplyError::Lost(_)) => return lost,
         Err(error) => Err(error),
     };
     let (place, cause) = (Message::list(hosts.iter().map(|host| Message::verbatim(&host.name))), Box::new(error));
-    match judged {
+    match verified {
         Ok(()) => ApplyError::RolledBack { action: update.action_id.to_owned(), place, cause },
         Err(again) => {
             ApplyError::RollbackFailed { action: update.action_id.to_owned(), place, cause, again: Box::new(again) }
@@ -57,7 +57,7 @@ pub(super) async fn roll_back(
     }
 }
 
-/// Waits until all is well with the former files, and the services have read them.
+/// Waits until the service has loaded its previous files and is healthy.
 async fn verify_previous_files(
     run: &Run<'_>,
     hosts: &[&Host],
