@@ -78,7 +78,7 @@ pub async fn warnings(cluster: &Cluster) -> Result<(Option<NodeName>, Vec<Findin
     fleet.close().await;
     let responded = outputs.iter().filter(|(_, output)| output.success() && !output.stdout.is_empty());
     let servers: Vec<(&NodeName, Database)> =
-        responded.map(|(node, output)| (node, Database::from(output.text()))).collect();
+        responded.filter_map(|(node, output)| Some((node, Database::parse(&output.text()).ok()?))).collect();
     let Some((leader, _)) = servers.iter().find(|(_, server)| !server.in_recovery) else {
         return Ok((None, Vec::new()));
     };

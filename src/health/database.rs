@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde::Deserialize;
 use serde_json::Value;
 
 use super::{Available, Contents, Guc, Objects, Prepared, Replication, Verifier, plain};
@@ -11,8 +10,7 @@ use super::{Available, Contents, Guc, Objects, Prepared, Replication, Verifier, 
 const NAMED_TABLES: usize = 20;
 
 /// All that one PostgreSQL says of itself: the answer to `database.sql`.
-#[derive(Debug, Clone, Default, PartialEq, Deserialize)]
-#[serde(from = "String")]
+#[derive(Debug, Clone, Default, PartialEq)]
 pub struct Database {
     /// Whether it is a standby.
     pub in_recovery: bool,
@@ -108,11 +106,15 @@ pub struct Own {
     pub value: String,
 }
 
-impl From<String> for Database {
-    fn from(answer: String) -> Self {
+impl Database {
+    /// Parses the output of `database.sql`, which has one JSON array per row.
+    ///
+    /// # Errors
+    /// A row is invalid. Skipping it would report a standby as a primary, or its slots as absent.
+    pub fn parse(answer: &str) -> Result<Self, serde_json::Error> {
         let mut database = Self::default();
-        for line in answer.lines() {
-            let row: Vec<Value> = serde_json::from_str(line).unwrap_or_default();
+        for line in answer.lines().filter(|line| line.starts_with('[')) {
+            let row: Vec<Value> = serde_json::from_str(line)?;
             let mut fields = row.iter().map(field_text);
             let kind = fields.next().unwrap_or_default();
             let mut field = || fields.next().unwrap_or_default();
@@ -145,7 +147,7 @@ impl From<String> for Database {
                 "connectable" => database.contents.total = field().split_whitespace().count(),
                 "contents" => database.add_contents(field(), &field()),
                 "scan_failed" => drop(database.contents.failed.insert(field(), field())),
-                "replication" => database.replication = serde_json::from_str(&field()).unwrap_or_default(),
+                "replication" => database.replication = serde_json::from_str(&field())?,
                 "hba" => database.hba.push(field()),
                 "refused" => database.refused = Some((field(), field())),
                 "transaction" => {
@@ -169,7 +171,7 @@ impl From<String> for Database {
                 _ => {}
             }
         }
-        database
+        Ok(database)
     }
 }
 
@@ -208,7 +210,7 @@ mod tests {
     fn what_a_role_has_written_is_no_answer_of_the_server() {
         let rows = r#"["server", true]
 ["own", null, "app", "application_name=x\n[\"server\", false]\n[\"own\", null, \"postgres\", \"work_mem=1\"]"]"#;
-        let database = Database::from(rows.to_owned());
+        let database = Database::parse(rows).unwrap();
         assert!(database.in_recovery);
         let [own] = &database.own[..] else { panic!("{:?}", database.own) };
         assert_eq!((own.role.as_str(), own.database.as_str(), own.name.as_str()), ("app", "", "application_name"));
@@ -216,6 +218,6 @@ mod tests {
         // A log's prefix may have tabs.
         let prefix =
             r#"["parameter", "log_line_prefix", "\t%m", null, "string", "sighup", "configuration file", "%m"]"#;
-        assert_eq!(Database::from(prefix.to_owned()).parameters["log_line_prefix"].setting, "\t%m");
+        assert_eq!(Database::parse(prefix).unwrap().parameters["log_line_prefix"].setting, "\t%m");
     }
 }

@@ -98,10 +98,10 @@ pub struct Probe {
     #[serde(default = "not_asked")]
     pub shown: Told<BTreeMap<String, CertificateFault>>,
     /// What its PostgreSQL says of itself, if it was asked.
-    #[serde(default)]
+    #[serde(default, deserialize_with = "database")]
     pub postgresql: Option<Told<Database>>,
     /// What it says of its backups, if it was asked that alone.
-    #[serde(default)]
+    #[serde(default, deserialize_with = "database")]
     pub backups: Option<Told<Database>>,
     /// Who changes it at this moment, as the lock has it: a [`Run`](super::Run), or nothing.
     #[serde(default = "not_asked")]
@@ -153,12 +153,25 @@ pub struct Http {
     pub body: Value,
 }
 
+/// Parses the rows of a server. An invalid row makes this answer unknown, and leaves the host's other answers intact.
+fn database<'a, D: serde::Deserializer<'a>>(told: D) -> Result<Option<Told<Database>>, D::Error> {
+    Ok(Option::<Told<String>>::deserialize(told)?.map(|told| match told {
+        Told::Ok(rows) => Database::parse(&rows).map_or_else(|error| Told::Error(error.to_string()), Told::Ok),
+        Told::Error(error) => Told::Error(error),
+    }))
+}
+
 /// The probe hands a body on as it is: to decode it here costs the host nothing.
 fn decoded<'a, D: serde::Deserializer<'a>>(text: D) -> Result<Value, D::Error> {
     Ok(serde_json::from_str(&String::deserialize(text)?).unwrap_or(Value::Null))
 }
 
 impl Http {
+    /// Returns whether the request succeeded and its body is a JSON object. Any other body must not be read as an empty one.
+    pub fn is_readable(&self) -> bool {
+        self.status == 200 && self.body.is_object()
+    }
+
     /// A field of the body as text; etcd writes 64-bit numbers as strings and leaves zero fields out.
     pub fn text(&self, field: &str) -> String {
         match self.body.pointer(field) {

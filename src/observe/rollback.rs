@@ -54,10 +54,15 @@ impl RollbackTarget {
         let records = all_or_error(fleet.ask_all(|_| generations::record(number)).await)?;
         let mut inventories: BTreeSet<String> = inventories.values().map(Output::text).collect();
         let inventory = inventories.pop_first().filter(|_| inventories.is_empty());
+        // The record has the software versions, so a rollback without it would install the default versions.
+        let is_readable = |record: &String| serde_json::from_str::<serde_json::Value>(record).is_ok();
+        let record = records.values().map(Output::text).find(is_readable).ok_or_else(|| {
+            ObserveError::Unreadable(msg!("could not read the record of configuration generation {number} on any host"))
+        })?;
         Ok(Self {
             number,
             inventory: inventory.ok_or(RollbackError::HostsDisagree(number))?,
-            record: records.values().next().map(Output::text).unwrap_or_default(),
+            record,
             current_record: newest.record.clone(),
         })
     }

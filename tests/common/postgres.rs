@@ -10,7 +10,7 @@ use serde_json::Value;
 /// Every parameter of a real PostgreSQL 17.
 pub(crate) fn gucs() -> &'static BTreeMap<String, Guc> {
     static GUCS: std::sync::LazyLock<BTreeMap<String, Guc>> = std::sync::LazyLock::new(|| {
-        Database::from(include_str!("../fixtures/host/database-installed.txt").to_owned()).parameters
+        Database::parse(include_str!("../fixtures/host/database-installed.txt")).unwrap().parameters
     });
     &GUCS
 }

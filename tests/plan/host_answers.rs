@@ -101,7 +101,7 @@ fn a_real_host_says_what_was_done_to_it() {
 
 #[test]
 fn a_real_host_says_in_what_it_differs() {
-    let database = Database::from(DATABASE.to_owned());
+    let database = Database::parse(DATABASE).unwrap();
     let guc = |name: &str| &database.parameters[name];
     let buffers = guc("shared_buffers");
     assert_eq!((buffers.setting.as_str(), buffers.unit.as_str(), buffers.kind.as_str()), ("771328", "8kB", "integer"));

@@ -123,7 +123,7 @@ impl Lab {
         Wanted { dcs: &self.dcs, hba: &self.hba }
     }
 
-    fn judged(&self) -> Vec<Finding> {
+    pub(crate) fn judged(&self) -> Vec<Finding> {
         judge(&self.cluster, self.wanted(), &self.probes(), Scope::Everything)
     }
 

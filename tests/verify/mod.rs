@@ -4,3 +4,4 @@ mod applications;
 mod backup_health;
 pub(crate) mod findings;
 mod replication;
+mod unreadable;

@@ -149,7 +149,13 @@ async fn install_programs(run: &Run<'_>, host: &Host, programs: &Programs) -> Re
             .await?;
     }
     for program in &plan.programs {
-        let Some(archive) = programs.get(&(host.name.clone(), program.root.clone())) else { continue };
+        let archive = programs.get(&(host.name.clone(), program.root.clone())).ok_or_else(|| {
+            ApplyError::Bug(msg!(
+                "{program} was not built or downloaded for {host}",
+                program = program.component,
+                host = host.name
+            ))
+        })?;
         let title = msg!("installing {program} {version}", program = program.component, version = program.version);
         let build = component::of(program.component).render.build(program.method);
         let command = Command::new("ship-program", title, PROGRAM)

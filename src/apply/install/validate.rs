@@ -20,7 +20,8 @@ const REHEARSAL_LIMIT: Duration = Duration::from_secs(300);
 /// Tests the new parameters and `pg_hba.conf` rules on a temporary instance, with the host's own libraries.
 pub(super) async fn parameters(run: &Run<'_>, host: &Host) -> Result<(), ApplyError> {
     let (cluster, observation) = (run.context.cluster, run.observation);
-    let Some((seen, node)) = observation.hosts.get(&host.name).zip(cluster.node(&host.name)) else { return Ok(()) };
+    let (seen, node) =
+        observation.hosts.get(&host.name).zip(cluster.node(&host.name)).ok_or_else(|| unobserved(host))?;
     let changes = Changes {
         parameters: observation.plan.settings.parameters().map(|(name, _)| name.to_owned()).collect(),
         node_file: run.node_plan(host).files.iter().any(|file| file.path == patroni::CONFIGURATION),
@@ -39,10 +40,17 @@ pub(super) async fn parameters(run: &Run<'_>, host: &Host) -> Result<(), ApplyEr
     as_validation_error(step(run.events, host, command.stdin(input).timeout(REHEARSAL_LIMIT)).await)
 }
 
+fn unobserved(host: &Host) -> ApplyError {
+    ApplyError::Bug(msg!("no system information was collected from {host}", host = host.name))
+}
+
 /// Validates the certificates that the inventory provides instead of the cluster's own, also on new hosts.
 pub(super) async fn certificates(run: &Run<'_>, host: &Host) -> Result<(), ApplyError> {
     let files = postgresql::certificates(run.context.cluster, &host.name, &run.observation.desired.dcs);
-    let (false, Some(seen)) = (files.is_empty(), run.observation.hosts.get(&host.name)) else { return Ok(()) };
+    if files.is_empty() {
+        return Ok(());
+    }
+    let seen = run.observation.hosts.get(&host.name).ok_or_else(|| unobserved(host))?;
     let title = msg!("validating PostgreSQL's TLS certificates");
     let folder = seen.folder(ComponentName::Postgresql);
     let changes = run.node_plan(host).files.iter().any(|file| file.component == ComponentName::Patroni)

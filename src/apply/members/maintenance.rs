@@ -19,15 +19,19 @@ const SLACK: u64 = 4 << 20;
 pub(crate) async fn switch_auth(run: &Run<'_>, aside: Aside) -> Result<(), ApplyError> {
     // In a new cluster, no member was healthy when the run began, and all are by now.
     let serving = &run.observation.cluster_state.voters.serving;
-    let Some(host) = run.fleet.hosts().min_by_key(|host| !serving.contains(&host.name)) else { return Ok(()) };
+    let host = run.fleet.hosts().min_by_key(|host| !serving.contains(&host.name)).ok_or_else(no_host)?;
     step(run.events, host, call::aside(run.observation, host, aside).timeout(ETCD_LIMIT)).await.map(drop)
+}
+
+fn no_host() -> ApplyError {
+    ApplyError::Bug(msg!("no host is connected"))
 }
 
 /// If etcd's database is full, compacts it, defragments each member and clears the alarm.
 pub(crate) async fn compact(run: &Run<'_>) -> Result<(), ApplyError> {
     // All members are running by now. One that was down has a full database too.
     let members: Vec<&NodeName> = run.fleet.hosts().map(|host| &host.name).collect();
-    let Some(first) = members.first().copied() else { return Ok(()) };
+    let first = members.first().copied().ok_or_else(no_host)?;
     if members_without_space(run, first).await?.is_empty() {
         return Ok(());
     }

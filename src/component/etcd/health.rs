@@ -9,7 +9,7 @@ use crate::health::{Answers, ClusterState, Http, Probe, Told, Voters};
 
 /// The answer of an HTTP question if it was a good one.
 pub(super) fn good(told: &Told<Http>) -> Option<&Http> {
-    told.ok().filter(|http| http.status == 200)
+    told.ok().filter(|http| http.is_readable())
 }
 
 /// Whether this node's etcd completes a linearizable read. One whose database is full says that it is not well, but reads, votes and renews
@@ -42,10 +42,10 @@ pub(super) fn place(url: &str) -> &str {
     url.split_once("://").map_or(url, |(_, place)| place)
 }
 
-/// Returns the members as one that serves lists them; none if nobody does.
+/// Returns the members according to the first healthy member that returned its list. It is empty if the list is unknown.
 fn listed<'a>(answers: &Answers<'a>) -> &'a [Value] {
-    let serving = answers.values().copied().find(|probe| healthy(probe)).and_then(|probe| good(&probe.etcd_members));
-    serving.and_then(|http| http.body.pointer("/members")?.as_array()).map_or(&[], Vec::as_slice)
+    let mut healthy = answers.values().copied().filter(|probe| healthy(probe));
+    healthy.find_map(|probe| good(&probe.etcd_members)?.body.pointer("/members")?.as_array()).map_or(&[], Vec::as_slice)
 }
 
 /// Returns how many members must agree: a majority of those that the serving ones list, which may be fewer or more than the inventory has nodes.

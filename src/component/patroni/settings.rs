@@ -70,7 +70,7 @@ pub(super) fn judge(wanted: &Value, answers: &Answers<'_>) -> Finding {
             msg!("Patroni's dynamic configuration was not checked: the expected values depend on an unreachable host"),
         );
     }
-    let Some(live) = answers.values().filter_map(|probe| probe.patroni_config.ok()).find(|http| http.status == 200)
+    let Some(live) = answers.values().filter_map(|probe| probe.patroni_config.ok()).find(|http| http.is_readable())
     else {
         return Finding::degraded(
             "patroni.settings",

@@ -33,7 +33,7 @@ pub(super) fn fill_state(cluster: &Cluster, answers: &Answers<'_>, cluster_state
     cluster_state.settings = answers
         .values()
         .filter_map(|probe| probe.patroni_config.ok())
-        .find(|http| http.status == 200)
+        .find(|http| http.is_readable())
         .map(|http| http.body.clone());
     for member in best.and_then(|probe| fresh_view(probe, answers)).unwrap_or_default() {
         if member.state != "stopped" {

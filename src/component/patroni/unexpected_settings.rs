@@ -68,7 +68,7 @@ pub fn unexpected(wanted: &Value, live: &Value) -> Vec<Vec<String>> {
 /// Judges whether the DCS has such settings.
 pub(super) fn judge(wanted: &Value, answers: &Answers<'_>) -> Option<Finding> {
     const ID: &str = "patroni.commands";
-    let live = answers.values().filter_map(|probe| probe.patroni_config.ok()).find(|http| http.status == 200)?;
+    let live = answers.values().filter_map(|probe| probe.patroni_config.ok()).find(|http| http.is_readable())?;
     if wanted.is_null() {
         return None;
     }

@@ -205,7 +205,7 @@ mod tests {
 
     fn told(rows: &str) -> Archive {
         let row = |row: &str| serde_json::json!(row.split('|').collect::<Vec<_>>()).to_string();
-        Database::from(rows.lines().map(row).collect::<Vec<_>>().join("\n")).archive
+        Database::parse(&rows.lines().map(row).collect::<Vec<_>>().join("\n")).unwrap().archive
     }
 
     #[test]

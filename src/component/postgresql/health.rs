@@ -181,7 +181,7 @@ fn parameters(
     let (mut wrong, mut faults) = (Vec::new(), Vec::new());
     for (name, database) in told {
         let probe = answers.get(name);
-        let live = probe.and_then(|probe| probe.patroni_config.ok()).filter(|http| http.status == 200);
+        let live = probe.and_then(|probe| probe.patroni_config.ok()).filter(|http| http.is_readable());
         let waits = probe.and_then(|probe| patroni::own(probe)).is_some_and(|own| own.pending_restart);
         for one in deviations(cluster, name, wanted.dcs, live.map(|http| &http.body), database, waits) {
             let (parameter, running, wanted) = (one.name, one.running, one.wanted);

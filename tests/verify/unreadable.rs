@@ -1,0 +1,43 @@
+//! An answer that cannot be parsed is unknown. It is never read as empty.
+
+#![allow(clippy::unwrap_used, reason = "a test that cannot be set up has failed")]
+
+use quorate::health::{ClusterState, Level};
+use serde_json::{Value, json};
+
+use super::findings::Lab;
+use crate::common::look::name;
+
+fn state(lab: &Lab) -> ClusterState {
+    quorate::verify::cluster_state(&lab.cluster, &lab.probes())
+}
+
+#[test]
+fn an_unreadable_dynamic_configuration_is_unknown() {
+    assert!(state(&Lab::healthy()).settings.is_some());
+    assert_eq!(state(&Lab::healthy().set_on_all("/patroni_config/ok/body", &Value::Null)).settings, None);
+}
+
+#[test]
+fn an_unreadable_alarm_list_does_not_prove_that_etcd_has_no_alarms() {
+    let lab = Lab::healthy().set_on_all("/etcd_alarms/ok/body", &Value::Null);
+    let findings = lab.judged();
+    assert_eq!(findings.iter().find(|finding| finding.id == "etcd.alarms").unwrap().level, Level::Degraded);
+}
+
+#[test]
+fn the_member_list_comes_from_a_member_that_returned_it() {
+    let lab = Lab::healthy().set("db01", "/etcd_members", json!({"error": "timed out"}));
+    assert_eq!(state(&lab).voters.listed, 3);
+}
+
+#[test]
+fn a_server_with_an_invalid_row_is_unknown() {
+    let with_rows = |rows: &str| state(&Lab::healthy().set("db02", "/postgresql", json!({"ok": rows})));
+    assert!(with_rows(r#"["server", true]"#).databases[&name("db02")].in_recovery);
+    for rows in [r#"["server", tr"#, r#"["replication", {"slots": 1}]"#] {
+        let state = with_rows(rows);
+        assert!(!state.databases.contains_key(&name("db02")), "{rows}");
+        assert!(state.members.contains(&name("db02")), "the host's other answers still count");
+    }
+}
