@@ -1,17 +1,17 @@
-//! A plan in a file: what is to be done, bound to the inventory and to what was observed when it was made.
+//! A plan in a file, bound to the inventory and to the state of the cluster when it was saved.
 //!
-//! Whoever applies it later learns what has moved since. It holds no secret: whatever depends on one is in it as a salted sum
-//! of everything together. Process ids, clocks and lags are not in it: they move all the time and change no plan.
+//! The file contains no secrets, only salted checksums of values that depend on them. Process ids, clocks and lag are not recorded.
 
-use std::collections::{BTreeMap, BTreeSet};
+mod desired;
+mod fingerprint;
 mod labels;
 
-use std::fmt::Write as _;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::{Action, ObservedNode, Situation, host};
+use super::{Action, ObservedNode, Plan, Situation, host};
 use crate::cluster::{NodeName, sha256};
 use crate::component;
 use crate::message::{Message, Phrase, ToMessage, impl_error, msg, phrase};
@@ -46,6 +46,9 @@ pub struct SavedPlan {
     /// The settings, roles, databases and slots that each action is about, by its id. Plans of earlier releases do not have this field.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub subjects: Option<BTreeMap<String, BTreeSet<String>>>,
+    /// The salted checksums of all inputs, by node and subject. Plans of earlier releases do not have this field.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub fingerprint: Option<BTreeMap<String, Seen>>,
 }
 
 /// Why a text is no plan.
@@ -75,8 +78,9 @@ impl ToMessage for SavedPlanError {
 impl_error!(SavedPlanError);
 
 impl SavedPlan {
-    /// Takes down a plan. `inventory` is the inventory's text, `salt` some random word.
-    pub fn of(situation: Situation<'_>, actions: &[Action], inventory: &str, salt: &str) -> Self {
+    /// Records a plan. `inventory` is the inventory's text, and `salt` is a random string.
+    pub fn of(situation: Situation<'_>, plan: &Plan, inventory: &str, salt: &str) -> Self {
+        let actions = &plan.actions;
         let salted = |text: &str| sha256(format!("{salt}\n{text}").as_bytes());
         let mut observed: BTreeMap<String, Seen> = host::states(situation.hosts)
             .map(|(name, node)| (name.to_string(), of_node(situation, name, node, &salted)))
@@ -88,9 +92,10 @@ impl SavedPlan {
             cluster: situation.cluster.name.to_string(),
             inventory: sha256(inventory.as_bytes()),
             salt: salt.to_owned(),
-            desired: salted(&desired(situation)),
+            desired: salted(&desired::text(situation.desired)),
             observed,
-            actions: actions.iter().filter_map(|action| serde_json::to_value(action.json()).ok()).collect(),
+            actions: actions.iter().map(|action| serde_json::json!(action.json())).collect(),
+            fingerprint: Some(fingerprint::of(situation, plan, &salted)),
             subjects: Some(actions.iter().map(|action| (action.id.clone(), subjects(action))).collect()),
         }
     }
@@ -159,27 +164,17 @@ impl SavedPlan {
             && self.subjects.as_ref().zip(other.subjects.as_ref()).is_none_or(|(own, others)| own == others)
     }
 
-    /// What has moved since, by the same plan made `now` with the same salt; `None` if nothing has.
+    /// Describes the differences from the plan that is computed `now` with the same salt, if there are any.
     pub fn moved(&self, now: &Self) -> Option<Message> {
-        let nothing = Seen::new();
-        let mut moved = Vec::new();
-        let places: BTreeSet<&String> = self.observed.keys().chain(now.observed.keys()).collect();
-        for place in places {
-            let (before, after) =
-                (self.observed.get(place).unwrap_or(&nothing), now.observed.get(place).unwrap_or(&nothing));
-            let subjects: BTreeSet<&String> = before.keys().chain(after.keys()).collect();
-            for subject in subjects {
-                let (before, after) = (before.get(subject), after.get(subject));
-                if before != after {
-                    moved.push(labels::change(place, subject, before, after));
-                }
-            }
-        }
+        let mut moved = differences(&self.observed, &now.observed);
         if moved.is_empty() && self.desired != now.desired {
             moved.push(msg!("the generated configuration has changed since the plan was saved, because the secrets, the templates or quorate itself changed"));
         }
         if moved.is_empty() && !self.has_actions_of(now) {
             moved.push(msg!("the cluster now needs different actions than the plan contains"));
+        }
+        if let (true, Some(before), Some(after)) = (moved.is_empty(), &self.fingerprint, &now.fingerprint) {
+            moved = differences(before, after);
         }
         let more = moved.len().saturating_sub(NAMED);
         moved.truncate(NAMED);
@@ -194,22 +189,15 @@ fn subjects(action: &Action) -> BTreeSet<String> {
     action.why.iter().filter_map(|why| why.key.as_ref()).chain(slots).cloned().collect()
 }
 
-/// Everything that all nodes shall hold, as text. It depends on secrets, so it is kept as a sum alone.
-fn desired(situation: Situation<'_>) -> String {
-    let mut text = String::new();
-    for (name, node) in &situation.desired.nodes {
-        for file in &node.files {
-            let (sum, mode) = (file.content.sha256(), file.mode);
-            let _ = writeln!(text, "{name} {} {} {} {mode:o} {sum}", file.path, file.owner, file.group);
-        }
-        let _ = writeln!(text, "{name} {:?}", (&node.packages, &node.accounts, &node.directories));
-        let _ = writeln!(text, "{name} {:?}", (&node.programs, &node.services, &node.masked));
-    }
-    let _ = writeln!(text, "{}", situation.desired.dcs);
-    for (name, statements) in &situation.desired.roles {
-        let _ = writeln!(text, "{name} {}", statements.sha256());
-    }
-    text
+/// Describes each subject whose value differs.
+fn differences(before: &BTreeMap<String, Seen>, after: &BTreeMap<String, Seen>) -> Vec<Message> {
+    let subjects =
+        before.iter().chain(after).flat_map(|(place, seen)| seen.keys().map(move |subject| (place, subject)));
+    let difference = |(place, subject): (&String, &String)| {
+        let [before, after] = [before, after].map(|places| places.get(place)?.get(subject));
+        (before != after).then(|| labels::change(place, subject, before, after))
+    };
+    subjects.collect::<BTreeSet<_>>().into_iter().filter_map(difference).collect()
 }
 
 /// The subjects and values are part of the file format and must not be reworded. [`labels`] has their text for users.
@@ -283,6 +271,7 @@ mod tests {
             ]),
             actions: vec![serde_json::json!({"id": "db02/haproxy/reload"})],
             subjects: None,
+            fingerprint: None,
         }
     }
 

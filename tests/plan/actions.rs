@@ -934,7 +934,7 @@ fn links_that_are_not_there_come_before_the_unit_that_names_them() {
 fn saved(look: &Look) -> SavedPlan {
     let Look { cluster, desired, cluster_state, .. } = look;
     let situation = Situation { cluster, desired, hosts: &look.hosts(), cluster_state };
-    SavedPlan::of(situation, &look.plan().actions, "cluster: ha\n", "salt")
+    SavedPlan::of(situation, &look.plan(), "cluster: ha\n", "salt")
 }
 
 /// The actions and the cluster's observations are spelled as the previous release saved them.

@@ -8,3 +8,4 @@ mod host_answers;
 mod host_checks;
 mod preflight;
 mod removal;
+mod saved;

@@ -81,7 +81,7 @@ pub(crate) fn run(context: &Context, verb: &Plan) -> Result<ExitCode, Failure> {
 /// Returns the plan of an observation in the format of a plan file.
 pub(crate) fn saved(input: &RunInput, observation: &Observation, salt: &str) -> SavedPlan {
     let run = input.run_context();
-    SavedPlan::of(observation.situation(&run), &observation.plan.actions, &input.operator.inventory, salt)
+    SavedPlan::of(observation.situation(&run), &observation.plan, &input.operator.inventory, salt)
 }
 
 /// Reads a file that `plan -o` wrote.

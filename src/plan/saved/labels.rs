@@ -24,6 +24,11 @@ fn subject(key: &str) -> Message {
         "missing packages" => msg!("the list of missing packages"),
         "missing accounts" => msg!("the list of missing operating system accounts"),
         "missing confirmations of a run that died" => msg!("the list of unconfirmed changes"),
+        "target" => msg!("the checksum of the target state"),
+        "state" => msg!("the checksum of the host's state"),
+        "upgrades" => msg!("the checksum of the package upgrades"),
+        "members" => msg!("the checksum of the Patroni and etcd member lists"),
+        "changes" => msg!("the checksum of the planned changes"),
         name => Message::verbatim(name),
     }
 }
