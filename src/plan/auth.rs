@@ -1,50 +1,36 @@
-//! When the voters begin and cease to demand a login. A leader whose Patroni can't log in steps down, so the login is off from before the first
-//! Patroni changes its password until after the last one has. Certificates are demanded all along.
+//! When etcd authentication is disabled and enabled. A leader whose Patroni cannot log in demotes itself, so authentication is off
+//! while Patroni's password changes. Client certificates are required throughout.
 
 use super::{Action, ActionKind, Impact, Origin, Plan, Situation};
 use crate::cluster::{ComponentName, Tls};
 use crate::component::{etcd, patroni, rules};
 use crate::health::Login;
-use crate::message::{Message, msg};
+use crate::message::msg;
 
-/// Puts both around the other changes of a plan.
-pub(super) fn add(plan: &mut Plan, situation: Situation<'_>, origin: Origin) {
+/// Returns the actions that the other changes of a plan require.
+pub(super) fn actions(plan: &Plan, situation: Situation<'_>, origin: Origin) -> Vec<Action> {
     let name = ComponentName::Etcd;
     let nodes = &situation.desired.nodes;
     let wanted = nodes.values().all(etcd::can_log_in);
-    let started = plan.actions.iter().rposition(|action| action.starts(name)).map(|last| last + 1);
     let is_new = situation.hosts.values().all(|host| host.has_data(name) == Some(false));
     let login = situation.cluster_state.voters.login.or(is_new.then_some(Login::NotDemanded));
-    // Patroni's file changes everywhere; which of its keys do, a plan says only of those that run.
+    // A plan names the changed keys only for running members, so any rewrite of a stopped cluster may change the password.
     let rewritten = plan.nodes.values().all(|node| node.files.iter().any(|file| file.path == patroni::CONFIGURATION));
     let stopped = situation.cluster.tls != Tls::Off && situation.cluster_state.voters.serving.is_empty();
     let may_change = plan.touches(rules::LOGS_IN) || (stopped && rewritten);
-    let first = plan.actions.len() - plan.serving().count();
     let disable = match login {
         Some(Login::Accepted | Login::Refused) if !wanted => {
-            Some((first, msg!("Patroni will no longer log in to etcd with a password")))
+            Some(msg!("Patroni will no longer log in to etcd with a password"))
         }
-        Some(Login::Refused) => {
-            Some((first, msg!("Patroni's etcd password changes; client certificates are still required")))
-        }
-        // Without a majority nobody could say.
-        None => may_change.then(|| {
-            (
-                started.unwrap_or(first),
-                msg!("Patroni's etcd password may change; client certificates are still required"),
-            )
-        }),
-        Some(_) => None,
+        Some(Login::Refused) => Some(msg!("Patroni's etcd password changes; client certificates are still required")),
+        // Without a quorum, etcd cannot report whether authentication is enabled.
+        None if may_change => Some(msg!("Patroni's etcd password may change; client certificates are still required")),
+        _ => None,
     };
-    let action = |kind, why: Message| Action::new(kind, origin, Impact::None).because(why);
-    let disables = disable.is_some();
-    if let Some((at, why)) = disable {
-        plan.actions.insert(at, action(ActionKind::DisableAuth, why));
-    }
-    // The Patroni of a host that is away may not have the password.
-    let all_here = nodes.keys().all(|name| situation.host(name).is_some());
-    if wanted && all_here && (disables || login == Some(Login::NotDemanded)) {
-        plan.actions
-            .push(action(ActionKind::EnableAuth, msg!("Patroni is not yet restricted to its own keys in etcd")));
-    }
+    // The Patroni on an unreachable host may not have the password.
+    let all_reachable = nodes.keys().all(|name| situation.host(name).is_some());
+    let enable = (wanted && all_reachable && (disable.is_some() || login == Some(Login::NotDemanded)))
+        .then(|| msg!("Patroni is not yet restricted to its own keys in etcd"));
+    let changes = [(ActionKind::DisableAuth, disable), (ActionKind::EnableAuth, enable)];
+    changes.into_iter().filter_map(|(kind, why)| Some(Action::new(kind, origin, Impact::None).because(why?))).collect()
 }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
-use super::need::Parts;
+use super::need::Needs;
 use super::running::Running;
 use super::{Action, ActionKind, Impact, Origin, Reason, SettingsChange, Situation, Switchover, UnloggedTables};
 use crate::cluster::{Cluster, ComponentName, Durability, Node, NodeName};
@@ -42,7 +42,7 @@ impl Waits {
 fn pending_restarts<'a>(
     situation: Situation<'a>,
     change: &SettingsChange,
-    parts: &BTreeMap<NodeName, Parts>,
+    parts: &BTreeMap<NodeName, Needs>,
     running: &Running,
 ) -> BTreeMap<&'a NodeName, Waits> {
     let cluster_state = situation.cluster_state;
@@ -84,7 +84,7 @@ fn pending_restarts<'a>(
 pub(super) fn restarts(
     situation: Situation<'_>,
     change: &SettingsChange,
-    parts: &BTreeMap<NodeName, Parts>,
+    parts: &BTreeMap<NodeName, Needs>,
     running: &Running,
     origin: Origin,
 ) -> Vec<Action> {

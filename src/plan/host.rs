@@ -1,10 +1,11 @@
 //! One host as it was seen. All that looks find out about it stands in one place.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::Ipv4Addr;
 
 use super::{Applied, Forecast, Leftovers, LiveFiles, ObservedNode};
 use crate::cluster::{Cluster, ComponentName, Facts, NodeName};
-use crate::component::DataFolders;
+use crate::component::{DataFolders, keepalived};
 use crate::health::Survey;
 
 /// The hosts of a cluster, those too that could not be asked.
@@ -41,6 +42,16 @@ impl HostView {
     /// Returns a component's data folder; empty if it has none.
     pub fn folder(&self, component: ComponentName) -> &str {
         self.folders.get(&component).map_or("", String::as_str)
+    }
+
+    /// Returns whether the host answered, but its systemd did not. systemd reports a state even for a unit that does not exist.
+    pub(super) fn lacks_unit_states(&self) -> bool {
+        self.state.as_ref().is_some_and(|state| state.units.values().all(|unit| unit.active.is_empty()))
+    }
+
+    /// Returns the VRRP peers in the host's `keepalived.conf`. The file is read only if it differs from the target state.
+    pub(super) fn outdated_vrrp_peers(&self) -> Option<BTreeSet<Ipv4Addr>> {
+        keepalived::unicast_peers(self.live.get(keepalived::CONFIGURATION)?)
     }
 
     /// Returns whether a component's data is there; `None` if nobody knows.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::need::{Need, Parts, base, newer, restart};
+use super::need::{Need, Needs, base, newer, restart};
 use super::{Action, ActionKind, HostView, Impact, ObservedNode, Origin, Reason, Refusal, step};
 use crate::cluster::NodeName;
 use crate::component::rules::Cost;
@@ -161,11 +161,11 @@ pub(super) fn of(
     node: &ObservedNode,
     host: &HostView,
     cluster_state: &ClusterState,
-) -> (NodePlan, Parts, Vec<Refusal>) {
+) -> (NodePlan, Needs, Vec<Refusal>) {
     let database = cluster_state.databases.get(name);
     let state = |unit: &str| node.units.get(unit).cloned().unwrap_or_default();
     let mut plan = preparation(wanted, node);
-    let (mut parts, mut refused) = (Parts::new(), Vec::new());
+    let (mut parts, mut refused) = (Needs::new(), Vec::new());
     let ours = wanted.services.iter().map(|service| (service, true));
     for (service, ours) in ours.chain(wanted.reload_only_services.iter().map(|service| (service, false))) {
         let unit = state(&service.unit);

@@ -31,7 +31,7 @@ pub(super) struct Need {
 }
 
 /// The needs of one node, by component.
-pub(super) type Parts = BTreeMap<ComponentName, Need>;
+pub(super) type Needs = BTreeMap<ComponentName, Need>;
 
 impl Need {
     pub(super) fn takes(&mut self, cost: Cost, rule: Option<&'static Rule>, why: impl Into<Reason>) {

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use super::need::Parts;
+use super::need::Needs;
 use super::{Action, ActionKind, HBA_KEY, Impact, Origin, Reason, Situation};
 use crate::cluster::hba::normalized;
 use crate::cluster::{ComponentName, NodeName};
@@ -16,7 +16,7 @@ use crate::message::msg;
 pub(super) type Running = BTreeMap<NodeName, Vec<Deviation>>;
 
 /// Finds it. What `ALTER SYSTEM` did not set, Patroni writes anew when it is told to reload: that is added to what its part needs.
-pub(super) fn of(situation: Situation<'_>, parts: &mut BTreeMap<NodeName, Parts>) -> Running {
+pub(super) fn of(situation: Situation<'_>, parts: &mut BTreeMap<NodeName, Needs>) -> Running {
     let (cluster_state, desired) = (situation.cluster_state, situation.desired);
     // Before the store has a leader, Patroni waits for it and answers nobody.
     for name in cluster_state.mute.iter().filter(|_| cluster_state.voters.leader.is_some()) {

@@ -1,39 +1,41 @@
-//! The actions of one component on all nodes, in their order: what is broken first, what matters most last.
+//! The starts, reloads and restarts of one component, and the order of its nodes.
 
 use std::collections::BTreeMap;
 
-use super::need::{Need, Parts};
-use super::{Action, ActionKind, Impact, Origin, Part, Reason, Refusal, ServiceChange, Situation, Verb};
+use super::need::{Need, Needs};
+use super::{Action, ActionKind, Impact, Origin, Part, Reason, Refusal, ServiceChange, Situation};
 use crate::cluster::{ComponentName, NodeName};
 use crate::component::rules::{ClientEffect, Cost, Rule, VIP_MOVES};
 use crate::component::{self, keepalived};
 use crate::message::{ToMessage, msg, phrase};
 
-type Needs<'a> = Vec<(&'a NodeName, &'a Need)>;
+type NodeNeeds<'a> = Vec<(&'a NodeName, &'a Need)>;
 
-/// Starts, writes, reloads and restarts of a component. Patroni's come in two parts: it is started here; what its running
-/// members need follows once all of them run ([`patroni_files`]).
+/// Returns the action that ends the maintenance mode of an interrupted run. It is also needed if only the marker file remains,
+/// because a later pause by an operator would otherwise be attributed to quorate.
+pub(super) fn resume(situation: Situation<'_>) -> Option<Action> {
+    let why = if situation.cluster_state.paused {
+        msg!("an interrupted run left the cluster in maintenance mode")
+    } else {
+        msg!("an interrupted run left its maintenance mode marker file on a host")
+    };
+    let has_marker = situation.states().any(|node| node.undo.contains("pause"));
+    has_marker.then(|| Action::new(ActionKind::Resume, Origin::Repair, Impact::None).because(why))
+}
+
+/// Returns the actions of a component: the starts of its stopped instances, then the updates of the running ones.
 pub(super) fn actions(
     situation: Situation<'_>,
     component: ComponentName,
-    parts: &BTreeMap<NodeName, Parts>,
+    parts: &BTreeMap<NodeName, Needs>,
     bootstrap: Option<&NodeName>,
 ) -> Vec<Action> {
     let last = last(situation, component, parts);
     let needs = ordered(situation, component, parts, last);
     let mut actions = Vec::new();
-    // Also when only the marker file is left: otherwise a later pause by an operator would be taken for one by quorate.
-    if component == ComponentName::Patroni && ours(situation) {
-        let why = if situation.cluster_state.paused {
-            msg!("an interrupted run left the cluster in maintenance mode")
-        } else {
-            msg!("an interrupted run left its maintenance mode marker file on a host")
-        };
-        actions.push(Action::new(ActionKind::Resume, Origin::Repair, Impact::None).because(why));
-    }
-    let gone = super::voters::gone(situation, component);
+    let joining = super::voters::joining(situation, component);
     for (name, need) in &needs {
-        let joins = gone.get(*name);
+        let joins = joining.get(*name);
         if need.stopped || need.disabled.is_some() || joins.is_some() {
             let creates = component == ComponentName::Patroni && bootstrap == Some(*name);
             let (node, part) = ((*name).clone(), need.part.clone());
@@ -53,28 +55,14 @@ pub(super) fn actions(
             actions.push(action);
         }
     }
-    // The node that creates the database comes before those that copy it, and voters that have their data before those that join them.
-    actions.sort_by_key(|action| match action.verb() {
-        Verb::Resume | Verb::Bootstrap => 0,
-        Verb::Join => 2,
-        _ => 1,
-    });
-    if component != ComponentName::Patroni {
-        let needs: Needs<'_> = needs.into_iter().filter(|(name, _)| !gone.contains_key(*name)).collect();
-        actions.extend(running(component, &needs, last));
-    }
+    let running = needs.into_iter().filter(|(name, need)| !need.stopped && !joining.contains_key(*name));
+    actions.extend(updates(component, &running.collect(), last));
     actions
 }
 
-/// What running members of Patroni need: reloads, replicas first; one restart of all under a pause.
-pub(super) fn patroni_files(situation: Situation<'_>, parts: &BTreeMap<NodeName, Parts>) -> Vec<Action> {
-    let last = last(situation, ComponentName::Patroni, parts);
-    running(ComponentName::Patroni, &ordered(situation, ComponentName::Patroni, parts, last), last)
-}
-
-/// Returns the changes that all nodes have to get at once, where something else restarts the same service node by node: in between, nodes with and
-/// without them would not understand each other. Those that lead clients need not: a port of theirs is the clients' own business.
-pub(super) fn torn<'a>(name: &'a NodeName, parts: &'a Parts) -> impl Iterator<Item = Refusal> + 'a {
+/// Refuses a setting that must change on all nodes at once if another change restarts the service node by node, because the nodes
+/// would be incompatible in between. HAProxy is exempt: its instances do not communicate with each other.
+pub(super) fn rollout_conflicts<'a>(name: &'a NodeName, parts: &'a Needs) -> impl Iterator<Item = Refusal> + 'a {
     let together = |component: &ComponentName| *component != ComponentName::Haproxy;
     let needs = parts.iter().filter(move |(component, _)| together(component)).map(|(_, need)| need);
     needs.filter(|need| !need.stopped && need.cost == Some(Cost::Restart)).flat_map(move |need| {
@@ -92,8 +80,8 @@ pub(super) fn torn<'a>(name: &'a NodeName, parts: &'a Parts) -> impl Iterator<It
     })
 }
 
-fn running(component: ComponentName, needs: &Needs<'_>, last: Option<&NodeName>) -> Vec<Action> {
-    let running: Needs<'_> = needs.iter().filter(|(_, need)| !need.stopped).copied().collect();
+/// Returns the writes, reloads and restarts of running instances, the least disruptive first.
+fn updates(component: ComponentName, running: &NodeNeeds<'_>, last: Option<&NodeName>) -> Vec<Action> {
     let mut actions = Vec::new();
     for cost in [Cost::Write, Cost::Reload, Cost::Restart] {
         for (name, need) in running.iter().filter(|(_, need)| need.cost == Some(cost)) {
@@ -107,7 +95,7 @@ fn running(component: ComponentName, needs: &Needs<'_>, last: Option<&NodeName>)
                 _ => (ActionKind::Restart(change), restart_impact(component, last.is_none_or(|last| last == *name))),
             };
             let mut action = Action::new(kind, need.origin, impact);
-            fill(&mut action, name, need);
+            add_need(&mut action, name, need);
             if cost == Cost::Restart && impact == Impact::RestartReplica && keepalived::vip_depends_on(component) {
                 action = action.harmless_effect(msg!("clients are not affected: the VIP is on another node"));
             }
@@ -119,7 +107,7 @@ fn running(component: ComponentName, needs: &Needs<'_>, last: Option<&NodeName>)
         }
     }
     for cost in [Cost::ReloadTogether, Cost::RestartPaused] {
-        let concerned: Needs<'_> = running.iter().filter(|(_, need)| need.cost == Some(cost)).copied().collect();
+        let concerned: NodeNeeds<'_> = running.iter().filter(|(_, need)| need.cost == Some(cost)).copied().collect();
         if concerned.is_empty() {
             continue;
         }
@@ -130,14 +118,15 @@ fn running(component: ComponentName, needs: &Needs<'_>, last: Option<&NodeName>)
         };
         let mut action = Action::new(kind, Origin::Repair, impact);
         for (name, need) in concerned {
-            fill(&mut action, name, need);
+            add_need(&mut action, name, need);
         }
         actions.push(action);
     }
     actions
 }
 
-fn fill(action: &mut Action, name: &NodeName, need: &Need) {
+/// Adds the reasons, rules and effect of one node to an action.
+fn add_need(action: &mut Action, name: &NodeName, need: &Need) {
     action.origin = action.origin.max(need.origin);
     for why in &need.why {
         let why = if action.node().is_some() { why.clone() } else { why.clone().on(name) };
@@ -148,7 +137,7 @@ fn fill(action: &mut Action, name: &NodeName, need: &Need) {
             action.rules.push(rule.id);
         }
     }
-    // What clients have to do themselves is said before what they notice, and that before nothing.
+    // Of the costliest rules, prefer one that requires clients to change, then one that they notice.
     let weight = |rule: &&&Rule| (rule.cost, rule.clients == ClientEffect::MustChange, rule.noticed);
     if let Some(rule) = need.rules.iter().max_by_key(weight) {
         action.effect = rule.effect.to_message();
@@ -164,36 +153,31 @@ fn fill(action: &mut Action, name: &NodeName, need: &Need) {
     }
 }
 
-/// The VIP leaves its holder with some services; other restarts are noticed by nobody.
+/// Returns the impact of a restart. On the holder of the VIP, restarting HAProxy or keepalived moves the VIP.
 fn restart_impact(component: ComponentName, last: bool) -> Impact {
     if last && keepalived::vip_depends_on(component) { Impact::Switchover } else { Impact::RestartReplica }
 }
 
-/// A new address or port is the clients' own work; anything else moves the VIP at the worst.
-fn together_impact(concerned: &Needs<'_>) -> Impact {
+/// Returns the impact of a simultaneous reload: an outage if an address or port changes, and otherwise at most a move of the VIP.
+fn together_impact(concerned: &NodeNeeds<'_>) -> Impact {
     if concerned.iter().any(|(_, need)| must_change(need)) { Impact::Outage } else { Impact::Switchover }
 }
 
-/// Whether sessions end that a new value does not allow.
+/// Returns whether a new limit terminates sessions.
 fn ends_sessions(need: &Need) -> bool {
     need.rules.iter().any(|rule| rule.clients == ClientEffect::SessionsEnd)
 }
 
-/// Whether clients have to come by another address or port then.
+/// Returns whether clients must use another address or port.
 fn must_change(need: &Need) -> bool {
     need.rules.iter().any(|rule| rule.clients == ClientEffect::MustChange)
 }
 
-/// Whether the pause is one of ours: a run that pauses leaves its mark on a host until it has resumed.
-fn ours(situation: Situation<'_>) -> bool {
-    situation.states().any(|node| node.undo.contains("pause"))
-}
-
-/// Returns the node that matters most to a component: it is changed last.
+/// Returns the node that is changed last: the component's leader, or the holder of the VIP.
 fn last<'a>(
     situation: Situation<'a>,
     component: ComponentName,
-    parts: &BTreeMap<NodeName, Parts>,
+    parts: &BTreeMap<NodeName, Needs>,
 ) -> Option<&'a NodeName> {
     let now = component::of(component).rollout.changed_last(situation.cluster_state)?;
     let holds = keepalived::vip_depends_on;
@@ -208,15 +192,15 @@ fn last<'a>(
     }
 }
 
-/// The nodes in the order in which a component is changed: the inventory's, but the one that matters most comes last, and those whose replica does
-/// not stream come first. They may lack just what the change brings, and nothing goes on until all stream.
+/// Returns the nodes in the order of the inventory, except that `last` comes last and replicas that do not stream come first. The
+/// change may be what they lack, and the run cannot continue until all replicas stream.
 fn ordered<'a>(
     situation: Situation<'a>,
     component: ComponentName,
-    parts: &'a BTreeMap<NodeName, Parts>,
+    parts: &'a BTreeMap<NodeName, Needs>,
     last: Option<&NodeName>,
-) -> Needs<'a> {
-    let mut needs: Needs<'a> = situation
+) -> NodeNeeds<'a> {
+    let mut needs: NodeNeeds<'a> = situation
         .cluster
         .nodes
         .iter()

@@ -1,13 +1,13 @@
-//! Voters that have lost their data, or were taken out: another is brought in in their place, under the same name.
+//! Maintenance of etcd: members that must join, and the compaction of a full database.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Action, ActionKind, Hosts, Impact, Origin, Situation};
+use super::{Action, ActionKind, Hosts, Impact, Origin, Situation, Verb};
 use crate::cluster::{Cluster, ComponentName, NodeName};
 use crate::message::{Phrase, msg, phrase};
 
 /// Returns the nodes that must join the etcd cluster again, each with the reason. No other component has members that join.
-pub(super) fn gone(situation: Situation<'_>, component: ComponentName) -> BTreeMap<NodeName, Phrase> {
+pub(super) fn joining(situation: Situation<'_>, component: ComponentName) -> BTreeMap<NodeName, Phrase> {
     if component != ComponentName::Etcd {
         return BTreeMap::new();
     }
@@ -24,9 +24,10 @@ pub(super) fn gone(situation: Situation<'_>, component: ComponentName) -> BTreeM
     taken_out.chain(lost.map(|name| (name.clone(), why(&name)))).collect()
 }
 
-/// Returns the action that compacts a full database. Without a quorum no member reports that alarm, so a plan that `starts` members
+/// Returns the action that compacts a full database. Without a quorum no member reports that alarm, so a plan that starts members
 /// includes the action with a condition.
-pub(super) fn compaction(situation: Situation<'_>, starts: bool) -> Option<Action> {
+pub(super) fn compaction(situation: Situation<'_>, actions: &[Action]) -> Option<Action> {
+    let starts = actions.iter().any(|action| action.verb() == Verb::Start && action.starts(ComponentName::Etcd));
     let state = &situation.cluster_state.voters;
     let has_data = || situation.hosts.values().any(|host| host.has_data(ComponentName::Etcd) == Some(true));
     let condition = if state.full {
@@ -40,15 +41,14 @@ pub(super) fn compaction(situation: Situation<'_>, starts: bool) -> Option<Actio
     Some(action.because(condition).because(msg!("old revisions are discarded and each member is defragmented")))
 }
 
-/// Those whose folder is empty although the cluster exists. A host that was installed anew has lost our mark too, so the mark is asked of a
-/// host that holds the database.
+/// Returns the nodes whose etcd data directory is empty although the cluster exists.
 pub(super) fn lost(cluster: &Cluster, hosts: &Hosts) -> BTreeSet<NodeName> {
     let exists = exists(cluster, hosts);
     let empty = hosts.iter().filter(|(_, host)| exists && host.has_data(ComponentName::Etcd) == Some(false));
     empty.map(|(name, _)| name.clone()).collect()
 }
 
-/// Whether there is a cluster already: a host has its database.
+/// Returns whether a host has this cluster's database. A reinstalled host has neither the data nor the ownership marker.
 pub(super) fn exists(cluster: &Cluster, hosts: &Hosts) -> bool {
     hosts.values().any(|host| {
         let owner = host.state.as_ref().and_then(|node| node.owner.as_deref());

@@ -944,7 +944,9 @@ fn a_plan_saved_in_the_old_wording_is_still_valid() {
     look.cluster_state.pending.insert(name("db03"));
     look.cluster_state.vip_holder = None;
     let mut file = serde_json::to_value(saved(&look)).unwrap();
-    file.as_object_mut().unwrap().remove("subjects").unwrap();
+    for added_later in ["subjects", "fingerprint"] {
+        file.as_object_mut().unwrap().remove(added_later).unwrap();
+    }
     file["actions"] = json!([
         {"id": "db02/etcd/write", "node": "db02", "component": "etcd", "verb": "write", "impact": "none", "rules": [],
          "why": ["systemd has an older unit"], "effect": "no client notices"},
@@ -987,4 +989,32 @@ fn a_saved_plan_is_outdated_when_an_action_covers_another_parameter() {
     let plan = altered(&["work_mem"]);
     assert_eq!(plan.moved(&altered(&["work_mem"])), None);
     assert!(plan.moved(&altered(&["work_mem", "maintenance_work_mem"])).is_some());
+}
+
+/// A new node starts after the others have restarted; a known node starts first.
+#[test]
+fn only_the_peers_in_keepalived_conf_identify_a_new_node() {
+    let look = settled()
+        .has("db01", |_, host| host.units.get_mut("patroni.service").unwrap().restart_due = STARTED + 1.0)
+        .has("db03", |_, host| host.units.get_mut("patroni.service").unwrap().active = "inactive".to_owned());
+    let (start, restart) = ("db03/patroni/start", "cluster/patroni/pause-restart");
+    let unrelated = lives(look.clone(), "db02", "/etc/haproxy/haproxy.cfg", |text| format!("{text}192.0.2.77\n"));
+    assert_eq!(ids(&unrelated.plan())[..2], [start, restart]);
+    let peer = format!(" {}\n", look.cluster.nodes[2].address);
+    let unknown = lives(look, "db02", "/etc/keepalived/keepalived.conf", |text| text.replace(&peer, "\n"));
+    assert_eq!(ids(&unknown.plan())[..2], [restart, start]);
+}
+
+#[test]
+fn an_action_records_whether_it_repairs_or_changes_the_cluster() {
+    let mut look = settled();
+    for node in look.nodes.values_mut() {
+        node.applied.as_mut().unwrap().sums = node.sums.clone();
+    }
+    let mut look = look.has("db01", |_, host| host.units.get_mut("etcd.service").unwrap().active = "failed".to_owned());
+    look.cluster_state.settings.as_mut().unwrap()["ttl"] = json!(77);
+    let plan = look.wants(|look| look.cluster.haproxy.timeout_client += 60).plan();
+    assert_eq!(ids(&plan)[..3], ["db01/etcd/start", "cluster/patroni/patch", "db02/haproxy/reload"]);
+    let origins: Vec<Origin> = plan.actions.iter().map(|action| action.origin).collect();
+    assert_eq!(origins[..3], [Origin::Repair, Origin::Repair, Origin::Inventory]);
 }

@@ -373,3 +373,18 @@ fn a_tiny_clock_offset_is_not_shown_as_negative_zero() {
     let found = preflight.clocks();
     assert!(found.len() == 3 && found.iter().all(|one| one.text.english().ends_with(" +0.0 s")), "{found:?}");
 }
+
+#[test]
+fn services_are_not_started_when_systemd_did_not_report_their_state() {
+    let refusals = |look: common::look::Look| {
+        let (plan, hosts, cluster) = (look.plan(), look.hosts(), &look.cluster);
+        let (plan, cluster_state) = (Some(&plan), Some(&look.cluster_state));
+        let findings = Preflight { cluster, hosts: &hosts, desired: None, plan, cluster_state }.moment();
+        findings.iter().map(|finding| format!("{} {}", finding.id, finding.subject)).collect::<Vec<_>>()
+    };
+    let look = common::look::Look::settled();
+    let stopped =
+        |_: &_, host: &mut ObservedNode| host.units.get_mut("haproxy.service").unwrap().active = "inactive".to_owned();
+    assert!(refusals(look.clone().has("db03", stopped)).is_empty());
+    assert_eq!(refusals(look.has("db03", |_, host| host.units.clear())), ["host.answers db03"]);
+}

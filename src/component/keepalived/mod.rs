@@ -1,6 +1,7 @@
 //! keepalived: who holds the VIP, its check of HAProxy, its unit, its program.
 
 mod health;
+mod peers;
 mod preflight;
 mod releases;
 mod route;
@@ -9,6 +10,8 @@ mod rules;
 use std::net::Ipv4Addr;
 
 use serde::Serialize;
+
+pub use peers::unicast_peers;
 
 use crate::cluster::{Cluster, ComponentName, Daemon, InstallMethod, Interface, Node, NodeName, Version};
 use crate::component::desired::{Account, Activation, Check, DesiredNode, File, Service, Trace};

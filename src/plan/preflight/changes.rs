@@ -9,7 +9,7 @@ use crate::cluster::{ComponentName, Node, NodeName, Version};
 use crate::component::{patroni, rules};
 use crate::health::{ClusterState, Finding};
 use crate::message::{Message, ToMessage, msg};
-use crate::plan::{Action, ActionKind, Origin, Part, Plan, Preflight, Verb};
+use crate::plan::{Action, ActionKind, HostView, Origin, Part, Plan, Preflight, Verb};
 
 impl Preflight<'_> {
     /// Changes that the table of changes refuses, each with what to do instead.
@@ -84,6 +84,7 @@ impl Preflight<'_> {
             return Vec::new();
         }
         let mut findings = readiness::refusals(self.cluster, plan, cluster_state);
+        findings.extend(self.unknown_units(plan));
         let resumes = plan.actions.iter().any(|action| action.verb() == Verb::Resume);
         if cluster_state.paused && !resumes {
             let text = msg!(
@@ -139,6 +140,18 @@ impl Preflight<'_> {
         findings
     }
 
+    /// Refuses to start services whose state is unknown. If they are running, a start would replace their files without a rollback.
+    fn unknown_units(&self, plan: &Plan) -> Vec<Finding> {
+        let starts =
+            |name| plan.actions.iter().any(|action| action.verb() == Verb::Start && action.node() == Some(name));
+        let unknown = self.hosts.iter().filter(|(name, host)| host.lacks_unit_states() && starts(*name));
+        let finding = |(name, _): (&NodeName, _)| {
+            Finding::down("host.answers", name, msg!("systemd did not report the state of the services"))
+                .remedy(msg!("Run `systemctl status` on the node to check that systemd responds."))
+        };
+        unknown.map(finding).collect()
+    }
+
     /// Returns whether a member that is away now could not talk to the others behind this change: they demand certificates then, or run another
     /// minor release.
     fn shuts_out(&self, plan: &Plan, cluster_state: &ClusterState) -> bool {
@@ -158,9 +171,10 @@ impl Preflight<'_> {
     /// so that they would take it.
     pub(in crate::plan) fn taken_out(&self) -> Vec<Finding> {
         let Some(cluster_state) = self.cluster_state else { return Vec::new() };
-        // Only the list of keepalived's peers has an address alone on a line. Other members of Patroni were never nodes of ours.
-        let lines = self.hosts.values().flat_map(|host| host.live.values()).flat_map(|text| text.lines());
-        let was_peer = |address: &str| lines.clone().any(|line| line.trim() == address);
+        // A Patroni member that is not a VRRP peer was never a node of the inventory.
+        let peers: BTreeSet<Ipv4Addr> =
+            self.hosts.values().filter_map(HostView::outdated_vrrp_peers).flatten().collect();
+        let was_peer = |address: &str| address.parse().is_ok_and(|address| peers.contains(&address));
         let ours = |name: &str| self.cluster.nodes.iter().any(|node| node.name.as_str() == name);
         let listed = cluster_state.listed.iter().filter(|(name, address)| !ours(name) && was_peer(address));
         let listed: BTreeSet<&String> = listed.map(|(name, _)| name).collect();

@@ -1,0 +1,173 @@
+//! The order of a run, as one list of phases.
+//!
+//! The other files of the planner decide which actions are needed, and order the nodes for each of them. This file only
+//! assigns each action to a phase.
+
+use super::{Action, ActionKind, SettingsChange, Situation, Verb};
+use crate::cluster::{ComponentName, NodeName};
+
+/// The phases of a run, in order. A run skips the phases that have no actions.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Phase {
+    /// Install packages, accounts, directories and programs. No running service is affected.
+    PrepareHosts,
+    /// Disable etcd authentication before Patroni's password changes. A leader that cannot log in to etcd demotes itself.
+    DisableEtcdAuth,
+    /// Update the firewalls early if the cluster has no leader or gets a new node, because the nodes must reach each other.
+    OpenFirewalls,
+    /// Start the etcd members that have their data.
+    StartEtcd,
+    /// Add the etcd members that are new or have lost their data.
+    JoinEtcd,
+    /// Disable etcd authentication now if that was impossible without the members that have just started.
+    DisableEtcdAuthAfterStart,
+    /// Update the running etcd members one at a time, the etcd leader last.
+    UpdateEtcd,
+    /// Compact a full etcd database. This follows the restarts, which may raise the quota.
+    CompactEtcd,
+    /// Leave the maintenance mode of an interrupted run.
+    Resume,
+    /// Create the database on the first node, so that the other nodes can copy it.
+    Bootstrap,
+    /// Start Patroni on the other nodes.
+    StartPatroni(Step),
+    /// Create and update roles and databases, before any service uses a new password.
+    UpdateRoles,
+    /// Reset the values of `ALTER SYSTEM` that override the inventory.
+    ResetParameters,
+    /// Reload Patroni, the leader last, or restart it in maintenance mode.
+    UpdatePatroni,
+    /// Reload HAProxy early if `max_connections` decreases, so that it queues the connections that PostgreSQL would reject.
+    LowerConnectionLimits,
+    /// Update Patroni's dynamic configuration.
+    PatchSettings,
+    /// Restart PostgreSQL: the replicas, then the leader, usually by a switchover.
+    RestartPostgresql,
+    /// Start and update HAProxy, the holder of the VIP last.
+    Haproxy(Step),
+    /// Start and update keepalived, the holder of the VIP last.
+    Keepalived(Step),
+    /// Start and update the backup schedule.
+    Backups(Step),
+    /// Update the firewalls of a running cluster late, when no service listens on the ports that are closed.
+    CloseFirewalls,
+    /// Remove the units and files that the inventory no longer requires.
+    RemoveObsolete,
+    /// Enable etcd authentication, now that every Patroni has its password.
+    EnableEtcdAuth,
+    /// The actions of an operator's command. They form a plan of their own, in the order of [`super::Operation::actions`].
+    Operation,
+}
+
+/// The steps within the phase of one service, in order.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Step {
+    /// In a running cluster, reload the running instances before others start, so that they accept those.
+    ReloadBeforeStart,
+    /// Start the stopped instances.
+    Start,
+    /// Reload or restart the running instances.
+    Update,
+    /// In a running cluster, start a new node after the others know it. A keepalived that hears no peer takes the VIP.
+    StartNewNode,
+}
+
+/// Returns the actions in the order of their phases. The order within a phase is kept.
+pub(super) fn order(actions: &[Action], situation: Situation<'_>, settings: &SettingsChange) -> Vec<Action> {
+    let run = Run {
+        actions,
+        has_leader: situation.cluster_state.leader.is_some(),
+        new_nodes: situation.desired.nodes.keys().filter(|name| situation.is_new_node(name)).collect(),
+        awaits_etcd: situation.cluster_state.voters.login.is_none()
+            && actions.iter().any(|action| action.starts(ComponentName::Etcd)),
+        lowers_connections: settings.changes.iter().any(|change| {
+            change.path == "postgresql.parameters.max_connections" && change.to.as_u64() < change.from.as_u64()
+        }),
+    };
+    let mut ordered = actions.to_vec();
+    ordered.sort_by_cached_key(|action| run.phase(action));
+    ordered
+}
+
+/// The facts that move an action to an earlier or later phase.
+struct Run<'a> {
+    actions: &'a [Action],
+    has_leader: bool,
+    new_nodes: Vec<&'a NodeName>,
+    /// Whether etcd cannot report or change its authentication until the plan has started its members.
+    awaits_etcd: bool,
+    lowers_connections: bool,
+}
+
+impl Run<'_> {
+    fn phase(&self, action: &Action) -> Phase {
+        match &action.kind {
+            ActionKind::Prepare { .. } => Phase::PrepareHosts,
+            ActionKind::DisableAuth if self.awaits_etcd => Phase::DisableEtcdAuthAfterStart,
+            ActionKind::DisableAuth => Phase::DisableEtcdAuth,
+            ActionKind::Join { .. } => Phase::JoinEtcd,
+            ActionKind::Compact => Phase::CompactEtcd,
+            ActionKind::Resume => Phase::Resume,
+            ActionKind::Bootstrap { .. } => Phase::Bootstrap,
+            ActionKind::Sql | ActionKind::Unmanage => Phase::UpdateRoles,
+            ActionKind::Reset { .. } => Phase::ResetParameters,
+            ActionKind::Patch => Phase::PatchSettings,
+            ActionKind::RestartDatabase { .. } | ActionKind::Switchover(_) => Phase::RestartPostgresql,
+            ActionKind::Remove { .. } => Phase::RemoveObsolete,
+            ActionKind::EnableAuth => Phase::EnableEtcdAuth,
+            ActionKind::Start(change)
+            | ActionKind::Write(change)
+            | ActionKind::Reload(change)
+            | ActionKind::Restart(change) => self.service_phase(change.component, action),
+            ActionKind::Enable { component, .. } | ActionKind::ReloadTogether { component, .. } => {
+                self.service_phase(*component, action)
+            }
+            ActionKind::PauseRestart { .. } => self.service_phase(ComponentName::Patroni, action),
+            ActionKind::Failover { .. }
+            | ActionKind::Pause
+            | ActionKind::Reinit { .. }
+            | ActionKind::Upgrade { .. }
+            | ActionKind::Restore { .. }
+            | ActionKind::Leave { .. }
+            | ActionKind::Recover { .. } => Phase::Operation,
+        }
+    }
+
+    fn service_phase(&self, component: ComponentName, action: &Action) -> Phase {
+        let step = self.step(component, action);
+        match component {
+            ComponentName::Firewalld | ComponentName::Ufw | ComponentName::Nftables => {
+                if self.has_leader && self.new_nodes.is_empty() { Phase::CloseFirewalls } else { Phase::OpenFirewalls }
+            }
+            ComponentName::Etcd if action.verb() == Verb::Start => Phase::StartEtcd,
+            ComponentName::Etcd => Phase::UpdateEtcd,
+            // A restart of Patroni normally waits until all members run, but the start of a new node may depend on it.
+            ComponentName::Patroni | ComponentName::Postgresql => {
+                let adds_node = self.starts(component).any(|start| self.step(component, start) == Step::StartNewNode);
+                if step == Step::Update && !adds_node { Phase::UpdatePatroni } else { Phase::StartPatroni(step) }
+            }
+            ComponentName::Haproxy if self.lowers_connections && action.verb() == Verb::Reload => {
+                Phase::LowerConnectionLimits
+            }
+            ComponentName::Haproxy => Phase::Haproxy(step),
+            ComponentName::Keepalived => Phase::Keepalived(step),
+            ComponentName::Pgbackrest => Phase::Backups(step),
+        }
+    }
+
+    fn step(&self, component: ComponentName, action: &Action) -> Step {
+        let is_new_node = || action.node().is_some_and(|node| self.new_nodes.contains(&node));
+        match action.verb() {
+            Verb::Start if self.has_leader && is_new_node() => Step::StartNewNode,
+            Verb::Start => Step::Start,
+            Verb::Write | Verb::Reload if self.has_leader && self.starts(component).next().is_some() => {
+                Step::ReloadBeforeStart
+            }
+            _ => Step::Update,
+        }
+    }
+
+    fn starts(&self, component: ComponentName) -> impl Iterator<Item = &Action> {
+        self.actions.iter().filter(move |action| action.starts(component))
+    }
+}

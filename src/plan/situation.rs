@@ -1,0 +1,119 @@
+//! The inputs of a plan, and the cluster-wide differences that follow directly from them.
+
+use std::collections::BTreeSet;
+
+use super::{
+    Action, ActionKind, HostView, Hosts, Impact, ObservedNode, Origin, Reason, SettingsChange, applied, host,
+    object_label, role_mark,
+};
+use crate::cluster::{Cluster, ComponentName, NodeName};
+use crate::component::{Desired, patroni, rules};
+use crate::health::ClusterState;
+use crate::message::{Phrase, ToMessage, msg};
+
+/// The inputs of a plan.
+#[derive(Clone, Copy)]
+pub struct Situation<'a> {
+    /// The inventory.
+    pub cluster: &'a Cluster,
+    /// The target state.
+    pub desired: &'a Desired,
+    /// The current state of each host. Nothing is planned for a host that did not report its state.
+    pub hosts: &'a Hosts,
+    /// The current state of the running services.
+    pub cluster_state: &'a ClusterState,
+}
+
+impl<'a> Situation<'a> {
+    /// Returns a host and its state, if the host reported it.
+    pub(super) fn host(self, name: &NodeName) -> Option<(&'a HostView, &'a ObservedNode)> {
+        let host = self.hosts.get(name)?;
+        Some((host, host.state.as_ref()?))
+    }
+
+    /// Returns whether a node is being added: etcd does not list it, it has no Patroni configuration, or an interrupted run has not yet
+    /// added it to the VRRP peers of another node.
+    pub(super) fn is_new_node(self, name: &NodeName) -> bool {
+        let is_unconfigured = self.host(name).is_some_and(|(_, node)| !node.sums.contains_key(patroni::CONFIGURATION));
+        let others = self.hosts.iter().filter(|(other, _)| *other != name);
+        let mut peer_lists = others.filter_map(|(_, host)| host.outdated_vrrp_peers());
+        self.cluster_state.voters.removed.contains(name)
+            || is_unconfigured
+            || self.cluster.node(name).is_some_and(|node| peer_lists.any(|peers| !peers.contains(&node.address)))
+    }
+
+    /// Returns the state of each host that reported it.
+    pub(super) fn states(self) -> impl Iterator<Item = &'a ObservedNode> {
+        host::states(self.hosts).map(|(_, node)| node)
+    }
+
+    /// Returns the node that creates the database, if every host has reported that it has no data.
+    pub(super) fn bootstrap(self) -> Option<NodeName> {
+        let database = ComponentName::Postgresql;
+        let holds_data = |name: &NodeName| self.hosts.get(name).and_then(|host| host.has_data(database)) != Some(false);
+        let nodes = || self.cluster.nodes.iter().filter(|node| self.desired.nodes.contains_key(&node.name));
+        if nodes().any(|node| holds_data(&node.name)) {
+            return None;
+        }
+        // Patroni does not initialize the database on a node with the `nofailover` tag.
+        nodes().min_by_key(|node| node.tags.nofailover).map(|node| node.name.clone())
+    }
+
+    /// Returns the changes to the dynamic configuration. There are none while the current one is unknown.
+    pub(super) fn settings(self) -> SettingsChange {
+        // The desired configuration is null if the facts of a host are missing.
+        let Some(live) = self.cluster_state.settings.as_ref().filter(|_| !self.desired.dcs.is_null()) else {
+            return SettingsChange::default();
+        };
+        let last = applied(self.hosts).map(|applied| &applied.settings);
+        let mut change = SettingsChange::between(&self.desired.dcs, live, last);
+        // All hosts record the same changes, but a host that was unreachable has only some of them.
+        let begun = self.states().map(|node| node.begun.as_slice()).max_by_key(|begun| begun.len());
+        change.withdraw(&self.desired.dcs, live, last, begun.unwrap_or_default());
+        change
+    }
+
+    /// Returns whether the last generation applied the current definition of a role or database.
+    fn role_was_applied(self, name: &str) -> bool {
+        applied(self.hosts).zip(self.desired.roles.get(name)).is_some_and(|(applied, statements)| {
+            applied.roles.get(name) == Some(&role_mark(&applied.salt, statements.expose()))
+        })
+    }
+
+    /// Returns the roles and databases to create or update: their definition has changed, an interrupted run began to change them, or
+    /// they were changed manually. A new database needs all of them.
+    pub(super) fn roles(self) -> BTreeSet<String> {
+        let begun = |name: &String| self.states().any(|node| node.begun.iter().any(|one| one.roles.contains(name)));
+        let is_new = self.bootstrap().is_some();
+        let database = self.cluster_state.leader.as_ref().and_then(|leader| self.cluster_state.databases.get(leader));
+        let changed = database
+            .map(|database| crate::component::postgresql::wrong_roles(self.cluster, database))
+            .unwrap_or_default();
+        let differs =
+            |name: &&String| is_new || begun(name) || !self.role_was_applied(name) || changed.contains_key(*name);
+        self.desired.roles.keys().filter(differs).cloned().collect()
+    }
+
+    /// Returns the action that creates or updates these roles and databases, if there are any.
+    pub(super) fn update_roles(self, roles: &BTreeSet<String>) -> Option<Action> {
+        let rule = rules::of_roles();
+        let origin = Origin::of(roles.iter().any(|name| !self.role_was_applied(name)));
+        let mut action = Action::new(ActionKind::Sql, origin, Impact::None)
+            .effect(rule.map_or(Phrase::EMPTY, |rule| rule.effect).to_message());
+        action.rules.extend(rule.map(|rule| rule.id));
+        action.why = roles.iter().map(|key| Reason::about(key, object_label(key))).collect();
+        (!roles.is_empty()).then_some(action)
+    }
+
+    /// Returns the action for roles and databases that the last generation managed and the inventory no longer lists.
+    pub(super) fn unmanaged(self) -> Option<Action> {
+        let last = applied(self.hosts).filter(|_| !self.desired.roles.is_empty() && self.bootstrap().is_none())?;
+        let removed = last.roles.keys().filter(|name| !self.desired.roles.contains_key(*name));
+        let mut action = Action::new(ActionKind::Unmanage, Origin::Inventory, Impact::None);
+        let reason = |key: &String| {
+            Reason::about(key, msg!("{object} is no longer managed and is not dropped", object = object_label(key)))
+        };
+        action.why = removed.map(reason).collect();
+        (!action.why.is_empty()).then_some(action)
+    }
+}
