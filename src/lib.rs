@@ -25,6 +25,7 @@ pub mod message;
 pub mod observe;
 pub mod plan;
 pub mod platform;
+pub mod protocol;
 pub mod report;
 pub mod selftest;
 pub mod verify;

@@ -15,7 +15,7 @@ use crate::host::journal::{self, ActionState, Record};
 use crate::host::{Command, Fleet, Host, generations, random_hex};
 use crate::message::{Message, ToMessage, msg};
 use crate::observe::{Events, Observation, ObserveError, Operator, RunContext};
-use crate::plan::{self, Applied, Begun, Detour, HostView, PROBING, REMEMBERED, role_mark};
+use crate::plan::{self, Applied, Begun, Detour, role_mark};
 
 /// Returns whether a detour leaves an intermediate state, which is no target for a rollback. A change of certificates
 /// does not count: it can wait for an unreachable host while other changes are made.
@@ -166,14 +166,19 @@ pub(super) async fn write_generation(run: &Run<'_>, run_id: &str) -> Result<u32,
     Ok(number)
 }
 
-/// Caches the state query on the host, so that the next observation needs only one command.
+/// Records the location of the programs, and everything that this release installed. A later release reads that list in `verify`.
 fn remember(observation: &Observation, host: &Host) -> Command {
+    // `question` is the name of the list in earlier releases.
     const REMEMBER: &str = r#"
-printf '%s' "$2" >"$1.new" && mv -f "$1.new" "$1" && printf '%s %s\n' "$4" "$5" >"$3.new" && mv -f "$3.new" "$3""#;
-    let words = |seen: &HostView| [&seen.question, &seen.python, &seen.programs].map(String::clone);
-    let [question, python, programs] = observation.hosts.get(&host.name).map(words).unwrap_or_default();
-    let args = [REMEMBERED.to_owned(), question, PROBING.to_owned(), python, programs];
-    Command::new("remember", msg!("saving state for the next run"), REMEMBER).args(args)
+cd /var/lib/quorate && printf '%s %s\n' "$1" "$2" >probing.new && mv -f probing.new probing && shift 2 &&
+    printf "'%s'\n" "$@" >installed.new && mv -f installed.new installed && rm -f question"#;
+    let view = observation.hosts.get(&host.name).cloned().unwrap_or_default();
+    let query = observation.desired.nodes.get(&host.name).map(|node| plan::state_args(node, &view.folders));
+    // The query alternates between the kind of an item and its name.
+    let items = query.into_iter().flatten().skip(1).step_by(2);
+    Command::new("remember", msg!("saving state for the next run"), REMEMBER)
+        .args([view.python, view.programs])
+        .args(items)
 }
 
 /// Deletes the previous secrets from the hosts, together with the previous versions of the files that contain them.

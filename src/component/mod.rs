@@ -29,6 +29,7 @@ pub mod patroni;
 pub mod pgbackrest;
 pub mod postgresql;
 mod preflight;
+mod probe;
 pub mod releases;
 pub mod rules;
 mod sensitive;
@@ -56,6 +57,7 @@ pub use inputs::{Inputs, NodeInputs, RenderError};
 pub use keys::{changed, changes};
 pub use list::{Component, DataDirectory, all, health, of, services};
 pub use preflight::{Candidate, KernelFault};
+pub use probe::probe_request;
 pub use sensitive::Sensitive;
 pub use templates::{Template, TemplateAction, TemplateError, Templates};
 

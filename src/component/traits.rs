@@ -8,7 +8,7 @@ use super::{
     Template, Templates, Trace,
 };
 use crate::cluster::{Cluster, InstallMethod, Node, NodeName};
-use crate::health::{Answers, Asked, ClusterState, Doing, Evidence, Finding, Probe};
+use crate::health::{Answers, ClusterState, Doing, Evidence, Finding, Probe};
 use crate::message::Phrase;
 use crate::platform::Platform;
 
@@ -72,9 +72,6 @@ pub trait Rollout: Sync {
 
 /// The health checks of a component.
 pub trait Health: Sync {
-    /// Returns the parameters that the probe needs to query the component on a node.
-    fn questions(&self, _cluster: &Cluster, _node: &Node, _asked: Asked<'_>) -> Vec<(&'static str, String)>;
-
     /// Fills in the component's part of the cluster state, such as the leader, from the responses of all nodes.
     fn fill_state(&self, _cluster: &Cluster, _answers: &Answers<'_>, _cluster_state: &mut ClusterState) {}
 

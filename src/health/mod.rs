@@ -22,7 +22,7 @@ pub use contents::{Available, Contents, Objects, Prepared};
 pub use database::{Archive, Database, Note, Own, Transaction};
 pub use finding::{Finding, Level, Verdict, age};
 pub use guc::{Guc, plain};
-pub use probe::{Claimants, Closed, Http, PROBE, Probe, Server, Sql, Stat, Told, Unit};
+pub use probe::{Claimants, Closed, Http, Probe, Server, Sql, Stat, Told, Unit};
 pub use replication::{Rejoin, RejoinFailure, Replication, SlotState};
 pub use status::{Clients, Doing, NodeStatus, Role, Route, Routes, Run, Service, Status};
 pub use survey::{Disk, Firewalls, Kernel, Listener, Survey};

@@ -8,9 +8,6 @@ use serde_json::Value;
 use super::{CertificateFault, Database, Disk, Rejoin};
 use crate::message::msg;
 
-/// The probe itself, run on the host by the interpreter of Patroni's virtual environment.
-pub const PROBE: &str = concat!(include_str!("http.py"), include_str!("contents.py"), include_str!("probe.py"));
-
 /// An answer, or why there is none.
 #[derive(Debug, Clone, Deserialize, PartialEq)]
 #[serde(rename_all = "lowercase")]

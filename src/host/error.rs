@@ -53,6 +53,18 @@ pub enum HostError {
         /// What sudo said.
         reason: Message,
     },
+    /// The host has no Python that can run the node program.
+    NoPython {
+        /// The node.
+        host: String,
+    },
+    /// The node program exited before it was ready.
+    NodeProgram {
+        /// The node.
+        host: String,
+        /// The last line of its standard error.
+        reason: String,
+    },
     /// The line broke before the whole answer was there; what the command did is not known.
     Lost {
         /// The node.
@@ -146,6 +158,8 @@ impl ToMessage for HostError {
             Self::Authentication { host, reason } => msg!("{host}: SSH authentication failed: {reason}"),
             Self::Shell { host, reason } => msg!("{host}: logged in over SSH, but could not run commands: {reason}"),
             Self::Privilege { host, reason, .. } => msg!("{host}: the SSH user could not become root: {reason}"),
+            Self::NoPython { host } => msg!("{host}: Python 3.9 or later is not installed"),
+            Self::NodeProgram { host, reason } => msg!("{host}: could not start the node program: {reason}"),
             Self::Lost { host, step } => msg!("{host}: the SSH connection was lost while {step}"),
             Self::Sessions { host, step } => {
                 msg!("{host}: sshd refused to open another session for {step}: MaxSessions is too low")
@@ -222,6 +236,10 @@ impl HostError {
                     "The SSH user needs sudo. If sudo asks for a password, set `ssh: {{ sudo: password }}` in the inventory. To allow sudo without a password, run `{command}` as root on the host."
                 )
             }
+            Self::NoPython { .. } => msg!("Run `quorate apply`, which installs Python together with Patroni."),
+            Self::NodeProgram { .. } => msg!(
+                "Run `python3 -c 'import json, ssl'` as root on the host. If it fails, reinstall the Python packages."
+            ),
             Self::Sessions { .. } => {
                 msg!("Set `MaxSessions 4` or higher in /etc/ssh/sshd_config on the host, and reload sshd.")
             }

@@ -13,9 +13,10 @@ use super::lock::{PATIENCE, refusal, take};
 use super::master::keep_open;
 use super::settings::configure;
 use super::state_format::FormatGuard;
-use super::{Command, Held, Holder, HostError, Output, Transport, connect};
+use super::{Call, Command, Held, Holder, HostError, Output, Transport, connect};
 use crate::cluster::{Cluster, Node, NodeName, shell_word};
 use crate::message::msg;
+use crate::protocol::Response;
 
 /// How long one host may take to let us in.
 const CONNECT_LIMIT: Duration = Duration::from_secs(10);
@@ -75,7 +76,7 @@ impl Host {
         let folder = Folder::new().map_err(HostError::local)?;
         // A host that installs packages and builds programs is slow to answer.
         let transport = connect(node, folder.path(), 3 * CONNECT_LIMIT).await?;
-        let answer = transport.run(&Command::new("test-login", msg!("testing a new SSH login"), "true")).await;
+        let answer = transport.run(&Command::new("test-login", msg!("testing a new SSH login"), "true").direct()).await;
         transport.close().await;
         answer.map(drop)
     }
@@ -107,12 +108,35 @@ impl Host {
         Ok(output)
     }
 
-    fn noted(&self, answer: Result<Output, HostError>) -> Result<Output, HostError> {
-        if matches!(answer, Err(HostError::Lost { .. })) {
+    /// Sends a request to the node program. Once the fleet is locked, it is performed only while this run still holds the lock.
+    ///
+    /// # Errors
+    /// [`HostError`] if there is no response, [`HostError::Fenced`] if the lock is lost.
+    pub async fn call(&self, call: &Call) -> Result<Response, HostError> {
+        self.format.check()?;
+        let response = self.transport.call(&Call { fence: self.fence.clone(), ..call.clone() }).await;
+        if matches!(response, Err(HostError::NodeProgram { .. })) {
+            // If the login, sudo or the format of the state is the cause, an empty script reports it precisely.
+            self.run(&Command::new("diagnose", call.step.clone(), "true")).await?;
+        }
+        self.count_losses(&response);
+        if response == Ok(Response::Fenced) {
+            self.fenced.store(true, Ordering::Relaxed);
+            return Err(HostError::Fenced { host: self.name.to_string(), step: call.step.clone() });
+        }
+        response
+    }
+
+    fn count_losses<T>(&self, result: &Result<T, HostError>) {
+        if matches!(result, Err(HostError::Lost { .. })) {
             self.lost.fetch_add(1, Ordering::Relaxed);
         } else {
             self.lost.store(0, Ordering::Relaxed);
         }
+    }
+
+    fn noted(&self, answer: Result<Output, HostError>) -> Result<Output, HostError> {
+        self.count_losses(&answer);
         answer.and_then(|output| self.format.inspect(&self.name, &output).map(|()| output))
     }
 

@@ -29,6 +29,8 @@ pub struct Command {
     pub most: u64,
     /// Whether its input stays open until it ends. Its script then sees the input end when we are gone, and can stop.
     pub watched: bool,
+    /// Whether it bypasses the node program: see [`direct`](Self::direct).
+    pub direct: bool,
     /// The token of the lock that it needs: without it there, it does nothing. [`Host::run`](super::Host::run) sets it.
     pub fence: Option<Arc<str>>,
 }
@@ -59,6 +61,7 @@ impl Command {
             timeout: Duration::from_secs(30),
             most: 16 << 20,
             watched: false,
+            direct: false,
             fence: None,
         }
     }
@@ -108,6 +111,14 @@ impl Command {
     #[must_use]
     pub const fn watched(mut self) -> Self {
         self.watched = true;
+        self
+    }
+
+    /// Runs the script in an SSH session of its own, and restarts the node program afterwards. This is for scripts that install
+    /// packages, which may install or replace Python and OpenSSL.
+    #[must_use]
+    pub const fn direct(mut self) -> Self {
+        self.direct = true;
         self
     }
 

@@ -1,12 +1,16 @@
-//! The only door to a host. Knows no component: it runs scripts, and says what became of them.
+//! All access to a host. This module knows no component.
 //!
-//! A [`Command`] is a POSIX shell script with arguments and standard input. Script and arguments travel inside ssh's standard
-//! input, so that nothing of them shows in a process list; the answer comes framed by a random word and carries the real
-//! exit code, so that a login banner, a shell's noise or a cut line can't be mistaken for an answer.
+//! A [`Call`] is a typed request for the node program, which quorate starts once per connection. A [`Command`] is a POSIX shell script.
+//! It runs through the node program too, or in an SSH session of its own if the host has no Python. Scripts and arguments are sent on
+//! standard input, so that they do not appear in a process list. The output is framed by a random word, so that a login banner or a lost
+//! connection cannot be mistaken for a result.
 
 mod change;
 #[cfg(test)]
 mod change_tests;
+mod channel;
+#[cfg(test)]
+mod channel_tests;
 mod error;
 mod files;
 mod fleet;
@@ -20,9 +24,11 @@ mod keys;
 mod lock;
 mod login;
 mod master;
+mod node_program;
 mod reach;
 #[cfg(test)]
 mod real_shell;
+mod session;
 mod settings;
 mod ssh;
 mod state_format;
@@ -30,6 +36,7 @@ mod sudo;
 mod unlock;
 
 pub use change::{FileDate, Mode, NOT_ACTIVATED, UNDONE, UnitChange, confirm, undo_now};
+pub use channel::Call;
 pub use error::HostError;
 pub(crate) use error::RUN_AGAIN;
 pub use files::{CHECK_FAILED, StagedFile, commit, discard, stage};
@@ -48,8 +55,10 @@ pub use unlock::{Locks, UnlockError};
 
 use std::pin::Pin;
 
+use crate::protocol::Response;
+
 /// A future that a trait object can return.
-pub type Answer<'a> = Pin<Box<dyn Future<Output = Result<Output, HostError>> + Send + 'a>>;
+pub type Answer<'a, T = Output> = Pin<Box<dyn Future<Output = Result<T, HostError>> + Send + 'a>>;
 
 /// A way to run commands on one host as root.
 pub trait Transport: Send + Sync {
@@ -58,6 +67,12 @@ pub trait Transport: Send + Sync {
     /// # Errors
     /// [`HostError`] when the host, the login or sudo fails, or no whole answer came within the command's time.
     fn run<'a>(&'a self, command: &'a Command) -> Answer<'a>;
+
+    /// Sends a request to the node program, and starts the program if necessary. A failed request is a response, not an error.
+    ///
+    /// # Errors
+    /// [`HostError`] if the program cannot be started, or no response arrives within the timeout.
+    fn call<'a>(&'a self, call: &'a Call) -> Answer<'a, Response>;
 
     /// Runs a command whose script may call `keep` (a shell function that is there for it): the answer comes then, with exit
     /// code 0, and the script goes on behind `keep` once the guard is dropped, or we are gone, to clean up. A script that

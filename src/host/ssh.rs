@@ -1,39 +1,42 @@
-//! Transport by the user's own ssh: one connection per host, multiplexed, with settings that no user file can loosen.
+//! The SSH transport: one multiplexed connection per host, made by the user's own ssh. Requests and most scripts go through the node program.
 
-use std::fmt::Write as _;
-use std::io::ErrorKind;
 use std::path::Path;
 use std::pin::Pin;
-use std::process::ExitStatus;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
-use openssh::{Child, ChildStderr, ChildStdin, ChildStdout, Session, Stdio};
-use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt};
+use tokio::sync::Mutex;
+use tokio::time::timeout;
 
+use super::channel::{Channel, Closed, OUTPUT_LIMIT, Start};
 use super::error::classify;
 use super::frame::Framed;
-use super::hold::{BEAT, Heart, Held, Hold};
+use super::hold::Hold;
 use super::master::{Master, Refused};
+use super::session::Sessions;
 use super::settings::configure;
 use super::sudo::Root;
-use super::{Answer, Command, HostError, Output, Transport};
+use super::{Answer, Call, Command, HostError, Output, Transport};
 use crate::cluster::Node;
 use crate::message::{Message, msg};
+use crate::protocol::{Request, Response};
 
 /// The longest folder for which ssh's socket path still fits: the kernel takes 107 characters, and OpenSSH 9 adds 17 of its own for a moment.
 const LONGEST_CONTROL_FOLDER: usize = 107 - 17 - "/01234567.sock".len();
 
-/// How long a session is waited for that sshd refuses: others of the same connection end meanwhile, unless all are held.
-const SESSION_LIMIT: Duration = Duration::from_secs(15);
+/// The largest input that goes through the node program. More would delay other requests, and would be held in the host's memory.
+const INPUT_LIMIT: usize = 1 << 20;
 
-/// How long the end of a held process is waited for.
-const RELEASE_LIMIT: Duration = Duration::from_secs(10);
+/// How much longer than its timeout a script is waited for. The host kills it at the timeout, so this matters only if the host hangs.
+const GRACE: Duration = Duration::from_secs(15);
+
+/// The exit code of `timeout` for a script that it has stopped.
+const TIMED_OUT: i32 = 124;
 
 /// Connects to a node. `folder` is a short private folder of this run, for ssh's socket and configuration.
 ///
 /// # Errors
-/// [`HostError`] says what kept us out.
+/// [`HostError`] if the connection, the login or sudo fails.
 pub async fn connect(node: &Node, folder: &Path, limit: Duration) -> Result<Box<dyn Transport>, HostError> {
     let host = node.name.to_string();
     let local = |reason: Message| HostError::Local { reason };
@@ -57,248 +60,105 @@ pub async fn connect(node: &Node, folder: &Path, limit: Duration) -> Result<Box<
     };
     let session = master.session();
     let root = Root::of(&node.ssh, &session, &host).await?;
-    Ok(Box::new(SshTransport { host, user: node.ssh.user.clone(), root, session: Arc::new(session), master }))
+    let sessions =
+        Sessions { host, user: node.ssh.user.clone(), root, session: Arc::new(session), node: Mutex::default() };
+    Ok(Box::new(SshTransport { sessions, _master: master }))
 }
-
-/// An error with its causes, in one line.
-fn chain(error: &dyn std::error::Error) -> String {
-    let mut text = error.to_string();
-    let mut source = error.source();
-    while let Some(cause) = source {
-        let _ = write!(text, ": {cause}");
-        source = cause.source();
-    }
-    text
-}
-
-/// Reads to the end, but no more than `most` bytes; [`ErrorKind::FileTooLarge`] if there are more.
-async fn read_at_most(from: &mut (impl AsyncRead + Unpin), into: &mut Vec<u8>, most: u64) -> std::io::Result<()> {
-    let read = from.take(most + 1).read_to_end(into).await?;
-    if read as u64 > most { Err(ErrorKind::FileTooLarge.into()) } else { Ok(()) }
-}
-
-/// The same for an answer; returns when its program began.
-async fn read_answer(
-    from: &mut ChildStdout,
-    into: &mut Vec<u8>,
-    framed: &Framed,
-    most: u64,
-) -> std::io::Result<SystemTime> {
-    // Whatever a login prints before is short, or no answer comes at all.
-    while into.len() < 1 << 16 && !framed.began(into) && from.read_buf(into).await? > 0 {}
-    let began = SystemTime::now();
-    read_at_most(from, into, most.saturating_sub(into.len() as u64)).await.map(|()| began)
-}
-
-type Remote = Child<Arc<Session>>;
-
-/// A program on a host with its three pipes.
-type Started = (Remote, ChildStdin, ChildStdout, ChildStderr);
 
 struct SshTransport {
-    host: String,
-    /// The login, if the inventory names it.
-    user: Option<String>,
-    root: Root,
-    session: Arc<Session>,
-    // Last, so that it outlives the session.
-    master: Master,
+    sessions: Sessions,
+    // Last, so that it outlives the sessions.
+    _master: Master,
 }
 
 impl SshTransport {
-    /// Starts a framed program as root; 0 `seconds` are without a limit there. Where sshd allows few sessions on a connection, one is waited
-    /// for until another has ended.
-    async fn start(&self, framed: &Framed, step: &Message, seconds: u64) -> Result<Started, HostError> {
-        let (host, step, seconds) = (self.host.clone(), step.clone(), seconds.to_string());
-        let until = tokio::time::Instant::now() + SESSION_LIMIT;
-        loop {
-            let mut command = Arc::clone(&self.session).arc_command("/bin/sh");
-            command.args(["-c", self.root.script, framed.bootstrap.as_str(), seconds.as_str()]);
-            command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
-            match command.spawn().await {
-                Ok(mut child) => {
-                    let pipes = (child.stdin().take(), child.stdout().take(), child.stderr().take());
-                    let (Some(mut to), Some(from), Some(errors)) = pipes else {
-                        return Err(HostError::Lost { host, step });
-                    };
-                    let _ = to.write_all(self.root.line().as_bytes()).await;
-                    return Ok((child, to, from, errors));
-                }
-                Err(error) if !chain(&error).contains("refused") => return Err(HostError::Lost { host, step }),
-                Err(_) if tokio::time::Instant::now() > until => return Err(HostError::Sessions { host, step }),
-                Err(_) => tokio::time::sleep(Duration::from_millis(100)).await,
-            }
+    /// Returns the channel to the node program, and starts the program if it is not running. After a failed start, only `retry` tries again.
+    async fn channel(&self, step: &Message, retry: bool) -> Result<Channel, HostError> {
+        let mut node = self.sessions.node.lock().await;
+        let is_usable = |channel: &&Channel| match channel.closed() {
+            None => !channel.is_stale(),
+            Some(Closed::NoPython | Closed::NotStarted(_)) => !retry,
+            Some(Closed::Lost | Closed::Flood) => false,
+        };
+        if let Some(channel) = node.as_ref().filter(is_usable) {
+            return Ok(channel.clone());
+        }
+        *node = None;
+        let start = Start::new()?;
+        let (process, stdin, stdout, stderr) = self.sessions.start(&start.framed, step, 0).await?;
+        Ok(node.insert(Channel::open(start, process, stdin, stdout, stderr)).clone())
+    }
+
+    /// Sends a request to the node program, and waits for the response until `limit`.
+    async fn exchange(&self, call: &Call, payload: &[u8], limit: Duration) -> Result<(Response, Vec<u8>), HostError> {
+        let (host, step) = (self.sessions.host.clone(), call.step.clone());
+        // A script can run without the program, so it does not repeat a failed start.
+        let channel = self.channel(&step, !matches!(call.request, Request::Shell { .. })).await?;
+        match timeout(limit, channel.send(call, payload)).await {
+            Ok(Ok(reply)) => Ok(reply),
+            Ok(Err(Closed::NoPython)) => Err(HostError::NoPython { host }),
+            Ok(Err(Closed::NotStarted(reason))) => Err(HostError::NodeProgram { host, reason }),
+            Ok(Err(Closed::Lost)) => Err(HostError::Lost { host, step }),
+            Ok(Err(Closed::Flood)) => Err(HostError::Flood { host, step, most: OUTPUT_LIMIT }),
+            Err(_) => Err(HostError::Timeout { host, step, after: call.timeout }),
         }
     }
 
-    async fn ask(&self, command: &Command) -> Result<Output, HostError> {
+    async fn run_through_node(&self, command: &Command) -> Result<Output, HostError> {
         let framed = Framed::new(command)?;
-        let lost = || HostError::Lost { host: self.host.clone(), step: command.step.clone() };
-        let (child, mut to, mut from, mut errors) =
-            self.start(&framed, &command.step, command.timeout.as_secs()).await?;
-        let (mut stdout, mut stderr) = (Vec::new(), Vec::new());
-        let flood = || HostError::Flood { host: self.host.clone(), step: command.step.clone(), most: command.most };
-        let send = async {
-            // A program that ends early closes its input; its answer says why, so a broken pipe is no error here.
-            let _ = to.write_all(&framed.head).await;
-            let _ = to.write_all(&command.stdin).await;
-            if !command.watched {
-                let _ = to.shutdown().await;
-                return None;
-            }
-            Some(to)
-        };
-        let exchange = async {
-            // The first that fails ends the others: a flood is not read to its end.
-            let send = async { Ok(send.await) };
-            let all = tokio::try_join!(
-                send,
-                read_answer(&mut from, &mut stdout, &framed, command.most),
-                read_at_most(&mut errors, &mut stderr, command.most)
-            );
-            all.map(|(_, began, ())| began)
-        };
-        // The host kills the program at the limit; this one is for a host that no longer answers at all.
-        let limit = command.timeout + Duration::from_secs(15);
-        let exchanged = tokio::time::timeout(limit, exchange).await;
-        let timed_out =
-            || HostError::Timeout { host: self.host.clone(), step: command.step.clone(), after: command.timeout };
-        let (status, began) = match exchanged {
-            Err(_) => return Err(timed_out()),
-            Ok(Err(error)) if error.kind() == ErrorKind::FileTooLarge => return Err(flood()),
-            Ok(Err(_)) => return Err(lost()),
-            Ok(Ok(began)) => (child.wait().await, began),
-        };
-        if framed.began(&stdout) {
-            if let Some(output) = framed.answer(stdout, stderr) {
-                return Ok(Output { began, ..output });
-            }
-        } else if let Some(error) =
-            kept_out(self, status.as_ref().ok().and_then(ExitStatus::code), &stdout, &stderr).await
-        {
-            return Err(error);
-        }
-        match status {
-            Ok(status) if status.code() == Some(124) => Err(timed_out()),
-            _ => Err(lost()),
-        }
-    }
-}
-
-impl SshTransport {
-    /// Starts what goes on after its answer. It has no limit there but the heartbeat; the script bounds its own waiting.
-    async fn begin(&self, command: &Command) -> Result<(Output, Option<Box<dyn Held>>), HostError> {
-        let framed = Framed::held(command)?;
-        let lost = || HostError::Lost { host: self.host.clone(), step: command.step.clone() };
-        let (child, mut to, mut from, mut errors) = self.start(&framed, &command.step, 0).await?;
-        let _ = to.write_all(&framed.head).await;
-        let _ = to.write_all(&command.stdin).await;
-        let heart = to.into_owned_fd().and_then(|pipe| Heart::start(pipe, BEAT)).map_err(|_| lost())?;
-        let (mut stdout, mut stderr) = (Vec::new(), Vec::new());
-        // Whole as soon as its last mark is there: this program does not end then.
-        let read = async {
-            while stdout.len() as u64 <= command.most && from.read_buf(&mut stdout).await.is_ok_and(|read| read > 0) {
-                if let Some(output) = framed.answer(stdout.clone(), Vec::new()) {
-                    return Some(output);
+        let request = Request::Shell { command: framed.bootstrap.clone(), output_limit: command.most };
+        let call = Call::new(command.step.clone(), request).timeout(command.timeout);
+        let input = [framed.head.as_slice(), &command.stdin].concat();
+        let (response, mut stdout) = self.exchange(&call, &input, command.timeout + GRACE).await?;
+        let (host, step) = (self.sessions.host.clone(), command.step.clone());
+        match response {
+            Response::Shell { overflow: true, .. } => Err(HostError::Flood { host, step, most: command.most }),
+            Response::Shell { code, stdout_bytes, elapsed_ms, .. } if stdout_bytes <= stdout.len() => {
+                let stderr = stdout.split_off(stdout_bytes);
+                let began = SystemTime::now() - Duration::from_millis(elapsed_ms.into());
+                match framed.answer(stdout, stderr) {
+                    Some(output) => Ok(Output { began, ..output }),
+                    None if code == TIMED_OUT => Err(HostError::Timeout { host, step, after: command.timeout }),
+                    None => Err(HostError::Lost { host, step }),
                 }
             }
-            None
-        };
-        // What it says beside is collected, but its end is not the answer's.
-        let collect = async {
-            let _ = read_at_most(&mut errors, &mut stderr, command.most).await;
-            std::future::pending::<()>().await;
-        };
-        let both = async {
-            tokio::select! { answer = read => answer, () = collect => None }
-        };
-        let Ok(answer) = tokio::time::timeout(command.timeout, both).await else {
-            return Err(HostError::Timeout {
-                host: self.host.clone(),
-                step: command.step.clone(),
-                after: command.timeout,
-            });
-        };
-        match answer {
-            Some(output) if output.success() => {
-                let held = SshHeld { heart, child, from, errors };
-                Ok((Output { stderr, ..output }, Some(Box::new(held))))
-            }
-            Some(output) => Ok((Output { stderr, ..output }, None)),
-            None => {
-                drop(heart);
-                let code = child.wait().await.ok().and_then(|status| status.code());
-                Err(kept_out(self, code, &stdout, &stderr)
-                    .await
-                    .filter(|_| !framed.began(&stdout))
-                    .unwrap_or_else(lost))
-            }
+            Response::Failed { message } => Err(HostError::Shell { host, reason: Message::verbatim(message) }),
+            _ => Err(HostError::Lost { host, step }),
         }
     }
-}
 
-/// A held process behind ssh. Dropped, it takes heartbeat, input and channel with it.
-struct SshHeld {
-    heart: Heart,
-    child: Remote,
-    from: ChildStdout,
-    errors: ChildStderr,
-}
-
-impl Held for SshHeld {
-    fn release(self: Box<Self>) -> Pin<Box<dyn Future<Output = ()> + Send>> {
-        let Self { heart, child, mut from, mut errors } = *self;
-        drop(heart);
-        Box::pin(async move {
-            let end = async {
-                let (mut rest, mut said) = (Vec::new(), Vec::new());
-                let _ = tokio::join!(from.read_to_end(&mut rest), errors.read_to_end(&mut said));
-                let _ = child.wait().await;
-            };
-            // A line that broke meanwhile gives no end; the host ends it by itself.
-            let _ = tokio::time::timeout(RELEASE_LIMIT, end).await;
-        })
-    }
-}
-
-/// Why a command did not even begin, if the host said so: sudo refused, or the login has no shell that would run it.
-/// `None` when the connection broke (255 is ssh's own code) or time ran out.
-async fn kept_out(transport: &SshTransport, code: Option<i32>, stdout: &[u8], stderr: &[u8]) -> Option<HostError> {
-    let said = String::from_utf8_lossy(stderr);
-    let host = transport.host.clone();
-    if let Some(line) = said.lines().rev().find(|line| line.contains("sudo")) {
-        let reason = if line.ends_with("not found") { msg!("sudo is not installed") } else { Message::verbatim(line) };
-        let login = super::sudo::login(transport.user.as_deref(), &transport.session).await;
-        return Some(HostError::Privilege { host, login, reason });
-    }
-    let code = code.filter(|code| !matches!(code, 124 | 255))?;
-    let all = format!("{}\n{said}", String::from_utf8_lossy(stdout));
-    let reason = match all.lines().rev().map(str::trim).find(|line| !line.is_empty()) {
-        Some(line) => {
-            msg!("the login shell printed {output} and exited with code {code}", output = format!("{line:?}"))
+    async fn run_anywhere(&self, command: &Command) -> Result<Output, HostError> {
+        let is_bulk = command.stdin.len() > INPUT_LIMIT || command.most > OUTPUT_LIMIT;
+        if !(is_bulk || command.watched || command.direct) {
+            match self.run_through_node(command).await {
+                // The script has not started. If the login or sudo is at fault, its own session reports that.
+                Err(HostError::NoPython { .. } | HostError::NodeProgram { .. }) => {}
+                result => return result,
+            }
         }
-        None => msg!("the login shell exited with code {code} and printed nothing"),
-    };
-    Some(HostError::Shell { host, reason })
+        let result = self.sessions.run(command).await;
+        if command.direct {
+            *self.sessions.node.lock().await = None;
+        }
+        result
+    }
 }
 
 impl Transport for SshTransport {
     fn run<'a>(&'a self, command: &'a Command) -> Answer<'a> {
-        Box::pin(self.ask(command))
+        Box::pin(self.run_anywhere(command))
+    }
+
+    fn call<'a>(&'a self, call: &'a Call) -> Answer<'a, Response> {
+        Box::pin(async { self.exchange(call, &[], call.timeout).await.map(|(response, _)| response) })
     }
 
     fn hold<'a>(&'a self, command: &'a Command) -> Hold<'a> {
-        Box::pin(self.begin(command))
+        Box::pin(self.sessions.hold(command))
     }
 
     fn close(self: Box<Self>) -> Pin<Box<dyn Future<Output = ()> + Send>> {
-        Box::pin(async move {
-            // A connection that is gone already is what we want.
-            let Self { session, master, .. } = *self;
-            if let Some(session) = Arc::into_inner(session) {
-                let _ = session.close().await;
-            }
-            drop(master);
-        })
+        // Dropping the master ends the connection, and with it the node program.
+        Box::pin(async { drop(self) })
     }
 }

@@ -3,4 +3,7 @@
 cd /var/lib/quorate/generations/current && sha256sum --check --status sums || exit 1
 attributes() { cut -c 67- sums | sed "s|^|$1|" | xargs -d '\n' stat -c '%u %g %a'; }
 live=$(attributes "") && recorded=$(attributes files) && [ "$live" = "$recorded" ] || exit 1
-sha256sum <inventory.yml && cat /var/lib/quorate/question
+# Earlier releases keep that list in `question`, which this release removes.
+list=/var/lib/quorate/question
+[ -e $list ] || list=/var/lib/quorate/installed
+sha256sum <inventory.yml && cat $list

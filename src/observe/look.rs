@@ -1,8 +1,8 @@
-//! The look at all hosts: two questions for each at most, and a third where files differ.
-//! Changes nothing but the row that a write through the VIP leaves in the probe's table.
+//! Observes all hosts: a survey, then the state of files and services, then the content of the files that differ. The health queries
+//! run at the same time. Nothing is changed except one row of the probe table.
 
 use std::collections::BTreeMap;
-use std::time::{Duration, UNIX_EPOCH};
+use std::time::UNIX_EPOCH;
 
 use tokio::time::Instant;
 
@@ -10,11 +10,11 @@ use super::fitness::{
     by_what_they_are, facts, facts_of_the_fit, older_template, one_system, unknown_versions, unreadable,
 };
 use super::observation::judge;
-use super::probe::{self, Depth, Question};
+use super::probe::{self, Depth};
 use super::{Events, Observation, ObserveError, RunContext, logins, renewal};
 use crate::cluster::{Cluster, Daemon, Facts, NodeName, Renewal};
 use crate::component::{self, Desired, DesiredNode, Inputs, postgresql, rules};
-use crate::health::{Finding, Level, PROBE, Probes, Scope, Survey, Told, Unit};
+use crate::health::{Finding, Level, Probes, Scope, Survey, Told, Unit};
 use crate::host::{Command, Fleet, Host, HostError, Output, split_answers};
 use crate::message::{ToMessage, msg};
 use crate::plan::{self, Detour, HostView, Hosts, ObservedNode, PackageVersions, Plan, Situation};
@@ -163,26 +163,32 @@ pub async fn verify(context: &RunContext<'_>, fleet: &Fleet) -> Result<Vec<Findi
 pub async fn survey(context: &RunContext<'_>, host: &Host, events: &Events) -> Result<Survey, ObserveError> {
     let mut cluster = context.cluster.clone();
     cluster.vip.address = std::net::Ipv4Addr::LOCALHOST;
-    let command = first_question(&cluster, None);
+    let command = first_question(&cluster);
     let output = events.step(host.name.as_str(), command.step.clone(), host.run(&command)).await?;
     read_survey(&host.name, &output)
 }
 
-/// Looks at whatever hosts can be asked.
-async fn look(
+/// The state of the hosts, without the health of their services.
+struct Inspection {
+    hosts: Hosts,
+    desired: Desired,
+    /// Whether the facts of all hosts are known.
+    complete: bool,
+    absent: Unreachable,
+    /// The hosts whose survey could not be parsed.
+    unreadable: Probes,
+}
+
+/// Surveys the hosts, computes their target state, and queries how much of it they have.
+async fn inspect(
     context: &RunContext<'_>,
     fleet: &Fleet,
     events: &Events,
-    depth: Depth,
     unfit: Unfit,
     offered: &PackageVersions,
-) -> Result<(Observation, Unreachable), ObserveError> {
-    let began = Instant::now();
-    // The first question; and what was asked last time with it, since it is mostly the same.
-    let asked = Question::new(context, fleet, depth);
-    let first = ask_first(context, fleet, Some(&asked));
+) -> Result<Inspection, ObserveError> {
     let (mut hosts, answers, mut absent) =
-        events.step("", msg!("collecting system information from all hosts"), first).await?;
+        events.step("", msg!("collecting system information from all hosts"), ask_first(context, fleet)).await?;
     let mut facts = match unfit {
         Unfit::Refused => {
             let facts = facts(context, &hosts, &answers)?;
@@ -200,35 +206,35 @@ async fn look(
         // It stands for all archives.
         desired.nodes.values_mut().for_each(|node| node.repositories.clear());
     }
-    let questions = questions(&mut hosts, &desired);
-    let same = |(name, answer): (&NodeName, &Output)| {
-        let asked = hosts.get(name).map(|host| &host.question);
-        plan::remembered(&answer.stdout).is_some_and(|remembered| Some(&remembered) == asked)
-    };
-    let told = |(name, answer): (&NodeName, &Output)| (name.clone(), probe::read(context.secrets, answer));
-    let mut probes: Probes = answers.iter().map(told).collect();
-    if answers.iter().all(same) && probes.values().all(Result::is_ok) {
-        read_states(&answers, &mut hosts)?;
-        with_units(&mut probes, &hosts);
-    } else {
-        let state = fleet.ask_some(|host| questions.get(&host.name).cloned());
-        let looks = async {
-            let (states, told) = tokio::join!(state, probe::ask(context, fleet, &hosts, depth));
-            Ok::<_, ObserveError>((split_answers(states), told))
-        };
-        let ((states, lost), told) = events.step("", msg!("checking files and services on all hosts"), looks).await?;
-        read_states(&states, &mut hosts)?;
-        probes = told;
-        absent.extend(lost);
-    }
-    super::tls::check_missing_secret(context.cluster, &hosts)?;
-    probes.extend(unreadable(&hosts, &answers).map(|(name, error)| (name, Err(error.to_message().into()))));
-    // What is needed no more goes at once: with many hosts it is most of the memory.
+    let unreadable = unreadable(&hosts, &answers).map(|(name, error)| (name, Err(error.to_message().into()))).collect();
+    // With many hosts, these outputs are most of the memory.
     drop(answers);
-    let silent = absent.iter().chain(fleet.left_out());
-    probes.extend(silent.map(|(name, error)| (name.clone(), Err(probe::silence(error)))));
+    let query = async { Ok::<_, ObserveError>(fleet.ask_some(|host| state_query(&host.name, &hosts, &desired)).await) };
+    let (states, lost) = split_answers(events.step("", msg!("checking files and services on all hosts"), query).await?);
+    read_states(&states, &mut hosts)?;
+    absent.extend(lost);
+    super::tls::check_missing_secret(context.cluster, &hosts)?;
+    Ok(Inspection { hosts, desired, complete, absent, unreadable })
+}
+
+/// Observes the hosts that respond, and makes the plan.
+async fn look(
+    context: &RunContext<'_>,
+    fleet: &Fleet,
+    events: &Events,
+    depth: Depth,
+    unfit: Unfit,
+    offered: &PackageVersions,
+) -> Result<(Observation, Unreachable), ObserveError> {
+    let began = Instant::now();
+    let health = async { Ok(probe::ask_all(context, fleet, depth, false).await) };
+    let (inspection, mut probes) = tokio::try_join!(Box::pin(inspect(context, fleet, events, unfit, offered)), health)?;
+    let Inspection { mut hosts, mut desired, complete, mut absent, unreadable } = inspection;
+    with_units(&mut probes, &hosts);
+    probes.extend(unreadable);
+    probes.extend(absent.iter().map(|(name, error)| (name.clone(), Err(probe::silence(error)))));
     if depth == Depth::Everything {
-        probe::write_elsewhere(context, fleet, &hosts, &mut probes).await;
+        probe::write_elsewhere(context, fleet, &mut probes).await;
     }
     // Some parameters follow the smallest host, which may be the absent one: they stay as they are.
     desired.dcs = match plan::applied(&hosts) {
@@ -257,9 +263,9 @@ pub fn all_or_error(
     if bad.is_empty() { Ok(good) } else { Err(ObserveError::Hosts(bad.into_values().collect())) }
 }
 
-fn first_question(cluster: &Cluster, probe: Option<&str>) -> Command {
+fn first_question(cluster: &Cluster) -> Command {
     Command::new("survey", msg!("collecting system information"), plan::survey_script())
-        .args(plan::survey_args(cluster, probe))
+        .args(plan::survey_args(cluster))
 }
 
 pub(super) fn read_survey(name: &NodeName, output: &Output) -> Result<Survey, ObserveError> {
@@ -271,19 +277,12 @@ pub(super) fn read_survey(name: &NodeName, output: &Output) -> Result<Survey, Ob
     })
 }
 
-/// Asks the first question, and with it what each host remembers of the second. Where there is a question to the cluster, that is asked too,
-/// all by one command: to log in and to become root costs a host as much as half of its answers.
+/// Surveys all hosts. Also returns the raw output of each, and the errors of the hosts that did not respond.
 pub(super) async fn ask_first(
     context: &RunContext<'_>,
     fleet: &Fleet,
-    cluster: Option<&Question<'_>>,
 ) -> Result<(Hosts, BTreeMap<NodeName, Output>, Unreachable), ObserveError> {
-    let question = |host: &Host| {
-        // systemd is asked by the second question already.
-        let input = cluster.map(|question| question.input(host, false)).unwrap_or_default();
-        first_question(context.cluster, cluster.map(|_| PROBE)).stdin(input).timeout(Duration::from_secs(30))
-    };
-    let (answers, absent) = split_answers(fleet.ask_all(question).await);
+    let (answers, absent) = split_answers(fleet.ask_all(|_| first_question(context.cluster)).await);
     if answers.is_empty() {
         return Err(ObserveError::Hosts(absent.into_values().collect()));
     }
@@ -321,19 +320,12 @@ pub(super) fn wanted(
     Ok(desired)
 }
 
-/// The second question to each host that answered the first; the host is given the form in which it remembers it.
-fn questions(hosts: &mut Hosts, desired: &Desired) -> BTreeMap<NodeName, Command> {
-    let question = |(name, host): (&NodeName, &mut HostView)| {
-        host.survey.as_ref()?;
-        let query = platform::of(&host.facts.as_ref()?.os).map_or("true", |platform| platform.package_query());
-        let args = desired.nodes.get(name).map(|node| plan::state_args(node, &host.folders)).unwrap_or_default();
-        host.question = plan::state_memory(query, &args);
-        Some((
-            name.clone(),
-            Command::new("state", msg!("checking files and services"), plan::state_script(query)).args(args),
-        ))
-    };
-    hosts.iter_mut().filter_map(question).collect()
+/// Returns the query for the state of files and services, if the host answered the survey.
+fn state_query(name: &NodeName, hosts: &Hosts, desired: &Desired) -> Option<Command> {
+    let host = hosts.get(name).filter(|host| host.survey.is_some())?;
+    let query = platform::of(&host.facts.as_ref()?.os).map_or("true", |platform| platform.package_query());
+    let args = plan::state_args(desired.nodes.get(name)?, &host.folders);
+    Some(Command::new("state", msg!("checking files and services"), plan::state_script(query)).args(args))
 }
 
 fn read_states(answers: &BTreeMap<NodeName, Output>, hosts: &mut Hosts) -> Result<(), ObserveError> {

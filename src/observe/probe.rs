@@ -1,16 +1,15 @@
-//! Asks the cluster on the hosts what is true of it, by the probe.
-//!
-//! The probe goes to a host beside the first question of a look, or with nothing beside it where a run waits for the cluster. Script and
-//! answer are the same for both.
+//! Runs the health queries on the hosts.
+
+use futures_util::future::join_all;
+use serde_json::Value;
 
 use super::RunContext;
-use crate::cluster::{NodeName, Secrets};
-use crate::component::postgresql;
-use crate::health::{Asked, OfDatabase, PROBE, Probe, Probes, Silence, Told};
-use crate::host::{Command, Fleet, Host, HostError, Output, random_hex};
+use crate::cluster::{Cluster, Node, NodeName, Secrets};
+use crate::component::{self, postgresql};
+use crate::health::{Asked, OfDatabase, Probe, Probes, Silence, Told};
+use crate::host::{Call, Fleet, Host, HostError, random_hex};
 use crate::message::{Message, ToMessage, msg};
-use crate::plan::{self, HostView, Hosts};
-use crate::verify;
+use crate::protocol::{Request, Response};
 
 /// How much of the cluster is asked.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -25,110 +24,104 @@ pub(crate) enum Depth {
     Everything,
 }
 
-/// What the hosts of a fleet are asked, each with its own words.
-pub(super) struct Question<'a> {
-    context: &'a RunContext<'a>,
-    depth: Depth,
-    /// A text that nobody has written through the VIP yet, and who writes it.
-    writer: Option<(NodeName, String)>,
-}
-
-impl<'a> Question<'a> {
-    pub(super) fn new(context: &'a RunContext<'a>, fleet: &Fleet, depth: Depth) -> Self {
-        let first = fleet.hosts().next().filter(|_| depth == Depth::Everything);
-        Self { context, depth, writer: first.map(|host| host.name.clone()).zip(token()) }
-    }
-
-    /// Returns the probe's input for a host. systemd is asked only where the look itself does not ask it.
-    pub(super) fn input(&self, host: &Host, units: bool) -> Vec<u8> {
-        let token = self.writer.as_ref().filter(|(name, _)| *name == host.name).map(|(_, token)| token.as_str());
-        let database = if self.depth >= Depth::Database { OfDatabase::Everything } else { OfDatabase::Nothing };
-        let network = self.depth >= Depth::Everything;
-        let contents = self.depth >= Depth::Contents;
-        input(self.context, host, Asked { units, database, contents, network, token, ..Asked::default() })
-    }
-}
-
-fn input(context: &RunContext<'_>, host: &Host, asked: Asked<'_>) -> Vec<u8> {
-    verify::question(context.cluster, &host.name, context.secrets, asked).unwrap_or_default()
-}
-
-/// A text that nobody has written through the VIP yet.
+/// Returns a text that has not been written through the VIP before.
 fn token() -> Option<String> {
     random_hex::<8>().ok()
 }
 
-/// Asks every host; one that is not connected is among the answers too.
-pub(crate) async fn ask(context: &RunContext<'_>, fleet: &Fleet, hosts: &Hosts, depth: Depth) -> Probes {
-    let question = Question::new(context, fleet, depth);
-    let answers = fleet.ask_all(|host| command(hosts.get(&host.name), question.input(host, true))).await;
-    let mut probes: Probes = answers.into_iter().map(|(name, answer)| (name, told(context, answer))).collect();
-    probes.extend(silent(fleet));
+/// Queries every node, including the state of its units. The result also has the nodes that are not connected.
+pub(crate) async fn ask(context: &RunContext<'_>, fleet: &Fleet, depth: Depth) -> Probes {
+    ask_all(context, fleet, depth, true).await
+}
+
+/// As [`ask`]. `units` is false if the caller gets their state from another query, because systemd is slow to report it.
+pub(super) async fn ask_all(context: &RunContext<'_>, fleet: &Fleet, depth: Depth, units: bool) -> Probes {
+    let database = if depth >= Depth::Database { OfDatabase::Everything } else { OfDatabase::Nothing };
+    let (contents, network) = (depth >= Depth::Contents, depth >= Depth::Everything);
+    let token = token().filter(|_| depth == Depth::Everything);
+    let queries = fleet.hosts().enumerate().map(|(index, host)| {
+        let token = token.as_deref().filter(|_| index == 0);
+        let asked = Asked { units, database, contents, network, token, ..Asked::default() };
+        async move { (host.name.clone(), query(context, host, asked).await) }
+    });
+    let mut probes = left_out(fleet);
+    probes.extend(join_all(queries).await);
     for node in &context.cluster.nodes {
         probes.entry(node.name.clone()).or_insert_with(|| Err(msg!("there is no SSH connection to the host").into()));
     }
     probes
 }
 
-/// Asks one host alone.
-pub(crate) async fn ask_one(context: &RunContext<'_>, fleet: &Fleet, hosts: &Hosts, node: &NodeName) -> Probes {
+/// Queries one node.
+pub(crate) async fn ask_one(context: &RunContext<'_>, fleet: &Fleet, node: &NodeName) -> Probes {
     let Some(host) = fleet.host(node) else { return Probes::new() };
-    let asked = Asked { units: true, ..Asked::default() };
-    let answer = host.run(&command(hosts.get(&host.name), input(context, host, asked))).await;
-    let mut probes = silent(fleet);
-    probes.insert(node.clone(), told(context, answer));
+    let mut probes = left_out(fleet);
+    probes.insert(node.clone(), query(context, host, Asked { units: true, ..Asked::default() }).await);
     probes
 }
 
-/// What is known of the nodes that a run goes on without.
-fn silent(fleet: &Fleet) -> Probes {
+/// Returns the nodes that the run continues without, each with its error.
+fn left_out(fleet: &Fleet) -> Probes {
     fleet.left_out().iter().map(|(name, error)| (name.clone(), Err(silence(error)))).collect()
 }
 
-/// Lets another host write through the VIP where the first one could not be asked to, or got nowhere: that may be its own fault.
-pub(crate) async fn write_elsewhere(context: &RunContext<'_>, fleet: &Fleet, hosts: &Hosts, probes: &mut Probes) {
+/// Repeats a failed write through the VIP on another host, because the first host may be at fault.
+pub(crate) async fn write_elsewhere(context: &RunContext<'_>, fleet: &Fleet, probes: &mut Probes) {
     let of = |host: &Host| probes.get(&host.name).and_then(|probe| probe.as_ref().ok());
     if fleet.hosts().filter_map(of).any(|probe| probe.sql.as_ref().is_some_and(|sql| sql.ok().is_some())) {
         return;
     }
-    // Who holds the VIP reaches it.
+    // The holder of the VIP is preferred, because it can always reach it.
     let others = fleet.hosts().filter_map(|host| Some((host, of(host).filter(|probe| probe.sql.is_none())?)));
     let Some((host, _)) = others.max_by_key(|(_, probe)| probe.vip.ok() == Some(&true)) else { return };
     let token = token();
-    let asked = Asked { token: token.as_deref(), ..Asked::default() };
-    let answer = host.run(&command(hosts.get(&host.name), input(context, host, asked))).await;
-    if let (Ok(answer), Some(Ok(probe))) = (told(context, answer), probes.get_mut(&host.name)) {
-        probe.sql = answer.sql;
+    let result = query(context, host, Asked { token: token.as_deref(), ..Asked::default() }).await;
+    if let (Ok(result), Some(Ok(probe))) = (result, probes.get_mut(&host.name)) {
+        probe.sql = result.sql;
     }
 }
 
-/// The probe as a command of its own. A host of which nothing is known is asked by the interpreter that it remembers.
-pub(super) fn command(host: Option<&HostView>, input: Vec<u8>) -> Command {
-    let (python, programs) = host.map(|host| (host.python.clone(), host.programs.clone())).unwrap_or_default();
-    // The program is an argument of the script and so part of its text; the question holds a password and goes as input.
-    Command::new("probe", msg!("checking the health of the services"), plan::probe_script())
-        .args([PROBE.to_owned(), python, programs])
-        .stdin(input)
+async fn query(context: &RunContext<'_>, host: &Host, asked: Asked<'_>) -> Result<Probe, Silence> {
+    let unknown = || msg!("{node} is not in the inventory", node = host.name);
+    let node = context.cluster.node(&host.name).ok_or_else(unknown)?;
+    let response = host.call(&call(context.cluster, node, context.secrets, asked)).await;
+    read(context.secrets, response.map_err(|error| silence(&error))?)
 }
 
-fn told(context: &RunContext<'_>, answer: Result<Output, HostError>) -> Result<Probe, Silence> {
-    answer.map_err(|error| silence(&error)).and_then(|output| read(context.secrets, &output))
+/// Returns the call that runs the queries on a node.
+pub(super) fn call(cluster: &Cluster, node: &Node, secrets: &Secrets, asked: Asked<'_>) -> Call {
+    let request = Request::Probe(Box::new(component::probe_request(cluster, node, secrets, asked)));
+    Call::new(msg!("checking the health of the services"), request)
 }
 
-/// Why a host is silent, by what kept us out.
+/// Converts the error of a host into the reason why its health is unknown.
 pub(super) fn silence(error: &HostError) -> Silence {
+    // Patroni needs Python too, and its absence is the more useful fact.
+    if matches!(error, HostError::NoPython { .. }) {
+        return msg!("Patroni is not installed").into();
+    }
     Silence { reason: error.to_message(), remedy: error.hint(), names_host: !matches!(error, HostError::Local { .. }) }
 }
 
-/// Reads what the probe said in an answer; where it said nothing, the last word of the errors is the reason.
-pub(super) fn read(secrets: &Secrets, output: &Output) -> Result<Probe, Silence> {
-    let redact = |text: &str| secrets.redact(text);
-    let Some(text) = plan::probed(&output.stdout) else {
-        let errors = redact(&output.errors());
-        let no_output = || msg!("the health check script printed nothing");
-        return Err(errors.lines().last().map_or_else(no_output, Message::verbatim).into());
+/// Masks the secrets in all strings: a service may quote a password in an error.
+fn redact(secrets: &Secrets, value: &mut Value) {
+    match value {
+        Value::String(text) => *text = secrets.redact(text),
+        Value::Array(items) => items.iter_mut().for_each(|item| redact(secrets, item)),
+        Value::Object(fields) => fields.values_mut().for_each(|field| redact(secrets, field)),
+        Value::Null | Value::Bool(_) | Value::Number(_) => {}
+    }
+}
+
+/// Parses the response to [`call`].
+pub(super) fn read(secrets: &Secrets, response: Response) -> Result<Probe, Silence> {
+    let mut results = match response {
+        Response::Probe(results) => results,
+        Response::Failed { message } => return Err(Message::verbatim(secrets.redact(&message)).into()),
+        _ => return Err(msg!("the health check script printed nothing").into()),
     };
-    let mut probe = Probe::parse(redact(&text).as_bytes())
+    redact(secrets, &mut results);
+    let mut probe: Probe = serde_json::from_value(results)
         .map_err(|error| msg!("could not parse the output of the health check script: {error}"))?;
     if let Some(Told::Ok(database)) = &mut probe.postgresql {
         postgresql::compare_passwords(secrets, database);

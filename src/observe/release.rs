@@ -42,7 +42,7 @@ pub(super) async fn accept_pending_changes(
     if !is_pending || !is_other_release || !is_untouched(context, fleet, observation, applied).await {
         return;
     }
-    let probes = probe::ask(context, fleet, &observation.hosts, Depth::Contents).await;
+    let probes = probe::ask(context, fleet, Depth::Contents).await;
     let hba = applied_hba(observation, applied);
     let judged =
         verify::judge(context.cluster, Wanted { dcs: &applied.settings, hba: &hba }, &probes, Scope::Everything);

@@ -46,7 +46,7 @@ pub async fn removal_view(
     events: &Events,
     data: DataFate,
 ) -> Result<RemovalView, ObserveError> {
-    let first = ask_first(context, fleet, None);
+    let first = ask_first(context, fleet);
     let (mut hosts, answers, absent) =
         events.step("", msg!("collecting system information from all hosts"), first).await?;
     if !absent.is_empty() {

@@ -1,6 +1,6 @@
 //! Asks the hosts of a cluster again and again, each for itself: one that is down or slow holds up nobody else's answer.
 //!
-//! The questions need no secret, and nothing that follows from what a host is: it remembers how it is asked.
+//! The queries need no secret and no survey of the host.
 
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -9,12 +9,12 @@ use tokio::sync::mpsc::{Receiver, Sender, channel};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
-use super::probe::{command, read, silence};
+use super::probe::{call, read, silence};
 use crate::cluster::{Cluster, Node, NodeName, Secrets};
 use crate::health::{Asked, OfDatabase, Probe, Probes, Silence};
-use crate::host::{Command, Host, HostError, Output};
+use crate::host::{Call, Host, HostError};
 use crate::message::msg;
-use crate::verify;
+use crate::protocol::Response;
 
 /// The shortest time that a connected host gets to answer. A single query on the host gets half of that time.
 const SHORTEST_ANSWER_TIMEOUT: Duration = Duration::from_secs(4);
@@ -41,9 +41,9 @@ impl Watch {
         let limit = u32::try_from(patience.max(SHORTEST_ANSWER_TIMEOUT).as_secs() / 2).ok();
         for node in &cluster.nodes {
             let asked = Asked { units: true, database: OfDatabase::Backups, limit, ..Asked::default() };
-            let question = verify::question(cluster, &node.name, &Secrets::default(), asked).unwrap_or_default();
             // `query` enforces the timeout; the command's own limit must not be shorter.
-            let question = command(None, question).timeout(patience + SHORTEST_ANSWER_TIMEOUT * 2);
+            let question =
+                call(cluster, node, &Secrets::default(), asked).timeout(patience + SHORTEST_ANSWER_TIMEOUT * 2);
             tasks.spawn(follow(node.clone(), question, patience, every, told.clone(), Arc::clone(&refusal)));
         }
         Self { answers, probes: Probes::new(), nodes: cluster.nodes.len(), refusal, _tasks: tasks }
@@ -72,7 +72,7 @@ impl Watch {
 /// Asks one host until nobody listens any more.
 async fn follow(
     node: Node,
-    question: Command,
+    question: Call,
     patience: Duration,
     every: Duration,
     told: Sender<Answer>,
@@ -91,7 +91,7 @@ async fn follow(
 /// Asks a host, which is connected to if it is not yet. After an answer that never came it is connected to anew.
 async fn ask(
     node: &Node,
-    question: &Command,
+    question: &Call,
     patience: Duration,
     host: &mut Option<Host>,
     refusal: &Refusal,
@@ -102,13 +102,13 @@ async fn ask(
     };
     let output = query(&connected, question, patience, refusal).await?;
     *host = Some(connected);
-    read(&Secrets::default(), &output)
+    read(&Secrets::default(), output)
 }
 
 /// Runs the probe on a connected host.
-async fn query(host: &Host, question: &Command, patience: Duration, refusal: &Refusal) -> Result<Output, Silence> {
+async fn query(host: &Host, question: &Call, patience: Duration, refusal: &Refusal) -> Result<Response, Silence> {
     let limit = patience.max(SHORTEST_ANSWER_TIMEOUT);
-    let Ok(answer) = timeout(limit, host.run(question)).await else {
+    let Ok(answer) = timeout(limit, host.call(question)).await else {
         return Err(msg!("no response within {seconds} s", seconds = limit.as_secs()).into());
     };
     answer.map_err(|error| silence(if error.is_unsupported_state() { refusal.get_or_init(|| error) } else { &error }))
@@ -119,13 +119,17 @@ mod tests {
     use std::pin::Pin;
 
     use super::*;
-    use crate::host::{Hold, Transport};
+    use crate::host::{Command, Hold, Transport};
 
     /// A host that accepts the login and never answers.
     struct Stalled;
 
     impl Transport for Stalled {
         fn run<'a>(&'a self, _: &'a Command) -> crate::host::Answer<'a> {
+            Box::pin(std::future::pending())
+        }
+
+        fn call<'a>(&'a self, _: &'a Call) -> crate::host::Answer<'a, Response> {
             Box::pin(std::future::pending())
         }
 
@@ -143,9 +147,17 @@ mod tests {
         let name = NodeName::new("db01").unwrap();
         for (option, waited) in [(2, 4), (15, 15), (60, 60)] {
             let (host, began) = (Host::new(name.clone(), Box::new(Stalled)), tokio::time::Instant::now());
-            let silence = query(&host, &command(None, Vec::new()), Duration::from_secs(option), &Refusal::default())
-                .await
-                .unwrap_err();
+            let silence = query(
+                &host,
+                &Call::new(
+                    crate::message::Message::default(),
+                    crate::protocol::Request::Shell { command: String::new(), output_limit: 0 },
+                ),
+                Duration::from_secs(option),
+                &Refusal::default(),
+            )
+            .await
+            .unwrap_err();
             assert_eq!(silence.reason.english(), format!("no response within {waited} s"));
             assert_eq!(began.elapsed().as_secs(), waited);
         }

@@ -32,10 +32,8 @@ pub struct HostView {
     pub postgresql: u16,
     /// The folder of PostgreSQL's programs.
     pub programs: String,
-    /// The interpreter of Patroni, which runs the probe too.
+    /// The interpreter of Patroni.
     pub python: String,
-    /// The question for its state in the form in which the host remembers it.
-    pub question: String,
 }
 
 impl HostView {

@@ -51,8 +51,8 @@ pub use operation::{Operation, no_candidate, not_ready, not_well};
 pub use preflight::Preflight;
 pub use proof::proof;
 pub use questions::{
-    Applied, Begun, Entry, LiveFiles, ObservedNode, PROBING, REMEMBERED, UnitState, live_files, live_script,
-    probe_script, probed, remembered, role_mark, state_args, state_memory, state_script, survey_args, survey_script,
+    Applied, Begun, Entry, LiveFiles, ObservedNode, UnitState, live_files, live_script, role_mark, state_args,
+    state_script, survey_args, survey_script,
 };
 pub use reason::Reason;
 pub use refusal::{Detour, Refusal};

@@ -5,14 +5,12 @@
 //! of its own and never counts as "absent".
 
 mod cause;
-mod question;
 mod status;
 mod units;
 
 use std::collections::BTreeMap;
 
 pub use cause::fold;
-pub use question::question;
 pub use status::status;
 
 use crate::cluster::{Cluster, ComponentName, NodeName};

@@ -12,7 +12,7 @@ use quorate::cluster::{HbaRule, Secret, SecretName, sha256};
 use quorate::health::Level;
 use quorate::host::{Answer, Command, Fleet, Hold, Host, Output, Transport};
 use quorate::observe::{RunContext, verify};
-use quorate::plan::{state_args, state_memory};
+use quorate::plan::state_args;
 
 use crate::fake::bench::{Bench, changed, set};
 use crate::fake::{Shared, World};
@@ -36,6 +36,10 @@ impl Transport for Earlier {
         })
     }
 
+    fn call<'a>(&'a self, call: &'a quorate::host::Call) -> Answer<'a, quorate::protocol::Response> {
+        Box::pin(self.host.call(call))
+    }
+
     fn hold<'a>(&'a self, command: &'a Command) -> Hold<'a> {
         Box::pin(self.host.hold(command))
     }
@@ -49,8 +53,8 @@ impl Transport for Earlier {
 fn warnings(now: &Bench, earlier: &Bench, world: &Shared, applied_code: i32) -> BTreeSet<&'static str> {
     let desired = earlier.desired();
     let host = |host: &Host| {
-        let question =
-            state_memory("true", &state_args(&desired.nodes[&host.name], &quorate::component::DataFolders::new()));
+        let items = state_args(&desired.nodes[&host.name], &quorate::component::DataFolders::new());
+        let question = format!("set -- '{}'", items.join("' '"));
         let text = format!("{}  -\n{question}", sha256(earlier.operator.inventory.as_bytes()));
         Host::new(host.name.clone(), Box::new(Earlier { host: host.clone(), applied: (applied_code, text) }))
     };

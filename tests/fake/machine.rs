@@ -125,7 +125,7 @@ pub(crate) struct Machine {
     pub(crate) generations: BTreeMap<u32, Kept>,
     pub(super) haproxy: Haproxy,
     /// What it was asked last time, as arguments of `state.sh` in shell text; and the interpreter of the probe.
-    pub(super) remembered: Option<(String, String)>,
+    pub(super) remembered: Option<Vec<String>>,
 }
 
 impl Machine {
@@ -172,7 +172,7 @@ impl Machine {
             "discard" => self.staged.retain(|path, _| !args.contains(path)),
             "journal" => self.journal.extend(records(&String::from_utf8_lossy(&command.stdin))),
             "keep-generation" => return self.keep(command),
-            "remember" => self.remembered = Some((args[1].clone(), args[3].clone())),
+            "remember" => self.remembered = Some(args.clone()),
             _ => panic!("the fake does not know the command {:?}", command.id),
         }
         0

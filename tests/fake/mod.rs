@@ -23,7 +23,8 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 pub(crate) use machine::{Live, Machine, Unit};
 pub(crate) use patroni::Member;
 use quorate::cluster::{Cluster, NodeName};
-use quorate::host::{Answer, Command, Fleet, Hold, Host, HostError, Output, Transport};
+use quorate::host::{Answer, Call, Command, Fleet, Hold, Host, HostError, Output, Transport};
+use quorate::protocol::{Request, Response};
 use serde_json::Value;
 
 /// How a command fails.
@@ -141,6 +142,21 @@ impl Transport for Line {
             tokio::time::sleep(after).await;
             self.1.with(|world| world.at_once.entry(self.0.clone()).or_default().0 -= 1);
             answer
+        })
+    }
+
+    /// A call is recorded, and can fail, like a command whose input is the request.
+    fn call<'a>(&'a self, call: &'a Call) -> Answer<'a, Response> {
+        Box::pin(async move {
+            let id = if matches!(call.request, Request::Probe(_)) { "probe" } else { "call" };
+            let command = Command::new(id, call.step.clone(), "").stdin(serde_json::to_vec(&call.request).unwrap());
+            let output = self.run(&Command { fence: call.fence.clone(), timeout: call.timeout, ..command }).await?;
+            Ok(match output.code {
+                0 if output.stdout.is_empty() => Response::Done,
+                0 => serde_json::from_slice(&output.stdout).unwrap(),
+                FENCED => Response::Fenced,
+                _ => Response::Failed { message: output.errors() },
+            })
         })
     }
 
@@ -368,17 +384,14 @@ impl World {
     }
 
     /// Returns the output of the survey script.
-    fn survey_answer(&mut self, name: &NodeName, command: &Command) -> String {
+    fn survey_answer(&self, name: &NodeName) -> String {
         let mut text = survey(&self.addresses[name], self.clock);
         if let Some((from, to)) = self.altered.get(name) {
             text = text.replace(from, to);
         }
         let installed = |package: &str| self.machines[name].packages.contains(package);
         let versions = self.package_lines(name, "installed", installed);
-        let remembered = state::remembered(&self.machines[name], self.clock);
-        // With the probe among its arguments, the cluster is asked too.
-        let probe = if command.args[0].is_empty() { String::new() } else { self.probe(name, command) };
-        format!("{text}=versions 0 {}\n{versions}\n{remembered}{probe}", versions.len())
+        format!("{text}=versions 0 {}\n{versions}\n", versions.len())
     }
 
     /// Does what the command's script would do; its exit code, its standard output, and how long it takes.
@@ -387,7 +400,7 @@ impl World {
         let (clock, args) = (self.clock, &command.args);
         match command.id {
             "probe" => at_once(0, self.probe(name, command)),
-            "survey" => at_once(0, self.survey_answer(name, command)),
+            "survey" => at_once(0, self.survey_answer(name)),
             "state" => at_once(0, state::state(&self.machines[name], args, clock)),
             "forecast" => {
                 let installs =

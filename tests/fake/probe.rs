@@ -5,6 +5,7 @@ use std::fmt::Write as _;
 use quorate::cluster::{ComponentName, NodeName};
 use quorate::component::parts::program_version;
 use quorate::host::Command;
+use quorate::protocol::{ProbeRequest, Request, Response};
 use serde_json::{Value, json};
 
 use super::World;
@@ -20,24 +21,17 @@ fn id(name: &NodeName) -> &'static str {
 }
 
 impl World {
-    /// The section with its answer; an empty one where it can't be run.
+    /// Returns the response as JSON.
     pub(super) fn probe(&self, name: &NodeName, command: &Command) -> String {
-        let told = self.told(name, command).map(|told| told.to_string()).unwrap_or_default();
-        format!("=probe 0 {}\n{told}\n", told.len())
+        let Ok(Request::Probe(request)) = serde_json::from_slice(&command.stdin) else { panic!("not a probe") };
+        let failed = || Response::Failed { message: "Patroni is not installed".to_owned() };
+        json!(self.told(name, &request).map_or_else(failed, Response::Probe)).to_string()
     }
 
-    fn told(&self, name: &NodeName, command: &Command) -> Option<Value> {
-        let words = std::str::from_utf8(&command.stdin).unwrap().split('\0').collect::<Vec<_>>();
-        let asked = |what: &str| words.chunks(2).find(|pair| pair[0] == what).map(|pair| pair[1]);
+    fn told(&self, name: &NodeName, request: &ProbeRequest) -> Option<Value> {
         let machine = &self.machines[name];
-        // Together with the first question, its interpreter is the one that the host remembers.
-        let alone = command.id == "probe";
-        let remembered = machine.remembered.as_ref().map(|(_, interpreter)| interpreter);
-        let interpreter = if alone { Some(&command.args[1]) } else { remembered };
-        // Before an upgrade the wanted one is not there yet, but the one that runs is.
-        let there = |one: &String| machine.programs.keys().any(|root| one.starts_with(root.as_str()));
-        let runs = alone && machine.links.get("/usr/local/bin/patroni").is_some_and(there);
-        if !runs && !interpreter.is_some_and(there) {
+        let is_built = machine.programs.keys().any(|root| root.starts_with("/opt/quorate/patroni-"));
+        if !is_built && !machine.packages.contains("patroni") {
             return None;
         }
         let refused = json!({"error": "connection refused"});
@@ -50,19 +44,21 @@ impl World {
         for (question, answer) in ["patroni", "patroni_cluster", "patroni_config"].into_iter().zip(patroni) {
             told[question] = answer.map_or_else(|| refused.clone(), |body| http(&body));
         }
-        if let Some(login) = asked("dcs_login").filter(|_| self.etcd_healthy(name) && self.etcd_leader.is_some()) {
+        if let Some(login) =
+            request.etcd.login.as_ref().filter(|_| self.etcd_healthy(name) && self.etcd_leader.is_some())
+        {
             let no = |why: &str| json!({"ok": {"status": 400, "text": json!({"message": why}).to_string()}});
             told["etcd_login"] = match &self.login {
                 None => no("etcdserver: authentication is not enabled"),
-                Some(password) if login.contains(password) => http(&Value::Null),
+                Some(password) if json!(login.password) == **password => http(&Value::Null),
                 Some(_) => no("etcdserver: authentication failed, invalid user ID or password"),
             };
         }
         told["haproxy"] =
             if self.runs(name, "haproxy.service") { json!({"ok": self.routes(name)}) } else { refused.clone() };
-        if let Some(asked) = asked("units") {
+        if !request.units.is_empty() {
             let mut units = json!({});
-            for unit in asked.split(' ') {
+            for unit in &request.units {
                 let state = machine.units.get(unit).cloned().unwrap_or_default();
                 units[unit] = json!({
                     "active": if state.active { "active" } else { "inactive" },
@@ -72,11 +68,11 @@ impl World {
             }
             told["units"] = json!({"ok": units});
         }
-        if asked("sql").is_some() {
-            let wanted = asked("parameters").unwrap_or_default().split(',').collect::<Vec<_>>();
+        if let Some(query) = &request.database {
+            let wanted = query.parameters.split(',').collect::<Vec<_>>();
             told["postgresql"] = self.database(name, &wanted).unwrap_or_else(|| refused.clone());
         }
-        if asked("token").is_some() {
+        if request.write_test.is_some() {
             told["sql"] = self.through_vip().unwrap_or(refused);
         }
         Some(told)

@@ -65,7 +65,7 @@ impl World {
             ("made", !machine.made.is_empty()),
             ("journal", !machine.journal.is_empty()),
             ("generations", !machine.generations.is_empty()),
-            ("question", machine.remembered.is_some()),
+            ("installed", machine.remembered.is_some()),
             ("undo", !machine.undo.is_empty()),
         ];
         memory.iter().filter(|(_, there)| *there).for_each(|(name, _)| add("memory", format!("{name}\n")));

@@ -8,14 +8,6 @@ use super::machine::Machine;
 /// How long every host runs already.
 const UPTIME: f64 = 1000.0;
 
-/// The answer to the question that a host remembers, behind that to the first one.
-pub(super) fn remembered(machine: &Machine, clock: f64) -> String {
-    let Some((question, _)) = &machine.remembered else { return String::new() };
-    let words = question.split("\nset -- '").nth(1).unwrap().trim_end_matches('\'');
-    let args: Vec<String> = words.split("' '").map(str::to_owned).collect();
-    format!("=remembered 0 {}\n{question}\n{}", question.len(), state(machine, &args, clock))
-}
-
 pub(super) fn state(machine: &Machine, args: &[String], clock: f64) -> String {
     let mut sections: BTreeMap<&str, String> = BTreeMap::new();
     let mut words = String::new();

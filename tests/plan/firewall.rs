@@ -73,7 +73,7 @@ fn the_preflight_says_what_is_open_what_to_open_and_what_would_be_lost() {
     assert!(closed == Level::Ok && text.contains("nftables") && text.contains("8008"), "{text}");
 
     cluster.firewall.mode = FirewallMode::Leave;
-    assert_eq!(survey_args(&cluster, None)[2], "leave");
+    assert_eq!(survey_args(&cluster)[1], "leave");
     for said in ["firewalld 0.8.2", "firewalld 1.3.4\nruntime"] {
         let (left, text) = level(&cluster, said);
         assert_eq!(left, Level::Ok, "{said}");

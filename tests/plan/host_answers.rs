@@ -234,7 +234,12 @@ fn files_of_the_system_are_read_as_programs_would_read_them() {
     ] {
         assert_eq!(survey("apt", sources).archive.as_deref(), archive, "{sources}");
     }
-    assert_eq!(survey("disks", "100 200 4096 /var/lib\n1 2 512 /a b").disks["/a b"], Disk { free: 512, total: 1024 });
+    assert_eq!(
+        survey("disks", "100 100 200 4096 /var/lib\n1 1 2 512 /a b").disks["/a b"],
+        Disk { free: 512, total: 1024 }
+    );
+    // Blocks that are reserved for root are not counted, as in `df`.
+    assert_eq!(survey("disks", "25 185 252 1 /").disks["/"], Disk { free: 25, total: 92 });
 }
 
 #[test]

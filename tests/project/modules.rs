@@ -12,16 +12,20 @@ use std::path::{Path, PathBuf};
 const MAY_IMPORT: &[(&str, &[&str])] = &[
     ("message", &[]),
     ("cluster", &[]),
+    ("protocol", &["cluster"]),
     ("inventory", &["cluster"]),
     ("platform", &["cluster"]),
     ("health", &["cluster"]),
-    ("component", &["cluster", "health", "platform"]),
+    ("component", &["cluster", "health", "platform", "protocol"]),
     ("verify", &["cluster", "component", "health"]),
     ("plan", &["cluster", "component", "health", "platform"]),
-    ("host", &["cluster"]),
+    ("host", &["cluster", "protocol"]),
     ("artifact", &["cluster", "component"]),
-    ("observe", &["artifact", "cluster", "component", "health", "host", "plan", "platform", "verify"]),
-    ("apply", &["artifact", "cluster", "component", "health", "host", "observe", "plan", "platform", "verify"]),
+    ("observe", &["artifact", "cluster", "component", "health", "host", "plan", "platform", "protocol", "verify"]),
+    (
+        "apply",
+        &["artifact", "cluster", "component", "health", "host", "observe", "plan", "platform", "protocol", "verify"],
+    ),
     ("backup", &["apply", "cluster", "component", "health", "host", "observe"]),
     ("report", &["backup", "health", "host", "observe", "plan"]),
     ("selftest", &["cluster", "host", "inventory"]),
@@ -51,7 +55,8 @@ const MAY_IMPORT: &[(&str, &[&str])] = &[
 const ACYCLIC: &[&str] = &["apply", "backup", "cli"];
 
 /// Modules that compute and nothing else.
-const PURE: &[&str] = &["message", "cluster", "inventory", "platform", "health", "component", "verify", "plan"];
+const PURE: &[&str] =
+    &["message", "cluster", "protocol", "inventory", "platform", "health", "component", "verify", "plan"];
 
 /// What a pure module must not name: clocks, files, processes, sockets, the environment, other tasks.
 const IMPURE: &[&str] = &[
@@ -349,7 +354,8 @@ fn without_messages(code: &str) -> String {
 #[test]
 fn few_files_name_a_component() {
     let callers = ["apply", "observe", "plan", "verify"];
-    let own = ["component/", "platform/", "inventory/schema/", "artifact/catalogue.rs"];
+    let own =
+        ["component/", "platform/", "protocol/", "host/node_program.rs", "inventory/schema/", "artifact/catalogue.rs"];
     let sources = sources();
     let others = || {
         sources

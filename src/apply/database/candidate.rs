@@ -67,6 +67,6 @@ pub(super) async fn wait_until_ready(
 }
 
 async fn state_with_slots(run: &Run<'_>) -> ClusterState {
-    let probes = probe::ask(run.context, run.fleet, &run.observation.hosts, Depth::Database).await;
+    let probes = probe::ask(run.context, run.fleet, Depth::Database).await;
     verify::cluster_state(run.context.cluster, &probes)
 }

@@ -123,7 +123,7 @@ async fn wait_for_pause_state(run: &Run<'_>, until: Message, paused: bool, silen
         })
     };
     state::wait_until_clear(run, until, Duration::from_secs(30), None, async || {
-        let mut probes = probe::ask(run.context, run.fleet, &run.observation.hosts, Depth::Health).await;
+        let mut probes = probe::ask(run.context, run.fleet, Depth::Health).await;
         let outside = gate::non_members(run.context, run.observation, run.events);
         probes.retain(|name, _| !run.fleet.left_out().contains_key(name) && !outside.contains(&name));
         if probes.values().all(says) {

@@ -79,7 +79,7 @@ async fn unapplied_parameters(run: &Run<'_>) -> Vec<Finding> {
     if wanted.is_empty() {
         return Vec::new();
     }
-    let mut probes = probe::ask(run.context, run.fleet, &run.observation.hosts, Depth::Database).await;
+    let mut probes = probe::ask(run.context, run.fleet, Depth::Database).await;
     probes.retain(|name, _| !run.fleet.left_out().contains_key(name));
     let mut missing = verify::silent(&probes);
     for (node, database) in verify::cluster_state(run.context.cluster, &probes).databases {
@@ -204,7 +204,7 @@ pub(crate) async fn wait_for_reload(run: &Run<'_>, node: &NodeName) -> Result<()
     let until = msg!("Patroni to reload its configuration");
     let mut first = None;
     let wait = state::wait_until_clear(run, until.clone(), Duration::from_secs(30), Some(node), async || {
-        let probes = probe::ask_one(run.context, run.fleet, &run.observation.hosts, node).await;
+        let probes = probe::ask_one(run.context, run.fleet, node).await;
         let body = probes.get(node).and_then(|probe| probe.as_ref().ok()?.patroni.ok());
         let seen = body.and_then(|http| http.body.get("dcs_last_seen")).and_then(serde_json::Value::as_i64);
         let has_cycled = seen.is_some_and(|seen| seen > *first.get_or_insert(seen));

@@ -45,7 +45,8 @@ pub(super) async fn build_packages(
     packages.dedup();
     if !packages.is_empty() {
         let install =
-            Command::new("install-packages", msg!("installing the build dependencies"), platform.install_script());
+            Command::new("install-packages", msg!("installing the build dependencies"), platform.install_script())
+                .direct();
         packages::change_packages(events, host, queue, packages::online(context, platform, install.args(packages)))
             .await
             .map_err(as_build)?;

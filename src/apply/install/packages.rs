@@ -50,7 +50,7 @@ impl PackageChange {
 
 /// Returns a change whose packages come from the host's repositories.
 pub(super) fn online(context: &RunContext<'_>, platform: &dyn Platform, command: Command) -> PackageChange {
-    let installer = Command::new("install-packages", PackageChange::repair_title(), platform.install_script());
+    let installer = Command::new("install-packages", PackageChange::repair_title(), platform.install_script()).direct();
     PackageChange { command: proxy::with_proxy(context, command), installer: proxy::with_proxy(context, installer) }
 }
 
@@ -190,6 +190,7 @@ pub(super) async fn set_up_repository(
     archive: &Repository,
 ) -> Result<(), ApplyError> {
     let command =
-        Command::new("add-repository", msg!("setting up {repository}", repository = archive.name), archive.script);
+        Command::new("add-repository", msg!("setting up {repository}", repository = archive.name), archive.script)
+            .direct();
     change_packages(events, host, queue, online(context, platform, command.args(&archive.args))).await
 }

@@ -127,7 +127,7 @@ async fn install_packages(
         None => packages::online(
             run.context,
             platform,
-            Command::new("install-packages", title, platform.install_script()).args(&plan.packages),
+            Command::new("install-packages", title, platform.install_script()).direct().args(&plan.packages),
         ),
     };
     packages::change_packages(run.events, host, queue, change).await

@@ -51,7 +51,7 @@ impl Supply {
     }
 
     fn command(&self, id: &'static str, title: Message, script: String) -> Command {
-        let command = Command::new(id, title, script).arg((self.files.len() / 3).to_string());
+        let command = Command::new(id, title, script).direct().arg((self.files.len() / 3).to_string());
         command.args(self.files.clone()).shared_stdin(Arc::clone(&self.bytes))
     }
 

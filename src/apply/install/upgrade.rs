@@ -100,7 +100,7 @@ pub(crate) async fn upgrade(run: &Run<'_>, node: &NodeName, release: Option<&str
     let title = msg!("upgrading the PostgreSQL packages");
     let host = run.host(node)?;
     let (platform, server) = server_package(run.observation, host)?;
-    let command = Command::new("upgrade-packages", title, platform.upgrade_script()).arg(server).args(release);
+    let command = Command::new("upgrade-packages", title, platform.upgrade_script()).direct().arg(server).args(release);
     // The plan upgrades one node at a time and stops at the first failure.
     let (queue, change) = (UpgradeQueue::default(), packages::online(run.context, platform, command));
     proxy::with_certificates(

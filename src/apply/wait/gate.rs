@@ -102,15 +102,15 @@ impl Check<'_> {
         let Run { context, fleet, events, observation } = *run;
         let depth = if self.is_full() { Depth::Everything } else { Depth::Health };
         let mut probes = match self.node.filter(|_| self.gate.own_answer) {
-            Some(node) => probe::ask_one(context, fleet, &observation.hosts, node).await,
-            None => probe::ask(context, fleet, &observation.hosts, depth).await,
+            Some(node) => probe::ask_one(context, fleet, node).await,
+            None => probe::ask(context, fleet, depth).await,
         };
         let non_members = non_members(context, observation, events);
         for name in &non_members {
             probes.insert((*name).clone(), Err(msg!("the node is not a member of the cluster at this step").into()));
         }
         if self.is_full() && !non_members.is_empty() {
-            probe::write_elsewhere(context, fleet, &observation.hosts, &mut probes).await;
+            probe::write_elsewhere(context, fleet, &mut probes).await;
         }
         (probes, non_members)
     }

@@ -110,7 +110,7 @@ pub(crate) async fn refresh_after_transient_faults(
     }
     // After a timeout, the updated findings report the faults.
     let _ = transient_faults_cleared(&Run { context, fleet, events, observation }).await;
-    let probes = probe::ask(context, fleet, &observation.hosts, Depth::Everything).await;
+    let probes = probe::ask(context, fleet, Depth::Everything).await;
     observation.health = observation.judge(context, &probes, Scope::Everything);
 }
 

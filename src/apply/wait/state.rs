@@ -17,7 +17,7 @@ use crate::verify;
 
 /// Returns the current state of the cluster.
 pub(crate) async fn query(run: &Run<'_>) -> ClusterState {
-    let probes = probe::ask(run.context, run.fleet, &run.observation.hosts, Depth::Health).await;
+    let probes = probe::ask(run.context, run.fleet, Depth::Health).await;
     verify::cluster_state(run.context.cluster, &probes)
 }
 

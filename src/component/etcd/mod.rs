@@ -26,7 +26,7 @@ use crate::component::rules::Rule;
 use crate::component::templates::{Template, Templates, embedded};
 use crate::component::traits::{Health, HostChecks, Render, Rollout, ServiceStatus};
 use crate::component::{Build, Candidate, Component, DataDirectory, FindingKind, Gate, Moment, Source};
-use crate::health::{Answers, Asked, ClusterState, Doing, Evidence, Finding, Probe, Scope};
+use crate::health::{Answers, ClusterState, Doing, Evidence, Finding, Probe, Scope};
 use crate::message::{Message, Phrase, msg, phrase};
 
 /// Where etcd's settings lie.
@@ -105,20 +105,6 @@ impl Rollout for Etcd {
 }
 
 impl Health for Etcd {
-    fn questions(&self, cluster: &Cluster, node: &Node, asked: Asked<'_>) -> Vec<(&'static str, String)> {
-        let mut questions =
-            vec![("etcd", cluster.url(Endpoint::EtcdClient, node)), ("etcd_socket", Endpoint::ETCD_SOCKET.to_owned())];
-        if asked.units {
-            questions.push(("etcd_data", folder(cluster)));
-        }
-        if asked.network {
-            let others = cluster.nodes.iter().filter(|other| other.name != node.name);
-            let peers: Vec<String> = others.map(|other| cluster.address(Endpoint::EtcdPeer, other)).collect();
-            questions.push(("peers", peers.join(" ")));
-        }
-        questions
-    }
-
     fn fill_state(&self, cluster: &Cluster, answers: &Answers<'_>, cluster_state: &mut ClusterState) {
         health::fill_state(cluster, answers, cluster_state);
     }
@@ -179,7 +165,7 @@ pub fn recovery_hint(survivor: &str) -> Message {
     )
 }
 
-fn folder(cluster: &Cluster) -> String {
+pub(super) fn folder(cluster: &Cluster) -> String {
     cluster.etcd.data_dir.display().to_string()
 }
 

@@ -24,7 +24,7 @@ use crate::component::traits::{Health, HostChecks, Render, Rollout, ServiceStatu
 use crate::component::{
     Aside, Build, Candidate, Component, FindingKind, Gate, KernelFault, Moment, Sensitive, Source, patroni, postgresql,
 };
-use crate::health::{Asked, ClusterState, Doing, Evidence, Finding, Probe, Scope};
+use crate::health::{ClusterState, Doing, Evidence, Finding, Probe, Scope};
 use crate::message::{Phrase, msg, phrase};
 
 /// Where HAProxy's configuration lies.
@@ -34,10 +34,10 @@ pub const CONFIGURATION: &str = "/etc/haproxy/haproxy.cfg";
 const AUTHORITY: &str = "/etc/haproxy/ca.pem";
 
 /// Its socket for questions and commands, below its own folder in `/run`.
-const SOCKET: &str = "/run/haproxy/admin.sock";
+pub(super) const SOCKET: &str = "/run/haproxy/admin.sock";
 
 /// The socket of its master process, which knows the processes that a reload has replaced.
-const MASTER_SOCKET: &str = "/run/haproxy/master.sock";
+pub(super) const MASTER_SOCKET: &str = "/run/haproxy/master.sock";
 
 /// The program that speaks to HAProxy on its own node: its arguments are in its first lines.
 const CONTROL: &str = concat!(include_str!("../../health/http.py"), include_str!("control.py"));
@@ -98,10 +98,6 @@ impl Rollout for Haproxy {
 }
 
 impl Health for Haproxy {
-    fn questions(&self, _: &Cluster, _: &Node, _: Asked<'_>) -> Vec<(&'static str, String)> {
-        vec![("haproxy_socket", SOCKET.to_owned()), ("haproxy_master", MASTER_SOCKET.to_owned())]
-    }
-
     fn findings(&self, evidence: &Evidence<'_>) -> Vec<Finding> {
         health::findings(evidence)
     }

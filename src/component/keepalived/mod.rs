@@ -22,7 +22,7 @@ use crate::component::rules::Rule;
 use crate::component::templates::{Template, Templates, embedded};
 use crate::component::traits::{Health, HostChecks, Render, Rollout, ServiceStatus};
 use crate::component::{Build, Candidate, Component, FindingKind, Gate, KeepsRunning, Moment, Source};
-use crate::health::{Answers, Asked, ClusterState, Doing, Evidence, Finding, Probe, Scope};
+use crate::health::{Answers, ClusterState, Doing, Evidence, Finding, Probe, Scope};
 use crate::message::{Phrase, phrase};
 use crate::platform::Platform;
 
@@ -82,10 +82,6 @@ impl Rollout for Keepalived {
 }
 
 impl Health for Keepalived {
-    fn questions(&self, cluster: &Cluster, _: &Node, _: Asked<'_>) -> Vec<(&'static str, String)> {
-        vec![("vip", cluster.vip.address.to_string())]
-    }
-
     fn fill_state(&self, _: &Cluster, answers: &Answers<'_>, cluster_state: &mut ClusterState) {
         let mut holders = answers.iter().filter(|(_, probe)| probe.vip.ok() == Some(&true));
         cluster_state.vip_holder = match (holders.next(), holders.next()) {

@@ -9,7 +9,7 @@ use std::net::Ipv4Addr;
 
 use serde::Serialize;
 
-use crate::cluster::{Cluster, ComponentName, Endpoint, FirewallMode, Node};
+use crate::cluster::{ComponentName, Endpoint, FirewallMode};
 use crate::component::desired::{Activation, Check, DesiredNode, File, Service};
 use crate::component::inputs::{NodeInputs, RenderError};
 use crate::component::parts::{self, directory};
@@ -17,10 +17,10 @@ use crate::component::rules::Rule;
 use crate::component::templates::{Template, Templates, embedded};
 use crate::component::traits::{Health, Render, Rollout};
 use crate::component::{Component, FindingKind, Gate, Moment, firewalld};
-use crate::health::{Asked, Evidence, Finding};
+use crate::health::{Evidence, Finding};
 
 /// The rules.
-const TABLE: &str = "/etc/quorate/firewall.nft";
+pub(super) const TABLE: &str = "/etc/quorate/firewall.nft";
 /// What loads them.
 const UNIT: &str = "/etc/systemd/system/quorate-firewall.service";
 /// What starts that at every boot. No link is needed, so the files are all there is to remove.
@@ -70,11 +70,6 @@ impl Rollout for Nftables {
 }
 
 impl Health for Nftables {
-    fn questions(&self, cluster: &Cluster, _: &Node, asked: Asked<'_>) -> Vec<(&'static str, String)> {
-        let closes = cluster.firewall.mode == FirewallMode::Close && asked.network;
-        closes.then(|| ("firewall", TABLE.to_owned())).into_iter().collect()
-    }
-
     fn findings(&self, evidence: &Evidence<'_>) -> Vec<Finding> {
         health::findings(evidence)
     }

@@ -32,9 +32,7 @@ pub use unexpected_settings::unexpected;
 
 use serde::Serialize;
 
-use crate::cluster::{
-    Cluster, ComponentName, Daemon, Endpoint, InstallMethod, Node, NodeName, Version, Watchdog, sha256,
-};
+use crate::cluster::{Cluster, ComponentName, Daemon, InstallMethod, Node, NodeName, Version, Watchdog, sha256};
 use crate::component::certificates::Purpose;
 use crate::component::desired::{DesiredNode, Program, Service, Trace};
 use crate::component::inputs::{NodeInputs, RenderError};
@@ -43,7 +41,7 @@ use crate::component::rules::Rule;
 use crate::component::templates::{Template, Templates, embedded};
 use crate::component::traits::{Health, HostChecks, Render, Rollout, ServiceStatus};
 use crate::component::{Build, Candidate, Component, FindingKind, Gate, KeepsRunning, Moment, Sensitive, Source};
-use crate::health::{Answers, Asked, ClusterState, Doing, Evidence, Finding, Probe};
+use crate::health::{Answers, ClusterState, Doing, Evidence, Finding, Probe};
 use crate::message::Phrase;
 use crate::platform::Platform;
 
@@ -141,10 +139,6 @@ impl Rollout for Patroni {
 }
 
 impl Health for Patroni {
-    fn questions(&self, cluster: &Cluster, node: &Node, _: Asked<'_>) -> Vec<(&'static str, String)> {
-        vec![("patroni", cluster.url(Endpoint::Patroni, node))]
-    }
-
     fn fill_state(&self, cluster: &Cluster, answers: &Answers<'_>, cluster_state: &mut ClusterState) {
         state::fill_state(cluster, answers, cluster_state);
     }

@@ -10,7 +10,7 @@ use base64::engine::general_purpose::STANDARD;
 use serde::Serialize;
 
 use crate::cluster::{
-    Backup, Cluster, ComponentName, Endpoint, Node, NodeName, POSTGRESQL_SOCKET_FOLDER, Repository, SecretName, Server,
+    Backup, Cluster, ComponentName, Endpoint, NodeName, POSTGRESQL_SOCKET_FOLDER, Repository, SecretName, Server,
     sha256,
 };
 use crate::component::certificates;
@@ -21,7 +21,7 @@ use crate::component::rules::Rule;
 use crate::component::templates::{Template, Templates, embedded};
 use crate::component::traits::{Health, Render, Rollout};
 use crate::component::{Component, FindingKind, Gate, Moment};
-use crate::health::{Asked, Evidence, Finding, OfDatabase, Scope};
+use crate::health::{Evidence, Finding, Scope};
 use crate::message::phrase;
 use crate::platform::Archive;
 
@@ -79,15 +79,6 @@ impl Rollout for Pgbackrest {
 }
 
 impl Health for Pgbackrest {
-    fn questions(&self, cluster: &Cluster, _: &Node, asked: Asked<'_>) -> Vec<(&'static str, String)> {
-        // Whoever asks PostgreSQL everything asks for that too.
-        if asked.database != OfDatabase::Backups {
-            return Vec::new();
-        }
-        // Where none are made, it tells at least whether a new session is let in.
-        vec![("port", cluster.port(Endpoint::Postgresql).to_string()), ("backups", question(cluster).to_owned())]
-    }
-
     fn findings(&self, evidence: &Evidence<'_>) -> Vec<Finding> {
         health::findings(evidence)
     }

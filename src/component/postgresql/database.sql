@@ -46,7 +46,7 @@ SELECT json_build_array('lacks_privileges', rolname) FROM pg_authid WHERE rolnam
 SELECT json_build_array(CASE WHEN datconnlimit = -2 THEN 'invalid' WHEN datconnlimit = 0 OR NOT datallowconn THEN 'closed' ELSE 'closed_to_owner' END, datname)
     FROM pg_database WHERE datconnlimit IN (-2, 0) OR NOT datallowconn OR NOT has_database_privilege(datdba, oid, 'CONNECT');
 SELECT json_build_array('prepared', count(*), date_part('epoch', now() - min(prepared))::bigint) FROM pg_prepared_xact() HAVING count(*) > 0;
--- The databases that `health/contents.py` scans, the busiest first. A session in a template would make CREATE DATABASE wait.
+-- The databases that the node program scans, the busiest first. A session in a template would make CREATE DATABASE wait.
 \if :scan
 SELECT json_build_array('connectable', string_agg(encode(textsend(datname), 'hex'), ' ' ORDER BY pg_stat_get_db_numbackends(oid) DESC, oid))
     FROM pg_database WHERE datallowconn AND NOT datistemplate AND datconnlimit <> -2;

@@ -31,7 +31,7 @@ pub use slots::{local_slots, unprotected_slots};
 
 use defaults::{Sizing, derived};
 
-use crate::cluster::{COMMAND_PARAMETERS, Cluster, ComponentName, Endpoint, HbaRule, Node, NodeName, OwnRoles, Tls};
+use crate::cluster::{COMMAND_PARAMETERS, Cluster, ComponentName, Endpoint, HbaRule, NodeName, OwnRoles, Tls};
 use crate::component::desired::{DesiredNode, Repository};
 use crate::component::inputs::{Inputs, NodeInputs, RenderError};
 use crate::component::parts::directory;
@@ -41,7 +41,7 @@ use crate::component::traits::{Health, HostChecks, Render, Rollout};
 use crate::component::{
     Candidate, Component, DataDirectory, FindingKind, Gate, KernelFault, Moment, patroni, pgbackrest,
 };
-use crate::health::{Answers, Asked, ClusterState, Evidence, Finding, OfDatabase, Probe};
+use crate::health::{Answers, ClusterState, Evidence, Finding, Probe};
 use crate::platform::POSTGRES_HOMES;
 
 /// The database server, which runs in Patroni's unit.
@@ -82,22 +82,17 @@ impl Rollout for Postgresql {
     }
 }
 
-impl Health for Postgresql {
-    fn questions(&self, cluster: &Cluster, node: &Node, asked: Asked<'_>) -> Vec<(&'static str, String)> {
-        if asked.database != OfDatabase::Everything {
-            return Vec::new();
-        }
-        let port = cluster.port(Endpoint::Postgresql).to_string();
-        let sql = deviation::objects(cluster) + health::QUESTION + pgbackrest::question(cluster);
-        let contents = asked.contents.then(|| ("contents", extensions::QUERY.to_owned()));
-        let shown = (asked.network && cluster.tls != Tls::Off).then(|| ("shown", shown::question(cluster, node)));
-        [("port", port), ("sql", sql), ("parameters", deviation::parameter_names(cluster))]
-            .into_iter()
-            .chain(contents)
-            .chain(shown)
-            .collect()
+/// Returns the probe's query for a server. With `contents`, it also scans each database of a primary.
+pub(super) fn probe_query(cluster: &Cluster, contents: bool) -> crate::protocol::DatabaseQuery {
+    crate::protocol::DatabaseQuery {
+        port: cluster.port(Endpoint::Postgresql),
+        sql: deviation::objects(cluster) + health::QUESTION + pgbackrest::question(cluster),
+        parameters: deviation::parameter_names(cluster),
+        contents: contents.then(|| extensions::QUERY.to_owned()),
     }
+}
 
+impl Health for Postgresql {
     fn fill_state(&self, _: &Cluster, answers: &Answers<'_>, cluster_state: &mut ClusterState) {
         let told =
             |(name, probe): (&&NodeName, &&Probe)| Some(((*name).clone(), probe.postgresql.as_ref()?.ok()?.clone()));

@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use super::{OWN_AUTHORITY, OWN_CERTIFICATE, deviation};
-use crate::cluster::{Cluster, Endpoint, Node, NodeName, OwnRoles};
+use crate::cluster::{Cluster, Node, NodeName, OwnRoles};
 use crate::health::{CertificateFault, Evidence, Finding, Scope, plain};
 use crate::message::{Message, msg, plural};
 
@@ -30,15 +30,6 @@ pub fn foreign_certificate(cluster: &Cluster, node: &Node) -> Option<String> {
     let mut all = node.parameters.iter().chain(&cluster.postgresql.parameters);
     let path = all.find(|(name, _)| name.as_str() == "ssl_cert_file").map(|(_, value)| value.to_string());
     path.filter(|path| path != OWN_CERTIFICATE)
-}
-
-/// Where a node's server is asked for its certificate, and the file of one that the cluster did not make.
-pub(super) fn question(cluster: &Cluster, node: &Node) -> String {
-    format!(
-        "{} {}",
-        cluster.address(Endpoint::Postgresql, node),
-        foreign_certificate(cluster, node).unwrap_or_default()
-    )
 }
 
 /// A finding for each node that shows a certificate which is refused, or will be.

@@ -8,7 +8,6 @@ mod survey;
 pub use live::{LiveFiles, parse as live_files, script as live_script};
 pub(super) use state::identity;
 pub use state::{
-    Applied, Begun, Entry, ObservedNode, UnitState, args as state_args, memory as state_memory, role_mark,
-    script as state_script,
+    Applied, Begun, Entry, ObservedNode, UnitState, args as state_args, role_mark, script as state_script,
 };
-pub use survey::{PROBING, REMEMBERED, args as survey_args, probe_script, probed, remembered, script as survey_script};
+pub use survey::{args as survey_args, script as survey_script};

@@ -158,12 +158,6 @@ pub fn script(packages: &str) -> String {
     script
 }
 
-/// The question as a host remembers it: shell text that sets the family's query and the arguments.
-pub fn memory(packages: &str, args: &[String]) -> String {
-    let words: Vec<String> = args.iter().map(|arg| format!("'{}'", arg.replace('\'', "'\\''"))).collect();
-    format!("packages() {{ {packages}\n}}\nset -- {}", words.join(" "))
-}
-
 /// The script's arguments: kind, value, kind, value …
 pub fn args(node: &DesiredNode, data: &DataFolders) -> Vec<String> {
     let mut args = Vec::new();

@@ -54,11 +54,9 @@ mark() {
 # What SELinux's policy would label otherwise; nothing is changed. The last " from " is the tool's own.
 mislabelled() { restorecon -n -v -i "$@" | sed -n 's/^Would relabel \(.*\) from [^ ]* to [^ ]*$/\1/p'; }
 off() { for b; do case $(getsebool "$b") in *' on') ;; *) echo "$b" ;; esac; done; }
-if [ -z "${surveyed:-}" ]; then
-    clocks
-    # shellcheck disable=SC2086,SC2154 # a list of words, from the lines before this script
-    files $kept
-fi
+clocks
+# shellcheck disable=SC2086,SC2154 # a list of words, from the lines before this script
+files $kept
 # Beside what is asked for: when we last made a unit reload, since when a restart of it is due, what a change under way replaced, and
 # the journal, which grows with every run that changes something here.
 also='/run/quorate/reloaded/* /run/quorate/restart/* /var/lib/quorate/undo/* /var/lib/quorate/journal'

@@ -13,50 +13,19 @@ use crate::platform;
 /// a host that has no keepalived of ours yet: on a running cluster they would answer about ourselves.
 const SCRIPT: &str = include_str!("survey.sh");
 
-/// Runs the probe beside whatever else is asked.
-const ASK: &str = include_str!("ask.sh");
-
-/// What a host remembers of the second question: the family's query and the arguments, as shell text. On a host that nothing
-/// was changed on since, the second question is the same as last time and can be answered with the first.
-pub const REMEMBERED: &str = "/var/lib/quorate/question";
-
-/// What a host remembers of the probe: the interpreter, and the folder of PostgreSQL's programs.
-pub const PROBING: &str = "/var/lib/quorate/probing";
-
-/// The script with its shell functions; it answers the remembered second question too, and hands the probe's answer on.
+/// Returns the script with its shell functions.
 pub fn script() -> String {
-    format!(
-        "{}survey() {{\n{SCRIPT}\n}}\nstate() {{\n{}\n}}\n{}{ASK}",
-        sections::PRELUDE,
-        include_str!("state.sh"),
-        include_str!("both.sh"),
-    )
+    [sections::PRELUDE, SCRIPT].concat()
 }
 
-/// The script that asks the cluster alone: its arguments are the probe, its interpreter, and the folder of PostgreSQL's programs.
-pub fn probe_script() -> String {
-    [sections::PRELUDE, include_str!("probe-alone.sh"), ASK].concat()
-}
-
-/// The remembered question in an answer to the first.
-pub fn remembered(answer: &[u8]) -> Option<String> {
-    sections::parse(answer)?.remove("remembered").map(|section| section.text)
-}
-
-/// What the probe said, in an answer to either script.
-pub fn probed(answer: &[u8]) -> Option<String> {
-    sections::parse(answer)?.remove("probe").map(|section| section.text).filter(|text| !text.is_empty())
-}
-
-/// The script's arguments: the probe, to be run with the standard input where the host remembers how; the VIP, what becomes of a
-/// firewall and whether a watchdog is wanted; the packages of the daemons with `install: package`; the store's data folder, and the database's or the folders that it may lie in.
-pub fn args(cluster: &Cluster, probe: Option<&str>) -> Vec<String> {
+/// Returns the script's arguments: the VIP, the firewall mode, whether a watchdog is wanted, the packages of the daemons with
+/// `install: package`, etcd's data directory, and PostgreSQL's data directory or the directories that may contain it.
+pub fn args(cluster: &Cluster) -> Vec<String> {
     let watchdog = match cluster.patroni.watchdog {
         Watchdog::Off => "off",
         Watchdog::Automatic | Watchdog::Required => "wanted",
     };
     let mut args = vec![
-        probe.unwrap_or_default().to_owned(),
         cluster.vip.address.to_string(),
         cluster.firewall.mode.to_string(),
         watchdog.to_owned(),
@@ -229,12 +198,14 @@ fn listener(line: &str) -> Option<Listener> {
     Some(Listener { port, program, pid })
 }
 
-/// `12345678 23456789 4096 /var/lib`: free blocks, all blocks, and their size.
+/// Parses the available blocks, the free blocks including the reserved ones, the total blocks, the block size and the path.
+/// Reserved blocks do not count towards the total, as in `df`.
 fn disk(line: &str) -> Option<(String, Disk)> {
-    let mut words = line.splitn(4, ' ');
+    let mut words = line.splitn(5, ' ');
     let mut number = || words.next()?.parse::<u64>().ok();
-    let (free, total, size) = (number()?, number()?, number()?);
-    Some((words.next()?.to_owned(), Disk { free: free.saturating_mul(size), total: total.saturating_mul(size) }))
+    let (available, free, blocks, size) = (number()?, number()?, number()?, number()?);
+    let total = blocks.saturating_sub(free.saturating_sub(available));
+    Some((words.next()?.to_owned(), Disk { free: available.saturating_mul(size), total: total.saturating_mul(size) }))
 }
 
 /// A line of `ip neigh` with a hardware address in it.

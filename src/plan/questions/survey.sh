@@ -150,8 +150,7 @@ if [ -d /sys/fs/cgroup/system.slice/fapolicyd.service ] || [ -d /sys/fs/cgroup/s
 fi
 # shellcheck disable=SC2086,SC2154 # a list of words, from the lines before this script
 files os /etc/os-release memory /proc/meminfo memory_limit /sys/fs/cgroup/memory.max process /proc/self/status \
-    overcommit /proc/sys/vm/overcommit_memory somaxconn /proc/sys/net/core/somaxconn remembered /var/lib/quorate/question $kept "$@"
-surveyed=yes
+    overcommit /proc/sys/vm/overcommit_memory somaxconn /proc/sys/net/core/somaxconn $kept "$@"
 say machine "$machine"
 # shellcheck disable=SC2086 # names of packages
 [ -z "$packaged" ] || section versions versions $packaged
@@ -160,7 +159,7 @@ section addresses ip -o -4 addr show
 section listeners ss "-Htn$owners" state listening
 # The state directory may be a separate file system.
 there /var/lib/quorate
-section disks stat -f -c '%a %b %S %n' /var/lib /opt /var/tmp "$there" "$store" "$database"
+section disks stat -f -c '%a %f %b %S %n' /var/lib /opt /var/tmp "$there" "$store" "$database"
 say store "$store"
 say database "$database"
 timekeeper
@@ -186,8 +185,7 @@ elif { read -r enforce </sys/fs/selinux/enforce; } 2>/dev/null; then
     case $enforce in 1) say selinux Enforcing ;; 0) say selinux Permissive ;; esac
 fi
 if [ ! -e /etc/keepalived/keepalived.conf ]; then
-    # The three looks that take time, at the same time. In a shell of its own: the second question has a variable $folder too, the
-    # database's, and what the trap removes must never be that.
+    # The three looks that take time, at the same time. The subshell limits the scope of the traps.
     (
         # The folder of the data may be another account's, so no name that can be foreseen.
         folder=$(mktemp -d -p /run) written=$(mktemp "$store/.quorate-sync-XXXXXX")

@@ -45,7 +45,6 @@ pub(super) fn of(situation: Situation<'_>, plan: &Plan, salted: &impl Fn(&str) -
             survey: _,
             facts: _,
             leftovers: _,
-            question: _,
         } = host;
         let Some(state) = state else { continue };
         let folders: Vec<_> = folders.iter().collect();

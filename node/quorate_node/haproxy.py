@@ -1,0 +1,32 @@
+"""The client for the admin socket and the master socket of this host's HAProxy."""
+
+from __future__ import annotations
+
+from . import network
+
+# No field up to the last of these is quoted, so the rows can be split at commas.
+STAT_FIELDS = ("pxname", "svname", "status", "check_status", "check_code", "addr", "lastchg", "scur", "slim", "qcur")
+
+
+class Haproxy:
+    """One socket of HAProxy."""
+
+    def __init__(self, socket: str, seconds: float) -> None:
+        self.socket, self.seconds = socket, seconds
+
+    def command(self, text: str) -> str:
+        with network.connect(self.socket, self.seconds) as connection:
+            connection.sendall(f"{text}\n".encode())
+            return b"".join(iter(lambda: connection.recv(1 << 16), b"")).decode("utf-8", "replace")
+
+    def stat(self) -> list[dict[str, str]]:
+        """Returns the rows of `show stat`."""
+        lines = [line.split(",") for line in self.command("show stat").lstrip("# ").splitlines() if line]
+        if not lines:
+            raise OSError("HAProxy closed the connection without a response")
+        rows = (dict(zip(lines[0], line)) for line in lines[1:])
+        return [{field: row.get(field, "") for field in STAT_FIELDS} for row in rows]
+
+    def processes(self) -> str:
+        """Returns the master's table of processes. Unlike a worker, the master keeps the connection open until `quit`."""
+        return self.command("show proc; quit")

@@ -1,0 +1,179 @@
+"""The requests and responses, as in src/protocol/, which documents their fields.
+
+Only the type checker and the tests import this module. A Rust enum is a record with exactly one key, the name of its variant.
+"""
+
+# The tests evaluate the annotations, which Python 3.9 cannot do for `X | None`.
+# ruff: noqa: UP007, UP045
+from typing import Literal, Optional, TypedDict, Union
+
+
+class ShellRequest(TypedDict):
+    command: str
+    output_limit: int
+
+
+class ShellResult(TypedDict):
+    code: int
+    stdout_bytes: int
+    elapsed_ms: int
+    overflow: bool
+
+
+# The probe.
+
+
+class Login(TypedDict):
+    name: str
+    password: str
+
+
+class EtcdQuery(TypedDict):
+    url: str
+    socket: str
+    data_directory: str
+    login: Optional[Login]
+
+
+class HaproxyQuery(TypedDict):
+    admin_socket: str
+    master_socket: str
+
+
+class DatabaseQuery(TypedDict):
+    port: int
+    sql: str
+    parameters: str
+    contents: Optional[str]
+
+
+class BackupQuery(TypedDict):
+    port: int
+    sql: str
+
+
+class NetworkTests(TypedDict):
+    primary_port: int
+    etcd_peers: list[str]
+    firewall_rules: Optional[str]
+
+
+class PresentedCertificate(TypedDict):
+    address: str
+    name: str
+    postgresql: bool
+    file: Optional[str]
+
+
+class WriteTest(TypedDict):
+    host: str
+    primary_port: int
+    replica_port: int
+    user: str
+    password: str
+    certificate: Optional[str]
+    token: str
+
+
+class ProbeRequest(TypedDict):
+    seconds: int
+    etcd: EtcdQuery
+    patroni_url: str
+    haproxy: HaproxyQuery
+    vip: str
+    data_directories: list[str]
+    units: list[str]
+    database: Optional[DatabaseQuery]
+    backups: Optional[BackupQuery]
+    network: Optional[NetworkTests]
+    certificates: dict[str, PresentedCertificate]
+    write_test: Optional[WriteTest]
+
+
+class HttpReply(TypedDict):
+    status: int
+    text: str
+    secure: bool
+
+
+class Claimants(TypedDict):
+    own: list[str]
+    heard: list[str]
+
+
+class UnitState(TypedDict):
+    active: str
+    enabled: str
+    restarts: int
+
+
+class RejoinFailure(TypedDict, total=False):
+    copy: str
+    rewind: str
+
+
+class Rejoin(TypedDict):
+    rewinding: bool
+
+
+class Rejection(TypedDict):
+    code: int
+    reason: str
+
+
+class CertificateFault(TypedDict, total=False):
+    not_loaded: str
+    expires: int
+    rejected: Rejection
+
+
+class Server(TypedDict):
+    in_recovery: bool
+    address: str
+    version: str
+
+
+class WriteTestResult(TypedDict, total=False):
+    primary: Server
+    write_ms: int
+    replica: Server
+    read_error: str
+    seen: bool
+    read_ms: int
+
+
+class QueryResult(TypedDict, total=False):
+    ok: object
+    error: str
+
+
+ProbeResult = dict[str, QueryResult]
+
+
+# The enums.
+
+
+class Request(TypedDict, total=False):
+    shell: ShellRequest
+    probe: ProbeRequest
+
+
+class Failure(TypedDict):
+    message: str
+
+
+class ResponseWithData(TypedDict, total=False):
+    failed: Failure
+    shell: ShellResult
+    probe: ProbeResult
+
+
+Response = Union[Literal["done", "fenced"], ResponseWithData]
+
+
+class Envelope(TypedDict):
+    id: int
+    seconds: int
+    fence: Optional[str]
+    request: Request
+    bytes: int

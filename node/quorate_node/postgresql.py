@@ -1,0 +1,134 @@
+"""The client for PostgreSQL. It runs psql, because peer authentication needs a process of the account postgres."""
+
+from __future__ import annotations
+
+import glob
+import json
+import os
+import time
+
+from . import process
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from .messages import Server, WriteTest, WriteTestResult
+
+# `apply` records the interpreter of Patroni and the directory of PostgreSQL's programs here.
+PROGRAMS_RECORD = "/var/lib/quorate/probing"
+
+# A database that fails is searched for among this many.
+DATABASES_PER_PSQL = 20
+
+IDENTIFY = "SELECT pg_is_in_recovery(), host(inet_server_addr()), current_setting('server_version');\n"
+
+
+def psql_path() -> str:
+    """Returns the cluster's psql. Before the first `apply` has finished, that is the newest one on the host."""
+    try:
+        with open(PROGRAMS_RECORD, encoding="utf-8") as file:
+            recorded = file.readline().strip().partition(" ")[2] + "/psql"
+        if os.path.exists(recorded):
+            return recorded
+    except OSError:
+        pass
+    installed = glob.glob("/usr/lib/postgresql/[1-9][0-9]/bin/psql") + glob.glob("/usr/pgsql-[1-9][0-9]/bin/psql")
+    if not installed:
+        raise OSError("PostgreSQL is not installed")
+    return max(installed)
+
+
+class Postgresql:
+    """This host's server, reached through its Unix socket as the superuser."""
+
+    def __init__(self, port: int, seconds: float, connect_seconds: int) -> None:
+        self.port, self.seconds, self.connect_seconds = port, seconds, connect_seconds
+
+    def run(self, script: str, variables: dict[str, str] | None = None, database: str = "postgresql:///postgres", options: str = "") -> str:
+        """Runs a psql script, and returns its unaligned output."""
+        environment = {
+            "PGHOST": "/var/run/postgresql",
+            "PGPORT": str(self.port),
+            "PGUSER": "postgres",
+            "PGCONNECT_TIMEOUT": str(max(2, self.connect_seconds)),
+            "PGCLIENTENCODING": "UTF8",
+            "PGOPTIONS": options,
+        }
+        command = ["setpriv", "--reuid=postgres", "--regid=postgres", "--init-groups", psql_path(), "-XAtq", "-d", database]
+        command += [f"--set={name}={value}" for name, value in (variables or {}).items()]
+        return process.run(command, self.seconds, script, environment)
+
+    def scan(self, query: str, names: list[str], deadline: float) -> Iterator[str]:
+        """Runs a query in each database until the deadline. Yields its rows, or a `scan_failed` row for a database that fails.
+
+        `names` are in hexadecimal. They are passed to psql as percent-encoded URIs, so that no name needs quoting.
+        """
+        # The owner of a database must not be able to redirect names, or to switch the role.
+        options = f"-c search_path=pg_catalog -c role=none -c statement_timeout={self.connect_seconds * 1000} -c jit=off"
+        batches = [names[start : start + DATABASES_PER_PSQL] for start in range(0, len(names), DATABASES_PER_PSQL)]
+        while batches and time.monotonic() < deadline:
+            batch = batches.pop(0)
+            first, *others = ["postgresql:///%" + bytes.fromhex(name).hex("%") for name in batch]
+            script = query + "".join(f"\\connect -reuse-previous=on {uri}\n{query}" for uri in others)
+            try:
+                yield self.run(script, {"ON_ERROR_STOP": "1"}, first, options)
+            except OSError as error:
+                if others:
+                    batches[:0] = [[name] for name in batch]
+                else:
+                    name = bytes.fromhex(batch[0]).decode("utf-8", "replace")
+                    yield json.dumps(["scan_failed", name, str(error).rpartition("failed: ")[2]], ensure_ascii=False) + "\n"
+
+
+def run_as_client(test: WriteTest, port: int, script: str, seconds: int) -> list[str]:
+    """Runs a script through the VIP, and returns the lines of its output. The password is passed in a file that has no name."""
+    certificate = test["certificate"] or ""
+    target = (
+        f"host={test['host']} port={port} dbname=postgres user={test['user']} connect_timeout={max(2, seconds)} "
+        f"application_name='quorate verify' sslcert='{certificate}' sslkey='{certificate}'"
+    )
+    with open(os.memfd_create("pgpass"), "w", encoding="utf-8") as passfile:
+        os.fchmod(passfile.fileno(), 0o600)
+        password = test["password"].replace("\\", "\\\\").replace(":", "\\:")
+        print(f"*:*:*:*:{password}", file=passfile, flush=True)
+        # Any machine could hold the VIP, so the password is never sent as plain text.
+        environment = {"PGPASSFILE": f"/proc/self/fd/{passfile.fileno()}", "PGREQUIREAUTH": "scram-sha-256"}
+        command = [psql_path(), "-XAtq", "--set=ON_ERROR_STOP=1", "-d", target]
+        return process.run(command, 3 * seconds, script, environment, (passfile.fileno(),)).splitlines()
+
+
+def parse_server(row: str) -> Server:
+    in_recovery, address, version = row.split("|")
+    return {"in_recovery": in_recovery == "t", "address": address, "version": version}
+
+
+def test_write(test: WriteTest, seconds: int) -> WriteTestResult:
+    """Writes a row through the primary port, and reads it through the replica port. quorate generates the token in hexadecimal."""
+    started = time.monotonic()
+    write = (
+        f"{IDENTIFY}SELECT pg_is_in_recovery() AS replica \\gset\n\\if :replica\n\\q\n\\endif\n"
+        f"SET statement_timeout = {seconds * 1000};\n"
+        f"INSERT INTO quorate.probe (id, token, at) VALUES (1, '{test['token']}', now())"
+        " ON CONFLICT (id) DO UPDATE SET token = excluded.token, at = excluded.at RETURNING at;\n"
+    )
+    rows = run_as_client(test, test["primary_port"], write, seconds)
+    result: WriteTestResult = {"primary": parse_server(rows[0])}
+    if result["primary"]["in_recovery"]:
+        return result
+    result["write_ms"] = int((time.monotonic() - started) * 1000)
+    # Another run may have overwritten the row. A replica that has the later row has replayed this one too.
+    read = f"{IDENTIFY}SELECT at >= '{rows[1]}' FROM quorate.probe WHERE id = 1;\n"
+    started = time.monotonic()
+    while True:
+        try:
+            rows = run_as_client(test, test["replica_port"], read, seconds)
+        except OSError as error:
+            result["read_error"] = str(error)
+            break
+        result["replica"], result["seen"] = parse_server(rows[0]), rows[1:] == ["t"]
+        if result["seen"] or time.monotonic() - started > seconds:
+            break
+        time.sleep(0.05)
+    result["read_ms"] = int((time.monotonic() - started) * 1000)
+    return result

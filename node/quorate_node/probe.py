@@ -1,0 +1,180 @@
+"""The health queries. They run in parallel, and change nothing but one row of the probe table.
+
+Each query yields `{"ok": value}` or `{"error": text}`: a service that does not respond is never reported as empty.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import threading
+import time
+
+from . import etcd, network, patroni, process, systemd
+from .haproxy import Haproxy
+from .serve import LOCK_HOLDER, describe
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from .messages import CertificateFault, DatabaseQuery, HttpReply, ProbeRequest, ProbeResult, Rejoin
+
+    Queries = dict[str, Callable[[], object]]
+
+PATRONI_HELPERS = ["quorate-slots.service", "quorate-api-guard.service"]
+
+
+def disks(directories: list[str]) -> list[list[int]]:
+    """Returns the free and the total bytes of each file system with data, as `df` counts them."""
+    found = {}
+    for directory in filter(os.path.exists, directories):
+        # PostgreSQL's home has a directory for each major version, which may be a mount point.
+        for path in [directory, *(f"{directory}/{name}" for name in os.listdir(directory) if name.isdigit())]:
+            disk = os.statvfs(path)
+            found[os.stat(path).st_dev] = [disk.f_bavail * disk.f_frsize, (disk.f_blocks - disk.f_bfree + disk.f_bavail) * disk.f_frsize]
+    return list(found.values())
+
+
+def lock_holder() -> str:
+    """Returns the record of the run that holds the cluster lock, or an empty string."""
+    try:
+        with open("/run/quorate/lock", encoding="utf-8") as lock, open(LOCK_HOLDER, encoding="utf-8") as holder:
+            pid = lock.read().strip()
+            return holder.read() if pid and os.path.exists(f"/proc/{pid}") else ""
+    except FileNotFoundError:
+        return ""
+
+
+def firewall_state(rules_file: str, seconds: float) -> str:
+    """Returns whether quorate's nftables rules are loaded. Loading another rule set can remove them."""
+    if not os.path.exists(rules_file):
+        return "none"
+    return "loaded" if "table inet quorate\n" in process.run(["nft", "list", "tables"], seconds) else "gone"
+
+
+def tcp_retries() -> int:
+    with open("/proc/sys/net/ipv4/tcp_retries2", encoding="ascii") as file:
+        return int(file.read())
+
+
+class Probe:
+    """One run of the queries."""
+
+    def __init__(self, request: ProbeRequest) -> None:
+        self.request = request
+        self.seconds = request["seconds"]
+        self.results: ProbeResult = {}
+        # These queries make several requests, one after the other.
+        database = request["database"]
+        is_slow = request["write_test"] or request["network"] or (database and database["contents"])
+        self.patience = 3 * self.seconds if is_slow else self.seconds + 1
+
+    def patroni_status(self, client: patroni.Patroni) -> HttpReply:
+        """Returns Patroni's status. For a replica that does not stream, it also records what the node does to rejoin."""
+        status = client.get("/patroni")
+        if not patroni.is_primary_or_streaming(status):
+            rejoin: Rejoin = {"rewinding": patroni.is_rewinding()}
+            self.results["rejoin"] = {"ok": rejoin}
+            if self.request["database"] and not rejoin["rewinding"] and (failure := patroni.rejoin_failure()):
+                self.results["rejoin"] = {"ok": {**rejoin, "failure": failure}}
+        return status
+
+    def sql(self, port: int, script: str) -> str:
+        from .postgresql import Postgresql
+
+        return Postgresql(port, self.patience, self.seconds).run(script)
+
+    def database(self, query: DatabaseQuery) -> str:
+        """Returns the rows of the query, followed by those of each database."""
+        from .postgresql import Postgresql
+
+        server = Postgresql(query["port"], self.patience, self.seconds)
+        deadline = time.monotonic() + self.patience - 1
+        rows = server.run(query["sql"], {"parameters": query["parameters"], "scan": str(query["contents"] is not None)})
+        listed = next((row for row in rows.split("\n") if row.startswith('["connectable",')), None)
+        if listed and query["contents"]:
+            # The rows so far are the result if a database does not respond in time.
+            self.results["postgresql"] = {"ok": rows}
+            for more in server.scan(query["contents"], (json.loads(listed)[1] or "").split(), deadline):
+                rows += more
+                self.results["postgresql"] = {"ok": rows}
+        return rows
+
+    def certificate_faults(self) -> dict[str, CertificateFault]:
+        from . import tls
+
+        faults = {name: tls.check(service, self.seconds) for name, service in self.request["certificates"].items()}
+        return {name: fault for name, fault in faults.items() if fault}
+
+    def basic_queries(self) -> Queries:
+        request, seconds = self.request, self.seconds
+        member = etcd.Etcd(request["etcd"]["url"], request["etcd"]["socket"], seconds)
+        api = patroni.Patroni(request["patroni_url"], seconds)
+        queries: Queries = {
+            "patroni": lambda: self.patroni_status(api),
+            "patroni_cluster": lambda: api.get("/cluster"),
+            "patroni_config": lambda: api.get("/config"),
+            "etcd_health": lambda: member.request("/health"),
+            "etcd_status": lambda: member.request("/v3/maintenance/status", {}),
+            "etcd_members": lambda: member.request("/v3/cluster/member/list", {}),
+            "etcd_alarms": lambda: member.request("/v3/maintenance/alarm", {"action": "GET"}),
+            "etcd_data": lambda: etcd.has_data(request["etcd"]["data_directory"]),
+            "haproxy": Haproxy(request["haproxy"]["admin_socket"], seconds).stat,
+            "haproxy_processes": Haproxy(request["haproxy"]["master_socket"], seconds).processes,
+            "vip": lambda: network.is_local(request["vip"]),
+            "disks": lambda: disks(request["data_directories"]),
+        }
+        if login := request["etcd"]["login"]:
+            queries["etcd_login"] = lambda: member.test_login(login["name"], login["password"])
+        return queries
+
+    def optional_queries(self) -> Queries:
+        request, seconds, vip = self.request, self.seconds, self.request["vip"]
+        queries: Queries = {}
+        if test := request["write_test"]:
+            from .postgresql import test_write
+
+            queries["sql"] = lambda: test_write(test, seconds)
+        if database := request["database"]:
+            queries["postgresql"] = lambda: self.database(database)
+            queries["tcp_retries"] = tcp_retries
+            queries["stopped_helpers"] = lambda: systemd.stopped(PATRONI_HELPERS)
+        if backups := request["backups"]:
+            queries["backups"] = lambda: self.sql(backups["port"], backups["sql"])
+            queries["holder"] = lock_holder
+        if tests := request["network"]:
+            queries["vip_claimants"] = lambda: network.claimants(vip)
+            queries["vip_reached"] = lambda: network.reaches_vip(vip, tests["primary_port"], seconds)
+            queries["etcd_away"] = lambda: etcd.unreachable_peers(tests["etcd_peers"], seconds)
+            if rules_file := tests["firewall_rules"]:
+                queries["firewall"] = lambda: firewall_state(rules_file, seconds)
+        if request["certificates"]:
+            queries["shown"] = self.certificate_faults
+        if request["units"]:
+            queries["units"] = lambda: systemd.states(request["units"], self.patience)
+        return queries
+
+    def record(self, name: str, query: Callable[[], object]) -> None:
+        try:
+            self.results[name] = {"ok": query()}
+        except Exception as error:
+            self.results[name] = {"error": describe(error)}
+
+    def run(self, queries: Queries) -> ProbeResult:
+        deadline = time.monotonic() + self.patience
+        threads = [threading.Thread(target=self.record, args=item, daemon=True) for item in queries.items()]
+        for thread in threads:
+            thread.start()
+        for thread in threads:
+            thread.join(max(0, deadline - time.monotonic()))
+        timed_out: ProbeResult = {name: {"error": f"no response within {self.patience} s"} for name in queries}
+        return {**timed_out, **self.results}
+
+
+def collect(request: ProbeRequest) -> ProbeResult:
+    """Runs the queries that the request selects."""
+    if not patroni.is_installed():
+        raise OSError("Patroni is not installed")
+    probe = Probe(request)
+    return probe.run({**probe.optional_queries(), **probe.basic_queries()})

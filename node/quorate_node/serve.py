@@ -1,0 +1,131 @@
+"""Reads requests from standard input and writes responses to standard output.
+
+A message is one line of JSON, followed by the number of raw bytes that its field `bytes` gives. Each request runs in a thread of its
+own, and its response repeats its `id`. src/protocol/ defines the same messages for quorate.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import sys
+import threading
+import time
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from typing import BinaryIO
+
+    from .messages import Envelope, Request, Response
+
+# Names the run that holds the cluster lock.
+LOCK_HOLDER = "/run/quorate/holder"
+
+# If the control machine disappears, sshd may not notice for hours. quorate does not reuse a channel that was idle half as long.
+IDLE_SECONDS = 600
+
+
+def dispatch(request: Request) -> Response:
+    """Performs a request. Modules are imported on first use, because most commands need few of them."""
+    if "probe" in request:
+        from . import probe
+
+        return {"probe": probe.collect(request["probe"])}
+    raise ValueError(f"unknown request: {', '.join(request)}")
+
+
+def describe(error: Exception) -> str:
+    """Returns the text of an error. An OSError is an expected failure; any other type is a bug, and is named."""
+    if isinstance(error, OSError):
+        return (error.strerror or str(error)).strip()
+    return f"{type(error).__name__}: {str(error).strip()}"
+
+
+def holds_lock(token: str) -> bool:
+    """Returns whether the run with this token still holds the cluster lock on this host."""
+    try:
+        with open(LOCK_HOLDER, encoding="utf-8", errors="replace") as file:
+            return f'"{token}"' in file.readline()
+    except OSError:
+        return False
+
+
+def respond(envelope: Envelope, payload: bytes) -> tuple[Response, bytes]:
+    """Returns the response to a request, and the raw bytes that follow it."""
+    request, token = envelope["request"], envelope["fence"]
+    try:
+        if token is not None and not holds_lock(token):
+            return "fenced", b""
+        if "shell" in request:
+            from . import shell
+
+            result, output = shell.run(request["shell"], payload, envelope["seconds"])
+            return {"shell": result}, output
+        return dispatch(request), b""
+    except Exception as error:
+        return {"failed": {"message": describe(error)}}, b""
+
+
+class Server:
+    """Serves the requests of one channel."""
+
+    def __init__(self, requests: BinaryIO, responses: BinaryIO) -> None:
+        self.requests = requests
+        self.responses = responses
+        self.write_lock = threading.Lock()
+        # The threads of the unfinished requests, each with its deadline.
+        self.running: dict[threading.Thread, float] = {}
+        self.last_activity = time.monotonic()
+
+    def read(self) -> None:
+        """Starts a thread for each request, until the input ends. An incomplete request is never performed."""
+        for line in self.requests:
+            if not line.endswith(b"\n"):
+                return
+            envelope: Envelope = json.loads(line)
+            payload = self.requests.read(envelope["bytes"])
+            if len(payload) < envelope["bytes"]:
+                return
+            thread = threading.Thread(target=self.handle, args=(envelope, payload), daemon=True)
+            self.running[thread] = time.monotonic() + envelope["seconds"] + 15
+            thread.start()
+
+    def handle(self, envelope: Envelope, payload: bytes) -> None:
+        try:
+            response, output = respond(envelope, payload)
+            line = json.dumps({"id": envelope["id"], "response": response, "bytes": len(output)}, ensure_ascii=False)
+            with self.write_lock:
+                self.responses.write(line.encode("utf-8", "replace") + b"\n")
+                self.responses.write(output)
+                self.responses.flush()
+        except OSError:
+            pass  # The connection is lost, and `read` sees the end of the input.
+        finally:
+            self.last_activity = time.monotonic()
+            del self.running[threading.current_thread()]
+
+    def serve(self) -> None:
+        """Returns when the input has ended or the channel was idle for too long, and all requests have finished or timed out.
+
+        A request is not interrupted when the connection is lost: it could leave a service half changed.
+        """
+        reader = threading.Thread(target=self.read, daemon=True)
+        reader.start()
+        while reader.is_alive():
+            reader.join(IDLE_SECONDS / 10)
+            if time.monotonic() > max([self.last_activity + IDLE_SECONDS, *list(self.running.values())]):
+                break
+        for thread, deadline in list(self.running.items()):
+            thread.join(max(0, deadline - time.monotonic()))
+
+
+def main(ready_mark: str) -> None:
+    """Serves standard input. The mark separates the responses from anything that the login shell printed."""
+    # A stray print() must not corrupt the responses.
+    requests, responses = sys.stdin.buffer, open(os.dup(1), "wb")
+    os.dup2(os.open(os.devnull, os.O_WRONLY), 1)
+    responses.write(f"\n{ready_mark}\n".encode())
+    responses.flush()
+    Server(requests, responses).serve()
+    # Threads that are blocked on a service are not waited for.
+    os._exit(0)

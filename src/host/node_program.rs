@@ -1,0 +1,86 @@
+//! The source code of the node program, and the command that starts it.
+
+use std::io::Write as _;
+use std::sync::{Arc, LazyLock};
+
+use flate2::Compression;
+use flate2::write::ZlibEncoder;
+
+use super::Command;
+use crate::message::msg;
+
+macro_rules! modules {
+    ($($name:literal,)*) => {
+        &[$((concat!("quorate_node.", $name), include_str!(concat!("../../node/quorate_node/", $name, ".py")))),*]
+    };
+}
+
+/// The modules that run on a host, by name.
+const MODULES: &[(&str, &str)] = modules![
+    "etcd",
+    "haproxy",
+    "network",
+    "patroni",
+    "postgresql",
+    "probe",
+    "process",
+    "rest",
+    "serve",
+    "shell",
+    "systemd",
+    "tls",
+];
+
+const LOADER: &str = include_str!("../../node/quorate_node/loader.py");
+
+/// The exit code of `start-node.sh` on a host without Python 3.9 or later.
+pub(super) const NO_PYTHON: i32 = 94;
+
+/// Checks the interpreter before it reads any input, so that the next one can be tried. Debian's python3-minimal has no `json`.
+const START_UP: &str = r#"
+import sys
+try:
+    assert sys.version_info >= (3, 9)
+    import json, zlib
+except (AssertionError, ImportError):
+    sys.exit(94)
+loader, *modules = zlib.decompress(sys.stdin.buffer.read(int(sys.argv[2]))).decode().split("\0")
+exec(loader)
+start(modules, sys.argv[3])"#;
+
+/// The loader, then the name and the source of each module, separated by NUL and compressed.
+static SOURCES: LazyLock<Arc<Vec<u8>>> = LazyLock::new(|| {
+    let modules = MODULES.iter().flat_map(|(name, source)| [*name, source]);
+    let parts: Vec<&str> = [LOADER, "quorate_node", ""].into_iter().chain(modules).collect();
+    let mut encoder = ZlibEncoder::new(Vec::new(), Compression::new(3));
+    // Writing to memory cannot fail.
+    let compressed = encoder.write_all(parts.join("\0").as_bytes()).and_then(|()| encoder.finish());
+    Arc::new(compressed.unwrap_or_default())
+});
+
+/// Returns the command that starts the program. The program prints `ready_mark` on a line of its own before it reads requests.
+pub(super) fn command(ready_mark: &str) -> Command {
+    Command::new("node-program", msg!("starting the node program"), include_str!("start-node.sh"))
+        .args([START_UP, &SOURCES.len().to_string(), ready_mark])
+        .shared_stdin(Arc::clone(&SOURCES))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_module_is_embedded() {
+        for entry in std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/node/quorate_node")).unwrap() {
+            let file = entry.unwrap().file_name().into_string().unwrap();
+            let Some(name) = file.strip_suffix(".py").filter(|name| !["__init__", "loader", "messages"].contains(name))
+            else {
+                continue;
+            };
+            assert!(
+                MODULES.iter().any(|(module, _)| *module == format!("quorate_node.{name}")),
+                "add {name} to MODULES"
+            );
+        }
+    }
+}

@@ -1,0 +1,72 @@
+//! The requests to the node program in `node/`, and its responses. `node/quorate_node/messages.py` has the same types, and the tests of
+//! both sides read the examples in `node/tests/examples/`.
+
+mod probe;
+
+pub use probe::{
+    BackupQuery, DatabaseQuery, EtcdQuery, HaproxyQuery, Login, NetworkTests, PresentedCertificate, ProbeRequest,
+    WriteTest,
+};
+use serde::{Deserialize, Serialize};
+
+use crate::cluster::Secret;
+
+/// An operation that the node program performs.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case", deny_unknown_fields)]
+pub enum Request {
+    /// Runs a shell command. The raw bytes after the request are its standard input.
+    Shell {
+        /// The argument of `sh -c`.
+        command: String,
+        /// The maximum size of each output stream, in bytes.
+        output_limit: u64,
+    },
+    /// Runs the health queries.
+    Probe(Box<ProbeRequest>),
+}
+
+/// The result of a request.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Response {
+    /// The request succeeded, and has no result.
+    Done,
+    /// The request failed.
+    Failed {
+        /// The error of the service or of the operating system.
+        message: String,
+    },
+    /// The request was not performed, because the run no longer holds the cluster lock.
+    Fenced,
+    /// A shell command has exited. The raw bytes after the response are its standard output, then its standard error.
+    Shell {
+        /// The exit code of `timeout`; negative for a signal.
+        code: i32,
+        /// The size of the standard output.
+        stdout_bytes: usize,
+        /// The time since its first output.
+        elapsed_ms: u32,
+        /// Whether it was stopped because it exceeded the output limit.
+        overflow: bool,
+    },
+    /// The results of the health queries. Secrets are masked in them before they are parsed into a `health::Probe`.
+    Probe(serde_json::Value),
+}
+
+/// A password in a request. `Debug` does not show it.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(transparent)]
+pub struct Password(String);
+
+impl From<&Secret> for Password {
+    fn from(secret: &Secret) -> Self {
+        Self(secret.expose().to_owned())
+    }
+}
+
+impl std::fmt::Debug for Password {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        formatter.write_str("Password(…)")
+    }
+}

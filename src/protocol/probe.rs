@@ -1,0 +1,133 @@
+//! The request that selects the health queries for one host.
+
+use std::collections::BTreeMap;
+use std::net::Ipv4Addr;
+
+use serde::{Deserialize, Serialize};
+
+use super::Password;
+
+/// The health queries for one host. etcd, Patroni, HAProxy, the VIP and the disks are always queried.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ProbeRequest {
+    /// The timeout of a single query.
+    pub seconds: u32,
+    /// The host's etcd member.
+    pub etcd: EtcdQuery,
+    /// The URL of the host's Patroni.
+    pub patroni_url: String,
+    /// The host's HAProxy.
+    pub haproxy: HaproxyQuery,
+    /// The VIP.
+    pub vip: Ipv4Addr,
+    /// The directories whose free space is reported.
+    pub data_directories: Vec<String>,
+    /// The systemd units whose state is reported.
+    pub units: Vec<String>,
+    /// The query for PostgreSQL's settings, roles and replication.
+    pub database: Option<DatabaseQuery>,
+    /// The query for the state of backups alone.
+    pub backups: Option<BackupQuery>,
+    /// The tests of the network between the hosts.
+    pub network: Option<NetworkTests>,
+    /// The certificates to check, by the name of the service.
+    pub certificates: BTreeMap<String, PresentedCertificate>,
+    /// A write and a read through the VIP.
+    pub write_test: Option<WriteTest>,
+}
+
+/// The location of an etcd member.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct EtcdQuery {
+    /// Its client URL.
+    pub url: String,
+    /// Its Unix socket, which is preferred if it exists.
+    pub socket: String,
+    /// Its data directory.
+    pub data_directory: String,
+    /// A login to test.
+    pub login: Option<Login>,
+}
+
+/// A user of etcd.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Login {
+    /// The user name.
+    pub name: String,
+    /// The password.
+    pub password: Password,
+}
+
+/// The sockets of HAProxy.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct HaproxyQuery {
+    /// The socket of the current worker.
+    pub admin_socket: String,
+    /// The socket of the master process.
+    pub master_socket: String,
+}
+
+/// The queries for the host's PostgreSQL.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DatabaseQuery {
+    /// The port.
+    pub port: u16,
+    /// The psql script for the database `postgres`.
+    pub sql: String,
+    /// The names of the parameters to report, separated by commas.
+    pub parameters: String,
+    /// The psql script for each database of a primary.
+    pub contents: Option<String>,
+}
+
+/// The query for the state of backups.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct BackupQuery {
+    /// The port of PostgreSQL.
+    pub port: u16,
+    /// The psql script.
+    pub sql: String,
+}
+
+/// Tests whether the VIP and the other etcd members are reachable, and which machines claim the VIP.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NetworkTests {
+    /// The port to connect to on the VIP.
+    pub primary_port: u16,
+    /// The peer addresses of the other etcd members.
+    pub etcd_peers: Vec<String>,
+    /// The file with quorate's nftables rules, if they should be loaded.
+    pub firewall_rules: Option<String>,
+}
+
+/// A service whose certificate is checked.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PresentedCertificate {
+    /// `host:port`.
+    pub address: String,
+    /// The name that the certificate must have.
+    pub name: String,
+    /// Whether TLS is negotiated in PostgreSQL's protocol.
+    pub postgresql: bool,
+    /// The file of a certificate that the user provides. It is compared with the presented one, and its name is not checked.
+    pub file: Option<String>,
+}
+
+/// Writes a row through the primary port, and reads it through the replica port.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct WriteTest {
+    /// The VIP.
+    pub host: Ipv4Addr,
+    /// The port for writes.
+    pub primary_port: u16,
+    /// The port for reads.
+    pub replica_port: u16,
+    /// The role.
+    pub user: String,
+    /// Its password.
+    pub password: Password,
+    /// The file with the client certificate and its key, if the role needs one.
+    pub certificate: Option<String>,
+    /// The text of the row, in hexadecimal digits.
+    pub token: String,
+}
