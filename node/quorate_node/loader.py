@@ -27,6 +27,9 @@ class Loader:
     def create_module(self, spec: ModuleSpec) -> None:
         return None
 
+    def get_source(self, name: str) -> str:
+        return self.sources[name]
+
     def exec_module(self, module: ModuleType) -> None:
         exec(compile(self.sources[module.__name__], module.__name__, "exec"), module.__dict__)
 

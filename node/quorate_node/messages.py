@@ -20,6 +20,44 @@ class ShellResult(TypedDict):
     overflow: bool
 
 
+# Certificates and the validation of a configuration.
+
+
+class Rehearsal(TypedDict):
+    parameters: dict[str, str]
+    changed: list[str]
+    hba: list[str]
+    session_settings: list[str]
+    session_libraries: list[str]
+    installed_libraries: list[str]
+
+
+class RehearsalRequest(TypedDict):
+    programs: str
+    data_directory: str
+    configuration: Rehearsal
+    seconds: int
+
+
+class CertificateValidation(TypedDict):
+    data_directory: str
+    files: dict[str, str]
+    allow_expired: bool
+    is_new: bool
+    seconds: int
+
+
+class CertificateFile(TypedDict):
+    purpose: str
+    path: str
+
+
+class CertificateDetails(CertificateFile):
+    days_left: Optional[int]
+    issuer: str
+    serial: str
+
+
 # The probe.
 
 
@@ -155,6 +193,9 @@ ProbeResult = dict[str, QueryResult]
 
 class Request(TypedDict, total=False):
     shell: ShellRequest
+    read_certificates: list[CertificateFile]
+    validate_certificates: CertificateValidation
+    rehearse: RehearsalRequest
     probe: ProbeRequest
 
 
@@ -165,6 +206,7 @@ class Failure(TypedDict):
 class ResponseWithData(TypedDict, total=False):
     failed: Failure
     shell: ShellResult
+    certificates: list[CertificateDetails]
     probe: ProbeResult
 
 

@@ -31,6 +31,20 @@ def dispatch(request: Request) -> Response:
         from . import probe
 
         return {"probe": probe.collect(request["probe"])}
+    if "read_certificates" in request:
+        from . import certificates
+
+        return {"certificates": certificates.read(request["read_certificates"])}
+    if "validate_certificates" in request:
+        from . import certificates, unprivileged
+
+        unprivileged.run(certificates.validate, request["validate_certificates"], request["validate_certificates"]["seconds"])
+        return "done"
+    if "rehearse" in request:
+        from . import rehearsal, unprivileged
+
+        unprivileged.run(rehearsal.rehearse, request["rehearse"], request["rehearse"]["seconds"])
+        return "done"
     raise ValueError(f"unknown request: {', '.join(request)}")
 
 

@@ -35,9 +35,7 @@ pub(super) async fn step(events: &Events, host: &Host, command: Command) -> Resu
 
 /// Describes a failed command, with the last lines of its standard output and then its standard error.
 pub(super) fn failure(host: &Host, command: &Command, output: &Output) -> StepFailure {
-    let text = format!("{}\n{}", output.text(), output.errors());
-    let all: Vec<&str> = text.lines().filter(|line| !line.trim().is_empty()).collect();
-    let said = all.get(all.len().saturating_sub(20)..).unwrap_or_default().join("\n");
+    let said = last_lines(&format!("{}\n{}", output.text(), output.errors()));
     StepFailure {
         host: host.name.to_string(),
         step: command.step.clone(),
@@ -45,6 +43,12 @@ pub(super) fn failure(host: &Host, command: &Command, output: &Output) -> StepFa
         code: output.code,
         said,
     }
+}
+
+/// Returns the last 20 lines that are not blank.
+pub(super) fn last_lines(text: &str) -> String {
+    let all: Vec<&str> = text.lines().filter(|line| !line.trim().is_empty()).collect();
+    all.get(all.len().saturating_sub(20)..).unwrap_or_default().join("\n")
 }
 
 /// Runs the same work on all hosts at once, waits for all, and reports the first failure in the order of names.

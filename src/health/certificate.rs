@@ -4,9 +4,6 @@ use serde::{Deserialize, Serialize};
 
 use super::Level;
 
-/// The Python program that reads them. Arguments: `PURPOSE=PATH` for each. It prints a list of [`Certificate`].
-pub const CERTIFICATES: &str = include_str!("certificates.py");
-
 /// One certificate.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(default)]

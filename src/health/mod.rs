@@ -16,7 +16,7 @@ mod verifier;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-pub use certificate::{CERTIFICATES, Certificate, CertificateFault};
+pub use certificate::{Certificate, CertificateFault};
 pub use cluster_state::{ClusterState, Login, Voters};
 pub use contents::{Available, Contents, Objects, Prepared};
 pub use database::{Archive, Database, Note, Own, Transaction};

@@ -17,6 +17,7 @@ macro_rules! modules {
 
 /// The modules that run on a host, by name.
 const MODULES: &[(&str, &str)] = modules![
+    "certificates",
     "etcd",
     "haproxy",
     "network",
@@ -24,11 +25,13 @@ const MODULES: &[(&str, &str)] = modules![
     "postgresql",
     "probe",
     "process",
+    "rehearsal",
     "rest",
     "serve",
     "shell",
     "systemd",
     "tls",
+    "unprivileged",
 ];
 
 const LOADER: &str = include_str!("../../node/quorate_node/loader.py");

@@ -1,43 +1,51 @@
-//! Asks the hosts for their certificates. It needs no secret.
+//! Lists the certificates on the hosts. This needs no secret.
+
+use futures_util::future::join_all;
 
 use super::ObserveError;
 use crate::cluster::Cluster;
 use crate::component::certificates::Purpose;
 use crate::component::postgresql;
-use crate::health::{CERTIFICATES, Certificate};
-use crate::host::{Command, Fleet, Host, HostError, split_answers};
+use crate::health::Certificate;
+use crate::host::{Call, Fleet, Host, HostError};
 use crate::message::msg;
+use crate::protocol::{CertificateDetails, CertificateFile, Request, Response};
 
-/// Runs a program by any Python. A host that has none has no cluster either.
-const PYTHON: &str = r#"
-python=$(command -v python3 || command -v /usr/libexec/platform-python) || { echo '[]'; exit 0; }
-exec "$python" -I -c "$@""#;
-
-/// Returns the certificates of all hosts that answer, and why the others do not.
+/// Returns the certificates of all hosts that respond, and the errors of the others.
 ///
 /// # Errors
-/// [`ObserveError::Unreadable`] if an answer makes no sense.
+/// [`ObserveError::Unreadable`] if a host could not read its certificates.
 pub async fn certificates(
     cluster: &Cluster,
     fleet: &Fleet,
 ) -> Result<(Vec<Certificate>, Vec<HostError>), ObserveError> {
-    let question = |host: &Host| {
-        let foreign = cluster.node(&host.name).and_then(|node| postgresql::foreign_certificate(cluster, node));
-        Command::new("certificates", msg!("reading the certificates"), PYTHON)
-            .arg(CERTIFICATES)
-            .args(Purpose::ALL.map(|purpose| format!("{}={}", purpose.as_str(), purpose.path())))
-            .args(foreign.map(|path| format!("server={path}")))
-    };
-    let (answers, silent) = split_answers(fleet.ask_all(question).await);
-    let mut all = Vec::new();
-    for (name, output) in answers {
-        let told: Vec<Certificate> = serde_json::from_slice(&output.stdout).map_err(|_| {
-            ObserveError::Unreadable(msg!(
-                "could not parse the certificate list from {name}: {error}",
-                error = output.errors()
-            ))
-        })?;
-        all.extend(told.into_iter().map(|one| Certificate { node: name.to_string(), ..one }));
+    let responses = fleet.hosts().map(|host| async move { (&host.name, host.call(&call(cluster, host)).await) });
+    let (mut all, mut errors) = (Vec::new(), Vec::new());
+    for (name, response) in join_all(responses).await {
+        match response {
+            Ok(Response::Certificates(found)) => {
+                for CertificateDetails { purpose, path, days_left, issuer, serial } in found {
+                    all.push(Certificate { node: name.to_string(), purpose, path, days_left, issuer, serial });
+                }
+            }
+            Ok(other) => {
+                let error = if let Response::Failed { message } = other { message } else { format!("{other:?}") };
+                return Err(ObserveError::Unreadable(msg!(
+                    "could not parse the certificate list from {name}: {error}"
+                )));
+            }
+            // A host without Python has no cluster.
+            Err(HostError::NoPython { .. }) => {}
+            Err(error) => errors.push(error),
+        }
     }
-    Ok((all, silent.into_values().collect()))
+    Ok((all, errors))
+}
+
+fn call(cluster: &Cluster, host: &Host) -> Call {
+    let file = |purpose: &str, path: &str| CertificateFile { purpose: purpose.to_owned(), path: path.to_owned() };
+    let foreign = cluster.node(&host.name).and_then(|node| postgresql::foreign_certificate(cluster, node));
+    let own = Purpose::ALL.map(|purpose| file(purpose.as_str(), purpose.path()));
+    let files = own.into_iter().chain(foreign.map(|path| file("server", &path))).collect();
+    Call::new(msg!("reading the certificates"), Request::ReadCertificates(files))
 }

@@ -2,12 +2,14 @@
 //! both sides read the examples in `node/tests/examples/`.
 
 mod probe;
+mod validation;
 
 pub use probe::{
     BackupQuery, DatabaseQuery, EtcdQuery, HaproxyQuery, Login, NetworkTests, PresentedCertificate, ProbeRequest,
     WriteTest,
 };
 use serde::{Deserialize, Serialize};
+pub use validation::{CertificateDetails, CertificateFile, CertificateValidation, Rehearsal, RehearsalRequest};
 
 use crate::cluster::Secret;
 
@@ -22,6 +24,12 @@ pub enum Request {
         /// The maximum size of each output stream, in bytes.
         output_limit: u64,
     },
+    /// Describes the certificates in those of the files that exist.
+    ReadCertificates(Vec<CertificateFile>),
+    /// Checks, as the postgres user, that PostgreSQL and its clients would accept the TLS files.
+    ValidateCertificates(CertificateValidation),
+    /// Tests a configuration on a temporary PostgreSQL instance.
+    Rehearse(Box<RehearsalRequest>),
     /// Runs the health queries.
     Probe(Box<ProbeRequest>),
 }
@@ -50,6 +58,8 @@ pub enum Response {
         /// Whether it was stopped because it exceeded the output limit.
         overflow: bool,
     },
+    /// The certificates of a host.
+    Certificates(Vec<CertificateDetails>),
     /// The results of the health queries. Secrets are masked in them before they are parsed into a `health::Probe`.
     Probe(serde_json::Value),
 }

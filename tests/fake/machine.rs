@@ -166,9 +166,20 @@ impl Machine {
             }
             "stage" => self.stage(command, clock),
             "commit" => return self.commit(args, clock),
-            "stay-connected" | "judge-certificates" | "begin-settings" | "etcd-joins" | "bring-certificates"
-            | "send-wal" | "clear-certificates" | "find-downloader" | "build" | "bundle-needs" | "login-lines"
-            | "add-repository" | "test-sshd" | "unlock-logins" => {}
+            "stay-connected"
+            | "validate-certificates"
+            | "begin-settings"
+            | "etcd-joins"
+            | "bring-certificates"
+            | "send-wal"
+            | "clear-certificates"
+            | "find-downloader"
+            | "build"
+            | "bundle-needs"
+            | "login-lines"
+            | "add-repository"
+            | "test-sshd"
+            | "unlock-logins" => {}
             "discard" => self.staged.retain(|path, _| !args.contains(path)),
             "journal" => self.journal.extend(records(&String::from_utf8_lossy(&command.stdin))),
             "keep-generation" => return self.keep(command),

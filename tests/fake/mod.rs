@@ -148,7 +148,12 @@ impl Transport for Line {
     /// A call is recorded, and can fail, like a command whose input is the request.
     fn call<'a>(&'a self, call: &'a Call) -> Answer<'a, Response> {
         Box::pin(async move {
-            let id = if matches!(call.request, Request::Probe(_)) { "probe" } else { "call" };
+            let id = match call.request {
+                Request::Probe(_) => "probe",
+                Request::Rehearse(_) => "rehearse",
+                Request::ValidateCertificates(_) => "validate-certificates",
+                _ => "call",
+            };
             let command = Command::new(id, call.step.clone(), "").stdin(serde_json::to_vec(&call.request).unwrap());
             let output = self.run(&Command { fence: call.fence.clone(), timeout: call.timeout, ..command }).await?;
             Ok(match output.code {
@@ -446,9 +451,9 @@ impl World {
                 self.machines.get_mut(name).unwrap().release = Some(release);
                 at_once(0, String::new())
             }
-            "judge-parameters" => {
-                let rehearsal: serde_json::Value = serde_json::from_slice(&command.stdin).unwrap();
-                let mut parameters = rehearsal["parameters"].as_object().unwrap().iter();
+            "rehearse" => {
+                let request: serde_json::Value = serde_json::from_slice(&command.stdin).unwrap();
+                let mut parameters = request["rehearse"]["configuration"]["parameters"].as_object().unwrap().iter();
                 let refused = parameters
                     .any(|(name, value)| self.refused.contains(&format!("{name}={}", value.as_str().unwrap())));
                 at_once(i32::from(refused), String::new())

@@ -2,17 +2,22 @@
 
 use std::time::Duration;
 
-use crate::apply::call;
 use crate::apply::error::ApplyError;
+use crate::apply::failure::{FailureKind, StepFailure};
 use crate::apply::run::Run;
-use crate::apply::step::step;
+use crate::apply::step::last_lines;
 use crate::cluster::ComponentName;
 use crate::component::patroni;
-use crate::component::postgresql::{self, Changes, Rehearsal};
-use crate::host::Host;
-use crate::message::{Message, msg};
+use crate::component::postgresql::{self, Changes};
+use crate::host::{Call, Host};
+use crate::message::msg;
+use crate::protocol::{CertificateValidation, RehearsalRequest, Request, Response};
 
-const CERTIFICATES: &str = concat!(include_str!("../certificate_chain.py"), include_str!("../judge-certificates.py"));
+/// The time limit for the validation of certificates.
+const CERTIFICATES_LIMIT: Duration = Duration::from_secs(30);
+
+/// The host stops a validation this much later than its time limit, so that quorate reports a timeout and not a rejection.
+const GRACE_SECONDS: u64 = 20;
 
 /// The time limit for the temporary instance, including `initdb` on a busy host.
 const REHEARSAL_LIMIT: Duration = Duration::from_secs(300);
@@ -30,14 +35,17 @@ pub(super) async fn parameters(run: &Run<'_>, host: &Host) -> Result<(), ApplyEr
     let state = &observation.cluster_state;
     let (server, leader) =
         (state.databases.get(&host.name), state.leader.as_ref().and_then(|leader| state.databases.get(leader)));
-    let Some(rehearsal) = Rehearsal::of(cluster, node, &observation.desired, changes, server, leader) else {
+    let Some(rehearsal) = postgresql::rehearsal(cluster, node, &observation.desired, changes, server, leader) else {
         return Ok(());
     };
-    let input = serde_json::to_string(&rehearsal).map_err(|error| ApplyError::Bug(Message::verbatim(error)))?;
-    let args = [seen.programs.as_str(), seen.folder(ComponentName::Postgresql)];
+    let request = Request::Rehearse(Box::new(RehearsalRequest {
+        programs: seen.programs.clone(),
+        data_directory: seen.folder(ComponentName::Postgresql).to_owned(),
+        configuration: rehearsal,
+        seconds: REHEARSAL_LIMIT.as_secs() + GRACE_SECONDS,
+    }));
     let title = msg!("testing the configuration on a temporary PostgreSQL instance");
-    let command = call::python(run.observation, "judge-parameters", host, title, include_str!("../rehearse.py"), &args);
-    as_validation_error(step(run.events, host, command.stdin(input).timeout(REHEARSAL_LIMIT)).await)
+    validate(run, host, Call::new(title, request).timeout(REHEARSAL_LIMIT)).await
 }
 
 fn unobserved(host: &Host) -> ApplyError {
@@ -52,25 +60,33 @@ pub(super) async fn certificates(run: &Run<'_>, host: &Host) -> Result<(), Apply
     }
     let seen = run.observation.hosts.get(&host.name).ok_or_else(|| unobserved(host))?;
     let title = msg!("validating PostgreSQL's TLS certificates");
-    let folder = seen.folder(ComponentName::Postgresql);
     let changes = run.node_plan(host).files.iter().any(|file| file.component == ComponentName::Patroni)
         || run.observation.plan.settings.changes.iter().any(|change| change.path.contains(".ssl_"));
     let is_new = run.observation.plan.settings.parameters().any(|(name, _)| name == "ssl_cert_file");
-    let args = ["postgres", folder]
-        .into_iter()
-        .chain(files.iter().map(String::as_str))
-        .chain((!changes).then_some("unchanged"))
-        .chain(is_new.then_some("new"))
-        .collect::<Vec<_>>();
-    let command = call::python(run.observation, "judge-certificates", host, title, CERTIFICATES, &args);
-    as_validation_error(step(run.events, host, command).await)
+    let request = Request::ValidateCertificates(CertificateValidation {
+        data_directory: seen.folder(ComponentName::Postgresql).to_owned(),
+        files,
+        allow_expired: !changes,
+        is_new,
+        seconds: CERTIFICATES_LIMIT.as_secs() + GRACE_SECONDS,
+    });
+    validate(run, host, Call::new(title, request).timeout(CERTIFICATES_LIMIT)).await
 }
 
-/// Converts a failed step into a validation error, which tells the user that nothing was activated.
-fn as_validation_error<T>(result: Result<T, ApplyError>) -> Result<(), ApplyError> {
-    match result {
+/// Sends a request as a step. A failure is a validation error, which tells the user that nothing was activated.
+async fn validate(run: &Run<'_>, host: &Host, call: Call) -> Result<(), ApplyError> {
+    let send = async {
+        let said = match host.call(&call).await.map_err(ApplyError::Lost)? {
+            Response::Done => return Ok(()),
+            Response::Failed { message } => last_lines(&message),
+            other => format!("{other:?}"),
+        };
+        let (host, step) = (host.name.to_string(), call.step.clone());
+        Err(ApplyError::Step(Box::new(StepFailure { host, step, kind: FailureKind::Exit, code: 1, said })))
+    };
+    match run.events.step(host.name.as_str(), call.step.clone(), send).await {
         Err(ApplyError::Step(failure)) => Err(ApplyError::Check(failure)),
-        other => other.map(drop),
+        other => other,
     }
 }
 
@@ -79,7 +95,17 @@ mod tests {
     use std::path::Path;
     use std::process::Command;
 
-    use super::CERTIFICATES;
+    /// Validates a certificate and a key as the current user.
+    const VALIDATE: &str = r#"
+import os, pwd, sys
+sys.path.insert(0, sys.argv[1])
+from quorate_node import certificates, unprivileged
+files = {"ssl_cert_file": sys.argv[2], "ssl_key_file": sys.argv[3]}
+request = {"data_directory": "/nowhere", "files": files, "allow_expired": False, "is_new": True}
+try:
+    unprivileged.run(certificates.validate, request, 60, pwd.getpwuid(os.geteuid()).pw_name)
+except OSError as error:
+    sys.exit(str(error))"#;
 
     /// Creates valid, expired and mismatched certificates and chains.
     const MAKE: &str = r"
@@ -107,11 +133,9 @@ cp leaf.crt .quorate-new-shortened.crt~
 cat chain.crt root.crt >.quorate-new-renewed.crt~";
 
     fn errors_of(folder: &Path, files: [&str; 2]) -> String {
-        let account = Command::new("id").arg("-un").output().unwrap().stdout;
         let [certificate, key] = files.map(|file| folder.join(file).display().to_string());
         let output = Command::new("python3")
-            .args(["-I", "-c", CERTIFICATES, String::from_utf8(account).unwrap().trim(), "/nowhere"])
-            .args([format!("ssl_cert_file={certificate}"), format!("ssl_key_file={key}"), "new".to_owned()])
+            .args(["-I", "-B", "-c", VALIDATE, concat!(env!("CARGO_MANIFEST_DIR"), "/node"), &certificate, &key])
             .output()
             .unwrap();
         let said = String::from_utf8(output.stderr).unwrap();

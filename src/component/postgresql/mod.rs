@@ -23,7 +23,7 @@ pub use deviation::{Deviation, deviations, login_rules, roles as wrong_roles};
 pub use extensions::{INSTALL as INSTALL_EXTENSION, lost_by_promotion};
 pub use logins::{compare_passwords, explain_symptoms, failures as login_failures, replication_failure};
 pub use object::Object;
-pub use rehearsal::{Changes, Rehearsal};
+pub use rehearsal::{Changes, rehearsal};
 pub use roles::{PROBE_TABLE, is_own_role, roles, roles_sql};
 pub use rules::ORDERED;
 pub use shown::{certificates, foreign_certificate};

@@ -1,5 +1,7 @@
 //! Whether those who check the certificates of a node take them: what lies in a file and what a server shows are two things.
 
+use std::collections::BTreeMap;
+
 use serde_json::Value;
 
 use super::{OWN_AUTHORITY, OWN_CERTIFICATE, deviation};
@@ -8,7 +10,7 @@ use crate::health::{CertificateFault, Evidence, Finding, Scope, plain};
 use crate::message::{Message, msg, plural};
 
 /// Returns the files of certificates, keys and authorities that a node's server reads, as `name=value`; nothing where all are the cluster's own.
-pub fn certificates(cluster: &Cluster, node: &NodeName, dcs: &Value) -> Vec<String> {
+pub fn certificates(cluster: &Cluster, node: &NodeName, dcs: &Value) -> BTreeMap<String, String> {
     // A step on the way does without the authority of clients; it must not be taken if the last one would be refused.
     let settled = Cluster { own_roles: OwnRoles::Settled, ..cluster.clone() };
     let wanted = deviation::wanted(&settled, Some(node), dcs);
@@ -22,7 +24,7 @@ pub fn certificates(cluster: &Cluster, node: &NodeName, dcs: &Value) -> Vec<Stri
     let both = ["ssl_cert_file", "ssl_key_file"].iter().all(|needed| files.iter().any(|(name, _)| name == needed));
     let own = files.iter().all(|(_, path)| [OWN_CERTIFICATE, OWN_AUTHORITY].contains(&path.as_str()));
     let files = files.into_iter().filter(|_| both && !own);
-    files.map(|(name, path)| format!("{name}={path}")).collect()
+    files.map(|(name, path)| (name.clone(), path)).collect()
 }
 
 /// Returns the file of a node's certificate for clients, if the cluster did not make it.

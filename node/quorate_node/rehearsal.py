@@ -1,22 +1,22 @@
 """Tests a configuration on a temporary, empty PostgreSQL instance. The instance listens on a private socket only.
 
 Only a running server loads libraries, validates the parameters of extensions and parses the options in pg_hba.conf.
-Arguments: the directory of PostgreSQL's programs, and the node's data directory. Standard input: a `Rehearsal` as JSON.
+Call `rehearse` through `unprivileged.run`.
 """
+
 from __future__ import annotations
 
-import json
-import os
-import pwd
 import signal
 import subprocess
-import sys
 import tempfile
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
-from typing import TypedDict
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from .messages import Rehearsal, RehearsalRequest
 
 # These values keep the instance small, and away from the files of the real server. `postgres -C` validates the real values.
 ISOLATION = {
@@ -38,15 +38,6 @@ SESSION_LIMITS = ("statement_timeout", "lock_timeout", "transaction_timeout", "i
 LIFETIME = 120
 
 
-class Rehearsal(TypedDict):
-    parameters: dict[str, str]
-    changed: list[str]
-    hba: list[str]
-    session_settings: list[str]
-    session_libraries: list[str]
-    installed_libraries: list[str]
-
-
 def quote(text: str) -> str:
     """Quotes a value for postgresql.conf, or for an SQL escape string."""
     return "'" + text.replace("\\", "\\\\").replace("'", "''") + "'"
@@ -59,7 +50,7 @@ class Instance:
         self.programs, self.directory, self.data = programs, directory, directory / "data"
         created = self.run("initdb", "--no-sync", "--no-locale", "--encoding=UTF8", "--wal-segsize=1", "-D", str(self.data))
         if created.returncode != 0:
-            sys.exit(f"could not create a temporary instance in /var/tmp to test the configuration:\n{created.stderr}")
+            raise OSError(f"could not create a temporary instance in /var/tmp to test the configuration:\n{created.stderr}")
 
     def run(self, program: str, *arguments: str, text: str = "") -> subprocess.CompletedProcess[str]:
         command = [str(self.programs / program), *arguments]
@@ -90,7 +81,7 @@ class Instance:
         try:
             while not self.is_ready():
                 if server.poll() is not None:
-                    sys.exit(f"PostgreSQL does not start with the new configuration:\n{self.log()}")
+                    raise OSError(f"PostgreSQL does not start with the new configuration:\n{self.log()}")
                 time.sleep(0.01)
             yield
         finally:
@@ -132,13 +123,13 @@ def check_extension_parameters(instance: Instance, rehearsal: Rehearsal) -> None
         )
         for name in sorted(set(result.stdout.split()).intersection(changed)):
             reasons = [line for line in instance.log().splitlines() if f'"{name}"' in line]
-            sys.exit("\n".join([f"PostgreSQL rejects {name} = {quote(rehearsal['parameters'].get(name, ''))}", *reasons[:1]]))
+            raise OSError("\n".join([f"PostgreSQL rejects {name} = {quote(rehearsal['parameters'].get(name, ''))}", *reasons[:1]]))
         # psql exits with 3 for an error in the script.
         if result.returncode == 3:
-            sys.exit("PostgreSQL rejects a parameter of a role or database:\n" + result.stderr.rpartition("--\n")[2])
+            raise OSError("PostgreSQL rejects a parameter of a role or database:\n" + result.stderr.rpartition("--\n")[2])
 
 
-def rehearse(instance: Instance, rehearsal: Rehearsal, data: Path) -> None:
+def check_configuration(instance: Instance, rehearsal: Rehearsal, data: Path) -> None:
     # Patroni ignores an unknown parameter, so one that is already in the configuration must not block other changes.
     known = {line.split("\t")[0].lower() for line in instance.run("postgres", "--describe-config").stdout.splitlines()}
     known.update(rehearsal["changed"])
@@ -146,7 +137,7 @@ def rehearse(instance: Instance, rehearsal: Rehearsal, data: Path) -> None:
     instance.configure(parameters)
     parsed = instance.run("postgres", "-D", str(instance.data), "-C", "max_connections")
     if parsed.returncode != 0:
-        sys.exit("PostgreSQL rejects the new parameters:\n" + parsed.stderr.replace(f"{instance.data}/", ""))
+        raise OSError("PostgreSQL rejects the new parameters:\n" + parsed.stderr.replace(f"{instance.data}/", ""))
     parameters = {name: value for name, value in parameters.items() if name not in OMITTED + SESSION_LIMITS}
     instance.configure({**with_certificates(parameters, data), **ISOLATION, "unix_socket_directories": str(instance.directory)})
     (instance.data / "pg_hba.conf").write_text("".join(rule + "\n" for rule in rehearsal["hba"]), encoding="utf-8")
@@ -154,24 +145,12 @@ def rehearse(instance: Instance, rehearsal: Rehearsal, data: Path) -> None:
         loads = "".join(f"LOAD E{quote(library)};\n" for library in rehearsal["session_libraries"])
         login = instance.psql("\\set ON_ERROR_STOP on\n" + loads)
         if login.returncode != 0:
-            sys.exit(f"a session cannot start with the new configuration:\n{login.stderr}")
+            raise OSError(f"a session cannot start with the new configuration:\n{login.stderr}")
         check_extension_parameters(instance, rehearsal)
 
 
-def main() -> None:
-    rehearsal: Rehearsal = json.loads(sys.stdin.buffer.read())
-    account = pwd.getpwnam("postgres")
-    os.initgroups(account.pw_name, account.pw_gid)
-    os.setgid(account.pw_gid)
-    os.setuid(account.pw_uid)
-    os.environ.clear()
-    os.environ.update(PATH="/usr/bin:/bin", LC_ALL="C.UTF-8", HOME=account.pw_dir)
-    os.chdir("/")
-    for number in (signal.SIGHUP, signal.SIGTERM):
-        signal.signal(number, lambda *_: sys.exit("the test of the configuration was interrupted"))
+def rehearse(request: RehearsalRequest) -> None:
+    """Raises OSError with the reason if PostgreSQL rejects the configuration."""
     with tempfile.TemporaryDirectory(prefix="quorate-rehearsal-", dir="/var/tmp") as directory:
-        rehearse(Instance(Path(sys.argv[1]), Path(directory)), rehearsal, Path(sys.argv[2]))
-
-
-if __name__ == "__main__":
-    main()
+        instance = Instance(Path(request["programs"]), Path(directory))
+        check_configuration(instance, request["configuration"], Path(request["data_directory"]))
