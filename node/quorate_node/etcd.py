@@ -38,20 +38,21 @@ class Etcd:
         signed = encode(b'{"alg":"HS256","typ":"JWT"}') + b"." + encode(b'{"username":"root","revision":4294967296}')
         return (signed + b"." + encode(hmac.digest(key, signed, "sha256"))).decode()
 
-    def request(self, path: str, body: Mapping[str, object] | None = None) -> HttpReply:
+    def request(self, path: str, body: Mapping[str, object] | None = None, socket_only: bool = False) -> HttpReply:
         """Sends a GET request, or a POST request if there is a body. The token never crosses the network."""
         method, text = ("GET", None) if body is None else ("POST", json.dumps(body))
         token = self.root_token()
         try:
             connection = network.connect(self.socket, self.seconds)
         except FileNotFoundError:
+            if socket_only:
+                raise
             return rest.request(method, self.url + path, text, self.seconds)
         return rest.exchange(connection, method, self.url + path, text, {} if token is None else {"Authorization": token})
 
     def test_login(self, name: str, password: str) -> HttpReply:
         """Tests a password, through the socket only. The resulting token is not returned."""
-        os.stat(self.socket)
-        reply = self.request("/v3/auth/authenticate", {"name": name, "password": password})
+        reply = self.request("/v3/auth/authenticate", {"name": name, "password": password}, socket_only=True)
         if reply["status"] == 200:
             reply["text"] = ""
         return reply

@@ -19,14 +19,19 @@ class Haproxy:
             connection.sendall(f"{text}\n".encode())
             return b"".join(iter(lambda: connection.recv(1 << 16), b"")).decode("utf-8", "replace")
 
+    def table(self, command: str) -> str:
+        """Returns output that starts with a header line. Any other output is HAProxy's error message."""
+        output = self.command(command)
+        if not output.startswith("#"):
+            raise OSError(output.strip() or "HAProxy closed the connection without a response")
+        return output
+
     def stat(self) -> list[dict[str, str]]:
         """Returns the rows of `show stat`."""
-        lines = [line.split(",") for line in self.command("show stat").lstrip("# ").splitlines() if line]
-        if not lines:
-            raise OSError("HAProxy closed the connection without a response")
+        lines = [line.split(",") for line in self.table("show stat").lstrip("# ").splitlines() if line]
         rows = (dict(zip(lines[0], line)) for line in lines[1:])
         return [{field: row.get(field, "") for field in STAT_FIELDS} for row in rows]
 
     def processes(self) -> str:
         """Returns the master's table of processes. Unlike a worker, the master keeps the connection open until `quit`."""
-        return self.command("show proc; quit")
+        return self.table("show proc; quit")

@@ -28,9 +28,13 @@ PATRONI_HELPERS = ["quorate-slots.service", "quorate-api-guard.service"]
 def disks(directories: list[str]) -> list[list[int]]:
     """Returns the free and the total bytes of each file system with data, as `df` counts them."""
     found = {}
-    for directory in filter(os.path.exists, directories):
-        # PostgreSQL's home has a directory for each major version, which may be a mount point.
-        for path in [directory, *(f"{directory}/{name}" for name in os.listdir(directory) if name.isdigit())]:
+    for directory in directories:
+        try:
+            # PostgreSQL's home has a directory for each major version, which may be a mount point.
+            versions = [f"{directory}/{name}" for name in os.listdir(directory) if name.isdigit()]
+        except FileNotFoundError:
+            continue
+        for path in [directory, *versions]:
             disk = os.statvfs(path)
             found[os.stat(path).st_dev] = [disk.f_bavail * disk.f_frsize, (disk.f_blocks - disk.f_bfree + disk.f_bavail) * disk.f_frsize]
     return list(found.values())

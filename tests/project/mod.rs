@@ -4,5 +4,6 @@ mod documents;
 mod interface;
 pub(crate) mod modules;
 mod packaging;
+mod protocol;
 mod shell;
 mod translations;

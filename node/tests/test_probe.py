@@ -1,0 +1,172 @@
+"""The health queries, and the clients for etcd, HAProxy and PostgreSQL that they use."""
+
+import base64
+import errno
+import hmac
+import json
+import os
+import re
+from unittest import mock
+
+from quorate_node import etcd, messages, patroni, postgresql, probe
+from quorate_node.haproxy import Haproxy
+
+from .support import PATIENCE, TestCase, http_response
+from .test_examples import EXAMPLES, validate
+
+STAT = b"""# pxname,svname,qcur,scur,slim,status,lastchg,check_status,check_code,addr,check_desc,
+primary,FRONTEND,,2,100,OPEN,,,,,,
+primary,db1,0,2,,UP,61,L7OK,200,192.0.2.11:5432,"Layer7, passed",
+
+"""
+
+
+class EtcdTest(TestCase):
+    def setUp(self):
+        super().setUp()
+        self.tcp = self.server(http_response("tcp"))
+        self.member = etcd.Etcd(f"http://{self.tcp.address}", self.path("etcd.sock"), PATIENCE)
+
+    def test_the_socket_gets_a_signed_token(self):
+        self.write("token.key", "key")
+        unix = self.server(http_response("unix"), self.path("etcd.sock"))
+        self.assertEqual(self.member.request("/health")["text"], "unix")
+        header, claims, signature = re.search(rb"Authorization: (\S+)", unix.received(1)[0])[1].split(b".")
+        self.assertEqual(json.loads(base64.urlsafe_b64decode(claims + b"=="))["username"], "root")
+        self.assertEqual(base64.urlsafe_b64decode(signature + b"=="), hmac.digest(b"key", header + b"." + claims, "sha256"))
+        self.assertEqual(self.tcp.requests, [])
+
+    def test_the_network_gets_no_token(self):
+        self.write("token.key", "key")
+        self.assertEqual(self.member.request("/health")["text"], "tcp")
+        self.assertNotIn(b"Authorization", self.tcp.received(1)[0])
+
+    def test_a_link_in_place_of_the_key_is_not_followed(self):
+        os.symlink(self.write("other", "secret"), self.path("token.key"))
+        with self.assertRaises(OSError) as raised:
+            self.member.request("/health")
+        self.assertEqual(raised.exception.errno, errno.ELOOP)
+
+    def test_a_login_returns_no_token(self):
+        unix = self.server(http_response('{"token": "abc"}'), self.path("etcd.sock"))
+        self.assertEqual(self.member.test_login("patroni", "secret"), {"status": 200, "text": "", "secure": False})
+        self.assertEqual(json.loads(unix.received(1)[0].partition(b"\r\n\r\n")[2]), {"name": "patroni", "password": "secret"})
+
+    def test_a_password_does_not_cross_the_network_when_the_socket_disappears(self):
+        self.server(b"", self.path("etcd.sock"))
+        self.patch(self.member, "root_token", lambda: os.unlink(self.path("etcd.sock")))
+        with self.assertRaises(FileNotFoundError):
+            self.member.test_login("patroni", "secret")
+        self.assertEqual(self.tcp.requests, [])
+
+    def test_a_peer_that_refuses_the_connection_is_unreachable(self):
+        closed = self.closed_port()
+        self.assertEqual(etcd.unreachable_peers([self.tcp.address, closed], PATIENCE), [closed])
+
+
+class HaproxyTest(TestCase):
+    def test_stat_selects_fields_by_name(self):
+        server = self.server(STAT, self.path("admin.sock"))
+        frontend, backend = Haproxy(server.path, PATIENCE).stat()
+        self.assertEqual((frontend["svname"], frontend["slim"], frontend["addr"]), ("FRONTEND", "100", ""))
+        self.assertEqual((backend["status"], backend["check_code"], backend["addr"]), ("UP", "200", "192.0.2.11:5432"))
+        self.assertEqual(server.received(1), [b"show stat\n"])
+
+    def test_a_refusal_is_not_an_empty_table(self):
+        with self.assertRaisesRegex(OSError, "Permission denied"):
+            Haproxy(self.server(b"Permission denied\n\n", self.path("admin.sock")).path, PATIENCE).stat()
+
+    def test_a_closed_connection_is_not_an_empty_table(self):
+        client = Haproxy(self.server(b"", self.path("admin.sock")).path, PATIENCE)
+        for query in (client.stat, client.processes):
+            with self.assertRaisesRegex(OSError, "without a response"):
+                query()
+
+
+class ProbeTest(TestCase):
+    def setUp(self):
+        super().setUp()
+        self.patch(patroni, "is_installed", lambda: True)
+        http = self.server(http_response('{"role": "primary"}'))
+        self.request = {
+            "seconds": PATIENCE,
+            "etcd": {"url": f"http://{http.address}", "socket": self.path("etcd.sock"), "data_directory": self.directory, "login": None},
+            "patroni_url": f"http://{http.address}",
+            "haproxy": {
+                "admin_socket": self.server(STAT, self.path("admin.sock")).path,
+                "master_socket": self.server(b"#<PID> <type>\n", self.path("master.sock")).path,
+            },
+            "vip": "127.0.0.1",
+            "data_directories": [self.directory, self.path("missing")],
+            "units": [],
+            **dict.fromkeys(["database", "backups", "network", "write_test"]),
+            "certificates": {},
+        }
+        validate(self.request, messages.ProbeRequest)
+
+    def psql(self, script):
+        """Replaces psql with a script, which finds its input in $input."""
+        path = self.program("psql", f"input=$(cat)\n{script}")
+        self.program("setpriv", 'shift 3; exec "$@"')
+        self.patch(postgresql, "psql_path", lambda: path)
+
+    def test_healthy_services_answer_every_basic_query(self):
+        results = probe.collect(self.request)
+        self.assertEqual({name: result for name, result in results.items() if "ok" not in result}, {})
+        self.assertEqual(results["patroni"]["ok"], {"status": 200, "text": '{"role": "primary"}', "secure": False})
+        self.assertEqual((results["vip"]["ok"], results["etcd_data"]["ok"], len(results["disks"]["ok"])), (True, False, 1))
+        # quorate's tests parse this example, so it must have what the program really sends.
+        self.assertEqual(results.keys(), json.loads((EXAMPLES / "probe_basic.json").read_text())["response"]["probe"].keys())
+
+    def test_a_service_that_is_down_is_an_error(self):
+        self.request["patroni_url"] = f"http://{self.closed_port()}"
+        os.unlink(self.path("admin.sock"))
+        results = probe.collect(self.request)
+        self.assertEqual(results["patroni_cluster"], {"error": "Connection refused"})
+        self.assertEqual(results["haproxy"], {"error": "No such file or directory"})
+        self.assertIn("ok", results["etcd_health"])
+
+    def test_a_query_that_hangs_or_has_a_bug_is_an_error(self):
+        run = probe.Probe(self.request)
+        run.patience = 0.5
+        hanging = Haproxy(self.hanging_server(self.path("hanging.sock")).path, PATIENCE)
+        self.assertEqual(
+            run.run({"hangs": hanging.stat, "bug": lambda: {}["key"], "empty": list}),
+            {"hangs": {"error": "no response within 0.5 s"}, "bug": {"error": "KeyError: 'key'"}, "empty": {"ok": []}},
+        )
+
+    def test_a_failing_disk_is_not_left_out(self):
+        failure = mock.Mock(side_effect=OSError(errno.EIO, "Input/output error"))
+        with mock.patch.multiple(os, stat=failure, listdir=failure), self.assertRaisesRegex(OSError, "Input/output"):
+            probe.disks([self.directory])
+
+    def test_a_program_that_fails_or_hangs_is_an_error(self):
+        self.program("systemctl", "echo 'Failed to connect to bus' >&2; exit 1")
+        self.assertEqual(probe.collect({**self.request, "units": ["etcd.service"]})["units"], {"error": "Failed to connect to bus"})
+        self.psql("exec sleep 60")
+        with self.assertRaisesRegex(OSError, "no response within"):
+            postgresql.Postgresql(5432, 0.05, 1).run("SELECT 1")
+
+    def test_a_database_that_fails_does_not_hide_the_others(self):
+        # The databases are a, b and c.
+        self.psql("""case "$* $input" in
+            *"list"*) echo '["connectable", "61 62 63"]' ;;
+            *%62*) echo 'psql: error: connection failed: FATAL: no' >&2; exit 2 ;;
+            *) echo "[\\"scanned\\", \\"$3\\"]" ;;
+        esac""")
+        rows = probe.Probe(self.request).database({"port": 5432, "sql": "list", "parameters": "", "contents": "SELECT 1;\n"})
+        self.assertEqual(
+            [json.loads(row) for row in rows.splitlines()[1:]],
+            [["scanned", "postgresql:///%61"], ["scan_failed", "b", "FATAL: no"], ["scanned", "postgresql:///%63"]],
+        )
+
+    def test_the_write_test_passes_its_password_in_a_file_and_reports_a_failed_read(self):
+        self.psql(f"""cd {self.directory}; cat "$PGPASSFILE" >passfile; {{ echo "$@"; env; }} >visible
+            case $input in *INSERT*) printf 'f|127.0.0.1|17.2\\ntime\\n' ;; *) echo 'no replica' >&2; exit 2 ;; esac""")
+        test = {"host": "127.0.0.1", "primary_port": 1, "replica_port": 2, "user": "probe", "certificate": None, "token": "ab"}
+        result = postgresql.test_write({**test, "password": "se:cr\\et-word"}, PATIENCE)
+        validate(result, messages.WriteTestResult)
+        self.assertEqual((result["primary"]["in_recovery"], result["read_error"], result.get("seen")), (False, "no replica", None))
+        with open(self.path("passfile")) as passfile, open(self.path("visible"), errors="replace") as visible:
+            self.assertEqual(passfile.read(), "*:*:*:*:se\\:cr\\\\et-word\n")
+            self.assertFalse("et-word" in visible.read())
