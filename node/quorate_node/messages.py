@@ -188,6 +188,142 @@ class QueryResult(TypedDict, total=False):
 ProbeResult = dict[str, QueryResult]
 
 
+# Patroni, etcd and HAProxy. The key `kind` of an operation names its variant.
+
+
+class PatroniLogins(TypedDict):
+    rest_api: Optional[Login]
+    etcd: Optional[Login]
+    key_prefix: str
+
+
+class OutageWriter(TypedDict):
+    host: str
+    port: int
+    user: str
+    password: Optional[str]
+    certificate: Optional[str]
+    statement: str
+
+
+class PatroniAction(TypedDict):
+    kind: Literal["wake", "restart", "reinitialize"]
+
+
+class PatchConfig(TypedDict):
+    kind: Literal["patch_config"]
+    patch: dict[str, object]
+
+
+class Failover(TypedDict):
+    kind: Literal["failover"]
+    candidate: str
+
+
+class Switchover(TypedDict):
+    kind: Literal["switchover"]
+    leader: str
+    candidate: str
+    writer: OutageWriter
+
+
+class ScheduleResume(TypedDict):
+    kind: Literal["schedule_resume"]
+    after_seconds: int
+
+
+class PatroniRequest(TypedDict):
+    url: str
+    python: str
+    seconds: int
+    operation: Union[PatroniAction, PatchConfig, Failover, Switchover, ScheduleResume]
+
+
+class EtcdAction(TypedDict):
+    kind: Literal["list_members", "status", "list_alarms", "defragment", "disable_auth", "force_snapshot"]
+
+
+class MemberAction(TypedDict):
+    kind: Literal["remove_member", "transfer_leadership", "clear_space_alarm"]
+    id: str
+
+
+class AddMember(TypedDict):
+    kind: Literal["add_member"]
+    peer_url: str
+
+
+class UpdateMember(TypedDict):
+    kind: Literal["update_member"]
+    id: str
+    peer_url: str
+
+
+class Compact(TypedDict):
+    kind: Literal["compact"]
+    revision: str
+
+
+class DeleteKey(TypedDict):
+    kind: Literal["delete_key"]
+    key: str
+
+
+class EnableAuth(TypedDict):
+    kind: Literal["enable_auth"]
+    python: str
+
+
+class Downgrade(TypedDict):
+    kind: Literal["downgrade"]
+    version: str
+
+
+EtcdOperation = Union[EtcdAction, MemberAction, AddMember, UpdateMember, Compact, DeleteKey, EnableAuth, Downgrade]
+
+
+class EtcdRequest(TypedDict):
+    url: str
+    socket: str
+    seconds: int
+    operation: EtcdOperation
+
+
+class ReloadStep(TypedDict):
+    kind: Literal["save_state", "wait_for_reload"]
+
+
+class FormerLeader(TypedDict):
+    name: str
+    health_url: str
+
+
+class FollowLeader(TypedDict):
+    kind: Literal["follow_leader"]
+    leader: str
+    primary_url: str
+    others: list[str]
+    former: Optional[FormerLeader]
+    seconds: int
+
+
+class HoldLeader(TypedDict):
+    kind: Literal["hold_leader"]
+    leader: str
+    primary_url: str
+    seconds: int
+    stop_seconds: int
+
+
+HaproxyOperation = Union[ReloadStep, FollowLeader, HoldLeader]
+
+
+class HttpResponse(TypedDict):
+    status: int
+    body: str
+    gap_ms: Optional[int]
+
+
 # The enums.
 
 
@@ -197,6 +333,9 @@ class Request(TypedDict, total=False):
     validate_certificates: CertificateValidation
     rehearse: RehearsalRequest
     probe: ProbeRequest
+    patroni: PatroniRequest
+    etcd: EtcdRequest
+    haproxy: HaproxyOperation
 
 
 class Failure(TypedDict):
@@ -208,6 +347,7 @@ class ResponseWithData(TypedDict, total=False):
     shell: ShellResult
     certificates: list[CertificateDetails]
     probe: ProbeResult
+    http: HttpResponse
 
 
 Response = Union[Literal["done", "fenced"], ResponseWithData]

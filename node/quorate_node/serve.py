@@ -45,6 +45,19 @@ def dispatch(request: Request) -> Response:
 
         unprivileged.run(rehearsal.rehearse, request["rehearse"], request["rehearse"]["seconds"])
         return "done"
+    if "patroni" in request:
+        from . import patroni_control
+
+        return patroni_control.perform(request["patroni"])
+    if "etcd" in request:
+        from . import etcd_control
+
+        return etcd_control.perform(request["etcd"])
+    if "haproxy" in request:
+        from . import haproxy_control
+
+        haproxy_control.perform(request["haproxy"])
+        return "done"
     raise ValueError(f"unknown request: {', '.join(request)}")
 
 

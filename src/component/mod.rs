@@ -2,7 +2,6 @@
 //!
 //! [`all`] lists the components, and [`traits`] has the behaviour that they share.
 
-mod aside;
 mod assumed_facts;
 mod build;
 pub mod certificates;
@@ -41,7 +40,6 @@ use std::collections::BTreeMap;
 
 use crate::cluster::ComponentName;
 
-pub use aside::Aside;
 pub use assumed_facts::{AssumedFacts, assumed_facts};
 pub use build::{Build, Source};
 pub use changes_table::changes_table;

@@ -19,9 +19,13 @@ macro_rules! modules {
 const MODULES: &[(&str, &str)] = modules![
     "certificates",
     "etcd",
+    "etcd_control",
     "haproxy",
+    "haproxy_control",
     "network",
     "patroni",
+    "patroni_child",
+    "patroni_control",
     "postgresql",
     "probe",
     "process",

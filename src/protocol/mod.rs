@@ -2,6 +2,7 @@
 //! both sides read the examples in `node/tests/examples/`.
 
 mod probe;
+mod services;
 mod validation;
 
 pub use probe::{
@@ -9,6 +10,10 @@ pub use probe::{
     WriteTest,
 };
 use serde::{Deserialize, Serialize};
+pub use services::{
+    EtcdOperation, EtcdRequest, FormerLeader, HaproxyOperation, HttpResponse, OutageWriter, PatroniOperation,
+    PatroniRequest,
+};
 pub use validation::{CertificateDetails, CertificateFile, CertificateValidation, Rehearsal, RehearsalRequest};
 
 use crate::cluster::Secret;
@@ -32,6 +37,12 @@ pub enum Request {
     Rehearse(Box<RehearsalRequest>),
     /// Runs the health queries.
     Probe(Box<ProbeRequest>),
+    /// Calls Patroni's REST API.
+    Patroni(PatroniRequest),
+    /// Calls the host's etcd member.
+    Etcd(EtcdRequest),
+    /// Controls the host's HAProxy.
+    Haproxy(HaproxyOperation),
 }
 
 /// The result of a request.
@@ -62,6 +73,8 @@ pub enum Response {
     Certificates(Vec<CertificateDetails>),
     /// The results of the health queries. Secrets are masked in them before they are parsed into a `health::Probe`.
     Probe(serde_json::Value),
+    /// Patroni or etcd has responded, possibly with an error status.
+    Http(HttpResponse),
 }
 
 /// A password in a request. `Debug` does not show it.

@@ -105,8 +105,7 @@ fn restarts_that_were_left_over_are_made() {
 /// Somebody else moves the lead in the middle of a rolling restart: nobody's sessions end that were not approved to end.
 #[test]
 fn a_replica_that_leads_by_now_is_not_restarted_in_place() {
-    let restarts =
-        |command: &Command| command.id == "http" && command.stdin.windows(9).any(|part| part == b"/restart\"");
+    let restarts = |command: &Command| command.id == "restart-postgresql";
     let whole = bench(|cluster| set(cluster, "max_replication_slots", 20));
     let world = Bench::installed();
     world.with(|world| world.lead_moves = Some((restarts, "db03")));

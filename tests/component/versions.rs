@@ -14,6 +14,7 @@ use quorate::component::releases::{self, Here};
 use quorate::health::{Finding, Level};
 use quorate::host::Command;
 use quorate::plan::bad_versions_running;
+use quorate::protocol::{EtcdOperation, Request};
 use quorate::{inventory, platform};
 
 use crate::common::look::{Look, name};
@@ -239,8 +240,12 @@ fn a_minor_release_is_taken_back_until_the_last_member_has_it() {
 /// What members did before they went to another minor release.
 fn said_before(world: &Shared) -> Vec<String> {
     let told = |(_, command): &(NodeName, Command)| {
-        let what = command.args.get(2).filter(|_| command.id == "aside")?;
-        ["snapshot", "3.5", "3.6"].contains(&what.as_str()).then(|| what.clone())
+        let Request::Etcd(request) = serde_json::from_slice(&command.stdin).ok()? else { return None };
+        match request.operation {
+            EtcdOperation::ForceSnapshot => Some("snapshot".to_owned()),
+            EtcdOperation::Downgrade { version } => Some(version),
+            _ => None,
+        }
     };
     world.with(|world| world.seen.iter().filter_map(told).collect())
 }

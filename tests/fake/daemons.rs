@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 
 use quorate::cluster::NodeName;
 use quorate::component::postgresql::ORDERED;
-use serde_json::Value;
 
 use super::World;
 
@@ -143,44 +142,6 @@ impl World {
         assert!(self.runs(name, unit), "{unit} is reloaded, but does not run");
         self.machines.get_mut(name).unwrap().daemon_reloaded = self.clock;
         self.reload(name, unit)
-    }
-
-    /// `haproxy.py`; its exit code and the seconds it takes.
-    pub(super) fn haproxy_socket(&mut self, name: &NodeName, what: &str, input: &[u8]) -> (i32, f64) {
-        // What etcd does before it goes to another minor release.
-        if ["snapshot", "3.5", "3.6"].contains(&what) {
-            return (i32::from(!self.etcd_healthy(name)), 1.0);
-        }
-        if !self.runs(name, "haproxy.service") {
-            return (1, 0.0);
-        }
-        let leads = |leader: &str| {
-            self.leader.as_ref().is_some_and(|node| node.as_str() == leader && !self.members[node].is_away(self.clock))
-        };
-        let follows = what == "follow" && {
-            let asked: Value = serde_json::from_slice(input).unwrap();
-            leads(asked["leader"].as_str().unwrap())
-        };
-        let haproxy = &mut self.machines.get_mut(name).unwrap().haproxy;
-        match what {
-            "keep" => haproxy.kept = Some(haproxy.worker),
-            "new" if haproxy.kept == Some(haproxy.worker) => return (1, 10.0),
-            "new" => haproxy.kept = None,
-            "hold" => return (0, 2.0),
-            _ if !follows => return (1, 40.0),
-            _ => haproxy.blind_until = 0.0,
-        }
-        (0, 0.0)
-    }
-
-    /// `auth.py`; its exit code.
-    pub(super) fn switch_auth(&mut self, name: &NodeName, what: &str) -> i32 {
-        // It tries again for longer than a member takes to start.
-        if !self.machines[name].units.get("etcd.service").is_some_and(|unit| unit.active && !unit.sick) {
-            return 1;
-        }
-        self.login = (what == "enable").then(|| self.members[name].login.clone().unwrap());
-        0
     }
 
     pub(super) fn etcd_healthy(&self, name: &NodeName) -> bool {

@@ -12,6 +12,7 @@ mod machine;
 mod patroni;
 mod probe;
 mod removal_view;
+mod services;
 mod state;
 mod undo;
 
@@ -24,7 +25,7 @@ pub(crate) use machine::{Live, Machine, Unit};
 pub(crate) use patroni::Member;
 use quorate::cluster::{Cluster, NodeName};
 use quorate::host::{Answer, Call, Command, Fleet, Hold, Host, HostError, Output, Transport};
-use quorate::protocol::{Request, Response};
+use quorate::protocol::Response;
 use serde_json::Value;
 
 /// How a command fails.
@@ -148,12 +149,7 @@ impl Transport for Line {
     /// A call is recorded, and can fail, like a command whose input is the request.
     fn call<'a>(&'a self, call: &'a Call) -> Answer<'a, Response> {
         Box::pin(async move {
-            let id = match call.request {
-                Request::Probe(_) => "probe",
-                Request::Rehearse(_) => "rehearse",
-                Request::ValidateCertificates(_) => "validate-certificates",
-                _ => "call",
-            };
+            let id = services::command_id(&call.request);
             let command = Command::new(id, call.step.clone(), "").stdin(serde_json::to_vec(&call.request).unwrap());
             let output = self.run(&Command { fence: call.fence.clone(), timeout: call.timeout, ..command }).await?;
             Ok(match output.code {
@@ -481,22 +477,11 @@ impl World {
                 self.machines.get_mut(name).unwrap().disarm(args);
                 at_once(0, String::new())
             }
-            "mark-pause" => {
-                self.machines.get_mut(name).unwrap().mark_pause(clock, args[0].parse().unwrap());
-                at_once(0, String::new())
-            }
             "unmark-pause" => {
                 self.machines.get_mut(name).unwrap().pause = None;
                 at_once(0, String::new())
             }
-            "aside" if ["enable", "disable"].contains(&args[2].as_str()) => {
-                at_once(self.switch_auth(name, &args[2]), String::new())
-            }
-            "aside" => {
-                let (code, seconds) = self.haproxy_socket(name, &args[2], &command.stdin);
-                (code, String::new(), Duration::from_secs_f64(seconds))
-            }
-            "http" | "wake" | "switchover" => self.http(name, command),
+            "call" | "wake" | "restart-postgresql" | "mark-pause" => self.serve(name, command),
             _ => at_once(self.machines.get_mut(name).unwrap().act(command, clock), String::new()),
         }
     }

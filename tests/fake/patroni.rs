@@ -1,7 +1,6 @@
 //! Patroni's REST API and PostgreSQL behind it: settings that members learn when they look, restarts, the switchover.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use quorate::cluster::NodeName;
 use quorate::component::postgresql::ORDERED;
@@ -208,61 +207,13 @@ impl World {
         })
     }
 
-    /// A request to a service of the cluster; exit code, answer and how long it takes.
-    pub(super) fn http(&mut self, host: &NodeName, command: &Command) -> (i32, String, Duration) {
-        let asked: Value = serde_json::from_slice(&command.stdin).unwrap();
-        let url = asked["url"].as_str().unwrap().split_once("://").unwrap().1;
-        let (place, path) = url.split_at(url.find('/').unwrap());
-        let node = self.node_at(place.split(':').next().unwrap()).unwrap();
-        assert!(self.machines[host].programs.keys().any(|root| command.args[0].starts_with(root.as_str())));
-        let answers = if path.starts_with("/v3") { self.etcd_healthy(&node) } else { self.patroni_answers(&node) };
-        if !answers {
-            return (1, String::new(), Duration::ZERO);
-        }
-        let (status, body, seconds) = match path {
-            "/config" => self.patch(&node, &asked["body"]),
-            "/restart" => self.restart_postgresql(&node),
-            "/switchover" => self.switch(&asked["body"]),
-            "/reinitialize" => {
-                assert!(self.leader.as_ref() != Some(&node), "the leader's data is deleted");
-                self.restart_postgresql(&node)
-            }
-            "/v3/cluster/member/list" => (200, json!({"members": self.etcd_members()}).to_string(), 0.0),
-            "/v3/cluster/member/remove" if asked["body"]["ID"] == UNSTARTED => {
-                self.unstarted = false;
-                (200, "{}".to_owned(), 0.0)
-            }
-            "/v3/cluster/member/remove" => {
-                let name = IDS.iter().find(|(_, id)| asked["body"]["ID"] == *id).unwrap().0;
-                self.taken_out.insert(NodeName::new(name).unwrap());
-                (200, "{}".to_owned(), 0.0)
-            }
-            "/v3/cluster/member/add" => {
-                let url = asked["body"]["peerURLs"][0].as_str().unwrap();
-                let place = url.split_once("://").unwrap().1;
-                let node = self.node_at(place.split(':').next().unwrap()).unwrap();
-                self.taken_out.remove(&node);
-                self.awaited.insert(node);
-                (200, "{}".to_owned(), 0.0)
-            }
-            "/v3/cluster/member/update" | "/v3/maintenance/alarm" | "/v3/kv/deleterange" => (200, "{}".to_owned(), 0.0),
-            "/v3/maintenance/transfer-leadership" => {
-                let target = IDS.iter().find(|(_, id)| asked["body"]["targetID"] == *id).unwrap().0;
-                self.etcd_leader = Some(NodeName::new(target).unwrap());
-                (200, "{}".to_owned(), 0.0)
-            }
-            other => panic!("the fake does not know {other}"),
-        };
-        (0, json!({"status": status, "body": body}).to_string(), Duration::from_secs_f64(seconds))
-    }
-
-    fn patch(&mut self, node: &NodeName, body: &Value) -> (u16, String, f64) {
+    pub(super) fn patch(&mut self, node: &NodeName, body: &Value) -> (u16, String, f64) {
         merge(&mut self.dcs, body);
         self.look_at(node);
         (200, String::new(), 0.0)
     }
 
-    fn restart_postgresql(&mut self, name: &NodeName) -> (u16, String, f64) {
+    pub(super) fn restart_postgresql(&mut self, name: &NodeName) -> (u16, String, f64) {
         let clock = self.clock;
         self.look_at(name);
         let (fails, running, leads) = (self.fails(name), self.effective(name), self.leader.as_ref() == Some(name));

@@ -317,21 +317,3 @@ proptest! {
         read(format!("=clock 0 1\n1\n=disks 0 {length}\n").as_bytes());
     }
 }
-
-/// Any account can take a port while its owner restarts.
-#[test]
-fn a_stranger_at_a_port_of_patroni_is_told_no_password() {
-    const ASKS: &str = r#"
-import socket, threading
-server, said = socket.create_server(("127.0.0.1", 0)), []
-threading.Thread(target=lambda: said.append(server.accept()[0].recv(4096)), daemon=True).start()
-try:
-    http("http://127.0.0.1:%d/" % server.getsockname()[1], "GET", None, 2, ("Authorization: x",))
-except OSError as error:
-    print(b"".join(said) or error)
-"#;
-    let program = concat!(include_str!("../../src/health/http.py"), "\n").to_owned() + ASKS;
-    let output = std::process::Command::new("python3").args(["-c", &program]).output().unwrap();
-    let said = String::from_utf8_lossy(&output.stdout);
-    assert!(said.contains("is in use by a process of the user"), "{said} {}", String::from_utf8_lossy(&output.stderr));
-}

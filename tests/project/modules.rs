@@ -353,7 +353,7 @@ fn without_messages(code: &str) -> String {
 /// Nor do the modules that plan, perform and verify changes: they call by name what only one component does.
 #[test]
 fn few_files_name_a_component() {
-    let callers = ["apply", "observe", "plan", "verify"];
+    let callers = ["apply", "observe", "plan", "protocol", "verify"];
     let own =
         ["component/", "platform/", "protocol/", "host/node_program.rs", "inventory/schema/", "artifact/catalogue.rs"];
     let sources = sources();

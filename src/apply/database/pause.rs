@@ -5,7 +5,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use serde_json::json;
 
-use crate::apply::call::{self, CALL};
+use crate::apply::call;
 use crate::apply::error::ApplyError;
 use crate::apply::poll::{Attempt, Pace, poll};
 use crate::apply::run::Run;
@@ -14,10 +14,11 @@ use crate::apply::wait::{gate, health, state};
 use crate::cluster::{ComponentName, Endpoint, NodeName};
 use crate::component::patroni;
 use crate::health::{Level, Scope};
-use crate::host::{self, Command, Fleet, Host};
+use crate::host::{self, Call, Command, Fleet, Host};
 use crate::message::{Message, msg};
 use crate::observe::Events;
 use crate::observe::probe::{self, Depth};
+use crate::protocol::PatroniOperation;
 
 const PAUSE_UNMARK: &str = "systemctl stop quorate-undo-pause.timer 2>/dev/null; rm -rf /var/lib/quorate/undo/pause";
 
@@ -34,18 +35,10 @@ enum Silent {
 pub(crate) async fn pause_with_timer(run: &Run<'_>, leader: &NodeName) -> Result<(), ApplyError> {
     on_all(run.fleet, |host| async move {
         // Each timer calls the local Patroni, so the password stays on the host and no other node must be up.
-        let url = run.url(Endpoint::Patroni, &host.name)? + "/config";
-        let request = json!({"method": "PATCH", "url": url, "body": {"pause": null}, "login": true, "timeout": 10});
-        let program = CALL;
-        let interpreter = run.observation.python(&host.name);
-        let command = Command::new(
-            "mark-pause",
-            msg!("setting a timer that ends maintenance mode"),
-            include_str!("mark-pause.sh"),
-        )
-        .args(["300".to_owned(), interpreter, program.len().to_string()])
-        .stdin(format!("{program}{request}"));
-        step(run.events, host, command).await.map(drop)
+        let url = run.url(Endpoint::Patroni, &host.name)?;
+        let operation = PatroniOperation::ScheduleResume { after_seconds: 300 };
+        let request = call::patroni_request(run.observation, host, url, operation, Duration::from_secs(10));
+        call::perform(run.events, host, Call::new(msg!("setting a timer that ends maintenance mode"), request)).await
     })
     .await?;
     set_pause(run, leader).await?;
@@ -55,10 +48,9 @@ pub(crate) async fn pause_with_timer(run: &Run<'_>, leader: &NodeName) -> Result
 /// Enables maintenance mode.
 async fn set_pause(run: &Run<'_>, leader: &NodeName) -> Result<(), ApplyError> {
     // Patroni drops unknown slots when a pause ends. A cluster from an earlier release does not have `ignore_slots` yet.
-    let body = Some(json!({"pause": true, "ignore_slots": patroni::ignored_slots()}));
-    call::patroni(run, leader, msg!("enabling maintenance mode"), "PATCH", "/config", body, Duration::from_secs(10))
-        .await
-        .map(drop)
+    let operation =
+        PatroniOperation::PatchConfig { patch: json!({"pause": true, "ignore_slots": patroni::ignored_slots()}) };
+    call::patroni(run, leader, msg!("enabling maintenance mode"), operation, Duration::from_secs(10)).await
 }
 
 /// Ends the maintenance mode that a run enabled, and waits until all members are healthy.
@@ -73,9 +65,11 @@ async fn end_pause(run: &Run<'_>) -> Result<(), ApplyError> {
     let mut hosts = run.fleet.hosts().cycle();
     poll(Duration::from_secs(30), Pace::Millis(300), async |_| {
         let Some(host) = hosts.next() else { return Ok(Attempt::Done(Ok(()))) };
-        let (title, body) = (msg!("disabling maintenance mode"), Some(json!({"pause": null})));
-        let result = call::patroni(run, &host.name, title, "PATCH", "/config", body, Duration::from_secs(10)).await;
-        Ok(Attempt::done_if(result.is_ok(), result.map(drop)))
+        let operation = PatroniOperation::PatchConfig { patch: json!({"pause": null}) };
+        let result =
+            call::patroni(run, &host.name, msg!("disabling maintenance mode"), operation, Duration::from_secs(10))
+                .await;
+        Ok(Attempt::done_if(result.is_ok(), result))
     })
     .await??;
     // This can fail on a host whose disk is not writable.

@@ -2,8 +2,6 @@
 
 use std::time::Duration;
 
-use serde_json::json;
-
 use crate::apply::call;
 use crate::apply::error::ApplyError;
 use crate::apply::poll::{Attempt, Pace, ensure_hosts_held, poll};
@@ -17,6 +15,7 @@ use crate::health::{Finding, Scope};
 use crate::host::Command;
 use crate::message::msg;
 use crate::observe::probe::{self, Depth};
+use crate::protocol::PatroniOperation;
 
 /// How long the replica may go without copying, starting or replaying.
 const STALL_LIMIT: Duration = Duration::from_secs(300);
@@ -54,9 +53,8 @@ pub(crate) async fn reinit(run: &Run<'_>, node: &NodeName) -> Result<(), ApplyEr
     )
     .await?;
     if !begun {
-        let body = Some(json!({"force": true}));
         let title = msg!("starting to copy the data from the leader");
-        call::patroni(run, node, title, "POST", "/reinitialize", body, Duration::from_secs(60)).await?;
+        call::patroni(run, node, title, PatroniOperation::Reinitialize, Duration::from_secs(60)).await?;
         let mark = Command::new("mark-copy", msg!("recording the start of the reinitialization"), MARK_COPY);
         step(run.events, host, mark).await?;
     }

@@ -2,8 +2,6 @@
 
 use std::time::Duration;
 
-use serde_json::json;
-
 use super::sql;
 use crate::apply::call;
 use crate::apply::error::ApplyError;
@@ -13,6 +11,7 @@ use crate::apply::wait::state;
 use crate::cluster::NodeName;
 use crate::host::{Command, Fleet};
 use crate::message::msg;
+use crate::protocol::PatroniOperation;
 
 /// How long the leader's PostgreSQL may take to stop and start again.
 const RESTART_LIMIT: Duration = Duration::from_secs(300);
@@ -36,8 +35,7 @@ pub(super) async fn restart(run: &Run<'_>, node: &NodeName) -> Result<(), ApplyE
     // A replica may take long to replay its WAL, and no client depends on it. The checkpoint shortens the shutdown.
     let limit = if is_leader { RESTART_LIMIT } else { LONGEST_START };
     let _ = sql::checkpoint(run, node).await;
-    let body = json!({"timeout": limit.as_secs()});
-    let restart = call::patroni(run, node, msg!("restarting PostgreSQL"), "POST", "/restart", Some(body), limit);
+    let restart = call::patroni(run, node, msg!("restarting PostgreSQL"), PatroniOperation::Restart, limit);
     if is_leader {
         restart.await?;
         // HAProxy's own health checks would need seconds to route to the leader again.

@@ -18,6 +18,7 @@ use crate::host::{Command, Host};
 use crate::message::{Message, msg, phrase};
 use crate::observe::probe::{self, Depth};
 use crate::plan::{Action, Begun, Verb};
+use crate::protocol::PatroniOperation;
 use crate::verify;
 
 /// Restores a file from the last verified generation, and reloads Patroni. Argument: the file.
@@ -38,7 +39,7 @@ pub(crate) async fn patch(run: &Run<'_>) -> Result<(), ApplyError> {
     let leader = health::current_leader(run).await?;
     let limit = Duration::from_secs(10);
     let title = msg!("updating Patroni's dynamic configuration");
-    call::patroni(run, &leader, title, "PATCH", "/config", Some(change.patch.clone()), limit).await?;
+    call::patroni(run, &leader, title, PatroniOperation::PatchConfig { patch: change.patch.clone() }, limit).await?;
     // Members read the change only in their next cycle, and a harmful setting shows only then.
     state::wake_patroni(run, None).await;
     let patroni = ComponentName::Patroni.as_str();
@@ -126,7 +127,8 @@ async fn roll_back_patch(run: &Run<'_>, action: &str, cause: ApplyError) -> Appl
             let unlocked = unlock_logins(run, run.fleet.hosts(), &names).await;
             let leader = health::current_leader(run).await?;
             let title = msg!("rolling back Patroni's dynamic configuration");
-            call::patroni(run, &leader, title, "PATCH", "/config", Some(undo), Duration::from_secs(10)).await?;
+            let operation = PatroniOperation::PatchConfig { patch: undo };
+            call::patroni(run, &leader, title, operation, Duration::from_secs(10)).await?;
             // Patroni rewrites postgresql.conf on a reload even if it missed the change that is rolled back.
             for host in unlocked {
                 step(run.events, host, service::reload(&ComponentName::Patroni.unit())).await?;

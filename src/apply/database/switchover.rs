@@ -7,30 +7,26 @@
 
 use std::time::Duration;
 
-use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use super::{candidate, server, settings, sql};
-use crate::apply::call::{self, Answer, SWITCHOVER_LIMIT};
+use crate::apply::call::{self, MARGIN, SWITCHOVER_LIMIT};
 use crate::apply::error::ApplyError;
 use crate::apply::failure::{FailureKind, StepFailure};
 use crate::apply::run::Run;
 use crate::apply::step::step;
 use crate::apply::wait::{health, logs, state};
-use crate::cluster::{ComponentName, Durability, Endpoint, NodeName, PROBE_ROLE, Secret, SecretName};
+use crate::cluster::{ComponentName, Durability, Endpoint, NodeName, PROBE_ROLE, SecretName};
 use crate::component::{patroni, postgresql};
 use crate::health::ClusterState;
-use crate::host::Command;
+use crate::host::{Call, Command};
 use crate::message::msg;
 use crate::observe::{Event, Moved, RunContext, millis};
 use crate::plan::{Action, Origin, Verb};
+use crate::protocol::{HttpResponse, OutageWriter, Password, PatroniOperation};
 
 /// How many times the switchover is requested.
 const TRIES: u32 = 3;
-
-/// The program that sends the request and measures the write outage.
-const HANDOVER: &str =
-    concat!(include_str!("../../health/http.py"), include_str!("../call.py"), include_str!("../handover.py"));
 
 /// Writes the time until which `templates/patroni/handover` may stop PostgreSQL, so that the leader does not wait for
 /// Patroni's next check. The marker expires after 60 s, in case this run is interrupted.
@@ -69,13 +65,11 @@ pub(crate) async fn switchover(
 /// Promotes a replica when the cluster has no leader. Patroni does not automatically promote a replica that may lack
 /// commits.
 pub(crate) async fn failover(run: &Run<'_>, node: &NodeName) -> Result<(), ApplyError> {
-    let body = Some(json!({"candidate": node}));
-    match call::patroni(run, node, msg!("promoting the replica to leader"), "POST", "/failover", body, SWITCHOVER_LIMIT)
-        .await
-    {
+    let operation = PatroniOperation::Failover { candidate: node.to_string() };
+    match call::patroni(run, node, msg!("promoting the replica to leader"), operation, SWITCHOVER_LIMIT).await {
         // Patroni timed out waiting for the result, so the health check decides.
         Err(ApplyError::Step(failure)) if failure.code == 503 => {}
-        answer => drop(answer?),
+        result => result?,
     }
     health::leader_elected(run).await
 }
@@ -169,56 +163,36 @@ async fn request_switchover(
     leader: &NodeName,
     candidate: &NodeName,
     cluster_state: &ClusterState,
-) -> Result<Answer, ApplyError> {
+) -> Result<HttpResponse, ApplyError> {
     let third = run.fleet.hosts().find(|host| host.name != *leader && host.name != *candidate);
     let host = third.map_or_else(|| run.host(candidate), Ok)?;
     // The running Patroni may still use the previous TLS setting.
     let scheme = if cluster_state.api_in_the_clear.contains(leader) { "http" } else { "https" };
     let url = run.url(Endpoint::Patroni, leader)?;
     let place = url.split_once(':').map_or(&*url, |(_, place)| place);
-    let mut request = json!({
-        "method": "POST",
-        "url": format!("{scheme}:{place}/switchover"),
-        "body": {"leader": leader, "candidate": candidate},
-        "login": true,
-        "timeout": SWITCHOVER_LIMIT.as_secs(),
-    });
-    request["client"] = outage_probe(run.context);
+    let writer = outage_writer(run.context);
+    let operation =
+        PatroniOperation::Switchover { leader: leader.to_string(), candidate: candidate.to_string(), writer };
+    let request =
+        call::patroni_request(run.observation, host, format!("{scheme}:{place}"), operation, SWITCHOVER_LIMIT);
     let title = msg!("requesting the switchover from {leader} to {candidate}");
-    call::answered(
-        run.events,
-        host,
-        call::python(run.observation, "switchover", host, title, HANDOVER, &[]),
-        &request,
-        SWITCHOVER_LIMIT,
-    )
-    .await
+    call::http(run.events, host, Call::new(title, request).timeout(SWITCHOVER_LIMIT + MARGIN)).await
 }
 
-/// Returns the connection parameters and the statement of the client that measures the outage.
-fn outage_probe(context: &RunContext<'_>) -> Value {
+/// Returns the client that measures the outage.
+fn outage_writer(context: &RunContext<'_>) -> OutageWriter {
     let cluster = context.cluster;
-    let password = context.secrets.get(&SecretName::Probe).map(Secret::expose);
-    // psycopg omits a parameter whose value is null.
-    let certificate = cluster.own_roles_show_certificates().then_some(patroni::CLIENT_CERTIFICATE);
-    let statement = format!(
-        "INSERT INTO {} (id, token, at) VALUES (2, 'switchover', now()) ON CONFLICT (id) DO UPDATE SET at = excluded.at",
-        postgresql::PROBE_TABLE
-    );
-    json!({
-        "login": {
-            "host": cluster.vip.address,
-            "port": cluster.port(Endpoint::Primary),
-            "dbname": "postgres",
-            "user": PROBE_ROLE,
-            "password": password,
-            "connect_timeout": 2,
-            "application_name": "quorate switchover",
-            "sslcert": certificate,
-            "sslkey": certificate,
-        },
-        "statement": statement,
-    })
+    OutageWriter {
+        host: cluster.vip.address.to_string(),
+        port: cluster.port(Endpoint::Primary),
+        user: PROBE_ROLE.to_owned(),
+        password: context.secrets.get(&SecretName::Probe).map(Password::from),
+        certificate: cluster.own_roles_show_certificates().then(|| patroni::CLIENT_CERTIFICATE.to_owned()),
+        statement: format!(
+            "INSERT INTO {} (id, token, at) VALUES (2, 'switchover', now()) ON CONFLICT (id) DO UPDATE SET at = excluded.at",
+            postgresql::PROBE_TABLE
+        ),
+    }
 }
 
 /// Returns whether Patroni changed nothing: it rejected the request, or gave up after checking the members (api.py,

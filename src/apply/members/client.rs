@@ -2,17 +2,17 @@
 
 use std::time::Duration;
 
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
-use serde_json::{Value, json};
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
 
 use crate::apply::call;
 use crate::apply::error::ApplyError;
 use crate::apply::poll::{Attempt, Pace, poll};
 use crate::apply::run::Run;
 use crate::cluster::{Endpoint, NodeName};
+use crate::host::Call;
 use crate::message::{Message, msg};
-use crate::observe::RunContext;
+use crate::protocol::{EtcdOperation, EtcdRequest, Request};
 
 /// How long etcd may refuse a membership change. It requires that all members have been connected for five seconds.
 pub(super) const RETRY_LIMIT: Duration = Duration::from_secs(20);
@@ -24,22 +24,34 @@ const REFUSALS: [&str; 3] = ["unhealthy cluster", "not enough started members", 
 /// The time limit for one request. Defragmenting several gigabytes is slow.
 pub(super) const ETCD_LIMIT: Duration = Duration::from_secs(60);
 
-pub(super) async fn maintenance(
-    run: &Run<'_>,
-    node: &NodeName,
-    title: Message,
-    verb: &str,
-    body: &Value,
-) -> Result<Value, ApplyError> {
-    let answer = ask_etcd(run, node, title, &format!("/v3/maintenance/{verb}"), body).await?;
-    Ok(serde_json::from_str(&answer).unwrap_or_default())
+/// An entry of etcd's member list. The gateway omits empty fields.
+#[derive(Debug, Deserialize)]
+pub(super) struct Member {
+    #[serde(rename = "ID")]
+    pub(super) id: String,
+    /// Empty if the member has never started.
+    #[serde(default)]
+    pub(super) name: String,
+    #[serde(default, rename = "peerURLs")]
+    peer_urls: Vec<String>,
+}
+
+impl Member {
+    pub(super) fn peer_url(&self) -> Option<&str> {
+        self.peer_urls.first().map(String::as_str)
+    }
+}
+
+/// A cluster always has a member, so a response without the field is an error.
+#[derive(Debug, Deserialize)]
+struct MemberList {
+    members: Vec<Member>,
 }
 
 /// Returns the member list from a node's etcd.
-pub(super) async fn members(run: &Run<'_>, on: &NodeName) -> Result<Vec<Value>, ApplyError> {
-    let answer = ask_etcd(run, on, msg!("listing the etcd members"), "/v3/cluster/member/list", &json!({})).await?;
-    let list: Value = serde_json::from_str(&answer).unwrap_or_default();
-    Ok(list.pointer("/members").and_then(Value::as_array).cloned().unwrap_or_default())
+pub(super) async fn members(run: &Run<'_>, on: &NodeName) -> Result<Vec<Member>, ApplyError> {
+    let list: MemberList = query(run, on, msg!("listing the etcd members"), EtcdOperation::ListMembers).await?;
+    Ok(list.members)
 }
 
 /// Changes the membership, and retries while etcd refuses because a member has just joined or left.
@@ -47,52 +59,77 @@ pub(super) async fn change_membership(
     run: &Run<'_>,
     on: &NodeName,
     title: Message,
-    verb: &str,
-    body: &Value,
+    operation: EtcdOperation,
 ) -> Result<(), ApplyError> {
-    let request = to_etcd(run, on, &format!("/v3/cluster/member/{verb}"), body)?;
+    let request = to_etcd(run, on, title.clone(), operation)?;
     let host = run.host(on)?;
     let work = async {
         poll(RETRY_LIMIT, Pace::Millis(500), async |_| {
-            let result = call::tried(run.observation, host, title.clone(), &request, ETCD_LIMIT).await;
+            let result = call::send(host, &request).await;
             let refused = matches!(&result, Err(ApplyError::Step(failure)) if REFUSALS.iter().any(|text| failure.said.contains(text)));
             Ok(Attempt::done_if(!refused, result.map(drop)))
         })
         .await?
     };
-    run.events.step(on.as_str(), title.clone(), work).await
+    run.events.step(on.as_str(), title, work).await
 }
 
 /// Deletes some of Patroni's keys from etcd.
 pub(crate) async fn delete_keys(run: &Run<'_>, on: &NodeName, keys: &[&str]) -> Result<(), ApplyError> {
     for key in keys {
         let title = msg!("deleting Patroni's key `{key}` from etcd");
-        ask_etcd(run, on, title, "/v3/kv/deleterange", &json!({"key": encoded_key(run.context, key)})).await?;
+        let cluster = run.context.cluster;
+        let key = format!("/{}/{}/{key}", cluster.patroni.namespace, cluster.name);
+        perform(run, on, title, EtcdOperation::DeleteKey { key }).await?;
     }
     Ok(())
 }
 
-/// Returns the full name of a Patroni key in Base64, as etcd's gateway expects it.
-fn encoded_key(context: &RunContext<'_>, name: &str) -> String {
-    let cluster = context.cluster;
-    STANDARD.encode(format!("/{}/{}/{name}", cluster.patroni.namespace, cluster.name))
-}
-
-/// Sends one request to a node's etcd.
-pub(super) async fn ask_etcd(
+/// Sends one request to a node's etcd, as a step.
+pub(super) async fn perform(
     run: &Run<'_>,
     node: &NodeName,
     title: Message,
-    path: &str,
-    body: &Value,
-) -> Result<String, ApplyError> {
-    Ok(call::call(run.events, run.observation, run.host(node)?, title, &to_etcd(run, node, path, body)?, ETCD_LIMIT)
-        .await?
-        .body)
+    operation: EtcdOperation,
+) -> Result<(), ApplyError> {
+    call::perform(run.events, run.host(node)?, to_etcd(run, node, title, operation)?).await
 }
 
-fn to_etcd(run: &Run<'_>, node: &NodeName, path: &str, body: &Value) -> Result<Value, ApplyError> {
-    let url = run.url(Endpoint::EtcdClient, node)? + path;
-    let socket = Endpoint::ETCD_SOCKET;
-    Ok(json!({"method": "POST", "url": url, "body": body, "timeout": ETCD_LIMIT.as_secs(), "socket": socket}))
+/// Like [`perform`], and parses the response.
+pub(super) async fn query<T: DeserializeOwned>(
+    run: &Run<'_>,
+    node: &NodeName,
+    title: Message,
+    operation: EtcdOperation,
+) -> Result<T, ApplyError> {
+    let response = call::http(run.events, run.host(node)?, to_etcd(run, node, title.clone(), operation)?).await?;
+    serde_json::from_str(&response.body).map_err(|error| call::unreadable(&title, &error.to_string()))
+}
+
+/// Returns the request for an operation that the node program performs in several short requests to its own member.
+pub(crate) fn loopback_request(operation: EtcdOperation) -> Request {
+    request("http://127.0.0.1:2379".to_owned(), 5, operation)
+}
+
+fn to_etcd(run: &Run<'_>, node: &NodeName, title: Message, operation: EtcdOperation) -> Result<Call, ApplyError> {
+    let url = run.url(Endpoint::EtcdClient, node)?;
+    Ok(Call::new(title, request(url, ETCD_LIMIT.as_secs(), operation)).timeout(ETCD_LIMIT + call::MARGIN))
+}
+
+fn request(url: String, seconds: u64, operation: EtcdOperation) -> Request {
+    Request::Etcd(EtcdRequest { url, socket: Endpoint::ETCD_SOCKET.to_owned(), seconds, operation })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::MemberList;
+
+    #[test]
+    fn an_unreadable_member_list_is_an_error() {
+        for body in ["", "<html>", "{}", r#"{"members": [{"name": "db01"}]}"#] {
+            assert!(serde_json::from_str::<MemberList>(body).is_err(), "{body}");
+        }
+        let list: MemberList = serde_json::from_str(r#"{"members": [{"ID": "7", "peerURLs": ["http://a"]}]}"#).unwrap();
+        assert_eq!((list.members[0].name.as_str(), list.members[0].peer_url()), ("", Some("http://a")));
+    }
 }

@@ -2,8 +2,6 @@
 
 use std::time::Duration;
 
-use serde_json::{Value, json};
-
 use super::client::{self, ETCD_LIMIT};
 use crate::apply::error::ApplyError;
 use crate::apply::run::Run;
@@ -17,6 +15,7 @@ use crate::host::{Command, Host};
 use crate::message::{Message, msg, phrase};
 use crate::observe::{Events, Observation};
 use crate::plan::{Action, Part, Verb};
+use crate::protocol::EtcdOperation;
 
 /// How long a member may take to copy several gigabytes of data and start.
 const RECOVERY_LIMIT: Duration = Duration::from_secs(300);
@@ -78,11 +77,10 @@ pub(crate) async fn join(run: &Run<'_>, node: &NodeName, part: &Part) -> Result<
     // The initial cluster must list exactly the current members, so it omits those that will join later.
     let mut cluster = vec![format!("{node}={peer}")];
     for member in client::members(run, other).await? {
-        let is = |key: &str| member.pointer(key).and_then(Value::as_str).unwrap_or_default();
-        if is("/name") != node.as_str() && is("/peerURLs/0") != peer && !joins(is("/name")) {
+        let url = member.peer_url().unwrap_or_default();
+        if member.name != node.as_str() && url != peer && !joins(&member.name) {
             // The URL comes from another host and goes into a file that root reads, so it is validated. etcd does not
             // compare the names.
-            let url = is("/peerURLs/0");
             if !is_url(url) {
                 return Err(ApplyError::Moved(msg!("the etcd member list on {other} contains an invalid peer URL")));
             }
@@ -90,22 +88,16 @@ pub(crate) async fn join(run: &Run<'_>, node: &NodeName, part: &Part) -> Result<
             continue;
         }
         // An entry without a name was added by an interrupted run and never started, so it is reused.
-        if is("/name").is_empty() {
+        if member.name.is_empty() {
             added = true;
         } else {
-            client::change_membership(
-                run,
-                other,
-                msg!("removing the lost etcd member"),
-                "remove",
-                &json!({"ID": is("/ID")}),
-            )
-            .await?;
+            let operation = EtcdOperation::RemoveMember { id: member.id };
+            client::change_membership(run, other, msg!("removing the lost etcd member"), operation).await?;
         }
     }
     if !added {
-        client::change_membership(run, other, msg!("adding the new etcd member"), "add", &json!({"peerURLs": [peer]}))
-            .await?;
+        let operation = EtcdOperation::AddMember { peer_url: peer };
+        client::change_membership(run, other, msg!("adding the new etcd member"), operation).await?;
     }
     let settings = ["CLUSTER_STATE=existing".to_owned(), format!("CLUSTER={}", cluster.join(","))];
     step(
@@ -167,21 +159,14 @@ async fn wait_for_join(run: &Run<'_>, node: &NodeName, other: &NodeName) -> Resu
         return Err(failed);
     }
     let peer = run.url(Endpoint::EtcdPeer, node)?;
-    let is = |member: &Value, key: &str, text: &str| member.pointer(key).is_some_and(|value| value == text);
     let members = client::members(run, other).await?;
-    let Some(own) = members.iter().find(|member| is(member, "/peerURLs/0", &peer)) else { return Ok(()) };
-    if own.get("name").is_some_and(|name| name != "") {
+    let Some(own) = members.into_iter().find(|member| member.peer_url() == Some(&peer)) else { return Ok(()) };
+    if !own.name.is_empty() {
         // The member has connected. The next health check reports any remaining problem.
         return Ok(());
     }
-    client::change_membership(
-        run,
-        other,
-        msg!("removing the etcd member that could not join"),
-        "remove",
-        &json!({"ID": own.get("ID")}),
-    )
-    .await?;
+    let operation = EtcdOperation::RemoveMember { id: own.id };
+    client::change_membership(run, other, msg!("removing the etcd member that could not join"), operation).await?;
     Err(failed)
 }
 
@@ -190,12 +175,10 @@ async fn wait_for_join(run: &Run<'_>, node: &NodeName, other: &NodeName) -> Resu
 pub(crate) async fn update_peer_url(run: &Run<'_>, node: &NodeName) -> Result<(), ApplyError> {
     let peer = run.url(Endpoint::EtcdPeer, node)?;
     let members = client::members(run, node).await?;
-    let own = members.iter().find(|member| member.get("name").is_some_and(|name| name == node.as_str()));
-    let Some(own) = own.filter(|own| own.pointer("/peerURLs/0").is_some_and(|url| *url != peer)) else {
-        return Ok(());
-    };
-    let body = json!({"ID": own.get("ID"), "peerURLs": [peer]});
-    client::change_membership(run, node, msg!("updating the peer URL of the etcd member"), "update", &body).await
+    let own = members.into_iter().find(|member| member.name == node.as_str());
+    let Some(own) = own.filter(|own| own.peer_url().is_some_and(|url| url != peer)) else { return Ok(()) };
+    let operation = EtcdOperation::UpdateMember { id: own.id, peer_url: peer };
+    client::change_membership(run, node, msg!("updating the peer URL of the etcd member"), operation).await
 }
 
 /// Transfers etcd's leadership to a follower before the leader is restarted.
@@ -203,20 +186,10 @@ pub(crate) async fn transfer_leadership(run: &Run<'_>, leader: &NodeName) -> Res
     // The list includes members that are down, and a transfer to one of them would time out.
     let serving = state::query(run).await.voters.serving;
     let serves = |name: &str| name != leader.as_str() && serving.iter().any(|one| one.as_str() == name);
-    let target = client::members(run, leader)
-        .await?
-        .into_iter()
-        .find(|member| member.get("name").and_then(serde_json::Value::as_str).is_some_and(serves));
-    let Some(id) = target.and_then(|member| member.get("ID").cloned()) else { return Ok(()) };
-    let request = json!({"targetID": id});
-    client::ask_etcd(
-        run,
-        leader,
-        msg!("transferring the etcd leadership to another member"),
-        "/v3/maintenance/transfer-leadership",
-        &request,
-    )
-    .await?;
+    let members = client::members(run, leader).await?;
+    let Some(target) = members.into_iter().find(|member| serves(&member.name)) else { return Ok(()) };
+    let operation = EtcdOperation::TransferLeadership { id: target.id };
+    client::perform(run, leader, msg!("transferring the etcd leadership to another member"), operation).await?;
     let gate = component::of(ComponentName::Etcd).rollout.gate_after_change(Moment::Restarted);
     health::wait_for(run, Gate { until: phrase!("etcd to have a new leader"), seconds: 30, ..gate }, "etcd").await
 }
@@ -225,14 +198,13 @@ pub(crate) async fn transfer_leadership(run: &Run<'_>, leader: &NodeName) -> Res
 pub(super) async fn remove_member(run: &Run<'_>, on: &NodeName, node: &NodeName) -> Result<(), ApplyError> {
     let url = run.url(Endpoint::EtcdPeer, node).unwrap_or_default();
     for member in client::members(run, on).await? {
-        let is = |key: &str, text: &str| member.pointer(key).and_then(Value::as_str) == Some(text);
+        let has_url = |url: &str| member.peer_url() == Some(url);
         // A member that never started has no name, and its address may no longer be in the inventory.
-        let known = |node: &Node| run.url(Endpoint::EtcdPeer, &node.name).is_ok_and(|url| is("/peerURLs/0", &url));
-        let nameless = member.get("name").is_none_or(|name| name == "");
-        let stranger = nameless && !run.context.cluster.nodes.iter().any(known);
-        if is("/name", node.as_str()) || is("/peerURLs/0", &url) || stranger {
+        let known = |node: &Node| run.url(Endpoint::EtcdPeer, &node.name).is_ok_and(|url| has_url(&url));
+        let stranger = member.name.is_empty() && !run.context.cluster.nodes.iter().any(known);
+        if member.name == node.as_str() || has_url(&url) || stranger {
             let title = msg!("removing {node} from the etcd cluster");
-            client::change_membership(run, on, title, "remove", &json!({"ID": member.get("ID")})).await?;
+            client::change_membership(run, on, title, EtcdOperation::RemoveMember { id: member.id }).await?;
         }
     }
     Ok(())

@@ -13,7 +13,7 @@ use crate::apply::service;
 use crate::apply::step::{label, step, stop_if_requested};
 use crate::apply::wait::health;
 use crate::cluster::{ComponentName, NodeName};
-use crate::component::{self, etcd};
+use crate::component;
 use crate::host::confirm;
 use crate::observe::Event;
 use crate::plan::{Action, ActionKind, Origin, Part, ServiceChange, Switchover, Verb};
@@ -87,8 +87,8 @@ async fn run_action(run: &Run<'_>, run_id: &str, action: &Action) -> Result<(), 
             ActionKind::Leave { node } => leave::leave(run, node).await,
             ActionKind::Recover { survivor } => membership::recover(run, survivor).await,
             ActionKind::Compact => maintenance::compact(run).await,
-            ActionKind::EnableAuth => maintenance::switch_auth(run, etcd::ENABLE_AUTH).await,
-            ActionKind::DisableAuth => maintenance::switch_auth(run, etcd::DISABLE_AUTH).await,
+            ActionKind::EnableAuth => maintenance::switch_auth(run, true).await,
+            ActionKind::DisableAuth => maintenance::switch_auth(run, false).await,
         }
     };
     run.events.action(&action.id, label(action), perform).await

@@ -10,17 +10,18 @@ use super::update::{Method, Update};
 use crate::apply::call;
 use crate::apply::database::{settings, sql};
 use crate::apply::error::ApplyError;
-use crate::apply::members::membership;
+use crate::apply::members::{client, membership};
 use crate::apply::run::Run;
 use crate::apply::step::{on_all, step};
 use crate::apply::wait::{health, state};
 use crate::cluster::{ComponentName, NodeName, Version};
-use crate::component::{self, Aside, Gate, Moment, etcd, haproxy, keepalived};
+use crate::component::{self, Gate, Moment, etcd, keepalived};
 use crate::health::Scope;
-use crate::host::{self, Command, Fleet, Host, Mode, UnitChange};
-use crate::message::{msg, phrase};
+use crate::host::{self, Call, Command, Fleet, Host, Mode, UnitChange};
+use crate::message::{Phrase, ToMessage, msg, phrase};
 use crate::observe::{Events, Observation};
 use crate::plan::{Action, ActionKind, Impact, Part};
+use crate::protocol::{EtcdOperation, HaproxyOperation, Request};
 
 /// The time limit for preparing a version change. The program itself gives up after 4 minutes.
 const PREPARATION_LIMIT: Duration = Duration::from_secs(300);
@@ -49,15 +50,16 @@ pub(super) async fn change_node(
             membership::update_peer_url(run, node).await?;
         }
     }
-    if let Some(aside) = before_version_change(run.observation, update, node) {
-        step(run.events, host, call::aside(run.observation, host, aside).timeout(PREPARATION_LIMIT)).await?;
+    if let Some((title, operation)) = before_version_change(run.observation, update, node) {
+        let call = Call::new(title.to_message(), client::loopback_request(operation));
+        call::perform(run.events, host, call.timeout(PREPARATION_LIMIT)).await?;
     }
     let stopped = transfer_duty(run, update, node).await?;
     let change = UnitChange {
         stays: is_irreversible(run.fleet, run.observation, update, node),
         ..update.unit_change(run, node, part)
     };
-    let mut result = apply_change(run.events, run.observation, update, host, &change).await;
+    let mut result = apply_change(run.events, update, host, &change).await;
     let irreversible = result.is_ok() && change.stays;
     if result.is_ok() {
         result = verify_node(run, update, host).await;
@@ -76,7 +78,11 @@ pub(super) async fn change_node(
 }
 
 /// Returns the preparation for a restart that changes the version of an etcd member.
-fn before_version_change(observation: &Observation, update: &Update<'_>, node: &NodeName) -> Option<Aside> {
+fn before_version_change(
+    observation: &Observation,
+    update: &Update<'_>,
+    node: &NodeName,
+) -> Option<(Phrase, EtcdOperation)> {
     let running = observation
         .cluster_state
         .voters
@@ -91,18 +97,19 @@ fn before_version_change(observation: &Observation, update: &Update<'_>, node: &
 /// Applies a change on one host. A reload of HAProxy has additional steps before and after it.
 async fn apply_change(
     events: &Events,
-    observation: &Observation,
     update: &Update<'_>,
     host: &Host,
     change: &UnitChange,
 ) -> Result<(), ApplyError> {
     let reloads_haproxy = update.component == ComponentName::Haproxy && change.mode == Mode::Reload;
     if reloads_haproxy {
-        step(events, host, call::aside(observation, host, haproxy::BEFORE_RELOAD)).await?;
+        let request = Request::Haproxy(HaproxyOperation::SaveState);
+        call::perform(events, host, Call::new(msg!("saving HAProxy server state"), request)).await?;
     }
     step(events, host, change.command()).await?;
     if reloads_haproxy {
-        step(events, host, call::aside(observation, host, haproxy::AFTER_RELOAD)).await?;
+        let request = Request::Haproxy(HaproxyOperation::WaitForReload);
+        call::perform(events, host, Call::new(msg!("waiting for the new HAProxy process"), request)).await?;
     }
     Ok(())
 }
@@ -144,9 +151,7 @@ pub(super) async fn change_all_nodes(run: &Run<'_>, update: &Update<'_>) -> Resu
     let changes = update.unit_changes(run)?;
     let hosts: Vec<&Host> = changes.iter().map(|(host, _)| *host).collect();
     let unit = &update.component.unit();
-    let results =
-        join_all(changes.iter().map(|(host, change)| apply_change(run.events, run.observation, update, host, change)))
-            .await;
+    let results = join_all(changes.iter().map(|(host, change)| apply_change(run.events, update, host, change))).await;
     let mut result: Result<(), ApplyError> = results.into_iter().collect();
     if result.is_ok() {
         result = health::wait_without_logs(run, update.health_check()).await;

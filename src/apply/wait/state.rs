@@ -2,17 +2,18 @@
 
 use std::time::Duration;
 
-use serde_json::json;
+use futures_util::future::join_all;
 
-use crate::apply::call::CALL;
+use crate::apply::call;
 use crate::apply::error::ApplyError;
 use crate::apply::poll::{Attempt, Pace, poll};
 use crate::apply::run::Run;
 use crate::cluster::{Endpoint, NodeName};
 use crate::health::{ClusterState, Finding};
-use crate::host::{Command, Host};
+use crate::host::Call;
 use crate::message::{Message, msg};
 use crate::observe::probe::{self, Depth};
+use crate::protocol::PatroniOperation;
 use crate::verify;
 
 /// Returns the current state of the cluster.
@@ -21,20 +22,15 @@ pub(crate) async fn query(run: &Run<'_>) -> ClusterState {
     verify::cluster_state(run.context.cluster, &probes)
 }
 
-/// Triggers the HA loop of every Patroni, or of `only` one, and ignores failures. The request deletes a setting that
-/// does not exist, so Patroni writes nothing but starts a cycle at once (api.py, `do_PATCH_config`).
+/// Triggers the HA loop of every Patroni, or of `only` one, and ignores failures.
 pub(crate) async fn wake_patroni(run: &Run<'_>, only: Option<&NodeName>) {
-    let cluster = run.context.cluster;
-    let question = |host: &Host| {
-        let node = cluster.node(&host.name);
-        let url = node.map(|node| cluster.url(Endpoint::Patroni, node) + "/config").unwrap_or_default();
-        let asked = json!({"method": "PATCH", "url": url, "body": {"quorate-wake": null}, "login": true, "timeout": 2});
-        let python = run.observation.python(&host.name);
-        Command::new("wake", msg!("triggering Patroni's HA loop"), r#"exec "$1" -I -c "$2""#)
-            .args([python, CALL.to_owned()])
-            .stdin(asked.to_string())
-    };
-    run.fleet.ask_some(|host| only.is_none_or(|name| *name == host.name).then(|| question(host))).await;
+    let hosts = run.fleet.hosts().filter(|host| only.is_none_or(|name| *name == host.name));
+    join_all(hosts.map(|host| async move {
+        let Ok(url) = run.url(Endpoint::Patroni, &host.name) else { return };
+        let request = call::patroni_request(run.observation, host, url, PatroniOperation::Wake, Duration::from_secs(2));
+        let _ = host.call(&Call::new(msg!("triggering Patroni's HA loop"), request)).await;
+    }))
+    .await;
 }
 
 /// Repeats `check` until it returns no findings, and fails with the last ones after `limit`. Between two attempts it triggers the HA

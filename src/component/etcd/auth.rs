@@ -8,22 +8,13 @@ use super::CONFIGURATION;
 use crate::cluster::{Cluster, Daemon, Tls, Version};
 use crate::component::certificates::Purpose;
 use crate::component::inputs::NodeInputs;
-use crate::component::{Aside, DesiredNode, patroni};
+use crate::component::{DesiredNode, patroni};
 use crate::health::{Answers, Login};
-use crate::message::phrase;
 
 /// The key that members sign their tokens with.
 pub(super) const TOKEN_KEY: &str = "/etc/etcd/tls/token.key";
 /// The certificate by which `etcdctl` is the user `root`, with its key.
 pub(super) const ROOT_CERTIFICATE: &str = Purpose::EtcdRoot.path();
-
-const PROGRAM: &str = concat!(include_str!("../../health/http.py"), include_str!("auth.py"));
-/// Makes the users anew, and demands a login from then on.
-pub const ENABLE_AUTH: Aside =
-    Aside { title: phrase!("creating etcd users and enabling authentication"), program: PROGRAM, argument: "enable" };
-/// Lets a certificate be enough.
-pub const DISABLE_AUTH: Aside =
-    Aside { title: phrase!("disabling etcd authentication"), program: PROGRAM, argument: "disable" };
 
 /// Returns whether a release keeps users to their roles: earlier ones let everybody compact the data and grant leases.
 pub(super) fn enforces_roles(version: Version) -> bool {

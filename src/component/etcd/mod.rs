@@ -13,7 +13,7 @@ use std::net::Ipv4Addr;
 
 use serde::Serialize;
 
-pub use auth::{DISABLE_AUTH, ENABLE_AUTH, can_log_in, has_users, prevents_auth};
+pub use auth::{can_log_in, has_users, prevents_auth};
 pub(super) use releases::upgrade_hint;
 pub use version_change::{before_version_change, intermediate_release, version_change_refusal};
 

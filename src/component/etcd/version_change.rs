@@ -2,11 +2,8 @@
 
 use super::releases;
 use crate::cluster::{InstallMethod, Version};
-use crate::component::Aside;
 use crate::message::{Phrase, phrase};
-
-/// What makes a member ready.
-const PROGRAM: &str = concat!(include_str!("../../health/http.py"), include_str!("step.py"));
+use crate::protocol::EtcdOperation;
 
 /// Returns why etcd cannot change directly between two versions. Members of both versions must work together during a rolling restart.
 pub fn version_change_refusal(from: Version, to: Version) -> Option<Phrase> {
@@ -44,18 +41,18 @@ pub fn intermediate_release(method: InstallMethod, running: Version, wanted: Ver
     candidates.find(|release| is_supported(running, *release) && reaches_wanted(*release))
 }
 
-/// Returns the preparation that a running member needs before it changes to another minor version.
-pub fn before_version_change(from: Version, to: Version) -> Option<Aside> {
-    let (title, argument) = match (line(from), line(to)) {
-        // It fails at every start while its log has an entry of 3.5 to replay.
+/// Returns the preparation that a running member needs before it changes to another minor version, with the title of its step.
+pub fn before_version_change(from: Version, to: Version) -> Option<(Phrase, EtcdOperation)> {
+    let downgrade = |version: &str| EtcdOperation::Downgrade { version: version.to_owned() };
+    Some(match (line(from), line(to)) {
+        // etcd 3.7 does not start while its log has an entry of 3.5 to replay.
         (old, new) if old < new && new >= (3, 7) => {
-            (phrase!("forcing an etcd snapshot before the upgrade"), "snapshot")
+            (phrase!("forcing an etcd snapshot before the upgrade"), EtcdOperation::ForceSnapshot)
         }
         (old, new) if new >= old => return None,
-        (_, (3, 5)) => (phrase!("downgrading etcd's storage format to 3.5"), "3.5"),
-        _ => (phrase!("downgrading etcd's storage format to 3.6"), "3.6"),
-    };
-    Some(Aside { title, program: PROGRAM, argument })
+        (_, (3, 5)) => (phrase!("downgrading etcd's storage format to 3.5"), downgrade("3.5")),
+        _ => (phrase!("downgrading etcd's storage format to 3.6"), downgrade("3.6")),
+    })
 }
 
 const fn line(version: Version) -> (u16, u16) {

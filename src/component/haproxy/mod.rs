@@ -22,10 +22,10 @@ use crate::component::rules::Rule;
 use crate::component::templates::{Template, Templates, embedded};
 use crate::component::traits::{Health, HostChecks, Render, Rollout, ServiceStatus};
 use crate::component::{
-    Aside, Build, Candidate, Component, FindingKind, Gate, KernelFault, Moment, Sensitive, Source, patroni, postgresql,
+    Build, Candidate, Component, FindingKind, Gate, KernelFault, Moment, Sensitive, Source, patroni, postgresql,
 };
 use crate::health::{ClusterState, Doing, Evidence, Finding, Probe, Scope};
-use crate::message::{Phrase, msg, phrase};
+use crate::message::{msg, phrase};
 
 /// Where HAProxy's configuration lies.
 pub const CONFIGURATION: &str = "/etc/haproxy/haproxy.cfg";
@@ -38,9 +38,6 @@ pub(super) const SOCKET: &str = "/run/haproxy/admin.sock";
 
 /// The socket of its master process, which knows the processes that a reload has replaced.
 pub(super) const MASTER_SOCKET: &str = "/run/haproxy/master.sock";
-
-/// The program that speaks to HAProxy on its own node: its arguments are in its first lines.
-const CONTROL: &str = concat!(include_str!("../../health/http.py"), include_str!("control.py"));
 
 /// The proxy that routes clients to the leader and the replicas.
 pub(super) static COMPONENT: Component = Component {
@@ -135,22 +132,6 @@ impl HostChecks for Haproxy {
 pub fn derived_keys(cluster: &Cluster) -> impl Iterator<Item = &'static str> {
     let total = cluster.haproxy.max_connections.is_none().then_some("global maxconn");
     ["listen primary maxconn", "listen replicas maxconn"].into_iter().chain(total)
-}
-
-/// Runs before a reload.
-pub const BEFORE_RELOAD: Aside = aside(phrase!("saving HAProxy server state"), "keep");
-
-/// Runs after a reload.
-pub const AFTER_RELOAD: Aside = aside(phrase!("waiting for the new HAProxy process"), "new");
-
-/// Routes clients to a new leader as soon as it is promoted.
-pub const FOLLOW_LEADER: Aside = aside(phrase!("updating HAProxy backends"), "follow");
-
-/// Keeps the leader in the backend while its Patroni restarts and PostgreSQL keeps running.
-pub const HOLD_LEADER: Aside = aside(phrase!("keeping the leader in HAProxy's backend while Patroni restarts"), "hold");
-
-const fn aside(title: Phrase, argument: &'static str) -> Aside {
-    Aside { title, program: CONTROL, argument }
 }
 
 /// The path that HAProxy answers by itself on its statistics port: it serves.

@@ -57,14 +57,20 @@ pub(super) fn network_restart(stage: &mut Stage) {
 
 /// HAProxy's state file gets the `SELinux` label of HAProxy's own files. Without a policy, the kernel stores a label like any attribute.
 pub(super) fn state_file_label(stage: &mut Stage) {
-    let control =
-        concat!(include_str!("../../../src/health/http.py"), include_str!("../../../src/component/haproxy/control.py"));
+    let read = |module: &str| {
+        std::fs::read_to_string(format!("{}/node/quorate_node/{module}.py", env!("CARGO_MANIFEST_DIR"))).unwrap()
+    };
+    let modules =
+        ["haproxy", "haproxy_control", "network", "rest"].map(|name| (format!("quorate_node.{name}"), read(name)));
+    let (loader, modules) = (read("loader"), json!(modules));
     let label = "system_u:object_r:haproxy_var_run_t:s0";
     let program = format!(
-        "import os\nos.setxattr('/run/haproxy/haproxy.pid', 'security.selinux', b'{label}')\n{control}\n\
-         print(os.getxattr(STATE, 'security.selinux').decode())\nos.unlink(STATE)\n"
+        "{loader}\nsys.meta_path.insert(0, Loader(dict({modules}, quorate_node='')))\n\
+         import os\nfrom quorate_node.haproxy_control import PID_FILE, STATE_FILE, save_state\n\
+         os.setxattr(PID_FILE, 'security.selinux', b'{label}')\nsave_state()\n\
+         print(os.getxattr(STATE_FILE, 'security.selinux').decode())\nos.unlink(STATE_FILE)\n"
     );
-    let output = crate::harness::Run::of(&mut stage.inside("db01", &["python3", "-c", &program, "keep"])).exits(0);
+    let output = crate::harness::Run::of(&mut stage.inside("db01", &["python3", "-c", &program])).exits(0);
     assert_eq!(output.out.trim(), label);
 }
 

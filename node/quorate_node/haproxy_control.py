@@ -1,0 +1,132 @@
+"""Sets the state of HAProxy's servers during a planned change, so that clients do not wait for its health checks."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import time
+
+from . import rest
+from .haproxy import Haproxy
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from .messages import FollowLeader, HaproxyOperation, HoldLeader
+
+SOCKET = "/run/haproxy/admin.sock"
+STATE_FILE = "/run/haproxy/servers.state"
+WORKER_FILE = "/run/haproxy/worker"
+PID_FILE = "/run/haproxy/haproxy.pid"
+
+RELOAD_SECONDS = 10
+
+
+def command(text: str) -> str:
+    return Haproxy(SOCKET, 3).command(text)
+
+
+def set_health(server: str, health: str) -> None:
+    """Ignores errors: a stopped HAProxy routes no clients, and runs its health checks when it starts."""
+    with contextlib.suppress(OSError):
+        command(f"set server primary/{server} health {health}")
+
+
+def worker_pid() -> str:
+    return next((row[5:] for row in command("show info").splitlines() if row.startswith("Pid: ")), "")
+
+
+def server_states() -> str:
+    """Returns the servers' states without the address and port of their checks, which would override the new configuration."""
+    rows = [row.split(" ") for row in command("show servers state").split("\n")]
+    names = next(row[1:] for row in rows if row[0] == "#")
+    for row in rows:
+        if len(row) == len(names):
+            row[:] = [{"srv_check_port": "0", "srv_check_addr": "-"}.get(name, value) for name, value in zip(names, row)]
+    return "\n".join(map(" ".join, rows))
+
+
+def save_state() -> None:
+    """Without the state file, a new process treats every server as up until its first check, and sends writes to replicas."""
+    temporary = f"{STATE_FILE}.new"
+    with open(temporary, "w", encoding="utf-8") as file:
+        file.write(server_states())
+    # A confined HAProxy cannot read a file with the default SELinux label of /run. This fails on a host without SELinux.
+    with contextlib.suppress(OSError):
+        os.setxattr(temporary, "security.selinux", os.getxattr(PID_FILE, "security.selinux"))
+    os.rename(temporary, STATE_FILE)
+    with open(WORKER_FILE, "w", encoding="utf-8") as file:
+        file.write(worker_pid())
+
+
+def wait_for_reload() -> None:
+    """Waits for a new worker, then removes the state file, which would be stale at the next reload."""
+    with open(WORKER_FILE, encoding="utf-8") as file:
+        previous = file.read()
+    deadline = time.monotonic() + RELOAD_SECONDS
+    while True:
+        with contextlib.suppress(OSError):  # No process may be listening during the reload.
+            if worker_pid() not in ("", previous):
+                break
+        if time.monotonic() > deadline:
+            raise TimeoutError("HAProxy is still running with its previous configuration: the new worker process did not start")
+        time.sleep(0.02)
+    os.unlink(STATE_FILE)
+
+
+def returns_status(url: str, status: int) -> bool:
+    """Status 200 does not count while the member is still a replica: a new leader has the lock before it accepts writes."""
+    try:
+        reply = rest.request("GET", url, None, 1)
+    except OSError:
+        return False
+    return reply["status"] == status and (status != 200 or '"role": "replica"' not in reply["text"])
+
+
+def follow_leader(operation: FollowLeader) -> None:
+    """Marks the previous leader as down when its PostgreSQL stops, and the new leader as up when it accepts writes."""
+    former, deadline, turn = operation["former"], time.monotonic() + operation["seconds"], 0
+    stopped = former is None
+    while True:
+        # Each request delays Patroni's switchover by milliseconds, so a member that is not expected to change is queried less often.
+        query_both = turn % 8 == 0
+        if former and (query_both or not stopped):
+            stopped = returns_status(former["health_url"], 503)
+        if former and stopped:
+            # It holds the leader lock a little longer, and a health check in that time would mark it as up again.
+            set_health(former["name"], "down")
+        if (query_both or stopped) and returns_status(operation["primary_url"], 200):
+            break
+        if time.monotonic() > deadline:
+            raise TimeoutError(f"timed out after {operation['seconds']} s waiting for {operation['primary_url']} to return HTTP 200")
+        turn += 1
+        time.sleep(0.05)
+    for name in operation["others"]:
+        set_health(name, "down")
+    set_health(operation["leader"], "up")
+
+
+def hold_leader(operation: HoldLeader) -> None:
+    """Repeatedly marks the leader as up while its Patroni restarts. The health checks would remove it after three seconds."""
+    if not os.path.exists(SOCKET):
+        return  # A new node has no HAProxy yet.
+    started, was_down = time.monotonic(), False
+    while time.monotonic() - started < operation["seconds"]:
+        is_up = returns_status(operation["primary_url"], 200)
+        if is_up and (was_down or time.monotonic() - started > operation["stop_seconds"]):
+            break
+        was_down = was_down or not is_up
+        set_health(operation["leader"], "up")
+        time.sleep(0.2)
+
+
+def perform(operation: HaproxyOperation) -> None:
+    if operation["kind"] == "save_state":
+        save_state()
+    elif operation["kind"] == "wait_for_reload":
+        wait_for_reload()
+    elif operation["kind"] == "follow_leader":
+        follow_leader(operation)
+    elif operation["kind"] == "hold_leader":
+        hold_leader(operation)
+    else:
+        raise ValueError(f"unknown operation: {operation['kind']}")

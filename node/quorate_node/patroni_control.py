@@ -1,0 +1,139 @@
+"""The requests to Patroni that need a login. The password is read from the host's own configuration file."""
+
+from __future__ import annotations
+
+import base64
+import contextlib
+import functools
+import importlib.util
+import json
+import os
+import subprocess
+import sys
+import time
+
+from . import process, rest
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from .messages import HttpResponse, PatroniLogins, PatroniRequest, Response, Switchover
+
+CONFIGURATION = "/etc/patroni/patroni.yml"
+
+# This directory marks maintenance mode as enabled by a run, and holds the program of the timer that ends it.
+PAUSE_DIRECTORY = "/var/lib/quorate/undo/pause"
+PAUSE_UNIT = "quorate-undo-pause"
+
+
+def source(module: str) -> str:
+    """Returns the source code of a module of this package."""
+    name = f"quorate_node.{module}"
+    text: str = importlib.util.find_spec(name).loader.get_source(name)  # type: ignore[union-attr]
+    return text
+
+
+def child_command(python: str, *arguments: str) -> list[str]:
+    return [python, "-I", "-c", source("patroni_child"), *arguments]
+
+
+@functools.lru_cache(maxsize=1)
+def read_logins(python: str, path: str, version: tuple[int, int, int]) -> PatroniLogins:
+    """`version` is only part of the cache key."""
+    result: PatroniLogins = json.loads(process.run(child_command(python, "logins", path), 30))
+    return result
+
+
+def logins(python: str) -> PatroniLogins:
+    """Returns the logins in Patroni's configuration file. `python` is Patroni's interpreter."""
+    try:
+        status = os.stat(CONFIGURATION)
+    except OSError as error:
+        raise OSError(f"{CONFIGURATION}: {error.strerror}") from error
+    return read_logins(python, CONFIGURATION, (status.st_ino, status.st_size, status.st_mtime_ns))
+
+
+def send(request: PatroniRequest, method: str, path: str, body: Mapping[str, object]) -> HttpResponse:
+    login, url = logins(request["python"])["rest_api"], request["url"] + path
+    if login is None:
+        raise OSError(f"{CONFIGURATION} has no login for the REST API")
+    credentials = base64.b64encode(f"{login['name']}:{login['password']}".encode()).decode()
+    try:
+        reply = rest.request(method, url, json.dumps(body), request["seconds"], f"Basic {credentials}")
+    except OSError as error:
+        raise OSError(f"{url}: {error}") from error
+    return {"status": reply["status"], "body": reply["text"], "gap_ms": None}
+
+
+def switch_over(request: PatroniRequest, operation: Switchover) -> HttpResponse:
+    """Requests a switchover while clients write through the VIP. A failure of the measurement does not fail the request."""
+    command = child_command(request["python"], "write")
+    with subprocess.Popen(command, bufsize=0, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as child:
+        try:
+            assert child.stdin is not None and child.stdout is not None
+            with contextlib.suppress(BrokenPipeError):
+                child.stdin.write(json.dumps(operation["writer"]).encode() + b"\n")
+            child.stdout.readline()
+            response = send(request, "POST", "/switchover", {"leader": operation["leader"], "candidate": operation["candidate"]})
+            with contextlib.suppress(ValueError, subprocess.TimeoutExpired):
+                response["gap_ms"] = json.loads(child.communicate(timeout=15)[0])
+            return response
+        finally:
+            child.kill()
+
+
+def schedule_resume(request: PatroniRequest, after_seconds: int) -> None:
+    """Starts a systemd timer that calls `resume`. The timer outlives this process, so the modules that it needs are saved."""
+    import zipfile
+
+    os.makedirs(PAUSE_DIRECTORY, 0o700, exist_ok=True)
+    program = f"{PAUSE_DIRECTORY}/resume.zip"
+    with zipfile.ZipFile(f"{program}.new", "w") as archive:
+        archive.writestr("__main__.py", f"from quorate_node.patroni_control import resume\nresume({request!r})\n")
+        archive.writestr("quorate_node/__init__.py", "")
+        for module in ("network", "patroni_child", "patroni_control", "process", "rest"):
+            archive.writestr(f"quorate_node/{module}.py", source(module))
+    os.rename(f"{program}.new", program)
+    with contextlib.suppress(OSError):  # Usually there is no earlier timer.
+        process.run(["systemctl", "stop", f"{PAUSE_UNIT}.timer"], 30)
+    timer = [f"--unit={PAUSE_UNIT}", f"--on-active={after_seconds}", "--timer-property=AccuracySec=500ms"]
+    process.run(["systemd-run", "--quiet", "--collect", *timer, sys.executable, "-I", "-S", "-B", program], 30)
+
+
+def resume(request: PatroniRequest) -> None:
+    """Ends maintenance mode and removes its marker. This is the entry point of the timer."""
+    import shutil
+
+    for remaining in reversed(range(10)):
+        try:
+            send(request, "PATCH", "/config", {"pause": None})
+            break
+        except OSError:
+            if not remaining:
+                raise
+            time.sleep(2)
+    shutil.rmtree(PAUSE_DIRECTORY, ignore_errors=True)
+
+
+def perform(request: PatroniRequest) -> Response:
+    operation = request["operation"]
+    if operation["kind"] == "schedule_resume":
+        schedule_resume(request, operation["after_seconds"])
+        return "done"
+    if operation["kind"] == "patch_config":
+        response = send(request, "PATCH", "/config", operation["patch"])
+    elif operation["kind"] == "wake":
+        # Deleting a setting that does not exist writes nothing, but starts a cycle at once (api.py, `do_PATCH_config`).
+        response = send(request, "PATCH", "/config", {"quorate-wake": None})
+    elif operation["kind"] == "restart":
+        response = send(request, "POST", "/restart", {"timeout": request["seconds"]})
+    elif operation["kind"] == "reinitialize":
+        response = send(request, "POST", "/reinitialize", {"force": True})
+    elif operation["kind"] == "failover":
+        response = send(request, "POST", "/failover", {"candidate": operation["candidate"]})
+    elif operation["kind"] == "switchover":
+        response = switch_over(request, operation)
+    else:
+        raise ValueError(f"unknown operation: {operation['kind']}")
+    return {"http": response}

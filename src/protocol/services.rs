@@ -1,0 +1,205 @@
+//! The requests to Patroni, etcd and HAProxy. The field `kind` of an operation names its variant.
+
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use super::Password;
+
+/// A request to Patroni's REST API. The host reads the login from its own configuration file.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PatroniRequest {
+    /// The base URL of the member.
+    pub url: String,
+    /// The path of Patroni's interpreter, which has the libraries for YAML and PostgreSQL.
+    pub python: String,
+    /// The time limit for Patroni's response.
+    pub seconds: u64,
+    /// The operation.
+    pub operation: PatroniOperation,
+}
+
+/// An operation of Patroni. The response is [`HttpResponse`], except for `ScheduleResume`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "kind", rename_all = "snake_case")]
+pub enum PatroniOperation {
+    /// Changes the dynamic configuration.
+    PatchConfig {
+        /// The settings to merge. `null` deletes a setting.
+        patch: Value,
+    },
+    /// Starts a cycle of the HA loop, and changes nothing.
+    Wake,
+    /// Restarts PostgreSQL.
+    Restart,
+    /// Replaces a replica's data with a new copy.
+    Reinitialize,
+    /// Promotes a replica when the cluster has no leader.
+    Failover {
+        /// The replica.
+        candidate: String,
+    },
+    /// Switches over, and measures the write outage.
+    Switchover {
+        /// The current leader.
+        leader: String,
+        /// The new leader.
+        candidate: String,
+        /// The client that measures the outage.
+        writer: OutageWriter,
+    },
+    /// Starts a timer on the host that ends maintenance mode.
+    ScheduleResume {
+        /// The delay.
+        after_seconds: u64,
+    },
+}
+
+/// A client that writes through the VIP during a switchover.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OutageWriter {
+    /// The VIP.
+    pub host: String,
+    /// The port that routes to the leader.
+    pub port: u16,
+    /// The role.
+    pub user: String,
+    /// The role's password.
+    pub password: Option<Password>,
+    /// The file with the client certificate and its key.
+    pub certificate: Option<String>,
+    /// The statement that is repeated.
+    pub statement: String,
+}
+
+/// A request to the host's own etcd member.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct EtcdRequest {
+    /// The client URL, for a member without a socket.
+    pub url: String,
+    /// The path of the Unix socket.
+    pub socket: String,
+    /// The time limit for each response of etcd.
+    pub seconds: u64,
+    /// The operation.
+    pub operation: EtcdOperation,
+}
+
+/// An operation of etcd. The response is [`HttpResponse`], except for authentication and version changes, which take several requests.
+/// Ids and revisions are decimal strings, as in etcd's gateway.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "kind", rename_all = "snake_case")]
+pub enum EtcdOperation {
+    /// Lists the members.
+    ListMembers,
+    /// Adds a voting member.
+    AddMember {
+        /// Its peer URL.
+        peer_url: String,
+    },
+    /// Changes a member's peer URL.
+    UpdateMember {
+        /// The member.
+        id: String,
+        /// The new URL.
+        peer_url: String,
+    },
+    /// Removes a member.
+    RemoveMember {
+        /// The member.
+        id: String,
+    },
+    /// Makes another member the leader.
+    TransferLeadership {
+        /// The new leader.
+        id: String,
+    },
+    /// Reads the member's revision and database size.
+    Status,
+    /// Lists the active alarms.
+    ListAlarms,
+    /// Clears a NOSPACE alarm.
+    ClearSpaceAlarm {
+        /// The member that raised it.
+        id: String,
+    },
+    /// Discards the revision history.
+    Compact {
+        /// The oldest revision to keep.
+        revision: String,
+    },
+    /// Defragments the member's database.
+    Defragment,
+    /// Deletes one key.
+    DeleteKey {
+        /// Its full name.
+        key: String,
+    },
+    /// Recreates the users with the login in Patroni's configuration file, and enables authentication.
+    EnableAuth {
+        /// The path of Patroni's interpreter.
+        python: String,
+    },
+    /// Disables authentication.
+    DisableAuth,
+    /// Makes the running member write a snapshot, unless it already has.
+    ForceSnapshot,
+    /// Converts the cluster's storage to an earlier format.
+    Downgrade {
+        /// The minor version, such as `3.5`.
+        version: String,
+    },
+}
+
+/// An operation on the host's own HAProxy.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "kind", rename_all = "snake_case")]
+pub enum HaproxyOperation {
+    /// Saves the servers' states before a reload.
+    SaveState,
+    /// Waits for the new worker after a reload, and removes the saved states.
+    WaitForReload,
+    /// Routes to a member as soon as it is the leader and accepts writes.
+    FollowLeader {
+        /// The new leader.
+        leader: String,
+        /// The URL of its `/primary` endpoint.
+        primary_url: String,
+        /// All other members.
+        others: Vec<String>,
+        /// The previous leader, which is marked as down as soon as its PostgreSQL stops.
+        former: Option<FormerLeader>,
+        /// The time limit.
+        seconds: u64,
+    },
+    /// Keeps routing to the leader while its Patroni restarts.
+    HoldLeader {
+        /// The leader.
+        leader: String,
+        /// The URL of its `/primary` endpoint.
+        primary_url: String,
+        /// The time limit.
+        seconds: u64,
+        /// How long to wait for Patroni to stop.
+        stop_seconds: u64,
+    },
+}
+
+/// The leader before a switchover.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FormerLeader {
+    /// Its name.
+    pub name: String,
+    /// The URL of its `/health` endpoint.
+    pub health_url: String,
+}
+
+/// The response of Patroni or etcd.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct HttpResponse {
+    /// The HTTP status.
+    pub status: u16,
+    /// The raw body.
+    pub body: String,
+    /// The write outage of a switchover in milliseconds, if it was measured.
+    pub gap_ms: Option<u64>,
+}

@@ -1,0 +1,132 @@
+//! The node program's requests to Patroni, etcd and HAProxy.
+
+use std::time::Duration;
+
+use quorate::cluster::NodeName;
+use quorate::host::Command;
+use quorate::protocol::{
+    EtcdOperation, HaproxyOperation, HttpResponse, PatroniOperation, PatroniRequest, Request, Response,
+};
+use serde_json::json;
+
+use super::World;
+use super::patroni::{IDS, UNSTARTED};
+
+/// The exit code, the response as JSON, and the duration.
+type Outcome = (i32, String, Duration);
+
+fn done(succeeded: bool, seconds: f64) -> Outcome {
+    (i32::from(!succeeded), String::new(), Duration::from_secs_f64(seconds))
+}
+
+fn http((status, body, seconds): (u16, String, f64)) -> Outcome {
+    let response = Response::Http(HttpResponse { status, body, gap_ms: None });
+    (0, serde_json::to_string(&response).unwrap(), Duration::from_secs_f64(seconds))
+}
+
+fn member_with_id(id: &str) -> NodeName {
+    NodeName::new(IDS.iter().find(|(_, known)| *known == id).unwrap().0).unwrap()
+}
+
+/// Returns the id under which a request is recorded.
+pub(super) const fn command_id(request: &Request) -> &'static str {
+    match request {
+        Request::Probe(_) => "probe",
+        Request::Rehearse(_) => "rehearse",
+        Request::ValidateCertificates(_) => "validate-certificates",
+        Request::Patroni(PatroniRequest { operation: PatroniOperation::Wake, .. }) => "wake",
+        Request::Patroni(PatroniRequest { operation: PatroniOperation::Restart, .. }) => "restart-postgresql",
+        Request::Patroni(PatroniRequest { operation: PatroniOperation::ScheduleResume { .. }, .. }) => "mark-pause",
+        _ => "call",
+    }
+}
+
+impl World {
+    pub(super) fn serve(&mut self, host: &NodeName, command: &Command) -> Outcome {
+        match serde_json::from_slice(&command.stdin).unwrap() {
+            Request::Patroni(request) => self.serve_patroni(host, &request),
+            Request::Etcd(request) => self.serve_etcd(host, &request.operation),
+            Request::Haproxy(operation) => self.serve_haproxy(host, &operation),
+            other => panic!("the fake does not know {other:?}"),
+        }
+    }
+
+    fn node_of_url(&self, url: &str) -> NodeName {
+        self.node_at(url.split_once("://").unwrap().1.split(':').next().unwrap()).unwrap()
+    }
+
+    fn serve_patroni(&mut self, host: &NodeName, request: &PatroniRequest) -> Outcome {
+        let node = self.node_of_url(&request.url);
+        assert!(self.machines[host].programs.keys().any(|root| request.python.starts_with(root.as_str())));
+        match &request.operation {
+            PatroniOperation::ScheduleResume { after_seconds } => {
+                let seconds = u32::try_from(*after_seconds).unwrap().into();
+                self.machines.get_mut(host).unwrap().mark_pause(self.clock, seconds);
+                done(true, 0.0)
+            }
+            _ if !self.patroni_answers(&node) => done(false, 0.0),
+            PatroniOperation::PatchConfig { patch } => http(self.patch(&node, patch)),
+            PatroniOperation::Wake => http(self.patch(&node, &json!({}))),
+            PatroniOperation::Restart => http(self.restart_postgresql(&node)),
+            PatroniOperation::Reinitialize => {
+                assert!(self.leader.as_ref() != Some(&node), "the leader's data is deleted");
+                http(self.restart_postgresql(&node))
+            }
+            PatroniOperation::Switchover { leader, candidate, .. } => {
+                http(self.switch(&json!({"leader": leader, "candidate": candidate})))
+            }
+            PatroniOperation::Failover { .. } => panic!("the fake does not know a manual failover"),
+        }
+    }
+
+    fn serve_etcd(&mut self, host: &NodeName, operation: &EtcdOperation) -> Outcome {
+        match operation {
+            EtcdOperation::EnableAuth { .. } => return done(self.switch_auth(host, true), 0.0),
+            EtcdOperation::DisableAuth => return done(self.switch_auth(host, false), 0.0),
+            EtcdOperation::ForceSnapshot | EtcdOperation::Downgrade { .. } => {
+                return done(self.etcd_healthy(host), 1.0);
+            }
+            _ if !self.etcd_healthy(host) => return done(false, 0.0),
+            EtcdOperation::ListMembers => return http((200, json!({"members": self.etcd_members()}).to_string(), 0.0)),
+            EtcdOperation::RemoveMember { id } if id == UNSTARTED => self.unstarted = false,
+            EtcdOperation::RemoveMember { id } => _ = self.taken_out.insert(member_with_id(id)),
+            EtcdOperation::AddMember { peer_url } => {
+                let node = self.node_of_url(peer_url);
+                self.taken_out.remove(&node);
+                self.awaited.insert(node);
+            }
+            EtcdOperation::TransferLeadership { id } => self.etcd_leader = Some(member_with_id(id)),
+            EtcdOperation::UpdateMember { .. } | EtcdOperation::ListAlarms | EtcdOperation::DeleteKey { .. } => {}
+            other => panic!("the fake does not know {other:?}"),
+        }
+        http((200, "{}".to_owned(), 0.0))
+    }
+
+    /// Returns whether it succeeded. The node program retries for longer than a member takes to start.
+    fn switch_auth(&mut self, host: &NodeName, enable: bool) -> bool {
+        let runs = self.machines[host].units.get("etcd.service").is_some_and(|unit| unit.active && !unit.sick);
+        if runs {
+            self.login = enable.then(|| self.members[host].login.clone().unwrap());
+        }
+        runs
+    }
+
+    fn serve_haproxy(&mut self, host: &NodeName, operation: &HaproxyOperation) -> Outcome {
+        if !self.runs(host, "haproxy.service") {
+            return done(false, 0.0);
+        }
+        let serving = self.leader.as_ref().filter(|node| !self.members[*node].is_away(self.clock));
+        let haproxy = &mut self.machines.get_mut(host).unwrap().haproxy;
+        match operation {
+            HaproxyOperation::SaveState => haproxy.kept = Some(haproxy.worker),
+            HaproxyOperation::WaitForReload if haproxy.kept == Some(haproxy.worker) => return done(false, 10.0),
+            HaproxyOperation::WaitForReload => haproxy.kept = None,
+            HaproxyOperation::HoldLeader { .. } => return done(true, 2.0),
+            HaproxyOperation::FollowLeader { leader, .. } if serving.is_none_or(|node| node.as_str() != leader) => {
+                return done(false, 40.0);
+            }
+            HaproxyOperation::FollowLeader { .. } => haproxy.blind_until = 0.0,
+        }
+        done(true, 0.0)
+    }
+}
