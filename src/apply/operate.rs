@@ -58,7 +58,8 @@ pub async fn operate(
         let findings = remaining_findings(&run).await?;
         // A backup makes the replicas lag, so it starts only after the verification.
         if let [Action { kind: ActionKind::Restore { leader, .. }, .. }] = observation.plan.actions.as_slice() {
-            restore::start_backup(&run, leader).await?;
+            // The restore has succeeded. If the backup does not start now, its timer starts it within two minutes.
+            let _ = restore::start_backup(&run, leader).await;
         }
         Ok(Outcome { changed: true, generation: None, findings, goes_on: false })
     })

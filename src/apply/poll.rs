@@ -40,6 +40,8 @@ pub(crate) struct Timer {
     /// The time that counts toward the limit, up to `counted_until`.
     spent: Duration,
     counted_until: Instant,
+    /// Whether the current attempt has seen progress.
+    progressed: bool,
     reported: Instant,
 }
 
@@ -49,9 +51,9 @@ impl Timer {
         self.started.elapsed()
     }
 
-    /// Excludes the time since the previous attempt from the limit, because the cluster made progress in it.
+    /// Excludes the time from the end of the previous attempt to the end of this one, because the cluster made progress in it.
     pub(crate) fn extend(&mut self) {
-        self.counted_until = Instant::now();
+        self.progressed = true;
     }
 
     /// Makes the whole limit available again.
@@ -83,14 +85,18 @@ pub(super) async fn poll<T>(
     mut attempt: impl AsyncFnMut(&mut Timer) -> Result<Attempt<T>, ApplyError>,
 ) -> Result<T, ApplyError> {
     let started = Instant::now();
-    let mut timer = Timer { started, spent: Duration::ZERO, counted_until: started, reported: started };
+    let mut timer =
+        Timer { started, spent: Duration::ZERO, counted_until: started, progressed: false, reported: started };
     loop {
         let attempted = Instant::now();
         let last = match attempt(&mut timer).await? {
             Attempt::Done(value) => return Ok(value),
             Attempt::Pending(value) => value,
         };
-        timer.spent += std::mem::replace(&mut timer.counted_until, Instant::now()).elapsed();
+        let interval = std::mem::replace(&mut timer.counted_until, Instant::now()).elapsed();
+        if !std::mem::take(&mut timer.progressed) {
+            timer.spent += interval;
+        }
         if timer.spent > limit {
             return Ok(last);
         }
@@ -131,6 +137,17 @@ mod tests {
     async fn a_wait_returns_its_last_value_when_it_is_done_or_times_out() {
         assert_eq!(attempts(3, |_, _| {}).await, 3);
         assert_eq!(attempts(99, |_, _| {}).await, 12);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn slow_attempts_do_not_use_up_the_limit_while_there_is_progress() {
+        let wait = poll(Duration::from_secs(10), Pace::Millis(1000), async |timer| {
+            timer.extend();
+            tokio::time::sleep(Duration::from_secs(1)).await;
+            let done = timer.elapsed() > Duration::from_secs(3600);
+            Ok(Attempt::done_if(done, done))
+        });
+        assert!(wait.await.unwrap());
     }
 
     #[tokio::test(start_paused = true)]

@@ -85,7 +85,7 @@ const RUN_AGAIN: Phrase = phrase!("Correct the problem shown above, then run the
 #[derive(Debug)]
 pub enum BackupError {
     /// The hosts could not be reached or locked.
-    Hosts(ApplyError),
+    Hosts(Box<ApplyError>),
     /// A script failed on a node.
     Script(Box<ScriptFailure>),
     /// Every node responded, but none of them is the leader.
@@ -149,13 +149,13 @@ impl_error!(BackupError);
 
 impl From<ApplyError> for BackupError {
     fn from(error: ApplyError) -> Self {
-        Self::Hosts(error)
+        Self::Hosts(Box::new(error))
     }
 }
 
 impl From<Vec<HostError>> for BackupError {
     fn from(errors: Vec<HostError>) -> Self {
-        Self::Hosts(ObserveError::Hosts(errors).into())
+        Self::Hosts(Box::new(ObserveError::Hosts(errors).into()))
     }
 }
 

@@ -155,6 +155,12 @@ impl Channel {
         lock(&self.state).closed.clone()
     }
 
+    /// Returns whether the program is running and has no request in progress.
+    pub(super) fn is_idle(&self) -> bool {
+        let state = lock(&self.state);
+        state.closed.is_none() && state.pending.is_empty()
+    }
+
     /// Returns whether the program may be about to exit for lack of requests.
     pub(super) fn is_stale(&self) -> bool {
         let state = lock(&self.state);

@@ -236,7 +236,7 @@ impl HostError {
                     "The SSH user needs sudo. If sudo asks for a password, set `ssh: {{ sudo: password }}` in the inventory. To allow sudo without a password, run `{command}` as root on the host."
                 )
             }
-            Self::NoPython { .. } => msg!("Run `quorate apply`, which installs Python together with Patroni."),
+            Self::NoPython { .. } => msg!("Run `quorate apply`, which installs Python."),
             Self::NodeProgram { .. } => msg!(
                 "Run `python3 -c 'import json, ssl'` as root on the host. If it fails, reinstall the Python packages."
             ),

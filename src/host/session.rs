@@ -91,9 +91,9 @@ impl Sessions {
                 Err(error) if !chain(&error).contains("refused") => return Err(HostError::Lost { host, step }),
                 Err(_) if tokio::time::Instant::now() > until => return Err(HostError::Sessions { host, step }),
                 Err(_) => {
-                    // The node program gives up its session, and is started again by the next request.
+                    // An idle node program gives up its session, and is started again by the next request.
                     if let Ok(mut node) = self.node.try_lock() {
-                        node.take_if(|channel| channel.closed().is_none());
+                        node.take_if(|channel| channel.is_idle());
                     }
                     tokio::time::sleep(Duration::from_millis(100)).await;
                 }

@@ -27,7 +27,7 @@ const LONGEST_CONTROL_FOLDER: usize = 107 - 17 - "/01234567.sock".len();
 /// The largest input that goes through the node program. More would delay other requests, and would be held in the host's memory.
 const INPUT_LIMIT: usize = 1 << 20;
 
-/// How much longer than its timeout a script is waited for. The host kills it at the timeout, so this matters only if the host hangs.
+/// How much longer than its timeout a request is waited for. The host enforces the timeout, so this covers a slow login or a hung host.
 const GRACE: Duration = Duration::from_secs(15);
 
 /// The exit code of `timeout` for a script that it has stopped.
@@ -100,7 +100,13 @@ impl SshTransport {
             Ok(Err(Closed::NotStarted(reason))) => Err(HostError::NodeProgram { host, reason }),
             Ok(Err(Closed::Lost)) => Err(HostError::Lost { host, step }),
             Ok(Err(Closed::Flood)) => Err(HostError::Flood { host, step, most: OUTPUT_LIMIT }),
-            Err(_) => Err(HostError::Timeout { host, step, after: call.timeout }),
+            Err(_) => {
+                // The program may hang, so later requests get a new one.
+                if let Ok(mut node) = self.sessions.node.try_lock() {
+                    *node = None;
+                }
+                Err(HostError::Timeout { host, step, after: call.timeout })
+            }
         }
     }
 
@@ -150,7 +156,7 @@ impl Transport for SshTransport {
     }
 
     fn call<'a>(&'a self, call: &'a Call) -> Answer<'a, Response> {
-        Box::pin(async { self.exchange(call, &[], call.timeout).await.map(|(response, _)| response) })
+        Box::pin(async { self.exchange(call, &[], call.timeout + GRACE).await.map(|(response, _)| response) })
     }
 
     fn hold<'a>(&'a self, command: &'a Command) -> Hold<'a> {
@@ -158,7 +164,7 @@ impl Transport for SshTransport {
     }
 
     fn close(self: Box<Self>) -> Pin<Box<dyn Future<Output = ()> + Send>> {
-        // Dropping the master ends the connection, and with it the node program.
+        // Dropping the channel ends the node program. ssh exits when that last session has closed.
         Box::pin(async { drop(self) })
     }
 }

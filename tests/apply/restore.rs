@@ -18,7 +18,8 @@ fn the_first_backup_starts_after_the_final_verification() {
     assert!(ran.outcome.unwrap().findings.is_empty());
     let ids = world.ids(0);
     let last = |id| ids.iter().rposition(|other| *other == id).unwrap();
-    assert!(last("restore") < last("probe") && last("probe") < last("backup"), "{ids:?}");
+    // The verification follows the end of the history entry.
+    assert!(last("restore") < last("journal") && ids[last("journal")..last("backup")].contains(&"probe"), "{ids:?}");
     assert_eq!(ids.iter().filter(|id| **id == "backup").count(), 1);
 }
 

@@ -89,14 +89,16 @@ pub(crate) async fn replace_data(run: &Run<'_>, leader: &NodeName, moment: &str)
     health::wait_for(run, patroni::all_well(24 * 3600), ComponentName::Patroni.as_str()).await
 }
 
-/// Starts the first backup of the restored data, without waiting for it.
+/// Starts the first backup of the restored data, and waits until it has begun, so that `verify` does not report it as missing.
 pub(crate) async fn start_backup(run: &Run<'_>, leader: &NodeName) -> Result<(), ApplyError> {
     let backup = Command::new(
         "backup",
         msg!("starting a backup in the background"),
         "systemctl start --no-block quorate-backup.service",
     );
-    step(run.events, run.host(leader)?, backup).await.map(drop)
+    step(run.events, run.host(leader)?, backup).await?;
+    let begun = Gate::new(phrase!("the first backup to start"), Scope::Everything, &["backup.last"], 30);
+    health::wait_for(run, begun, "").await
 }
 
 /// Runs one step of the restore script on several nodes at once.

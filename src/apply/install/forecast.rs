@@ -289,7 +289,8 @@ fn simulation(context: &RunContext<'_>, subject: &Subject<'_>) -> Result<Command
     let repositories = &plan.repositories;
     let words =
         repositories.iter().flat_map(|one| (0..3).map(|index| one.args.get(index).cloned().unwrap_or_default()));
-    let command = Command::new(ID, title, platform.forecast_script()).arg(repositories.len().to_string()).args(words);
+    let command =
+        Command::new(ID, title, platform.forecast_script()).direct().arg(repositories.len().to_string()).args(words);
     let certificates = match &context.cluster.artifacts.ca {
         Some(path) => std::fs::read(path).map_err(|source| ArtifactError::Store { path: path.clone(), source })?,
         None => Vec::new(),

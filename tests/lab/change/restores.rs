@@ -145,7 +145,9 @@ pub(super) fn killed_restores(stage: &mut Stage) {
         eprintln!("killed at `{step}`: {found:?}, {before:?} before; well after {well} s");
         assert!(found.iter().all(|rows| *rows == found[0]), "{step}: {found:?}");
         assert!(found[0] == before || found[0].as_deref() == Some("1000"), "{step}: {found:?}, {before:?} before");
-        stage.run(&["restore", "--forget", "--yes"]).exits(0);
+        // An `apply` that has nothing to do does not take the lock.
+        let forget = || Some(stage.run(&["restore", "--forget", "--yes"])).filter(|run| run.code != 6);
+        until("the lock of the dead run is free", Duration::from_secs(45), forget).exits(0);
     }
 }
 
