@@ -1,4 +1,4 @@
-//! The source code of the node program, and the command that starts it.
+//! The command that starts the node program.
 
 use std::io::Write as _;
 use std::sync::{Arc, LazyLock};
@@ -8,37 +8,7 @@ use flate2::write::ZlibEncoder;
 
 use super::Command;
 use crate::message::msg;
-
-macro_rules! modules {
-    ($($name:literal,)*) => {
-        &[$((concat!("quorate_node.", $name), include_str!(concat!("../../node/quorate_node/", $name, ".py")))),*]
-    };
-}
-
-/// The modules that run on a host, by name.
-const MODULES: &[(&str, &str)] = modules![
-    "certificates",
-    "etcd",
-    "etcd_control",
-    "haproxy",
-    "haproxy_control",
-    "network",
-    "patroni",
-    "patroni_child",
-    "patroni_control",
-    "postgresql",
-    "probe",
-    "process",
-    "rehearsal",
-    "rest",
-    "serve",
-    "shell",
-    "systemd",
-    "tls",
-    "unprivileged",
-];
-
-const LOADER: &str = include_str!("../../node/quorate_node/loader.py");
+use crate::protocol::sources::{LOADER, MODULES};
 
 /// The exit code of `start-node.sh` on a host without Python 3.9 or later.
 pub(super) const NO_PYTHON: i32 = 94;
@@ -70,24 +40,4 @@ pub(super) fn command(ready_mark: &str) -> Command {
     Command::new("node-program", msg!("starting the node program"), include_str!("start-node.sh"))
         .args([START_UP, &SOURCES.len().to_string(), ready_mark])
         .shared_stdin(Arc::clone(&SOURCES))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn every_module_is_embedded() {
-        for entry in std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/node/quorate_node")).unwrap() {
-            let file = entry.unwrap().file_name().into_string().unwrap();
-            let Some(name) = file.strip_suffix(".py").filter(|name| !["__init__", "loader", "messages"].contains(name))
-            else {
-                continue;
-            };
-            assert!(
-                MODULES.iter().any(|(module, _)| *module == format!("quorate_node.{name}")),
-                "add {name} to MODULES"
-            );
-        }
-    }
 }

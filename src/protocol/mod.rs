@@ -3,6 +3,7 @@
 
 mod probe;
 mod services;
+pub mod sources;
 mod validation;
 
 pub use probe::{
