@@ -88,7 +88,13 @@ fn each_host_gets_files_for_the_version_that_it_is_offered() {
     }
     world.with(|world| world.seen.clear());
     assert!(bench.preview(&world).unwrap().0.plan.is_empty());
-    assert_eq!(world.ids(0), ["survey"; 3], "a plan without changes takes one command on each host");
+    let mut ids = world.ids(0);
+    ids.sort_unstable();
+    assert_eq!(
+        ids,
+        [["probe"; 3], ["state"; 3], ["survey"; 3]].concat(),
+        "a plan without changes simulates no installation"
+    );
 }
 
 #[test]

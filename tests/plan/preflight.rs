@@ -60,7 +60,7 @@ fn look(folders: &[&Path]) -> Survey {
         script = script.replace(call, "true >");
     }
     let output = Command::new("sh")
-        .args(["-c", &script, "sh", "", "192.0.2.1", "leave", "off", ""])
+        .args(["-c", &script, "sh", "192.0.2.1", "leave", "off", ""])
         .args(folders)
         .env("LC_ALL", "C")
         .output()
