@@ -3,24 +3,25 @@
 #
 #   benches/compare.sh COMMIT [PART…]
 #
-# Parts: size, cold, cached, look, setting, rolling, many; all of them unless some are named. Each program has a lab of its own and installs its
+# Parts: size, cold, cached, look, setting, rolling, many, changes; all of them unless some are named. Each program has a lab of its own and installs its
 # cluster there itself; this commit makes both labs, and only the one that is measured runs. Each figure is a row of its own: what, whose,
 # figure; medians stand at the end.
 # RUNS=N sets how often what is short is measured (12). An installation is measured once without a cache (cold) and three times with it.
+# BUILT=yes uses the release binaries that are already in target/release and target/older/COMMIT/target/release.
 set -eu
 cd "$(dirname "$0")/.."
 . benches/lib.sh
 [ $# -gt 0 ] || die "name the older commit"
 commit=$(git rev-parse --short "$1^{commit}")
 shift
-[ $# -gt 0 ] || set -- size cold cached look setting rolling many
+[ $# -gt 0 ] || set -- size cold cached look setting rolling many changes
 runs=${RUNS:-12}
 [ "$(id -u)" = 0 ] || die "the lab needs root"
 unset INVENTORY QUORATE
 new=$PWD old=$PWD/target/older/$commit
 [ -d "$old" ] || { git clone -q . "$old" && git -C "$old" -c advice.detachedHead=false checkout -q "$commit"; }
 for source in "$old" "$new"; do
-    (cd "$source" && cargo build --release --locked --quiet) || die "no release build of $source"
+    [ "${BUILT:-}" = yes ] || (cd "$source" && cargo build --release --locked --quiet) || die "no release build of $source"
 done
 maker=$new/target/release/quorate
 top=$(mktemp -d)
@@ -58,13 +59,14 @@ alone() {
     [ ! -d "/var/lib/quorate-lab/$other" ] || "$maker" lab stop --name "$other" >"$log" 2>&1 || { cat "$log" >&2; die "lab stop"; }
 }
 
-# Hosts without a cluster. An older program does not know each secret of today.
+# Hosts without a cluster.
 bare() {
     alone
     lab down
     lab up
     rm -f "$changed" "$folder/inventory.secrets.yml"
-    [ "$whose" = new ] || sed -i '/^certificates:/d' "$(dirname "$inventory")/inventory.secrets.yml"
+    # Releases without TLS reject this secret.
+    [ -e "$source/src/component/certificates.rs" ] || sed -i '/^certificates:/d' "$(dirname "$inventory")/inventory.secrets.yml"
 }
 
 # cores N: how many processors each host may keep busy; -1 for all.
@@ -132,6 +134,68 @@ rolling() {
     row "its longest gap" "$whose" "$gap"
 }
 
+# Prints the CPU time that the lab's hosts have used, in milliseconds.
+host_cpu() {
+    for hierarchy in /sys/fs/cgroup/unified /sys/fs/cgroup; do
+        set -- "$hierarchy/quorate-lab/$LAB"/db0?/cpu.stat
+        [ ! -e "$1" ] || break
+    done
+    awk '$1 == "usage_usec" { sum += $2 } END { printf "%d\n", sum / 1000 }' "$@"
+}
+
+# took_cpu WHAT COMMAND…: a row for the duration of a command, and one for the CPU time of all hosts meanwhile.
+took_cpu() {
+    cpu_before=$(host_cpu)
+    took "$@"
+    row "$1, CPU" "$whose" $(($(host_cpu) - cpu_before))
+}
+
+# One setting of HAProxy, with a round trip of 100 ms between quorate and the hosts.
+distant_setting() {
+    delay="$(python3 -c 'import sys; print(sys.executable)') -I -S $new/benches/delay.py 50"
+    cp "$config" "$folder/ssh_config"
+    sed -i "s#ProxyCommand \(.*\)#ProxyCommand $delay | \1 | $delay#" "$config"
+    variant "haproxy: {timeout_client: $((4000 + $1))s}"
+    result=0
+    (took "distant setting" apply "$changed") || result=$?
+    cp "$folder/ssh_config" "$config"
+    return "$result"
+}
+
+# The peak memory of a node program that has applied a change, in KiB.
+node_memory() {
+    variant "haproxy: {timeout_client: 5000s}"
+    apply "$changed" >"$log" 2>&1 &
+    applying=$! peak=0
+    while kill -0 "$applying" 2>/dev/null; do
+        for pid in $(pgrep -f ' quorate-node [0-9]'); do
+            held=$(awk '/^VmHWM:/ {print $2}' "/proc/$pid/status" 2>/dev/null) || held=0
+            [ "${held:-0}" -le "$peak" ] || peak=$held
+        done
+        sleep 0.2
+    done
+    wait "$applying" || die "apply failed"
+    row "node memory" "$whose" "$peak"
+}
+
+# The common operations on one running cluster, without clients. The long ones are measured once.
+changes() {
+    for _ in 1 2 3 4 5 6 7; do look; done
+    for run in 1 2 3; do setting; done
+    for number in 1 2 3; do distant_setting "$number"; done
+    [ "$whose" = old ] || node_memory
+    restarted="  parameters: {shared_buffers: 130MB}"
+    variant ''
+    milliseconds apply "$changed" >/dev/null
+    variant "$restarted"
+    took_cpu restart apply "$changed"
+    variant "$restarted
+tls: off"
+    milliseconds apply "$changed" >/dev/null
+    variant "$restarted"
+    took_cpu "TLS on" apply "$changed"
+}
+
 # A look at a hundred targets, which are sshds on the three hosts.
 many() {
     took "100 cold ssh" cold_sshds 100
@@ -173,6 +237,13 @@ for part; do
         look) turns "$runs" look ;;
         setting) turns "$runs" setting ;;
         rolling) turns $((runs / 3)) rolling ;;
+        changes)
+            for whose in old new; do
+                of "$whose"
+                cluster
+                changes
+            done
+            ;;
         many)
             turns $((runs / 3)) many many_targets
             no_sshds

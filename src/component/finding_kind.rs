@@ -20,7 +20,7 @@ pub enum Ends {
     ByRun,
     /// The cluster itself, after a while.
     ByItself,
-    /// No run and no waiting: a gate over everything goes on with it, and it is told at the end.
+    /// Neither `apply` nor waiting. Health checks that select all findings do not wait for it, and the run reports it at the end.
     Never,
 }
 

@@ -1,4 +1,4 @@
-//! Whether the kernel has the rules that lie on a host.
+//! Checks that the installed nftables rules are loaded in the kernel.
 
 use crate::component::{Ends, FindingKind};
 use crate::health::{Closed, Evidence, Finding, Scope, Told};

@@ -85,8 +85,8 @@ fn dead_peers(answers: &Answers<'_>) -> Option<Finding> {
     })
 }
 
-/// Sessions that are open say nothing of new ones: a server may let nobody in any more while its manager is content. A look that asks nothing of
-/// the database asks it of its backups.
+/// Checks that each server accepts new connections. It may reject them while Patroni's open session still works. Without the database
+/// query, the backup query shows whether logins work.
 fn open(cluster: &Cluster, answers: &Answers<'_>, leader: Option<&NodeName>) -> Option<Finding> {
     const ID: &str = "postgresql.sessions";
     let asked: BTreeMap<&NodeName, &Told<Database>> = answers
