@@ -1,7 +1,7 @@
 //! Builds the questions for the hosts and judges the answers, by what each component knows; `observe` sends them. Pure. The gates inside
 //! `apply` use it too.
 //!
-//! [`question`] is what a host is asked; [`judge`] turns all answers into findings. A host that did not answer is a finding
+//! [`judge`] turns the results of the health queries into findings. A host that did not answer is a finding
 //! of its own and never counts as "absent".
 
 mod cause;
