@@ -107,7 +107,9 @@ def resume(request: PatroniRequest) -> None:
 
     for remaining in reversed(range(10)):
         try:
-            send(request, "PATCH", "/config", {"pause": None})
+            response = send(request, "PATCH", "/config", {"pause": None})
+            if response["status"] != 200:
+                raise OSError(f"HTTP status {response['status']}: {response['body']}")
             break
         except OSError:
             if not remaining:

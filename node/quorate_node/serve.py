@@ -90,7 +90,8 @@ def respond(envelope: Envelope, payload: bytes) -> tuple[Response, bytes]:
             return {"shell": result}, output
         return dispatch(request), b""
     except Exception as error:
-        return {"failed": {"message": describe(error)}}, b""
+        path = error.filename if isinstance(error, OSError) else None
+        return {"failed": {"message": f"{path}: {describe(error)}" if path else describe(error)}}, b""
 
 
 class Server:

@@ -12,7 +12,7 @@ use crate::health::{Answers, ClusterState, Doing, Evidence, Finding, Probe};
 use crate::message::Phrase;
 use crate::platform::Platform;
 
-/// What a component installs on a node.
+/// The packages, files and services of a component.
 pub trait Render: Sync {
     /// Returns the component's packages, accounts, files and services on a node.
     ///

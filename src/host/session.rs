@@ -17,13 +17,13 @@ use super::sudo::Root;
 use super::{Command, HostError, Output};
 use crate::message::{Message, msg};
 
-/// How long a session is waited for that sshd refuses: others of the same connection end meanwhile, unless all are held.
+/// How long to wait for a free session if sshd refuses another one (`MaxSessions`).
 const SESSION_LIMIT: Duration = Duration::from_secs(15);
 
-/// How long the end of a held process is waited for.
+/// How long to wait for a held script to exit.
 const RELEASE_LIMIT: Duration = Duration::from_secs(10);
 
-/// An error with its causes, in one line.
+/// Formats an error and its causes as one line.
 fn chain(error: &dyn std::error::Error) -> String {
     let mut text = error.to_string();
     let mut source = error.source();
@@ -40,14 +40,14 @@ async fn read_at_most(from: &mut (impl AsyncRead + Unpin), into: &mut Vec<u8>, m
     if read as u64 > most { Err(ErrorKind::FileTooLarge.into()) } else { Ok(()) }
 }
 
-/// The same for an answer; returns when its program began.
+/// As [`read_at_most`], for the standard output. Returns the time at which the script started.
 async fn read_answer(
     from: &mut ChildStdout,
     into: &mut Vec<u8>,
     framed: &Framed,
     most: u64,
 ) -> std::io::Result<SystemTime> {
-    // Whatever a login prints before is short, or no answer comes at all.
+    // The start marker follows the output of the login shell, which is normally short.
     while into.len() < 1 << 16 && !framed.began(into) && from.read_buf(into).await? > 0 {}
     let began = SystemTime::now();
     read_at_most(from, into, most.saturating_sub(into.len() as u64)).await.map(|()| began)
@@ -70,8 +70,8 @@ pub(super) struct Sessions {
 }
 
 impl Sessions {
-    /// Starts a framed program as root; 0 `seconds` are without a limit there. Where sshd allows few sessions on a connection, one is waited
-    /// for until another has ended.
+    /// Starts a framed script as root. If `seconds` is 0, the host does not limit its time. If sshd refuses the session, this waits
+    /// until another session has ended.
     pub(super) async fn start(&self, framed: &Framed, step: &Message, seconds: u64) -> Result<Started, HostError> {
         let (host, step, seconds) = (self.host.clone(), step.clone(), seconds.to_string());
         let until = tokio::time::Instant::now() + SESSION_LIMIT;
@@ -110,7 +110,7 @@ impl Sessions {
         let (mut stdout, mut stderr) = (Vec::new(), Vec::new());
         let flood = || HostError::Flood { host: self.host.clone(), step: command.step.clone(), most: command.most };
         let send = async {
-            // A program that ends early closes its input; its answer says why, so a broken pipe is no error here.
+            // A script that exits early closes its input, and its output says why. A broken pipe is therefore ignored.
             let _ = to.write_all(&framed.head).await;
             let _ = to.write_all(&command.stdin).await;
             if !command.watched {
@@ -120,7 +120,7 @@ impl Sessions {
             Some(to)
         };
         let exchange = async {
-            // The first that fails ends the others: a flood is not read to its end.
+            // The first error cancels the other transfers, so that excessive output is not read to its end.
             let send = async { Ok(send.await) };
             let all = tokio::try_join!(
                 send,
@@ -129,7 +129,7 @@ impl Sessions {
             );
             all.map(|(_, began, ())| began)
         };
-        // The host kills the program at the limit; this one is for a host that no longer answers at all.
+        // The host kills the script at its timeout. This limit is for a host that no longer responds.
         let limit = command.timeout + Duration::from_secs(15);
         let exchanged = tokio::time::timeout(limit, exchange).await;
         let timed_out =
@@ -155,7 +155,7 @@ impl Sessions {
         }
     }
 
-    /// Starts what goes on after its answer. It has no limit there but the heartbeat; the script bounds its own waiting.
+    /// Starts a script that keeps running after its result, until the heartbeat stops. The script must limit its own waits.
     pub(super) async fn hold(&self, command: &Command) -> Result<(Output, Option<Box<dyn Held>>), HostError> {
         let framed = Framed::held(command)?;
         let lost = || HostError::Lost { host: self.host.clone(), step: command.step.clone() };
@@ -164,7 +164,7 @@ impl Sessions {
         let _ = to.write_all(&command.stdin).await;
         let heart = to.into_owned_fd().and_then(|pipe| Heart::start(pipe, BEAT)).map_err(|_| lost())?;
         let (mut stdout, mut stderr) = (Vec::new(), Vec::new());
-        // Whole as soon as its last mark is there: this program does not end then.
+        // The output is complete at the end marker, although the script keeps running.
         let read = async {
             while stdout.len() as u64 <= command.most && from.read_buf(&mut stdout).await.is_ok_and(|read| read > 0) {
                 if let Some(output) = framed.answer(stdout.clone(), Vec::new()) {
@@ -173,7 +173,7 @@ impl Sessions {
             }
             None
         };
-        // What it says beside is collected, but its end is not the answer's.
+        // The standard error is collected, but its end does not end the wait.
         let collect = async {
             let _ = read_at_most(&mut errors, &mut stderr, command.most).await;
             std::future::pending::<()>().await;
@@ -206,7 +206,7 @@ impl Sessions {
     }
 }
 
-/// A held process behind ssh. Dropped, it takes heartbeat, input and channel with it.
+/// A held script. Dropping it stops the heartbeat and closes the session.
 struct SshHeld {
     heart: Heart,
     child: Remote,
@@ -224,14 +224,14 @@ impl Held for SshHeld {
                 let _ = tokio::join!(from.read_to_end(&mut rest), errors.read_to_end(&mut said));
                 let _ = child.wait().await;
             };
-            // A line that broke meanwhile gives no end; the host ends it by itself.
+            // If the connection is lost, no exit is reported, and the script exits when it misses the heartbeat.
             let _ = tokio::time::timeout(RELEASE_LIMIT, end).await;
         })
     }
 }
 
-/// Why a command did not even begin, if the host said so: sudo refused, or the login has no shell that would run it.
-/// `None` when the connection broke (255 is ssh's own code) or time ran out.
+/// Returns why a script did not start: sudo refused, or the login has no usable shell.
+/// `None` if the connection was lost (ssh exits with 255) or the script timed out.
 async fn kept_out(transport: &Sessions, code: Option<i32>, stdout: &[u8], stderr: &[u8]) -> Option<HostError> {
     let said = String::from_utf8_lossy(stderr);
     let host = transport.host.clone();

@@ -52,7 +52,7 @@ pub struct CertificateValidation {
 /// A file that may contain a certificate.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CertificateFile {
-    /// What the certificate is used for.
+    /// The purpose of the certificate.
     pub purpose: String,
     /// The path.
     pub path: String,
