@@ -159,7 +159,8 @@ pub(super) fn run(stage: &mut Stage) {
     let new = sums(stage);
     assert!(ends[0] - from > 300_000, "the file is not seen in the bytes {from} to {ends:?}");
 
-    let mut cuts = vec![Cut::Behind(from + 1), Cut::Behind(u64::midpoint(from, ends[0]))];
+    // The first large piece is the node program. The other two cuts are in the file.
+    let mut cuts = vec![Cut::Behind(from + 1), Cut::Behind(ends[0] - 290_000), Cut::Behind(ends[0] - 150_000)];
     cuts.extend(ends.iter().flat_map(|end| [Cut::Behind(end - 1), Cut::Deaf(*end)]));
     let mut letter = 'b';
     for cut in cuts {
