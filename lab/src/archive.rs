@@ -3,6 +3,8 @@
 use std::fs;
 use std::path::Path;
 
+use quorate::message::msg;
+
 use super::error::{FileOperation, file};
 use super::spec::Suite;
 use super::{Error, program};
@@ -40,7 +42,9 @@ impl Archive {
                 _ => {}
             }
         }
-        Self::choose(&sources).ok_or(Error::NoArchive)
+        Self::choose(&sources).ok_or_else(|| {
+            Error(msg!("no apt source in /etc/apt is a Debian mirror; name a mirror with `--archive URL`"))
+        })
     }
 
     /// The first source that is a Debian release, and the first that is one's security suite.
@@ -59,7 +63,7 @@ impl Archive {
 
     /// The guest's apt sources in one-line format: the release, and its updates and security suites as far as they answer.
     /// What does not answer is reported to `left_out`.
-    pub(super) fn sources(&self, suite: Suite, left_out: &dyn Fn(String)) -> Result<Vec<String>, Error> {
+    pub(super) fn sources(&self, suite: Suite, left_out: &dyn Fn(&str)) -> Result<Vec<String>, Error> {
         let release = suite.as_str();
         let scratch = tempfile::tempdir().map_err(file(FileOperation::CreateIn, std::env::temp_dir()))?;
         let downloaded = scratch.path().join("InRelease");
@@ -75,7 +79,7 @@ impl Archive {
             if program::succeeds("/usr/lib/apt/apt-helper", &arguments) {
                 lines.push(format!("deb {root} {suite} main"));
             } else {
-                left_out(suite);
+                left_out(&suite);
             }
         }
         Ok(lines)

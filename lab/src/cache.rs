@@ -9,11 +9,13 @@ use std::time::Duration;
 
 use sha2::{Digest, Sha256};
 
+use quorate::message::{Message, msg};
+
 use super::error::{FileOperation, file};
 use super::like::Like;
 use super::lock::Lock;
 use super::spec::{Suite, all_labs};
-use super::{Error, Event, files, repository, seal, ubuntu, wait};
+use super::{Error, files, repository, seal, ubuntu, wait};
 
 /// Where images and repositories are kept.
 const CACHE: &str = "/var/cache/quorate/lab";
@@ -24,7 +26,7 @@ const BUILD_LIMIT: Duration = Duration::from_secs(15 * 60);
 pub(super) fn ensure(
     kind: &str,
     key: &str,
-    event: &(dyn Fn(&Event) + Sync),
+    event: &(dyn Fn(Message) + Sync),
     build: &dyn Fn(&Path) -> Result<(), Error>,
 ) -> Result<PathBuf, Error> {
     let folder = Path::new(CACHE).join(kind);
@@ -35,9 +37,12 @@ pub(super) fn ensure(
         if seal::holds(&whole)? {
             return Ok(whole);
         }
-        event(&Event::SealBroken { kind: kind.to_owned() });
+        event(msg!("rebuilding the cached {kind}, because it was modified"));
         if in_use().contains(&whole) {
-            return Err(Error::SealBroken { path: whole });
+            return Err(Error(msg!(
+                "{path} was modified after it was built, and existing labs use it; remove them with `quorate lab down --name NAME`, then run this command again to rebuild it",
+                path = whole.display()
+            )));
         }
     }
     remove_unused(&folder)?;
@@ -88,14 +93,14 @@ pub(super) fn clear(image: &Path) -> Result<(), Error> {
 }
 
 /// One build at a time per kind: a second command waits for what the first one builds.
-fn build_lock(folder: &Path, event: &dyn Fn(&Event)) -> Result<Lock, Error> {
+fn build_lock(folder: &Path, event: &dyn Fn(Message)) -> Result<Lock, Error> {
     let path = folder.join(".lock");
     if let Some(lock) = Lock::try_take(&path)? {
         return Ok(lock);
     }
-    event(&Event::WaitingForImage);
+    event(msg!("waiting for another lab command that is building an image or a repository"));
     let taken = wait::until(BUILD_LIMIT, Duration::from_millis(250), || Lock::try_take(&path).transpose());
-    taken.unwrap_or(Err(Error::Locked { path }))
+    taken.unwrap_or_else(|| Err(Error::locked(&path)))
 }
 
 /// What labs stand on.

@@ -9,6 +9,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use quorate::message::msg;
+
 use super::error::{FileOperation, file};
 use super::process::Process;
 use super::spec::LabName;
@@ -114,7 +116,10 @@ pub(super) fn end(name: &LabName, node: Option<&str>, others: &dyn Fn() -> Vec<P
         return Ok(any);
     }
     let pids = left().iter().map(|process| process.pid.to_string()).collect::<Vec<_>>();
-    Err(Error::Undead { name: name.to_string(), count: pids.len(), pids: pids.join(", ") })
+    Err(Error(msg!(
+        "processes of lab `{name}` did not exit after SIGKILL ({pids}); run `quorate lab down --name {name}` again",
+        pids = pids.join(", ")
+    )))
 }
 
 /// Removes a lab's groups (or those of one of its hosts), which must be empty; whether there were any.

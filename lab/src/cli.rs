@@ -7,9 +7,10 @@ use std::time::Duration;
 
 use anyhow::Result;
 use clap::{Args, Subcommand, ValueEnum};
+use quorate::message::Message;
 use quorate::report::{JsonLines, Style};
 
-use crate::{self as lab, Event, LabName, Like, Rhel, Suite, Ubuntu, UpRequest};
+use crate::{self as lab, LabName, Like, Rhel, Suite, Ubuntu, UpRequest};
 
 /// A command of the lab.
 #[derive(Debug, Subcommand)]
@@ -107,7 +108,7 @@ pub(crate) struct Up {
     lab: Name,
     /// Debian release of the hosts [default: trixie]
     #[arg(long, value_enum)]
-    suite: Option<SuiteArgument>,
+    suite: Option<Suite>,
     /// Simulate another system on Debian hosts
     #[arg(long, value_enum, conflicts_with = "suite")]
     like: Option<LikeArgument>,
@@ -123,17 +124,6 @@ pub(crate) struct Up {
     /// Skip fsync on new hosts; their data can be lost if this machine crashes
     #[arg(long)]
     volatile: bool,
-}
-
-/// A Debian release, as written on the command line.
-#[derive(Debug, Clone, Copy, ValueEnum)]
-enum SuiteArgument {
-    /// Debian 13, PostgreSQL 17
-    Trixie,
-    /// Debian 12, PostgreSQL 15
-    Bookworm,
-    /// Debian 11, PostgreSQL 13
-    Bullseye,
 }
 
 /// Another system's look, as written on the command line.
@@ -160,23 +150,13 @@ impl From<LikeArgument> for Like {
     }
 }
 
-impl From<SuiteArgument> for Suite {
-    fn from(suite: SuiteArgument) -> Self {
-        match suite {
-            SuiteArgument::Trixie => Self::Trixie,
-            SuiteArgument::Bookworm => Self::Bookworm,
-            SuiteArgument::Bullseye => Self::Bullseye,
-        }
-    }
-}
-
 /// Runs a command to its end. With `json`, it prints a `result` record that names the lab.
 pub(crate) fn run(command: LabCommand, json: bool, style: Style) -> Result<()> {
     // A closed standard error is no reason to stop the work.
-    let progress = |event: &Event| drop(writeln!(io::stderr(), "{}", style.translate(event)));
+    let progress = |event: Message| drop(writeln!(io::stderr(), "{}", style.translate(event)));
     let (command, name) = match command {
         LabCommand::Up(Up { lab, suite, like, nodes, archive, only, volatile }) => {
-            let (suite, like) = (suite.map(Suite::from), like.map(Like::from));
+            let like = like.map(Like::from);
             lab::up(&UpRequest { name: lab.name.clone(), suite, like, nodes, archive, only, volatile }, &progress)?;
             ("lab up", lab.name)
         }

@@ -7,28 +7,40 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 
+use quorate::message::{Message, msg};
+
 use super::error::{FileOperation, file};
 use super::lock::Lock;
 use super::ps::{self, HostState};
 use super::spec::{Lab, LabName, RECORD, copies_of, node_folder};
-use super::{Error, Event, files, machine, network};
+use super::{Error, files, machine, network};
 
 /// Makes a lab of the name `to` as it is a copy of the lab `from`. Fails if hosts of `from` run, or if there is a lab `to`.
-pub fn copy(from: &LabName, to: &LabName, event: &dyn Fn(&Event)) -> Result<(), Error> {
+pub fn copy(from: &LabName, to: &LabName, event: &dyn Fn(Message)) -> Result<(), Error> {
     machine::need_root()?;
     let base = Lab::load(from)?;
+    let exists = || {
+        Error(msg!(
+            "lab `{name}` already exists; choose another name, or remove it with `quorate lab down --name {name}`",
+            name = to
+        ))
+    };
     // Before the locks: a lab that is copied to its own name would wait for itself.
     if to.folder().exists() {
-        return Err(Error::Exists { name: to.to_string() });
+        return Err(exists());
     }
     let _locks = [Lock::take(&to.lock_file())?, Lock::wait(&from.lock_file())?];
     let running = base.nodes.iter().filter(|node| ps::status(&base, node).state != HostState::Down);
     let running: Vec<&str> = running.map(|node| node.name.as_str()).collect();
     if !running.is_empty() {
-        return Err(Error::StillRuns { name: from.to_string(), nodes: running.join(", ") });
+        return Err(Error(msg!(
+            "cannot copy lab `{name}` while its hosts are running ({nodes}); shut them down with `quorate lab stop --name {name}`",
+            name = from,
+            nodes = running.join(", ")
+        )));
     }
     if to.folder().exists() {
-        return Err(Error::Exists { name: to.to_string() });
+        return Err(exists());
     }
     let folder = to.copied_folder();
     files::remove_folder(&folder)?;
@@ -44,7 +56,7 @@ pub fn copy(from: &LabName, to: &LabName, event: &dyn Fn(&Event)) -> Result<(), 
     let copy = Lab { name: to.clone(), uplink: network::choose_uplink(to)?, base: Some(from.clone()), ..base };
     copy.save_in(&folder)?;
     fs::rename(&folder, to.folder()).map_err(file(FileOperation::Rename, &folder))?;
-    event(&Event::Copied { from: from.to_string(), to: to.to_string() });
+    event(msg!("copied lab `{from}` to `{to}`; boot the copy with `quorate lab up --name {to}`"));
     Ok(())
 }
 
@@ -54,7 +66,10 @@ pub(super) fn refuse_copied(name: &LabName) -> Result<(), Error> {
     if copies.is_empty() {
         return Ok(());
     }
-    Err(Error::HasCopies { name: name.to_string(), copies: copies.join(", ") })
+    Err(Error(msg!(
+        "lab `{name}` cannot be changed, because its copies {copies} share its files; remove them first with `quorate lab down --name NAME`",
+        copies = copies.join(", ")
+    )))
 }
 
 /// Copies the files of a folder that are the lab's: keys, inventory, secrets, marks. What tells of processes and the record stay.

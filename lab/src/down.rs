@@ -7,16 +7,16 @@ use super::error::{FileOperation, file};
 use super::lock::Lock;
 use super::process;
 use super::spec::{LabName, all_labs, labs_folder};
-use super::{Error, Event, cache, cgroup, files, machine, network};
+use super::{Error, cache, cgroup, files, machine, network};
 
 /// Takes a lab down; with `purge` also the images that no other lab stands on.
-pub fn down(name: &LabName, purge: bool, event: &dyn Fn(&Event)) -> Result<(), Error> {
+pub fn down(name: &LabName, purge: bool, event: &dyn Fn(Message)) -> Result<(), Error> {
     machine::need_root()?;
     let mut removed = false;
     let mut told = |there: bool, what: Message| {
         if there {
             removed = true;
-            event(&Event::Removed { what });
+            event(msg!("removed {resource}", resource = what));
         }
     };
     if labs_folder().is_dir() {
@@ -41,7 +41,7 @@ pub fn down(name: &LabName, purge: bool, event: &dyn Fn(&Event)) -> Result<(), E
         let _ = std::fs::remove_dir(labs_folder());
     }
     if !removed {
-        event(&Event::NothingThere { name: name.to_string() });
+        event(msg!("lab `{name}` does not exist: nothing to remove"));
     }
     Ok(())
 }

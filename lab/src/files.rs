@@ -5,6 +5,8 @@ use std::io::Write;
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt, PermissionsExt};
 use std::path::Path;
 
+use quorate::message::msg;
+
 use super::Error;
 use super::error::{FileOperation, file};
 
@@ -41,7 +43,10 @@ pub(super) fn read(path: &Path) -> Result<Option<String>, Error> {
 /// Removes a folder and all below it, if it exists and nothing is mounted there.
 pub(super) fn remove_folder(path: &Path) -> Result<(), Error> {
     if let Some(path) = mounts_below(path)?.into_iter().next() {
-        return Err(Error::StillMounted { path });
+        return Err(Error(msg!(
+            "{path} is still mounted; unmount it and run `quorate lab down` again",
+            path = path.display()
+        )));
     }
     match fs::remove_dir_all(path) {
         Err(error) if error.kind() != std::io::ErrorKind::NotFound => Err(file(FileOperation::Remove, path)(error)),

@@ -6,12 +6,12 @@
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
-use quorate::message::phrase;
+use quorate::message::{Message, msg, phrase};
 
 use super::archive::Archive;
 use super::like::{Like, Rhel};
 use super::spec::Suite;
-use super::{Error, Event, cache, el, program};
+use super::{Error, cache, el, program, wait};
 
 /// What a plain Debian server has and the product meets; no python3: hosts are bare.
 const PACKAGES: &str = "systemd,systemd-sysv,dbus,openssh-server,sudo,iproute2,iputils-ping,procps,netbase,nftables,tzdata,\
@@ -32,7 +32,7 @@ struct Recipe {
 }
 
 /// The image of a release, built if it isn't there.
-pub(super) fn of_release(suite: Suite, archive: &Archive, event: &(dyn Fn(&Event) + Sync)) -> Result<PathBuf, Error> {
+pub(super) fn of_release(suite: Suite, archive: &Archive, event: &(dyn Fn(Message) + Sync)) -> Result<PathBuf, Error> {
     let key = cache::key(&[suite.as_str(), PACKAGES, CUSTOMIZE, &archive.root, &archive.security]);
     let options = vec![format!("--customize-hook={CUSTOMIZE}")];
     let recipe = Recipe { name: suite.as_str(), suite, packages: PACKAGES.to_owned(), options, look: None };
@@ -40,7 +40,7 @@ pub(super) fn of_release(suite: Suite, archive: &Archive, event: &(dyn Fn(&Event
 }
 
 /// The image of what looks like another system, built if it isn't there.
-pub(super) fn of_look(like: Like, archive: &Archive, event: &(dyn Fn(&Event) + Sync)) -> Result<PathBuf, Error> {
+pub(super) fn of_look(like: Like, archive: &Archive, event: &(dyn Fn(Message) + Sync)) -> Result<PathBuf, Error> {
     // Simulated Ubuntu is a layer over the plain image.
     let Like::Rhel(release) = like else { return of_release(like.suite(), archive, event) };
     let packages = el::packages(release);
@@ -58,22 +58,28 @@ pub(super) fn of_look(like: Like, archive: &Archive, event: &(dyn Fn(&Event) + S
 }
 
 /// The image of a recipe, built if it isn't there.
-fn ensure(recipe: &Recipe, key: &str, archive: &Archive, event: &(dyn Fn(&Event) + Sync)) -> Result<PathBuf, Error> {
+fn ensure(recipe: &Recipe, key: &str, archive: &Archive, event: &(dyn Fn(Message) + Sync)) -> Result<PathBuf, Error> {
     cache::ensure(recipe.name, key, event, &|building| {
         let start = Instant::now();
-        let name = recipe.name.to_owned();
-        event(&Event::BuildingImage { suite: name.clone(), archive: archive.root.clone() });
-        let sources = archive.sources(recipe.suite, &|suite| event(&Event::SuiteLeftOut { suite }))?;
+        let left_out = |suite: &str| {
+            event(msg!("the mirror does not provide {suite}-updates or {suite}-security; continuing without them"))
+        };
+        event(msg!(
+            "building the {suite} image from {archive} (only once; takes about a minute)",
+            suite = recipe.name,
+            archive = archive.root
+        ));
+        let sources = archive.sources(recipe.suite, &left_out)?;
         if let Err(error) = build(recipe, &sources, building) {
             cache::clear(building)?;
             // A suite may answer and still be incomplete; the release alone is enough.
             if sources.len() == 1 {
                 return Err(error);
             }
-            event(&Event::SuiteLeftOut { suite: recipe.suite.as_str().to_owned() });
+            left_out(recipe.suite.as_str());
             build(recipe, &sources[..1], building)?;
         }
-        event(&Event::ImageBuilt { suite: name, took: start.elapsed() });
+        event(msg!("{suite} image built in {seconds} s", suite = recipe.name, seconds = wait::seconds_since(start)));
         Ok(())
     })
 }

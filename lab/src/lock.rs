@@ -54,12 +54,12 @@ impl Lock {
     /// Takes the lock as soon as it is free; for what others hold only for a moment.
     pub(super) fn wait(path: &Path) -> Result<Self, Error> {
         let taken = wait::until(MOMENT, Duration::from_millis(50), || Self::try_take(path).transpose());
-        taken.unwrap_or_else(|| Err(Error::Locked { path: path.to_owned() }))
+        taken.unwrap_or_else(|| Err(Error::locked(path)))
     }
 
     /// Takes the lock, or says who has it.
     pub(super) fn take(path: &Path) -> Result<Self, Error> {
-        Self::try_take(path)?.ok_or_else(|| Error::Locked { path: path.to_owned() })
+        Self::try_take(path)?.ok_or_else(|| Error::locked(path))
     }
 }
 

@@ -2,9 +2,9 @@
 
 use std::path::Path;
 
-use quorate::message::phrase;
+use quorate::message::{Message, msg, phrase};
 
-use super::{Error, Event, program};
+use super::{Error, program};
 
 /// The programs the lab runs, and the Debian packages that hold them.
 const PROGRAMS: [(&str, &str); 9] = [
@@ -24,7 +24,11 @@ const SERVER_PROGRAMS: [(&str, &str); 2] = [("python3", "python3"), ("unshare", 
 
 /// Refuses anyone but root.
 pub(super) fn need_root() -> Result<(), Error> {
-    if rustix::process::geteuid().is_root() { Ok(()) } else { Err(Error::NotRoot) }
+    if rustix::process::geteuid().is_root() {
+        Ok(())
+    } else {
+        Err(Error(msg!("the lab needs root to create namespaces, mounts and cgroups; run the command again with sudo")))
+    }
 }
 
 /// Lets enough hosts boot: each systemd watches files, and the kernel's 128 watchers for root are used up by some seven labs.
@@ -38,7 +42,7 @@ pub(super) fn make_room() {
 }
 
 /// Installs what is missing, saying what.
-pub(super) fn need_programs(server: bool, event: &(dyn Fn(&Event) + Sync)) -> Result<(), Error> {
+pub(super) fn need_programs(server: bool, event: &(dyn Fn(Message) + Sync)) -> Result<(), Error> {
     let more: &[_] = if server { &SERVER_PROGRAMS } else { &[] };
     let missing: Vec<_> = PROGRAMS.iter().chain(more).filter(|(name, _)| !on_path(name)).collect();
     if missing.is_empty() {
@@ -53,9 +57,12 @@ pub(super) fn need_programs(server: bool, event: &(dyn Fn(&Event) + Sync)) -> Re
     }
     if !on_path("apt-get") {
         let programs = missing.iter().map(|(name, _)| *name).collect::<Vec<_>>().join(", ");
-        return Err(Error::NoApt { programs, packages: packages.join(" ") });
+        return Err(Error(msg!(
+            "this machine lacks {programs} and has no apt-get; install the packages {packages} and try again",
+            packages = packages.join(" ")
+        )));
     }
-    event(&Event::Installing { packages: packages.clone() });
+    event(msg!("installing missing packages on this machine: {packages}", packages = packages.join(" ")));
     let mut install = vec!["install", "-y", "--no-install-recommends", "-o", "DPkg::Lock::Timeout=120"];
     install.extend(packages.iter().map(String::as_str));
     if !program::succeeds("apt-get", &install) {

@@ -3,7 +3,7 @@
 //! A host is a booted system container (its own systemd, sshd, network namespace and cgroup) over a shared base image.
 //! All hosts of a lab hang on a bridge inside the lab's own network namespace, so that labs may use the same addresses,
 //! and nothing can leave for those addresses when a lab is down. [`up`](fn@up) makes a lab or repairs it, [`down`](fn@down)
-//! removes all of it; both may be interrupted anywhere and run again. Only this file and `cli` print: progress is [`Event`].
+//! removes all of it; both may be interrupted anywhere and run again. Only this file and `cli` print: the others report progress as messages.
 
 mod archive;
 mod cache;
@@ -13,7 +13,6 @@ mod copy;
 mod down;
 mod el;
 mod error;
-mod event;
 mod files;
 mod guest;
 mod image;
@@ -50,7 +49,6 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit, umask};
 pub use copy::copy;
 pub use down::down;
 pub use error::{Error, FileOperation};
-pub use event::Event;
 pub use like::{Like, Rhel, Ubuntu};
 pub use ps::{HostState, HostStatus, ps};
 pub use relay::relay;

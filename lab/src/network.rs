@@ -6,7 +6,7 @@ use std::fs;
 use std::net::Ipv4Addr;
 use std::path::Path;
 
-use quorate::message::phrase;
+use quorate::message::{msg, phrase};
 
 use super::error::{FileOperation, file};
 use super::lock::Lock;
@@ -111,7 +111,7 @@ pub(super) fn choose_uplink(name: &LabName) -> Result<Ipv4Addr, Error> {
     taken.extend(networks(&ip(&["-4", "route", "show", "table", "all"])?));
     taken.extend(all_labs().iter().filter(|lab| lab.name != *name).map(|lab| (lab.uplink, 30)));
     let start = u32::from_str_radix(&name.short(), 16).unwrap_or_default();
-    free_uplink(start, &taken).ok_or(Error::NoUplink)
+    free_uplink(start, &taken).ok_or_else(|| Error(msg!("no network is free for the lab's uplink: this machine already has routes to 10.213.0.0/16, 172.29.0.0/16 and 198.19.0.0/16")))
 }
 
 /// The first network of four addresses, from `start` on, that meets none of the taken ones.

@@ -4,7 +4,7 @@ use std::ffi::OsStr;
 use std::io::Write;
 use std::process::{Command, Output, Stdio};
 
-use quorate::message::Phrase;
+use quorate::message::{Phrase, msg};
 
 use super::Error;
 
@@ -52,11 +52,8 @@ pub(super) fn last_lines(text: &str) -> String {
 
 /// Turns what became of a program into its output or an error.
 pub(super) fn finish(what: Phrase, command: &Command, output: std::io::Result<Output>) -> Result<String, Error> {
-    let failure = |status: String, output: &str| Error::Program {
-        what,
-        command: shown(command),
-        status,
-        output: last_lines(output),
+    let failure = |status: String, output: &str| {
+        Error::with_output(msg!("{what} failed: `{command}` ({status})", command = shown(command)), output)
     };
     match output {
         Ok(output) if output.status.success() => Ok(String::from_utf8_lossy(&output.stdout).into_owned()),

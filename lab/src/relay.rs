@@ -9,6 +9,8 @@ use std::os::unix::process::CommandExt;
 use std::process::Command;
 use std::time::Duration;
 
+use quorate::message::msg;
+
 use super::spec::LabName;
 use super::{Error, machine, ssh};
 
@@ -20,10 +22,15 @@ const CONNECT_LIMIT: Duration = Duration::from_secs(5);
 pub fn relay(name: &LabName, host: Ipv4Addr, port: u16) -> Result<(), Error> {
     machine::need_root()?;
     let namespace = name.namespace_file();
-    let Ok(wanted) = fs::metadata(&namespace) else { return Err(Error::NoLab { name: name.to_string() }) };
+    let Ok(wanted) = fs::metadata(&namespace) else { return Err(Error::no_lab(name)) };
     let inside =
         fs::metadata("/proc/self/ns/net").is_ok_and(|own| own.ino() == wanted.ino() && own.dev() == wanted.dev());
-    let failed = |source| Error::Relay { lab: name.to_string(), host: host.to_string(), port, source };
+    let failed = |source: io::Error| {
+        Error(msg!(
+            "could not connect to {host}:{port} in lab `{lab}` ({source}); check with `quorate lab ps --name {lab}` that the host is running",
+            lab = name
+        ))
+    };
     if !inside {
         // A process can't change its own namespace without unsafe code: start again inside it.
         let mut command = Command::new("nsenter");

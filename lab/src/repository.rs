@@ -5,12 +5,12 @@
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
-use quorate::message::phrase;
+use quorate::message::{Message, msg, phrase};
 
 use super::archive::Archive;
 use super::error::{FileOperation, file};
 use super::like::{Like, Ubuntu};
-use super::{Error, Event, cache, el, files, program, ubuntu};
+use super::{Error, cache, el, files, program, ubuntu, wait};
 
 /// The kind of thing it is in the cache.
 pub(super) fn kind(like: Like) -> String {
@@ -33,7 +33,7 @@ pub(super) fn ensure(
     like: Like,
     image: &Path,
     archive: &Archive,
-    event: &(dyn Fn(&Event) + Sync),
+    event: &(dyn Fn(Message) + Sync),
 ) -> Result<PathBuf, Error> {
     let image_name = image.to_string_lossy();
     let mut parts = vec![like.as_str(), &*image_name, el::SERVER.1];
@@ -55,9 +55,13 @@ pub(super) fn ensure(
             Like::Ubuntu(release) => ubuntu::arguments(release, event)?,
         };
         let start = Instant::now();
-        event(&Event::BuildingRepository { like: like.as_str().to_owned() });
+        event(msg!("building the {like} package repository (only once; takes about a minute)", like = like.as_str()));
         build(scripts, &arguments, image, building)?;
-        event(&Event::RepositoryBuilt { like: like.as_str().to_owned(), took: start.elapsed() });
+        event(msg!(
+            "{like} package repository built in {seconds} s",
+            like = like.as_str(),
+            seconds = wait::seconds_since(start)
+        ));
         Ok(())
     })
 }

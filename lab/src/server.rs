@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::{Duration, Instant};
 
-use quorate::message::phrase;
+use quorate::message::{msg, phrase};
 
 use super::error::{FileOperation, file};
 use super::process::Process;
@@ -50,7 +50,13 @@ pub(super) fn ensure(lab: &Lab) -> Result<bool, Error> {
         return Ok(true);
     }
     let output = std::fs::read(&log).unwrap_or_default();
-    Err(Error::NoServer { log, output: program::last_lines(&String::from_utf8_lossy(&output)) })
+    Err(Error::with_output(
+        msg!(
+            "the lab's package repository server does not respond; run `quorate lab up` again, or see its log {log}",
+            log = log.display()
+        ),
+        &String::from_utf8_lossy(&output),
+    ))
 }
 
 /// Starts the supervisor in the background.

@@ -8,6 +8,8 @@ use std::str::FromStr;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
+use quorate::message::msg;
+
 use super::like::Like;
 use super::{Error, files};
 
@@ -28,7 +30,14 @@ impl FromStr for LabName {
     fn from_str(text: &str) -> Result<Self, Error> {
         let fits = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-';
         let good = text.len() <= 20 && text.starts_with(|c: char| c.is_ascii_lowercase()) && text.chars().all(fits);
-        if good { Ok(Self(text.to_owned())) } else { Err(Error::BadName { name: text.to_owned() }) }
+        if good {
+            Ok(Self(text.to_owned()))
+        } else {
+            Err(Error(msg!(
+                "invalid lab name {name}: use 1 to 20 lower-case letters, digits and hyphens, and start with a letter",
+                name = format!("{text:?}")
+            )))
+        }
     }
 }
 
@@ -83,14 +92,14 @@ pub(super) fn labs_folder() -> PathBuf {
 }
 
 /// A Debian release that hosts can run.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, clap::ValueEnum)]
 #[serde(rename_all = "lowercase")]
 pub enum Suite {
-    /// Debian 13, PostgreSQL 17.
+    /// Debian 13, PostgreSQL 17
     Trixie,
-    /// Debian 12, PostgreSQL 15.
+    /// Debian 12, PostgreSQL 15
     Bookworm,
-    /// Debian 11, PostgreSQL 13.
+    /// Debian 11, PostgreSQL 13
     Bullseye,
 }
 
@@ -151,7 +160,7 @@ impl Lab {
     /// The nodes of a lab of this size.
     pub(super) fn default_nodes(count: usize) -> Result<Vec<LabNode>, Error> {
         if count == 0 || count > NODE_BYTES.len() {
-            return Err(Error::BadNodes { nodes: count });
+            return Err(Error(msg!("a lab must have 1 to 9 nodes, not {nodes}", nodes = count)));
         }
         let nodes = (1..).zip(NODE_BYTES).take(count);
         Ok(nodes.map(|(number, byte)| LabNode { name: format!("db{number:02}"), address: address(byte) }).collect())
@@ -172,12 +181,12 @@ impl Lab {
         let path = record(name);
         let Some(text) = files::read(&path)? else { return Ok(None) };
         let lab = serde_json::from_str(&text);
-        lab.map(Some).map_err(|source| Error::BadRecord { path, name: name.to_string(), source })
+        lab.map(Some).map_err(|source| Error::bad_record(&path, name, &source))
     }
 
     /// Reads the record of a lab that must exist.
     pub fn load(name: &LabName) -> Result<Self, Error> {
-        Self::find(name)?.ok_or_else(|| Error::NoLab { name: name.to_string() })
+        Self::find(name)?.ok_or_else(|| Error::no_lab(name))
     }
 
     /// Writes the record.
@@ -188,11 +197,8 @@ impl Lab {
     /// Writes the record into a folder.
     pub(super) fn save_in(&self, folder: &Path) -> Result<(), Error> {
         let path = folder.join(RECORD);
-        let text = serde_json::to_string_pretty(self).map_err(|source| Error::BadRecord {
-            path: path.clone(),
-            name: self.name.to_string(),
-            source,
-        })?;
+        let text =
+            serde_json::to_string_pretty(self).map_err(|source| Error::bad_record(&path, &self.name, &source))?;
         files::write(&path, 0o600, &text)
     }
 
@@ -203,10 +209,9 @@ impl Lab {
 
     /// The node of that name.
     pub(super) fn node(&self, name: &str) -> Result<&LabNode, Error> {
-        self.nodes.iter().find(|node| node.name == name).ok_or_else(|| Error::NoNode {
-            lab: self.name.to_string(),
-            node: name.to_owned(),
-            nodes: self.nodes.iter().map(|node| node.name.as_str()).collect::<Vec<_>>().join(", "),
+        let nodes = self.nodes.iter().map(|node| node.name.as_str()).collect::<Vec<_>>().join(", ");
+        self.nodes.iter().find(|node| node.name == name).ok_or_else(|| {
+            Error(msg!("lab `{lab}` has no node `{node}`; its nodes are {nodes}", lab = self.name, node = name))
         })
     }
 

@@ -2,12 +2,12 @@
 
 use std::time::{Duration, Instant};
 
-use quorate::message::phrase;
+use quorate::message::{Message, msg, phrase};
 
 use super::lock::Lock;
 use super::ps::{self, HostState};
 use super::spec::{Lab, LabName};
-use super::{Error, Event, machine, program, wait};
+use super::{Error, machine, program, wait};
 
 /// How long a host may take: longer than systemd gives a service that does not stop.
 const LIMIT: Duration = Duration::from_secs(120);
@@ -15,7 +15,7 @@ const LIMIT: Duration = Duration::from_secs(120);
 const INTERVAL: Duration = Duration::from_millis(100);
 
 /// Shuts all hosts down and waits until they are. One that is down already is passed over.
-pub fn stop(name: &LabName, event: &dyn Fn(&Event)) -> Result<(), Error> {
+pub fn stop(name: &LabName, event: &dyn Fn(Message)) -> Result<(), Error> {
     machine::need_root()?;
     let lab = Lab::load(name)?;
     let _lock = Lock::take(&name.lock_file())?;
@@ -29,14 +29,14 @@ pub fn stop(name: &LabName, event: &dyn Fn(&Event)) -> Result<(), Error> {
         running.push(node);
     }
     if running.is_empty() {
-        event(&Event::AlreadyDown { name: name.to_string() });
+        event(msg!("no host of lab `{name}` is running: nothing to shut down"));
         return Ok(());
     }
     wait::until(LIMIT, INTERVAL, || {
         running.retain(|node| {
             let down = ps::status(&lab, node).state == HostState::Down;
             if down {
-                event(&Event::HostDown { node: node.name.clone(), took: start.elapsed() });
+                event(msg!("{node}: down ({seconds} s)", node = node.name, seconds = wait::seconds_since(start)));
             }
             !down
         });
@@ -46,5 +46,9 @@ pub fn stop(name: &LabName, event: &dyn Fn(&Event)) -> Result<(), Error> {
         return Ok(());
     }
     let nodes = running.iter().map(|node| node.name.as_str()).collect::<Vec<_>>().join(", ");
-    Err(Error::NotDown { lab: name.to_string(), nodes, seconds: start.elapsed().as_secs() })
+    Err(Error(msg!(
+        "{nodes} did not shut down within {seconds} s; log in with `quorate lab ssh --name {lab} NODE` to find the cause",
+        lab = name,
+        seconds = start.elapsed().as_secs()
+    )))
 }

@@ -16,9 +16,7 @@ use super::ps::{self, HostState};
 use super::spec::{Lab, LabName, LabNode, Suite, labs_folder};
 
 use super::supervise::{self, Traces};
-use super::{
-    Error, Event, cgroup, files, guest, image, inventory, machine, network, program, repository, server, ssh, wait,
-};
+use super::{Error, cgroup, files, guest, image, inventory, machine, network, program, repository, server, ssh, wait};
 
 /// How long a host may take from its start to a finished boot.
 const BOOT_LIMIT: Duration = Duration::from_secs(120);
@@ -44,7 +42,7 @@ pub struct UpRequest {
 }
 
 /// Brings a lab up and waits until every host answers.
-pub fn up(request: &UpRequest, event: &(dyn Fn(&Event) + Sync)) -> Result<Lab, Error> {
+pub fn up(request: &UpRequest, event: &(dyn Fn(Message) + Sync)) -> Result<Lab, Error> {
     let start = Instant::now();
     machine::need_root()?;
     files::make_folder(&labs_folder(), 0o700)?;
@@ -61,12 +59,17 @@ pub fn up(request: &UpRequest, event: &(dyn Fn(&Event) + Sync)) -> Result<Lab, E
     let served = server::ensure(&lab)?;
     machine::make_room();
     let changed = boot_all(&lab, request, event)? || served;
-    event(&Event::Ready { folder: lab.name.folder(), changed, took: start.elapsed() });
+    let (directory, seconds) = (lab.name.folder().display().to_string(), wait::seconds_since(start));
+    event(if changed {
+        msg!("the lab in {directory} is up ({seconds} s)")
+    } else {
+        msg!("the lab in {directory} was up already ({seconds} s)")
+    });
     Ok(lab)
 }
 
 /// The lab as it is recorded, or a new one; with its image and repository.
-fn record(request: &UpRequest, known: Option<Lab>, event: &(dyn Fn(&Event) + Sync)) -> Result<Lab, Error> {
+fn record(request: &UpRequest, known: Option<Lab>, event: &(dyn Fn(Message) + Sync)) -> Result<Lab, Error> {
     let known = known.map(|lab| same_shape(request, lab)).transpose()?;
     if let Some(lab) = &known
         && lab.image.is_dir()
@@ -108,7 +111,12 @@ fn record(request: &UpRequest, known: Option<Lab>, event: &(dyn Fn(&Event) + Syn
 
 /// The recorded lab, if it is what is asked for.
 fn same_shape(request: &UpRequest, lab: Lab) -> Result<Lab, Error> {
-    let other = |has: Message, asked: Message| Error::OtherShape { name: lab.name.to_string(), has, asked };
+    let other = |has: Message, asked: Message| {
+        Error(msg!(
+            "lab `{name}` already exists with {has}, not {asked}; remove it first with `quorate lab down --name {name}`",
+            name = lab.name
+        ))
+    };
     let asked = request.like.map(Like::as_str).or(request.suite.map(Suite::as_str));
     if let Some(asked) = asked.filter(|asked| *asked != lab.kind()) {
         return Err(other(Message::verbatim(lab.kind()), Message::verbatim(asked)));
@@ -128,14 +136,19 @@ fn write_inventory(lab: &Lab) -> Result<(), Error> {
     }
     let path = path.with_extension("secrets.yml");
     if !path.exists() {
-        files::write(&path, 0o600, &new_secrets_file(&SecretName::BUILT_IN).map_err(Error::Secrets)?)?;
+        files::write(
+            &path,
+            0o600,
+            &new_secrets_file(&SecretName::BUILT_IN)
+                .map_err(|error| Error(msg!("could not generate the lab's secrets: {error}")))?,
+        )?;
     }
     Ok(())
 }
 
 /// Boots what doesn't run, or what is asked for of it, and waits for all, side by side; whether any had to be booted. The first failure is returned
 /// after all hosts had their time.
-fn boot_all(lab: &Lab, request: &UpRequest, event: &(dyn Fn(&Event) + Sync)) -> Result<bool, Error> {
+fn boot_all(lab: &Lab, request: &UpRequest, event: &(dyn Fn(Message) + Sync)) -> Result<bool, Error> {
     let asked = request.only.iter().map(|name| lab.node(name)).collect::<Result<Vec<_>, _>>()?;
     let asked = if asked.is_empty() { lab.nodes.iter().collect() } else { asked };
     // Anybody may write there, as in `/tmp`.
@@ -152,18 +165,22 @@ fn boot_all(lab: &Lab, request: &UpRequest, event: &(dyn Fn(&Event) + Sync)) -> 
 }
 
 /// Boots one host if it doesn't run, and waits until it answers; whether it was booted.
-fn bring_up(lab: &Lab, node: &LabNode, volatile: bool, event: &(dyn Fn(&Event) + Sync)) -> Result<bool, Error> {
+fn bring_up(lab: &Lab, node: &LabNode, volatile: bool, event: &(dyn Fn(Message) + Sync)) -> Result<bool, Error> {
     let start = Instant::now();
     let booted = ps::status(lab, node).state == HostState::Down;
     if booted {
-        event(&Event::Booting { node: node.name.clone() });
+        event(msg!("{node}: booting", node = node.name));
         clear_remains(lab, node)?;
         guest::ensure(lab, node, volatile)?;
         supervise::start(lab, node)?;
     }
     let state = wait_ready(lab, node)?;
     if booted {
-        event(&Event::HostReady { node: node.name.clone(), state, took: start.elapsed() });
+        event(msg!(
+            "{node}: {state}, accepts SSH connections ({seconds} s)",
+            node = node.name,
+            seconds = wait::seconds_since(start)
+        ));
     }
     Ok(booted)
 }
@@ -209,13 +226,16 @@ fn wait_ready(lab: &Lab, node: &LabNode) -> Result<String, Error> {
     state.flatten().ok_or_else(|| {
         let log = Traces::of(lab, node).log;
         let output = std::fs::read(&log).unwrap_or_default();
-        Error::NotUp {
-            node: node.name.clone(),
-            seconds: start.elapsed().as_secs(),
-            state: seen,
-            output: program::last_lines(&String::from_utf8_lossy(&output)),
-            log,
-        }
+        Error::with_output(
+            msg!(
+                "{node} did not boot within {seconds} s: {state}; see its console log {log}",
+                node = node.name,
+                seconds = start.elapsed().as_secs(),
+                state = seen,
+                log = log.display()
+            ),
+            &String::from_utf8_lossy(&output),
+        )
     })
 }
 

@@ -15,3 +15,8 @@ pub(super) fn until<T>(limit: Duration, interval: Duration, mut ask: impl FnMut(
         std::thread::sleep(interval);
     }
 }
+
+/// Formats the time since `start` in seconds, with one decimal place.
+pub(super) fn seconds_since(start: Instant) -> String {
+    format!("{:.1}", start.elapsed().as_secs_f64())
+}

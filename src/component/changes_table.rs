@@ -3,21 +3,22 @@
 use std::fmt::Write as _;
 
 use super::rules::{self, Cost, Place, Rule};
+use crate::cluster::ComponentName;
 
 /// The table in Markdown.
 pub fn changes_table() -> String {
     let mut text = "| rule | what changed | what `apply` does | effect on clients |\n|---|---|---|---|\n".to_owned();
-    for rule in rules::all() {
+    for (component, rule) in super::all().flat_map(|one| one.rules.iter().map(|rule| (one.name, rule))) {
         let effect = match rule.cost {
             Cost::Refused => format!("None. {}", rule.effect.english()),
             _ => rule.effect.english(),
         };
-        let _ = writeln!(text, "| `{}` | {} | {} | {effect} |", rule.id, what(rule), does(rule.cost));
+        let _ = writeln!(text, "| `{}` | {} | {} | {effect} |", rule.id, what(component, rule), does(rule.cost));
     }
     text
 }
 
-fn what(rule: &Rule) -> String {
+fn what(component: ComponentName, rule: &Rule) -> String {
     let all = |keys: &[&str]| {
         let mut keys: Vec<String> = keys.iter().map(|key| format!("`{}`", key.replace('|', "\\|"))).collect();
         for key in &mut keys {
@@ -37,7 +38,7 @@ fn what(rule: &Rule) -> String {
         Place::Parameter { postmaster: false } => {
             ("PostgreSQL parameters that require a reload".to_owned(), "all others")
         }
-        Place::Program => (format!("the {} version", rule.component.title()), ""),
+        Place::Program => (format!("the {} version", component.title()), ""),
         Place::Roles => ("roles, passwords and databases".to_owned(), ""),
     };
     match (rule.keys, rest) {

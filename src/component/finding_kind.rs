@@ -1,7 +1,5 @@
 //! What is known of a finding whatever it says: each component has a row for each of its findings of which there is something to know.
 
-use super::traits::Health;
-
 /// Whom the text of a finding names.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Names {
@@ -80,7 +78,7 @@ impl FindingKind {
 
 /// Returns what is known of all findings.
 pub fn finding_kinds() -> impl Iterator<Item = &'static FindingKind> {
-    super::health().flat_map(Health::finding_kinds)
+    super::all().flat_map(|component| component.finding_kinds)
 }
 
 /// Returns what is known of a finding.

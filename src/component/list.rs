@@ -1,8 +1,9 @@
 //! The list of components. Each entry says which of the [traits](super::traits) a component implements.
 
 use super::releases::Fault;
+use super::rules::Rule;
 use super::traits::{Health, HostChecks, Render, Rollout, ServiceStatus};
-use super::{KeepsRunning, NodeInputs};
+use super::{FindingKind, KeepsRunning, NodeInputs, Template};
 use super::{etcd, firewalld, haproxy, keepalived, nftables, patroni, pgbackrest, postgresql, ufw};
 use crate::cluster::{Cluster, ComponentName, Version};
 
@@ -20,6 +21,18 @@ pub struct Component {
     pub service: Option<&'static dyn ServiceStatus>,
     /// The preflight checks.
     pub host_checks: Option<&'static dyn HostChecks>,
+    /// The built-in templates of its files.
+    pub templates: &'static [Template],
+    /// The files that `quorate apply` keeps on a host when the inventory no longer requires them.
+    pub retained_files: &'static [&'static str],
+    /// The cost of each class of change. The first matching rule applies.
+    pub rules: &'static [Rule],
+    /// The shell command that reloads the service, if `systemctl reload` is not sufficient.
+    pub reload_command: Option<&'static str>,
+    /// The properties of its findings. A finding that is not listed has those of [`FindingKind::new`].
+    pub finding_kinds: &'static [FindingKind],
+    /// The ids of the findings that also fail while its service is stopped.
+    pub symptoms: &'static [&'static str],
     /// The data directory.
     pub data: Option<DataDirectory>,
     /// What may remain after the service is killed, so that `quorate destroy` must remove it separately.
@@ -40,6 +53,12 @@ impl Component {
             health: None,
             service: None,
             host_checks: None,
+            templates: &[],
+            retained_files: &[],
+            rules: &[],
+            reload_command: None,
+            finding_kinds: &[],
+            symptoms: &[],
             data: None,
             keeps_running: None,
             known_bugs: &[],

@@ -56,8 +56,6 @@ pub enum Place {
 pub struct Rule {
     /// Stable name.
     pub id: &'static str,
-    /// The component concerned.
-    pub component: ComponentName,
     /// Where.
     pub place: Place,
     /// Which keys there: each one that begins so. None: all that no row above took.
@@ -152,16 +150,9 @@ pub const VIP_MOVES: Effect =
     noticed(phrase!("the VIP moves to another node once, and sessions through the VIP are terminated"));
 
 /// Builds a row.
-pub const fn rule(
-    id: &'static str,
-    component: ComponentName,
-    place: Place,
-    keys: &'static [&'static str],
-    cost: Cost,
-    effect: Effect,
-) -> Rule {
+pub const fn rule(id: &'static str, place: Place, keys: &'static [&'static str], cost: Cost, effect: Effect) -> Rule {
     let Effect { text, noticed, has_details } = effect;
-    Rule { id, component, place, keys, cost, effect: text, noticed, has_details, clients: ClientEffect::NothingMore }
+    Rule { id, place, keys, cost, effect: text, noticed, has_details, clients: ClientEffect::NothingMore }
 }
 
 impl Rule {
@@ -174,7 +165,7 @@ impl Rule {
 
 /// Returns all rows, component by component.
 pub fn all() -> impl Iterator<Item = &'static Rule> {
-    super::all().flat_map(|component| component.rollout.rules())
+    super::all().flat_map(|component| component.rules)
 }
 
 /// The row for a key of a file.
@@ -184,7 +175,7 @@ pub fn of_file(path: &str, key: &str) -> Option<&'static Rule> {
 
 /// The row for another version of a component's program.
 pub fn of_program(component: ComponentName) -> Option<&'static Rule> {
-    all().find(|rule| rule.place == Place::Program && rule.component == component)
+    super::of(component).rules.iter().find(|rule| rule.place == Place::Program)
 }
 
 /// The row for a path of the DCS settings; `postmaster` says what PostgreSQL says of the parameter, if it is one.

@@ -30,8 +30,7 @@ const SHARED: [Template; 2] = [
 
 /// All templates by name, but those first that others include.
 fn all() -> Vec<Template> {
-    let mut templates: Vec<Template> =
-        super::all().flat_map(|component| component.render.templates()).copied().collect();
+    let mut templates: Vec<Template> = super::all().flat_map(|component| component.templates).copied().collect();
     templates.sort_unstable();
     SHARED.into_iter().chain(templates).collect()
 }

@@ -2,10 +2,8 @@
 //!
 //! Behaviour that only one component has is a function or constant in that component's module.
 
-use super::rules::Rule;
 use super::{
-    Build, Candidate, DesiredNode, FindingKind, Gate, KernelFault, Moment, NodeInputs, RenderError, Sensitive,
-    Template, Templates, Trace,
+    Build, Candidate, DesiredNode, Gate, KernelFault, Moment, NodeInputs, RenderError, Sensitive, Templates, Trace,
 };
 use crate::cluster::{Cluster, InstallMethod, Node, NodeName};
 use crate::health::{Answers, ClusterState, Doing, Evidence, Finding, Probe};
@@ -20,11 +18,6 @@ pub trait Render: Sync {
     /// [`RenderError`] if a secret is missing or a template fails.
     fn desired(&self, node: &NodeInputs<'_>, templates: &Templates) -> Result<DesiredNode, RenderError>;
 
-    /// Returns the built-in templates of its files.
-    fn templates(&self) -> &'static [Template] {
-        &[]
-    }
-
     /// Returns how to build its program, or `None` if the program comes only from packages.
     fn build(&self, _method: InstallMethod) -> Option<Build> {
         None
@@ -34,18 +27,10 @@ pub trait Render: Sync {
     fn traces(&self, _platform: &dyn Platform) -> Vec<Trace> {
         Vec::new()
     }
-
-    /// Returns the files that `quorate apply` keeps on a host when the inventory no longer requires them.
-    fn retained_files(&self) -> &'static [&'static str] {
-        &[]
-    }
 }
 
 /// How a component is changed in a running cluster.
 pub trait Rollout: Sync {
-    /// Returns the cost of each class of change. The first matching rule applies.
-    fn rules(&self) -> &'static [Rule];
-
     /// Returns the risks of a changed setting that need a separate confirmation. The values are text from a file, or JSON from the DCS.
     fn sensitive(&self, _key: &str, _from: &str, _to: &str) -> Vec<Sensitive> {
         Vec::new()
@@ -53,11 +38,6 @@ pub trait Rollout: Sync {
 
     /// Returns the node to change last: the leader, or the node that holds the VIP.
     fn changed_last<'a>(&self, _cluster_state: &'a ClusterState) -> Option<&'a NodeName> {
-        None
-    }
-
-    /// Returns the shell command that reloads the service, if `systemctl reload` is not sufficient.
-    fn reload_command(&self) -> Option<&'static str> {
         None
     }
 
@@ -82,9 +62,6 @@ pub trait Health: Sync {
 
     /// Returns the results of its health checks.
     fn findings(&self, evidence: &Evidence<'_>) -> Vec<Finding>;
-
-    /// Returns the properties of its findings. A finding that is not listed has those of [`FindingKind::new`].
-    fn finding_kinds(&self) -> &'static [FindingKind];
 }
 
 /// How `quorate status` reports a service that runs on every node.
@@ -102,9 +79,6 @@ pub trait ServiceStatus: Sync {
     ) -> Option<(i64, Phrase)> {
         None
     }
-
-    /// Returns the ids of the findings that also fail while the service is stopped.
-    fn symptoms(&self) -> &'static [&'static str];
 }
 
 /// The requirements of a component for a host, which are checked before anything is installed or changed.

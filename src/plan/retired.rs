@@ -13,7 +13,7 @@ pub(super) const UNITS: &str = "/etc/systemd/system/";
 /// Returns the files that a node may still have of what was applied, or begun to be, and is not wanted any more.
 pub(super) fn candidates<'a>(wanted: &DesiredNode, node: &'a ObservedNode) -> impl Iterator<Item = &'a String> {
     let applied = node.applied.iter().flat_map(|last| last.sums.keys());
-    let retained = || component::all().flat_map(|component| component.render.retained_files());
+    let retained = || component::all().flat_map(|component| component.retained_files);
     let is_retained = move |path: &str| retained().any(|file| *file == path);
     applied
         .chain(&node.written)

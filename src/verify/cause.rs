@@ -28,9 +28,7 @@ impl RootCause {
     /// Returns whether the fault shows in findings of that kind.
     fn shows_in(&self, kind: FindingKind) -> bool {
         match self.service {
-            Some(service) => {
-                component::of(service).service.is_some_and(|service| service.symptoms().contains(&kind.id))
-            }
+            Some(service) => component::of(service).symptoms.contains(&kind.id),
             None => kind.shows_silence,
         }
     }

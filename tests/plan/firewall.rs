@@ -98,7 +98,7 @@ fn a_changed_firewall_is_loaded_by_its_own_client_there_and_back() {
     for (name, command) in
         [(ComponentName::Firewalld, "firewall-cmd -q --reload"), (ComponentName::Haproxy, "systemctl reload \"$1\"")]
     {
-        let reload = component::of(name).rollout.reload_command();
+        let reload = component::of(name).reload_command;
         let unit = name.unit();
         let change = UnitChange { unit, mode: Mode::Reload, reload, ..UnitChange::default() }.command();
         let undo = String::from_utf8(change.stdin.to_vec()).unwrap();

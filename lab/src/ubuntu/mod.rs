@@ -3,11 +3,11 @@
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
-use quorate::message::phrase;
+use quorate::message::{Message, msg, phrase};
 
 use super::like::Ubuntu;
 use super::spec::{Lab, LabNode};
-use super::{Error, Event, cache, el, files, machine, program};
+use super::{Error, cache, el, files, machine, program, wait};
 
 /// The major version of PostgreSQL in the repository: that of Debian 13.
 pub(super) const POSTGRESQL: u16 = 17;
@@ -27,7 +27,7 @@ pub(super) const FILES: [(&str, &str); 4] = [
 pub(super) const TOOLS_SCRIPT: &str = include_str!("tools.sh");
 
 /// Returns the arguments of `builder.sh` that depend on the release. Compiles the release's tools if they are not cached.
-pub(super) fn arguments(release: Ubuntu, event: &(dyn Fn(&Event) + Sync)) -> Result<Vec<String>, Error> {
+pub(super) fn arguments(release: Ubuntu, event: &(dyn Fn(Message) + Sync)) -> Result<Vec<String>, Error> {
     let mut arguments = release.release().map(str::to_owned).to_vec();
     arguments.push(POSTGRESQL.to_string());
     if release == Ubuntu::Ubuntu26 {
@@ -37,18 +37,20 @@ pub(super) fn arguments(release: Ubuntu, event: &(dyn Fn(&Event) + Sync)) -> Res
 }
 
 /// Returns the directory with uutils coreutils and sudo-rs, which are compiled once on this machine.
-fn tools(event: &(dyn Fn(&Event) + Sync)) -> Result<PathBuf, Error> {
+fn tools(event: &(dyn Fn(Message) + Sync)) -> Result<PathBuf, Error> {
     cache::ensure(TOOLS, &cache::key(&[TOOLS_SCRIPT]), event, &|building| {
         if !machine::on_path("cargo") {
-            return Err(Error::NoCargo);
+            return Err(Error(msg!(
+                "simulated Ubuntu 26.04 needs cargo to compile uutils coreutils and sudo-rs; install Rust 1.88 or later and add cargo to root's PATH"
+            )));
         }
         let start = Instant::now();
-        event(&Event::BuildingTools);
+        event(msg!("compiling uutils coreutils and sudo-rs with cargo (only once; takes several minutes)"));
         let scripts = el::unpack(&[("tools.sh", TOOLS_SCRIPT)])?;
         let script = scripts.path().join("tools.sh");
         let arguments = ["-n", "10", "sh", &script.to_string_lossy(), &building.to_string_lossy()];
         program::run(phrase!("compiling uutils coreutils and sudo-rs"), "nice", &arguments)?;
-        event(&Event::ToolsBuilt { took: start.elapsed() });
+        event(msg!("uutils coreutils and sudo-rs compiled in {seconds} s", seconds = wait::seconds_since(start)));
         Ok(())
     })
 }

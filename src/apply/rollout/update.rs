@@ -67,7 +67,7 @@ impl Update<'_> {
                 Method::Reload => Mode::Reload,
                 Method::Restart | Method::RestartPaused => Mode::Restart,
             },
-            reload: component::of(self.component).rollout.reload_command(),
+            reload: component::of(self.component).reload_command,
             // `systemctl daemon-reload` is slow, so it runs only if a unit file has changed.
             daemon_reload: is_stale || part.files.iter().any(|file| file.path.starts_with("/etc/systemd/")),
             paths: part.files.iter().map(|file| (file.path.clone(), date(file.keep_date))).collect(),

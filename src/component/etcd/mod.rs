@@ -22,10 +22,9 @@ use crate::component::certificates::{self, Purpose};
 use crate::component::desired::{Account, Activation, DesiredNode, File, Service};
 use crate::component::inputs::{NodeInputs, RenderError};
 use crate::component::parts::{self, directory};
-use crate::component::rules::Rule;
-use crate::component::templates::{Template, Templates, embedded};
+use crate::component::templates::{Templates, embedded};
 use crate::component::traits::{Health, HostChecks, Render, Rollout, ServiceStatus};
-use crate::component::{Build, Candidate, Component, DataDirectory, FindingKind, Gate, Moment, Source};
+use crate::component::{Build, Candidate, Component, DataDirectory, Gate, Moment, Source};
 use crate::health::{Answers, ClusterState, Doing, Evidence, Finding, Probe, Scope};
 use crate::message::{Message, Phrase, msg, phrase};
 
@@ -60,6 +59,10 @@ pub(super) static COMPONENT: Component = Component {
     }),
     known_bugs: releases::FAULTS,
     recommended_releases: releases::RECOMMENDED,
+    templates: embedded!["etcd/etcd.env", "etcd/etcd.service", "etcd/etcdctl", "etcd/quorate-member"],
+    rules: rules::RULES,
+    finding_kinds: findings::KINDS,
+    symptoms: &["etcd.health", "etcd.leader", "etcd.peers", "patroni.flags", "quorum.margin", "host.configuration"],
     ..Component::new(ComponentName::Etcd, &Etcd)
 };
 
@@ -67,11 +70,104 @@ struct Etcd;
 
 impl Render for Etcd {
     fn desired(&self, node: &NodeInputs<'_>, templates: &Templates) -> Result<DesiredNode, RenderError> {
-        desired(node, templates)
-    }
-
-    fn templates(&self) -> &'static [Template] {
-        embedded!["etcd/etcd.env", "etcd/etcd.service", "etcd/etcdctl", "etcd/quorate-member"]
+        let cluster = node.inputs.cluster;
+        let etcd = &cluster.etcd;
+        let version = node.version(Daemon::Etcd);
+        let data_dir = etcd.data_dir.to_string_lossy().into_owned();
+        let certificates = cluster.tls != Tls::Off || cluster.tls_turns;
+        // Also without users: root must get in to turn them off.
+        let tokens = certificates && auth::enforces_roles(version);
+        let client_url = cluster.url(Endpoint::EtcdClient, node.node);
+        let environment = Environment {
+            cluster: cluster.name.as_str(),
+            node: &node.node.name,
+            // A package gets patch releases without quorate, and the file must not differ after each of them.
+            version: match node.method(Daemon::Etcd) {
+                InstallMethod::Package => Version::of_two(version.major(), version.minor()).to_string(),
+                InstallMethod::Source | InstallMethod::Release => version.to_string(),
+            },
+            data_dir: data_dir.clone(),
+            peer_url: cluster.url(Endpoint::EtcdPeer, node.node),
+            listen_client_urls: listen_client_urls(cluster, &client_url, version),
+            client_url,
+            certificates,
+            tokens,
+            etcdctl: format!("{}ctl", node.program(Daemon::Etcd)),
+            initial_cluster: cluster
+                .nodes
+                .iter()
+                .map(|member| format!("{}={}", member.name, cluster.url(Endpoint::EtcdPeer, member)))
+                .collect::<Vec<_>>()
+                .join(","),
+            heartbeat_ms: etcd.heartbeat_ms,
+            election_ms: etcd.election_ms,
+            quota_bytes: etcd.quota,
+            // 3.7 refuses the experimental flags, 3.5 does not know the gates.
+            feature_gates: version.at_least(3, 6),
+            unsupported_arch: node.facts.arch == Arch::Arm64 && !version.at_least(3, 5),
+        };
+        let unit = Unit {
+            cluster: cluster.name.as_str(),
+            node: &node.node.name,
+            program: &node.program(Daemon::Etcd),
+            data_dir: &data_dir,
+            // Home folders are closed, but for one that holds the data.
+            data_at_home: ["/home", "/root", "/run/user"].iter().any(|home| etcd.data_dir.starts_with(home)),
+            client_address: cluster.address(Endpoint::EtcdClient, node.node),
+            socket: certificates,
+            tokens,
+            link_socket: (certificates && !version.at_least(3, 6)).then_some([NUMBERED_SOCKET, Endpoint::ETCD_SOCKET]),
+            protection: parts::protection(node, ComponentName::Etcd, &etcd.unit),
+        };
+        let mut links = vec!["etcd", "etcdctl"];
+        if version.at_least(3, 5) {
+            links.push("etcdutl");
+        }
+        let mut directories = vec![
+            directory("/etc/etcd", "root", "root", 0o755),
+            // etcd warns, and some versions refuse, if others could read its data.
+            directory("/var/lib/etcd", "etcd", "etcd", 0o700),
+            directory(&data_dir, "etcd", "etcd", 0o700),
+        ];
+        // A data folder right at /var/lib/etcd is listed once.
+        directories.dedup();
+        let member = Member {
+            cluster: cluster.name.as_str(),
+            node: &node.node.name,
+            endpoints: cluster
+                .nodes
+                .iter()
+                .map(|one| cluster.url(Endpoint::EtcdClient, one))
+                .collect::<Vec<_>>()
+                .join(","),
+            peer: cluster.address(Endpoint::EtcdPeer, node.node),
+        };
+        let script =
+            |path, text| File { mode: 0o755, ..parts::file(ComponentName::Etcd, path, text, None, Activation::None) };
+        let mut files = vec![
+            script(CLIENT, templates.render("etcd/etcdctl", &environment)?),
+            script(parts::MEMBER, templates.render("etcd/quorate-member", &member)?),
+        ];
+        if certificates {
+            directories.push(directory(CERTIFICATES, "root", "etcd", 0o750));
+            files.extend(keys(node, tokens)?);
+        }
+        let environment = templates.render("etcd/etcd.env", &environment)?;
+        files.push(File {
+            group: "etcd".to_owned(),
+            mode: 0o640,
+            ..parts::file(ComponentName::Etcd, CONFIGURATION, environment, None, Activation::Restart)
+        });
+        files.push(parts::unit(node, ComponentName::Etcd, templates.render("etcd/etcd.service", &unit)?));
+        Ok(DesiredNode {
+            packages: parts::packages(node, Daemon::Etcd),
+            accounts: vec![Account { name: "etcd".to_owned(), home: "/var/lib/etcd".to_owned() }],
+            directories,
+            files,
+            programs: parts::program(node, Daemon::Etcd, &links),
+            services: vec![Service { version: Some(node.version(Daemon::Etcd)), ..Service::of(ComponentName::Etcd) }],
+            ..DesiredNode::default()
+        })
     }
 
     fn build(&self, method: InstallMethod) -> Option<Build> {
@@ -87,10 +183,6 @@ impl Render for Etcd {
 }
 
 impl Rollout for Etcd {
-    fn rules(&self) -> &'static [Rule] {
-        rules::RULES
-    }
-
     fn changed_last<'a>(&self, cluster_state: &'a ClusterState) -> Option<&'a NodeName> {
         cluster_state.voters.leader.as_ref()
     }
@@ -119,10 +211,6 @@ impl Health for Etcd {
     fn findings(&self, evidence: &Evidence<'_>) -> Vec<Finding> {
         findings::findings(evidence)
     }
-
-    fn finding_kinds(&self) -> &'static [FindingKind] {
-        findings::KINDS
-    }
 }
 
 impl ServiceStatus for Etcd {
@@ -145,10 +233,6 @@ impl ServiceStatus for Etcd {
         state: &ClusterState,
     ) -> Option<(i64, Phrase)> {
         Some(findings::failures_left(cluster, answers, state))
-    }
-
-    fn symptoms(&self) -> &'static [&'static str] {
-        &["etcd.health", "etcd.leader", "etcd.peers", "patroni.flags", "quorum.margin", "host.configuration"]
     }
 }
 
@@ -248,101 +332,4 @@ fn keys(node: &NodeInputs, tokens: bool) -> Result<Vec<File>, RenderError> {
         files.push(of_root(auth::ROOT_CERTIFICATE, certificates::of_node(node, Purpose::EtcdRoot)?, Activation::None));
     }
     Ok(files)
-}
-
-/// What a node shall hold for etcd.
-fn desired(node: &NodeInputs, templates: &Templates) -> Result<DesiredNode, RenderError> {
-    let cluster = node.inputs.cluster;
-    let etcd = &cluster.etcd;
-    let version = node.version(Daemon::Etcd);
-    let data_dir = etcd.data_dir.to_string_lossy().into_owned();
-    let certificates = cluster.tls != Tls::Off || cluster.tls_turns;
-    // Also without users: root must get in to turn them off.
-    let tokens = certificates && auth::enforces_roles(version);
-    let client_url = cluster.url(Endpoint::EtcdClient, node.node);
-    let environment = Environment {
-        cluster: cluster.name.as_str(),
-        node: &node.node.name,
-        // A package gets patch releases without quorate, and the file must not differ after each of them.
-        version: match node.method(Daemon::Etcd) {
-            InstallMethod::Package => Version::of_two(version.major(), version.minor()).to_string(),
-            InstallMethod::Source | InstallMethod::Release => version.to_string(),
-        },
-        data_dir: data_dir.clone(),
-        peer_url: cluster.url(Endpoint::EtcdPeer, node.node),
-        listen_client_urls: listen_client_urls(cluster, &client_url, version),
-        client_url,
-        certificates,
-        tokens,
-        etcdctl: format!("{}ctl", node.program(Daemon::Etcd)),
-        initial_cluster: cluster
-            .nodes
-            .iter()
-            .map(|member| format!("{}={}", member.name, cluster.url(Endpoint::EtcdPeer, member)))
-            .collect::<Vec<_>>()
-            .join(","),
-        heartbeat_ms: etcd.heartbeat_ms,
-        election_ms: etcd.election_ms,
-        quota_bytes: etcd.quota,
-        // 3.7 refuses the experimental flags, 3.5 does not know the gates.
-        feature_gates: version.at_least(3, 6),
-        unsupported_arch: node.facts.arch == Arch::Arm64 && !version.at_least(3, 5),
-    };
-    let unit = Unit {
-        cluster: cluster.name.as_str(),
-        node: &node.node.name,
-        program: &node.program(Daemon::Etcd),
-        data_dir: &data_dir,
-        // Home folders are closed, but for one that holds the data.
-        data_at_home: ["/home", "/root", "/run/user"].iter().any(|home| etcd.data_dir.starts_with(home)),
-        client_address: cluster.address(Endpoint::EtcdClient, node.node),
-        socket: certificates,
-        tokens,
-        link_socket: (certificates && !version.at_least(3, 6)).then_some([NUMBERED_SOCKET, Endpoint::ETCD_SOCKET]),
-        protection: parts::protection(node, ComponentName::Etcd, &etcd.unit),
-    };
-    let mut links = vec!["etcd", "etcdctl"];
-    if version.at_least(3, 5) {
-        links.push("etcdutl");
-    }
-    let mut directories = vec![
-        directory("/etc/etcd", "root", "root", 0o755),
-        // etcd warns, and some versions refuse, if others could read its data.
-        directory("/var/lib/etcd", "etcd", "etcd", 0o700),
-        directory(&data_dir, "etcd", "etcd", 0o700),
-    ];
-    // A data folder right at /var/lib/etcd is listed once.
-    directories.dedup();
-    let member = Member {
-        cluster: cluster.name.as_str(),
-        node: &node.node.name,
-        endpoints: cluster.nodes.iter().map(|one| cluster.url(Endpoint::EtcdClient, one)).collect::<Vec<_>>().join(","),
-        peer: cluster.address(Endpoint::EtcdPeer, node.node),
-    };
-    let script =
-        |path, text| File { mode: 0o755, ..parts::file(ComponentName::Etcd, path, text, None, Activation::None) };
-    let mut files = vec![
-        script(CLIENT, templates.render("etcd/etcdctl", &environment)?),
-        script(parts::MEMBER, templates.render("etcd/quorate-member", &member)?),
-    ];
-    if certificates {
-        directories.push(directory(CERTIFICATES, "root", "etcd", 0o750));
-        files.extend(keys(node, tokens)?);
-    }
-    let environment = templates.render("etcd/etcd.env", &environment)?;
-    files.push(File {
-        group: "etcd".to_owned(),
-        mode: 0o640,
-        ..parts::file(ComponentName::Etcd, CONFIGURATION, environment, None, Activation::Restart)
-    });
-    files.push(parts::unit(node, ComponentName::Etcd, templates.render("etcd/etcd.service", &unit)?));
-    Ok(DesiredNode {
-        packages: parts::packages(node, Daemon::Etcd),
-        accounts: vec![Account { name: "etcd".to_owned(), home: "/var/lib/etcd".to_owned() }],
-        directories,
-        files,
-        programs: parts::program(node, Daemon::Etcd, &links),
-        services: vec![Service { version: Some(node.version(Daemon::Etcd)), ..Service::of(ComponentName::Etcd) }],
-        ..DesiredNode::default()
-    })
 }

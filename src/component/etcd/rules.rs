@@ -2,32 +2,22 @@
 
 use super::auth::{ROOT_CERTIFICATE, TOKEN_KEY};
 use super::{CLIENT, CONFIGURATION, UNIT};
-use crate::cluster::ComponentName;
 use crate::component::parts::MEMBER;
 use crate::component::rules::Cost::{Inert, Refused, Restart, Write};
 use crate::component::rules::Place::{File, Program};
 use crate::component::rules::{DEMANDS_CERTIFICATES, Effect, NOTHING, OTHER_AUTHORITY, Rule, hint, rule, unnoticed};
 use crate::message::phrase;
 
-const ETCD: ComponentName = ComponentName::Etcd;
 /// The effect of a rolling restart.
 const KEEPS_QUORUM: Effect = unnoticed(phrase!("clients are not affected: etcd keeps its quorum"));
 
 /// The rows, the narrow ones before the wide ones.
 pub(super) const RULES: &[Rule] = &[
     // No member that has its data reads them; `destroy` knows the cluster's nodes by the second.
-    rule(
-        "etcd.state",
-        ETCD,
-        File(CONFIGURATION),
-        &["ETCD_INITIAL_CLUSTER_STATE", "ETCD_INITIAL_CLUSTER"],
-        Write,
-        NOTHING,
-    ),
-    rule("etcd.initial", ETCD, File(CONFIGURATION), &["ETCD_INITIAL_"], Inert, NOTHING),
+    rule("etcd.state", File(CONFIGURATION), &["ETCD_INITIAL_CLUSTER_STATE", "ETCD_INITIAL_CLUSTER"], Write, NOTHING),
+    rule("etcd.initial", File(CONFIGURATION), &["ETCD_INITIAL_"], Inert, NOTHING),
     rule(
         "etcd.identity",
-        ETCD,
         File(CONFIGURATION),
         &["ETCD_NAME", "ETCD_DATA_DIR"],
         Refused,
@@ -37,18 +27,16 @@ pub(super) const RULES: &[Rule] = &[
     ),
     rule(
         DEMANDS_CERTIFICATES,
-        ETCD,
         File(CONFIGURATION),
         &["ETCD_LISTEN_PEER_URLS scheme", "ETCD_LISTEN_CLIENT_URLS scheme", "ETCD_ADVERTISE_CLIENT_URLS scheme"],
         Restart,
         KEEPS_QUORUM,
     ),
     // By which root of the host asks it.
-    rule("etcd.socket", ETCD, File(CONFIGURATION), &["ETCD_LISTEN_CLIENT_URLS socket"], Restart, KEEPS_QUORUM),
-    rule("etcd.trusted", ETCD, File("/etc/etcd/tls/ca.pem"), &["second certificate"], Restart, KEEPS_QUORUM),
+    rule("etcd.socket", File(CONFIGURATION), &["ETCD_LISTEN_CLIENT_URLS socket"], Restart, KEEPS_QUORUM),
+    rule("etcd.trusted", File("/etc/etcd/tls/ca.pem"), &["second certificate"], Restart, KEEPS_QUORUM),
     rule(
         OTHER_AUTHORITY,
-        ETCD,
         File("/etc/etcd/tls/ca.pem"),
         &[],
         Refused,
@@ -56,14 +44,13 @@ pub(super) const RULES: &[Rule] = &[
             "Add the previous value of `certificates` to the secrets file under the name `certificates_former`. Otherwise etcd members with certificates from different CAs would reject each other."
         )),
     ),
-    rule("etcd.certificate", ETCD, File("/etc/etcd/tls/etcd.pem"), &[], Write, NOTHING),
-    rule("etcd.root", ETCD, File(ROOT_CERTIFICATE), &[], Write, NOTHING),
-    rule("etcd.tokens", ETCD, File(TOKEN_KEY), &[], Restart, KEEPS_QUORUM),
-    rule("etcd.client", ETCD, File(CLIENT), &[], Write, NOTHING),
-    rule("etcd.member", ETCD, File(MEMBER), &[], Write, NOTHING),
+    rule("etcd.certificate", File("/etc/etcd/tls/etcd.pem"), &[], Write, NOTHING),
+    rule("etcd.root", File(ROOT_CERTIFICATE), &[], Write, NOTHING),
+    rule("etcd.tokens", File(TOKEN_KEY), &[], Restart, KEEPS_QUORUM),
+    rule("etcd.client", File(CLIENT), &[], Write, NOTHING),
+    rule("etcd.member", File(MEMBER), &[], Write, NOTHING),
     rule(
         "etcd.urls",
-        ETCD,
         File(CONFIGURATION),
         &["ETCD_LISTEN_", "ETCD_ADVERTISE_"],
         Refused,
@@ -72,7 +59,7 @@ pub(super) const RULES: &[Rule] = &[
         )),
     ),
     // etcd reads its configuration when it starts, and never again.
-    rule("etcd.runtime", ETCD, File(CONFIGURATION), &[], Restart, KEEPS_QUORUM),
-    rule("etcd.unit", ETCD, File(UNIT), &[], Restart, KEEPS_QUORUM),
-    rule("etcd.program", ETCD, Program, &[], Restart, KEEPS_QUORUM),
+    rule("etcd.runtime", File(CONFIGURATION), &[], Restart, KEEPS_QUORUM),
+    rule("etcd.unit", File(UNIT), &[], Restart, KEEPS_QUORUM),
+    rule("etcd.program", Program, &[], Restart, KEEPS_QUORUM),
 ];

@@ -10,8 +10,7 @@ use serde::Serialize;
 use crate::cluster::{ComponentName, Endpoint, FirewallMode, Version};
 use crate::component::desired::{Activation, Check, DesiredNode, File, Service};
 use crate::component::inputs::{NodeInputs, RenderError};
-use crate::component::rules::Rule;
-use crate::component::templates::{Template, Templates, embedded};
+use crate::component::templates::{Templates, embedded};
 use crate::component::traits::{HostChecks, Render, Rollout};
 use crate::component::{Candidate, Component, Gate, Moment, parts};
 use crate::health::{Finding, Scope};
@@ -34,36 +33,57 @@ const CHECK: &str = concat!(
 );
 
 /// The host's firewalld.
-pub(super) static COMPONENT: Component =
-    Component { host_checks: Some(&Firewalld), ..Component::new(ComponentName::Firewalld, &Firewalld) };
+pub(super) static COMPONENT: Component = Component {
+    host_checks: Some(&Firewalld),
+    templates: embedded!["firewalld/quorate.xml"],
+    // `firewall: leave` leaves it all as it is: without the policy the nodes would not reach each other.
+    retained_files: &[POLICY],
+    rules: rules::RULES,
+    // Its unit tells it by a signal and does not wait; its own client waits, and says how it went.
+    reload_command: Some("firewall-cmd -q --reload"),
+    ..Component::new(ComponentName::Firewalld, &Firewalld)
+};
 
 struct Firewalld;
 
 impl Render for Firewalld {
+    /// Installs nothing where it does not run.
     fn desired(&self, node: &NodeInputs<'_>, templates: &Templates) -> Result<DesiredNode, RenderError> {
-        desired(node, templates)
-    }
-
-    fn templates(&self) -> &'static [Template] {
-        embedded!["firewalld/quorate.xml"]
-    }
-
-    /// `firewall: leave` leaves it all as it is: without the policy the nodes would not reach each other.
-    fn retained_files(&self) -> &'static [&'static str] {
-        &[POLICY]
+        if !ours(node) {
+            return Ok(DesiredNode::default());
+        }
+        let cluster = node.inputs.cluster;
+        let policy = Policy {
+            cluster: cluster.name.as_str(),
+            nodes: cluster.nodes.iter().map(|node| node.address).collect(),
+            allow_from: &cluster.firewall.allow_from,
+            ports: Endpoint::BETWEEN_NODES.map(|endpoint| cluster.port(endpoint)),
+            primary_port: cluster.haproxy.primary_port,
+            replica_port: cluster.haproxy.replica_port,
+        };
+        let check = Check {
+            argv: ["/bin/sh", "-c", CHECK, "quorate", "{}"].map(str::to_owned).to_vec(),
+            user: None,
+            keep_name: false,
+        };
+        Ok(DesiredNode {
+            files: vec![File {
+                mode: 0o644,
+                ..parts::file(
+                    ComponentName::Firewalld,
+                    POLICY,
+                    templates.render("firewalld/quorate.xml", &policy)?,
+                    Some(check),
+                    Activation::Reload,
+                )
+            }],
+            reload_only_services: vec![Service::of(ComponentName::Firewalld)],
+            ..DesiredNode::default()
+        })
     }
 }
 
 impl Rollout for Firewalld {
-    fn rules(&self) -> &'static [Rule] {
-        rules::RULES
-    }
-
-    /// Its unit tells it by a signal and does not wait; its own client waits, and says how it went.
-    fn reload_command(&self) -> Option<&'static str> {
-        Some("firewall-cmd -q --reload")
-    }
-
     fn gate_after_change(&self, _: Moment) -> Gate {
         nodes_reach_each_other()
     }
@@ -104,39 +124,4 @@ struct Policy<'a> {
 fn ours(node: &NodeInputs) -> bool {
     node.inputs.cluster.firewall.mode != FirewallMode::Leave
         && node.facts.firewalld.is_some_and(|version| version >= OLDEST)
-}
-
-/// What a node shall hold for firewalld: nothing where it does not run.
-fn desired(node: &NodeInputs, templates: &Templates) -> Result<DesiredNode, RenderError> {
-    if !ours(node) {
-        return Ok(DesiredNode::default());
-    }
-    let cluster = node.inputs.cluster;
-    let policy = Policy {
-        cluster: cluster.name.as_str(),
-        nodes: cluster.nodes.iter().map(|node| node.address).collect(),
-        allow_from: &cluster.firewall.allow_from,
-        ports: Endpoint::BETWEEN_NODES.map(|endpoint| cluster.port(endpoint)),
-        primary_port: cluster.haproxy.primary_port,
-        replica_port: cluster.haproxy.replica_port,
-    };
-    let check = Check {
-        argv: ["/bin/sh", "-c", CHECK, "quorate", "{}"].map(str::to_owned).to_vec(),
-        user: None,
-        keep_name: false,
-    };
-    Ok(DesiredNode {
-        files: vec![File {
-            mode: 0o644,
-            ..parts::file(
-                ComponentName::Firewalld,
-                POLICY,
-                templates.render("firewalld/quorate.xml", &policy)?,
-                Some(check),
-                Activation::Reload,
-            )
-        }],
-        reload_only_services: vec![Service::of(ComponentName::Firewalld)],
-        ..DesiredNode::default()
-    })
 }

@@ -1,18 +1,14 @@
 //! What a change of the firewall's policy costs.
 
 use super::POLICY;
-use crate::cluster::ComponentName;
 use crate::component::rules::Cost::Reload;
 use crate::component::rules::Place::File;
 use crate::component::rules::{Rule, noticed, rule};
 use crate::message::phrase;
 
-const FIREWALLD: ComponentName = ComponentName::Firewalld;
-
 /// The rows, the narrow ones before the wide ones.
 pub(super) const RULES: &[Rule] = &[rule(
     "firewalld.policy",
-    FIREWALLD,
     File(POLICY),
     &[],
     Reload,

@@ -18,11 +18,10 @@ use crate::component::certificates;
 use crate::component::desired::{Account, Activation, DesiredNode, File, Service};
 use crate::component::inputs::{NodeInputs, RenderError};
 use crate::component::parts::{self, directory};
-use crate::component::rules::Rule;
-use crate::component::templates::{Template, Templates, embedded};
+use crate::component::templates::{Templates, embedded};
 use crate::component::traits::{Health, HostChecks, Render, Rollout, ServiceStatus};
 use crate::component::{
-    Build, Candidate, Component, FindingKind, Gate, KernelFault, Moment, Sensitive, Source, patroni, postgresql,
+    Build, Candidate, Component, Gate, KernelFault, Moment, Sensitive, Source, patroni, postgresql,
 };
 use crate::health::{ClusterState, Doing, Evidence, Finding, Probe, Scope};
 use crate::message::{msg, phrase};
@@ -46,6 +45,10 @@ pub(super) static COMPONENT: Component = Component {
     host_checks: Some(&Haproxy),
     known_bugs: releases::FAULTS,
     recommended_releases: releases::RECOMMENDED,
+    templates: embedded!["haproxy/haproxy.cfg", "haproxy/haproxy.service"],
+    rules: rules::RULES,
+    finding_kinds: health::KINDS,
+    symptoms: &["haproxy.routes", "host.configuration"],
     ..Component::new(ComponentName::Haproxy, &Haproxy)
 };
 
@@ -53,11 +56,95 @@ struct Haproxy;
 
 impl Render for Haproxy {
     fn desired(&self, node: &NodeInputs<'_>, templates: &Templates) -> Result<DesiredNode, RenderError> {
-        desired(node, templates)
-    }
-
-    fn templates(&self) -> &'static [Template] {
-        embedded!["haproxy/haproxy.cfg", "haproxy/haproxy.service"]
+        let cluster = node.inputs.cluster;
+        let haproxy = &cluster.haproxy;
+        let version = node.version(Daemon::Haproxy);
+        let connections = connections(node);
+        let stats_password = node.inputs.secret(&SecretName::HaproxyStats)?;
+        let configuration = Configuration {
+            cluster: cluster.name.as_str(),
+            node: &node.node.name,
+            address: node.node.address,
+            vip: cluster.vip.address,
+            allow_from: &haproxy.allow_from,
+            connections,
+            timeout_connect: haproxy.timeout_connect,
+            timeout_queue: haproxy.timeout_queue,
+            timeout_client: haproxy.timeout_client,
+            timeout_server: haproxy.timeout_server,
+            check_interval: cluster.timings.check_interval,
+            check_fall: cluster.timings.check_fall,
+            check_rise: cluster.timings.check_rise,
+            init_state: version.at_least(3, 1),
+            // 2.6 closes such a client by itself, 3.0 does not.
+            connecting_filter: version.at_least(2, 7),
+            keepalive_times: version.at_least(2, 3),
+            primary_port: haproxy.primary_port,
+            replica_port: haproxy.replica_port,
+            stats_port: haproxy.stats_port,
+            postgresql_port: cluster.postgresql.port,
+            patroni_port: cluster.patroni.port,
+            patroni_certified: cluster.patroni_is_certified(),
+            patroni_turns: cluster.api_turns,
+            authority: AUTHORITY,
+            replica_fallback: haproxy.replica_fallback,
+            balance_by_source: haproxy.replica_balance == ReplicaBalance::Source,
+            replica_uri: format!("/replica?lag={}", haproxy.replica_max_lag),
+            monitor_uri: MONITOR_URI,
+            servers: (2..).zip(&cluster.nodes).map(|(number, node)| server(number, node)).collect(),
+            stats_credentials: format!("{STATS_USER}:{stats_password}"),
+        };
+        let unit = Unit {
+            cluster: cluster.name.as_str(),
+            node: &node.node.name,
+            program: &node.program(Daemon::Haproxy),
+            // Later masters refuse a bad file by themselves at the start.
+            check_before_start: !version.at_least(2, 6),
+            // They also know the options that only a master has when they check.
+            master_check: version.at_least(2, 6),
+            open_files: connections.global.saturating_mul(2).saturating_add(1000).max(65536),
+            low_port: [haproxy.primary_port, haproxy.replica_port, haproxy.stats_port].iter().any(|port| *port < 1024),
+            protection: parts::protection(node, ComponentName::Haproxy, &haproxy.unit),
+        };
+        let authority = if cluster.tls == Tls::Off {
+            None
+        } else {
+            let text = certificates::authority(cluster, node.inputs.secrets)?;
+            Some(File { mode: 0o644, ..parts::file(ComponentName::Haproxy, AUTHORITY, text, None, Activation::Reload) })
+        };
+        let files = vec![
+            File {
+                group: "haproxy".to_owned(),
+                mode: 0o640,
+                ..parts::file(
+                    ComponentName::Haproxy,
+                    CONFIGURATION,
+                    allowlist::enforced(templates.render("haproxy/haproxy.cfg", &configuration)?, &haproxy.allow_from)?,
+                    Some(parts::check(&[&node.judge(Daemon::Haproxy), "-c", "-f", "{}"])),
+                    Activation::Reload,
+                )
+            },
+            parts::unit(node, ComponentName::Haproxy, templates.render("haproxy/haproxy.service", &unit)?),
+        ];
+        Ok(DesiredNode {
+            packages: parts::packages(node, Daemon::Haproxy),
+            accounts: vec![Account { name: "haproxy".to_owned(), home: "/var/lib/haproxy".to_owned() }],
+            directories: vec![
+                directory("/etc/haproxy", "root", "root", 0o755),
+                // The chroot: empty, and not the process's to write.
+                directory("/var/lib/haproxy", "root", "root", 0o755),
+            ],
+            files: authority.into_iter().chain(files).collect(),
+            programs: parts::program(node, Daemon::Haproxy, &["haproxy"]),
+            services: vec![Service::of(ComponentName::Haproxy)],
+            booleans: if node.method(Daemon::Haproxy) == InstallMethod::Package && node.facts.selinux {
+                // Only the package's own program is confined (haproxy_t): it may bind 5000 and not much else, and connects nowhere.
+                vec!["haproxy_connect_any".to_owned()]
+            } else {
+                Vec::new()
+            },
+            ..DesiredNode::default()
+        })
     }
 
     fn build(&self, _: InstallMethod) -> Option<Build> {
@@ -68,10 +155,6 @@ impl Render for Haproxy {
 }
 
 impl Rollout for Haproxy {
-    fn rules(&self) -> &'static [Rule] {
-        rules::RULES
-    }
-
     fn sensitive(&self, key: &str, from: &str, to: &str) -> Vec<Sensitive> {
         allowlist::sensitive(key, from, to)
     }
@@ -98,19 +181,11 @@ impl Health for Haproxy {
     fn findings(&self, evidence: &Evidence<'_>) -> Vec<Finding> {
         health::findings(evidence)
     }
-
-    fn finding_kinds(&self) -> &'static [FindingKind] {
-        health::KINDS
-    }
 }
 
 impl ServiceStatus for Haproxy {
     fn status(&self, _: &Node, probe: &Probe, _: &ClusterState) -> Doing {
         if probe.haproxy.ok().is_some() { Doing::well("ok") } else { Doing::DOWN }
-    }
-
-    fn symptoms(&self) -> &'static [&'static str] {
-        &["haproxy.routes", "host.configuration"]
     }
 }
 
@@ -244,99 +319,6 @@ pub fn connections(node: &NodeInputs) -> Connections {
         primary: Port { clients: primary, server: writes },
         replicas: Port { clients: total - primary, server: reads },
     }
-}
-
-/// What a node shall hold for HAProxy.
-fn desired(node: &NodeInputs, templates: &Templates) -> Result<DesiredNode, RenderError> {
-    let cluster = node.inputs.cluster;
-    let haproxy = &cluster.haproxy;
-    let version = node.version(Daemon::Haproxy);
-    let connections = connections(node);
-    let stats_password = node.inputs.secret(&SecretName::HaproxyStats)?;
-    let configuration = Configuration {
-        cluster: cluster.name.as_str(),
-        node: &node.node.name,
-        address: node.node.address,
-        vip: cluster.vip.address,
-        allow_from: &haproxy.allow_from,
-        connections,
-        timeout_connect: haproxy.timeout_connect,
-        timeout_queue: haproxy.timeout_queue,
-        timeout_client: haproxy.timeout_client,
-        timeout_server: haproxy.timeout_server,
-        check_interval: cluster.timings.check_interval,
-        check_fall: cluster.timings.check_fall,
-        check_rise: cluster.timings.check_rise,
-        init_state: version.at_least(3, 1),
-        // 2.6 closes such a client by itself, 3.0 does not.
-        connecting_filter: version.at_least(2, 7),
-        keepalive_times: version.at_least(2, 3),
-        primary_port: haproxy.primary_port,
-        replica_port: haproxy.replica_port,
-        stats_port: haproxy.stats_port,
-        postgresql_port: cluster.postgresql.port,
-        patroni_port: cluster.patroni.port,
-        patroni_certified: cluster.patroni_is_certified(),
-        patroni_turns: cluster.api_turns,
-        authority: AUTHORITY,
-        replica_fallback: haproxy.replica_fallback,
-        balance_by_source: haproxy.replica_balance == ReplicaBalance::Source,
-        replica_uri: format!("/replica?lag={}", haproxy.replica_max_lag),
-        monitor_uri: MONITOR_URI,
-        servers: (2..).zip(&cluster.nodes).map(|(number, node)| server(number, node)).collect(),
-        stats_credentials: format!("{STATS_USER}:{stats_password}"),
-    };
-    let unit = Unit {
-        cluster: cluster.name.as_str(),
-        node: &node.node.name,
-        program: &node.program(Daemon::Haproxy),
-        // Later masters refuse a bad file by themselves at the start.
-        check_before_start: !version.at_least(2, 6),
-        // They also know the options that only a master has when they check.
-        master_check: version.at_least(2, 6),
-        open_files: connections.global.saturating_mul(2).saturating_add(1000).max(65536),
-        low_port: [haproxy.primary_port, haproxy.replica_port, haproxy.stats_port].iter().any(|port| *port < 1024),
-        protection: parts::protection(node, ComponentName::Haproxy, &haproxy.unit),
-    };
-    let authority = if cluster.tls == Tls::Off {
-        None
-    } else {
-        let text = certificates::authority(cluster, node.inputs.secrets)?;
-        Some(File { mode: 0o644, ..parts::file(ComponentName::Haproxy, AUTHORITY, text, None, Activation::Reload) })
-    };
-    let files = vec![
-        File {
-            group: "haproxy".to_owned(),
-            mode: 0o640,
-            ..parts::file(
-                ComponentName::Haproxy,
-                CONFIGURATION,
-                allowlist::enforced(templates.render("haproxy/haproxy.cfg", &configuration)?, &haproxy.allow_from)?,
-                Some(parts::check(&[&node.judge(Daemon::Haproxy), "-c", "-f", "{}"])),
-                Activation::Reload,
-            )
-        },
-        parts::unit(node, ComponentName::Haproxy, templates.render("haproxy/haproxy.service", &unit)?),
-    ];
-    Ok(DesiredNode {
-        packages: parts::packages(node, Daemon::Haproxy),
-        accounts: vec![Account { name: "haproxy".to_owned(), home: "/var/lib/haproxy".to_owned() }],
-        directories: vec![
-            directory("/etc/haproxy", "root", "root", 0o755),
-            // The chroot: empty, and not the process's to write.
-            directory("/var/lib/haproxy", "root", "root", 0o755),
-        ],
-        files: authority.into_iter().chain(files).collect(),
-        programs: parts::program(node, Daemon::Haproxy, &["haproxy"]),
-        services: vec![Service::of(ComponentName::Haproxy)],
-        booleans: if node.method(Daemon::Haproxy) == InstallMethod::Package && node.facts.selinux {
-            // Only the package's own program is confined (haproxy_t): it may bind 5000 and not much else, and connects nowhere.
-            vec!["haproxy_connect_any".to_owned()]
-        } else {
-            Vec::new()
-        },
-        ..DesiredNode::default()
-    })
 }
 
 fn server(number: u8, node: &Node) -> Server<'_> {

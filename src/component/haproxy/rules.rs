@@ -1,13 +1,11 @@
 //! What a change of HAProxy costs: a reload keeps sessions, a restart ends those through its node.
 
 use super::{AUTHORITY, CONFIGURATION, allowlist};
-use crate::cluster::ComponentName;
 use crate::component::rules::Cost::{Reload, ReloadTogether, Restart, Write};
 use crate::component::rules::Place::{File, Program};
 use crate::component::rules::{CLIENTS_PORTS, ClientEffect, Effect, NOTHING, Rule, noticed, rule, unnoticed};
 use crate::message::phrase;
 
-const HAPROXY: ComponentName = ComponentName::Haproxy;
 /// Where the unit lies.
 const UNIT: &str = "/etc/systemd/system/haproxy.service";
 /// The effect of a restart.
@@ -18,7 +16,6 @@ const RESTARTS: Effect =
 pub(super) const RULES: &[Rule] = &[
     rule(
         CLIENTS_PORTS,
-        HAPROXY,
         File(CONFIGURATION),
         &["listen primary bind", "listen replicas bind"],
         ReloadTogether,
@@ -27,7 +24,6 @@ pub(super) const RULES: &[Rule] = &[
     .clients(ClientEffect::MustChange),
     rule(
         "haproxy.allow_from",
-        HAPROXY,
         File(CONFIGURATION),
         &allowlist::KEYS,
         Reload,
@@ -37,16 +33,15 @@ pub(super) const RULES: &[Rule] = &[
     ),
     rule(
         "haproxy.configuration",
-        HAPROXY,
         File(CONFIGURATION),
         &[],
         Reload,
         unnoticed(phrase!("clients are not affected: the old HAProxy process keeps serving existing sessions")),
     ),
-    rule("haproxy.trusted", HAPROXY, File(AUTHORITY), &[], Reload, NOTHING),
-    rule("haproxy.unit", HAPROXY, File(UNIT), &[], Restart, RESTARTS),
-    rule("haproxy.program", HAPROXY, Program, &[], Restart, RESTARTS),
+    rule("haproxy.trusted", File(AUTHORITY), &[], Reload, NOTHING),
+    rule("haproxy.unit", File(UNIT), &[], Restart, RESTARTS),
+    rule("haproxy.program", Program, &[], Restart, RESTARTS),
     // It asks HAProxy, so it goes live with HAProxy's files: with another statistics port either alone would cost the VIP.
-    rule("haproxy.question", HAPROXY, File("/usr/libexec/keepalived/quorate-check"), &[], Write, NOTHING),
-    rule("haproxy.release", HAPROXY, File("/usr/libexec/keepalived/quorate-release"), &[], Write, NOTHING),
+    rule("haproxy.question", File("/usr/libexec/keepalived/quorate-check"), &[], Write, NOTHING),
+    rule("haproxy.release", File("/usr/libexec/keepalived/quorate-release"), &[], Write, NOTHING),
 ];

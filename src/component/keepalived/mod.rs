@@ -18,10 +18,9 @@ use crate::component::desired::{Account, Activation, Check, DesiredNode, File, S
 use crate::component::haproxy::MONITOR_URI;
 use crate::component::inputs::{NodeInputs, RenderError};
 use crate::component::parts::{self, directory};
-use crate::component::rules::Rule;
-use crate::component::templates::{Template, Templates, embedded};
+use crate::component::templates::{Templates, embedded};
 use crate::component::traits::{Health, HostChecks, Render, Rollout, ServiceStatus};
-use crate::component::{Build, Candidate, Component, FindingKind, Gate, KeepsRunning, Moment, Source};
+use crate::component::{Build, Candidate, Component, Gate, KeepsRunning, Moment, Source};
 use crate::health::{Answers, ClusterState, Doing, Evidence, Finding, Probe, Scope};
 use crate::message::{Phrase, phrase};
 use crate::platform::Platform;
@@ -36,6 +35,16 @@ pub(super) static COMPONENT: Component = Component {
     host_checks: Some(&Keepalived),
     keeps_running: Some(KeepsRunning::Vip),
     known_bugs: releases::FAULTS,
+    templates: embedded![
+        "keepalived/keepalived.conf",
+        "keepalived/keepalived.service",
+        "keepalived/networkd.conf",
+        "keepalived/quorate-check",
+        "keepalived/quorate-release"
+    ],
+    rules: rules::RULES,
+    finding_kinds: health::KINDS,
+    symptoms: &["host.configuration"],
     ..Component::new(ComponentName::Keepalived, &Keepalived)
 };
 
@@ -43,17 +52,88 @@ struct Keepalived;
 
 impl Render for Keepalived {
     fn desired(&self, node: &NodeInputs<'_>, templates: &Templates) -> Result<DesiredNode, RenderError> {
-        desired(node, templates)
-    }
-
-    fn templates(&self) -> &'static [Template] {
-        embedded![
-            "keepalived/keepalived.conf",
-            "keepalived/keepalived.service",
-            "keepalived/networkd.conf",
-            "keepalived/quorate-check",
-            "keepalived/quorate-release"
-        ]
+        let cluster = node.inputs.cluster;
+        let keepalived = &cluster.keepalived;
+        let version = node.version(Daemon::Keepalived);
+        let configuration = Configuration {
+            cluster: cluster.name.as_str(),
+            node: &node.node.name,
+            interface: node.interface,
+            router_id: keepalived.router_id,
+            priority: priority(node.index, cluster.nodes.len()),
+            advert_interval: cluster.timings.advert_interval,
+            address: node.node.address,
+            peers: cluster.nodes.iter().map(|peer| peer.address).filter(|peer| *peer != node.node.address).collect(),
+            vip: cluster.vip.address,
+            prefix: node.prefix,
+        };
+        let haproxy = &cluster.haproxy;
+        let script = Script {
+            vip: cluster.vip.address,
+            primary_port: haproxy.primary_port,
+            replica_port: haproxy.replica_port,
+            stats_port: haproxy.stats_port,
+            monitor_uri: MONITOR_URI,
+        };
+        let unit = Unit {
+            cluster: cluster.name.as_str(),
+            node: &node.node.name,
+            program: &node.program(Daemon::Keepalived),
+            notify_all: version < Version::new(2, 2, 8),
+            // Our own build knows nothing but VRRP, and not this option either.
+            vrrp_only: node.method(Daemon::Keepalived) == InstallMethod::Package,
+            protection: parts::protection(node, ComponentName::Keepalived, &keepalived.unit),
+        };
+        let file =
+            |path, text, check, activation| parts::file(ComponentName::Keepalived, path, text, check, activation);
+        // The scripts contain HAProxy's ports, so they go live with HAProxy's files. They must exist before keepalived checks its configuration.
+        let helper = |name: &str| {
+            let (path, text) =
+                (format!("/usr/libexec/keepalived/{name}"), templates.render(&format!("keepalived/{name}"), &script)?);
+            let check = Some(parts::check(&["/bin/bash", "-n", "{}"]));
+            Ok::<_, RenderError>(File {
+                mode: 0o755,
+                ..parts::file(ComponentName::Haproxy, &path, text, check, Activation::None)
+            })
+        };
+        let (folder, member_only) = parts::member_only(node, ComponentName::Keepalived, templates)?;
+        let mut desired = DesiredNode {
+            packages: parts::packages(node, Daemon::Keepalived),
+            accounts: vec![Account { name: SCRIPT_USER.to_owned(), home: "/nonexistent".to_owned() }],
+            directories: vec![
+                directory("/etc/keepalived", "root", "root", 0o755),
+                directory("/usr/libexec", "root", "root", 0o755),
+                directory("/usr/libexec/keepalived", "root", "root", 0o755),
+                folder,
+            ],
+            files: vec![
+                helper("quorate-check")?,
+                helper("quorate-release")?,
+                file(
+                    CONFIGURATION,
+                    templates.render("keepalived/keepalived.conf", &configuration)?,
+                    Some(test(&node.judge(Daemon::Keepalived), version)),
+                    Activation::Reload,
+                ),
+                parts::unit(node, ComponentName::Keepalived, templates.render("keepalived/keepalived.service", &unit)?),
+                member_only,
+            ],
+            programs: parts::program(node, Daemon::Keepalived, &["keepalived"]),
+            services: vec![Service::of(ComponentName::Keepalived)],
+            ..DesiredNode::default()
+        };
+        if let Some(network_file) = &node.facts.network_file {
+            // systemd-networkd reads the drop-in file when it restarts or reloads, so nothing has to be restarted now.
+            let drop_ins = format!("/etc/systemd/network/{network_file}.d");
+            let (path, text) =
+                (format!("{drop_ins}/60-quorate.conf"), templates.render("keepalived/networkd.conf", &configuration)?);
+            desired
+                .directories
+                .extend(["/etc/systemd/network", &drop_ins].map(|path| directory(path, "root", "root", 0o755)));
+            let drop_in = parts::file(ComponentName::Keepalived, &path, text, None, Activation::None);
+            desired.files.push(File { mode: 0o644, ..drop_in });
+        }
+        Ok(desired)
     }
 
     fn build(&self, _: InstallMethod) -> Option<Build> {
@@ -68,10 +148,6 @@ impl Render for Keepalived {
 }
 
 impl Rollout for Keepalived {
-    fn rules(&self) -> &'static [Rule] {
-        rules::RULES
-    }
-
     fn changed_last<'a>(&self, cluster_state: &'a ClusterState) -> Option<&'a NodeName> {
         cluster_state.vip_holder.as_ref()
     }
@@ -97,10 +173,6 @@ impl Health for Keepalived {
     fn findings(&self, evidence: &Evidence<'_>) -> Vec<Finding> {
         health::findings(evidence)
     }
-
-    fn finding_kinds(&self) -> &'static [FindingKind] {
-        health::KINDS
-    }
 }
 
 impl ServiceStatus for Keepalived {
@@ -118,10 +190,6 @@ impl ServiceStatus for Keepalived {
             spare,
             if spare < 0 { phrase!("no node can hold the VIP") } else { phrase!("no other node can hold the VIP") },
         ))
-    }
-
-    fn symptoms(&self) -> &'static [&'static str] {
-        &["host.configuration"]
     }
 }
 
@@ -199,89 +267,4 @@ fn test(program: &str, version: Version) -> Check {
          result=$?; rm -f \"$copy\"; exit $result"
     );
     parts::check(&["/bin/sh", "-c", &script, "quorate", "{}"])
-}
-
-/// What a node shall hold for keepalived.
-fn desired(node: &NodeInputs, templates: &Templates) -> Result<DesiredNode, RenderError> {
-    let cluster = node.inputs.cluster;
-    let keepalived = &cluster.keepalived;
-    let version = node.version(Daemon::Keepalived);
-    let configuration = Configuration {
-        cluster: cluster.name.as_str(),
-        node: &node.node.name,
-        interface: node.interface,
-        router_id: keepalived.router_id,
-        priority: priority(node.index, cluster.nodes.len()),
-        advert_interval: cluster.timings.advert_interval,
-        address: node.node.address,
-        peers: cluster.nodes.iter().map(|peer| peer.address).filter(|peer| *peer != node.node.address).collect(),
-        vip: cluster.vip.address,
-        prefix: node.prefix,
-    };
-    let haproxy = &cluster.haproxy;
-    let script = Script {
-        vip: cluster.vip.address,
-        primary_port: haproxy.primary_port,
-        replica_port: haproxy.replica_port,
-        stats_port: haproxy.stats_port,
-        monitor_uri: MONITOR_URI,
-    };
-    let unit = Unit {
-        cluster: cluster.name.as_str(),
-        node: &node.node.name,
-        program: &node.program(Daemon::Keepalived),
-        notify_all: version < Version::new(2, 2, 8),
-        // Our own build knows nothing but VRRP, and not this option either.
-        vrrp_only: node.method(Daemon::Keepalived) == InstallMethod::Package,
-        protection: parts::protection(node, ComponentName::Keepalived, &keepalived.unit),
-    };
-    let file = |path, text, check, activation| parts::file(ComponentName::Keepalived, path, text, check, activation);
-    // The scripts contain HAProxy's ports, so they go live with HAProxy's files. They must exist before keepalived checks its configuration.
-    let helper = |name: &str| {
-        let (path, text) =
-            (format!("/usr/libexec/keepalived/{name}"), templates.render(&format!("keepalived/{name}"), &script)?);
-        let check = Some(parts::check(&["/bin/bash", "-n", "{}"]));
-        Ok::<_, RenderError>(File {
-            mode: 0o755,
-            ..parts::file(ComponentName::Haproxy, &path, text, check, Activation::None)
-        })
-    };
-    let (folder, member_only) = parts::member_only(node, ComponentName::Keepalived, templates)?;
-    let mut desired = DesiredNode {
-        packages: parts::packages(node, Daemon::Keepalived),
-        accounts: vec![Account { name: SCRIPT_USER.to_owned(), home: "/nonexistent".to_owned() }],
-        directories: vec![
-            directory("/etc/keepalived", "root", "root", 0o755),
-            directory("/usr/libexec", "root", "root", 0o755),
-            directory("/usr/libexec/keepalived", "root", "root", 0o755),
-            folder,
-        ],
-        files: vec![
-            helper("quorate-check")?,
-            helper("quorate-release")?,
-            file(
-                CONFIGURATION,
-                templates.render("keepalived/keepalived.conf", &configuration)?,
-                Some(test(&node.judge(Daemon::Keepalived), version)),
-                Activation::Reload,
-            ),
-            parts::unit(node, ComponentName::Keepalived, templates.render("keepalived/keepalived.service", &unit)?),
-            member_only,
-        ],
-        programs: parts::program(node, Daemon::Keepalived, &["keepalived"]),
-        services: vec![Service::of(ComponentName::Keepalived)],
-        ..DesiredNode::default()
-    };
-    if let Some(network_file) = &node.facts.network_file {
-        // systemd-networkd reads the drop-in file when it restarts or reloads, so nothing has to be restarted now.
-        let drop_ins = format!("/etc/systemd/network/{network_file}.d");
-        let (path, text) =
-            (format!("{drop_ins}/60-quorate.conf"), templates.render("keepalived/networkd.conf", &configuration)?);
-        desired
-            .directories
-            .extend(["/etc/systemd/network", &drop_ins].map(|path| directory(path, "root", "root", 0o755)));
-        let drop_in = parts::file(ComponentName::Keepalived, &path, text, None, Activation::None);
-        desired.files.push(File { mode: 0o644, ..drop_in });
-    }
-    Ok(desired)
 }

@@ -1,13 +1,11 @@
 //! What a change of keepalived costs: the VIP may move.
 
 use super::CONFIGURATION;
-use crate::cluster::ComponentName;
 use crate::component::rules::Cost::{Reload, ReloadTogether, Restart, Write};
 use crate::component::rules::Place::{File, Program};
 use crate::component::rules::{ClientEffect, NOTHING, Rule, VIP_MOVES, noticed, rule, unnoticed};
 use crate::message::phrase;
 
-const KEEPALIVED: ComponentName = ComponentName::Keepalived;
 /// Where the unit lies.
 const UNIT: &str = "/etc/systemd/system/keepalived.service";
 
@@ -15,7 +13,6 @@ const UNIT: &str = "/etc/systemd/system/keepalived.service";
 pub(super) const RULES: &[Rule] = &[
     rule(
         "keepalived.address",
-        KEEPALIVED,
         File(CONFIGURATION),
         &["vrrp_instance virtual_ipaddress"],
         ReloadTogether,
@@ -24,24 +21,15 @@ pub(super) const RULES: &[Rule] = &[
     .clients(ClientEffect::MustChange),
     rule(
         "keepalived.together",
-        KEEPALIVED,
         File(CONFIGURATION),
         &["vrrp_instance virtual_router_id", "vrrp_instance advert_int", "vrrp_instance authentication"],
         ReloadTogether,
         noticed(phrase!("the VIP may move to another node once, which terminates the sessions through it")),
     ),
     // With it, keepalived 2.3.4 reads its former configuration again at a reload: what checks the new one can't hand it over.
-    rule(
-        "keepalived.reload_check",
-        KEEPALIVED,
-        File(CONFIGURATION),
-        &["global_defs reload_check_config"],
-        Restart,
-        VIP_MOVES,
-    ),
+    rule("keepalived.reload_check", File(CONFIGURATION), &["global_defs reload_check_config"], Restart, VIP_MOVES),
     rule(
         "keepalived.configuration",
-        KEEPALIVED,
         File(CONFIGURATION),
         &[],
         Reload,
@@ -49,12 +37,11 @@ pub(super) const RULES: &[Rule] = &[
     ),
     rule(
         "keepalived.member",
-        KEEPALIVED,
         File("/etc/systemd/system/keepalived.service.d/quorate-member.conf"),
         &[],
         Write,
         NOTHING,
     ),
-    rule("keepalived.unit", KEEPALIVED, File(UNIT), &[], Restart, VIP_MOVES),
-    rule("keepalived.program", KEEPALIVED, Program, &[], Restart, VIP_MOVES),
+    rule("keepalived.unit", File(UNIT), &[], Restart, VIP_MOVES),
+    rule("keepalived.program", Program, &[], Restart, VIP_MOVES),
 ];

@@ -13,10 +13,9 @@ use crate::cluster::{ComponentName, Endpoint, FirewallMode};
 use crate::component::desired::{Activation, Check, DesiredNode, File, Service};
 use crate::component::inputs::{NodeInputs, RenderError};
 use crate::component::parts::{self, directory};
-use crate::component::rules::Rule;
-use crate::component::templates::{Template, Templates, embedded};
+use crate::component::templates::{Templates, embedded};
 use crate::component::traits::{Health, Render, Rollout};
-use crate::component::{Component, FindingKind, Gate, Moment, firewalld};
+use crate::component::{Component, Gate, Moment, firewalld};
 use crate::health::{Evidence, Finding};
 
 /// The rules.
@@ -35,35 +34,65 @@ const RELOAD: &str = concat!(
 );
 
 /// The kernel's packet filter.
-pub(super) static COMPONENT: Component =
-    Component { health: Some(&Nftables), ..Component::new(ComponentName::Nftables, &Nftables) };
+pub(super) static COMPONENT: Component = Component {
+    health: Some(&Nftables),
+    templates: embedded![
+        "nftables/firewall.nft",
+        "nftables/quorate-firewall.service",
+        "nftables/reloaded.conf",
+        "nftables/wanted.conf"
+    ],
+    rules: rules::RULES,
+    reload_command: Some(RELOAD),
+    finding_kinds: health::KINDS,
+    ..Component::new(ComponentName::Nftables, &Nftables)
+};
 
 struct Nftables;
 
 impl Render for Nftables {
+    /// Installs nothing where firewalld runs, or the inventory does not ask for it.
     fn desired(&self, node: &NodeInputs<'_>, templates: &Templates) -> Result<DesiredNode, RenderError> {
-        desired(node, templates)
-    }
-
-    fn templates(&self) -> &'static [Template] {
-        embedded![
-            "nftables/firewall.nft",
-            "nftables/quorate-firewall.service",
-            "nftables/reloaded.conf",
-            "nftables/wanted.conf"
-        ]
+        let cluster = node.inputs.cluster;
+        if cluster.firewall.mode != FirewallMode::Close || node.facts.firewalld.is_some() {
+            return Ok(DesiredNode::default());
+        }
+        let context = Context {
+            cluster: cluster.name.as_str(),
+            nodes: cluster.nodes.iter().map(|node| node.address).collect(),
+            allow_from: &cluster.firewall.allow_from,
+            ports: Endpoint::BETWEEN_NODES.map(|endpoint| cluster.port(endpoint)),
+            table: TABLE,
+        };
+        let file = |path: &str, template: &str, check| {
+            let text = templates.render(&format!("nftables/{template}"), &context)?;
+            Ok::<_, RenderError>(File {
+                mode: 0o644,
+                ..parts::file(ComponentName::Nftables, path, text, check, Activation::Reload)
+            })
+        };
+        let check = Check { argv: ["nft", "-c", "-f", "{}"].map(str::to_owned).to_vec(), user: None, keep_name: false };
+        Ok(DesiredNode {
+            packages: vec!["nftables".to_owned()],
+            directories: vec![
+                directory("/etc/quorate", "root", "root", 0o755),
+                directory("/etc/systemd/system/multi-user.target.d", "root", "root", 0o755),
+                directory("/etc/systemd/system/nftables.service.d", "root", "root", 0o755),
+            ],
+            files: vec![
+                // The table is loaded by the unit, so that goes first.
+                file(UNIT, "quorate-firewall.service", None)?,
+                file(WANTED, "wanted.conf", None)?,
+                file(RELOADED, "reloaded.conf", None)?,
+                file(TABLE, "firewall.nft", Some(check))?,
+            ],
+            reload_only_services: vec![Service::of(ComponentName::Nftables)],
+            ..DesiredNode::default()
+        })
     }
 }
 
 impl Rollout for Nftables {
-    fn rules(&self) -> &'static [Rule] {
-        rules::RULES
-    }
-
-    fn reload_command(&self) -> Option<&'static str> {
-        Some(RELOAD)
-    }
-
     fn gate_after_change(&self, _: Moment) -> Gate {
         firewalld::nodes_reach_each_other()
     }
@@ -72,10 +101,6 @@ impl Rollout for Nftables {
 impl Health for Nftables {
     fn findings(&self, evidence: &Evidence<'_>) -> Vec<Finding> {
         health::findings(evidence)
-    }
-
-    fn finding_kinds(&self) -> &'static [FindingKind] {
-        health::KINDS
     }
 }
 
@@ -86,44 +111,4 @@ struct Context<'a> {
     allow_from: &'a [String],
     ports: [u16; 4],
     table: &'static str,
-}
-
-/// What a node shall hold: nothing where firewalld runs, or the inventory does not ask for it.
-fn desired(node: &NodeInputs, templates: &Templates) -> Result<DesiredNode, RenderError> {
-    let cluster = node.inputs.cluster;
-    if cluster.firewall.mode != FirewallMode::Close || node.facts.firewalld.is_some() {
-        return Ok(DesiredNode::default());
-    }
-    let context = Context {
-        cluster: cluster.name.as_str(),
-        nodes: cluster.nodes.iter().map(|node| node.address).collect(),
-        allow_from: &cluster.firewall.allow_from,
-        ports: Endpoint::BETWEEN_NODES.map(|endpoint| cluster.port(endpoint)),
-        table: TABLE,
-    };
-    let file = |path: &str, template: &str, check| {
-        let text = templates.render(&format!("nftables/{template}"), &context)?;
-        Ok::<_, RenderError>(File {
-            mode: 0o644,
-            ..parts::file(ComponentName::Nftables, path, text, check, Activation::Reload)
-        })
-    };
-    let check = Check { argv: ["nft", "-c", "-f", "{}"].map(str::to_owned).to_vec(), user: None, keep_name: false };
-    Ok(DesiredNode {
-        packages: vec!["nftables".to_owned()],
-        directories: vec![
-            directory("/etc/quorate", "root", "root", 0o755),
-            directory("/etc/systemd/system/multi-user.target.d", "root", "root", 0o755),
-            directory("/etc/systemd/system/nftables.service.d", "root", "root", 0o755),
-        ],
-        files: vec![
-            // The table is loaded by the unit, so that goes first.
-            file(UNIT, "quorate-firewall.service", None)?,
-            file(WANTED, "wanted.conf", None)?,
-            file(RELOADED, "reloaded.conf", None)?,
-            file(TABLE, "firewall.nft", Some(check))?,
-        ],
-        reload_only_services: vec![Service::of(ComponentName::Nftables)],
-        ..DesiredNode::default()
-    })
 }

@@ -37,10 +37,9 @@ use crate::component::certificates::Purpose;
 use crate::component::desired::{DesiredNode, Program, Service, Trace};
 use crate::component::inputs::{NodeInputs, RenderError};
 use crate::component::parts::{self, directory};
-use crate::component::rules::Rule;
-use crate::component::templates::{Template, Templates, embedded};
+use crate::component::templates::{Templates, embedded};
 use crate::component::traits::{Health, HostChecks, Render, Rollout, ServiceStatus};
-use crate::component::{Build, Candidate, Component, FindingKind, Gate, KeepsRunning, Moment, Sensitive, Source};
+use crate::component::{Build, Candidate, Component, Gate, KeepsRunning, Moment, Sensitive, Source};
 use crate::health::{Answers, ClusterState, Doing, Evidence, Finding, Probe};
 use crate::message::Phrase;
 use crate::platform::Platform;
@@ -65,6 +64,37 @@ pub(super) static COMPONENT: Component = Component {
     keeps_running: Some(KeepsRunning::Database),
     known_bugs: releases::FAULTS,
     recommended_releases: releases::RECOMMENDED,
+    templates: embedded![
+        "patroni/api-guard",
+        "patroni/bootstrap.yml",
+        "patroni/fetch-wal",
+        "patroni/quorate-api-guard.service",
+        "patroni/quorate-slots.service",
+        "patroni/runtime.conf",
+        "patroni/slots.py",
+        "patroni/sysctl.conf",
+        "patroni/handover",
+        "patroni/copy",
+        "patroni/needrestart.conf",
+        "patroni/patroni.service",
+        "patroni/patroni.yml",
+        "patroni/patronictl",
+        "patroni/unattended-upgrades.conf",
+        "patroni/watchdog.rules"
+    ],
+    rules: rules::RULES,
+    reload_command: Some(include_str!("reload.sh")),
+    finding_kinds: health::KINDS,
+    symptoms: &[
+        "patroni.api",
+        "patroni.replicas",
+        "patroni.sync",
+        "patroni.system",
+        "patroni.timeline",
+        "postgresql.sessions",
+        "haproxy.routes",
+        "host.configuration",
+    ],
     ..Component::new(ComponentName::Patroni, &Patroni)
 };
 
@@ -72,28 +102,40 @@ struct Patroni;
 
 impl Render for Patroni {
     fn desired(&self, node: &NodeInputs<'_>, templates: &Templates) -> Result<DesiredNode, RenderError> {
-        desired(node, templates)
-    }
-
-    fn templates(&self) -> &'static [Template] {
-        embedded![
-            "patroni/api-guard",
-            "patroni/bootstrap.yml",
-            "patroni/fetch-wal",
-            "patroni/quorate-api-guard.service",
-            "patroni/quorate-slots.service",
-            "patroni/runtime.conf",
-            "patroni/slots.py",
-            "patroni/sysctl.conf",
-            "patroni/handover",
-            "patroni/copy",
-            "patroni/needrestart.conf",
-            "patroni/patroni.service",
-            "patroni/patroni.yml",
-            "patroni/patronictl",
-            "patroni/unattended-upgrades.conf",
-            "patroni/watchdog.rules"
-        ]
+        let cluster = node.inputs.cluster;
+        let unit = Unit {
+            cluster: cluster.name.as_str(),
+            node: &node.node.name,
+            program: &node.program(Daemon::Patroni),
+            malloc_arena: node.version(Daemon::Patroni) >= Version::new(4, 1, 1),
+            watchdog: cluster.patroni.watchdog != Watchdog::Off,
+            data_in_usr: Some(node.postgresql_data_dir())
+                .filter(|folder| folder.starts_with("/usr/") && !folder.starts_with("/usr/local/"))
+                .and_then(|folder| folder.rsplit_once('/').map(|(parent, _)| parent.to_owned())),
+            protection: parts::protection(node, ComponentName::Patroni, &cluster.patroni.unit),
+        };
+        let (folder, member_only) = parts::member_only(node, ComponentName::Patroni, templates)?;
+        let mut directories = vec![
+            directory("/etc/patroni", "root", "root", 0o755),
+            folder,
+            directory("/etc/sysctl.d", "root", "root", 0o755),
+        ];
+        let mut files = vec![
+            configuration::configuration(node, templates, "")?,
+            member_only,
+            parts::unit(node, ComponentName::Patroni, templates.render("patroni/patroni.service", &unit)?),
+        ];
+        files.extend(scripts::files(node, templates)?);
+        tls::add(node, &mut directories, &mut files)?;
+        host_files::add(node, templates, &mut directories, &mut files)?;
+        Ok(DesiredNode {
+            packages: parts::packages(node, Daemon::Patroni),
+            directories,
+            files,
+            programs: program(node),
+            services: vec![Service::of(ComponentName::Patroni)],
+            ..DesiredNode::default()
+        })
     }
 
     fn build(&self, _: InstallMethod) -> Option<Build> {
@@ -110,20 +152,12 @@ impl Render for Patroni {
 }
 
 impl Rollout for Patroni {
-    fn rules(&self) -> &'static [Rule] {
-        rules::RULES
-    }
-
     fn sensitive(&self, key: &str, from: &str, to: &str) -> Vec<Sensitive> {
         sensitive::sensitive(key, from, to)
     }
 
     fn changed_last<'a>(&self, cluster_state: &'a ClusterState) -> Option<&'a NodeName> {
         cluster_state.leader.as_ref()
-    }
-
-    fn reload_command(&self) -> Option<&'static str> {
-        Some(include_str!("reload.sh"))
     }
 
     fn gate_after_start(&self) -> Option<Gate> {
@@ -160,10 +194,6 @@ impl Health for Patroni {
     fn findings(&self, evidence: &Evidence<'_>) -> Vec<Finding> {
         health::findings(evidence)
     }
-
-    fn finding_kinds(&self) -> &'static [FindingKind] {
-        health::KINDS
-    }
 }
 
 impl ServiceStatus for Patroni {
@@ -178,19 +208,6 @@ impl ServiceStatus for Patroni {
         cluster_state: &ClusterState,
     ) -> Option<(i64, Phrase)> {
         Some(failover::failures_left(cluster, answers, cluster_state))
-    }
-
-    fn symptoms(&self) -> &'static [&'static str] {
-        &[
-            "patroni.api",
-            "patroni.replicas",
-            "patroni.sync",
-            "patroni.system",
-            "patroni.timeline",
-            "postgresql.sessions",
-            "haproxy.routes",
-            "host.configuration",
-        ]
     }
 }
 
@@ -211,44 +228,6 @@ struct Unit<'a> {
     data_in_usr: Option<String>,
     #[serde(flatten)]
     protection: parts::Protection<'a>,
-}
-
-/// What a node shall hold for Patroni.
-fn desired(node: &NodeInputs, templates: &Templates) -> Result<DesiredNode, RenderError> {
-    let cluster = node.inputs.cluster;
-    let unit = Unit {
-        cluster: cluster.name.as_str(),
-        node: &node.node.name,
-        program: &node.program(Daemon::Patroni),
-        malloc_arena: node.version(Daemon::Patroni) >= Version::new(4, 1, 1),
-        watchdog: cluster.patroni.watchdog != Watchdog::Off,
-        data_in_usr: Some(node.postgresql_data_dir())
-            .filter(|folder| folder.starts_with("/usr/") && !folder.starts_with("/usr/local/"))
-            .and_then(|folder| folder.rsplit_once('/').map(|(parent, _)| parent.to_owned())),
-        protection: parts::protection(node, ComponentName::Patroni, &cluster.patroni.unit),
-    };
-    let (folder, member_only) = parts::member_only(node, ComponentName::Patroni, templates)?;
-    let mut directories = vec![
-        directory("/etc/patroni", "root", "root", 0o755),
-        folder,
-        directory("/etc/sysctl.d", "root", "root", 0o755),
-    ];
-    let mut files = vec![
-        configuration::configuration(node, templates, "")?,
-        member_only,
-        parts::unit(node, ComponentName::Patroni, templates.render("patroni/patroni.service", &unit)?),
-    ];
-    files.extend(scripts::files(node, templates)?);
-    tls::add(node, &mut directories, &mut files)?;
-    host_files::add(node, templates, &mut directories, &mut files)?;
-    Ok(DesiredNode {
-        packages: parts::packages(node, Daemon::Patroni),
-        directories,
-        files,
-        programs: program(node),
-        services: vec![Service::of(ComponentName::Patroni)],
-        ..DesiredNode::default()
-    })
 }
 
 /// The file into which Patroni writes the passwords that its replicas connect with.

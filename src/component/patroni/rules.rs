@@ -4,7 +4,7 @@ use super::CONFIGURATION;
 use super::scripts::{
     API_GUARD, API_GUARD_UNIT, CONTROL, COPY, FETCH_WAL, HANDOVER, RUNTIME, SLOTS, SLOTS_UNIT, SYSCTL,
 };
-use crate::cluster::{ComponentName, SERVER_CERTIFICATE};
+use crate::cluster::SERVER_CERTIFICATE;
 use crate::component::rules::Cost::{Patch, Refused, Reload, RestartPaused, Write};
 use crate::component::rules::Place::{File, Program, Settings};
 use crate::component::rules::{
@@ -12,7 +12,6 @@ use crate::component::rules::{
 };
 use crate::message::phrase;
 
-const PATRONI: ComponentName = ComponentName::Patroni;
 /// Where the unit lies.
 const UNIT: &str = "/etc/systemd/system/patroni.service";
 /// The effect of a restart of Patroni.
@@ -24,7 +23,6 @@ const PAUSED: Effect = unnoticed(phrase!(
 pub(super) const RULES: &[Rule] = &[
     rule(
         "patroni.identity",
-        PATRONI,
         File(CONFIGURATION),
         &["scope", "namespace", "name", "postgresql.data_dir", "postgresql.bin_dir"],
         Refused,
@@ -34,7 +32,6 @@ pub(super) const RULES: &[Rule] = &[
     ),
     rule(
         "patroni.loopback",
-        PATRONI,
         File(CONFIGURATION),
         &["postgresql.listen loopback"],
         Reload,
@@ -44,7 +41,6 @@ pub(super) const RULES: &[Rule] = &[
     ),
     rule(
         "patroni.addresses",
-        PATRONI,
         File(CONFIGURATION),
         &["restapi.listen", "restapi.connect_address", "postgresql.listen", "postgresql.connect_address"],
         Refused,
@@ -54,7 +50,6 @@ pub(super) const RULES: &[Rule] = &[
     ),
     rule(
         TURNS_API,
-        PATRONI,
         File(CONFIGURATION),
         &["restapi.certfile"],
         Reload,
@@ -63,22 +58,14 @@ pub(super) const RULES: &[Rule] = &[
         )),
     ),
     // Never wanted: an installation that died, or somebody, left what could create a second database. Nothing reads it now.
-    rule("patroni.bootstrap", PATRONI, File(CONFIGURATION), &["bootstrap"], Write, NOTHING),
+    rule("patroni.bootstrap", File(CONFIGURATION), &["bootstrap"], Write, NOTHING),
     // It asks etcd itself who its members are, and needs this list to find one of them when it starts.
-    rule(
-        "patroni.members",
-        PATRONI,
-        File(CONFIGURATION),
-        &["etcd3.hosts members", "etcd.hosts members"],
-        Write,
-        NOTHING,
-    ),
-    rule(LOGS_IN, PATRONI, File(CONFIGURATION), &["etcd3.username", "etcd3.password"], Reload, NOTHING),
-    rule("patroni.store", PATRONI, File(CONFIGURATION), &["etcd3", "etcd"], RestartPaused, PAUSED),
-    rule("patroni.trusted", PATRONI, File("/etc/patroni/tls/ca.pem"), &["second certificate"], Reload, NOTHING),
+    rule("patroni.members", File(CONFIGURATION), &["etcd3.hosts members", "etcd.hosts members"], Write, NOTHING),
+    rule(LOGS_IN, File(CONFIGURATION), &["etcd3.username", "etcd3.password"], Reload, NOTHING),
+    rule("patroni.store", File(CONFIGURATION), &["etcd3", "etcd"], RestartPaused, PAUSED),
+    rule("patroni.trusted", File("/etc/patroni/tls/ca.pem"), &["second certificate"], Reload, NOTHING),
     rule(
         "patroni.authority",
-        PATRONI,
         File("/etc/patroni/tls/ca.pem"),
         &[],
         Refused,
@@ -86,11 +73,10 @@ pub(super) const RULES: &[Rule] = &[
             "Add the previous value of `certificates` to the secrets file under the name `certificates_former`. Otherwise etcd would reject Patroni's certificate from the new CA."
         )),
     ),
-    rule("patroni.client", PATRONI, File("/etc/patroni/tls/etcd.pem"), &[], Reload, NOTHING),
-    rule("patroni.server", PATRONI, File("/etc/patroni/tls/postgresql.pem"), &[], Reload, NOTHING),
+    rule("patroni.client", File("/etc/patroni/tls/etcd.pem"), &[], Reload, NOTHING),
+    rule("patroni.server", File("/etc/patroni/tls/postgresql.pem"), &[], Reload, NOTHING),
     rule(
         "patroni.signed",
-        PATRONI,
         File(SERVER_CERTIFICATE),
         &[],
         Reload,
@@ -98,35 +84,26 @@ pub(super) const RULES: &[Rule] = &[
             "clients that verify the server certificate must already trust its new CA; replicas do not verify the certificate"
         )),
     ),
-    rule("patroni.handover", PATRONI, File(HANDOVER), &[], Write, NOTHING),
-    rule("patroni.copy", PATRONI, File(COPY), &[], Write, NOTHING),
-    rule("patroni.fetch_wal", PATRONI, File(FETCH_WAL), &[], Write, NOTHING),
+    rule("patroni.handover", File(HANDOVER), &[], Write, NOTHING),
+    rule("patroni.copy", File(COPY), &[], Write, NOTHING),
+    rule("patroni.fetch_wal", File(FETCH_WAL), &[], Write, NOTHING),
     rule(
         "patroni.threads",
-        PATRONI,
         File(CONFIGURATION),
         &["restapi.thread_pool_size", "restapi.request_queue_size"],
         RestartPaused,
         PAUSED,
     ),
-    rule("patroni.runtime", PATRONI, File(RUNTIME), &[], RestartPaused, PAUSED),
-    rule("patroni.sysctl", PATRONI, File(SYSCTL), &[], RestartPaused, PAUSED),
-    rule("patroni.slots", PATRONI, File(SLOTS), &[], RestartPaused, PAUSED),
-    rule("patroni.slots_unit", PATRONI, File(SLOTS_UNIT), &[], RestartPaused, PAUSED),
-    rule("patroni.api_guard", PATRONI, File(API_GUARD), &[], RestartPaused, PAUSED),
-    rule("patroni.api_guard_unit", PATRONI, File(API_GUARD_UNIT), &[], RestartPaused, PAUSED),
-    rule("patroni.control", PATRONI, File(CONTROL), &[], Write, NOTHING),
-    rule(
-        "patroni.member",
-        PATRONI,
-        File("/etc/systemd/system/patroni.service.d/quorate-member.conf"),
-        &[],
-        Write,
-        NOTHING,
-    ),
+    rule("patroni.runtime", File(RUNTIME), &[], RestartPaused, PAUSED),
+    rule("patroni.sysctl", File(SYSCTL), &[], RestartPaused, PAUSED),
+    rule("patroni.slots", File(SLOTS), &[], RestartPaused, PAUSED),
+    rule("patroni.slots_unit", File(SLOTS_UNIT), &[], RestartPaused, PAUSED),
+    rule("patroni.api_guard", File(API_GUARD), &[], RestartPaused, PAUSED),
+    rule("patroni.api_guard_unit", File(API_GUARD_UNIT), &[], RestartPaused, PAUSED),
+    rule("patroni.control", File(CONTROL), &[], Write, NOTHING),
+    rule("patroni.member", File("/etc/systemd/system/patroni.service.d/quorate-member.conf"), &[], Write, NOTHING),
     rule(
         "patroni.hba",
-        PATRONI,
         File(CONFIGURATION),
         &["postgresql.pg_hba"],
         Reload,
@@ -134,7 +111,6 @@ pub(super) const RULES: &[Rule] = &[
     ),
     rule(
         CLIENTS,
-        PATRONI,
         File(CONFIGURATION),
         &["postgresql.parameters.ssl_ca_file"],
         Reload,
@@ -142,11 +118,10 @@ pub(super) const RULES: &[Rule] = &[
             "clients that present a certificate from another CA are rejected; they must connect without a client certificate (sslcertmode=disable)"
         )),
     ),
-    rule(SHOWN, PATRONI, File(CONFIGURATION), &["postgresql.authentication.replication.sslcert"], Reload, NOTHING),
+    rule(SHOWN, File(CONFIGURATION), &["postgresql.authentication.replication.sslcert"], Reload, NOTHING),
     // Those that a node has of its own: `settings.limits` are the cluster's.
     rule(
         "patroni.limits",
-        PATRONI,
         File(CONFIGURATION),
         &[
             "postgresql.parameters.idle_in_transaction_session_timeout",
@@ -162,13 +137,12 @@ pub(super) const RULES: &[Rule] = &[
         NEW_LIMIT,
     )
     .clients(ClientEffect::SessionsEnd),
-    rule("patroni.parameters", PATRONI, File(CONFIGURATION), &["postgresql.parameters"], Reload, NOTHING),
-    rule("patroni.reload", PATRONI, File(CONFIGURATION), &[], Reload, NOTHING),
-    rule("patroni.unit", PATRONI, File(UNIT), &[], RestartPaused, PAUSED),
-    rule("patroni.program", PATRONI, Program, &[], RestartPaused, PAUSED),
+    rule("patroni.parameters", File(CONFIGURATION), &["postgresql.parameters"], Reload, NOTHING),
+    rule("patroni.reload", File(CONFIGURATION), &[], Reload, NOTHING),
+    rule("patroni.unit", File(UNIT), &[], RestartPaused, PAUSED),
+    rule("patroni.program", Program, &[], RestartPaused, PAUSED),
     rule(
         "settings.durability",
-        PATRONI,
         Settings,
         &["synchronous_mode", "synchronous_mode_strict", "synchronous_node_count"],
         Patch,
@@ -176,5 +150,5 @@ pub(super) const RULES: &[Rule] = &[
             "clients are not interrupted, but the number of synchronous standbys determines which commits a failover can lose and when writes block"
         )),
     ),
-    rule("settings.dynamic", PATRONI, Settings, &[], Patch, NOTHING),
+    rule("settings.dynamic", Settings, &[], Patch, NOTHING),
 ];

@@ -17,10 +17,9 @@ use crate::component::certificates;
 use crate::component::desired::{self, Activation, DesiredNode, File, Service};
 use crate::component::inputs::{NodeInputs, RenderError};
 use crate::component::parts::{self, directory};
-use crate::component::rules::Rule;
-use crate::component::templates::{Template, Templates, embedded};
+use crate::component::templates::{Templates, embedded};
 use crate::component::traits::{Health, Render, Rollout};
-use crate::component::{Component, FindingKind, Gate, Moment};
+use crate::component::{Component, Gate, Moment};
 use crate::health::{Evidence, Finding, Scope};
 use crate::message::phrase;
 use crate::platform::Archive;
@@ -43,8 +42,19 @@ const STATE: &str = "/var/lib/pgbackrest";
 const DAY: u32 = 86_400;
 
 /// The backup tool. Backups are optional, and a timer starts them.
-pub(super) static COMPONENT: Component =
-    Component { health: Some(&Pgbackrest), ..Component::new(ComponentName::Pgbackrest, &Pgbackrest) };
+pub(super) static COMPONENT: Component = Component {
+    health: Some(&Pgbackrest),
+    templates: embedded![
+        "pgbackrest/pgbackrest.conf",
+        "pgbackrest/quorate-backup",
+        "pgbackrest/quorate-backup.service",
+        "pgbackrest/quorate-backup.timer",
+        "pgbackrest/quorate-restore"
+    ],
+    rules: rules::RULES,
+    finding_kinds: health::KINDS,
+    ..Component::new(ComponentName::Pgbackrest, &Pgbackrest)
+};
 
 struct Pgbackrest;
 
@@ -52,23 +62,9 @@ impl Render for Pgbackrest {
     fn desired(&self, node: &NodeInputs<'_>, templates: &Templates) -> Result<DesiredNode, RenderError> {
         desired(node, templates)
     }
-
-    fn templates(&self) -> &'static [Template] {
-        embedded![
-            "pgbackrest/pgbackrest.conf",
-            "pgbackrest/quorate-backup",
-            "pgbackrest/quorate-backup.service",
-            "pgbackrest/quorate-backup.timer",
-            "pgbackrest/quorate-restore"
-        ]
-    }
 }
 
 impl Rollout for Pgbackrest {
-    fn rules(&self) -> &'static [Rule] {
-        rules::RULES
-    }
-
     fn gate_after_start(&self) -> Option<Gate> {
         Some(Gate::new(phrase!("the first backup to start"), Scope::Everything, &["backup.last"], 60))
     }
@@ -81,10 +77,6 @@ impl Rollout for Pgbackrest {
 impl Health for Pgbackrest {
     fn findings(&self, evidence: &Evidence<'_>) -> Vec<Finding> {
         health::findings(evidence)
-    }
-
-    fn finding_kinds(&self) -> &'static [FindingKind] {
-        health::KINDS
     }
 }
 

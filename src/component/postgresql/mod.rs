@@ -35,12 +35,9 @@ use crate::cluster::{COMMAND_PARAMETERS, Cluster, ComponentName, Endpoint, HbaRu
 use crate::component::desired::{DesiredNode, Repository};
 use crate::component::inputs::{Inputs, NodeInputs, RenderError};
 use crate::component::parts::directory;
-use crate::component::rules::Rule;
 use crate::component::templates::Templates;
 use crate::component::traits::{Health, HostChecks, Render, Rollout};
-use crate::component::{
-    Candidate, Component, DataDirectory, FindingKind, Gate, KernelFault, Moment, patroni, pgbackrest,
-};
+use crate::component::{Candidate, Component, DataDirectory, Gate, KernelFault, Moment, patroni, pgbackrest};
 use crate::health::{Answers, ClusterState, Evidence, Finding, Probe};
 use crate::platform::POSTGRES_HOMES;
 
@@ -56,6 +53,8 @@ pub(super) static COMPONENT: Component = Component {
     }),
     known_bugs: releases::FAULTS,
     recommended_releases: releases::RECOMMENDED,
+    rules: rules::RULES,
+    finding_kinds: health::KINDS,
     ..Component::new(ComponentName::Postgresql, &Postgresql)
 };
 
@@ -63,15 +62,27 @@ struct Postgresql;
 
 impl Render for Postgresql {
     fn desired(&self, node: &NodeInputs<'_>, _: &Templates) -> Result<DesiredNode, RenderError> {
-        Ok(desired(node))
+        let major = node.postgresql;
+        let data_dir = node.postgresql_data_dir();
+        let mut directories = Vec::new();
+        // The family's package makes the account's home; above a data folder elsewhere the operator has made the way.
+        let parent = data_dir.rsplit_once('/').map(|(parent, _)| parent);
+        if let Some(parent) = parent.filter(|parent| parent.starts_with(&format!("{}/", node.platform.postgres_home())))
+        {
+            directories.push(directory(parent, "postgres", "postgres", 0o700));
+        }
+        directories.push(directory(&data_dir, "postgres", "postgres", 0o700));
+        Ok(DesiredNode {
+            packages: node.platform.postgresql_packages(major),
+            directories,
+            masked: node.platform.postgresql_units(major),
+            repositories: repository(node, major),
+            ..DesiredNode::default()
+        })
     }
 }
 
 impl Rollout for Postgresql {
-    fn rules(&self) -> &'static [Rule] {
-        rules::RULES
-    }
-
     fn changed_last<'a>(&self, cluster_state: &'a ClusterState) -> Option<&'a NodeName> {
         cluster_state.leader.as_ref()
     }
@@ -101,10 +112,6 @@ impl Health for Postgresql {
 
     fn findings(&self, evidence: &Evidence<'_>) -> Vec<Finding> {
         health::findings(evidence).into_iter().chain(shown::refused(evidence)).collect()
-    }
-
-    fn finding_kinds(&self) -> &'static [FindingKind] {
-        health::KINDS
     }
 }
 
@@ -254,26 +261,6 @@ pub fn client_connections(cluster: &Cluster) -> u32 {
 /// Returns the lines of `pg_hba.conf`.
 pub fn hba(cluster: &Cluster) -> Vec<String> {
     cluster.hba_rules().iter().map(HbaRule::line).collect()
-}
-
-/// What a node shall hold for PostgreSQL itself.
-fn desired(node: &NodeInputs) -> DesiredNode {
-    let major = node.postgresql;
-    let data_dir = node.postgresql_data_dir();
-    let mut directories = Vec::new();
-    // The family's package makes the account's home; above a data folder elsewhere the operator has made the way.
-    let parent = data_dir.rsplit_once('/').map(|(parent, _)| parent);
-    if let Some(parent) = parent.filter(|parent| parent.starts_with(&format!("{}/", node.platform.postgres_home()))) {
-        directories.push(directory(parent, "postgres", "postgres", 0o700));
-    }
-    directories.push(directory(&data_dir, "postgres", "postgres", 0o700));
-    DesiredNode {
-        packages: node.platform.postgresql_packages(major),
-        directories,
-        masked: node.platform.postgresql_units(major),
-        repositories: repository(node, major),
-        ..DesiredNode::default()
-    }
 }
 
 /// The PostgreSQL project's archive, where the packages come from there.

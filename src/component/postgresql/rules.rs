@@ -1,12 +1,10 @@
 //! What a change of PostgreSQL costs: its parameters come through the settings in the DCS, its roles by SQL.
 
-use crate::cluster::ComponentName;
 use crate::component::rules::Cost::{Patch, PatchRestart, PatchRestartOrdered, Sql};
 use crate::component::rules::Place::{Parameter, Roles};
 use crate::component::rules::{ClientEffect, Effect, NEW_LIMIT, Rule, noticed, rule, unnoticed};
 use crate::message::phrase;
 
-const POSTGRESQL: ComponentName = ComponentName::Postgresql;
 /// The effect of restarting PostgreSQL on all nodes.
 const RESTARTS: Effect =
     noticed(phrase!("writes stop for a few seconds, and sessions are terminated when their server restarts"));
@@ -37,19 +35,17 @@ const LIMITS: &[&str] = &[
 pub(super) const RULES: &[Rule] = &[
     rule(
         "roles",
-        POSTGRESQL,
         Roles,
         &[],
         Sql,
         noticed(phrase!("existing sessions stay connected; a new password applies to new connections")),
     ),
-    rule("settings.ordered", POSTGRESQL, Parameter { postmaster: true }, ORDERED, PatchRestartOrdered, RESTARTS),
-    rule("settings.restart", POSTGRESQL, Parameter { postmaster: true }, &[], PatchRestart, RESTARTS),
-    rule("settings.limits", POSTGRESQL, Parameter { postmaster: false }, LIMITS, Patch, NEW_LIMIT)
+    rule("settings.ordered", Parameter { postmaster: true }, ORDERED, PatchRestartOrdered, RESTARTS),
+    rule("settings.restart", Parameter { postmaster: true }, &[], PatchRestart, RESTARTS),
+    rule("settings.limits", Parameter { postmaster: false }, LIMITS, Patch, NEW_LIMIT)
         .clients(ClientEffect::SessionsEnd),
     rule(
         "settings.certificate",
-        POSTGRESQL,
         Parameter { postmaster: false },
         &["ssl_cert_file"],
         Patch,
@@ -57,7 +53,6 @@ pub(super) const RULES: &[Rule] = &[
     ),
     rule(
         "settings.parameter",
-        POSTGRESQL,
         Parameter { postmaster: false },
         &[],
         Patch,

@@ -11,8 +11,7 @@ use crate::cluster::{ComponentName, Endpoint, FirewallMode};
 use crate::component::desired::{Activation, DesiredNode, File, Service};
 use crate::component::inputs::{NodeInputs, RenderError};
 use crate::component::parts::{self, directory};
-use crate::component::rules::Rule;
-use crate::component::templates::{Template, Templates, embedded};
+use crate::component::templates::{Templates, embedded};
 use crate::component::traits::{Render, Rollout};
 use crate::component::{Component, Gate, Moment, firewalld};
 
@@ -30,34 +29,57 @@ const RELOAD: &str = concat!(
 );
 
 /// The host's ufw.
-pub(super) static COMPONENT: Component = Component::new(ComponentName::Ufw, &Ufw);
+pub(super) static COMPONENT: Component = Component {
+    templates: embedded!["ufw/quorate-ufw.service", "ufw/ufw", "ufw/wanted.conf"],
+    // `firewall: leave` leaves it all as it is: without the rules the nodes would not reach each other.
+    retained_files: &[SCRIPT, UNIT, WANTED],
+    rules: rules::RULES,
+    reload_command: Some(RELOAD),
+    ..Component::new(ComponentName::Ufw, &Ufw)
+};
 
 struct Ufw;
 
 impl Render for Ufw {
+    /// Installs nothing where ufw is off, or left to the operator.
     fn desired(&self, node: &NodeInputs<'_>, templates: &Templates) -> Result<DesiredNode, RenderError> {
-        desired(node, templates)
-    }
-
-    fn templates(&self) -> &'static [Template] {
-        embedded!["ufw/quorate-ufw.service", "ufw/ufw", "ufw/wanted.conf"]
-    }
-
-    /// `firewall: leave` leaves it all as it is: without the rules the nodes would not reach each other.
-    fn retained_files(&self) -> &'static [&'static str] {
-        &[SCRIPT, UNIT, WANTED]
+        let cluster = node.inputs.cluster;
+        if !node.facts.ufw || cluster.firewall.mode == FirewallMode::Leave {
+            return Ok(DesiredNode::default());
+        }
+        let mut ports = Endpoint::BETWEEN_NODES.map(|endpoint| cluster.port(endpoint));
+        // As ufw prints them.
+        ports.sort_unstable();
+        let context = Context {
+            cluster: cluster.name.as_str(),
+            nodes: cluster.nodes.iter().map(|node| node.address).collect(),
+            allow_from: &cluster.firewall.allow_from,
+            ports,
+            client_ports: [Endpoint::Primary, Endpoint::Replicas].map(|endpoint| cluster.port(endpoint)),
+        };
+        let file = |path: &str, template: &str| {
+            let text = templates.render(template, &context)?;
+            Ok::<_, RenderError>(File {
+                mode: 0o644,
+                ..parts::file(ComponentName::Ufw, path, text, None, Activation::Reload)
+            })
+        };
+        Ok(DesiredNode {
+            directories: ["/etc/quorate", "/etc/systemd/system/multi-user.target.d"]
+                .map(|path| directory(path, "root", "root", 0o755))
+                .into(),
+            files: vec![
+                file(UNIT, "ufw/quorate-ufw.service")?,
+                file(WANTED, "ufw/wanted.conf")?,
+                file(SCRIPT, "ufw/ufw")?,
+            ],
+            reload_only_services: vec![Service::of(ComponentName::Ufw)],
+            ..DesiredNode::default()
+        })
     }
 }
 
 impl Rollout for Ufw {
-    fn rules(&self) -> &'static [Rule] {
-        rules::RULES
-    }
-
-    fn reload_command(&self) -> Option<&'static str> {
-        Some(RELOAD)
-    }
-
     fn gate_after_change(&self, _: Moment) -> Gate {
         firewalld::nodes_reach_each_other()
     }
@@ -70,37 +92,4 @@ struct Context<'a> {
     allow_from: &'a [String],
     ports: [u16; 4],
     client_ports: [u16; 2],
-}
-
-/// What a node shall hold: nothing where ufw is off, or left to the operator.
-fn desired(node: &NodeInputs, templates: &Templates) -> Result<DesiredNode, RenderError> {
-    let cluster = node.inputs.cluster;
-    if !node.facts.ufw || cluster.firewall.mode == FirewallMode::Leave {
-        return Ok(DesiredNode::default());
-    }
-    let mut ports = Endpoint::BETWEEN_NODES.map(|endpoint| cluster.port(endpoint));
-    // As ufw prints them.
-    ports.sort_unstable();
-    let context = Context {
-        cluster: cluster.name.as_str(),
-        nodes: cluster.nodes.iter().map(|node| node.address).collect(),
-        allow_from: &cluster.firewall.allow_from,
-        ports,
-        client_ports: [Endpoint::Primary, Endpoint::Replicas].map(|endpoint| cluster.port(endpoint)),
-    };
-    let file = |path: &str, template: &str| {
-        let text = templates.render(template, &context)?;
-        Ok::<_, RenderError>(File {
-            mode: 0o644,
-            ..parts::file(ComponentName::Ufw, path, text, None, Activation::Reload)
-        })
-    };
-    Ok(DesiredNode {
-        directories: ["/etc/quorate", "/etc/systemd/system/multi-user.target.d"]
-            .map(|path| directory(path, "root", "root", 0o755))
-            .into(),
-        files: vec![file(UNIT, "ufw/quorate-ufw.service")?, file(WANTED, "ufw/wanted.conf")?, file(SCRIPT, "ufw/ufw")?],
-        reload_only_services: vec![Service::of(ComponentName::Ufw)],
-        ..DesiredNode::default()
-    })
 }
