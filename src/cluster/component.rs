@@ -1,67 +1,37 @@
 //! The systems that a cluster consists of, and which of their programs quorate can bring itself.
 
-use std::fmt;
-
-use serde::{Serialize, Serializer};
-
 use super::{PinKind, words};
 use crate::message::{Phrase, phrase};
 
-/// A system that a cluster consists of, or a firewall between its nodes and others. The order is that in which a cluster is built.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum ComponentName {
-    /// The host's own firewall, where it runs.
-    Firewalld,
-    /// That of Ubuntu and Debian, where it is on.
-    Ufw,
-    /// The kernel's own packet filter, where nothing else closes the nodes' ports.
-    Nftables,
-    /// The store that holds the leader's lease.
-    Etcd,
-    /// The database; started by Patroni alone.
-    Postgresql,
-    /// The manager of the database's roles.
-    Patroni,
-    /// The router to leader and replicas.
-    Haproxy,
-    /// The holder of the VIP.
-    Keepalived,
-    /// The maker of backups: whatever becomes of them, the cluster serves by then.
-    Pgbackrest,
+words! {
+    /// A system that a cluster consists of, or a firewall between its nodes and others. The order is that in which a cluster is built.
+    #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+    pub enum ComponentName {
+        /// The host's own firewall, where it runs.
+        Firewalld = "firewalld",
+        /// That of Ubuntu and Debian, where it is on.
+        Ufw = "ufw",
+        /// The kernel's own packet filter, where nothing else closes the nodes' ports.
+        Nftables = "nftables",
+        /// The store that holds the leader's lease.
+        Etcd = "etcd",
+        /// The database; started by Patroni alone.
+        Postgresql = "postgresql",
+        /// The manager of the database's roles.
+        Patroni = "patroni",
+        /// The router to leader and replicas.
+        Haproxy = "haproxy",
+        /// The holder of the VIP.
+        Keepalived = "keepalived",
+        /// The maker of backups: whatever becomes of them, the cluster serves by then.
+        Pgbackrest = "pgbackrest",
+    }
 }
 
 impl ComponentName {
-    /// All components, in the order of installation.
-    pub const ALL: [Self; 9] = [
-        Self::Firewalld,
-        Self::Ufw,
-        Self::Nftables,
-        Self::Etcd,
-        Self::Postgresql,
-        Self::Patroni,
-        Self::Haproxy,
-        Self::Keepalived,
-        Self::Pgbackrest,
-    ];
-
     /// Returns whether this is a firewall. Firewalls are changed first in a new cluster, and last in a running one.
     pub const fn is_firewall(self) -> bool {
         matches!(self, Self::Firewalld | Self::Ufw | Self::Nftables)
-    }
-
-    /// Returns its word: the name of its folders, of its unit and of its group in the inventory.
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Firewalld => "firewalld",
-            Self::Ufw => "ufw",
-            Self::Nftables => "nftables",
-            Self::Etcd => "etcd",
-            Self::Postgresql => "postgresql",
-            Self::Patroni => "patroni",
-            Self::Pgbackrest => "pgbackrest",
-            Self::Haproxy => "haproxy",
-            Self::Keepalived => "keepalived",
-        }
     }
 
     /// Returns the name as its own project writes it.
@@ -88,20 +58,9 @@ impl ComponentName {
     }
 }
 
-impl fmt::Display for ComponentName {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.pad(self.as_str())
-    }
-}
-
-impl Serialize for ComponentName {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.serialize_str(self.as_str())
-    }
-}
-
 words! {
     /// A system whose program quorate can bring itself, from source or from a release; each runs as a service on every node.
+    /// They are started in this order.
     #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
     pub enum Daemon {
         /// The store.
@@ -116,9 +75,6 @@ words! {
 }
 
 impl Daemon {
-    /// All, in the order in which they are started.
-    pub const ALL: [Self; 4] = [Self::Etcd, Self::Patroni, Self::Haproxy, Self::Keepalived];
-
     /// Returns the system that the program belongs to.
     pub const fn component(self) -> ComponentName {
         match self {

@@ -14,6 +14,9 @@ macro_rules! words {
         }
 
         impl $name {
+            /// All values, in the order of declaration.
+            pub const ALL: [Self; Self::WORDS.len()] = [$(Self::$value),+];
+
             /// All words, in the order of the values.
             pub const WORDS: &'static [&'static str] = &[$($word),+];
 

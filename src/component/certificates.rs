@@ -19,7 +19,7 @@ use rcgen::{
 use sha2::{Digest as _, Sha256};
 
 use super::inputs::{NodeInputs, RenderError};
-use crate::cluster::{Cluster, Renewal, SecretName, Secrets};
+use crate::cluster::{Cluster, Renewal, SecretName, Secrets, words};
 
 /// The years in which certificates are valid, from the first day of one to that of the other. A new secret makes new ones.
 const VALID: (i32, i32) = (2025, 2055);
@@ -27,23 +27,22 @@ const VALID: (i32, i32) = (2025, 2055);
 /// The use of the key that another authority certifies.
 const REQUESTED: &str = "requested";
 
-/// Whom a certificate is for.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Purpose {
-    /// A member of etcd, for its clients and for the other members, whose client it is.
-    Etcd,
-    /// Patroni, as a client of etcd.
-    EtcdClient,
-    /// `etcdctl` in root's hands, which may do everything.
-    EtcdRoot,
-    /// PostgreSQL, which clients reach by the VIP too, and Patroni's REST API.
-    Postgresql,
+words! {
+    /// Whom a certificate is for.
+    #[derive(Debug, Clone, Copy, PartialEq, Eq)]
+    pub enum Purpose {
+        /// A member of etcd, for its clients and for the other members, whose client it is.
+        Etcd = "etcd",
+        /// Patroni, as a client of etcd.
+        EtcdClient = "etcd-client",
+        /// `etcdctl` in root's hands, which may do everything.
+        EtcdRoot = "etcd-root",
+        /// PostgreSQL, which clients reach by the VIP too, and Patroni's REST API.
+        Postgresql = "postgresql",
+    }
 }
 
 impl Purpose {
-    /// All of them.
-    pub const ALL: [Self; 4] = [Self::Etcd, Self::EtcdClient, Self::EtcdRoot, Self::Postgresql];
-
     /// Returns the file of certificate and key on a node.
     pub const fn path(self) -> &'static str {
         match self {
@@ -51,16 +50,6 @@ impl Purpose {
             Self::EtcdClient => "/etc/patroni/tls/etcd.pem",
             Self::EtcdRoot => "/etc/etcd/tls/root.pem",
             Self::Postgresql => "/etc/patroni/tls/postgresql.pem",
-        }
-    }
-
-    /// Returns its word, which its certificates have as their organizational unit.
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Etcd => "etcd",
-            Self::EtcdClient => "etcd-client",
-            Self::EtcdRoot => "etcd-root",
-            Self::Postgresql => "postgresql",
         }
     }
 

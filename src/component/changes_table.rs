@@ -20,14 +20,8 @@ pub fn changes_table() -> String {
 
 fn what(component: ComponentName, rule: &Rule) -> String {
     let all = |keys: &[&str]| {
-        let mut keys: Vec<String> = keys.iter().map(|key| format!("`{}`", key.replace('|', "\\|"))).collect();
-        for key in &mut keys {
-            // A prefix of names.
-            if key.ends_with("_`") {
-                *key = key.replace("_`", "_…`");
-            }
-        }
-        keys.join(", ")
+        let shown = |key: &&str| format!("`{}{}`", key.replace('|', "\\|"), if key.ends_with('_') { "…" } else { "" });
+        keys.iter().map(shown).collect::<Vec<_>>().join(", ")
     };
     let (place, rest) = match rule.place {
         Place::File(path) => (format!("`{}`", path.rsplit('/').next().unwrap_or(path)), "any other change"),

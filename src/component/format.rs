@@ -134,26 +134,21 @@ fn write_block(value: &serde_json::Value, indent: usize, text: &mut String) -> R
             for (key, value) in map {
                 let key = yaml_string(key)?;
                 if is_scalar(value) {
-                    line(text, &format_args!("{pad}{key}: {}", scalar(value)?));
+                    _ = writeln!(text, "{pad}{key}: {}", scalar(value)?);
                 } else {
-                    line(text, &format_args!("{pad}{key}:"));
+                    _ = writeln!(text, "{pad}{key}:");
                     write_block(value, indent + 2, text)?;
                 }
             }
         }
         serde_json::Value::Array(items) => {
             for item in items {
-                line(text, &format_args!("{pad}- {}", scalar(item)?));
+                _ = writeln!(text, "{pad}- {}", scalar(item)?);
             }
         }
-        other => line(text, &format_args!("{pad}{}", scalar(other)?)),
+        other => _ = writeln!(text, "{pad}{}", scalar(other)?),
     }
     Ok(())
-}
-
-/// Appends a line. Writing to a `String` can't fail.
-fn line(text: &mut String, content: &std::fmt::Arguments) {
-    let _ = writeln!(text, "{content}");
 }
 
 /// Whether a value is written on its key's line.

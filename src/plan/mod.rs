@@ -67,7 +67,7 @@ pub use settings::{SettingChange, SettingsChange};
 pub use situation::Situation;
 pub use upgrade::{Offer, Upgrade};
 pub use values::{HBA_FILE, HBA_KEY, ItemChange, ValueChange, item_changes, key_value};
-pub use versions::{bad_versions_planned, bad_versions_running, bad_versions_wanted};
+pub use versions::{bad_versions_planned, bad_versions_running};
 
 use crate::cluster::{ComponentName, NodeName};
 use crate::component::postgresql::Deviation;

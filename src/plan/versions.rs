@@ -7,12 +7,8 @@ use crate::component::{Desired, parts};
 use crate::health::{ClusterState, Finding};
 use crate::platform;
 
-/// Judges the versions that a run would install. No inventory names PostgreSQL's minor release, so the one that runs counts.
-pub fn bad_versions_wanted(cluster: &Cluster, desired: &Desired, cluster_state: Option<&ClusterState>) -> Vec<Finding> {
-    bad_versions_planned(cluster, desired, &Hosts::new(), cluster_state)
-}
-
-/// As [`bad_versions_wanted`], and also judges the packages that the hosts have or are about to install.
+/// Returns the known bugs of the planned programs, of the running PostgreSQL servers, and of the packages that the hosts have or are
+/// about to install.
 pub fn bad_versions_planned(
     cluster: &Cluster,
     desired: &Desired,

@@ -3,7 +3,7 @@
 use unicode_width::UnicodeWidthStr as _;
 
 use super::{Style, plain};
-use crate::health::{Certificate, Level};
+use crate::health::Certificate;
 use crate::message::msg;
 
 /// Returns the table. A terminal that is too narrow for the serial numbers does without them.
@@ -26,11 +26,7 @@ pub fn certificates(all: &[Certificate], style: Style) -> String {
     };
     let mut text = format!("      {}\n", style.strong(line(&head)));
     for (one, row) in all.iter().zip(&rows) {
-        let word = match one.level() {
-            Level::Ok => style.good("ok  "),
-            Level::Degraded => style.warning("WARN"),
-            Level::Down => style.bad("FAIL"),
-        };
+        let word = style.level(one.level());
         text.extend([&word, "  ", &line(row), "\n"]);
     }
     text

@@ -27,11 +27,7 @@ pub fn table(findings: &[Finding], all: bool, style: Style) -> String {
             }
             continue;
         }
-        let word = match finding.level {
-            Level::Ok => style.good("ok  "),
-            Level::Degraded => style.warning("WARN"),
-            Level::Down => style.bad("FAIL"),
-        };
+        let word = style.level(finding.level);
         let subject = style.translate(subject);
         let head = format!("{word}  {:<width$}  {subject}{}", finding.id, " ".repeat(subjects - subject.width()));
         let indent = 4 + 2 + width + 2 + subjects + 2;

@@ -24,7 +24,7 @@ pub fn status(status: &Status, style: Style) -> String {
     let style = Style { width: Some(style.width.unwrap_or(SCREEN)), ..style };
     let mut text = String::new();
     let head = style.lines(INDENT, &style.translate(summary(status))).join("\n");
-    let _ = writeln!(text, "{}  {}\n", word(status.level, style), style.strong(head.trim_start()));
+    let _ = writeln!(text, "{}  {}\n", style.level(status.level), style.strong(head.trim_start()));
     let causes = causes(&status.findings, style);
     if !causes.is_empty() {
         let _ = writeln!(text, "{causes}");
@@ -104,14 +104,6 @@ pub(super) fn summary(status: &Status) -> Message {
     Message::clauses([state, detail])
 }
 
-fn word(level: Level, style: Style) -> String {
-    match level {
-        Level::Ok => style.good("ok  "),
-        Level::Degraded => style.warning("WARN"),
-        Level::Down => style.bad("FAIL"),
-    }
-}
-
 /// What was found, with whom it is about if its text does not say that.
 pub(super) fn told(finding: &Finding, subjects: &Message, style: Style) -> String {
     let text = plain(&style.translate(&finding.text));
@@ -125,7 +117,7 @@ fn causes(findings: &[Finding], style: Style) -> String {
     let rows = rows(findings.iter().filter(|finding| finding.follows.is_none()));
     for (at, (finding, subjects)) in rows.iter().enumerate() {
         let what = told(finding, subjects, style);
-        let word = word(finding.level, style);
+        let word = style.level(finding.level);
         if at == 0 {
             let _ = writeln!(text, "{word}  {}", style.lines(INDENT, &what).join("\n").trim_start());
             if !finding.remedy.is_empty() {

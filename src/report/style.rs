@@ -8,6 +8,7 @@ use textwrap::WordSeparator;
 use textwrap::core::Word;
 
 use super::commands::{Invocation, code_spans};
+use crate::health::Level;
 use crate::message::{Language, ToMessage};
 
 /// Returns the columns of a stream's terminal, if it is one.
@@ -123,6 +124,15 @@ impl Style {
     pub fn hanging(self, column: usize, line: &str) -> String {
         let words = line.trim_start();
         self.wrapped(line.len() - words.len(), column, words).join("\n")
+    }
+
+    /// Returns the colored word for a level, four columns wide.
+    pub(super) fn level(self, level: Level) -> String {
+        match level {
+            Level::Ok => self.good("ok  "),
+            Level::Degraded => self.warning("WARN"),
+            Level::Down => self.bad("FAIL"),
+        }
     }
 
     /// All is well.

@@ -9,7 +9,7 @@ use crate::cluster::{NodeName, Secrets, words};
 use crate::message::{Message, msg};
 
 words! {
-    /// A step of the self-test.
+    /// A step of the self-test. The steps run in this order.
     #[derive(Debug, Clone, Copy, PartialEq, Eq)]
     pub enum Step {
         /// The preflight checks.
@@ -34,19 +34,6 @@ words! {
 }
 
 impl Step {
-    /// All steps, in the order in which they run.
-    pub const ALL: [Self; 9] = [
-        Self::Check,
-        Self::Install,
-        Self::SecondPlan,
-        Self::Change,
-        Self::Failover,
-        Self::Vip,
-        Self::Backup,
-        Self::Restore,
-        Self::Destroy,
-    ];
-
     /// Returns the progress message.
     pub fn title(self) -> Message {
         match self {

@@ -350,21 +350,50 @@ fn without_messages(code: &str) -> String {
 
 /// How many files may name a component besides its own: fewer is better, since each is a place to look at when the component changes.
 /// Its folder, the keys of the inventory and the names of a system's packages do not count.
-/// Nor do the modules that plan, perform and verify changes: they call by name what only one component does.
+/// Nor do the files listed with its name: they call by name what only that component does.
 #[test]
 fn few_files_name_a_component() {
-    let callers = ["apply", "observe", "plan", "protocol", "verify"];
     let own =
-        ["component/", "platform/", "protocol/", "host/node_program.rs", "inventory/schema/", "artifact/catalogue.rs"];
+        ["component/", "platform/", "protocol/", "inventory/schema/", "artifact/catalogue.rs", "plan/saved/labels.rs"];
+    let keepalived = [
+        "apply/rollout/activate.rs",
+        "apply/rollout/change.rs",
+        "plan/host.rs",
+        "plan/phases.rs",
+        "plan/services.rs",
+        "verify/status.rs",
+    ];
+    let haproxy = [
+        "apply/call.rs",
+        "apply/rollout/change.rs",
+        "plan/mod.rs",
+        "plan/phases.rs",
+        "plan/services.rs",
+        "plan/values.rs",
+        "verify/status.rs",
+    ];
+    let etcd = [
+        "apply/members/",
+        "apply/rollout/activate.rs",
+        "apply/rollout/change.rs",
+        "observe/renewal.rs",
+        "plan/action/kind.rs",
+        "plan/auth.rs",
+        "plan/phases.rs",
+        "plan/preflight/changes.rs",
+        "plan/preflight/data.rs",
+        "plan/preflight/packages.rs",
+        "plan/recovery.rs",
+        "plan/step.rs",
+        "plan/versions.rs",
+        "plan/voters.rs",
+    ];
     let sources = sources();
-    let others = || {
-        sources
+    for (name, most, callers) in [("keepalived", 5, &keepalived[..]), ("haproxy", 8, &haproxy), ("etcd", 7, &etcd)] {
+        let named: Vec<&str> = sources
             .iter()
-            .filter(|one| !callers.contains(&one.module.as_str()))
-            .filter(|one| one.module != "lab" && !one.is_test && !own.iter().any(|own| one.path.starts_with(own)))
-    };
-    for (name, most) in [("keepalived", 5), ("haproxy", 8), ("etcd", 7)] {
-        let named: Vec<&str> = others()
+            .filter(|one| one.module != "lab" && !one.is_test)
+            .filter(|one| !own.iter().chain(callers).any(|path| one.path.starts_with(path)))
             .filter(|source| without_messages(&source.code).to_lowercase().contains(name))
             .map(|source| source.path.as_str())
             .collect();

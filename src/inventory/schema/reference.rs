@@ -2,6 +2,8 @@
 
 use std::fmt::Write as _;
 
+use textwrap::{WordSeparator, WordSplitter};
+
 use super::{Field, INVENTORY, Kind};
 use crate::inventory::limits;
 use crate::message::ToMessage;
@@ -162,20 +164,10 @@ fn parted(doc: &str) -> (&str, &str) {
 
 /// Writes a paragraph, wrapped at [`LINE`].
 fn paragraph(out: &mut String, text: &str) {
-    let mut width = 0;
-    for word in text.split_whitespace() {
-        let length = word.chars().count();
-        if width > 0 && width + 1 + length > LINE {
-            out.push('\n');
-            width = 0;
-        } else if width > 0 {
-            out.push(' ');
-            width += 1;
-        }
-        out.push_str(word);
-        width += length;
-    }
-    out.push_str("\n\n");
+    let options = textwrap::Options::new(LINE)
+        .word_separator(WordSeparator::AsciiSpace)
+        .word_splitter(WordSplitter::NoHyphenation);
+    let _ = writeln!(out, "{}\n", textwrap::fill(text, options.break_words(false)));
 }
 
 fn takes(kind: &Kind) -> String {
