@@ -62,7 +62,7 @@ fn ensure(recipe: &Recipe, key: &str, archive: &Archive, event: &(dyn Fn(Message
     cache::ensure(recipe.name, key, event, &|building| {
         let start = Instant::now();
         let left_out = |suite: &str| {
-            event(msg!("the mirror does not provide {suite}-updates or {suite}-security; continuing without them"))
+            event(msg!("the mirror does not provide {suite}-updates or {suite}-security; continuing without them"));
         };
         event(msg!(
             "building the {suite} image from {archive} (only once; takes about a minute)",
