@@ -4,26 +4,26 @@ use super::{PinKind, words};
 use crate::message::{Phrase, phrase};
 
 words! {
-    /// A system that a cluster consists of, or a firewall between its nodes and others. The order is that in which a cluster is built.
+    /// A service or firewall of a cluster, in the order of installation. Its word names its directories, unit and inventory section.
     #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
     pub enum ComponentName {
-        /// The host's own firewall, where it runs.
+        /// firewalld, if it is running on the host.
         Firewalld = "firewalld",
-        /// That of Ubuntu and Debian, where it is on.
+        /// The firewall of Ubuntu and Debian, if it is enabled.
         Ufw = "ufw",
-        /// The kernel's own packet filter, where nothing else closes the nodes' ports.
+        /// The kernel's packet filter, on hosts without firewalld.
         Nftables = "nftables",
-        /// The store that holds the leader's lease.
+        /// The DCS, which holds the leader lock.
         Etcd = "etcd",
-        /// The database; started by Patroni alone.
+        /// The database server. Only Patroni starts it.
         Postgresql = "postgresql",
-        /// The manager of the database's roles.
+        /// Manages replication and failover.
         Patroni = "patroni",
-        /// The router to leader and replicas.
+        /// Routes clients to the leader and the replicas.
         Haproxy = "haproxy",
-        /// The holder of the VIP.
+        /// Assigns the VIP to one node.
         Keepalived = "keepalived",
-        /// The maker of backups: whatever becomes of them, the cluster serves by then.
+        /// The backup tool. It comes last, so that a failed backup does not delay the cluster's start.
         Pgbackrest = "pgbackrest",
     }
 }

@@ -28,14 +28,14 @@ const VALID: (i32, i32) = (2025, 2055);
 const REQUESTED: &str = "requested";
 
 words! {
-    /// Whom a certificate is for.
+    /// The purpose of a certificate. Its word is stored in the certificate as the organizational unit.
     #[derive(Debug, Clone, Copy, PartialEq, Eq)]
     pub enum Purpose {
-        /// A member of etcd, for its clients and for the other members, whose client it is.
+        /// An etcd member, for client and peer connections.
         Etcd = "etcd",
         /// Patroni, as a client of etcd.
         EtcdClient = "etcd-client",
-        /// `etcdctl` in root's hands, which may do everything.
+        /// `etcdctl`, as etcd's root user.
         EtcdRoot = "etcd-root",
         /// PostgreSQL, which clients reach by the VIP too, and Patroni's REST API.
         Postgresql = "postgresql",

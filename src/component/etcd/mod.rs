@@ -75,7 +75,7 @@ impl Render for Etcd {
         let version = node.version(Daemon::Etcd);
         let data_dir = etcd.data_dir.to_string_lossy().into_owned();
         let certificates = cluster.tls != Tls::Off || cluster.tls_turns;
-        // Also without users: root must get in to turn them off.
+        // Tokens are needed even if the inventory disables authentication, because only etcd's root user can disable it.
         let tokens = certificates && auth::enforces_roles(version);
         let client_url = cluster.url(Endpoint::EtcdClient, node.node);
         let environment = Environment {
@@ -102,7 +102,7 @@ impl Render for Etcd {
             heartbeat_ms: etcd.heartbeat_ms,
             election_ms: etcd.election_ms,
             quota_bytes: etcd.quota,
-            // 3.7 refuses the experimental flags, 3.5 does not know the gates.
+            // etcd 3.7 rejects the experimental flags, and 3.5 does not support feature gates.
             feature_gates: version.at_least(3, 6),
             unsupported_arch: node.facts.arch == Arch::Arm64 && !version.at_least(3, 5),
         };
@@ -111,7 +111,7 @@ impl Render for Etcd {
             node: &node.node.name,
             program: &node.program(Daemon::Etcd),
             data_dir: &data_dir,
-            // Home folders are closed, but for one that holds the data.
+            // The unit has no access to home directories, unless the data directory is in one.
             data_at_home: ["/home", "/root", "/run/user"].iter().any(|home| etcd.data_dir.starts_with(home)),
             client_address: cluster.address(Endpoint::EtcdClient, node.node),
             socket: certificates,
@@ -129,7 +129,7 @@ impl Render for Etcd {
             directory("/var/lib/etcd", "etcd", "etcd", 0o700),
             directory(&data_dir, "etcd", "etcd", 0o700),
         ];
-        // A data folder right at /var/lib/etcd is listed once.
+        // The data directory may be /var/lib/etcd itself.
         directories.dedup();
         let member = Member {
             cluster: cluster.name.as_str(),

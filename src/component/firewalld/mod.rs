@@ -36,10 +36,10 @@ const CHECK: &str = concat!(
 pub(super) static COMPONENT: Component = Component {
     host_checks: Some(&Firewalld),
     templates: embedded!["firewalld/quorate.xml"],
-    // `firewall: leave` leaves it all as it is: without the policy the nodes would not reach each other.
+    // `firewall: leave` keeps the policy, because the nodes need it to connect to each other.
     retained_files: &[POLICY],
     rules: rules::RULES,
-    // Its unit tells it by a signal and does not wait; its own client waits, and says how it went.
+    // `systemctl reload` only sends a signal. `firewall-cmd` waits for the reload and reports errors.
     reload_command: Some("firewall-cmd -q --reload"),
     ..Component::new(ComponentName::Firewalld, &Firewalld)
 };
@@ -47,7 +47,7 @@ pub(super) static COMPONENT: Component = Component {
 struct Firewalld;
 
 impl Render for Firewalld {
-    /// Installs nothing where it does not run.
+    /// Installs nothing if quorate does not manage firewalld on the node.
     fn desired(&self, node: &NodeInputs<'_>, templates: &Templates) -> Result<DesiredNode, RenderError> {
         if !ours(node) {
             return Ok(DesiredNode::default());

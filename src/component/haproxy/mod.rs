@@ -76,7 +76,7 @@ impl Render for Haproxy {
             check_fall: cluster.timings.check_fall,
             check_rise: cluster.timings.check_rise,
             init_state: version.at_least(3, 1),
-            // 2.6 closes such a client by itself, 3.0 does not.
+            // If the leader is marked down during a connection attempt, HAProxy 2.6 closes the session, but 3.0 leaves it open.
             connecting_filter: version.at_least(2, 7),
             keepalive_times: version.at_least(2, 3),
             primary_port: haproxy.primary_port,
@@ -98,9 +98,9 @@ impl Render for Haproxy {
             cluster: cluster.name.as_str(),
             node: &node.node.name,
             program: &node.program(Daemon::Haproxy),
-            // Later masters refuse a bad file by themselves at the start.
+            // HAProxy 2.6 and later fail to start with an invalid configuration, so they need no separate check.
             check_before_start: !version.at_least(2, 6),
-            // They also know the options that only a master has when they check.
+            // These versions also accept the options of master-worker mode during a configuration check.
             master_check: version.at_least(2, 6),
             open_files: connections.global.saturating_mul(2).saturating_add(1000).max(65536),
             low_port: [haproxy.primary_port, haproxy.replica_port, haproxy.stats_port].iter().any(|port| *port < 1024),
@@ -131,14 +131,14 @@ impl Render for Haproxy {
             accounts: vec![Account { name: "haproxy".to_owned(), home: "/var/lib/haproxy".to_owned() }],
             directories: vec![
                 directory("/etc/haproxy", "root", "root", 0o755),
-                // The chroot: empty, and not the process's to write.
+                // The chroot directory must be empty, and not writable by HAProxy.
                 directory("/var/lib/haproxy", "root", "root", 0o755),
             ],
             files: authority.into_iter().chain(files).collect(),
             programs: parts::program(node, Daemon::Haproxy, &["haproxy"]),
             services: vec![Service::of(ComponentName::Haproxy)],
             booleans: if node.method(Daemon::Haproxy) == InstallMethod::Package && node.facts.selinux {
-                // Only the package's own program is confined (haproxy_t): it may bind 5000 and not much else, and connects nowhere.
+                // SELinux confines only the packaged binary (haproxy_t). Without this boolean, it cannot use the cluster's ports.
                 vec!["haproxy_connect_any".to_owned()]
             } else {
                 Vec::new()

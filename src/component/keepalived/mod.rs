@@ -80,7 +80,7 @@ impl Render for Keepalived {
             node: &node.node.name,
             program: &node.program(Daemon::Keepalived),
             notify_all: version < Version::new(2, 2, 8),
-            // Our own build knows nothing but VRRP, and not this option either.
+            // A source build supports only VRRP, and does not have this option.
             vrrp_only: node.method(Daemon::Keepalived) == InstallMethod::Package,
             protection: parts::protection(node, ComponentName::Keepalived, &keepalived.unit),
         };

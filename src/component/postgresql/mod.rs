@@ -65,7 +65,7 @@ impl Render for Postgresql {
         let major = node.postgresql;
         let data_dir = node.postgresql_data_dir();
         let mut directories = Vec::new();
-        // The family's package makes the account's home; above a data folder elsewhere the operator has made the way.
+        // The package creates the home directory of postgres. Outside it, the operator provides the parent directory.
         let parent = data_dir.rsplit_once('/').map(|(parent, _)| parent);
         if let Some(parent) = parent.filter(|parent| parent.starts_with(&format!("{}/", node.platform.postgres_home())))
         {

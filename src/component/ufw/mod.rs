@@ -31,7 +31,7 @@ const RELOAD: &str = concat!(
 /// The host's ufw.
 pub(super) static COMPONENT: Component = Component {
     templates: embedded!["ufw/quorate-ufw.service", "ufw/ufw", "ufw/wanted.conf"],
-    // `firewall: leave` leaves it all as it is: without the rules the nodes would not reach each other.
+    // `firewall: leave` keeps the rules, because the nodes need them to connect to each other.
     retained_files: &[SCRIPT, UNIT, WANTED],
     rules: rules::RULES,
     reload_command: Some(RELOAD),
@@ -48,7 +48,7 @@ impl Render for Ufw {
             return Ok(DesiredNode::default());
         }
         let mut ports = Endpoint::BETWEEN_NODES.map(|endpoint| cluster.port(endpoint));
-        // As ufw prints them.
+        // ufw lists ports in ascending order.
         ports.sort_unstable();
         let context = Context {
             cluster: cluster.name.as_str(),
