@@ -188,7 +188,7 @@ class QueryResult(TypedDict, total=False):
 ProbeResult = dict[str, QueryResult]
 
 
-# Patroni, etcd and HAProxy. The key `kind` of an operation names its variant.
+# The services. The key `kind` of an operation names its variant.
 
 
 class PatroniLogins(TypedDict):
@@ -207,7 +207,7 @@ class OutageWriter(TypedDict):
 
 
 class PatroniAction(TypedDict):
-    kind: Literal["wake", "restart", "reinitialize"]
+    kind: Literal["wake", "restart", "reinitialize", "cancel_resume"]
 
 
 class PatchConfig(TypedDict):
@@ -318,6 +318,29 @@ class HoldLeader(TypedDict):
 HaproxyOperation = Union[ReloadStep, FollowLeader, HoldLeader]
 
 
+class Execute(TypedDict):
+    kind: Literal["execute"]
+    script: str
+    primary_only: bool
+
+
+class UnlockLogins(TypedDict):
+    kind: Literal["unlock_logins"]
+    data_directory: str
+    parameters: list[str]
+
+
+class PostgresqlRequest(TypedDict):
+    programs: str
+    port: int
+    operation: Union[Execute, UnlockLogins]
+
+
+class SystemdRequest(TypedDict):
+    unit: str
+    action: Literal["enable", "start", "start_in_background", "stop", "suspend", "resume", "reload"]
+
+
 class HttpResponse(TypedDict):
     status: int
     body: str
@@ -336,6 +359,8 @@ class Request(TypedDict, total=False):
     patroni: PatroniRequest
     etcd: EtcdRequest
     haproxy: HaproxyOperation
+    postgresql: PostgresqlRequest
+    systemd: SystemdRequest
 
 
 class Failure(TypedDict):
@@ -348,9 +373,11 @@ class ResponseWithData(TypedDict, total=False):
     certificates: list[CertificateDetails]
     probe: ProbeResult
     http: HttpResponse
+    rows: str
+    unsupported_state: str
 
 
-Response = Union[Literal["done", "fenced"], ResponseWithData]
+Response = Union[Literal["done", "fenced", "skipped", "timed_out", "no_patroni"], ResponseWithData]
 
 
 class Envelope(TypedDict):

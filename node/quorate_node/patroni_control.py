@@ -12,7 +12,7 @@ import subprocess
 import sys
 import time
 
-from . import process, rest
+from . import process, rest, systemd
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -92,13 +92,10 @@ def schedule_resume(request: PatroniRequest, after_seconds: int) -> None:
     with zipfile.ZipFile(f"{program}.new", "w") as archive:
         archive.writestr("__main__.py", f"from quorate_node.patroni_control import resume\nresume({request!r})\n")
         archive.writestr("quorate_node/__init__.py", "")
-        for module in ("network", "patroni_child", "patroni_control", "process", "rest"):
+        for module in ("network", "patroni_child", "patroni_control", "process", "rest", "systemd"):
             archive.writestr(f"quorate_node/{module}.py", source(module))
     os.rename(f"{program}.new", program)
-    with contextlib.suppress(OSError):  # Usually there is no earlier timer.
-        process.run(["systemctl", "stop", f"{PAUSE_UNIT}.timer"], 30)
-    timer = [f"--unit={PAUSE_UNIT}", f"--on-active={after_seconds}", "--timer-property=AccuracySec=500ms"]
-    process.run(["systemd-run", "--quiet", "--collect", *timer, sys.executable, "-I", "-S", "-B", program], 30)
+    systemd.start_timer(PAUSE_UNIT, after_seconds, ["--timer-property=AccuracySec=500ms", sys.executable, "-I", "-S", "-B", program])
 
 
 def resume(request: PatroniRequest) -> None:
@@ -122,6 +119,10 @@ def perform(request: PatroniRequest) -> Response:
     operation = request["operation"]
     if operation["kind"] == "schedule_resume":
         schedule_resume(request, operation["after_seconds"])
+        return "done"
+    if operation["kind"] == "cancel_resume":
+        systemd.stop_timer(PAUSE_UNIT)
+        process.run(["rm", "-rf", PAUSE_DIRECTORY], 30)
         return "done"
     if operation["kind"] == "patch_config":
         response = send(request, "PATCH", "/config", operation["patch"])

@@ -13,13 +13,15 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from .messages import Server, WriteTest, WriteTestResult
+    from .messages import PostgresqlRequest, Response, Server, UnlockLogins, WriteTest, WriteTestResult
 
 # `apply` records the interpreter of Patroni and the directory of PostgreSQL's programs here.
 PROGRAMS_RECORD = "/var/lib/quorate/probing"
 
 # A database that fails is searched for among this many.
 DATABASES_PER_PSQL = 20
+
+AS_POSTGRES = ["setpriv", "--reuid=postgres", "--regid=postgres", "--init-groups"]
 
 IDENTIFY = "SELECT pg_is_in_recovery(), host(inet_server_addr()), current_setting('server_version');\n"
 
@@ -42,8 +44,8 @@ def psql_path() -> str:
 class Postgresql:
     """This host's server, reached through its Unix socket as the superuser."""
 
-    def __init__(self, port: int, seconds: float, connect_seconds: int) -> None:
-        self.port, self.seconds, self.connect_seconds = port, seconds, connect_seconds
+    def __init__(self, port: int, seconds: float, connect_seconds: int, psql: str = "") -> None:
+        self.port, self.seconds, self.connect_seconds, self.psql = port, seconds, connect_seconds, psql
 
     def run(self, script: str, variables: dict[str, str] | None = None, database: str = "postgresql:///postgres", options: str = "") -> str:
         """Runs a psql script, and returns its unaligned output."""
@@ -55,9 +57,20 @@ class Postgresql:
             "PGCLIENTENCODING": "UTF8",
             "PGOPTIONS": options,
         }
-        command = ["setpriv", "--reuid=postgres", "--regid=postgres", "--init-groups", psql_path(), "-XAtq", "-d", database]
+        command = [*AS_POSTGRES, self.psql or psql_path(), "-XAtq", "-d", database]
         command += [f"--set={name}={value}" for name, value in (variables or {}).items()]
         return process.run(command, self.seconds, script, environment)
+
+    def execute(self, script: str) -> str:
+        """Runs a script until its first error. The search path prevents the superuser from calling a user's function."""
+        return self.run(script, {"ON_ERROR_STOP": "1"}, options="-c search_path=pg_catalog -c default_transaction_read_only=off")
+
+    def query(self, statement: str) -> str | None:
+        """Returns the result of a statement, or None if it fails."""
+        try:
+            return self.execute(statement).strip()
+        except OSError:
+            return None
 
     def scan(self, query: str, names: list[str], deadline: float) -> Iterator[str]:
         """Runs a query in each database until the deadline. Yields its rows, or a `scan_failed` row for a database that fails.
@@ -79,6 +92,34 @@ class Postgresql:
                 else:
                     name = bytes.fromhex(batch[0]).decode("utf-8", "replace")
                     yield json.dumps(["scan_failed", name, str(error).rpartition("failed: ")[2]], ensure_ascii=False) + "\n"
+
+
+def unlock_logins(request: PostgresqlRequest, operation: UnlockLogins, seconds: int) -> Response:
+    """Removes the parameters that block new sessions. Patroni cannot do this, because it needs a session to change the configuration."""
+    server = Postgresql(request["port"], seconds, 3, f"{request['programs']}/psql")
+    pg_ctl = [*AS_POSTGRES, f"{request['programs']}/pg_ctl", "-D", operation["data_directory"]]
+    # One success proves little if the cause is a timeout.
+    if all(server.query("SELECT count(*) FROM pg_settings") for _ in range(5)):
+        return "skipped"
+    try:
+        process.run([*pg_ctl, "status"], seconds)
+    except OSError:
+        return "skipped"
+    # The file belongs to postgres, who could replace it with a link, so root does not write it.
+    deletions = [f"--expression=/^{name} = /Id" for name in operation["parameters"]]
+    process.run([*AS_POSTGRES, "sed", "-i", *deletions, f"{operation['data_directory']}/postgresql.conf"], seconds)
+    process.run([*pg_ctl, "reload"], seconds)
+    return "done"
+
+
+def perform(request: PostgresqlRequest, seconds: int) -> Response:
+    operation = request["operation"]
+    if operation["kind"] == "unlock_logins":
+        return unlock_logins(request, operation, seconds)
+    server = Postgresql(request["port"], seconds, seconds, f"{request['programs']}/psql")
+    if operation["primary_only"] and server.query("SELECT pg_is_in_recovery()") != "f":
+        return "skipped"
+    return {"rows": server.execute(operation["script"])}
 
 
 def run_as_client(test: WriteTest, port: int, script: str, seconds: int) -> list[str]:

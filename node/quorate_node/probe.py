@@ -178,7 +178,5 @@ class Probe:
 
 def collect(request: ProbeRequest) -> ProbeResult:
     """Runs the queries that the request selects."""
-    if not patroni.is_installed():
-        raise OSError("Patroni is not installed")
     probe = Probe(request)
     return probe.run({**probe.optional_queries(), **probe.basic_queries()})

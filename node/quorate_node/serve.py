@@ -21,16 +21,20 @@ if TYPE_CHECKING:
 # Names the run that holds the cluster lock.
 LOCK_HOLDER = "/run/quorate/holder"
 
+# The format of the state in /var/lib/quorate, as in src/host/state_format.rs.
+FORMAT_FILE = "/var/lib/quorate/format"
+STATE_FORMAT = "1"
+
 # If the control machine disappears, sshd may not notice for hours. quorate does not reuse a channel that was idle half as long.
 IDLE_SECONDS = 600
 
 
-def dispatch(request: Request) -> Response:
+def dispatch(request: Request, seconds: int) -> Response:
     """Performs a request. Modules are imported on first use, because most commands need few of them."""
     if "probe" in request:
-        from . import probe
+        from . import patroni, probe
 
-        return {"probe": probe.collect(request["probe"])}
+        return {"probe": probe.collect(request["probe"])} if patroni.is_installed() else "no_patroni"
     if "read_certificates" in request:
         from . import certificates
 
@@ -58,6 +62,18 @@ def dispatch(request: Request) -> Response:
 
         haproxy_control.perform(request["haproxy"])
         return "done"
+    try:
+        if "postgresql" in request:
+            from . import postgresql
+
+            return postgresql.perform(request["postgresql"], seconds)
+        if "systemd" in request:
+            from . import systemd
+
+            systemd.perform(request["systemd"], seconds)
+            return "done"
+    except TimeoutError:
+        return "timed_out"
     raise ValueError(f"unknown request: {', '.join(request)}")
 
 
@@ -68,13 +84,18 @@ def describe(error: Exception) -> str:
     return f"{type(error).__name__}: {str(error).strip()}"
 
 
+def first_line(path: str) -> str:
+    """Returns the first line of a file, or an empty string if the file cannot be read."""
+    try:
+        with open(path, encoding="utf-8", errors="replace") as file:
+            return file.readline().strip()
+    except OSError:
+        return ""
+
+
 def holds_lock(token: str) -> bool:
     """Returns whether the run with this token still holds the cluster lock on this host."""
-    try:
-        with open(LOCK_HOLDER, encoding="utf-8", errors="replace") as file:
-            return f'"{token}"' in file.readline()
-    except OSError:
-        return False
+    return f'"{token}"' in first_line(LOCK_HOLDER)
 
 
 def respond(envelope: Envelope, payload: bytes) -> tuple[Response, bytes]:
@@ -88,7 +109,10 @@ def respond(envelope: Envelope, payload: bytes) -> tuple[Response, bytes]:
 
             result, output = shell.run(request["shell"], payload, envelope["seconds"])
             return {"shell": result}, output
-        return dispatch(request), b""
+        # A script checks the format itself. Another release of quorate can change it while this program runs.
+        if (mark := first_line(FORMAT_FILE)).partition(" ")[0] not in ("", STATE_FORMAT):
+            return {"unsupported_state": mark}, b""
+        return dispatch(request, envelope["seconds"]), b""
     except Exception as error:
         path = error.filename if isinstance(error, OSError) else None
         return {"failed": {"message": f"{path}: {describe(error)}" if path else describe(error)}}, b""

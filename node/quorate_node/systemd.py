@@ -2,13 +2,20 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 
 from . import process
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from .messages import UnitState
+    from .messages import SystemdRequest, UnitState
+
+# Has a file for each unit, whose modification time is that of the unit's last reload.
+RELOAD_MARKERS = "/run/quorate/reloaded"
+
+# A suspended unit starts again after this time.
+SUSPEND_SECONDS = 150
 
 
 def show(units: list[str], properties: list[str], seconds: float) -> dict[str, dict[str, str]]:
@@ -29,3 +36,48 @@ def stopped(units: list[str]) -> list[str]:
     """Returns the units that do not run, without starting a process: systemd keeps a link for each unit that does."""
     running = os.listdir("/run/systemd/units")
     return [unit for unit in units if f"invocation:{unit}" not in running]
+
+
+def stop_timer(name: str) -> None:
+    with contextlib.suppress(OSError):  # Usually there is no such timer.
+        process.run(["systemctl", "stop", f"{name}.timer"], 30)
+
+
+def start_timer(name: str, after_seconds: int, command: list[str]) -> None:
+    """Starts a transient timer, and replaces an earlier one. `command` may start with options of systemd-run."""
+    stop_timer(name)
+    process.run(["systemd-run", "--quiet", "--collect", f"--unit={name}", f"--on-active={after_seconds}", *command], 30)
+
+
+def perform(request: SystemdRequest, seconds: int) -> None:
+    unit, action = request["unit"], request["action"]
+    timer = f"quorate-again-{unit.rpartition('.')[0]}"
+
+    def systemctl(*arguments: str) -> None:
+        process.run(["systemctl", *arguments], seconds)
+
+    if action == "enable":
+        systemctl("daemon-reload")
+        systemctl("enable", "--", unit)
+        with contextlib.suppress(OSError):  # Resets the start rate limit. It fails for a unit that is not loaded.
+            systemctl("reset-failed", "--", unit)
+        systemctl("start", "--no-block", "--", unit)
+    elif action == "start_in_background":
+        systemctl("start", "--no-block", "--", unit)
+    elif action == "suspend":
+        start_timer(timer, SUSPEND_SECONDS, ["systemctl", "start", unit])
+        systemctl("stop", "--", unit)
+    elif action == "resume":
+        systemctl("start", "--", unit)
+        stop_timer(timer)
+    elif action == "reload":
+        # The marker is written before the reload, so a file that is written later counts as not loaded. It is renamed into place
+        # afterwards, so the next run repeats a failed or interrupted reload.
+        marker = f"{RELOAD_MARKERS}/{unit}"
+        os.makedirs(RELOAD_MARKERS, exist_ok=True)
+        open(f"{marker}.new", "wb").close()
+        systemctl("daemon-reload")
+        systemctl("reload", "--", unit)
+        os.rename(f"{marker}.new", marker)
+    else:
+        systemctl(action, "--", unit)

@@ -60,6 +60,10 @@ class ExamplesTest(unittest.TestCase):
                 validate(example["request"], messages.Request, "request")
                 validate(example["response"], messages.Response, "response")
 
+    def test_every_request_has_an_example(self):
+        covered = {name for path in EXAMPLES.glob("*.json") for name in json.loads(path.read_text(encoding="utf-8"))["request"]}
+        self.assertEqual(covered, get_type_hints(messages.Request).keys())
+
     def test_a_wrong_message_is_rejected(self):
         shell = {"command": "true", "output_limit": 1}
         validate({"shell": shell}, messages.Request)

@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::error::ApplyError;
 use super::failure::{FailureKind, StepFailure};
 use super::run::Run;
-use super::step::on_all;
+use super::step::{last_lines, on_all};
 use crate::cluster::{Endpoint, NodeName};
 use crate::host::{Call, Host};
 use crate::message::{Message, msg};
@@ -23,7 +23,7 @@ pub(super) const MARGIN: Duration = Duration::from_secs(5);
 /// Sends a request without a step of its own. An HTTP status other than 2xx is a failure.
 pub(super) async fn send(host: &Host, call: &Call) -> Result<Response, ApplyError> {
     let (kind, code, said) = match host.call(call).await.map_err(ApplyError::Lost)? {
-        Response::Failed { message } => (FailureKind::Exit, 1, message),
+        Response::Failed { message } => (FailureKind::Exit, 1, last_lines(&message)),
         Response::Http(http) if !(200..300).contains(&http.status) => {
             (FailureKind::Http, http.status.into(), http.body)
         }
@@ -40,12 +40,17 @@ pub(super) async fn send(host: &Host, call: &Call) -> Result<Response, ApplyErro
 
 /// Sends a request that has no result, as a step.
 pub(super) async fn perform(events: &Events, host: &Host, call: Call) -> Result<(), ApplyError> {
-    events.step(host.name.as_str(), call.step.clone(), Box::pin(send(host, &call))).await.map(drop)
+    request(events, host, &call).await.map(drop)
+}
+
+/// Sends a request as a step.
+pub(super) async fn request(events: &Events, host: &Host, call: &Call) -> Result<Response, ApplyError> {
+    events.step(host.name.as_str(), call.step.clone(), Box::pin(send(host, call))).await
 }
 
 /// Sends a request as a step, and returns the response of Patroni or etcd.
 pub(super) async fn http(events: &Events, host: &Host, call: Call) -> Result<HttpResponse, ApplyError> {
-    match events.step(host.name.as_str(), call.step.clone(), Box::pin(send(host, &call))).await? {
+    match request(events, host, &call).await? {
         Response::Http(response) => Ok(response),
         other => Err(unreadable(&call.step, &format!("{other:?}"))),
     }

@@ -18,7 +18,8 @@ while [ "$n" -lt "$units" ]; do
     n=$((n + 1))
     # A change that nobody confirmed must not come back now.
     undo=quorate-undo-${unit%.*}
-    systemctl stop "$undo.timer" "$undo.service" 2>/dev/null
+    systemctl stop "$undo.timer" "$undo.service" "quorate-again-${unit%.*}.timer" 2>/dev/null
+    [ "$unit" != patroni.service ] || systemctl stop quorate-undo-pause.timer quorate-undo-pause.service 2>/dev/null
     rm -rf "/var/lib/quorate/undo/${unit:?}"
     # One that does not run may still wait for its turn, on a host that boots.
     [ "$(state "$unit" LoadState)" = not-found ] || systemctl stop "$unit" || fail "could not stop $unit"

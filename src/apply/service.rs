@@ -2,31 +2,31 @@
 
 use std::time::Duration;
 
+use super::call;
 use super::error::ApplyError;
 use super::run::Run;
 use super::step::{failure, step};
 use crate::cluster::ComponentName;
 use crate::component::File;
-use crate::host::{CHECK_FAILED, Command, Host, StagedFile, commit, discard, stage};
+use crate::host::{CHECK_FAILED, Call, Host, StagedFile, commit, discard, stage};
 use crate::message::msg;
 use crate::observe::Events;
 use crate::plan::Part;
-
-/// Reloads a unit and updates its marker file. The marker is timestamped before the reload, so a file that is written
-/// later counts as not loaded. It is renamed into place after the reload, so the next run repeats a failed or
-/// interrupted reload.
-const RELOAD: &str = r#"
-mark=/run/quorate/reloaded/$1
-mkdir -p "${mark%/*}" && touch "$mark.new" && systemctl daemon-reload && systemctl reload "$1" && mv -f "$mark.new" "$mark""#;
-
-const START: &str = include_str!("start.sh");
+use crate::protocol::{Request, UnitAction};
 
 /// The time limit for stopping services. PostgreSQL's shutdown checkpoint can take long on slow disks.
 pub(super) const STOP_LIMIT: Duration = Duration::from_secs(1500);
 
-/// Returns the command that reloads a running unit.
-pub(super) fn reload(unit: &str) -> Command {
-    Command::new("reload", msg!("reloading {service}", service = unit.trim_end_matches(".service")), RELOAD).arg(unit)
+/// Returns the call that performs an action on a service's unit.
+pub(super) fn control(service: ComponentName, action: UnitAction) -> Call {
+    let title = match action {
+        UnitAction::Reload => msg!("reloading {service}"),
+        UnitAction::Stop | UnitAction::Suspend => msg!("stopping {service}"),
+        UnitAction::Enable | UnitAction::Start | UnitAction::StartInBackground | UnitAction::Resume => {
+            msg!("starting {service}")
+        }
+    };
+    Call::new(title, Request::Systemd { unit: service.unit(), action })
 }
 
 /// Activates the files of a stopped service, then starts and enables it.
@@ -39,8 +39,7 @@ pub(super) async fn start(
     if !part.files.is_empty() {
         step(events, host, commit(part.files.iter().map(|file| file.path.clone()))).await?;
     }
-    let title = msg!("starting {service}", service = component);
-    step(events, host, Command::new("start", title, START).arg(component.unit())).await.map(drop)
+    call::perform(events, host, control(component, UnitAction::Enable)).await
 }
 
 /// Stages and validates files on a host. A rejected file is [`ApplyError::Check`], which tells the user that nothing
@@ -81,24 +80,5 @@ fn staged_file(file: &File) -> StagedFile {
         check: file.check.as_ref().map(|check| check.argv.clone()),
         check_user: file.check.as_ref().and_then(|check| check.user.clone()),
         keep_name: file.check.as_ref().is_some_and(|check| check.keep_name),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::RELOAD;
-
-    #[test]
-    fn only_a_reload_that_was_made_leaves_its_mark() {
-        let folder = tempfile::tempdir().unwrap();
-        let run = |systemctl: &str| {
-            let script = RELOAD.replace("/run/quorate", folder.path().to_str().unwrap());
-            let script = format!("systemctl() {{ {systemctl}; }}\n{script}");
-            std::process::Command::new("sh").args(["-c", &script, "sh", "x.service"]).status().unwrap().success()
-        };
-        let mark = folder.path().join("reloaded/x.service");
-        assert!(!run(r#"[ "$1" != reload ]"#) && !mark.exists(), "a refused reload counts as made");
-        assert!(!run(r#"[ "$1" != reload ] || exit 1"#) && !mark.exists(), "a reload that was cut off counts as made");
-        assert!(run("true") && mark.exists());
     }
 }

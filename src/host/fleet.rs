@@ -98,9 +98,10 @@ impl Host {
     /// [`HostError`] when there is no whole answer, [`HostError::Fenced`] when the lock is gone.
     pub async fn run(&self, command: &Command) -> Result<Output, HostError> {
         self.format.check()?;
-        let Some(token) = &self.fence else { return self.noted(self.transport.run(command).await) };
+        let losses = self.lost.load(Ordering::Relaxed);
+        let Some(token) = &self.fence else { return self.noted(losses, self.transport.run(command).await) };
         let fenced = Command { fence: Some(Arc::clone(token)), ..command.clone() };
-        let output = self.noted(self.transport.run(&fenced).await)?;
+        let output = self.noted(losses, self.transport.run(&fenced).await)?;
         if output.code == FENCED {
             self.fenced.store(true, Ordering::Relaxed);
             return Err(HostError::Fenced { host: self.name.to_string(), step: command.step.clone() });
@@ -114,29 +115,36 @@ impl Host {
     /// [`HostError`] if there is no response, [`HostError::Fenced`] if the lock is lost.
     pub async fn call(&self, call: &Call) -> Result<Response, HostError> {
         self.format.check()?;
+        let losses = self.lost.load(Ordering::Relaxed);
         let response = self.transport.call(&Call { fence: self.fence.clone(), ..call.clone() }).await;
         if matches!(response, Err(HostError::NodeProgram { .. })) {
             // If the login, sudo or the format of the state is the cause, an empty script reports it precisely.
             self.run(&Command::new("diagnose", call.step.clone(), "true")).await?;
         }
-        self.count_losses(&response);
-        if response == Ok(Response::Fenced) {
-            self.fenced.store(true, Ordering::Relaxed);
-            return Err(HostError::Fenced { host: self.name.to_string(), step: call.step.clone() });
+        self.count_losses(losses, &response);
+        let (host, step) = (self.name.to_string(), call.step.clone());
+        match response? {
+            Response::Fenced => {
+                self.fenced.store(true, Ordering::Relaxed);
+                Err(HostError::Fenced { host, step })
+            }
+            Response::UnsupportedState(mark) => Err(self.format.refuse(&self.name, &mark)),
+            Response::TimedOut => Err(HostError::Timeout { host, step, after: call.timeout }),
+            response => Ok(response),
         }
-        response
     }
 
-    fn count_losses<T>(&self, result: &Result<T, HostError>) {
+    /// `before` is the count when the request was sent. Requests that were in progress together count as one loss.
+    fn count_losses<T>(&self, before: u32, result: &Result<T, HostError>) {
         if matches!(result, Err(HostError::Lost { .. })) {
-            self.lost.fetch_add(1, Ordering::Relaxed);
+            let _ = self.lost.compare_exchange(before, before + 1, Ordering::Relaxed, Ordering::Relaxed);
         } else {
             self.lost.store(0, Ordering::Relaxed);
         }
     }
 
-    fn noted(&self, answer: Result<Output, HostError>) -> Result<Output, HostError> {
-        self.count_losses(&answer);
+    fn noted(&self, losses: u32, answer: Result<Output, HostError>) -> Result<Output, HostError> {
+        self.count_losses(losses, &answer);
         answer.and_then(|output| self.format.inspect(&self.name, &output).map(|()| output))
     }
 

@@ -9,7 +9,7 @@ use super::{HostError, Output};
 use crate::cluster::NodeName;
 
 /// The format that this release reads and writes. Raise it only if an earlier release would misread the state, and keep accepting
-/// the earlier formats in `state-format.sh`.
+/// the earlier formats in `state-format.sh` and `serve.py`.
 pub const STATE_FORMAT: u32 = 1;
 
 /// The exit code and the start of the output with which `state-format.sh` stops a command.
@@ -46,19 +46,28 @@ impl FormatGuard {
         }
         self.check()
     }
+
+    /// Records that the node program of a host found this line in the format file, and returns the error.
+    pub(super) fn refuse(&self, host: &NodeName, mark: &str) -> HostError {
+        self.0.get_or_init(|| unsupported(host, mark)).clone()
+    }
 }
 
 fn refusal(host: &NodeName, output: &Output) -> Option<HostError> {
     let text = (output.code == REFUSED.0).then(|| output.text())?;
-    let mark: String = text.strip_prefix(REFUSED.1)?.chars().filter(|c| !c.is_control()).take(SHOWN).collect();
+    Some(unsupported(host, text.strip_prefix(REFUSED.1)?))
+}
+
+fn unsupported(host: &NodeName, mark: &str) -> HostError {
+    let mark: String = mark.chars().filter(|c| !c.is_control()).take(SHOWN).collect();
     let newer = mark.split_once(' ').and_then(|(format, writer)| {
         Some((format.parse().ok().filter(|format| *format > STATE_FORMAT)?, writer.to_owned()))
     });
     let host = host.to_string();
-    Some(match newer {
+    match newer {
         Some((format, writer)) => HostError::NewerState { host, format, writer },
         None => HostError::UnknownState { host, mark },
-    })
+    }
 }
 
 #[cfg(test)]

@@ -117,6 +117,7 @@ fn redact(secrets: &Secrets, value: &mut Value) {
 pub(super) fn read(secrets: &Secrets, response: Response) -> Result<Probe, Silence> {
     let mut results = match response {
         Response::Probe(results) => results,
+        Response::NoPatroni => return Err(msg!("Patroni is not installed").into()),
         Response::Failed { message } => return Err(Message::verbatim(secrets.redact(&message)).into()),
         _ => return Err(msg!("the health check script printed nothing").into()),
     };

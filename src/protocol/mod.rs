@@ -13,7 +13,7 @@ pub use probe::{
 use serde::{Deserialize, Serialize};
 pub use services::{
     EtcdOperation, EtcdRequest, FormerLeader, HaproxyOperation, HttpResponse, OutageWriter, PatroniOperation,
-    PatroniRequest,
+    PatroniRequest, PostgresqlOperation, PostgresqlRequest, UnitAction,
 };
 pub use validation::{CertificateDetails, CertificateFile, CertificateValidation, Rehearsal, RehearsalRequest};
 
@@ -44,6 +44,15 @@ pub enum Request {
     Etcd(EtcdRequest),
     /// Controls the host's HAProxy.
     Haproxy(HaproxyOperation),
+    /// Calls the host's PostgreSQL as the superuser.
+    Postgresql(PostgresqlRequest),
+    /// Controls a systemd unit.
+    Systemd {
+        /// The full name of the unit.
+        unit: String,
+        /// The action.
+        action: UnitAction,
+    },
 }
 
 /// The result of a request.
@@ -59,6 +68,16 @@ pub enum Response {
     },
     /// The request was not performed, because the run no longer holds the cluster lock.
     Fenced,
+    /// The request was not performed, because the host's state has another format. Contains the line of the format file.
+    UnsupportedState(String),
+    /// The condition of a PostgreSQL operation does not hold, so nothing was changed.
+    Skipped,
+    /// psql or systemctl exceeded the time limit of the request, and was killed.
+    TimedOut,
+    /// The health queries were not run, because Patroni is not installed.
+    NoPatroni,
+    /// The output of a psql script: one line per row.
+    Rows(String),
     /// A shell command has exited. The raw bytes after the response are its standard output, then its standard error.
     Shell {
         /// The exit code of `timeout`; negative for a signal.
@@ -78,10 +97,10 @@ pub enum Response {
     Http(HttpResponse),
 }
 
-/// A password in a request. `Debug` does not show it.
+/// A password in a request, or a text that may contain one. `Debug` does not show it.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(transparent)]
-pub struct Password(String);
+pub struct Password(pub String);
 
 impl From<&Secret> for Password {
     fn from(secret: &Secret) -> Self {

@@ -1,4 +1,4 @@
-//! The requests to Patroni, etcd and HAProxy. The field `kind` of an operation names its variant.
+//! The requests to Patroni, etcd, HAProxy, PostgreSQL and systemd. The field `kind` of an operation names its variant.
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -18,7 +18,7 @@ pub struct PatroniRequest {
     pub operation: PatroniOperation,
 }
 
-/// An operation of Patroni. The response is [`HttpResponse`], except for `ScheduleResume`.
+/// An operation of Patroni. The response is [`HttpResponse`], except for the timer.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "kind", rename_all = "snake_case")]
 pub enum PatroniOperation {
@@ -52,6 +52,8 @@ pub enum PatroniOperation {
         /// The delay.
         after_seconds: u64,
     },
+    /// Removes that timer.
+    CancelResume,
 }
 
 /// A client that writes through the VIP during a switchover.
@@ -202,4 +204,55 @@ pub struct HttpResponse {
     pub body: String,
     /// The write outage of a switchover in milliseconds, if it was measured.
     pub gap_ms: Option<u64>,
+}
+
+/// A request to the host's own PostgreSQL, through its Unix socket.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PostgresqlRequest {
+    /// The directory of PostgreSQL's programs.
+    pub programs: String,
+    /// The port.
+    pub port: u16,
+    /// The operation.
+    pub operation: PostgresqlOperation,
+}
+
+/// An operation of PostgreSQL.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "kind", rename_all = "snake_case")]
+pub enum PostgresqlOperation {
+    /// Runs a psql script in the database `postgres`, and stops at the first error.
+    Execute {
+        /// The script.
+        script: Password,
+        /// Whether it is skipped on a server that is in recovery or does not respond.
+        primary_only: bool,
+    },
+    /// Removes parameters from `postgresql.conf` and reloads the server. It is skipped unless a running server rejects new sessions.
+    UnlockLogins {
+        /// The data directory.
+        data_directory: String,
+        /// The names of the parameters.
+        parameters: Vec<String>,
+    },
+}
+
+/// An action on a systemd unit.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum UnitAction {
+    /// Enables the unit, and starts it in the background.
+    Enable,
+    /// Starts the unit, and waits for it.
+    Start,
+    /// Starts the unit without waiting.
+    StartInBackground,
+    /// Stops the unit.
+    Stop,
+    /// Stops the unit, with a timer that starts it again if the run is interrupted.
+    Suspend,
+    /// Starts a suspended unit, and removes its timer.
+    Resume,
+    /// Reloads the unit, and records the time of the reload.
+    Reload,
 }

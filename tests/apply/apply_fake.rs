@@ -76,7 +76,8 @@ fn the_order_is_the_safe_one() {
     let world = bench.world();
     bench.run(&world).outcome.unwrap();
     let world = world.0.lock().unwrap();
-    let starts = |command: &Command, unit: &str| command.id == "start" && command.args == [unit];
+    let starts =
+        |command: &Command, unit: &str| command.id == "start" && String::from_utf8_lossy(&command.stdin).contains(unit);
     let ids: Vec<&str> = world.seen.iter().map(|(_, command)| command.id).collect();
     let live = ids.iter().position(|id| *id == "commit").unwrap();
     for harmless in ["install-packages", "make-accounts", "ship-program", "link-programs", "make-folders"] {

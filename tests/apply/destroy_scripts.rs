@@ -201,3 +201,28 @@ fn only_links_into_our_own_folder_and_what_runs_leave_behind_goes() {
     refused(&shell(REST, &["program", path(&full)]), "is not quorate's program directory");
     assert!(full.join("mine").exists());
 }
+
+#[test]
+fn a_failed_count_of_the_clients_is_not_zero() {
+    let clients = |ss: &str| {
+        let output = shell(
+            &format!("cat() {{ echo ha; }}; ip() {{ :; }}; ss() {{ {ss}; }}\n{}", leftovers_script()),
+            &["port", "5000", "port", "5001"],
+        );
+        Leftovers::parse(&output.stdout).map(|found| found.clients)
+    };
+    assert_eq!([clients("true"), clients("echo a"), clients("false")], [Some(0), Some(2), None]);
+}
+
+#[test]
+fn the_timers_of_an_interrupted_run_are_stopped_with_their_service() {
+    let root = tempfile::tempdir().unwrap();
+    let script = include_str!("../../src/apply/retire.sh").replace("/var/lib/quorate", path(root.path()));
+    let script = format!("systemctl() {{ [ \"$1\" != stop ] || echo \"$@\"; }}\n{script}");
+    let output = shell(&script, &["2", "0", "0", "", "", "", "keepalived.service", "patroni.service"]);
+    let stopped = String::from_utf8(output.stdout).unwrap();
+    assert!(
+        stopped.contains("quorate-again-keepalived.timer") && stopped.contains("quorate-undo-pause.timer"),
+        "{stopped}"
+    );
+}

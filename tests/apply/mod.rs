@@ -6,6 +6,7 @@ mod bundle;
 mod change_fake;
 mod change_gates;
 mod change_moments;
+mod connection;
 mod destroy_fake;
 mod destroy_scripts;
 pub(crate) mod forecast;

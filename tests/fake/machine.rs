@@ -176,10 +176,8 @@ impl Machine {
             | "find-downloader"
             | "build"
             | "bundle-needs"
-            | "login-lines"
             | "add-repository"
-            | "test-sshd"
-            | "unlock-logins" => {}
+            | "test-sshd" => {}
             "discard" => self.staged.retain(|path, _| !args.contains(path)),
             "journal" => self.journal.extend(records(&String::from_utf8_lossy(&command.stdin))),
             "keep-generation" => return self.keep(command),

@@ -420,11 +420,11 @@ impl World {
             }
             // What the mark of a handover is for is proven on real hosts.
             "log" | "history" | "current-generation" | "former-inventory" | "mark-handover" | "unmark-handover"
-            | "checkpoint" | "copy-begun" | "allow-copy" | "mark-copy" | "unmark-copy" | "automatic-updates" => {
+            | "copy-begun" | "allow-copy" | "mark-copy" | "unmark-copy" | "automatic-updates" => {
                 at_once(0, String::new())
             }
             // The lab tests cover the effects of a restore. The fake only records its commands.
-            "restore" | "afterwards" | "patroni" | "backup" => at_once(0, String::new()),
+            "restore" | "afterwards" | "backup" => at_once(0, String::new()),
             "holder" => at_once(0, self.machines[name].lock.as_ref().map(|lock| lock.line.clone()).unwrap_or_default()),
             "retire" | "remove-data" | "remove-rest" | "forget" => {
                 let (code, text) = self.remove(name, command);
@@ -454,19 +454,15 @@ impl World {
                     .any(|(name, value)| self.refused.contains(&format!("{name}={}", value.as_str().unwrap())));
                 at_once(i32::from(refused), String::new())
             }
-            "make-roles" => at_once(0, self.sql(name, command)),
             "alone" => {
                 self.taken_out = self.machines.keys().filter(|node| *node != name).cloned().collect();
                 at_once(0, String::new())
             }
-            "start" => at_once(self.start(name, &args[0]), String::new()),
-            "stop" => at_once(self.stop(name, &args[0]), String::new()),
             "empty-voter" => {
                 let others = args[2..].iter().map(String::as_str);
                 others.chain(["etcd.service"]).for_each(|unit| _ = self.stop(name, unit));
                 at_once(0, String::new())
             }
-            "reload" => at_once(self.reload_by_hand(name, &args[0]), String::new()),
             "activate" => {
                 let (code, seconds) = self.activate(name, command);
                 (code, String::new(), Duration::from_secs_f64(seconds))
@@ -477,11 +473,9 @@ impl World {
                 self.machines.get_mut(name).unwrap().disarm(args);
                 at_once(0, String::new())
             }
-            "unmark-pause" => {
-                self.machines.get_mut(name).unwrap().pause = None;
-                at_once(0, String::new())
+            "call" | "start" | "wake" | "restart-postgresql" | "mark-pause" | "unmark-pause" => {
+                self.serve(name, command)
             }
-            "call" | "wake" | "restart-postgresql" | "mark-pause" => self.serve(name, command),
             _ => at_once(self.machines.get_mut(name).unwrap().act(command, clock), String::new()),
         }
     }

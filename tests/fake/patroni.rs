@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use quorate::cluster::NodeName;
 use quorate::component::postgresql::ORDERED;
 use quorate::health::Guc;
-use quorate::host::Command;
+use quorate::protocol::Response;
 use serde_json::{Value, json};
 
 use super::World;
@@ -259,14 +259,13 @@ impl World {
         self.machines.values_mut().for_each(|machine| machine.haproxy.blind_until = until);
     }
 
-    /// `roles.sh`: only the leader acts.
-    pub(super) fn sql(&mut self, name: &NodeName, command: &Command) -> String {
+    /// Runs the script for roles and databases, which a replica skips.
+    pub(super) fn sql(&mut self, name: &NodeName, script: &str) -> Response {
         assert!(self.leader.is_some(), "roles are made without a database");
         if self.leader.as_ref() != Some(name) {
-            return String::new();
+            return Response::Skipped;
         }
-        let text = String::from_utf8(command.stdin.to_vec()).unwrap();
-        for line in text.lines() {
+        for line in script.lines() {
             for (kind, made) in [("ALTER ROLE \"", &mut self.roles), ("ALTER DATABASE \"", &mut self.databases)] {
                 // Limits of a role that has none change nothing.
                 let limits = line.contains("VALID UNTIL") || line.contains("CONNECTION LIMIT");
@@ -275,6 +274,6 @@ impl World {
                 }
             }
         }
-        "made\n".to_owned()
+        Response::Rows(String::new())
     }
 }

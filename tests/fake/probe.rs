@@ -24,8 +24,7 @@ impl World {
     /// Returns the response as JSON.
     pub(super) fn probe(&self, name: &NodeName, command: &Command) -> String {
         let Ok(Request::Probe(request)) = serde_json::from_slice(&command.stdin) else { panic!("not a probe") };
-        let failed = || Response::Failed { message: "Patroni is not installed".to_owned() };
-        json!(self.told(name, &request).map_or_else(failed, Response::Probe)).to_string()
+        json!(self.told(name, &request).map_or(Response::NoPatroni, Response::Probe)).to_string()
     }
 
     fn told(&self, name: &NodeName, request: &ProbeRequest) -> Option<Value> {

@@ -73,7 +73,9 @@ impl World {
         add("mounts", "/\n/run\n".to_owned());
         let vip = if self.vip.as_ref() == Some(name) { " 192.168.13.48/24" } else { "" };
         add("addresses", format!("2: eth0 inet {}/24{vip}", self.addresses[name]));
-        sections.entry("found").or_default();
+        for name in ["found", "clients"] {
+            sections.entry(name).or_default();
+        }
         let mut text = String::new();
         for (name, body) in sections {
             let body = body.trim_end();

@@ -1,11 +1,12 @@
-//! The node program's requests to Patroni, etcd and HAProxy.
+//! The node program's requests to the services.
 
 use std::time::Duration;
 
 use quorate::cluster::NodeName;
 use quorate::host::Command;
 use quorate::protocol::{
-    EtcdOperation, HaproxyOperation, HttpResponse, PatroniOperation, PatroniRequest, Request, Response,
+    EtcdOperation, HaproxyOperation, HttpResponse, PatroniOperation, PatroniRequest, PostgresqlOperation, Request,
+    Response, UnitAction,
 };
 use serde_json::json;
 
@@ -37,6 +38,9 @@ pub(super) const fn command_id(request: &Request) -> &'static str {
         Request::Patroni(PatroniRequest { operation: PatroniOperation::Wake, .. }) => "wake",
         Request::Patroni(PatroniRequest { operation: PatroniOperation::Restart, .. }) => "restart-postgresql",
         Request::Patroni(PatroniRequest { operation: PatroniOperation::ScheduleResume { .. }, .. }) => "mark-pause",
+        Request::Patroni(PatroniRequest { operation: PatroniOperation::CancelResume, .. }) => "unmark-pause",
+        Request::Systemd { action: UnitAction::Enable | UnitAction::Resume, .. } => "start",
+        Request::Systemd { action: UnitAction::StartInBackground, .. } => "backup",
         _ => "call",
     }
 }
@@ -47,6 +51,24 @@ impl World {
             Request::Patroni(request) => self.serve_patroni(host, &request),
             Request::Etcd(request) => self.serve_etcd(host, &request.operation),
             Request::Haproxy(operation) => self.serve_haproxy(host, &operation),
+            Request::Postgresql(request) => {
+                let response = match request.operation {
+                    PostgresqlOperation::Execute { script, primary_only: true } => self.sql(host, &script.0),
+                    PostgresqlOperation::Execute { .. } => Response::Rows(String::new()),
+                    PostgresqlOperation::UnlockLogins { .. } => Response::Skipped,
+                };
+                (0, json!(response).to_string(), Duration::ZERO)
+            }
+            Request::Systemd { unit, action } => {
+                let code = match action {
+                    UnitAction::Enable | UnitAction::Resume => self.start(host, &unit),
+                    UnitAction::Suspend => self.stop(host, &unit),
+                    UnitAction::Reload => self.reload_by_hand(host, &unit),
+                    // Only a restore uses these, and the lab tests cover its effects.
+                    UnitAction::Start | UnitAction::StartInBackground | UnitAction::Stop => 0,
+                };
+                done(code == 0, 0.0)
+            }
             other => panic!("the fake does not know {other:?}"),
         }
     }
@@ -62,6 +84,10 @@ impl World {
             PatroniOperation::ScheduleResume { after_seconds } => {
                 let seconds = u32::try_from(*after_seconds).unwrap().into();
                 self.machines.get_mut(host).unwrap().mark_pause(self.clock, seconds);
+                done(true, 0.0)
+            }
+            PatroniOperation::CancelResume => {
+                self.machines.get_mut(host).unwrap().pause = None;
                 done(true, 0.0)
             }
             _ if !self.patroni_answers(&node) => done(false, 0.0),

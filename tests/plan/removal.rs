@@ -215,10 +215,14 @@ fn only_what_was_made_here_goes_and_the_owner_of_kept_data_stays() {
 #[test]
 fn unreadable_answers_are_none() {
     assert!(Leftovers::parse(b"").is_none() && Leftovers::parse(b"=found 0 0\n\n").is_none());
-    let whole = b"=found 0 0\n\n=mounts 0 1\n/\n";
-    assert!(Leftovers::parse(whole).is_some());
+    let whole = "=owner 0 2\nha\n=found 0 0\n\n=mounts 0 1\n/\n=units 0 0\n\n=clients 0 3\na\nb\n=addresses 0 0\n\n";
+    assert_eq!(Leftovers::parse(whole.as_bytes()).unwrap().clients, 2);
+    for name in ["mounts", "units", "clients", "addresses"] {
+        let failed = whole.replace(&format!("={name} 0"), &format!("={name} 1"));
+        assert!(Leftovers::parse(failed.as_bytes()).is_none(), "{name}");
+    }
     assert!(
-        Leftovers::parse(b"=found 0 0\n\n=mounts 0 1\n/\n=data 0 3\nx\ty\n").is_none(),
+        Leftovers::parse(format!("{whole}=data 0 3\nx\ty\n").as_bytes()).is_none(),
         "a line of data that can't be read"
     );
 }

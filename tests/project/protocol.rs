@@ -2,6 +2,8 @@
 
 #![allow(clippy::unwrap_used, reason = "examples that cannot be read are a failure")]
 
+use std::collections::BTreeSet;
+
 use quorate::health::Probe;
 use quorate::protocol::{Request, Response};
 use serde::{Deserialize, Serialize};
@@ -31,6 +33,16 @@ fn every_example_is_serialized_as_it_was_read() {
     for (name, json, example) in examples {
         assert_eq!(serde_json::to_value(example).unwrap(), json, "{name}");
     }
+}
+
+#[test]
+fn every_request_has_an_example() {
+    // serde's error lists all variants, each in backquotes.
+    let error = serde_json::from_str::<Request>(r#""?""#).unwrap_err().to_string();
+    let variants: BTreeSet<&str> = error.split('`').skip(3).step_by(2).collect();
+    let examples = examples();
+    let covered = examples.iter().flat_map(|(_, json, _)| json["request"].as_object().unwrap().keys());
+    assert_eq!(covered.map(String::as_str).collect::<BTreeSet<_>>(), variants);
 }
 
 #[test]

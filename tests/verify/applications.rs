@@ -93,3 +93,20 @@ fn the_vip_is_tested_from_the_nodes_that_do_not_hold_it() {
     lab(&reached, &failed).finds(&[("vip.reachable", Degraded, "not reachable from db03: timed out")]);
     lab(&failed, &failed).finds(&[("vip.reachable", Down, "not reachable from db02, db03")]);
 }
+
+/// A run tolerates only the faults that existed before it.
+#[test]
+fn another_database_or_alarm_is_another_fault() {
+    type Broken = fn(&str) -> Lab;
+    let labs: [(&str, Broken); 3] = [
+        ("postgresql.databases", |name| with_rows(Lab::healthy(), LEADER, &[json!(["invalid", name])])),
+        ("postgresql.databases", |name| {
+            with_rows(Lab::healthy(), LEADER, &[json!(["scan_failed", name, "FATAL: no"])])
+        }),
+        ("etcd.alarms", |name| Lab::healthy().set_on_all("/etcd_alarms/ok/body/alarms", &json!([{"alarm": name}]))),
+    ];
+    for (id, lab) in labs {
+        let finding = |name| lab(name).judged().into_iter().find(|finding| finding.id == id).unwrap();
+        assert!(finding("a").has_same_faults(&finding("a")) && !finding("a").has_same_faults(&finding("b")), "{id}");
+    }
+}

@@ -2,9 +2,9 @@
 
 use crate::apply::error::ApplyError;
 use crate::apply::run::Run;
-use crate::apply::service;
 use crate::apply::step::step;
 use crate::apply::wait::health;
+use crate::apply::{call, service};
 use crate::cluster::{ComponentName, NodeName};
 use crate::component::{File, Gate, Inputs, patroni};
 use crate::health::Scope;
@@ -12,6 +12,7 @@ use crate::host::commit;
 use crate::message::phrase;
 use crate::observe::{Observation, RunContext};
 use crate::plan::Part;
+use crate::protocol::UnitAction;
 
 /// Starts Patroni on the first node with a temporary configuration, the only one that allows `initdb`.
 pub(crate) async fn bootstrap(run: &Run<'_>, first: &NodeName, part: &Part) -> Result<(), ApplyError> {
@@ -36,7 +37,7 @@ pub(crate) async fn bootstrap(run: &Run<'_>, first: &NodeName, part: &Part) -> R
         .collect();
     service::stage_files(run.events, host, &last).await.map_err(after_first_change)?;
     step(run.events, host, commit([patroni::CONFIGURATION.to_owned()])).await?;
-    step(run.events, host, service::reload(&ComponentName::Patroni.unit())).await.map(drop)
+    call::perform(run.events, host, service::control(ComponentName::Patroni, UnitAction::Reload)).await
 }
 
 fn bootstrap_file(context: &RunContext<'_>, observation: &Observation, node: &NodeName) -> Result<File, ApplyError> {

@@ -14,13 +14,10 @@ use crate::apply::wait::{gate, health, state};
 use crate::cluster::{ComponentName, Endpoint, NodeName};
 use crate::component::patroni;
 use crate::health::{Level, Scope};
-use crate::host::{self, Call, Command, Fleet, Host};
+use crate::host::{self, Call, Host};
 use crate::message::{Message, msg};
-use crate::observe::Events;
 use crate::observe::probe::{self, Depth};
 use crate::protocol::PatroniOperation;
-
-const PAUSE_UNMARK: &str = "systemctl stop quorate-undo-pause.timer 2>/dev/null; rm -rf /var/lib/quorate/undo/pause";
 
 /// How a wait treats a member that does not respond.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -33,14 +30,8 @@ enum Silent {
 
 /// Enables maintenance mode, with a timer on each host that ends it if this run is interrupted.
 pub(crate) async fn pause_with_timer(run: &Run<'_>, leader: &NodeName) -> Result<(), ApplyError> {
-    on_all(run.fleet, |host| async move {
-        // Each timer calls the local Patroni, so the password stays on the host and no other node must be up.
-        let url = run.url(Endpoint::Patroni, &host.name)?;
-        let operation = PatroniOperation::ScheduleResume { after_seconds: 300 };
-        let request = call::patroni_request(run.observation, host, url, operation, Duration::from_secs(10));
-        call::perform(run.events, host, Call::new(msg!("setting a timer that ends maintenance mode"), request)).await
-    })
-    .await?;
+    let operation = PatroniOperation::ScheduleResume { after_seconds: 300 };
+    control_timers(run, msg!("setting a timer that ends maintenance mode"), operation).await?;
     set_pause(run, leader).await?;
     wait_for_pause_state(run, msg!("all members to enter maintenance mode"), true, Silent::Waits).await
 }
@@ -73,7 +64,7 @@ async fn end_pause(run: &Run<'_>) -> Result<(), ApplyError> {
     })
     .await??;
     // This can fail on a host whose disk is not writable.
-    let _ = unmark_pause(run.fleet, run.events).await;
+    let _ = unmark_pause(run).await;
     wait_for_pause_state(run, msg!("all members to leave maintenance mode"), false, Silent::Passes).await
 }
 
@@ -90,20 +81,25 @@ pub(crate) async fn resume_on_request(run: &Run<'_>) -> Result<(), ApplyError> {
 /// Enables maintenance mode until an operator ends it. It removes the markers of earlier runs, with which the next
 /// `apply` would end it.
 pub(crate) async fn pause_on_request(run: &Run<'_>) -> Result<(), ApplyError> {
-    unmark_pause(run.fleet, run.events).await?;
+    unmark_pause(run).await?;
     set_pause(run, &health::current_leader(run).await?).await?;
     wait_for_pause_state(run, msg!("all members to enter maintenance mode"), true, Silent::Passes).await
 }
 
-async fn unmark_pause(fleet: &Fleet, events: &Events) -> Result<(), ApplyError> {
-    on_all(fleet, |host| async {
-        step(
-            events,
-            host,
-            Command::new("unmark-pause", msg!("removing the timer that ends maintenance mode"), PAUSE_UNMARK),
-        )
-        .await
-        .map(drop)
+async fn unmark_pause(run: &Run<'_>) -> Result<(), ApplyError> {
+    control_timers(run, msg!("removing the timer that ends maintenance mode"), PatroniOperation::CancelResume).await
+}
+
+/// Sets or removes the timer on every host. Each timer calls the local Patroni, so the password stays on the host and no other node
+/// must be up.
+async fn control_timers(run: &Run<'_>, title: Message, operation: PatroniOperation) -> Result<(), ApplyError> {
+    on_all(run.fleet, |host| {
+        let (title, operation) = (title.clone(), operation.clone());
+        async move {
+            let url = run.url(Endpoint::Patroni, &host.name)?;
+            let request = call::patroni_request(run.observation, host, url, operation, Duration::from_secs(10));
+            call::perform(run.events, host, Call::new(title, request)).await
+        }
     })
     .await
 }

@@ -5,6 +5,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 
 use super::sql;
+use crate::apply::call;
 use crate::apply::error::ApplyError;
 use crate::apply::members::client;
 use crate::apply::run::Run;
@@ -14,8 +15,9 @@ use crate::cluster::{ComponentName, NodeName};
 use crate::component::pgbackrest::RESTORE;
 use crate::component::{Gate, patroni, postgresql};
 use crate::health::Scope;
-use crate::host::Command;
+use crate::host::{Call, Command};
 use crate::message::{Phrase, ToMessage, msg, phrase};
+use crate::protocol::{Request, UnitAction};
 
 /// Patroni's keys that describe the previous data. With them, no node would be eligible as the leader. Patroni reads the new system
 /// identifier from the only node that has data. The dynamic configuration is kept.
@@ -64,7 +66,7 @@ pub(crate) async fn replace_data(run: &Run<'_>, leader: &NodeName, moment: &str)
         })
         .await?;
         // Stop all members at once, so that no replica is promoted.
-        patroni_unit(run, &all, phrase!("stopping Patroni"), "stop").await?;
+        patroni_unit(run, &all, phrase!("stopping Patroni"), UnitAction::Stop).await?;
         run_script(run, &all, phrase!("archiving the remaining WAL after the shutdown"), &["ready"]).await?;
         // The copy has the passwords of the recovery target, but Patroni and the replicas log in with the current ones.
         let roles = &run.observation.desired.roles;
@@ -77,26 +79,23 @@ pub(crate) async fn replace_data(run: &Run<'_>, leader: &NodeName, moment: &str)
         run_script(run, &[leader], phrase!("replacing the data directory with the restored copy"), &["swap"]).await
     };
     if let Err(error) = replaced.await {
-        patroni_unit(run, &all, STARTING, "start").await?;
+        patroni_unit(run, &all, STARTING, UnitAction::Start).await?;
         return Err(error);
     }
-    patroni_unit(run, &[leader], STARTING, "start").await?;
+    patroni_unit(run, &[leader], STARTING, UnitAction::Start).await?;
     let leads = Gate::new(phrase!("the restored node to become the leader"), Scope::Leader, &["patroni.leader"], 300);
     health::wait_for(run, leads, ComponentName::Patroni.as_str()).await?;
     // Each replica copies the whole database, and may lack the free space for two copies.
     run_script(run, &replicas, phrase!("deleting the replica's previous data"), &["forget"]).await?;
-    patroni_unit(run, &replicas, STARTING, "start").await?;
+    patroni_unit(run, &replicas, STARTING, UnitAction::Start).await?;
     health::wait_for(run, patroni::all_well(24 * 3600), ComponentName::Patroni.as_str()).await
 }
 
 /// Starts the first backup of the restored data, and waits until it has begun, so that `verify` does not report it as missing.
 pub(crate) async fn start_backup(run: &Run<'_>, leader: &NodeName) -> Result<(), ApplyError> {
-    let backup = Command::new(
-        "backup",
-        msg!("starting a backup in the background"),
-        "systemctl start --no-block quorate-backup.service",
-    );
-    step(run.events, run.host(leader)?, backup).await?;
+    let request = Request::Systemd { unit: "quorate-backup.service".to_owned(), action: UnitAction::StartInBackground };
+    call::perform(run.events, run.host(leader)?, Call::new(msg!("starting a backup in the background"), request))
+        .await?;
     let begun = Gate::new(phrase!("the first backup to start"), Scope::Everything, &["backup.last"], 30);
     health::wait_for(run, begun, "").await
 }
@@ -107,12 +106,11 @@ async fn run_script(run: &Run<'_>, nodes: &[&NodeName], title: Phrase, words: &[
 }
 
 /// Starts or stops Patroni, and PostgreSQL with it, on several nodes at once.
-async fn patroni_unit(run: &Run<'_>, nodes: &[&NodeName], title: Phrase, verb: &str) -> Result<(), ApplyError> {
-    let unit = ComponentName::Patroni.unit();
-    on_each(run, nodes, || {
-        Command::new("patroni", title.to_message(), r#"systemctl "$1" "$2""#).args([verb, &unit]).timeout(STOP_LIMIT)
-    })
-    .await
+async fn patroni_unit(run: &Run<'_>, nodes: &[&NodeName], title: Phrase, action: UnitAction) -> Result<(), ApplyError> {
+    let request = Request::Systemd { unit: ComponentName::Patroni.unit(), action };
+    let call = &Call::new(title.to_message(), request).timeout(STOP_LIMIT);
+    let done = nodes.iter().map(|name| async move { call::perform(run.events, run.host(name)?, call.clone()).await });
+    join_all(done).await.into_iter().collect()
 }
 
 async fn on_each(run: &Run<'_>, nodes: &[&NodeName], command: impl Fn() -> Command) -> Result<(), ApplyError> {

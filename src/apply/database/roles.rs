@@ -4,16 +4,16 @@ use std::collections::BTreeSet;
 
 use futures_util::future::join_all;
 
-use super::sql::CHECKPOINT_LIMIT;
+use super::sql;
 use crate::apply::error::ApplyError;
-use crate::apply::record;
 use crate::apply::run::Run;
-use crate::apply::step::step;
 use crate::apply::wait::health;
+use crate::apply::{call, record};
 use crate::component::postgresql;
-use crate::host::{Command, Host};
+use crate::host::Host;
 use crate::message::msg;
 use crate::plan::Begun;
+use crate::protocol::{Password, PostgresqlOperation, Response};
 
 /// Creates or updates the plan's roles and databases on the leader. The statements are idempotent.
 pub(crate) async fn apply_roles(run: &Run<'_>) -> Result<(), ApplyError> {
@@ -38,17 +38,10 @@ pub(crate) async fn apply_roles(run: &Run<'_>) -> Result<(), ApplyError> {
 
 /// Runs the statements for the named roles and databases on one host. Returns whether the host was the leader.
 async fn apply_on_host(run: &Run<'_>, host: &Host, named: &BTreeSet<String>) -> Result<bool, ApplyError> {
-    let Some(seen) = run.observation.hosts.get(&host.name) else { return Ok(false) };
-    let sql = postgresql::roles_sql(&run.observation.desired.roles, named);
-    let port = run.context.cluster.postgresql.port.to_string();
-    let command = Command::new(
-        "make-roles",
-        msg!("creating or updating roles and databases"),
-        include_str!("../database/roles.sh"),
-    )
-    .args([seen.programs.clone(), port])
-    .stdin(sql.expose().to_owned())
+    let script = Password(postgresql::roles_sql(&run.observation.desired.roles, named).expose().to_owned());
+    let operation = PostgresqlOperation::Execute { script, primary_only: true };
+    let call = sql::request(run, &host.name, msg!("creating or updating roles and databases"), operation)?;
     // Before PostgreSQL 15, each CREATE DATABASE waits for two checkpoints.
-    .timeout(CHECKPOINT_LIMIT);
-    step(run.events, host, command).await.map(|output| output.text().trim() == "made")
+    let response = call::request(run.events, host, &call.timeout(sql::CHECKPOINT_LIMIT)).await?;
+    Ok(matches!(response, Response::Rows(_)))
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 
-use super::server;
+use super::{server, sql};
 use crate::apply::error::ApplyError;
 use crate::apply::run::Run;
 use crate::apply::step::{step, waiting_for};
@@ -18,7 +18,7 @@ use crate::host::{Command, Host};
 use crate::message::{Message, msg, phrase};
 use crate::observe::probe::{self, Depth};
 use crate::plan::{Action, Begun, Verb};
-use crate::protocol::PatroniOperation;
+use crate::protocol::{PatroniOperation, PostgresqlOperation, Response, UnitAction};
 use crate::verify;
 
 /// Restores a file from the last verified generation, and reloads Patroni. Argument: the file.
@@ -107,13 +107,13 @@ pub(crate) async fn unlock_logins<'h>(
 ) -> Vec<&'h Host> {
     let unlock = |host: &'h Host| async move {
         let seen = run.observation.hosts.get(&host.name).filter(|_| !names.is_empty())?;
-        let port = run.context.cluster.postgresql.port.to_string();
-        let title = msg!("checking that PostgreSQL accepts new sessions");
-        let command = Command::new("unlock-logins", title, include_str!("unlock-logins.sh"))
-            .args([seen.programs.as_str(), &port, seen.folder(ComponentName::Postgresql)])
-            .args(names.iter().copied());
-        let output = step(run.events, host, command).await.ok()?;
-        (output.text().trim() == "removed").then_some(host)
+        let operation = PostgresqlOperation::UnlockLogins {
+            data_directory: seen.folder(ComponentName::Postgresql).to_owned(),
+            parameters: names.iter().map(ToString::to_string).collect(),
+        };
+        let call =
+            sql::request(run, &host.name, msg!("checking that PostgreSQL accepts new sessions"), operation).ok()?;
+        (call::request(run.events, host, &call).await.ok()? == Response::Done).then_some(host)
     };
     join_all(hosts.map(unlock)).await.into_iter().flatten().collect()
 }
@@ -131,7 +131,7 @@ async fn roll_back_patch(run: &Run<'_>, action: &str, cause: ApplyError) -> Appl
             call::patroni(run, &leader, title, operation, Duration::from_secs(10)).await?;
             // Patroni rewrites postgresql.conf on a reload even if it missed the change that is rolled back.
             for host in unlocked {
-                step(run.events, host, service::reload(&ComponentName::Patroni.unit())).await?;
+                call::perform(run.events, host, service::control(ComponentName::Patroni, UnitAction::Reload)).await?;
             }
         }
         health::all_members_healthy(run, 120).await?;

@@ -2,19 +2,15 @@
 
 use std::time::Duration;
 
+use crate::apply::call;
 use crate::apply::error::ApplyError;
 use crate::apply::failure::{FailureKind, StepFailure};
 use crate::apply::run::Run;
-use crate::apply::step::{failure, step};
+use crate::apply::step::last_lines;
 use crate::cluster::NodeName;
-use crate::host::Command;
+use crate::host::Call;
 use crate::message::{Message, msg};
-use crate::observe::{Observation, RunContext};
-
-/// Runs the SQL on standard input as `postgres`. The search path is only `pg_catalog`, so the superuser never calls a
-/// user's function. Arguments: PostgreSQL's program directory and port.
-const PSQL: &str = r#"
-PGCLIENTENCODING=UTF8 PGOPTIONS='-c search_path=pg_catalog' exec setpriv --reuid=postgres --regid=postgres --init-groups "$1/psql" -XAtq -v ON_ERROR_STOP=1 -h /var/run/postgresql -p "$2" -d postgres"#;
+use crate::protocol::{Password, PostgresqlOperation, PostgresqlRequest, Request, Response};
 
 /// The time limit for a checkpoint.
 pub(super) const CHECKPOINT_LIMIT: Duration = Duration::from_secs(3600);
@@ -26,56 +22,51 @@ pub(crate) async fn reset_parameters(run: &Run<'_>, node: &NodeName) -> Result<(
     let names = found.filter(|one| one.by_system).map(|one| one.name.replace('.', "\".\""));
     let resets: Vec<String> = names.map(|name| format!("ALTER SYSTEM RESET \"{name}\";\n")).collect();
     let statements = format!("{}SELECT pg_catalog.pg_reload_conf();\n", resets.concat());
-    let command = psql(
-        run.context,
-        run.observation,
-        node,
-        "reset-parameters",
-        msg!("resetting parameters that were set with ALTER SYSTEM"),
-        statements,
-    );
-    step(run.events, run.host(node)?, command).await.map(drop)
+    let reset = execute(run, node, msg!("resetting parameters that were set with ALTER SYSTEM"), &statements)?;
+    call::perform(run.events, run.host(node)?, reset).await
 }
 
-/// Returns the command that runs statements on a node as the superuser.
-fn psql(
-    context: &RunContext<'_>,
-    observation: &Observation,
+/// Returns the call for an operation of a node's PostgreSQL.
+pub(super) fn request(
+    run: &Run<'_>,
     node: &NodeName,
-    id: &'static str,
     title: Message,
-    statements: String,
-) -> Command {
-    let bin = observation.hosts.get(node).map(|host| host.programs.clone()).unwrap_or_default();
-    let port = context.cluster.postgresql.port.to_string();
-    Command::new(id, title, PSQL).args([bin, port]).stdin(statements)
+    operation: PostgresqlOperation,
+) -> Result<Call, ApplyError> {
+    let seen =
+        run.observation.hosts.get(node).ok_or_else(|| ApplyError::Bug(msg!("{node} is not in the inventory")))?;
+    let (programs, port) = (seen.programs.clone(), run.context.cluster.postgresql.port);
+    Ok(Call::new(title, Request::Postgresql(PostgresqlRequest { programs, port, operation })))
+}
+
+fn execute(run: &Run<'_>, node: &NodeName, title: Message, script: &str) -> Result<Call, ApplyError> {
+    request(run, node, title, PostgresqlOperation::Execute { script: Password(script.to_owned()), primary_only: false })
 }
 
 /// Fails if a node's PostgreSQL rejects its `pg_hba.conf`. The server keeps the previous rules then, but would not
 /// start again.
 pub(crate) async fn check_hba_rules(run: &Run<'_>, node: &NodeName) -> Result<(), ApplyError> {
     let question = "SELECT 'pg_hba.conf, line ' || line_number || ': ' || coalesce(error, 'invalid authentication option or value') FROM pg_hba_file_rules WHERE type IS NULL;\n";
-    let command = psql(
-        run.context,
-        run.observation,
-        node,
-        "login-lines",
-        msg!("checking pg_hba.conf for errors"),
-        question.to_owned(),
-    );
-    let host = run.host(node)?;
-    let output = host.run(&command).await.map_err(ApplyError::Lost)?;
-    // A server that is not running cannot be queried.
-    if !output.success() || output.text().trim().is_empty() {
-        return Ok(());
+    let query = execute(run, node, msg!("checking pg_hba.conf for errors"), question)?;
+    match run.host(node)?.call(&query).await.map_err(ApplyError::Lost)? {
+        Response::Rows(errors) if !errors.trim().is_empty() => {
+            let (host, said) = (node.to_string(), last_lines(&errors));
+            Err(ApplyError::Step(Box::new(StepFailure {
+                host,
+                step: query.step,
+                kind: FailureKind::InvalidHba,
+                code: 0,
+                said,
+            })))
+        }
+        // A server that is not running cannot be queried.
+        _ => Ok(()),
     }
-    Err(ApplyError::Step(Box::new(StepFailure { kind: FailureKind::InvalidHba, ..failure(host, &command, &output) })))
 }
 
 /// Runs a checkpoint before a server is stopped. This keeps the shutdown checkpoint within the timeouts of Patroni and
 /// systemd.
 pub(crate) async fn checkpoint(run: &Run<'_>, node: &NodeName) -> Result<(), ApplyError> {
-    let statements = "SET statement_timeout = 0;\nCHECKPOINT;\n".to_owned();
-    let checkpoint = psql(run.context, run.observation, node, "checkpoint", msg!("running a checkpoint"), statements);
-    step(run.events, run.host(node)?, checkpoint.timeout(CHECKPOINT_LIMIT)).await.map(drop)
+    let checkpoint = execute(run, node, msg!("running a checkpoint"), "SET statement_timeout = 0;\nCHECKPOINT;\n")?;
+    call::perform(run.events, run.host(node)?, checkpoint.timeout(CHECKPOINT_LIMIT)).await
 }

@@ -70,11 +70,11 @@ pub(crate) async fn compact(run: &Run<'_>) -> Result<(), ApplyError> {
 
 /// Returns how many bytes of a member's database hold data.
 async fn size_in_use(run: &Run<'_>, on: &NodeName) -> Result<u64, ApplyError> {
-    let status: Value =
-        client::query(run, on, msg!("checking the size of etcd's database"), EtcdOperation::Status).await?;
+    let title = msg!("checking the size of etcd's database");
+    let status: Value = client::query(run, on, title.clone(), EtcdOperation::Status).await?;
     // The gateway encodes 64-bit numbers as strings.
     let size = status.get("dbSizeInUse").and_then(Value::as_str).and_then(|size| size.parse().ok());
-    Ok(size.unwrap_or_default())
+    size.ok_or_else(|| call::unreadable(&title, &status.to_string()))
 }
 
 /// Returns the ids of the members that have raised the NOSPACE alarm.

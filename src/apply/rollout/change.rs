@@ -7,33 +7,24 @@ use futures_util::future::join_all;
 
 use super::rollback;
 use super::update::{Method, Update};
-use crate::apply::call;
 use crate::apply::database::{settings, sql};
 use crate::apply::error::ApplyError;
 use crate::apply::members::{client, membership};
 use crate::apply::run::Run;
 use crate::apply::step::{on_all, step};
 use crate::apply::wait::{health, state};
+use crate::apply::{call, service};
 use crate::cluster::{ComponentName, NodeName, Version};
 use crate::component::{self, Gate, Moment, etcd, keepalived};
 use crate::health::Scope;
-use crate::host::{self, Call, Command, Fleet, Host, Mode, UnitChange};
+use crate::host::{self, Call, Fleet, Host, Mode, UnitChange};
 use crate::message::{Phrase, ToMessage, msg, phrase};
 use crate::observe::{Events, Observation};
 use crate::plan::{Action, ActionKind, Impact, Part};
-use crate::protocol::{EtcdOperation, HaproxyOperation, Request};
+use crate::protocol::{EtcdOperation, HaproxyOperation, Request, UnitAction};
 
 /// The time limit for preparing a version change. The program itself gives up after 4 minutes.
 const PREPARATION_LIMIT: Duration = Duration::from_secs(300);
-
-/// Stops a service, with a timer that starts it again if this run is interrupted.
-const STOP_TEMPORARILY: &str = r#"
-again=quorate-again-${1%.*}
-systemctl stop "$again.timer" 2>/dev/null
-systemd-run --quiet --collect --unit="$again" --on-active=150 systemctl start "$1" && systemctl stop "$1""#;
-
-const START_AGAIN: &str =
-    r#"systemctl start "$1" && { systemctl stop "quorate-again-${1%.*}.timer" 2>/dev/null || true; }"#;
 
 /// Updates a running service on one node, and rolls the change back if the health check fails.
 pub(super) async fn change_node(
@@ -71,7 +62,7 @@ pub(super) async fn change_node(
     };
     if let Some(holder) = stopped {
         // The node must be able to hold the VIP again, whatever the result was.
-        start_again(run.events, host, holder).await?;
+        call::perform(run.events, host, service::control(holder, UnitAction::Resume)).await?;
         health::wait_without_logs(run, component::of(holder).rollout.gate_after_change(Moment::Restarted)).await?;
     }
     result
@@ -162,11 +153,6 @@ pub(super) async fn change_all_nodes(run: &Run<'_>, update: &Update<'_>) -> Resu
     }
 }
 
-async fn start_again(events: &Events, host: &Host, holder: ComponentName) -> Result<(), ApplyError> {
-    let start = Command::new("start", msg!("starting {service}", service = holder), START_AGAIN).arg(holder.unit());
-    step(events, host, start).await.map(drop)
-}
-
 /// Moves etcd's leadership or the VIP away from a node before its etcd or HAProxy restarts. Returns the service that was stopped for that.
 async fn transfer_duty(
     run: &Run<'_>,
@@ -192,33 +178,12 @@ async fn transfer_duty(
         let text = msg!("{node} now holds the VIP, and the approved plan does not include moving the VIP");
         return Err(ApplyError::Moved(text));
     }
-    let stop = Command::new("stop", msg!("stopping {service}", service = holder), STOP_TEMPORARILY).arg(holder.unit());
-    step(run.events, run.host(node)?, stop).await?;
+    call::perform(run.events, run.host(node)?, service::control(holder, UnitAction::Suspend)).await?;
     let vip_moved = Gate::new(phrase!("the VIP to move to another node"), Scope::Everything, &["vip.holder"], 20);
     if let Err(error) = health::wait_without_logs(run, vip_moved).await {
         // No other node took the VIP, so this node takes it back.
-        start_again(run.events, run.host(node)?, holder).await?;
+        call::perform(run.events, run.host(node)?, service::control(holder, UnitAction::Resume)).await?;
         return Err(error);
     }
     Ok(Some(holder))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::{START_AGAIN, STOP_TEMPORARILY};
-
-    #[test]
-    fn a_temporary_stop_sets_a_timer_that_starts_the_service() {
-        let run = |script: &str| {
-            // The name of a shell function cannot contain a hyphen.
-            let calls = "systemctl() { echo \"$@\"; }; systemd_run() { echo run \"$@\"; }";
-            let script = format!("{calls}\n{}", script.replace("systemd-run", "systemd_run"));
-            let output = std::process::Command::new("sh").args(["-c", &script, "sh", "x.service"]).output().unwrap();
-            String::from_utf8(output.stdout).unwrap()
-        };
-        let calls = run(STOP_TEMPORARILY);
-        let timer = "run --quiet --collect --unit=quorate-again-x --on-active=150 systemctl start x.service\n";
-        assert!(calls.ends_with(&format!("{timer}stop x.service\n")), "{calls}");
-        assert_eq!(run(START_AGAIN), "start x.service\nstop quorate-again-x.timer\n");
-    }
 }

@@ -218,8 +218,8 @@ fn alarms(answers: &Answers<'_>) -> Finding {
         _ => msg!("Run `etcdctl alarm list` on a node."),
     };
     let remedy = Message::sentences(raised.iter().map(remedy));
-    let alarms = Vec::from_iter(raised).join(", ");
-    Finding::down(ID, "cluster", msg!("etcd has active alarms: {alarms}")).remedy(remedy)
+    let alarms = Vec::from_iter(raised.clone()).join(", ");
+    Finding::down(ID, "cluster", msg!("etcd has active alarms: {alarms}")).with_faults(raised).remedy(remedy)
 }
 
 /// Checks that each member can connect to every other one. The health check covers only the connection to the leader.

@@ -16,9 +16,11 @@ pub(super) fn findings(leader: &Database) -> impl Iterator<Item = Finding> {
 fn invalid(leader: &Database) -> Option<Finding> {
     let describe = |name: &String| msg!("database {name} is invalid, because DROP DATABASE did not finish");
     (!leader.invalid.is_empty()).then(|| {
-        Finding::degraded(UNUSABLE, "cluster", Message::clauses(leader.invalid.iter().map(describe))).remedy(msg!(
-            "If the database is still needed, restore its data from a backup. Otherwise, run DROP DATABASE again."
-        ))
+        Finding::degraded(UNUSABLE, "cluster", Message::clauses(leader.invalid.iter().map(describe)))
+            .with_faults(&leader.invalid)
+            .remedy(msg!(
+                "If the database is still needed, restore its data from a backup. Otherwise, run DROP DATABASE again."
+            ))
     })
 }
 
@@ -26,6 +28,7 @@ fn failed(leader: &Database) -> Option<Finding> {
     let describe = |(name, error): (&String, &String)| msg!("a test connection to database {name} failed: {error}");
     (!leader.contents.failed.is_empty()).then(|| {
         Finding::degraded(UNUSABLE, "cluster", Message::clauses(leader.contents.failed.iter().take(5).map(describe)))
+            .with_faults(leader.contents.failed.keys())
             .remedy(msg!("Check the settings of the database with `quorate psql -- -c '\\drds'`."))
     })
 }

@@ -210,9 +210,13 @@ impl Leftovers {
         let text = |name: &str| sections.get(name).map_or("", |section| section.text.as_str());
         let lines = |name: &str| text(name).lines().map(str::to_owned).collect::<BTreeSet<String>>();
         let pairs = |name: &str| text(name).lines().filter_map(|line| line.split_once(' ')).map(owned).collect();
-        // Without these nobody knows what is there.
+        // A failed query must not be read as an empty list.
         sections.get("found")?;
-        sections.get("mounts").filter(|section| section.code == 0)?;
+        // A host that belongs to no cluster has no clients and no VIP, and may lack `ss` and `ip`.
+        let network: &[&str] = if text("owner").is_empty() { &[] } else { &["clients", "addresses"] };
+        for name in ["mounts", "units"].iter().chain(network) {
+            sections.get(*name).filter(|section| section.code == 0)?;
+        }
         let mut applied: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
         for (sum, path) in text("applied").lines().filter_map(|line| line.split_once("  ")) {
             applied.entry(path.to_owned()).or_default().insert(sum.to_owned());
@@ -242,7 +246,7 @@ impl Leftovers {
                 _ => None,
             },
             serving: text("serving").trim() == "yes",
-            clients: text("clients").trim().parse().unwrap_or(0),
+            clients: text("clients").lines().count(),
             identity: pairs("identity"),
             mounts: text("mounts").lines().map(unescaped).collect(),
             addresses: text("addresses").to_owned(),

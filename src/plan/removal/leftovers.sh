@@ -41,7 +41,7 @@ leftovers() {
     find /var/tmp /opt -maxdepth 1 '(' -name 'quorate-build-*' -o -name 'quorate-bundle-*' ')' 2>/dev/null
     find /var/lib -maxdepth 1 -name '.quorate-sync*' 2>/dev/null
 }
-units() { systemctl show -p Id,LoadState,ActiveState,UnitFileState,FragmentPath "$@"; }
+units() { [ $# = 0 ] || systemctl show -p Id,LoadState,ActiveState,UnitFileState,FragmentPath "$@"; }
 links() { find /usr/local -maxdepth 2 -type l -lname '/opt/quorate/*' -printf '%p -> %l\n'; }
 scripts() { for path; do ! grep -Eqs '^(#|Comment:).*quorate' "$path" || printf '%s\n' "$path"; done; }
 # The two folders above such a file go with it, if nothing else is in them.
@@ -107,7 +107,7 @@ role() { [ ! -e "$postgresql/PG_VERSION" ] || { [ -e "$postgresql/standby.signal
 serving() {
     real=$(readlink -f -- "$postgresql") && [ -f "$real/postmaster.pid" ] && read -r pid <"$real/postmaster.pid" && [ "$(readlink "/proc/$pid/cwd")" = "$real" ] && echo yes
 }
-clients() { for port; do ss -Htn state established "sport = :$port"; done | grep -c .; }
+clients() { for port; do ss -Htn state established "sport = :$port" || return; done; }
 identity() {
     sed -n -e 's/^ETCD_INITIAL_CLUSTER=\(.*\)/members \1/p' -e 's/^ETCD_DATA_DIR=\(.*\)/etcd \1/p' /etc/etcd/etcd.env 2>/dev/null
     sed -n -e "s/^  data_dir: '\(.*\)'$/postgresql \1/p" -e "s/^name: '\(.*\)'$/name \1/p" /etc/patroni/patroni.yml 2>/dev/null
