@@ -347,6 +347,66 @@ class HttpResponse(TypedDict):
     gap_ms: Optional[int]
 
 
+# Jobs.
+
+
+class JobProgram(TypedDict):
+    kind: Literal["shell"]
+    script: str
+    arguments: list[str]
+
+
+class JobDefinition(TypedDict):
+    key: str
+    program: JobProgram
+    stall_seconds: int
+
+
+class StartJob(TypedDict):
+    kind: Literal["start"]
+    name: str
+    definition: JobDefinition
+    environment: dict[str, str]
+
+
+class ListJobs(TypedDict):
+    kind: Literal["list"]
+
+
+class JobAction(TypedDict):
+    kind: Literal["status", "cancel", "forget"]
+    name: str
+
+
+JobOperation = Union[StartJob, ListJobs, JobAction]
+
+
+class PlainJobState(TypedDict):
+    kind: Literal["running", "succeeded", "stalled", "lost"]
+
+
+class FailedJob(TypedDict):
+    kind: Literal["failed"]
+    exit_code: int
+
+
+JobState = Union[PlainJobState, FailedJob]
+
+
+class JobProgress(TypedDict):
+    phase: str
+    bytes_done: Optional[int]
+    bytes_total: Optional[int]
+
+
+class JobStatus(TypedDict):
+    name: str
+    key: str
+    state: JobState
+    progress: Optional[JobProgress]
+    log: str
+
+
 # The enums.
 
 
@@ -355,6 +415,7 @@ class Request(TypedDict, total=False):
     read_certificates: list[CertificateFile]
     validate_certificates: CertificateValidation
     rehearse: RehearsalRequest
+    job: JobOperation
     probe: ProbeRequest
     patroni: PatroniRequest
     etcd: EtcdRequest
@@ -371,6 +432,7 @@ class ResponseWithData(TypedDict, total=False):
     failed: Failure
     shell: ShellResult
     certificates: list[CertificateDetails]
+    jobs: list[JobStatus]
     probe: ProbeResult
     http: HttpResponse
     rows: str

@@ -49,6 +49,10 @@ def dispatch(request: Request, seconds: int) -> Response:
 
         unprivileged.run(rehearsal.rehearse, request["rehearse"], request["rehearse"]["seconds"])
         return "done"
+    if "job" in request:
+        from . import jobs
+
+        return jobs.perform(request["job"])
     if "patroni" in request:
         from . import patroni_control
 

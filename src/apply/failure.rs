@@ -26,6 +26,12 @@ pub enum FailureKind {
     Http,
     /// The query succeeded, and listed errors in `pg_hba.conf`.
     InvalidHba,
+    /// The host stopped a job that made no progress.
+    JobStalled,
+    /// A job ended without a result.
+    JobLost,
+    /// The host has a job of the same name for other work.
+    OtherJob,
 }
 
 impl ToMessage for StepFailure {
@@ -35,6 +41,11 @@ impl ToMessage for StepFailure {
             FailureKind::Exit => msg!("{host}: {step} failed with exit code {code}"),
             FailureKind::Http => msg!("{host}: {step} failed with HTTP status {code}"),
             FailureKind::InvalidHba => msg!("{host}: PostgreSQL rejected the new pg_hba.conf"),
+            FailureKind::JobStalled => msg!("{host}: {step} was stopped because it made no progress"),
+            FailureKind::JobLost => {
+                msg!("{host}: {step} ended without a result; the job was stopped or killed, or the host rebooted")
+            }
+            FailureKind::OtherJob => msg!("{host}: {step} could not start because another job has the same name"),
         }
     }
 }

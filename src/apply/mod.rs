@@ -4,7 +4,7 @@
 //! perform the plan's actions through the dispatch in `rollout/activate.rs`.
 //!
 //! Imports go one way: `rollout` uses `install`, `database` and `members`; `database` and `members` use `wait`; all of them use
-//! the shared files `service.rs`, `step.rs`, `poll.rs`, `run.rs` and `error.rs`.
+//! the shared files `service.rs`, `step.rs`, `job.rs`, `poll.rs`, `run.rs` and `error.rs`.
 
 mod call;
 mod database;
@@ -12,6 +12,7 @@ mod destroy;
 mod error;
 mod failure;
 mod install;
+mod job;
 mod lock;
 mod members;
 mod operate;

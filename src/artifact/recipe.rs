@@ -80,6 +80,11 @@ impl Recipe {
         self
     }
 
+    /// Returns the part of the key that does not depend on the host's OpenSSL.
+    pub fn key_without_openssl(&self) -> &str {
+        without_openssl(&self.key)
+    }
+
     /// Returns the version of OpenSSL in the key, if it has one.
     pub fn openssl(&self) -> Option<Version> {
         Version::parse(self.key.rsplit_once(OPENSSL)?.1).ok()

@@ -1,11 +1,13 @@
 //! The requests to the node program in `node/`, and its responses. `node/quorate_node/messages.py` has the same types, and the tests of
 //! both sides read the examples in `node/tests/examples/`.
 
+mod jobs;
 mod probe;
 mod services;
 pub mod sources;
 mod validation;
 
+pub use jobs::{JobDefinition, JobOperation, JobProgram, JobProgress, JobState, JobStatus};
 pub use probe::{
     BackupQuery, DatabaseQuery, EtcdQuery, HaproxyQuery, Login, NetworkTests, PresentedCertificate, ProbeRequest,
     WriteTest,
@@ -36,6 +38,8 @@ pub enum Request {
     ValidateCertificates(CertificateValidation),
     /// Tests a configuration on a temporary PostgreSQL instance.
     Rehearse(Box<RehearsalRequest>),
+    /// Starts, observes or removes a job.
+    Job(JobOperation),
     /// Runs the health queries.
     Probe(Box<ProbeRequest>),
     /// Calls Patroni's REST API.
@@ -91,6 +95,8 @@ pub enum Response {
     },
     /// The certificates of a host.
     Certificates(Vec<CertificateDetails>),
+    /// The status of some jobs.
+    Jobs(Vec<JobStatus>),
     /// The results of the health queries. Secrets are masked in them before they are parsed into a `health::Probe`.
     Probe(serde_json::Value),
     /// Patroni or etcd has responded, possibly with an error status.
@@ -105,6 +111,12 @@ pub struct Password(pub String);
 impl From<&Secret> for Password {
     fn from(secret: &Secret) -> Self {
         Self(secret.expose().to_owned())
+    }
+}
+
+impl From<String> for Password {
+    fn from(text: String) -> Self {
+        Self(text)
     }
 }
 

@@ -13,6 +13,8 @@ pub const MODULES: &[(&str, &str)] = modules![
     "etcd_control",
     "haproxy",
     "haproxy_control",
+    "job_runner",
+    "jobs",
     "network",
     "patroni",
     "patroni_child",

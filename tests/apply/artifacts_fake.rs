@@ -6,6 +6,9 @@
 use quorate::artifact::Store;
 use quorate::cluster::{InstallMethod, NodeName, Secret, SecretName, SecretSource, Via};
 use quorate::host::Command;
+use quorate::observe::Event;
+use quorate::plan::DataFate;
+use quorate::protocol::{JobOperation, JobProgram, JobState, Request};
 
 use crate::fake::bench::{Bench, archive};
 use crate::fake::{Fault, Machine, Shared};
@@ -184,16 +187,24 @@ fn a_host_that_downloads_gets_the_sum_and_the_addresses_and_what_it_makes_is_jud
     let error = ran.outcome.as_ref().unwrap_err();
     assert_eq!(ran.code(), 8, "{error}");
     assert!(error.to_string().contains("is unsafe to unpack: the file is not a gzip-compressed archive"), "{error}");
-    let [(host, build)] = commands(&world, "build").try_into().unwrap();
-    assert_eq!((host.as_str(), build.args[1].as_str()), ("db01", "/opt/quorate/haproxy-3.0.11"));
-    assert_eq!(build.args[2], "debian-13-amd64");
-    let order = build.args.last().unwrap().strip_prefix("order:").unwrap().parse::<usize>().unwrap();
-    let order = String::from_utf8(build.stdin[build.stdin.len() - order..].to_vec()).unwrap();
+    let [(host, start)] = commands(&world, "start-job").try_into().unwrap();
+    let [(_, upload)] = commands(&world, "job-input").try_into().unwrap();
+    let Request::Job(JobOperation::Start { definition, environment, .. }) =
+        serde_json::from_slice(&start.stdin).unwrap()
+    else {
+        panic!("{start:?}")
+    };
+    assert!(!format!("{definition:?} {environment:?}").contains("canary"));
+    let JobProgram::Shell { arguments, .. } = definition.program;
+    assert_eq!((host.as_str(), arguments[1].as_str()), ("db01", "/opt/quorate/haproxy-3.0.11"));
+    assert_eq!(arguments[2], "debian-13-amd64");
+    let order = arguments.last().unwrap().strip_prefix("order:").unwrap().parse::<usize>().unwrap();
+    let order = String::from_utf8(upload.stdin[upload.stdin.len() - order..].to_vec()).unwrap();
     let lines: Vec<&str> = order.lines().collect();
     assert_eq!(lines[0].len(), 64);
     assert_eq!(lines[1], "haproxy-3.0.11.tar.gz");
     assert!(lines[2..].iter().any(|address| address.starts_with("https://www.haproxy.org/")), "{lines:?}");
-    assert!(build.environment.iter().any(|(name, value)| *name == "https_proxy" && value.contains("proxy.example")));
+    assert!(serde_json::to_string(&environment["https_proxy"]).unwrap().contains("proxy.example"));
     // A host without curl, wget and python3 gets curl.
     let installs = commands(&world, "install-packages");
     assert!(installs.iter().any(|(node, command)| *node == host && command.args.contains(&"curl".to_owned())));
@@ -206,7 +217,7 @@ fn packages_come_while_programs_are_built() {
     let world = bench.world();
     // The fake builds nothing at all.
     assert_eq!(bench.run(&world).code(), 8);
-    assert_eq!(commands(&world, "build").len(), 1);
+    assert_eq!(commands(&world, "start-job").len(), 1);
     let mut installed = commands(&world, "install-packages");
     installed.retain(|(_, command)| command.args.iter().any(|package| package == "postgresql-17"));
     assert_eq!(installed.len(), 3);
@@ -226,7 +237,7 @@ fn builds_wait_where_sshd_allows_few_commands_at_once() {
         world.with(|world| world.altered.insert(first.clone(), altered));
         // The fake builds nothing at all.
         assert_eq!(bench.run(&world).code(), 8);
-        assert_eq!(commands(&world, "build").len(), 3);
+        assert_eq!(commands(&world, "start-job").len(), 3);
         world.with(|world| world.at_once[&first].1)
     };
     assert_eq!(most(9), 3);
@@ -237,13 +248,114 @@ fn builds_wait_where_sshd_allows_few_commands_at_once() {
 #[test]
 fn a_host_that_can_not_download_ends_the_run_with_its_words() {
     let (bench, _folder) = reaching(Via::Host);
-    let whole = bench.world();
-    let _ = bench.run(&whole);
-    let at = whole.ids(0).iter().position(|id| *id == "build").unwrap();
     let world = bench.world();
-    world.with(|world| world.fault = Some((at, Fault::Code(97))));
+    world.with(|world| world.job_result = JobState::Failed { exit_code: 97 });
     let ran = bench.run(&world);
     let error = ran.outcome.as_ref().unwrap_err();
     assert_eq!(ran.code(), 7, "{error}");
     assert_eq!(error.to_string(), "db01 could not download haproxy-3.0.11.tar.gz: the fake said so");
+}
+
+/// The error of a run that has collected a build's result, because the fake's archives are empty.
+const COLLECTED: &str = "is unsafe to unpack";
+
+/// Returns hosts on which a run has met a fault while it waited for a build of a minute.
+fn disturbed_build(bench: &Bench, result: JobState, fault: Fault) -> Shared {
+    let [whole, world] = [bench.world(), bench.world()];
+    for world in [&whole, &world] {
+        world.with(|world| (world.job_seconds, world.job_result) = (60.0, result));
+    }
+    let _ = bench.run(&whole);
+    let at = whole.ids(0).iter().position(|id| *id == "start-job").unwrap() + 40;
+    assert_eq!(whole.ids(0)[at], "job");
+    world.with(|world| world.fault = Some((at, fault)));
+    bench.run(&world).outcome.unwrap_err();
+    world.with(|world| (world.fault, world.job_result) = (None, JobState::Succeeded));
+    world
+}
+
+fn jobs(world: &Shared) -> usize {
+    world.machines().values().map(|machine| machine.jobs.len()).sum()
+}
+
+#[test]
+fn the_next_run_attaches_to_a_build_job_or_collects_its_result() {
+    let (bench, _folder) = reaching(Via::Host);
+    for (pause, is_running) in [(30.0, true), (600.0, false)] {
+        let world = disturbed_build(&bench, JobState::Succeeded, Fault::Dead);
+        assert_eq!(jobs(&world), 1);
+        world.with(|world| world.pass(pause));
+        assert!(bench.run(&world).outcome.unwrap_err().to_string().contains(COLLECTED));
+        assert_eq!((commands(&world, "start-job").len(), commands(&world, "job-input").len(), jobs(&world)), (1, 1, 0));
+        let (_, account) = commands(&world, "make-accounts").pop().unwrap();
+        assert_eq!(account.script.contains("kill -9"), !is_running);
+    }
+}
+
+#[test]
+fn a_build_job_that_failed_unobserved_or_has_another_key_is_replaced() {
+    let (bench, _folder) = reaching(Via::Host);
+    let changed = disturbed_build(&bench, JobState::Succeeded, Fault::Dead);
+    changed.with(|world| {
+        world.machines.values_mut().flat_map(|machine| machine.jobs.values_mut()).for_each(|job| job.key.clear())
+    });
+    let ended =
+        [JobState::Failed { exit_code: 1 }, JobState::Lost].map(|state| disturbed_build(&bench, state, Fault::Dead));
+    for world in ended.into_iter().chain([changed]) {
+        world.with(|world| world.pass(60.0));
+        assert!(bench.run(&world).outcome.unwrap_err().to_string().contains(COLLECTED));
+        assert_eq!((commands(&world, "start-job").len(), jobs(&world)), (2, 0));
+    }
+}
+
+#[test]
+fn a_build_job_stays_on_the_host_where_it_was_started() {
+    let (bench, _folder) = reaching(Via::Host);
+    let world = disturbed_build(&bench, JobState::Succeeded, Fault::Dead);
+    world.with(|world| {
+        let jobs = std::mem::take(&mut world.machines.values_mut().next().unwrap().jobs);
+        world.machines.values_mut().next_back().unwrap().jobs = jobs;
+        world.pass(30.0);
+    });
+    let error = bench.run(&world).outcome.unwrap_err().to_string();
+    assert!(error.contains("built on db03"), "{error}");
+    assert_eq!(commands(&world, "start-job").len(), 1);
+}
+
+#[test]
+fn one_lost_response_does_not_end_the_wait_for_a_build_job() {
+    let (bench, _folder) = reaching(Via::Host);
+    let world = disturbed_build(&bench, JobState::Succeeded, Fault::LostAfter);
+    assert_eq!((commands(&world, "job-output").len(), jobs(&world)), (1, 0));
+}
+
+#[test]
+fn a_build_job_has_no_deadline_and_reports_its_progress_and_its_end() {
+    let (bench, _folder) = reaching(Via::Host);
+    for (seconds, result, text) in [
+        (4000.0, JobState::Succeeded, COLLECTED),
+        (40.0, JobState::Stalled, "db01: building haproxy 3.0.11 was stopped because it made no progress"),
+        (40.0, JobState::Lost, "db01: building haproxy 3.0.11 ended without a result"),
+    ] {
+        let world = bench.world();
+        world.with(|world| (world.job_seconds, world.job_result) = (seconds, result));
+        let ran = bench.run(&world);
+        assert_eq!((ran.code(), jobs(&world)), (8, 0));
+        let is_progress =
+            |event: &Event| matches!(event, Event::Waiting { missing, .. } if missing[0].english().contains("5 MB"));
+        assert!(ran.events.iter().any(is_progress));
+        let error = ran.outcome.unwrap_err().to_string();
+        assert!(error.contains(text), "{error}");
+    }
+}
+
+#[test]
+fn destroy_stops_a_build_job_before_it_removes_the_account() {
+    let (bench, _folder) = reaching(Via::Host);
+    let world = disturbed_build(&bench, JobState::Succeeded, Fault::Dead);
+    world.with(|world| world.pass(30.0));
+    bench.destroy(&world, DataFate::Goes).unwrap();
+    let position = |id| world.ids(0).iter().position(|seen| *seen == id).unwrap();
+    assert!(position("stop-jobs") < position("remove-rest"));
+    assert_eq!((commands(&world, "stop-jobs").len(), jobs(&world)), (1, 0));
 }

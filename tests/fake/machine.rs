@@ -6,6 +6,7 @@ use quorate::cluster::sha256;
 use quorate::host::Command;
 use quorate::host::journal::{Record, records};
 
+use super::jobs::Job;
 use super::lock::Lock;
 use super::undo::{Pause, Undo};
 
@@ -120,6 +121,7 @@ pub(crate) struct Machine {
     pub(crate) pause: Option<Pause>,
     /// Changes that the run with the lock has taken over.
     pub(super) held: BTreeSet<String>,
+    pub(crate) jobs: BTreeMap<String, Job>,
     pub(crate) lock: Option<Lock>,
     pub(crate) journal: Vec<Record>,
     pub(crate) generations: BTreeMap<u32, Kept>,
@@ -174,10 +176,12 @@ impl Machine {
             | "send-wal"
             | "clear-certificates"
             | "find-downloader"
-            | "build"
+            | "job-input"
+            | "job-output"
             | "bundle-needs"
             | "add-repository"
             | "test-sshd" => {}
+            "stop-jobs" => self.jobs.clear(),
             "discard" => self.staged.retain(|path, _| !args.contains(path)),
             "journal" => self.journal.extend(records(&String::from_utf8_lossy(&command.stdin))),
             "keep-generation" => return self.keep(command),

@@ -7,6 +7,7 @@
 
 pub(crate) mod bench;
 mod daemons;
+mod jobs;
 mod lock;
 mod machine;
 mod patroni;
@@ -25,7 +26,7 @@ pub(crate) use machine::{Live, Machine, Unit};
 pub(crate) use patroni::Member;
 use quorate::cluster::{Cluster, NodeName};
 use quorate::host::{Answer, Call, Command, Fleet, Hold, Host, HostError, Output, Transport};
-use quorate::protocol::Response;
+use quorate::protocol::{JobState, Response};
 use serde_json::Value;
 
 /// How a command fails.
@@ -113,6 +114,9 @@ pub(crate) struct World {
     pub(crate) versions: BTreeMap<NodeName, BTreeMap<&'static str, &'static str>>,
     /// The output of the simulated installation on a host. By default, it lists the requested packages.
     pub(crate) forecasts: BTreeMap<NodeName, String>,
+    /// How long a new job runs, and how it ends.
+    pub(crate) job_seconds: f64,
+    pub(crate) job_result: JobState,
     /// Hosts without power.
     off: BTreeSet<NodeName>,
     /// What was seen and must not be.
@@ -212,6 +216,8 @@ impl Shared {
             newest: "17.6-1",
             versions: BTreeMap::new(),
             forecasts: BTreeMap::new(),
+            job_seconds: 1.0,
+            job_result: JobState::Succeeded,
             off: BTreeSet::new(),
             violations: Vec::new(),
             serving: false,
@@ -473,7 +479,7 @@ impl World {
                 self.machines.get_mut(name).unwrap().disarm(args);
                 at_once(0, String::new())
             }
-            "call" | "start" | "wake" | "restart-postgresql" | "mark-pause" | "unmark-pause" => {
+            "call" | "start" | "start-job" | "job" | "wake" | "restart-postgresql" | "mark-pause" | "unmark-pause" => {
                 self.serve(name, command)
             }
             _ => at_once(self.machines.get_mut(name).unwrap().act(command, clock), String::new()),

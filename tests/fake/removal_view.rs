@@ -66,6 +66,7 @@ impl World {
             ("journal", !machine.journal.is_empty()),
             ("generations", !machine.generations.is_empty()),
             ("installed", machine.remembered.is_some()),
+            ("jobs", !machine.jobs.is_empty()),
             ("undo", !machine.undo.is_empty()),
         ];
         memory.iter().filter(|(_, there)| *there).for_each(|(name, _)| add("memory", format!("{name}\n")));

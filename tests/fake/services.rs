@@ -5,8 +5,8 @@ use std::time::Duration;
 use quorate::cluster::NodeName;
 use quorate::host::Command;
 use quorate::protocol::{
-    EtcdOperation, HaproxyOperation, HttpResponse, PatroniOperation, PatroniRequest, PostgresqlOperation, Request,
-    Response, UnitAction,
+    EtcdOperation, HaproxyOperation, HttpResponse, JobOperation, PatroniOperation, PatroniRequest, PostgresqlOperation,
+    Request, Response, UnitAction,
 };
 use serde_json::json;
 
@@ -33,6 +33,8 @@ fn member_with_id(id: &str) -> NodeName {
 pub(super) const fn command_id(request: &Request) -> &'static str {
     match request {
         Request::Probe(_) => "probe",
+        Request::Job(JobOperation::Start { .. }) => "start-job",
+        Request::Job(_) => "job",
         Request::Rehearse(_) => "rehearse",
         Request::ValidateCertificates(_) => "validate-certificates",
         Request::Patroni(PatroniRequest { operation: PatroniOperation::Wake, .. }) => "wake",
@@ -48,6 +50,9 @@ pub(super) const fn command_id(request: &Request) -> &'static str {
 impl World {
     pub(super) fn serve(&mut self, host: &NodeName, command: &Command) -> Outcome {
         match serde_json::from_slice(&command.stdin).unwrap() {
+            Request::Job(operation) => {
+                (0, serde_json::to_string(&self.serve_job(host, operation)).unwrap(), Duration::ZERO)
+            }
             Request::Patroni(request) => self.serve_patroni(host, &request),
             Request::Etcd(request) => self.serve_etcd(host, &request.operation),
             Request::Haproxy(operation) => self.serve_haproxy(host, &operation),

@@ -3,6 +3,7 @@
 //!
 //! Three labs: `f1` stays bare; `f2` and `f3` have the packages already. `f2` is brought as far as a failing build and files that their
 //! own daemons refuse; `f3` as far as archives that break out and a program that does not run, and then to a cluster.
+//! A fourth lab, `f4`, tests that a build survives the end of its run.
 
 mod access;
 mod artifacts;
@@ -44,6 +45,12 @@ pub(crate) fn a_failed_build_and_refused_files_activate_nothing() {
     // On other hosts: those packages have brought files and units of their own.
     let bench = Bench::vacated("f2");
     files::all(&bench);
+    bench.down();
+}
+
+pub(crate) fn a_build_continues_when_quorate_is_killed() {
+    let bench = Bench::vacated("f4");
+    build::killed_during_a_build(&bench);
     bench.down();
 }
 

@@ -97,6 +97,7 @@ const FULL: &[Test] = &[
     test!(Beside faults::what_is_wrong_with_archives_and_programs_activates_nothing),
     test!(Alone change::long_table),
     test!(Beside faults::a_failed_build_and_refused_files_activate_nothing),
+    test!(Beside faults::a_build_continues_when_quorate_is_killed),
     test!(Alone change::long_what_can_not_work),
     test!(Alone change::long_operations),
     test!(Alone change::long_odd_logins),

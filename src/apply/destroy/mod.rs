@@ -20,6 +20,9 @@ use crate::plan::{self, DataFate, KEPT, RemovalStage, RemovalStep, Thing, ThingK
 /// The time limit for deleting data directories, which can contain millions of files.
 const DATA_LIMIT: Duration = Duration::from_secs(4 * 3600);
 
+/// Stops all jobs. It is a script, because `destroy` must work on a host without Python.
+const STOP_JOBS: &str = "systemctl stop 'quorate-job-*.service'";
+
 /// The result of a successful removal.
 pub struct Destroyed {
     /// The planned removal.
@@ -112,6 +115,7 @@ impl Removing<'_> {
     /// Performs all steps; those of the same stage and rank run at the same time. Returns the directories that were
     /// kept.
     async fn perform(&self) -> Result<Vec<(NodeName, String)>, ApplyError> {
+        self.stop_jobs().await?;
         let mut rest = self.seen.removal.steps.as_slice();
         let mut stay = Vec::new();
         while let Some(first) = rest.first() {
@@ -128,6 +132,17 @@ impl Removing<'_> {
             }
         }
         Ok(stay)
+    }
+
+    /// Stops the jobs before their accounts and directories are removed. Their files are deleted with the rest of quorate's state.
+    async fn stop_jobs(&self) -> Result<(), ApplyError> {
+        let has_jobs = |host: &&Host| {
+            let leftovers = self.seen.hosts.get(&host.name).and_then(|seen| seen.leftovers.as_ref());
+            leftovers.is_some_and(|leftovers| leftovers.memory.contains("jobs"))
+        };
+        let command = Command::new("stop-jobs", msg!("stopping the jobs"), STOP_JOBS).timeout(STOP_LIMIT);
+        let stops = self.fleet.hosts().filter(has_jobs).map(|host| step(self.events, host, command.clone()));
+        join_all(stops).await.into_iter().try_for_each(|stopped| stopped.map(drop))
     }
 
     async fn step(&self, planned: &RemovalStep) -> Result<Vec<(NodeName, String)>, ApplyError> {

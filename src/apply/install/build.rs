@@ -10,11 +10,13 @@ use futures_util::stream::{self, StreamExt};
 use rustix::fs::{FlockOperation, flock};
 use rustix::io::Errno;
 
+use super::build_job::{self, Ingredient};
 use super::packages::UpgradeQueue;
 use super::programs::{self, Archive, Missing, Programs, Wanted};
 use super::spread::Spread;
-use super::{build_tools, openssl, proxy};
+use super::{build_tools, openssl};
 use crate::apply::error::{self, ApplyError};
+use crate::apply::job;
 use crate::apply::poll::{Attempt, Pace, poll};
 use crate::apply::step::failure;
 use crate::artifact::{ArtifactError, Downloader, Recipe, judge};
@@ -23,38 +25,32 @@ use crate::host::{Command, Fleet, Host};
 use crate::message::msg;
 use crate::observe::{Events, RunContext};
 
-/// The time limit for one build, which takes minutes on two slow cores.
-const BUILD_LIMIT: Duration = Duration::from_secs(3600);
-
-/// The exit code of [`BUILD`] for a failed download.
-pub(crate) const NOT_FETCHED: i32 = 97;
-
-pub(crate) const BUILD: &str = concat!(include_str!("archive.sh"), include_str!("build.sh"));
-
-pub(crate) const FETCH: &str = include_str!("fetch.sh");
+/// How long a run waits for the builds of another run on the same host.
+const BUILD_LOCK_LIMIT: Duration = Duration::from_secs(3600);
 
 /// Takes the host's build lock. Builds of two runs would terminate each other's processes.
 const BUILD_LOCK: &str = "mkdir -p /run/quorate && exec 9>>/run/quorate/build && flock -w 3600 9 && keep";
 
 /// A recipe with its inputs, and the hosts that need its program.
-pub(crate) struct Work {
-    pub(crate) recipe: Recipe,
+struct Work<'a> {
+    recipe: Recipe,
     inputs: Vec<Ingredient>,
-    users: Vec<NodeName>,
+    builder: Missing<'a>,
+    users: Vec<Missing<'a>>,
 }
 
-impl Work {
+impl Work<'_> {
     /// Returns whether the host that builds has to download an input.
-    pub(crate) fn downloads_on_host(&self) -> bool {
+    fn downloads_on_host(&self) -> bool {
         self.inputs.iter().any(|input| matches!(input, Ingredient::Order(_)))
     }
 }
 
-/// The missing programs: those that are already built, and the builds for each host.
+/// The missing programs: those that are already built, and the builds of the others.
 #[derive(Default)]
 pub(crate) struct Order<'a> {
     programs: Programs,
-    works: BTreeMap<&'a NodeName, (&'a Facts, Vec<Work>)>,
+    works: Vec<Work<'a>>,
     /// The cache locks, by system. They keep other runs on this machine from building for it.
     locks: BTreeMap<String, File>,
 }
@@ -63,27 +59,6 @@ impl Order<'_> {
     /// Returns an order that needs no build.
     pub(super) fn ready(programs: Programs) -> Self {
         Self { programs, ..Self::default() }
-    }
-}
-
-/// One input of a recipe.
-enum Ingredient {
-    /// A text that is embedded in quorate.
-    Own(Vec<u8>),
-    /// Downloaded and verified on this machine.
-    File(Vec<u8>),
-    /// The checksum, name and URLs of a file that the build host downloads.
-    Order(String),
-}
-
-impl Ingredient {
-    /// Returns its kind for `build.sh`, and its bytes.
-    fn word(&self) -> (&'static str, &[u8]) {
-        match self {
-            Self::Own(bytes) => ("own", bytes),
-            Self::File(bytes) => ("file", bytes),
-            Self::Order(text) => ("order", text.as_bytes()),
-        }
     }
 }
 
@@ -117,9 +92,7 @@ pub(super) async fn order<'a>(
     }
     for (recipe, builder, users) in spread(context, serves).over(missing) {
         let inputs = inputs(context, events, &recipe, builder.archive).await?;
-        let users = users.iter().map(|user| user.node.clone()).collect();
-        let works = order.works.entry(builder.node).or_insert_with(|| (builder.facts, Vec::new()));
-        works.1.push(Work { recipe, inputs, users });
+        order.works.push(Work { recipe, inputs, builder, users });
     }
     Ok(order)
 }
@@ -156,7 +129,7 @@ pub(super) async fn make(
     queue: &UpgradeQueue,
 ) -> Result<Programs, ApplyError> {
     let Order { mut programs, works, locks } = order;
-    let builds = works.into_iter().map(|(builder, (facts, works))| async move {
+    let builds = by_builder(fleet, works).await.into_iter().map(|(builder, (facts, works))| async move {
         let host = fleet.host(builder).ok_or_else(|| ApplyError::not_connected(builder))?;
         build_all(context, events, host, facts, works, queue).await
     });
@@ -169,6 +142,24 @@ pub(super) async fn make(
     }
     drop(locks);
     error::most_urgent(errors).map_or(Ok(programs), Err)
+}
+
+/// Groups the builds by host. A build that an earlier run started stays on its host, even if this run would choose another one.
+async fn by_builder<'a>(fleet: &Fleet, works: Vec<Work<'a>>) -> BTreeMap<&'a NodeName, (&'a Facts, Vec<Work<'a>>)> {
+    let candidates =
+        fleet.hosts().filter(|host| works.iter().flat_map(|work| &work.users).any(|user| *user.node == host.name));
+    // A host that cannot list its jobs, such as one without Python, keeps the builds that were assigned to it and gets no others.
+    let lists = candidates.map(|host| async move { (&host.name, job::list(host).await.ok()) });
+    let jobs: BTreeMap<_, _> = join_all(lists).await.into_iter().collect();
+    let mut builders = BTreeMap::new();
+    for work in works {
+        let has_started = |user: &&Missing<'a>| {
+            jobs.get(user.node).into_iter().flatten().flatten().any(|job| build_job::is_reusable(job, &work.recipe))
+        };
+        let builder = *work.users.iter().find(has_started).unwrap_or(&work.builder);
+        builders.entry(builder.node).or_insert_with(|| (builder.facts, Vec::new())).1.push(work);
+    }
+    builders
 }
 
 /// Waits until no other run on this machine builds for a system, because it may build the same programs. All runs lock
@@ -191,11 +182,11 @@ async fn build_all(
     events: &Events,
     host: &Host,
     facts: &Facts,
-    works: Vec<Work>,
+    works: Vec<Work<'_>>,
     queue: &UpgradeQueue,
 ) -> Result<Vec<(Archive, Vec<NodeName>)>, ApplyError> {
     let build_lock =
-        Command::new("build-lock", msg!("waiting for other builds on this host"), BUILD_LOCK).timeout(BUILD_LIMIT);
+        Command::new("build-lock", msg!("waiting for other builds on this host"), BUILD_LOCK).timeout(BUILD_LOCK_LIMIT);
     let holding = events.step(host.name.as_str(), build_lock.step.clone(), host.hold(&build_lock));
     let (output, held) = holding.await.map_err(ApplyError::Lost)?;
     if held.is_none() {
@@ -207,20 +198,40 @@ async fn build_all(
     // Concurrent builds keep the cores busy while one of them configures or downloads. sshd's session limit must leave
     // room for the package installation and two locks.
     let at_once = facts.sessions.map_or(usize::MAX, |allowed| allowed.saturating_sub(3).max(1) as usize);
-    let builds = works.into_iter().map(|Work { recipe, inputs, users }| async move {
-        let bytes = build(context, events, host, &recipe, inputs).await?;
-        let recipe = openssl::as_built(events, host, &facts.os, recipe).await?;
-        judge(&bytes, &recipe.system).map_err(|problem| ApplyError::Archive {
-            program: format!("{} {}", recipe.program.component, recipe.program.version),
-            host: host.name.to_string(),
-            problem,
-        })?;
-        context.store.write(&context.store.built(&recipe.key), &bytes)?;
-        Ok((programs::archive(&recipe, bytes), users))
+    let builds = works.into_iter().map(|Work { recipe, inputs, users, .. }| async move {
+        let built = Box::pin(build_and_store(context, events, host, facts, &recipe, inputs)).await;
+        // The job stays if the next run can use it: after a lost connection, or if the cache could not be written.
+        if !matches!(built, Err(ApplyError::Lost(_) | ApplyError::Artifact(ArtifactError::Store { .. }))) {
+            let forgotten = build_job::forget(host, &recipe).await;
+            if built.is_ok() {
+                forgotten?;
+            }
+        }
+        Ok((built?, users.iter().map(|user| user.node.clone()).collect()))
     });
     let built = stream::iter(builds).buffered(at_once).collect::<Vec<_>>().await.into_iter().collect();
     drop(held);
     built
+}
+
+/// Builds one program, validates its archive, and stores it in the cache.
+async fn build_and_store(
+    context: &RunContext<'_>,
+    events: &Events,
+    host: &Host,
+    facts: &Facts,
+    recipe: &Recipe,
+    inputs: Vec<Ingredient>,
+) -> Result<Archive, ApplyError> {
+    let bytes = build_job::build(context, events, host, recipe, inputs).await?;
+    let recipe = openssl::as_built(events, host, &facts.os, recipe.clone()).await?;
+    judge(&bytes, &recipe.system).map_err(|problem| ApplyError::Archive {
+        program: format!("{} {}", recipe.program.component, recipe.program.version),
+        host: host.name.to_string(),
+        problem,
+    })?;
+    context.store.write(&context.store.built(&recipe.key), &bytes)?;
+    Ok(programs::archive(&recipe, bytes))
 }
 
 /// Returns the downloader of the control machine.
@@ -258,54 +269,6 @@ async fn inputs(
         inputs.push(Ingredient::File(bytes));
     }
     Ok(inputs)
-}
-
-/// Builds one program on a host, as an unprivileged user, in a temporary directory.
-async fn build(
-    context: &RunContext<'_>,
-    events: &Events,
-    host: &Host,
-    recipe: &Recipe,
-    inputs: Vec<Ingredient>,
-) -> Result<Vec<u8>, ApplyError> {
-    let program = &recipe.program;
-    let title = msg!("building {program} {version}", program = program.component, version = program.version);
-    let mut command = Command::new("build", title.clone(), BUILD).with_files().timeout(BUILD_LIMIT).args([
-        program.version.to_string(),
-        program.root.clone(),
-        recipe.system.clone(),
-        program.interpreter.clone().unwrap_or_default(),
-        FETCH.len().to_string(),
-        recipe.script.len().to_string(),
-    ]);
-    let mut stdin = [FETCH, recipe.script].concat().into_bytes();
-    for input in &inputs {
-        let (word, bytes) = input.word();
-        command = command.arg(format!("{word}:{}", bytes.len()));
-        stdin.extend_from_slice(bytes);
-    }
-    let command = proxy::with_proxy(context, command.stdin(stdin).watched());
-    let output = events
-        .step(host.name.as_str(), title, async {
-            let output = host.run(&command).await.map_err(ApplyError::Lost)?;
-            if output.success() {
-                Ok(output)
-            } else {
-                if output.code == NOT_FETCHED {
-                    let file = match recipe.inputs.first() {
-                        Some(input) => input.file.clone(),
-                        None => format!("{} {}", program.component, program.version),
-                    };
-                    let said = output.errors().trim().replace('\n', "; ");
-                    return Err(ArtifactError::Host { host: host.name.to_string(), file, said }.into());
-                }
-                // Standard output is the archive, which would hide the compiler's errors.
-                let without_archive = crate::host::Output { stdout: Vec::new(), ..output };
-                Err(ApplyError::Build { failure: Box::new(failure(host, &command, &without_archive)) })
-            }
-        })
-        .await?;
-    Ok(output.stdout)
 }
 
 /// Assigns an archive to every host that needs it.

@@ -1,8 +1,8 @@
-# Arguments: version, root of the result, system it is for, what it runs under (a path), length of the script that downloads,
-# length of the recipe, then of each input: own:LENGTH (a text of ours), file:LENGTH (an archive whose sum was checked before it
-# was sent) or order:LENGTH (where this host gets it from, and its sum).
-# Standard input: that script, the recipe, then the inputs. Standard output: the built archive. What the build says goes to
-# standard error. Ends with 97 when a download failed, here or in the recipe.
+# Builds one program, as a job. Arguments: the version, the installation directory, the target system, the interpreter's path, the
+# size of fetch.sh, the size of the recipe, and one word for each input: own:SIZE (a text of quorate), file:SIZE (an archive with a
+# verified checksum) or order:SIZE (the checksum and URLs of a file that this host downloads).
+# Standard input: fetch.sh, the recipe, then the inputs. Standard output: the built archive. Standard error: the build's messages.
+# The exit code is 97 if a download failed, here or in the recipe.
 version=$1 root=$2 system=$3 interpreter=$4 fetch_length=$5 recipe_length=$6
 shift 6
 place=/var/tmp
@@ -12,7 +12,8 @@ place=/var/tmp
 folder=$(mktemp -d "$place/quorate-build-XXXXXXXX") || exit 1
 # If memory runs out, the compiler goes, and no server.
 echo 1000 >/proc/self/oom_score_adj
-trap 'rm -rf "$folder"' EXIT
+reporter=
+trap 'kill "$reporter" 2>/dev/null; rm -rf "$folder"' EXIT
 # A shell that a signal ends would not run the line above.
 trap 'exit 1' HUP INT PIPE TERM
 head -c "$fetch_length" >"$folder/fetch.sh" || exit 1
@@ -31,6 +32,14 @@ chmod 0644 "$folder"/in/* "$folder"/order-* 2>/dev/null
 chown quorate-build: "$folder/in" "$folder/work" "$folder/out"
 # What comes from outside is fetched and unpacked by that account; root reads no more of it than a listing.
 as_builder() { setpriv --reuid=quorate-build --regid=quorate-build --init-groups "$@"; }
+# report PHASE: reports the size of the directory as the job's progress from now on. Recipes print nothing while they compile.
+report() {
+    kill "$reporter" 2>/dev/null
+    echo "$1" >>"${QUORATE_PROGRESS:?}"
+    while sleep 10; do echo "$1 $(as_builder du -sb "$folder" | cut -f 1)"; done >>"$QUORATE_PROGRESS" 2>/dev/null &
+    reporter=$!
+}
+report download
 n=0
 for input; do
     n=$((n + 1))
@@ -41,24 +50,11 @@ for input; do
     judge_archive "$folder/in/input-$n" source || exit 1
 done
 chown root: "$folder/in"
-# Whoever asked holds this script's input open while it waits. When the input ends, nobody wants the result any more.
-exec 3<&0
-# No input for the build, and all that it says to standard error: standard output belongs to the archive. A session of its own
-# can be ended whole. Whatever serves on this host comes first.
-# shellcheck disable=SC2086 # a list of paths of ours, without blanks in them
-setsid nice -n 10 setpriv --reuid=quorate-build --regid=quorate-build --init-groups \
+report build
+# The services on this host have priority over the build.
+# shellcheck disable=SC2086 # a list of paths without blanks
+as_builder nice -n 10 \
     env QUORATE_ROOT="$root" QUORATE_BUILD="$system" QUORATE_INTERPRETER="$interpreter" QUORATE_FETCH="$folder/fetch.sh" \
-    /bin/sh "$folder/recipe.sh" "$folder/in/input-1" "$version" "$folder/work" "$folder/out/out.tar.gz" $more \
-    </dev/null >&2 3<&- &
-build=$!
-{ cat <&3; kill -s TERM -- "-$build"; } >/dev/null 2>&1 &
-watch=$!
-exec 3<&-
-wait "$build" || {
-    code=$?
-    kill "$watch" 2>/dev/null
-    [ "$code" = 97 ] || code=1
-    exit "$code"
-}
-kill "$watch"
+    /bin/sh "$folder/recipe.sh" "$folder/in/input-1" "$version" "$folder/work" "$folder/out/out.tar.gz" $more </dev/null >&2 ||
+    exit $(($? == 97 ? 97 : 1))
 cat "$folder/out/out.tar.gz"

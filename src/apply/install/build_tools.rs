@@ -1,19 +1,22 @@
-//! Installs what a host needs to build programs: compilers and libraries, a download tool, and the build account.
+//! Installs what a host needs to build programs: compilers and libraries, Python for the jobs, a download tool, and the build account.
 
+use super::build_job;
 use super::packages::{self, UpgradeQueue};
 use crate::apply::error::ApplyError;
+use crate::apply::job;
 use crate::apply::packages_error::PackageFailure;
 use crate::apply::step::step;
 use crate::artifact::Recipe;
 use crate::cluster::{Daemon, Facts, exit};
-use crate::host::{Command, Host, Output};
+use crate::host::{Command, Host, HostError, Output};
 use crate::message::{ToMessage, msg};
 use crate::observe::{Events, RunContext};
 use crate::platform;
 
-/// Creates the build account. Then terminates the processes that an earlier build left running, because they could modify the next build.
-const BUILD_ACCOUNT: &str =
-    concat!(include_str!("made.sh"), include_str!("make-accounts.sh"), include_str!("end-builders.sh"));
+const BUILD_ACCOUNT: &str = concat!(include_str!("made.sh"), include_str!("make-accounts.sh"));
+
+/// Terminates the processes of the build account, because they could modify the next build.
+const END_BUILDERS: &str = include_str!("end-builders.sh");
 
 /// Prints the path of a download tool, if the host has one.
 const DOWNLOADERS: &str = "for one in curl wget python3; do command -v $one && exit 0; done; exit 0";
@@ -35,6 +38,10 @@ pub(super) async fn build_packages(
         packages
             .extend(daemon.into_iter().flat_map(|daemon| platform.build_packages(daemon)).map(|&name| name.to_owned()));
     }
+    if let Err(ApplyError::Lost(HostError::NoPython { .. } | HostError::NodeProgram { .. })) = job::list(host).await {
+        // Jobs need the node program. Patroni's Python is recent enough on every platform.
+        packages.extend(platform.runtime_packages(Daemon::Patroni).iter().map(|&name| name.to_owned()));
+    }
     if needs_downloader {
         let find = Command::new("find-downloader", msg!("checking for a download tool"), DOWNLOADERS);
         if build_step(events, host, find).await?.text().trim().is_empty() {
@@ -51,8 +58,10 @@ pub(super) async fn build_packages(
             .await
             .map_err(as_build)?;
     }
-    // Once, before the builds that run at the same time.
-    let account = Command::new("make-accounts", msg!("creating the build account"), BUILD_ACCOUNT);
+    // A build that is still running must survive. The run that started it has terminated the other processes before.
+    let is_building = build_job::remove_stale(host, recipes).await.map_err(as_build)?;
+    let script = [BUILD_ACCOUNT, if is_building { "" } else { END_BUILDERS }].concat();
+    let account = Command::new("make-accounts", msg!("creating the build account"), script);
     build_step(events, host, account.args(["quorate-build", "/nonexistent"])).await.map(drop)
 }
 

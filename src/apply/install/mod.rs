@@ -3,6 +3,7 @@
 #[cfg(test)]
 mod archive_tests;
 pub(super) mod build;
+mod build_job;
 mod build_tools;
 pub(super) mod bundle;
 pub(super) mod check;

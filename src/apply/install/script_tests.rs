@@ -4,7 +4,7 @@ use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 
-use super::build::{BUILD, FETCH, NOT_FETCHED};
+use super::build_job::{BUILD, FETCH, NOT_FETCHED};
 use super::prepare::{PROGRAM, UNFIT};
 use crate::artifact::hostile::{archive, entry, file, mark};
 use crate::cluster::sha256;
@@ -16,6 +16,7 @@ fn run(script: &str, args: &[&str], input: &[u8], tools: &Path) -> Output {
         .args(["-c", script, "sh"])
         .args(args)
         .env("PATH", path)
+        .env("QUORATE_PROGRESS", tools.join("progress"))
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
@@ -23,11 +24,7 @@ fn run(script: &str, args: &[&str], input: &[u8], tools: &Path) -> Output {
         .unwrap();
     let mut stdin = child.stdin.take().unwrap();
     let input = input.to_vec();
-    // It stays open until the script ends, as a watched command's does.
-    let feed = std::thread::spawn(move || {
-        let _ = stdin.write_all(&input);
-        stdin
-    });
+    let feed = std::thread::spawn(move || stdin.write_all(&input));
     let output = read(child);
     drop(feed.join());
     output
@@ -134,7 +131,13 @@ fn build(recipe: &str, inputs: &[(&str, &[u8])]) -> Output {
     for (_, bytes) in inputs {
         input.extend_from_slice(bytes);
     }
-    run(BUILD, &args, &input, &tools)
+    let output = run(BUILD, &args, &input, &tools);
+    let progress = std::fs::read_to_string(tools.join("progress")).unwrap();
+    assert!(
+        progress.starts_with("download\n") && (!output.status.success() || progress.contains("build\n")),
+        "{progress}"
+    );
+    output
 }
 
 const RECIPE: &str = r#"echo "root $QUORATE_ROOT for $QUORATE_BUILD version $2" >&2; shift 2; work=$1 out=$2; shift 2; cat "$@" >"$out""#;

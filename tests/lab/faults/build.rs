@@ -2,7 +2,9 @@
 
 use std::collections::BTreeSet;
 use std::fs;
+use std::io::{BufRead, BufReader};
 use std::path::PathBuf;
+use std::process::Stdio;
 use std::time::Duration;
 
 use super::bench::{Bench, Fingerprint, NODES, Variant, differences};
@@ -10,6 +12,8 @@ use crate::harness::until;
 
 /// Only HAProxy is built from source, so that one download and one compile are all there is to fail.
 const ONLY_HAPROXY: &str = "etcd:\n  install: package\npatroni:\n  install: package\nkeepalived:\n  install: package\n";
+
+const JOB: &str = "quorate-job-build-haproxy-3.0.11.service";
 
 /// An inventory that builds only HAProxy, with an empty cache and no way to upstream.
 pub(super) fn cold(bench: &Bench, name: &str) -> (Variant, Vec<(&'static str, String)>) {
@@ -154,6 +158,52 @@ pub(super) fn failing_compile(bench: &Bench) {
     assert!(bench.root("db01", "ls /var/tmp").lines().all(|name| name.starts_with("systemd-private-")));
     assert!(files(&variant.path("cache")).iter().all(|path| !path.to_string_lossy().contains("/built/")));
     bench.root("db01", "rm /usr/sbin/gcc /usr/sbin/cc");
+}
+
+/// Kills quorate while HAProxy is being compiled. The next run must attach to the same unit, and finish the installation.
+pub(super) fn killed_during_a_build(bench: &Bench) {
+    let (variant, environment) = cold(bench, "killed");
+    let environment: Vec<_> = environment.into_iter().filter(|(name, _)| *name == "XDG_CACHE_HOME").collect();
+    let apply = || {
+        let mut command = bench.command(&variant.inventory(), &["apply", "--yes"]);
+        command.envs(borrowed(&environment));
+        command
+    };
+    // The recipe runs `strip` once, after the compiler. This one records its unit, and waits for the second run.
+    let strip = r#"touch /run/hold-build; install -m 666 /dev/null /run/build-invocations
+printf '#!/bin/sh\nsed -n "s/^0:://p" /proc/self/cgroup >>/run/build-invocations\nwhile [ -e /run/hold-build ]; do sleep 0.1; done\nexec /usr/bin/strip "$@"\n' >/usr/sbin/strip
+chmod 755 /usr/sbin/strip"#;
+    bench.root("db01", strip);
+    let invocation = || bench.root("db01", &format!("systemctl show -p InvocationID --value {JOB}")).trim().to_owned();
+
+    let mut first = apply().stdout(Stdio::null()).spawn().expect("quorate starts");
+    until("the compiler", Duration::from_secs(240), || {
+        assert!(first.try_wait().expect("its status").is_none(), "the first run ended");
+        (bench.try_root("db01", "pgrep -u quorate-build -x cc1").code == 0).then_some(())
+    });
+    let started = invocation();
+    assert_eq!(started.len(), 32, "{started}");
+    first.kill().expect("quorate is killed");
+    first.wait().expect("quorate ends");
+    for node in NODES {
+        bench.root(node, "flock -w 60 /run/quorate/lock true");
+    }
+
+    let mut second = apply().stderr(Stdio::piped()).spawn().expect("quorate starts");
+    let mut lines = BufReader::new(second.stderr.take().expect("a pipe"))
+        .lines()
+        .map_while(Result::ok)
+        .inspect(|line| eprintln!("{line}"));
+    let attached = lines.any(|line| line.contains("attaching to the job build-haproxy-3.0.11"));
+    let current = invocation();
+    bench.root("db01", "rm /run/hold-build");
+    lines.for_each(drop);
+    assert!(second.wait().expect("quorate ends").success() && attached);
+    assert_eq!(current, started);
+    let builds = bench.root("db01", "cat /run/build-invocations");
+    assert!(builds.lines().count() == 1 && builds.contains(JOB), "{builds}");
+    assert_eq!(invocation(), "");
+    bench.root("db01", "test ! -e /var/lib/quorate/jobs && ! ls -d /var/tmp/quorate-build-* && /opt/quorate/haproxy-3.0.11/sbin/haproxy -v");
 }
 
 /// Whether a difference is a file of a package on the build host, what packages keep about themselves, or the account that builds and
