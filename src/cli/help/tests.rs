@@ -46,7 +46,12 @@ fn every_help_text_has_a_japanese_translation() {
 fn every_entry_of_the_help_catalog_is_used() {
     let texts = help_texts(&Cli::command());
     // The lab is another program, so its doc comments are read from the source.
-    let lab = [include_str!("../../../lab/src/cli.rs"), include_str!("../../../lab/src/main.rs")].concat();
+    let lab = [
+        include_str!("../../../lab/src/cli.rs"),
+        include_str!("../../../lab/src/main.rs"),
+        include_str!("../../../lab/src/spec.rs"),
+    ]
+    .concat();
     let lab = lab.lines().filter_map(|line| line.trim().strip_prefix("/// ")).collect::<Vec<_>>().join(" ");
     let (_, catalog) = CATALOGS.iter().find(|(name, _)| *name == "help").unwrap();
     let catalog = polib::po_file::parse_from_reader(catalog.as_bytes()).unwrap();
