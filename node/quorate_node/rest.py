@@ -20,6 +20,9 @@ AUTHORITY = "/etc/patroni/tls/ca.pem"
 SERVICE_ACCOUNTS = ("root", "etcd", "postgres", "haproxy")
 PATRONI_ACCOUNTS = ("postgres",)
 
+# The last TLS session with each service on this host, by its address and port.
+LOCAL_SESSIONS: dict[tuple[str, int], ssl.SSLSession] = {}
+
 
 class WrongProtocolError(OSError):
     """The server does not answer in HTTP, or it expects TLS and got none, or the reverse."""
@@ -51,6 +54,14 @@ def remote_context() -> ssl.SSLContext:
     except FileNotFoundError:
         raise WrongProtocolError from None
     return context
+
+
+def wrap_local(connection: socket.socket, host: str, port: int) -> ssl.SSLSocket:
+    """Starts TLS with a service on this host. It resumes the previous session, because a full handshake costs more than the request."""
+    secured = local_context().wrap_socket(connection, server_hostname=host, session=LOCAL_SESSIONS.pop((host, port), None))
+    if secured.session:
+        LOCAL_SESSIONS[host, port] = secured.session
+    return secured
 
 
 def exchange(connection: socket.socket, method: str, url: str, body: str | None, headers: dict[str, str]) -> HttpReply:
@@ -89,8 +100,8 @@ def request_once(method: str, url: str, body: str | None, seconds: float, header
         if not url.startswith("https:"):
             return exchange(connection, method, url, body, headers)
         try:
-            context = local_context() if is_local else remote_context()
-            return exchange(context.wrap_socket(connection, server_hostname=host), method, url, body, headers)
+            secured = wrap_local(connection, host, port) if is_local else remote_context().wrap_socket(connection, server_hostname=host)
+            return exchange(secured, method, url, body, headers)
         except ssl.SSLCertVerificationError:
             raise
         except (ssl.SSLError, ConnectionResetError):

@@ -8,16 +8,18 @@ due=/run/quorate/restart/$unit mark=/run/quorate/reloaded/$unit
 fail() { echo "$1" >&2; exit "${2:-1}"; }
 each() { work=$1; shift; while [ $# -ge 3 ]; do "$work" "$1" "$2" "$3"; shift 3; done; }
 put() { printf '%s\n' "$2" >"$undo/$1.new" && mv -f "$undo/$1.new" "$undo/$1" || fail "could not write to $undo; is its file system full?" 82; }
-once() { [ -e "$undo/$1" ] || put "$1" "$2"; }
+once() { [ -s "$undo/$1" ] || printf '%s\n' "$2" >"$undo/$1" || fail "could not write to $undo; is its file system full?" 82; }
 rank() { case $1 in none) echo 0 ;; reload) echo 1 ;; restart) echo 2 ;; start) echo 3 ;; esac; }
 case $unit$run in *[!A-Za-z0-9:_.@-]*) fail "invalid systemd unit name: $unit" 82 ;; esac
 
 mkdir -p /run/quorate/restart /run/quorate/reloaded && exec 9>>"/run/quorate/undo-$unit.lock" || exit 82
 flock -w 60 9 || fail "a rollback of $unit is still in progress" 82
 # An older timer must not fire into this change. If it just did, its script waits for our lock and has done nothing yet.
-systemctl stop "$timer.timer" "$timer.service" 2>/dev/null
-systemctl reset-failed "$timer.timer" "$timer.service" 2>/dev/null
-rm -f "/run/quorate/undone/$unit"
+if [ -d "$undo" ] || [ -e "/run/systemd/transient/$timer.timer" ] || [ -e "/run/systemd/transient/$timer.service" ]; then
+    systemctl stop "$timer.timer" "$timer.service" 2>/dev/null
+    systemctl reset-failed "$timer.timer" "$timer.service" 2>/dev/null
+fi
+[ ! -e "/run/quorate/undone/$unit" ] || rm -f "/run/quorate/undone/$unit"
 
 # What an unfinished run kept is the last confirmed state, so it stays; the undo does the stronger of both.
 mkdir -p "$undo" || exit 82
@@ -35,16 +37,17 @@ save() {
 each save "$@"
 [ "$mode" != restart ] || save mark "$due"
 once mode none
-former=$(cat "$undo/mode")
+read -r former <"$undo/mode"
 [ "$(rank "$former")" -ge "$(rank "$mode")" ] || put mode "$mode"
 once daemon no
 [ "$daemon" = no ] || put daemon yes
 once was "$(systemctl is-active "$unit" 2>/dev/null)"
-once enabled "$(systemctl is-enabled "$unit" 2>/dev/null)"
+[ "$mode" != start ] || once enabled "$(systemctl is-enabled "$unit" 2>/dev/null)"
 put run "$run"
 cat >"$undo/undo.sh.new" && mv -f "$undo/undo.sh.new" "$undo/undo.sh" || fail "could not write to $undo; is its file system full?" 82
 read -r now _ </proc/uptime
-once since "$(cat /proc/sys/kernel/random/boot_id) $now"
+read -r boot </proc/sys/kernel/random/boot_id
+once since "$boot $now"
 flush_tree "$undo" || fail "could not sync $undo to disk" 82
 flush "${undo%/*}"
 systemd-run --quiet --collect --unit="$timer" --description="Rollback of an unconfirmed change to $unit" \

@@ -14,10 +14,12 @@ use crate::protocol::sources::{LOADER, MODULES};
 pub(super) const NO_PYTHON: i32 = 94;
 
 /// Checks the interpreter before it reads any input, so that the next one can be tried. Debian's python3-minimal has no `json`.
+/// The higher threshold avoids garbage collections while modules are imported.
 const START_UP: &str = r#"
 import sys
 try:
     assert sys.version_info >= (3, 9)
+    import gc; gc.set_threshold(50_000)
     import json, zlib
 except (AssertionError, ImportError):
     sys.exit(94)

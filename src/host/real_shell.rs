@@ -57,7 +57,9 @@ impl Machine {
         }
         // Nothing here tests the disk.
         std::fs::create_dir_all(machine.path("bin")).unwrap();
-        std::os::unix::fs::symlink("/bin/true", machine.path("bin/dd")).unwrap();
+        for name in ["bin/dd", "bin/sync"] {
+            std::os::unix::fs::symlink("/bin/true", machine.path(name)).unwrap();
+        }
         for (name, text) in [("systemctl", SYSTEMCTL), ("systemd-run", SYSTEMD_RUN)] {
             let path = format!("bin/{name}");
             machine.write(&path, text);

@@ -1,6 +1,8 @@
 # Arguments, nine a file: path owner group mode size sha256 keep-name check-user check. Standard input: all bytes in a row.
 # Ends like nothing that a daemon takes for its own: some read every *.xml of their folder.
-staged() { printf '%s/.quorate-new-%s~' "${1%/*}" "${1##*/}"; }
+staged() { new=${1%/*}/.quorate-new-${1##*/}~; }
+# Sets $quoted to the argument as one shell word.
+quote() { case $1 in *\'*) quoted="'$(printf %s "$1" | sed "s/'/'\\\\''/g")'" ;; *) quoted="'$1'" ;; esac; }
 all= lent=
 undo() { eval "rm -f $all"; withdraw; [ -z "${folder:-}" ] || rm -rf "$folder"; }
 withdraw() { [ -z "$lent" ] || eval "rm -f $lent"; lent=; }
@@ -8,10 +10,11 @@ give_up() { undo; echo "$1" >&2; exit "$2"; }
 checks=$(mktemp -p /run) || exit 1
 trap 'rm -f "$checks"' EXIT
 while [ $# -ge 9 ]; do
-    new=$(staged "$1")
-    all="$all '$(printf %s "$new" | sed "s/'/'\\\\''/g")'"
+    staged "$1"
+    quote "$new"
+    all="$all $quoted"
     # Made unreadable first: it may hold a secret before it has its owner.
-    rm -f "$new"
+    if [ -e "$new" ] || [ -L "$new" ]; then rm -f "$new"; fi
     # The lock takes it away if we never come back (lock.sh). A host that is new has no such folder yet, nor anything to hide.
     # By the other list it is found again if the run fails and the inventory does not ask for it any more (generation.sh ends it).
     [ ! -d /var/lib/quorate ] || {
@@ -24,13 +27,15 @@ while [ $# -ge 9 ]; do
     [ -z "$9" ] || printf '%s\n%s\n%s\n%s\n' "$1" "$7" "$8" "$9" >>"$checks"
     if { [ "$4" != "${4#*[157]}" ] || [ "${1##*/}" = ca.pem ]; } && [ ! -e "$1" ] && ln "$new" "$1"; then
         # A program or authority that other files name is lent its place while they are judged, if nothing is there yet.
-        lent="$lent '$(printf %s "$1" | sed "s/'/'\\\\''/g")'"
+        quote "$1"
+        lent="$lent $quoted"
     fi
     shift 9
 done
 # Judged once all are there: some name each other.
 while read -r path && read -r keep && read -r user && read -r check; do
-    candidate=$(staged "$path")
+    staged "$path"
+    candidate=$new
     if [ "$keep" = yes ]; then
         folder=$(mktemp -d -p /run) || give_up "could not create a temporary directory to validate $path; is /run full?" 81
         cp -p "$candidate" "$folder/${path##*/}" && chmod 755 "$folder"

@@ -29,13 +29,15 @@ fn token() -> Option<String> {
     random_hex::<8>().ok()
 }
 
-/// Queries every node, including the state of its units. The result also has the nodes that are not connected.
+/// Queries every node. The result also has the nodes that are not connected.
+///
+/// The state of the units is included from [`Depth::Contents`] on, because `systemctl show` costs more than the other basic queries.
 pub(crate) async fn ask(context: &RunContext<'_>, fleet: &Fleet, depth: Depth) -> Probes {
-    ask_all(context, fleet, depth, true).await
+    ask_all(context, fleet, depth, depth >= Depth::Contents).await
 }
 
-/// As [`ask`]. `units` is false if the caller gets their state from another query, because systemd is slow to report it.
-pub(super) async fn ask_all(context: &RunContext<'_>, fleet: &Fleet, depth: Depth, units: bool) -> Probes {
+/// As [`ask`], with or without the state of the units. Only the findings of `Scope::Everything` need that state.
+pub(crate) async fn ask_all(context: &RunContext<'_>, fleet: &Fleet, depth: Depth, units: bool) -> Probes {
     let database = if depth >= Depth::Database { OfDatabase::Everything } else { OfDatabase::Nothing };
     let (contents, network) = (depth >= Depth::Contents, depth >= Depth::Everything);
     let token = token().filter(|_| depth == Depth::Everything);
@@ -52,11 +54,11 @@ pub(super) async fn ask_all(context: &RunContext<'_>, fleet: &Fleet, depth: Dept
     probes
 }
 
-/// Queries one node.
-pub(crate) async fn ask_one(context: &RunContext<'_>, fleet: &Fleet, node: &NodeName) -> Probes {
+/// Queries one node, with or without the state of its units.
+pub(crate) async fn ask_one(context: &RunContext<'_>, fleet: &Fleet, node: &NodeName, units: bool) -> Probes {
     let Some(host) = fleet.host(node) else { return Probes::new() };
     let mut probes = left_out(fleet);
-    probes.insert(node.clone(), query(context, host, Asked { units: true, ..Asked::default() }).await);
+    probes.insert(node.clone(), query(context, host, Asked { units, ..Asked::default() }).await);
     probes
 }
 

@@ -146,6 +146,28 @@ fn no_script_flushes_all_file_systems() {
         scripts.extend(inline.map(|(_, text)| (source.path.clone(), text)));
     }
     let lines = scripts.iter().flat_map(|(path, text)| text.lines().map(move |line| (path, line)));
-    let wrong: Vec<_> = lines.filter(|(_, line)| syncs_everything(line)).collect();
+    // The next test runs flush.sh.
+    let wrong: Vec<_> = lines.filter(|(path, line)| *path != "src/host/flush.sh" && syncs_everything(line)).collect();
     assert!(wrong.is_empty(), "call `flush` (src/host/flush.sh) or `sync -d` instead: {wrong:#?}");
+}
+
+#[test]
+fn flush_passes_files_only_to_the_sync_of_the_gnu_coreutils() {
+    use std::os::unix::fs::PermissionsExt as _;
+
+    for (version, expected) in
+        [("sync (GNU coreutils) 9.1", "dd\nsync\n"), ("sync (uutils coreutils) 0.2.2", "dd\ndd\ndd\n")]
+    {
+        let directory = tempfile::tempdir().unwrap();
+        for name in ["sync", "dd"] {
+            let path = directory.path().join(name);
+            let program = format!("#!/bin/sh\n[ \"$1\" != --version ] || exec echo '{version}'\necho {name} >&2\n");
+            std::fs::write(&path, program).unwrap();
+            std::fs::set_permissions(path, std::fs::Permissions::from_mode(0o755)).unwrap();
+        }
+        let calls = "PATH=$PWD:$PATH; mkdir tree; : >tree/file; flush tree; flush_tree tree";
+        let script = format!("{}{calls}", include_str!("../../src/host/flush.sh"));
+        let output = std::process::Command::new("sh").args(["-c", &script]).current_dir(&directory).output().unwrap();
+        assert_eq!(String::from_utf8_lossy(&output.stderr), expected, "{version}");
+    }
 }

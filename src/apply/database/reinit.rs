@@ -103,7 +103,7 @@ async fn wait_for_copy(run: &Run<'_>, node: &NodeName, previous_start: Option<&s
 
 /// Returns why a node's last attempt to rejoin failed, if it did.
 async fn rejoin_failures(run: &Run<'_>, node: &NodeName) -> Vec<Finding> {
-    let probes = probe::ask(run.context, run.fleet, Depth::Database).await;
+    let probes = probe::ask_all(run.context, run.fleet, Depth::Database, true).await;
     let mut findings = run.observation.judge(run.context, &probes, Scope::Everything);
     findings.retain(|finding| finding.id == patroni::REJOIN && finding.subject == node.as_str());
     findings
@@ -116,7 +116,7 @@ async fn postmaster_start_time(run: &Run<'_>, node: &NodeName) -> Option<String>
 
 /// Returns a field of the status that a node's Patroni reports.
 async fn member_field(run: &Run<'_>, node: &NodeName, field: &str) -> Option<String> {
-    let probes = probe::ask_one(run.context, run.fleet, node).await;
+    let probes = probe::ask_one(run.context, run.fleet, node, false).await;
     let body = &probes.get(node)?.as_ref().ok()?.patroni.ok()?.body;
     body.get(field)?.as_str().map(str::to_owned)
 }

@@ -206,7 +206,7 @@ pub(crate) async fn wait_for_reload(run: &Run<'_>, node: &NodeName) -> Result<()
     let until = msg!("Patroni to reload its configuration");
     let mut first = None;
     let wait = state::wait_until_clear(run, until.clone(), Duration::from_secs(30), Some(node), async || {
-        let probes = probe::ask_one(run.context, run.fleet, node).await;
+        let probes = probe::ask_one(run.context, run.fleet, node, false).await;
         let body = probes.get(node).and_then(|probe| probe.as_ref().ok()?.patroni.ok());
         let seen = body.and_then(|http| http.body.get("dcs_last_seen")).and_then(serde_json::Value::as_i64);
         let has_cycled = seen.is_some_and(|seen| seen > *first.get_or_insert(seen));

@@ -101,9 +101,10 @@ impl Check<'_> {
     async fn probe<'r>(&self, run: &Run<'r>) -> (Probes, Vec<&'r NodeName>) {
         let Run { context, fleet, events, observation } = *run;
         let depth = if self.is_full() { Depth::Everything } else { Depth::Health };
+        let units = self.gate.scope == Scope::Everything;
         let mut probes = match self.node.filter(|_| self.gate.own_answer) {
-            Some(node) => probe::ask_one(context, fleet, node).await,
-            None => probe::ask(context, fleet, depth).await,
+            Some(node) => probe::ask_one(context, fleet, node, units).await,
+            None => probe::ask_all(context, fleet, depth, units).await,
         };
         let non_members = non_members(context, observation, events);
         for name in &non_members {
