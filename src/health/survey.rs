@@ -74,6 +74,8 @@ pub struct Survey {
     pub asked: f64,
     /// Who listens where.
     pub listeners: Vec<Listener>,
+    /// The programs that failed, with their exit codes: `ip` for `addresses`, and `ss` for `listeners`. That list is then unknown.
+    pub failed: BTreeMap<&'static str, i32>,
     /// The file systems that hold these folders.
     pub disks: BTreeMap<String, Disk>,
     /// The one of `disks` that etcd's data folder is in, or will be.

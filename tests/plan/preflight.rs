@@ -153,6 +153,16 @@ fn a_kernel_that_hurts_a_database_is_named_with_the_lines_to_paste() {
     said_of(&on, &pages(511), "kernel.settings", Level::Down, &["huge pages (511)", "vm.nr_hugepages=560"]);
 }
 
+#[test]
+fn a_failed_ss_or_ip_is_not_read_as_an_empty_list() {
+    for (section, id, program) in [("listeners", "net.ports", "`ss`"), ("addresses", "net.address", "`ip`")] {
+        let answer = include_str!("../fixtures/host/survey-fresh.txt").to_owned() + &format!("={section} 127 0\n\n");
+        let finding = &findings(&common::cluster(3), &Survey::parse(answer.as_bytes()).unwrap(), &BTreeMap::new())[id];
+        assert_eq!(finding.level, Level::Down);
+        assert!(finding.text.english().contains(&format!("{program} failed with exit code 127")), "{finding:?}");
+    }
+}
+
 /// A port is in use by whoever it is for, or by a stranger.
 #[test]
 fn a_port_is_taken_unless_the_cluster_s_own_service_has_it() {

@@ -221,6 +221,9 @@ impl Preflight<'_> {
     }
 
     fn address(node: &Node, survey: &Survey) -> Finding {
+        if let Some(finding) = failed_query("net.address", node, survey, "ip") {
+            return finding;
+        }
         if survey.addresses.iter().any(|(_, address, _)| *address == node.address) {
             return Finding::ok(
                 "net.address",
@@ -317,4 +320,14 @@ impl Preflight<'_> {
                 .remedy(msg!("Use the same OS release and architecture on all nodes. Collation order depends on the C library, so an index built on one node can be corrupt on another.")),
         ]
     }
+}
+
+/// Returns a failed check if the program that reads the host's network state did not succeed.
+fn failed_query(id: &'static str, node: &Node, survey: &Survey, program: &str) -> Option<Finding> {
+    let code = survey.failed.get(program)?;
+    let text = msg!("could not check the network: `{program}` failed with exit code {code}");
+    let remedy = msg!(
+        "Check that `{program}` works on the host. It is in the package iproute2 on Debian and Ubuntu, and iproute on RHEL."
+    );
+    Some(Finding::down(id, &node.name, text).remedy(remedy))
 }

@@ -10,6 +10,9 @@ const ID: &str = "net.ports";
 
 impl Preflight<'_> {
     pub(super) fn ports(&self, node: &Node, survey: &Survey) -> Finding {
+        if let Some(finding) = super::failed_query(ID, node, survey, "ss") {
+            return finding;
+        }
         let cluster = self.cluster;
         let state = self.hosts.get(&node.name).and_then(|host| host.state.as_ref());
         // A host that has a cluster does not say who listens. Whether it is ours is in its state, which a look that ended early lacks.

@@ -52,6 +52,10 @@ impl Survey {
             clock: text("clock").parse().ok()?,
             asked: 0.0,
             listeners: text("listeners").lines().filter_map(listener).collect(),
+            failed: [("ip", "addresses"), ("ss", "listeners")]
+                .into_iter()
+                .filter_map(|(program, name)| Some((program, sections.get(name)?.code)).filter(|(_, code)| *code != 0))
+                .collect(),
             disks: text("disks").lines().filter_map(disk).collect(),
             store: text("store").to_owned(),
             database: text("database").to_owned(),
