@@ -297,7 +297,7 @@ fn a_build_job_that_failed_unobserved_or_has_another_key_is_replaced() {
     let (bench, _folder) = reaching(Via::Host);
     let changed = disturbed_build(&bench, JobState::Succeeded, Fault::Dead);
     changed.with(|world| {
-        world.machines.values_mut().flat_map(|machine| machine.jobs.values_mut()).for_each(|job| job.key.clear())
+        world.machines.values_mut().flat_map(|machine| machine.jobs.values_mut()).for_each(|job| job.key.clear());
     });
     let ended =
         [JobState::Failed { exit_code: 1 }, JobState::Lost].map(|state| disturbed_build(&bench, state, Fault::Dead));
