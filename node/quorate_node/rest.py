@@ -20,8 +20,9 @@ AUTHORITY = "/etc/patroni/tls/ca.pem"
 SERVICE_ACCOUNTS = ("root", "etcd", "postgres", "haproxy")
 PATRONI_ACCOUNTS = ("postgres",)
 
-# The last TLS session with each service on this host, by its address and port.
-LOCAL_SESSIONS: dict[tuple[str, int], ssl.SSLSession] = {}
+# The last TLS session with each service on this host. A session works only with its own context, and threads that call `local_context`
+# for the first time at once get different ones.
+LOCAL_SESSIONS: dict[tuple[ssl.SSLContext, str, int], ssl.SSLSession] = {}
 
 
 class WrongProtocolError(OSError):
@@ -58,9 +59,10 @@ def remote_context() -> ssl.SSLContext:
 
 def wrap_local(connection: socket.socket, host: str, port: int) -> ssl.SSLSocket:
     """Starts TLS with a service on this host. It resumes the previous session, because a full handshake costs more than the request."""
-    secured = local_context().wrap_socket(connection, server_hostname=host, session=LOCAL_SESSIONS.pop((host, port), None))
+    context = local_context()
+    secured = context.wrap_socket(connection, server_hostname=host, session=LOCAL_SESSIONS.pop((context, host, port), None))
     if secured.session:
-        LOCAL_SESSIONS[host, port] = secured.session
+        LOCAL_SESSIONS[context, host, port] = secured.session
     return secured
 
 

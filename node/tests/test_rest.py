@@ -38,6 +38,13 @@ class RestTest(TestCase):
                 with self.subTest(scheme=scheme, certificate=certificate):
                     self.assertEqual(get(scheme, server, PASSWORD), {"status": 200, "text": "ok", "secure": bool(certificate)})
 
+    def test_a_session_is_resumed_only_with_its_own_context(self):
+        server = self.server(http_response("ok"), certificate=self.certificate("untrusted.pem"))
+        for _ in range(2):
+            # Threads that make their first requests at the same time each create a context.
+            rest.local_context.cache_clear()
+            self.assertEqual([get("https", server)["text"] for _ in range(2)], ["ok", "ok"])
+
     def test_a_remote_service_needs_a_trusted_certificate(self):
         self.treat_as_remote()
         trusted = self.server(http_response("ok"), certificate=self.certificate("ca.pem"))
