@@ -115,6 +115,9 @@ fn syncs_everything(line: &str) -> bool {
     })
 }
 
+/// The only line that may pass files to `sync`. It checks the version first, and a test below runs it with both coreutils.
+const GNU_SYNC: &str = r#"case $(sync --version 2>/dev/null) in *'(GNU coreutils)'*) find "$1" ! -type l -exec sync -- {} +; return ;; esac"#;
+
 #[test]
 fn no_script_flushes_all_file_systems() {
     for bad in ["sync", "  sync \"$a\"", "a && sync $b; c", "find . -exec sync {} +", "f() { sync -f x; }", "/bin/sync"]
@@ -146,8 +149,7 @@ fn no_script_flushes_all_file_systems() {
         scripts.extend(inline.map(|(_, text)| (source.path.clone(), text)));
     }
     let lines = scripts.iter().flat_map(|(path, text)| text.lines().map(move |line| (path, line)));
-    // The next test runs flush.sh.
-    let wrong: Vec<_> = lines.filter(|(path, line)| *path != "src/host/flush.sh" && syncs_everything(line)).collect();
+    let wrong: Vec<_> = lines.filter(|(_, line)| line.trim() != GNU_SYNC && syncs_everything(line)).collect();
     assert!(wrong.is_empty(), "call `flush` (src/host/flush.sh) or `sync -d` instead: {wrong:#?}");
 }
 
