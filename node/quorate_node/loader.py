@@ -21,8 +21,9 @@ class Loader:
     def find_spec(self, name: str, path: object = None, target: object = None) -> ModuleSpec | None:
         if name not in self.sources:
             return None
+        is_package = name == PACKAGE or any(other.startswith(f"{name}.") for other in self.sources)
         # Deriving from importlib.abc.Loader would cost more start-up time than the rest of this file.
-        return ModuleSpec(name, self, is_package=name == PACKAGE)  # type: ignore[arg-type]
+        return ModuleSpec(name, self, is_package=is_package)  # type: ignore[arg-type]
 
     def create_module(self, spec: ModuleSpec) -> None:
         return None

@@ -31,6 +31,25 @@ pub const MODULES: &[(&str, &str)] = modules![
     "unprivileged",
 ];
 
+/// Lists a package and its modules. The arguments are the package's name and its directory in `node/`.
+macro_rules! package {
+    ($package:literal in $directory:literal: $($name:literal,)*) => {
+        &[
+            ($package, include_str!(concat!("../../node/", $directory, "/__init__.py"))),
+            $((concat!($package, ".", $name), include_str!(concat!("../../node/", $directory, "/", $name, ".py")))),*
+        ]
+    };
+}
+
+/// The modules for backups and WAL archiving. They run in a process of their own, so they are not sent with [`MODULES`].
+pub const BACKUP_MODULES: &[(&str, &str)] = package!("quorate_node.backup" in "quorate_node/backup":
+    "pgbackrest",
+    "site",
+    "sql",
+    "texts",
+    "wal",
+);
+
 /// The code that imports these modules from memory.
 pub const LOADER: &str = include_str!("../../node/quorate_node/loader.py");
 

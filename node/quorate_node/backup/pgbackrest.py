@@ -1,0 +1,142 @@
+"""The client for pgBackRest: runs its commands, and reads the repository into typed records."""
+
+from __future__ import annotations
+
+import json
+import re
+import subprocess
+from typing import NamedTuple
+
+from . import wal
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from typing import Any
+
+    from .site import Site
+
+# A file with another suffix is a partial segment, a backup label or an unfinished upload.
+ARCHIVED_SEGMENT = re.compile(r"[0-9A-F]{24}-[0-9a-f]{40}(\.(gz|bz2|lz4|zst))?")
+
+
+class PgbackrestError(OSError):
+    """A command failed. `code` is its exit code, which is also the number in pgBackRest's error message."""
+
+    def __init__(self, code: int, output: str) -> None:
+        # The error can quote binary data from a file that could not be decrypted.
+        self.code, self.output = code, re.sub(r"[^\n -~]", "", output).strip()
+        reason = " ".join(" ".join(self.output.split("ERROR: ", 1)[-1].splitlines()[:3]).split())
+        super().__init__(f"pgbackrest: {reason or f'exit code {code}'}")
+
+
+class Backup(NamedTuple):
+    label: str
+    kind: str
+    # The first and the last WAL segment that the backup needs.
+    first_segment: str
+    last_segment: str
+    # When the backup ended, rounded down to seconds since the epoch.
+    stopped: int
+    # The size of the restored files in bytes.
+    size: int
+    system_id: int
+    # The locations by OID, and the files with page checksum errors. `info` reports them only for a label.
+    tablespaces: dict[int, str]
+    corrupt_files: list[str]
+
+
+class Info(NamedTuple):
+    # 0 is a usable repository, 1 a missing stanza, and 2 a stanza without a backup.
+    status: int
+    # Oldest first.
+    backups: list[Backup]
+    # The system identifier of the stanza's current cluster, and the name of its directory in the archive, such as `17-1`.
+    system_id: int | None
+    archive_id: str | None
+    newest_segment: str | None
+
+
+def command(site: Site, *arguments: str, log_level: str = "error") -> list[str]:
+    return ["pgbackrest", f"--config={site.configuration}", f"--stanza={site.stanza}", f"--log-level-console={log_level}", *arguments]
+
+
+def run(site: Site, *arguments: str, seconds: float | None = None) -> str:
+    """Returns the standard output of a command. Raises PgbackrestError, or TimeoutError after `seconds`."""
+    try:
+        result = subprocess.run(
+            command(site, *arguments), stdin=subprocess.DEVNULL, capture_output=True, encoding="utf-8", errors="replace", timeout=seconds
+        )
+    except subprocess.TimeoutExpired:
+        raise TimeoutError(f"pgbackrest did not finish within {seconds:.0f} s") from None
+    if result.returncode != 0:
+        raise PgbackrestError(result.returncode, result.stdout + result.stderr)
+    return result.stdout
+
+
+def info(site: Site, label: str | None = None, seconds: float | None = None) -> Info:
+    """Describes the repository, or one backup in detail. pgBackRest lists only the first and the last directory of the archive for it."""
+    if label is None:
+        return parse_info(run(site, "--output=json", "info", seconds=seconds))
+    try:
+        return parse_info(run(site, "--output=json", f"--set={label}", "info", seconds=seconds))
+    except PgbackrestError as error:
+        if "only valid for text output" not in error.output:
+            raise
+    # Older versions of pgBackRest give the details of a backup only as text.
+    summary, text = info(site, seconds=seconds), run(site, f"--set={label}", "info", seconds=seconds)
+    tablespaces = {int(oid): location for oid, location in re.findall(r"^.* \(([0-9]+)\) => (/.*)$", text, re.MULTILINE)}
+    corrupt = [file for files in re.findall(r"^ *error list: (.*)$", text, re.MULTILINE) for file in files.split(", ")]
+    backups = [backup._replace(tablespaces=tablespaces, corrupt_files=corrupt) for backup in summary.backups if backup.label == label]
+    return summary._replace(backups=backups)
+
+
+def parse_info(text: str) -> Info:
+    try:
+        stanza = json.loads(text)[0]
+        clusters = {cluster["id"]: cluster for cluster in stanza.get("db", [])}
+        current = clusters.get(max(clusters, default=None))
+        archive_id = f"{current['version']}-{current['id']}" if current else None
+        newest = next((archive["max"] for archive in stanza.get("archive", []) if archive["id"] == archive_id), None)
+        backups = [parse_backup(backup, clusters[backup["database"]["id"]]["system-id"]) for backup in stanza.get("backup", [])]
+        return Info(stanza["status"]["code"], backups, current["system-id"] if current else None, archive_id, newest)
+    except (ValueError, LookupError, TypeError) as error:
+        raise OSError(f"could not read the output of `pgbackrest info`: {error!r}") from None
+
+
+def parse_backup(backup: dict[str, Any], system_id: int) -> Backup:
+    return Backup(
+        label=backup["label"],
+        kind=backup["type"],
+        first_segment=backup["archive"]["start"],
+        last_segment=backup["archive"]["stop"],
+        stopped=backup["timestamp"]["stop"],
+        size=backup["info"]["size"],
+        system_id=system_id,
+        tablespaces={tablespace["oid"]: tablespace["destination"] for tablespace in backup.get("tablespace") or []},
+        corrupt_files=backup.get("error-list") or [],
+    )
+
+
+class Archive:
+    """The WAL archive of one cluster. It has a directory for each 4 GB of WAL on a timeline, and is never listed recursively."""
+
+    def __init__(self, site: Site, archive_id: str, seconds: float | None = None) -> None:
+        self.site, self.path, self.seconds = site, f"archive/{site.stanza}/{archive_id}", seconds
+        self.listed: tuple[str, set[str]] = ("", set())
+
+    def timelines(self) -> list[int]:
+        """Returns the timelines that have a history file, in ascending order."""
+        names = run(self.site, "repo-ls", self.path, seconds=self.seconds).split()
+        return sorted(wal.timeline_of(name) for name in names if re.fullmatch(r"[0-9A-F]{8}\.history", name))
+
+    def history(self, timeline: int) -> str:
+        """Returns the content of a history file."""
+        return run(self.site, "repo-get", f"{self.path}/{wal.history_name(timeline)}", seconds=self.seconds)
+
+    def has_segment(self, segment: str) -> bool:
+        """Lists the segment's directory, unless the previous call has listed it."""
+        directory = segment[:16]
+        if self.listed[0] != directory:
+            names = run(self.site, "repo-ls", f"{self.path}/{directory}", seconds=self.seconds).split()
+            self.listed = (directory, {name[:24] for name in names if ARCHIVED_SEGMENT.fullmatch(name)})
+        return segment in self.listed[1]

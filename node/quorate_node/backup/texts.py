@@ -1,0 +1,140 @@
+"""The messages of the backup and restore code. Each has a token, with which src/backup/texts.rs translates it."""
+
+from __future__ import annotations
+
+import os
+import re
+
+# A text is the primary message, followed by the hint if there is one. The numbers refer to the values.
+TEXTS = {
+    # Backups.
+    "readable": "the backup repository is readable",
+    "archive_complete": "all WAL since the last backup is in the archive",
+    "archive_gap": "WAL file {0} is missing from the archive, so a new backup is taken",
+    "backup_done": "backup completed (type {0})",
+    "other_cluster": (
+        "backup repository {0} contains backups of another cluster that is also named {1}. If the other cluster is still running, or "
+        "you do not need its data, choose another `backup.repository`. If that cluster is lost, run `quorate restore --latest` to "
+        "replace the data of this cluster with its data."
+    ),
+    "wrong_passphrase": (
+        "the backups in {0} are encrypted with a different `backup_passphrase`. Set the original passphrase in the secrets file, or "
+        "choose another `backup.repository`."
+    ),
+    "untrusted_certificate": (
+        "the host does not trust the certificate of {0} ({1}). If your own CA signed the certificate, add that CA to the trust store "
+        "of every host."
+    ),
+    "sftp_login": (
+        "SFTP server {0} rejected the public key for user {1}. Add the output of `quorate backup key` to that user's authorized_keys "
+        "file on the server."
+    ),
+    "sftp_host_key": (
+        "the host key of SFTP server {0} does not match `backup.host_key`. If this is the correct server, set `backup.host_key` to the"
+        " key printed by `ssh-keyscan -p {1} -t ecdsa {0}`."
+    ),
+    "killed": "pgbackrest exited without a message; it may have been killed",
+    "unreadable_repository": "could not read backup repository {0}",
+    "no_postgresql": "PostgreSQL is not accepting connections",
+    "archiving_off": "WAL archiving is off until PostgreSQL is restarted",
+    "no_directory": "the backup repository directory {0} does not exist",
+    "local_disk": (
+        "backup repository {0} is on the same file system as / or the data directory. Check that the backup repository directory is "
+        "mounted from another machine."
+    ),
+    "emptied": (
+        "backup repository {0} no longer contains the backups of this cluster. Check the mount of the backup repository. If the "
+        "repository was emptied on purpose, run `quorate backup now --full` to start over."
+    ),
+    "not_writable": "user postgres cannot write to backup repository {0}",
+    "replaced": (
+        "backup repository {0} contains different backups than it did at the last backup. Check the mount of the backup repository. If"
+        " the repository was replaced on purpose, run `quorate backup now --full` to start using it."
+    ),
+    "interrupted": "the backup on {0} was interrupted",
+    "not_read_back": "the backup finished, but pgBackRest could not read it back from {0}",
+    # Restores.
+    "incomplete": (
+        "warning: the archive extends to WAL segment {1}, but the segment after {0} is missing; the restored copy contains no changes "
+        "after {0}"
+    ),
+    "former_cluster": (
+        "this is the data of the former cluster {0}; that cluster must never run again, because both would write to the same backup "
+        "repository"
+    ),
+    "last_transaction": "last replayed transaction: {0}",
+    "no_transaction": "no transaction was replayed after the backup",
+    "busy": "another restore is running on this node. Wait for the other restore to finish.",
+    "awaiting_confirmation": (
+        "another restore has prepared a restored copy on this node and is waiting for confirmation. Answer the confirmation prompt of "
+        "the other restore, or cancel it. If it was abandoned, try again 15 minutes after its copy was restored."
+    ),
+    "not_stopped": "could not stop the temporary PostgreSQL server in {0}",
+    "both_exist": (
+        "both {0} and {1} exist, and either may hold the data from before the last restore. Inspect both directories before you delete"
+        " one of them."
+    ),
+    "previous_data": (
+        "{0} still holds the data from before the last restore. If you no longer need the data from before the last restore, run "
+        "`quorate restore --forget` to delete it."
+    ),
+    "data_is_link": (
+        "data directory {0} is a symbolic link, so a restore cannot replace it. Set `postgresql.data_dir` to the target of the link."
+    ),
+    "data_is_mount": "data directory {0} is a mount point, so a restore cannot replace it",
+    "parent_not_writable": (
+        "user postgres cannot write to {0}, so a restore cannot replace the data directory in it. If the directory contains nothing "
+        "else, run `chown postgres {0}` on the host."
+    ),
+    "backup_running": (
+        "a backup is running on {0}. Wait for the backup to finish. Alternatively, cancel it with `quorate ssh {0} -- sudo timeout 9 "
+        "pkill -x pgbackrest` and start the restore within two minutes, before the backup is retried."
+    ),
+    "undo_other_cluster": (
+        "the last restore cannot be undone: it brought in the data of another cluster, so the previous data in {0} does not match the "
+        "backup repository"
+    ),
+    "undo_not_leader": (
+        "the data from before the last restore is in {0} on {1}, which is not the leader. Run `quorate switchover --to {1}`, then "
+        "repeat the command."
+    ),
+    "no_space": "not enough free space next to the data directory: the restored copy needs {0} MiB, and {1} MiB are free",
+    "wal_gap": (
+        "the WAL segment after {0} is missing from the archive, so recovery cannot continue past it. Choose a time before the gap in "
+        "the WAL archive, or after a later backup. `quorate backup list` shows the backups."
+    ),
+    "has_tables": (
+        "the backups belong to another cluster, and restoring them would destroy the tables in database {0} of this cluster. Restore "
+        "into a cluster that has no tables."
+    ),
+    "no_history": "the history file of timeline {0} is missing from the WAL archive",
+    "unreadable_wal": "could not read the archived WAL in or after segment {0}: {1}",
+    "wrong_mount": "{0} is not the backup repository of this cluster. Check that the backup repository is mounted on {1}.",
+    "too_early": "there is no backup from before {0}. Run `quorate backup list` to see the earliest recovery point.",
+    "no_backup": "the backup repository contains no backup, or could not be read. Run `quorate backup list` for details.",
+    "unreadable_history": "could not read {0} from the WAL archive",
+    "ambiguous_time": (
+        "the lost cluster may have been restored before, so the requested time could lie on more than one timeline. Run `quorate "
+        "restore --latest` first, then restore to the time that you need."
+    ),
+    "tablespaces": "the cluster or the backup has tablespaces, which quorate cannot restore",
+    "no_wal": "the WAL archive is empty, or could not be read",
+}
+
+
+class Refusal(Exception):
+    """A failure with a known cause."""
+
+    def __init__(self, token: str, *values: object) -> None:
+        self.token, self.values = token, values
+        super().__init__(english(token, *values))
+
+
+def english(token: str, *values: object) -> str:
+    return TEXTS[token].format(*values)
+
+
+def line(token: str, *values: object) -> str:
+    """Returns a message as one line. If quorate has set QUORATE_TOKENS, the token and the values follow the text."""
+    fields = [english(token, *values), *([token, *values] if os.environ.get("QUORATE_TOKENS") else [])]
+    return "\t@".join(re.sub(r"[\t\n]", " ", str(field)) for field in fields)
