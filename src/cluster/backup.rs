@@ -3,10 +3,14 @@
 use std::fmt;
 use std::path::PathBuf;
 
+use super::words;
+
 /// The port of a service that names none.
 const HTTPS: u16 = 443;
 /// The port of an SFTP server that names none.
 const SSH: u16 = 22;
+/// The region of an S3 endpoint whose name contains none.
+const DEFAULT_REGION: &str = "us-east-1";
 
 /// Where backups and archived WAL go, and how long they stay.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -19,6 +23,89 @@ pub struct Backup {
     pub at: String,
     /// The key that an SFTP server shows: `TYPE KEY`.
     pub host_key: Option<String>,
+    /// The number of processes of a backup; by default it depends on the host's CPUs.
+    pub processes: Option<u32>,
+    /// The number of processes that archive WAL; by default it depends on the host's CPUs.
+    pub archive_processes: Option<u32>,
+    /// The number of processes of a restore; by default it depends on the host's CPUs.
+    pub restore_processes: Option<u32>,
+    /// How long a backup waits for its last WAL segment to be archived, in seconds.
+    pub archive_wait: u32,
+    /// The size of the archive backlog, in bytes, above which pgBackRest drops WAL.
+    pub archive_queue_max: Option<u64>,
+    /// The interval between scheduled restore rehearsals, in seconds.
+    pub rehearse_every: Option<u32>,
+    /// The source from which a new or reinitialized replica copies the database.
+    pub replica_source: ReplicaSource,
+    /// The settings for an S3 repository.
+    pub s3: S3,
+}
+
+impl Backup {
+    /// Returns the bucket, if the repository is one.
+    pub const fn bucket(&self) -> Option<&Bucket> {
+        match &self.repository {
+            Repository::Bucket(bucket) => Some(bucket),
+            Repository::Folder(_) | Repository::Server(_) => None,
+        }
+    }
+}
+
+words! {
+    /// The source from which a replica copies the database.
+    #[derive(Debug, Clone, Copy, PartialEq, Eq)]
+    pub enum ReplicaSource {
+        /// The source that is expected to be faster.
+        Auto = "auto",
+        /// The backup repository.
+        Repository = "repository",
+        /// The leader, with `pg_basebackup`.
+        Leader = "leader",
+    }
+}
+
+/// The settings for an S3 repository.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct S3 {
+    /// The region that requests are signed for; by default [`Bucket::region`].
+    pub region: Option<String>,
+    /// Where requests name the bucket; by default [`Bucket::uri_style`].
+    pub uri_style: Option<UriStyle>,
+    /// The CA certificates that the endpoint is verified with, instead of the host's trust store.
+    pub ca_file: Option<CaFile>,
+    /// The source of the credentials.
+    pub credentials: S3Credentials,
+}
+
+/// A file of CA certificates on the control machine.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct CaFile {
+    /// Its path.
+    pub path: PathBuf,
+    /// Its certificates in PEM format; `None` if the file was not read, as for the inventory of an earlier generation.
+    pub certificates: Option<String>,
+}
+
+words! {
+    /// Where an S3 request names the bucket.
+    #[derive(Debug, Clone, Copy, PartialEq, Eq)]
+    pub enum UriStyle {
+        /// In the host name: `https://BUCKET.ENDPOINT/`.
+        Host = "host",
+        /// In the path: `https://ENDPOINT/BUCKET/`.
+        Path = "path",
+    }
+}
+
+words! {
+    /// The source of the S3 credentials.
+    #[derive(Debug, Clone, Copy, PartialEq, Eq)]
+    pub enum S3Credentials {
+        /// The access key in the secret `backup_login`.
+        Key = "key",
+        /// The IAM role of the EC2 instance.
+        Instance = "instance",
+    }
 }
 
 /// Where backups go.
@@ -113,20 +200,34 @@ impl Bucket {
         whole.then(|| Self { endpoint: endpoint.to_owned(), port, name: name.to_owned(), path })
     }
 
-    /// Returns the region that requests are signed for: the services with several have it in their names, as in `s3.eu-central-1.amazonaws.com`.
+    /// Returns the region that the endpoint's name contains, as in `s3.eu-central-1.amazonaws.com`, or else `us-east-1`.
     pub fn region(&self) -> &str {
-        let parts: Vec<&str> = self.endpoint.split('.').collect();
-        match parts.as_slice() {
+        let amazon = [".amazonaws.com", ".amazonaws.com.cn"].iter().find_map(|end| self.endpoint.strip_suffix(end));
+        if let Some(labels) = amazon {
+            // Older endpoints join the service and the region with a hyphen: `s3-eu-west-1`, `s3-fips-us-gov-west-1`.
+            let mut labels =
+                labels.rsplit('.').map(|label| label.trim_start_matches("s3-").trim_start_matches("fips-"));
+            return labels.find(|label| is_amazon_region(label)).unwrap_or(DEFAULT_REGION);
+        }
+        let labels: Vec<&str> = self.endpoint.split('.').collect();
+        match labels.as_slice() {
             ["s3", "dualstack", region, _, _] => region,
             ["s3", region, _, _, ..] if !region.starts_with(|c: char| c.is_ascii_digit()) => region,
-            _ => "us-east-1",
+            _ => DEFAULT_REGION,
         }
     }
 
-    /// Returns whether requests name the bucket before the service's host, as Amazon wants it, and not in the path.
-    pub fn is_virtual_hosted(&self) -> bool {
-        self.endpoint.ends_with(".amazonaws.com") && !self.name.contains('.')
+    /// Returns the URI style for the endpoint. Amazon recommends the host style; the path style needs no DNS record for the bucket.
+    pub fn uri_style(&self) -> UriStyle {
+        let is_amazon = self.endpoint.ends_with(".amazonaws.com");
+        if is_amazon && !self.name.contains('.') { UriStyle::Host } else { UriStyle::Path }
     }
+}
+
+/// Returns whether a DNS label has the form of `eu-central-1` or `us-gov-west-1`.
+fn is_amazon_region(label: &str) -> bool {
+    let parts: Vec<&str> = label.split('-').collect();
+    matches!(parts.as_slice(), [area, _, .., number] if area.len() == 2 && number.parse::<u8>().is_ok())
 }
 
 #[cfg(test)]
@@ -155,6 +256,25 @@ mod tests {
             "ssh://pg@nas.example/a",
         ] {
             assert_eq!(Server::read(text), None, "{text}");
+        }
+    }
+
+    #[test]
+    fn the_region_is_found_in_every_form_of_an_amazon_endpoint() {
+        for (endpoint, region) in [
+            ("s3.amazonaws.com", "us-east-1"),
+            ("s3-external-1.amazonaws.com", "us-east-1"),
+            ("s3-eu-west-1.amazonaws.com", "eu-west-1"),
+            ("s3-fips.us-east-2.amazonaws.com", "us-east-2"),
+            ("s3-fips.dualstack.us-gov-west-1.amazonaws.com", "us-gov-west-1"),
+            ("s3-fips-us-gov-west-1.amazonaws.com", "us-gov-west-1"),
+            ("bucket.vpce-1a2b3c4d-5e6f.s3.ap-northeast-1.vpce.amazonaws.com", "ap-northeast-1"),
+            ("s3.cn-north-1.amazonaws.com.cn", "cn-north-1"),
+            ("s3.dualstack.cn-northwest-1.amazonaws.com.cn", "cn-northwest-1"),
+            // Existing clusters may depend on this guess, so only `backup.s3.region` changes it.
+            ("s3.corp.co.jp", "corp"),
+        ] {
+            assert_eq!(Bucket::read(&format!("s3://{endpoint}/pg")).unwrap().region(), region, "{endpoint}");
         }
     }
 

@@ -25,7 +25,7 @@ mod version;
 mod vocabulary;
 
 pub use artifacts::{Artifacts, Pin, PinKind, Pinned, PinnedFile, Via};
-pub use backup::{Backup, Bucket, Repository, Server};
+pub use backup::{Backup, Bucket, CaFile, ReplicaSource, Repository, S3, S3Credentials, Server, UriStyle};
 pub use component::{ComponentName, Daemon};
 pub use digest::{hex, read_sha256sum, sha256};
 pub use endpoint::{Endpoint, OwnRoles, POSTGRESQL_SOCKET_FOLDER};

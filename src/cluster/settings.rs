@@ -94,6 +94,11 @@ impl Cluster {
         if self.server_certificate.is_some() && own.server_certificate.is_some() {
             self.server_certificate.clone_from(&own.server_certificate);
         }
+        if let Some(file) = self.backup.as_mut().and_then(|backup| backup.s3.ca_file.as_mut())
+            && let Some(own) = own.backup.as_ref().and_then(|backup| backup.s3.ca_file.as_ref())
+        {
+            file.clone_from(own);
+        }
         self
     }
 

@@ -109,7 +109,8 @@ fn parse_at(
     }
     let (warnings, errors): (Vec<_>, Vec<_>) = problems.into_iter().partition(|problem| problem.is_warning);
     match cluster {
-        Some(cluster) if errors.is_empty() => {
+        Some(mut cluster) if errors.is_empty() => {
+            rules::read_ca_file(&mut cluster, look);
             let cluster = cluster.showing(root.and_then(|root| rules::chain(&root, look).ok()?));
             Ok((cluster, Diagnostics::new(shown, text, warnings)))
         }

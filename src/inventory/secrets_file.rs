@@ -10,7 +10,7 @@ use super::schema::closest;
 use super::secret_error::SecretError;
 use super::secrets_edit::quoted_secret_key;
 use super::tree::{self, Anchors, Node, Span, show};
-use crate::cluster::{Cluster, Repository, Secret, SecretName, SecretSource, Secrets};
+use crate::cluster::{Cluster, Repository, S3Credentials, Secret, SecretName, SecretSource, Secrets};
 use crate::message::{Message, Phrase, msg, phrase};
 
 /// The text of a new secrets file with 256 random bits for each name. Write it with mode 0600.
@@ -63,6 +63,7 @@ pub(super) fn sources(cluster: &Cluster) -> Vec<(SecretName, &SecretSource)> {
     // What backups are encrypted with is needed where there are any.
     let of_backup = cluster.backup.iter().flat_map(|backup| match backup.repository {
         Repository::Folder(_) => vec![SecretName::Backup],
+        Repository::Bucket(_) if backup.s3.credentials == S3Credentials::Instance => vec![SecretName::Backup],
         Repository::Bucket(_) => vec![SecretName::Backup, SecretName::BackupLogin],
         Repository::Server(_) => vec![SecretName::Backup, SecretName::BackupKey],
     });

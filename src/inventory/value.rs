@@ -9,9 +9,9 @@ use std::rc::Rc;
 use super::parameter::Parameter;
 use super::tree::Span;
 use crate::cluster::{
-    Arch, ClusterName, Daemon, Durability, FirewallMode, HbaRule, Identifier, InstallMethod, Interface, Namespace,
-    NodeName, ObjectName, PackageSource, ParameterValue, PinKind, Preset, ReplicaBalance, Repository, SlotType, Sudo,
-    Tls, Version, Via, Watchdog,
+    Arch, CaFile, ClusterName, Daemon, Durability, FirewallMode, HbaRule, Identifier, InstallMethod, Interface,
+    Namespace, NodeName, ObjectName, PackageSource, ParameterValue, PinKind, Preset, ReplicaBalance, ReplicaSource,
+    Repository, S3Credentials, SlotType, Sudo, Tls, UriStyle, Version, Via, Watchdog,
 };
 use crate::message::Message;
 
@@ -114,6 +114,7 @@ macro_rules! single {
 }
 
 single!(bool, i64, String, PathBuf, Repository, Ipv4Addr, Version, Result<HbaRule, Message>);
+single!(ReplicaSource, S3Credentials, UriStyle);
 single!(ClusterName, Identifier, Interface, Namespace, NodeName, ObjectName);
 single!(
     Arch,
@@ -148,6 +149,12 @@ numbers!(u8, u16, u32, u64);
 impl Take for HbaRule {
     fn take(value: Option<&Value>) -> Option<Self> {
         Result::<Self, Message>::take(value)?.ok()
+    }
+}
+
+impl Take for CaFile {
+    fn take(value: Option<&Value>) -> Option<Self> {
+        Some(Self { path: PathBuf::take(value)?, certificates: None })
     }
 }
 

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeSet;
 
-use quorate::cluster::{Backup, NodeName, Repository, Secret, SecretName};
+use quorate::cluster::{NodeName, Repository, Secret, SecretName};
 use quorate::health::{ClusterState, Database, Voters};
 use quorate::plan::Operation;
 
@@ -265,7 +265,7 @@ fn a_member_on_an_older_disk_is_taken_out_first() {
 #[test]
 fn a_node_sends_its_wal_before_it_leaves() {
     let repository = Repository::Folder("/mnt/backup".into());
-    let backup = Backup { repository, keep: 14 * 86_400, at: "01:30".to_owned(), host_key: None };
+    let backup = crate::common::backup(repository);
     let bench = changed(|cluster| cluster.backup = Some(backup));
     let world = Bench::installed();
     bench.operate(&world, &Operation::Remove(names(&["db03"]))).outcome.unwrap();

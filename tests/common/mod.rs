@@ -8,7 +8,8 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use quorate::cluster::{
-    Arch, Cluster, Facts, Interface, Node, NodeName, Os, OsFamily, Secret, SecretName, Secrets, Ssh, Version,
+    Arch, Backup, Cluster, Facts, Interface, Node, NodeName, Os, OsFamily, Repository, Secret, SecretName, Secrets,
+    Ssh, Version,
 };
 use quorate::inventory;
 
@@ -24,6 +25,18 @@ pub(crate) fn cluster(nodes: u8) -> Cluster {
     let node = |n| format!("  - {{name: db0{n}, address: 192.168.13.{}}}\n", address(n));
     let nodes: String = (1..=nodes).map(node).collect();
     let text = format!("cluster: ha\nnodes:\n{nodes}vip: 192.168.13.48\n");
+    inventory::parse(&text, Path::new("/nowhere/ha.yml")).unwrap()
+}
+
+/// The `backup` section with default settings for a repository.
+pub(crate) fn backup(repository: Repository) -> Backup {
+    Backup { repository, ..with_backup("repository: /mnt/backup").backup.unwrap() }
+}
+
+/// The smallest cluster with these keys in its `backup` section.
+pub(crate) fn with_backup(keys: &str) -> Cluster {
+    let nodes = (1..=3).map(|n| format!("{{name: db0{n}, address: 192.168.13.{}}}", address(n))).collect::<Vec<_>>();
+    let text = format!("cluster: ha\nnodes: [{}]\nvip: 192.168.13.48\nbackup: {{{keys}}}\n", nodes.join(", "));
     inventory::parse(&text, Path::new("/nowhere/ha.yml")).unwrap()
 }
 

@@ -214,6 +214,7 @@ fn backup(id: &str) -> Option<(Look, Promise)> {
     let (path, line) = match id {
         "backup.settings" => ("/etc/pgbackrest/pgbackrest.conf", "[global]\n"),
         "backup.key" => ("/etc/pgbackrest/sftp.key", "-----END"),
+        "backup.ca" => ("/etc/pgbackrest/s3-ca.crt", "-----END"),
         "patroni.fetch_wal" => ("/etc/patroni/fetch-wal", "set -u\n"),
         "backup.program" => ("/usr/local/sbin/quorate-backup", "set -u\n"),
         "backup.restore" => ("/usr/local/sbin/quorate-restore", "set -u\n"),
@@ -224,7 +225,12 @@ fn backup(id: &str) -> Option<(Look, Promise)> {
     let mut cluster = common::cluster(3);
     let server = Server::read("sftp://pg@nas.example/backup").unwrap();
     let (repository, host_key) = (Repository::Server(server), Some("ssh-ed25519 AAAA".to_owned()));
-    cluster.backup = Some(Backup { repository, keep: 14 * 86_400, at: "01:30".to_owned(), host_key });
+    cluster.backup = Some(Backup { host_key, ..common::backup(repository) });
+    if id == "backup.ca" {
+        cluster = common::with_backup("repository: 's3://s3.example/pg', s3: {ca_file: ca.crt, credentials: instance}");
+        let file = cluster.backup.as_mut()?.s3.ca_file.as_mut()?;
+        file.certificates = Some("-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n".to_owned());
+    }
     let of_pgbackrest = ["db01", "db02", "db03"].map(|node| format!("{node}/pgbackrest/write")).to_vec();
     let writes = if id.starts_with("patroni.") { each("patroni", "write") } else { of_pgbackrest };
     Some((differing(Look::of(cluster), path, line, "# live\n"), Promise::Does(writes, Impact::None)))

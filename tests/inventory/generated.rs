@@ -98,6 +98,9 @@ fn with(path: &str, value: &str) -> String {
         }
         ["artifacts", "proxy_login", key] => with("artifacts.proxy_login", &format!("{{{key}: {value}}}")),
         ["backup", "repository", key] => with("backup.repository", &format!("{{{key}: {value}}}")),
+        ["backup", "s3", key] => {
+            format!("{head}{}{vip}backup: {{repository: 's3://s3.example/pg', s3: {{{key}: {value}}}}}\n", nodes(""))
+        }
         ["backup", key] if *key != "repository" => {
             format!("{head}{}{vip}backup: {{repository: /srv/backups, {key}: {value}}}\n", nodes(""))
         }
@@ -141,6 +144,9 @@ fn without(path: &str) -> String {
     }
     if path.starts_with("postgresql.slots[]") {
         return with("postgresql.slots[].name", "cdc").replace("name: cdc, ", "");
+    }
+    if path.starts_with("backup.s3.") {
+        return with("backup.repository", "'s3://s3.example/pg'");
     }
     if path.starts_with("backup.") {
         return with("backup.repository", "/srv/backups");

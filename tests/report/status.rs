@@ -2,7 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "a fixture that does not fit has failed")]
 
-use quorate::cluster::{Backup, Durability, NodeName, Repository};
+use quorate::cluster::{Durability, NodeName, Repository};
 use quorate::health::{Level, Probes, Silence, Status};
 use quorate::message::{Language, Message, msg};
 use quorate::report::{Style, changes, nagios, page, prometheus, status};
@@ -78,7 +78,7 @@ fn cases() -> Vec<(&'static str, Lab, Vec<&'static str>)> {
 fn backups_are_on_the_screen_and_what_is_wrong_with_them() {
     let mut lab = healthy();
     let repository = Repository::Folder("/mnt/backup".into());
-    lab.cluster.backup = Some(Backup { repository, keep: 14 * 86_400, at: "01:30".to_owned(), host_key: None });
+    lab.cluster.backup = Some(crate::common::backup(repository));
     for (rows, shown, found) in [
         ("backup|full|7200|a", "\nbackup  the last backup is 2 h old\n", None),
         ("backup|full|200000|a", "\nbackup  the last backup is 2 d old\n", Some("backup.last")),

@@ -3,7 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "a fixture that does not fit has failed")]
 
 use quorate::backup::BackupSet;
-use quorate::cluster::{Backup, Repository};
+use quorate::cluster::Repository;
 use quorate::component::{Ends, finding_kind};
 use quorate::health::{Finding, Level};
 use quorate::message::Language;
@@ -16,7 +16,7 @@ use super::findings::{LEADER, Lab, SYNC};
 fn warnings(answers: &[(&str, &str)]) -> Vec<Finding> {
     let mut lab = Lab::healthy().set_on_all("/postgresql", &json!(null)).set_on_all("/sql", &json!(null));
     let repository = Repository::Folder("/mnt/backup".into());
-    lab.cluster.backup = Some(Backup { repository, keep: 14 * 86_400, at: "01:30".to_owned(), host_key: None });
+    lab.cluster.backup = Some(crate::common::backup(repository));
     for (node, rows) in answers {
         let row = |row: &str| json!(["backup"].into_iter().chain(row.split('|')).collect::<Vec<_>>()).to_string();
         lab = lab.set(node, "/backups", json!({"ok": rows.lines().map(row).collect::<Vec<_>>().join("\n")}));

@@ -1,6 +1,7 @@
 //! What a change of the backups costs: nothing, all of it is read when the next one begins.
 
-use super::{CONFIGURATION, KEY, PROGRAM, RESTORE, SERVICE, TIMER};
+use super::configuration::{CA_FILE, KEY};
+use super::{CONFIGURATION, PROGRAM, RESTORE, SERVICE, TIMER};
 use crate::component::rules::Cost::Write;
 use crate::component::rules::Place::File;
 use crate::component::rules::{NOTHING, Rule, rule};
@@ -9,6 +10,7 @@ use crate::component::rules::{NOTHING, Rule, rule};
 pub(super) const RULES: &[Rule] = &[
     rule("backup.settings", File(CONFIGURATION), &[], Write, NOTHING),
     rule("backup.key", File(KEY), &[], Write, NOTHING),
+    rule("backup.ca", File(CA_FILE), &[], Write, NOTHING),
     rule("backup.program", File(PROGRAM), &[], Write, NOTHING),
     rule("backup.restore", File(RESTORE), &[], Write, NOTHING),
     rule("backup.service", File(SERVICE), &[], Write, NOTHING),

@@ -17,10 +17,15 @@ pub(in crate::inventory) fn chain(root: &Value, look: Look) -> Result<Option<Str
     let Some(path) = read::<PathBuf>(Some(root), KEY) else { return Ok(None) };
     // Of an earlier inventory no file is read: it only says that there was one.
     let Some(text) = look(&path)? else { return Ok(Some(String::new())) };
+    certificates(&text).map(Some)
+}
+
+/// Returns the certificates in a PEM text. Everything else, such as a private key, is left out.
+pub(super) fn certificates(text: &str) -> Result<String, Message> {
     let bodies = text.split(BEGIN).skip(1).filter_map(|rest| Some(rest.split_once(END)?.0));
     let lines = bodies.flat_map(|body| [BEGIN].into_iter().chain(body.split_whitespace()).chain([END]));
     let chain: String = lines.flat_map(|line| [line, "\n"]).collect();
-    if chain.is_empty() { Err(msg!("the file contains no certificate")) } else { Ok(Some(chain)) }
+    if chain.is_empty() { Err(msg!("the file contains no certificate")) } else { Ok(chain) }
 }
 
 pub(super) fn check(context: &mut Context<'_>) {

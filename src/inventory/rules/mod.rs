@@ -5,6 +5,7 @@
 
 mod archive;
 mod artifacts;
+mod bucket;
 mod certificate;
 mod components;
 mod databases;
@@ -23,6 +24,7 @@ mod versions;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
+pub(super) use bucket::read_ca_file;
 pub(super) use certificate::chain;
 pub(super) use parameter_table::is_parameter;
 pub(super) use parameter_value::plain;
@@ -60,6 +62,7 @@ pub(super) fn check(root: &Value, cluster: &Cluster, refused: &BTreeSet<String>,
         versions::check,
         parameters::check,
         archive::check,
+        bucket::check,
         hba::check,
         databases::check,
         slots::check,

@@ -299,31 +299,3 @@ keys!(Timings {
         "The interval between keepalived's VRRP advertisements. The VIP moves to another node after about three missed advertisements.",
     ),
 });
-
-keys!(Backup {
-    repository: required(
-        Kind::Text(Word::Repository),
-        "/mnt/backup",
-        phrase!(
-            "The backup repository stores the backups and the WAL archive. It is a network share that every node has mounted and that `postgres` can write to, an S3-compatible bucket (`s3://ENDPOINT/BUCKET/PATH`), or a directory on an SFTP server (`sftp://USER@HOST/PATH`)."
-        ),
-    ),
-    keep: optional(
-        Kind::Seconds(DAY, 3650 * DAY),
-        "14d",
-        "30d",
-        "The retention period of backups, in whole days. The cluster can be restored to any point in time within this period. Older backups and their WAL are deleted.",
-    ),
-    at: optional(
-        Kind::Text(Word::TimeOfDay),
-        "01:30",
-        "22:00",
-        "The start time of the daily backup, in the local time of the hosts. The first backup of each week is a full backup.",
-    ),
-    host_key: optional(
-        Kind::Text(Word::HostKey),
-        "(none)",
-        "ecdsa-sha2-nistp256 AAAAE2VjZHNhLXNoYTItbmlzdHAyNTYAAAAIbmlzdHAyNTYAAABBBGnLziIdy/tkbvo5M2RacndzOhsIvw85dikUnQFQfK80MA0aIHm+vjhWutGaOD09p15xwg1oc4tJ/9SMBTkGrNE=",
-        "The public host key of the SFTP server, as `TYPE KEY`. The nodes reject a server with any other key. `ssh-keyscan -t ecdsa HOST` prints the key. Use the `ed25519` key only if the server has no ECDSA key.",
-    ),
-});

@@ -2,6 +2,7 @@
 
 mod advice;
 mod artifacts;
+mod backup;
 mod components;
 mod document;
 mod fields;

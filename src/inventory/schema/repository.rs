@@ -34,3 +34,12 @@ pub(super) fn repository(text: &str) -> Result<Repository, Refusal> {
     )?;
     Ok(Repository::Folder(text.into()))
 }
+
+pub(super) fn region(text: &str) -> Result<(), Refusal> {
+    let is_word = text.chars().all(|c| c.is_ascii_alphanumeric() || matches!(c, '-' | '_'));
+    if is_word && text.starts_with(|c: char| c.is_ascii_alphanumeric()) && text.len() <= 63 {
+        return Ok(());
+    }
+    let help = msg!("Write the region as your storage provider names it, such as `eu-central-1`.");
+    refuse(Code::NAME, msg!("expected a region name of letters, digits, `-` and `_`"), help)
+}

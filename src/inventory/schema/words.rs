@@ -6,7 +6,7 @@ use std::rc::Rc;
 use super::login::{host, host_key, user};
 use super::network::{address, domain, network};
 use super::protection::protection;
-use super::repository::repository;
+use super::repository::{region, repository};
 use crate::cluster::{ClusterName, Identifier, Interface, InvalidName, Namespace, NodeName, ObjectName, Version};
 use crate::inventory::diagnostic::Code;
 use crate::inventory::hba;
@@ -52,6 +52,8 @@ pub(in crate::inventory) enum Word {
     DataDir,
     /// Where backups go: a folder of another machine, as the hosts see it, a bucket, or a folder of an SFTP server.
     Repository,
+    /// The region of an S3 service.
+    Region,
     /// An hour and a minute.
     TimeOfDay,
     /// An http or https address.
@@ -100,6 +102,7 @@ impl Word {
             Self::Path | Self::SshPath => msg!("a path"),
             Self::DataDir => msg!("an absolute directory path"),
             Self::Repository => msg!("a backup repository"),
+            Self::Region => msg!("a region name"),
             Self::TimeOfDay => msg!("a time of day"),
             Self::Url => msg!("an HTTP or HTTPS URL"),
             Self::Proxy => msg!("a proxy URL"),
@@ -114,7 +117,7 @@ impl Word {
     /// The regular expression for editors; the reader itself is stricter in places.
     pub(super) fn pattern(self) -> Option<&'static str> {
         Some(match self {
-            Self::Cluster | Self::Namespace => "^[A-Za-z0-9][A-Za-z0-9_-]{0,62}$",
+            Self::Cluster | Self::Namespace | Self::Region => "^[A-Za-z0-9][A-Za-z0-9_-]{0,62}$",
             Self::Node => "^[A-Za-z0-9][A-Za-z0-9_.-]{0,62}$",
             Self::Identifier => "^[a-z_][a-z0-9_$]{0,62}$",
             Self::Object => "^.{1,63}$",
@@ -209,6 +212,7 @@ impl Word {
             Self::Network => network(text),
             Self::Domain => domain(text),
             Self::Variable => variable(text),
+            Self::Region => region(text),
             Self::Protection => protection(text),
             _ => Ok(()),
         }
