@@ -1,7 +1,7 @@
 //! Reads the output of the backup and restore scripts on the hosts.
 //!
 //! When [`TOKENS`] is set, a script appends a token and its values to each message: `TEXT<tab>@TOKEN<tab>@VALUE…`. A line without a known
-//! token is shown as it is. It comes from another program, from the script of another release, or from a user's template.
+//! token is shown as it is. It comes from another program, or from the script of another release.
 
 use super::texts;
 use crate::message::Message;
@@ -71,49 +71,36 @@ mod tests {
     use crate::host::Output;
     use crate::message::{Language, Message};
 
-    const SCRIPTS: [&str; 2] = [
-        include_str!("../../templates/pgbackrest/quorate-backup"),
-        include_str!("../../templates/pgbackrest/quorate-restore"),
-    ];
+    /// Prints every message of the node program, with distinct values.
+    const PRINT_TEXTS: &str = r#"
+import re
+from quorate_node.backup import texts
+for token, text in texts.TEXTS.items():
+    print(texts.line(token, *range(11, 11 + len(set(re.findall(r"{([0-9])}", text))))))
+"#;
 
     fn failed(errors: &str) -> BackupError {
         let output = Output { code: 1, stdout: Vec::new(), stderr: errors.into(), began: SystemTime::now() };
         BackupError::Script(Box::new(ScriptFailure::new(Task::Backup, &NodeName::new("db01").unwrap(), &output)))
     }
 
-    /// Runs every `say` and `fail` of a script that has a token, and returns their output.
-    fn messages(script: &str, tokens: &str) -> String {
-        let say = script.split_inclusive("\n}\n").find_map(|part| part.get(part.find("say() {")?..)).unwrap();
-        let variables = "place=/mnt data=/pg/data new=/new former=/former kind=full lacks=01 segment=02 archived=03 replayed=noon said='[1] x' \
-            needed=5000 free=2048 one=shop timeline=4 lsn=bad moment=noon last=5.history; set -- 06";
-        let mut program = format!("{say}{variables}\n");
-        for line in script.lines().filter(|line| !line.trim_start().starts_with('#')) {
-            let Some((_, call)) = line.split_once("fail \"").or_else(|| line.split_once("say \"")) else { continue };
-            let call =
-                [" ;;", "; }", " >&2", "' HUP INT TERM"].iter().fold(call, |call, end| call.trim_end_matches(end));
-            if call.contains("\" ") && !call.starts_with("pgbackrest: ") {
-                program.extend(["say \"", call, "\n"]);
-            }
-        }
-        let output = Command::new("sh").args(["-euc", &program]).env(TOKENS, tokens).output().unwrap();
+    fn messages(tokens: &str) -> String {
+        let mut python = Command::new("python3");
+        python.args(["-B", "-c", PRINT_TEXTS]).current_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/node"));
+        let output = python.env(TOKENS, tokens).output().unwrap();
         assert!(output.status.success(), "{output:?}");
         String::from_utf8(output.stdout).unwrap()
     }
 
     #[test]
-    fn every_token_has_the_same_text_in_the_script_and_in_quorate() {
-        for script in SCRIPTS {
-            let (with_tokens, plain) = (messages(script, "1"), messages(script, ""));
-            assert!(plain.lines().count() > 20, "{plain}");
-            assert_eq!(
-                lines(&with_tokens).map(|line| line.text).collect::<Vec<_>>(),
-                plain.lines().collect::<Vec<_>>()
-            );
-            for line in lines(&with_tokens) {
-                let (message, hint) = texts::of(&line.fields).unwrap_or_else(|| panic!("{:?}", line.fields));
-                assert_ne!(message.translate(Language::Japanese), message.english());
-                assert_eq!(Message::join([message, hint], &Message::verbatim(". ")).english(), line.text);
-            }
+    fn every_token_has_the_same_text_in_the_node_program_and_in_quorate() {
+        let (with_tokens, plain) = (messages("1"), messages(""));
+        assert!(plain.lines().count() > 40, "{plain}");
+        assert_eq!(lines(&with_tokens).map(|line| line.text).collect::<Vec<_>>(), plain.lines().collect::<Vec<_>>());
+        for line in lines(&with_tokens) {
+            let (message, hint) = texts::of(&line.fields).unwrap_or_else(|| panic!("{:?}", line.fields));
+            assert_ne!(message.translate(Language::Japanese), message.english());
+            assert_eq!(Message::join([message, hint], &Message::verbatim(". ")).english(), line.text);
         }
     }
 

@@ -1,4 +1,4 @@
-//! The translatable form of the messages of `templates/pgbackrest/quorate-backup` and `quorate-restore`.
+//! The translatable form of the messages of `node/quorate_node/backup/texts.py`.
 
 use crate::message::{Message, msg};
 
@@ -14,6 +14,7 @@ fn notice(fields: &[&str]) -> Option<Message> {
         ["readable"] => msg!("the backup repository is readable"),
         ["archive_complete"] => msg!("all WAL since the last backup is in the archive"),
         ["archive_gap", segment] => msg!("WAL file {segment} is missing from the archive, so a new backup is taken"),
+        ["archive_repaired", count] => msg!("missing WAL files that were archived from pg_wal: {count}"),
         ["backup_done", kind] => msg!("backup completed (type {kind})"),
         ["incomplete", segment, newest] => msg!(
             "warning: the archive extends to WAL segment {newest}, but the segment after {segment} is missing; the restored copy contains no changes after {segment}"
@@ -42,7 +43,7 @@ fn backup_failure(fields: &[&str]) -> Option<(Message, Message)> {
         ),
         ["untrusted_certificate", endpoint, reason] => (
             msg!("the host does not trust the certificate of {endpoint} ({reason})"),
-            msg!("If your own CA signed the certificate, add that CA to the trust store of every host."),
+            msg!("If your own CA signed the certificate, set `backup.s3.ca_file` to the certificate of that CA."),
         ),
         ["sftp_login", server, user] => (
             msg!("SFTP server {server} rejected the public key for user {user}"),

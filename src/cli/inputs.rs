@@ -68,6 +68,11 @@ impl Context {
         if let Some(directory) = &self.templates {
             read_directory(directory, directory, &mut overrides)?;
         }
+        for name in Templates::RETIRED.into_iter().filter(|name| overrides.contains_key(*name)) {
+            self.warning(msg!(
+                "the custom template {name} is ignored, because this program is no longer a template; delete the file"
+            ));
+        }
         Templates::with_overrides(&overrides).map_err(|error| Failure {
             detail: error.report().map(Message::verbatim),
             ..Failure::usage(error.headline(), TemplateError::HINT.to_message())

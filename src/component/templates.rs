@@ -153,6 +153,9 @@ struct Loaded {
 }
 
 impl Templates {
+    /// Templates of earlier releases whose files are part of quorate's own code. An override of one has no effect.
+    pub const RETIRED: [&'static str; 2] = ["pgbackrest/quorate-backup", "pgbackrest/quorate-restore"];
+
     /// The names of all templates: their paths below a templates folder.
     pub fn names() -> impl Iterator<Item = &'static str> {
         all().into_iter().map(|(name, _)| name)
@@ -176,7 +179,8 @@ impl Templates {
     /// # Errors
     /// [`TemplateError::Unknown`] for a name that no file is made from, [`TemplateError::Engine`] for a syntax error.
     pub fn with_overrides(overrides: &BTreeMap<String, String>) -> Result<Self, TemplateError> {
-        if let Some(name) = overrides.keys().find(|name| Self::embedded_text(name).is_none()) {
+        let effective = || overrides.keys().filter(|name| !Self::RETIRED.contains(&name.as_str()));
+        if let Some(name) = effective().find(|name| Self::embedded_text(name).is_none()) {
             let known = Self::names().map(str::to_owned).collect();
             return Err(TemplateError::Unknown { name: name.clone(), known });
         }
@@ -200,7 +204,7 @@ impl Templates {
                 })?;
             }
         }
-        Ok(Self(Arc::new(Loaded { engines, asked, has_overrides: !overrides.is_empty() })))
+        Ok(Self(Arc::new(Loaded { engines, asked, has_overrides: effective().next().is_some() })))
     }
 
     /// Returns whether any built-in template is replaced.

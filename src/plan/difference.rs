@@ -194,7 +194,8 @@ fn difference(
     let there = sum.is_some() || node.entries.contains_key(&file.path);
     // A file that is as wanted was not read; its text is the wanted one.
     let live = if same { Some(file.content.expose()) } else { live };
-    let (old, new) = masking::masked(live, file.content.expose(), secrets);
+    let abridged = |text| crate::component::pgbackrest::abridged(&file.path, text);
+    let (old, new) = masking::masked(live.map(abridged).as_deref(), &abridged(file.content.expose()), secrets);
     let lines = TextDiff::from_lines(old.as_deref().unwrap_or(""), &new);
     let count = |tag| lines.iter_all_changes().filter(|change| change.tag() == tag).count();
     let attributes = node.entries.get(&file.path).and_then(|entry| {

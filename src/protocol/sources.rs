@@ -43,10 +43,21 @@ macro_rules! package {
 
 /// The modules for backups and WAL archiving. They run in a process of their own, so they are not sent with [`MODULES`].
 pub const BACKUP_MODULES: &[(&str, &str)] = package!("quorate_node.backup" in "quorate_node/backup":
+    "check",
+    "gaps",
+    "main",
     "pgbackrest",
+    "push",
+    "records",
+    "repository",
+    "rescue",
+    "schedule",
     "site",
+    "spool",
     "sql",
+    "take",
     "texts",
+    "unarchived",
     "wal",
 );
 

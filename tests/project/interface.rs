@@ -102,7 +102,8 @@ fn keys(prefix: &str, schema: &Value, names: &mut Vec<String>) {
 fn no_recorded_name_is_renamed_or_removed() {
     let mut names = [commands(), exit_codes(), findings(), json_fields()].concat();
     names.extend(quorate::inventory::Code::ALL.iter().map(|code| format!("code {code}")));
-    names.extend(quorate::component::Templates::names().map(|name| format!("template {name}")));
+    let templates = quorate::component::Templates::names().chain(quorate::component::Templates::RETIRED);
+    names.extend(templates.map(|name| format!("template {name}")));
     names.extend(quorate::plan::Verb::WORDS.iter().map(|word| format!("verb {word}")));
     names.extend(quorate::plan::Impact::WORDS.iter().map(|word| format!("impact {word}")));
     keys("", &serde_json::from_str(include_str!("../../schema/quorate.schema.json")).unwrap(), &mut names);

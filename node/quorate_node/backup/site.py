@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import re
 
 CONFIGURATION = "/etc/pgbackrest/pgbackrest.conf"
 PATRONI_CONFIGURATION = "/etc/patroni/patroni.yml"
@@ -33,6 +32,13 @@ class Site:
         is_directory = self.options.get("repo1-type", "posix") in ("posix", "cifs")
         return f"{self.options.get('repo1-path', STATE)}/quorate-{self.stanza}" if is_directory else None
 
+    def is_mounted(self) -> bool:
+        """Returns False if the repository is a directory without its marker. This call hangs if the file server does."""
+        try:
+            return self.mount_marker is None or os.path.getsize(self.mount_marker) > 0
+        except OSError:
+            return False
+
     def program(self, name: str) -> str:
         """Returns the path of one of PostgreSQL's programs."""
         return os.path.join(self.bin_dir, name)
@@ -54,6 +60,9 @@ def read_sections(path: str) -> dict[str, dict[str, str]]:
 
 def configured_bin_dir() -> str:
     """Returns the directory of PostgreSQL's programs from Patroni's configuration file."""
+    # archive_command imports this module for every segment, and must not pay for `re`.
+    import re
+
     with open(PATRONI_CONFIGURATION, encoding="utf-8") as file:
         match = re.search(r"""^ *bin_dir: *['"]?(/[^'"\n]*?)['"]? *$""", file.read(), re.MULTILINE)
     if not match:

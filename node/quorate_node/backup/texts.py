@@ -11,6 +11,7 @@ TEXTS = {
     "readable": "the backup repository is readable",
     "archive_complete": "all WAL since the last backup is in the archive",
     "archive_gap": "WAL file {0} is missing from the archive, so a new backup is taken",
+    "archive_repaired": "missing WAL files that were archived from pg_wal: {0}",
     "backup_done": "backup completed (type {0})",
     "other_cluster": (
         "backup repository {0} contains backups of another cluster that is also named {1}. If the other cluster is still running, or "
@@ -22,8 +23,8 @@ TEXTS = {
         "choose another `backup.repository`."
     ),
     "untrusted_certificate": (
-        "the host does not trust the certificate of {0} ({1}). If your own CA signed the certificate, add that CA to the trust store "
-        "of every host."
+        "the host does not trust the certificate of {0} ({1}). If your own CA signed the certificate, set `backup.s3.ca_file` to the "
+        "certificate of that CA."
     ),
     "sftp_login": (
         "SFTP server {0} rejected the public key for user {1}. Add the output of `quorate backup key` to that user's authorized_keys "

@@ -1,6 +1,11 @@
 # Argument: PostgreSQL's data folder. What a leader has not archived when it hands over, a timer sends later: it is sent now, before that stops for
 # good. Where the timer was stopped already, by a run that died or by somebody, nothing is waited for.
-lacks() { ls "$1"/pg_wal/archive_status/*.ready >/dev/null 2>&1; }
+lacks() {
+    for file in "$1"/pg_wal/archive_status/*.ready "$1".unarchived-wal/[0-9A-F]* /var/lib/pgbackrest/unarchived-wal/[0-9A-F]*; do
+        [ ! -e "$file" ] || return 0
+    done
+    return 1
+}
 systemctl is-active --quiet quorate-backup.timer || exit 0
 # The first start may only wait for the end of one that was under way.
 for _ in 1 2; do

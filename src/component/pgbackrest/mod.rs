@@ -2,9 +2,11 @@
 
 mod configuration;
 mod health;
+mod program;
 mod rules;
 
 pub use health::{CORRUPT, LAST, age_of_last, backup_findings};
+pub use program::abridged;
 
 use crate::cluster::{Cluster, ComponentName};
 use crate::component::desired::{self, Activation, DesiredNode, File, Service};
@@ -35,7 +37,6 @@ pub(super) static COMPONENT: Component = Component {
     health: Some(&Pgbackrest),
     templates: embedded![
         "pgbackrest/pgbackrest.conf",
-        "pgbackrest/quorate-backup",
         "pgbackrest/quorate-backup.service",
         "pgbackrest/quorate-backup.timer",
         "pgbackrest/quorate-restore"
@@ -50,6 +51,11 @@ struct Pgbackrest;
 impl Render for Pgbackrest {
     fn desired(&self, node: &NodeInputs<'_>, templates: &Templates) -> Result<DesiredNode, RenderError> {
         desired(node, templates)
+    }
+
+    fn traces(&self, _: &dyn crate::platform::Platform) -> Vec<desired::Trace> {
+        let names = ["archive-checked.json", "drop-through", "dropped", "spool-origin"];
+        names.map(|name| desired::Trace::File(format!("{STATE}/{name}"))).into()
     }
 }
 
@@ -89,9 +95,10 @@ fn desired(node: &NodeInputs, templates: &Templates) -> Result<DesiredNode, Rend
         let text = templates.render(&format!("pgbackrest/{template}"), &context)?;
         Ok::<_, RenderError>(File { mode, ..parts::file(ComponentName::Pgbackrest, path, text, None, activation) })
     };
+    let program = parts::file(ComponentName::Pgbackrest, PROGRAM, program::text(node, backup), None, Activation::None);
     let mut files = configuration::files(node, backup, templates)?;
     files.extend([
-        file(PROGRAM, "quorate-backup", 0o755, Activation::None)?,
+        File { mode: 0o755, ..program },
         file(RESTORE, "quorate-restore", 0o755, Activation::None)?,
         // systemd reads both anew, and neither has a process of its own.
         file(SERVICE, "quorate-backup.service", 0o644, Activation::None)?,

@@ -1,0 +1,50 @@
+"""The entry point of /usr/local/sbin/quorate-backup. src/component/pgbackrest/program.rs generates that file."""
+
+from __future__ import annotations
+
+import sys
+from importlib import import_module
+
+from .site import Site
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from typing import Callable, TypedDict
+
+    class Settings(TypedDict):
+        """The values that pgbackrest.conf does not have. `Settings` in program.rs has the same fields."""
+
+        node: str
+        bin_dir: str
+        # The repository, as the inventory names it.
+        repository: str
+        # The time of the daily backup, as HH:MM.
+        at: str
+
+
+# The module and the function of each command. A module is compiled only if its command runs.
+COMMANDS = {
+    "due": ("schedule", "run_due"),
+    "incr": ("take", "run_requested"),
+    "full": ("take", "run_requested"),
+    "check": ("check", "run_check"),
+    "pgbackrest-push": ("push", "run_push"),
+}
+
+
+def main(settings: Settings, arguments: list[str]) -> int:
+    """Runs a command and returns the exit code. The command's function receives `arguments`, which begin with the command's name."""
+    if not arguments or arguments[0] not in COMMANDS:
+        print(f"usage: quorate-backup {' | '.join(COMMANDS)}", file=sys.stderr)
+        return 2
+    module, function = COMMANDS[arguments[0]]
+    command: Callable[[Site, Settings, list[str]], int] = getattr(import_module(f"quorate_node.backup.{module}"), function)
+    try:
+        return command(Site(settings["node"], settings["bin_dir"]), settings, arguments)
+    except Exception as error:
+        from .texts import Refusal, line
+
+        if not isinstance(error, (Refusal, OSError)):
+            raise
+        print(line(error.token, *error.values) if isinstance(error, Refusal) else error, file=sys.stderr)
+        return 1

@@ -1,0 +1,95 @@
+"""Prepares the backup repository, and explains pgBackRest's errors."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import time
+import uuid
+
+from . import pgbackrest, sql
+from .texts import Refusal
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from .site import Site
+
+# pgBackRest's exit codes if the stanza belongs to another cluster, and if another command holds its lock.
+FILE_INVALID = 28
+LOCKED = 50
+# The status codes of `pgbackrest info` for a stanza with and without a backup.
+USABLE = (0, 2)
+
+
+class Locked(Exception):
+    """Another pgBackRest command holds the lock."""
+
+
+def run(site: Site, repository: str, *arguments: str, patience: float = float("inf")) -> None:
+    """Runs a pgBackRest command. It waits `patience` seconds for pgBackRest's lock."""
+    deadline = time.monotonic() + patience
+    while True:
+        try:
+            pgbackrest.run(site, *arguments)
+            return
+        except pgbackrest.PgbackrestError as error:
+            if error.code != LOCKED:
+                raise explain(site, repository, error) from None
+        if time.monotonic() >= deadline:
+            raise Locked
+        time.sleep(1)
+
+
+def explain(site: Site, repository: str, error: pgbackrest.PgbackrestError) -> Refusal | OSError:
+    output, options = error.output, site.options
+    if error.code == FILE_INVALID:
+        return Refusal("other_cluster", repository, site.stanza)
+    if "is or was the repo encrypted" in output or "FormatError" in output.partition("unable to load info file")[2]:
+        return Refusal("wrong_passphrase", repository)
+    if "repo1-s3-endpoint" in options and "unable to verify certificate" in output:
+        return Refusal("untrusted_certificate", options["repo1-s3-endpoint"], output.rpartition("] ")[2])
+    if "repo1-sftp-host" in options and "public key authentication failed" in output:
+        return Refusal("sftp_login", options["repo1-sftp-host"], options.get("repo1-sftp-host-user", ""))
+    if "repo1-sftp-host" in options and "repo-sftp-host-fingerprint" in output:
+        return Refusal("sftp_host_key", options["repo1-sftp-host"], options.get("repo1-sftp-host-port", "22"))
+    return error if output else Refusal("killed")
+
+
+def identify(site: Site, known: str | None, may_start_over: bool) -> str:
+    """Returns the marker of a repository in a directory, which it creates in a new one. `known` is the marker at the last backup.
+
+    If the directory is not mounted, the backup would succeed on the local disk, and be lost together with the host.
+    """
+    if site.mount_marker is None:
+        return "-"
+    directory, found = os.path.dirname(site.mount_marker), ""
+    with contextlib.suppress(OSError), open(site.mount_marker, encoding="utf-8", errors="replace") as file:
+        found = file.read().strip()
+    if found:
+        if known not in (None, found) and not may_start_over:
+            raise Refusal("replaced", directory)
+        return found
+    if not os.path.isdir(directory):
+        raise Refusal("no_directory", directory)
+    if os.stat(directory).st_dev in (os.stat("/").st_dev, os.stat(site.data).st_dev):
+        raise Refusal("local_disk", directory)
+    if known is not None and not may_start_over:
+        raise Refusal("emptied", directory)
+    marker, umask = str(uuid.uuid4()), os.umask(0o027)
+    try:
+        with open(site.mount_marker, "w", encoding="utf-8") as file:
+            file.write(f"{marker}\n")
+    except OSError:
+        raise Refusal("not_writable", directory) from None
+    finally:
+        os.umask(umask)
+    return marker
+
+
+def create_stanza(site: Site, repository: str, patience: float) -> None:
+    """Creates the stanza unless it exists. `stanza-create` needs the archive lock, which a busy asynchronous upload rarely releases."""
+    with contextlib.suppress(OSError):
+        info = pgbackrest.info(site)
+        if info.status in USABLE and str(info.system_id) == sql.control_data(site, site.data).get("Database system identifier"):
+            return
+    run(site, repository, "stanza-create", patience=patience)

@@ -1,0 +1,121 @@
+"""The queue of WAL files that wait for the archive: PostgreSQL's `.ready` files, and pgBackRest's asynchronous uploads.
+
+archive_command imports this module for every segment, so it imports nothing that is slow to load.
+"""
+
+from __future__ import annotations
+
+import os
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from .site import Site
+
+SIGKILL = 9
+SEGMENT_NAME_LENGTH = 24
+
+
+def read_text(path: str) -> str:
+    """Returns an empty text for a file that does not exist, or that belongs to a process which has exited."""
+    try:
+        with open(path, "rb") as file:
+            return file.read().decode("utf-8", "replace")
+    except (FileNotFoundError, ProcessLookupError):
+        return ""
+
+
+def write_text(path: str, text: str) -> None:
+    temporary = f"{path}.{os.getpid()}"
+    try:
+        with open(temporary, "w", encoding="utf-8") as file:
+            file.write(text)
+        os.replace(temporary, path)
+    finally:
+        remove(temporary)
+
+
+def remove(path: str) -> None:
+    try:
+        os.unlink(path)
+    except FileNotFoundError:
+        pass
+
+
+def names_in(directory: str) -> list[str]:
+    """Returns the sorted names, or none if the directory does not exist."""
+    try:
+        return sorted(os.listdir(directory))
+    except FileNotFoundError:
+        return []
+
+
+class Postmaster:
+    """The current content of postmaster.pid."""
+
+    def __init__(self, site: Site) -> None:
+        self.path = f"{site.data}/postmaster.pid"
+        lines = [line.strip() for line in read_text(self.path).split("\n")] + [""] * 7
+        self.pid, self.started, self.is_stopping = lines[0], lines[2], lines[7] == "stopping"
+
+    def is_running(self) -> bool:
+        # After a crash of the host, the process ID can belong to another program. In single-user mode it is negative.
+        name, _, fields = read_text(f"/proc/{self.pid.lstrip('-') or 0}/stat").rpartition(") ")
+        return name.endswith(("(postgres", "(postmaster")) and not fields.startswith("Z")
+
+
+def status_path(site: Site, name: str, status: str) -> str:
+    return f"{site.data}/pg_wal/archive_status/{name}.{status}"
+
+
+def ready(site: Site) -> list[str]:
+    """Returns the WAL files that PostgreSQL has not recorded as archived, oldest first."""
+    return [name.removesuffix(".ready") for name in names_in(f"{site.data}/pg_wal/archive_status") if name.endswith(".ready")]
+
+
+def acknowledgements(site: Site) -> str:
+    """Returns the directory in which pgBackRest creates NAME.ok for each file that it has uploaded ahead of PostgreSQL's request."""
+    return f"{site.options.get('spool-path', site.state + '/spool')}/archive/{site.stanza}/out"
+
+
+def uploaders(site: Site) -> list[int]:
+    """Returns the process IDs of this cluster's `pgbackrest archive-push` commands and of their workers."""
+    found = []
+    for pid in filter(str.isdigit, os.listdir("/proc")):
+        try:
+            if read_text(f"/proc/{pid}/comm") != "pgbackrest\n" or os.stat(f"/proc/{pid}").st_uid != os.geteuid():
+                continue
+            arguments = read_text(f"/proc/{pid}/cmdline").split("\0")
+        except OSError:
+            continue
+        is_ours = f"--stanza={site.stanza}" in arguments and f"--config={site.configuration}" in arguments
+        if is_ours and any(argument.partition(":")[0] == "archive-push" for argument in arguments):
+            found.append(int(pid))
+    return found
+
+
+def stop_uploads(site: Site) -> None:
+    """Kills the uploads. They outlive PostgreSQL, and two uploads of one segment would write to the same temporary file."""
+    for pid in uploaders(site):
+        try:
+            os.kill(pid, SIGKILL)
+        except ProcessLookupError:
+            pass
+
+
+def queue_limit(site: Site) -> int | None:
+    """Returns `archive-push-queue-max` in bytes. pgBackRest's units, such as G, GB and GiB, are all powers of 1024."""
+    text = site.options.get("archive-push-queue-max", "").lower().rstrip("ib")
+    number = text.rstrip("kmgtp")
+    return int(number) << 10 * " kmgtp".index(text[len(number) :] or " ") if number.isdigit() else None
+
+
+def dropped_path(site: Site) -> str:
+    """Returns the file that names the newest segment which was dropped because of the queue limit. The health checks read it."""
+    return f"{site.state}/dropped"
+
+
+def forget_dropped(site: Site, complete_from: str) -> None:
+    """Removes the record of dropped WAL if recovery does not need any segment before `complete_from` that is missing."""
+    dropped = read_text(dropped_path(site)).strip()
+    if dropped and dropped < complete_from:
+        remove(dropped_path(site))

@@ -1,0 +1,131 @@
+"""Takes a backup on the leader, and records the result."""
+
+from __future__ import annotations
+
+import contextlib
+import fcntl
+import os
+import signal
+import sys
+
+from . import gaps, pgbackrest, repository, spool, texts
+from .records import Records, role
+from .sql import SqlError
+from .texts import Refusal
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from .main import Settings
+    from .site import Site
+
+SIGNALS = (signal.SIGHUP, signal.SIGINT, signal.SIGTERM)
+# The number of corrupt files that the table records.
+MAX_CORRUPT_FILES = 1000
+
+
+def run_requested(site: Site, settings: Settings, arguments: list[str]) -> int:
+    """`quorate backup now` runs this on every node. Only the leader prints anything."""
+    own = role(site)
+    if own is None or not own.is_leader:
+        return 0
+    if not own.is_archiving:
+        raise Refusal("archiving_off")
+    records = Records(site, settings["repository"])
+    records.create_table()
+    with backup_lock(site, wait=True):
+        record_interruption(records)
+        # After this backup, the check would no longer cover the WAL before it.
+        try_to_close_gaps(site, records)
+        take(site, records, arguments[0], is_requested=True)
+    return 0
+
+
+@contextlib.contextmanager
+def backup_lock(site: Site, wait: bool) -> Iterator[bool]:
+    """Takes this node's backup lock, and yields whether it has it."""
+    descriptor = os.open(site.state, os.O_RDONLY)
+    try:
+        try:
+            fcntl.flock(descriptor, fcntl.LOCK_EX | (0 if wait else fcntl.LOCK_NB))
+        except BlockingIOError:
+            is_held = False
+        else:
+            is_held = True
+        yield is_held
+    finally:
+        os.close(descriptor)
+
+
+def record_interruption(records: Records) -> bool:
+    """Counts an attempt that could not record its own failure: it was killed, its host crashed, or its node was demoted.
+
+    The caller holds the backup lock. Returns whether there was such an attempt.
+    """
+    records.clear_attempts()
+    node = records.running_node()
+    if node:
+        records.fail(texts.english("interrupted", node))
+    return bool(node)
+
+
+def try_to_close_gaps(site: Site, records: Records) -> str | None:
+    """Returns the first file of a gap that remains. An unreadable archive is not a gap, and does not prevent a backup."""
+    try:
+        return gaps.close(site, records, resume=True)
+    except OSError as error:
+        print(f"could not check the WAL archive: {error}", file=sys.stderr)
+        return None
+
+
+def take(site: Site, records: Records, kind: str, is_requested: bool) -> None:
+    """Takes a backup. If another one holds pgBackRest's lock, a backup that a user requested waits, and the timer's is left out."""
+
+    def interrupt(number: int, frame: object) -> None:
+        for other in SIGNALS:
+            signal.signal(other, signal.SIG_IGN)
+        raise Refusal("interrupted", site.node)
+
+    handlers = {number: signal.signal(number, interrupt) for number in SIGNALS}
+    try:
+        attempt(site, records, kind, is_requested)
+    except repository.Locked:
+        records.withdraw()
+        return
+    except (Refusal, OSError) as error:
+        # A demoted node cannot write. The next leader finds the `running` row.
+        with contextlib.suppress(SqlError):
+            records.fail(str(error))
+        raise
+    finally:
+        for number, handler in handlers.items():
+            signal.signal(number, handler)
+    print(texts.line("backup_done", kind), flush=True)
+
+
+def attempt(site: Site, records: Records, kind: str, is_requested: bool) -> None:
+    forever = float("inf")
+    marker = repository.identify(site, records.marker(), may_start_over=is_requested and kind == "full")
+    repository.create_stanza(site, records.repository, patience=forever if is_requested else 60)
+    records.use_repository(marker)
+    records.begin(kind, site.node)
+    repository.run(site, records.repository, f"--type={kind}", "backup", patience=forever if is_requested else 0)
+    backup = read_back(site, records.repository)
+    # pgBackRest only warns about page checksum errors. An incremental backup inherits the errors of the files that it skips, so the
+    # newest backup has the complete list.
+    corrupt = backup.corrupt_files[:MAX_CORRUPT_FILES]
+    if corrupt:
+        print(f"pgBackRest found page checksum errors in {', '.join(corrupt)}", file=sys.stderr)
+    records.note_corrupt_files(site.node, corrupt)
+    records.note(kind, backup.first_segment)
+    records.clear_attempts()
+    spool.forget_dropped(site, backup.first_segment)
+
+
+def read_back(site: Site, name: str) -> pgbackrest.Backup:
+    """Returns the newest backup with its details."""
+    try:
+        return pgbackrest.info(site, pgbackrest.info(site).backups[-1].label).backups[-1]
+    except (OSError, IndexError):
+        raise Refusal("not_read_back", name) from None
