@@ -632,6 +632,23 @@ fn render_needs_no_secrets_for_an_s3_repository() {
 }
 
 #[test]
+fn an_override_of_a_retired_template_is_ignored_with_a_warning() {
+    let folder = folder();
+    std::fs::remove_file(folder.path().join("quorate.secrets.yml")).unwrap();
+    append(folder.path(), "backup: {repository: /mnt/backup}");
+    std::fs::create_dir_all(folder.path().join("own/pgbackrest")).unwrap();
+    for name in quorate::component::Templates::RETIRED {
+        std::fs::write(folder.path().join("own").join(name), "#!/bin/sh\n{% not a template").unwrap();
+    }
+    let output = run(folder.path(), &["render", "-o", "out", "--templates", "own"]);
+    exits(&output, 0);
+    let errors = String::from_utf8_lossy(&output.stderr);
+    assert_eq!(errors.matches("warning: the custom template pgbackrest/quorate-").count(), 2, "{errors}");
+    let program = std::fs::read_to_string(folder.path().join("out/db01/usr/local/sbin/quorate-backup")).unwrap();
+    assert!(program.starts_with("#!/usr/bin/python3 ") && program.contains("\"node\": \"db01\""));
+}
+
+#[test]
 fn render_says_what_could_not_be_installed() {
     let folder = folder();
     let inventory = folder.path().join("quorate.yml");

@@ -5,6 +5,7 @@
 
 mod actions;
 pub(crate) mod applications;
+mod archiving;
 mod backups;
 mod broken;
 mod canaries;
@@ -232,6 +233,11 @@ pub(crate) fn backups() {
 /// A restore that is rehearsed, refused and undone, and a repository that is away.
 pub(crate) fn long_mistake() {
     on_a_copy("mistake", &[("a mistake", backups::a_mistake), ("repository away", backups::repository_away)]);
+}
+
+/// The leader changes while it has unarchived WAL.
+pub(crate) fn long_backlog() {
+    on_a_copy("backlog", &[("demoted leader", archiving::demoted_leader), ("leader crash", archiving::leader_crash)]);
 }
 
 /// A gap in the archive, and backups of a cluster that is no more.

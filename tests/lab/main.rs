@@ -130,6 +130,7 @@ const FULL: &[Test] = &[
     test!(Beside change::long_company),
     test!(Beside change::long_ufw),
     test!(Beside change::long_pinned_etcd),
+    test!(Beside change::long_backlog),
     test!(Beside change::long_backups),
     test!(Beside change::long_backups_like_rhel),
     test!(Beside change::long_killed_restores),

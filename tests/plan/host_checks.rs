@@ -94,6 +94,17 @@ fn with_packages_fapolicyd_can_block_only_the_python_helper() {
 }
 
 #[test]
+fn fapolicyd_needs_a_rule_for_the_backup_program() {
+    let mut bench = Bench::new();
+    bench.cluster.backup = crate::common::with_backup("repository: /mnt/b").backup;
+    bench.secrets = crate::common::secrets(&bench.cluster);
+    let world = bench.world();
+    enforce(&world, "", RULES);
+    let found = problem(&bench, &world, FAPOLICYD).unwrap();
+    assert!(found.text.english().contains("/usr/local/sbin/quorate-backup"), "{found:?}");
+}
+
+#[test]
 fn fapolicyd_does_not_block_changes_to_a_running_cluster() {
     let world = Bench::installed();
     enforce(&world, "", RULES);

@@ -62,10 +62,11 @@ def keep(site: Site, names: Iterable[str]) -> list[str]:
             source, path = f"{site.data}/pg_wal/{name}", f"{create_directory(site)}/{name}"
             try:
                 os.link(source, path)
-            except OSError as error:
-                if error.errno not in (errno.EEXIST, errno.EXDEV):
-                    raise
-                if error.errno == errno.EXDEV and shutil.disk_usage(os.path.dirname(path)).free >= reserve(path):
+            except FileExistsError:
+                pass
+            except OSError:
+                # pg_wal can be on another file system.
+                if shutil.disk_usage(os.path.dirname(path)).free >= reserve(path):
                     copy(source, path)
             if os.path.exists(path):
                 paths.append(path)

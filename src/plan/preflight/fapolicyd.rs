@@ -6,6 +6,7 @@
 use super::Preflight;
 use crate::cluster::{ComponentName, Node};
 use crate::component::Candidate;
+use crate::component::pgbackrest::PROGRAM;
 use crate::health::Finding;
 use crate::message::{Message, Phrase, ToMessage, msg, phrase};
 
@@ -52,6 +53,15 @@ const HELPER: Access = Access {
     rule: "allow perm=open all : path=/etc/patroni/slots.py",
 };
 
+const BACKUP_PROGRAM: Access = Access {
+    account: "postgres",
+    permission: "open",
+    path: PROGRAM,
+    file_type: "text/x-python",
+    description: phrase!("the script /usr/local/sbin/quorate-backup, which archives WAL"),
+    rule: "allow perm=any all : path=/usr/local/sbin/quorate-backup",
+};
+
 /// fapolicyd does not load a rule that names an unknown account.
 const CREATE_BUILD_ACCOUNT: &str = "useradd -r -U -M -d /nonexistent -s /usr/sbin/nologin quorate-build; ";
 
@@ -65,6 +75,7 @@ impl Preflight<'_> {
             (!plan.programs.is_empty()).then_some(&PROGRAMS),
             host.forecast.as_ref().is_some_and(|forecast| forecast.builds).then_some(&BUILDS),
             plan.files.iter().any(|file| file.path == HELPER.path).then_some(&HELPER),
+            plan.files.iter().any(|file| file.path == BACKUP_PROGRAM.path).then_some(&BACKUP_PROGRAM),
         ];
         let needed: Vec<&Access> = needed.into_iter().flatten().collect();
         let denied: Vec<&Access> =
@@ -95,8 +106,8 @@ fn hint(denied: &[&Access]) -> Message {
         "{account}printf '%s\\n' {} >>{RULE_FILE}; fagenrules && systemctl restart fapolicyd",
         rules.join(" ")
     ));
-    let packages = denied.iter().any(|access| access.rule != HELPER.rule).then(|| {
-        msg!("With `install: package` for etcd, Patroni, HAProxy and keepalived, only /etc/patroni/slots.py needs a rule.")
+    let packages = denied.iter().any(|access| access.file_type != HELPER.file_type).then(|| {
+        msg!("With `install: package` for etcd, Patroni, HAProxy and keepalived, only the Python scripts need rules.")
     });
     Message::sentences(packages.into_iter().chain([allow]))
 }

@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 
 use super::stage::{NODES, Stage};
 use super::table::APPLY;
+use super::workload::until_true;
 use super::writer::{Client, Figures};
 use crate::harness::{Run, until};
 use crate::{cores, self_test};
@@ -210,10 +211,16 @@ pub(super) fn archiving_was_off(stage: &mut Stage) {
         assert!(!left.contains("quorate-backup") && !left.contains("pgbackrest.conf"), "{left}");
     }
     assert!(stage.run(&["plan"]).exits(0).err.contains("nothing to do"));
-    for _ in 0..3 {
-        stage.sql(stage.leader(), "SELECT pg_create_restore_point('lost'), pg_switch_wal()").expect("a leader");
-    }
+    let switch = "SELECT pg_walfile_name(pg_switch_wal()) FROM pg_create_restore_point('lost')";
+    let [_, lost, _] = [(); 3].map(|()| stage.sql(stage.leader(), switch).expect("a leader"));
     let gap = now(stage);
+    // The leader would close the gap with the segments that it still has.
+    stage.sql(stage.leader(), "CHECKPOINT").expect("a leader");
+    until_true(stage, stage.leader(), 60, "SELECT min(replay_lsn) >= pg_current_wal_lsn() FROM pg_stat_replication");
+    stage.everywhere("CHECKPOINT");
+    for node in NODES {
+        stage.root(node, &format!("rm -f {RELEASE}/*/pg_wal/{lost}"));
+    }
     with_backups(stage);
     until("a backup behind the gap", Duration::from_secs(180), || (backups(stage) > before).then_some(()));
     stage.run(&["restore", "--rehearse", "--time", &now(stage)]).exits(0);
@@ -230,7 +237,7 @@ pub(super) fn archiving_was_off(stage: &mut Stage) {
     stage.run(&["restore", "--latest", "--rehearse"]).exits(0);
 }
 
-/// Disabling and enabling backups causes two switchovers. On an idle cluster no WAL segment is lost meanwhile, but a timeline history file is.
+/// A missing timeline history file is a gap too. The leader archives its own copy.
 pub(super) fn timelines_without_archiving(stage: &mut Stage) {
     with_backups(stage);
     stage.run(&["backup", "now"]).exits(0);
@@ -243,8 +250,9 @@ pub(super) fn timelines_without_archiving(stage: &mut Stage) {
     stage.run(&["backup", "check"]).exits(0);
     stage.root(stage.leader(), &format!("rm {REPOSITORY}/archive/lab/*/{skipped}.history"));
 
-    // The timer may notice the gap before `backup check` does. Either of them takes a backup.
+    // The timer may notice the gap before `backup check` does. Either of them closes it.
     stage.run(&["backup", "check"]).exits(0);
+    stage.root(stage.leader(), &format!("test -s {REPOSITORY}/archive/lab/*/{skipped}.history"));
     stage.sql(stage.leader(), "CREATE TABLE after_the_gap AS SELECT 4711 AS id").expect("a leader");
     stage.run(&["backup", "check"]).exits(0);
     let restored = stage.run(&["restore", "--latest", "--rehearse", "--show", "TABLE after_the_gap"]).exits(0);
@@ -329,7 +337,8 @@ pub(super) fn repository_away(stage: &mut Stage) {
     assert!(moved["gap_ms"].as_u64().is_some_and(|gap| gap < 3000), "{moved}");
     stage.run(&["backup", "now"]).exits(0);
     let sent = || stage.root(stage.leader(), &format!("ls {REPOSITORY}/archive/lab/*/* | grep {segment} || true"));
-    assert_eq!(sent(), "", "nobody else has it as not sent");
+    assert!(sent().starts_with(&segment), "the new leader archives its own copy before the backup");
+    stage.root(stage.leader(), &format!("rm {REPOSITORY}/archive/lab/*/*/{segment}-*"));
     stage.root(leader, &format!("umount {REPOSITORY}; systemctl start quorate-backup"));
     assert!(sent().starts_with(&segment));
     stage.run(&["verify", "--wait", "90"]).exits(0);
