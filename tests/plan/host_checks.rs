@@ -98,6 +98,7 @@ fn fapolicyd_needs_a_rule_for_the_backup_program() {
     let mut bench = Bench::new();
     bench.cluster.backup = crate::common::with_backup("repository: /mnt/b").backup;
     bench.secrets = crate::common::secrets(&bench.cluster);
+    bench.fill();
     let world = bench.world();
     enforce(&world, "", RULES);
     let found = problem(&bench, &world, FAPOLICYD).unwrap();
