@@ -293,6 +293,10 @@ class Gaps(Node):
         self.assertEqual(sorted(self.archived()), [name(1), name(2), name(3), "00000002.history", name(4, 2)])
         self.assertEqual((self.output.getvalue(), self.kept()), ("missing WAL files that were archived from pg_wal: 3\n", []))
 
+    def test_the_files_before_a_lost_one_are_archived(self):
+        self.write(1, 3, status="done")
+        self.assertEqual((self.close(4), list(self.archived())), (name(2), [name(1)]))
+
     def test_a_failed_repair_or_a_recycled_file_is_a_gap(self):
         self.write(1, status="done")
         self.behave("case $* in *archive-push*) exit 103 ;; esac")

@@ -120,14 +120,15 @@ def close(site: Site, records: Records, resume: bool) -> str | None:
 
 
 def repair(site: Site, missing: Iterator[str]) -> str | None:
-    """Archives the missing files from pg_wal. Returns the first one for which that is not possible."""
-    names, kept = [], {os.path.basename(path) for path in unarchived.kept(site)}
+    """Archives the missing files from pg_wal, up to the first one for which that is not possible. Returns that one."""
+    names, lost, kept = [], None, {os.path.basename(path) for path in unarchived.kept(site)}
     for name in missing:
         if not can_repair(site) or not (name in kept or os.path.exists(f"{site.data}/pg_wal/{name}")):
-            return name
+            lost = name
+            break
         names.append(name)
     if not names:
-        return None
+        return lost
     try:
         # A checkpoint can remove the later segments during the upload of the earlier ones. Copies from an earlier attempt that failed
         # are archived first, so that a failing repository does not fill the disk with them.
@@ -143,4 +144,4 @@ def repair(site: Site, missing: Iterator[str]) -> str | None:
         print(f"could not archive the missing WAL files: {error}", file=sys.stderr)
         return names[0]
     print(texts.line("archive_repaired", len(names)), flush=True)
-    return None
+    return lost
