@@ -61,6 +61,21 @@ pub const BACKUP_MODULES: &[(&str, &str)] = package!("quorate_node.backup" in "q
     "wal",
 );
 
+/// The modules for restores. They need [`BACKUP_MODULES`].
+pub const RESTORE_MODULES: &[(&str, &str)] = package!("quorate_node.backup.restore" in "quorate_node/backup/restore":
+    "directories",
+    "files",
+    "main",
+    "planning",
+    "privileges",
+    "progress",
+    "recovery",
+    "server",
+    "space",
+    "steps",
+    "target",
+);
+
 /// The code that imports these modules from memory.
 pub const LOADER: &str = include_str!("../../node/quorate_node/loader.py");
 

@@ -66,10 +66,6 @@ TEXTS = {
     "last_transaction": "last replayed transaction: {0}",
     "no_transaction": "no transaction was replayed after the backup",
     "busy": "another restore is running on this node. Wait for the other restore to finish.",
-    "awaiting_confirmation": (
-        "another restore has prepared a restored copy on this node and is waiting for confirmation. Answer the confirmation prompt of "
-        "the other restore, or cancel it. If it was abandoned, try again 15 minutes after its copy was restored."
-    ),
     "not_stopped": "could not stop the temporary PostgreSQL server in {0}",
     "both_exist": (
         "both {0} and {1} exist, and either may hold the data from before the last restore. Inspect both directories before you delete"
@@ -99,7 +95,10 @@ TEXTS = {
         "the data from before the last restore is in {0} on {1}, which is not the leader. Run `quorate switchover --to {1}`, then "
         "repeat the command."
     ),
-    "no_space": "not enough free space next to the data directory: the restored copy needs {0} MiB, and {1} MiB are free",
+    "no_space": (
+        "not enough free space next to the data directory: the restored copy needs {0} MiB, and {1} MiB are free. Use "
+        "`quorate restore --in-place`, or test the restore on a replica with `--rehearse --node NAME`."
+    ),
     "wal_gap": (
         "the WAL segment after {0} is missing from the archive, so recovery cannot continue past it. Choose a time before the gap in "
         "the WAL archive, or after a later backup. `quorate backup list` shows the backups."
@@ -118,7 +117,19 @@ TEXTS = {
         "the lost cluster may have been restored before, so the requested time could lie on more than one timeline. Run `quorate "
         "restore --latest` first, then restore to the time that you need."
     ),
-    "tablespaces": "the cluster or the backup has tablespaces, which quorate cannot restore",
+    "nested_tablespace": "tablespace location {0} is inside the data directory or contains it, so it cannot be restored",
+    "no_tablespace": (
+        "tablespace location {0} is missing or does not belong to user postgres. Create the directory on every node, and make postgres "
+        "its owner."
+    ),
+    "tablespaces_changed": "a tablespace was created or dropped during the restore. Run the same command again.",
+    "copy_replaced": "the restored copy no longer exists, or its server has stopped. Run the same command again.",
+    "not_shut_down": "PostgreSQL in {0} has not shut down cleanly",
+    "not_set_up": "backups are not set up on this host. Run `quorate apply` to set up backups.",
+    "in_place_other_cluster": "the backups belong to another cluster, so they cannot be restored in place. Omit --in-place.",
+    "unfinished_moves": (
+        "an interrupted restore must rename {0} to {1}, which is not empty. Stop Patroni on the node, and move {1} to another place."
+    ),
     "no_wal": "the WAL archive is empty, or could not be read",
 }
 

@@ -1,0 +1,67 @@
+"""Runs `pgbackrest restore`, and measures its progress."""
+
+from __future__ import annotations
+
+import collections
+import contextlib
+import os
+import re
+import subprocess
+import threading
+
+from .. import pgbackrest
+from .directories import Directories, remove_file
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from ..site import Site
+    from .progress import Progress
+    from .records import ChosenBackup
+
+FILE_DONE = re.compile(r" restore (?:zeroed )?file .*, ([0-9.]+)%\)")
+
+
+def written_by_workers(parent: int) -> int:
+    """Returns the bytes that the child processes have written. pgBackRest itself reports only whole files, which can be 1 GB."""
+    total = 0
+    for pid in filter(str.isdigit, os.listdir("/proc")):
+        with contextlib.suppress(OSError, LookupError), open(f"/proc/{pid}/stat", "rb") as stat:
+            if int(stat.read().rpartition(b")")[2].split()[1]) == parent:
+                with open(f"/proc/{pid}/io", "rb") as io:
+                    total += int(io.read().split()[3])
+    return total
+
+
+def restore(site: Site, backup: ChosenBackup, progress: Progress) -> None:
+    """Restores the files of a backup into the copy. Files that are already there and have the right checksum are kept."""
+    directories = Directories(site.data)
+    os.makedirs(directories.copy, 0o700, exist_ok=True)
+    remove_file(f"{directories.copy}/postmaster.pid")
+    # With `current`, pgBackRest accepts a backup outside the history of the latest timeline. The recovery settings are replaced later.
+    options = [f"--pg1-path={directories.copy}", f"--set={backup['label']}", "--type=standby", "--target-timeline=current"]
+    options += ["--delta"] if os.listdir(directories.copy) else []
+    # A restore empties the spool directory, which the live archiver uses. Unlike the option, the variable is valid in every version.
+    environment = {**os.environ, "PGBACKREST_SPOOL_PATH": f"{directories.state}/spool"}
+    command = pgbackrest.command(site, *options, "restore", log_level="detail")
+    last_lines: collections.deque[str] = collections.deque(maxlen=50)
+    percent, done, total = 0.0, 0, backup["size"]
+    with subprocess.Popen(
+        command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, env=environment, errors="replace"
+    ) as child:
+
+        def read() -> None:
+            nonlocal percent
+            for line in child.stdout or ():
+                if match := FILE_DONE.search(line):
+                    percent = max(percent, float(match[1]))
+                else:
+                    last_lines.append(line)
+
+        reader = threading.Thread(target=read, daemon=True)
+        reader.start()
+        while reader.is_alive():
+            done = min(total, max(done, int(total * percent / 100), written_by_workers(child.pid)))
+            progress.report("restore", done, total)
+            reader.join(1)
+    if child.returncode != 0:
+        raise pgbackrest.PgbackrestError(child.returncode, "".join(last_lines))

@@ -1,0 +1,176 @@
+"""Performs one restore request as root. All work on the data runs in child processes as the postgres user."""
+
+from __future__ import annotations
+
+import contextlib
+import fcntl
+import functools
+import json
+import os
+import subprocess
+import sys
+import time
+
+from .. import texts
+from ..site import CONFIGURATION, Site, configured_bin_dir
+from ..texts import Refusal
+from . import recovery, steps
+from .directories import Directories
+from .privileges import as_postgres
+from .progress import Progress
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+    from typing import Callable
+
+    from .records import Plan, Purpose, Request, Restored, Step
+
+# While this file exists, systemd does not start Patroni, not even after a reboot.
+HOLD = "/etc/systemd/system/patroni.service.d/quorate-restore.conf"
+HOLD_TEXT = f"""# Managed by quorate. A restore in place is in progress: finish it, or run `quorate restore --cancel`.
+[Unit]
+ConditionPathExists=!{HOLD}
+"""
+
+REHEARSAL_UNIT = "quorate-rehearsal.service"
+
+LOCK_SECONDS = 30
+
+
+@contextlib.contextmanager
+def locked(site: Site, seconds: float = LOCK_SECONDS) -> Iterator[None]:
+    """Lets one step at a time work on the directories, and completes the renames of an interrupted one."""
+    descriptor, deadline = os.open(os.path.dirname(site.data), os.O_RDONLY | os.O_DIRECTORY), time.monotonic() + seconds
+    try:
+        while True:
+            with contextlib.suppress(BlockingIOError):
+                fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
+                break
+            if time.monotonic() > deadline:
+                raise Refusal("busy")
+            time.sleep(0.1)
+        if os.path.exists(Directories(site.data).journal):
+            as_postgres(Directories(site.data).finish_moves)
+        yield
+    finally:
+        os.close(descriptor)
+
+
+def prepare(site: Site, target: str, purpose: Purpose) -> None:
+    """Creates the copy. While the live data exists, a restore in place is only planned."""
+    progress, older_than = Progress(), None
+    progress.report("search")
+    while True:
+        plan = as_postgres(functools.partial(recovery.plan_restore, site, target, purpose, progress, older_than))
+        if purpose == "in_place" and Directories(site.data).has_data():
+            return
+        if recover(site, plan, progress) or not plan["backup"]:
+            return
+        older_than = plan["backup"]["label"]
+
+
+def recover(site: Site, plan: Plan, progress: Progress) -> bool:
+    try:
+        as_postgres(lambda: recovery.create_holdings(site, plan))
+        return as_postgres(lambda: recovery.recover(site, plan, progress), plan["locations"])
+    except (Refusal, OSError) as error:
+        is_final = isinstance(error, Refusal)
+        as_postgres(lambda: recovery.abandon(site, is_final))
+        raise
+
+
+def set_hold(is_held: bool) -> None:
+    if is_held:
+        os.makedirs(os.path.dirname(HOLD), 0o755, exist_ok=True)
+        with open(HOLD, "w", encoding="utf-8") as file:
+            file.write(HOLD_TEXT)
+            os.fchmod(file.fileno(), 0o644)
+            file.flush()
+            os.fsync(file.fileno())
+    else:
+        with contextlib.suppress(FileNotFoundError):
+            os.unlink(HOLD)
+        with contextlib.suppress(OSError):  # Other drop-ins may exist.
+            os.rmdir(os.path.dirname(HOLD))
+    subprocess.run(["systemctl", "daemon-reload"], check=True)
+
+
+def perform(site: Site, step: Step) -> object:
+    if step["kind"] == "status":
+        with contextlib.suppress(Refusal), locked(site, 0):
+            pass
+        return as_postgres(lambda: steps.status(site, os.path.exists(HOLD)))
+    if step["kind"] == "mark":
+        return as_postgres(lambda: steps.mark(site, step["target"]))
+    if step["kind"] in ("hold", "release"):
+        as_postgres(lambda: steps.checkpoint(site))
+        set_hold(step["kind"] == "hold")
+        return None
+    unlocked = {"check_replaceable": steps.check_replaceable, "check_no_backup": steps.check_no_backup, "record_test": steps.record_test}
+    if step["kind"] in unlocked:
+        return as_postgres(lambda: unlocked[step["kind"]](site))
+    if os.path.lexists(f"/run/systemd/units/invocation:{REHEARSAL_UNIT}"):
+        subprocess.run(["systemctl", "stop", REHEARSAL_UNIT], capture_output=True)
+    with locked(site):
+        return perform_locked(site, step)
+
+
+def perform_locked(site: Site, step: Step) -> object:
+    if step["kind"] == "prepare":
+        prepare(site, step["target"], step["purpose"])
+        return None
+    if step["kind"] == "verify":
+        return as_postgres(lambda: steps.verify(site, step["time"]))
+    if step["kind"] == "promote":
+        plan = as_postgres(lambda: steps.recovered_plan(site, step["time"]))
+        return as_postgres(lambda: steps.promote(site, step["time"], step["roles_sql"]), plan["locations"])
+    functions: dict[str, Callable[[Site], object]] = {
+        "describe": steps.describe,
+        "archive_remaining": steps.archive_remaining,
+        "take_data": steps.take_data,
+        "empty": steps.empty,
+        "swap": lambda site: Directories(site.data).swap(),
+        "keep": steps.keep,
+        "discard": recovery.discard,
+        "forget": steps.forget,
+    }
+    return as_postgres(lambda: functions[step["kind"]](site))
+
+
+def rehearse(site: Site) -> Restored:
+    with locked(site, 0):
+        directories = Directories(site.data)
+        plan = as_postgres(directories.plan)
+        if plan["purpose"] != "scheduled" if plan else os.path.exists(directories.copy):
+            raise Refusal("busy")
+        try:
+            prepare(site, "latest", "scheduled")
+            restored = as_postgres(lambda: steps.describe(site))
+        finally:
+            as_postgres(lambda: recovery.discard(site))
+    for token, *values in restored["notes"]:
+        if token == "incomplete":
+            raise Refusal("wal_gap", values[0])
+    return restored
+
+
+def discard_rehearsal(site: Site) -> None:
+    with contextlib.suppress(Refusal), locked(site, 0):
+        plan = as_postgres(Directories(site.data).plan)
+        if plan and plan["purpose"] == "scheduled":
+            as_postgres(lambda: recovery.discard(site))
+
+
+def main(request: Request) -> int:
+    """Prints the response as JSON, or the error on standard error, and returns the exit code."""
+    try:
+        if not os.path.exists(CONFIGURATION):
+            raise Refusal("not_set_up")
+        json.dump(perform(Site(request["node"], configured_bin_dir()), request["step"]), sys.stdout)
+        return 0
+    except Refusal as refusal:
+        print(texts.line(refusal.token, *refusal.values), file=sys.stderr)
+    except (OSError, subprocess.CalledProcessError) as error:
+        print(error, file=sys.stderr)
+    return 1

@@ -1,0 +1,130 @@
+"""The types of the requests, the responses and the stored plan. src/protocol/restore.rs has the same requests and responses."""
+
+from __future__ import annotations
+
+from typing import Literal, TypedDict, Union
+
+# `scheduled` is the rehearsal that a timer starts.
+Purpose = Literal["replace", "in_place", "rehearsal", "scheduled"]
+
+# The last completed stage: the backup is chosen, its files are restored, recovery has reached the target, or recovery has ended.
+Stage = Literal["planned", "copied", "recovered", "promoted"]
+
+
+class PlainStep(TypedDict):
+    kind: Literal[
+        "status", "check_replaceable", "check_no_backup", "describe", "record_test", "hold", "release", "archive_remaining", "take_data",
+        "empty", "swap", "keep", "discard", "forget",
+    ]  # fmt: skip
+
+
+class TargetStep(TypedDict):
+    kind: Literal["mark"]
+    # A time in UTC, `latest` or `undo`.
+    target: str
+
+
+class PrepareStep(TypedDict):
+    kind: Literal["prepare"]
+    target: str
+    purpose: Purpose
+
+
+class TimeStep(TypedDict):
+    kind: Literal["verify"]
+    time: str
+
+
+class PromoteStep(TypedDict):
+    kind: Literal["promote"]
+    time: str
+    roles_sql: str
+
+
+Step = Union[PlainStep, TargetStep, PrepareStep, TimeStep, PromoteStep]
+
+
+class Request(TypedDict):
+    node: str
+    step: Step
+
+
+class CopyState(TypedDict):
+    target: str
+    purpose: Purpose
+    stage: Stage
+    is_released: bool
+    is_running: bool
+
+
+class NodeState(TypedDict):
+    role: Literal["leader", "replica", "stopped"]
+    has_data: bool
+    has_previous_data: bool
+    is_held: bool
+    copy: CopyState | None
+
+
+class Restored(TypedDict):
+    time: str
+    is_other_cluster: bool
+    # Each note is a token of texts.py, followed by its values.
+    notes: list[list[str]]
+
+
+class Verified(TypedDict):
+    is_other_cluster: bool
+
+
+class EarlierRestore(TypedDict):
+    """A row `left N` of the table quorate.backup. The times are in seconds since the epoch."""
+
+    abandoned_timeline: int
+    performed: float
+    target: float
+
+
+class Live(TypedDict):
+    """The facts about the running cluster that a restore needs. An in-place restore cannot read them again."""
+
+    system_id: int
+    timeline: int
+    history: str
+    segment_bytes: int
+    limits: list[int]
+    # False if the backups belong to a lost cluster of the same name.
+    owns_backups: bool
+    restores: list[EarlierRestore]
+    # The locations by OID.
+    tablespaces: dict[str, str]
+
+
+class Plan(TypedDict):
+    """The stored state of a restore."""
+
+    target: str
+    purpose: Purpose
+    stage: Stage
+    # True after a reported failure. A restore to another target may then overwrite the copy.
+    is_released: bool
+    live: Live
+    # The tablespace locations whose holding directory the copy uses.
+    locations: list[str]
+    backup: ChosenBackup | None
+    # The recovery settings. None until the archive has been searched for the target.
+    settings: dict[str, str] | None
+    # The time that recovery reached, and the highest timeline in the archive.
+    time: str | None
+    last_timeline: int
+
+
+class ChosenBackup(TypedDict):
+    label: str
+    size: int
+    first_segment: str
+    last_segment: str
+    locations: list[str]
+    archive_id: str
+    newest_segment: str
+    # The timeline that was current at the target. None means the latest one.
+    timeline: int | None

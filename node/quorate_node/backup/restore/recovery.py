@@ -1,0 +1,251 @@
+"""Creates the restored copy. Each stage is recorded in the plan, so an interrupted restore continues where it stopped."""
+
+from __future__ import annotations
+
+import os
+import shlex
+import shutil
+import time
+
+from .. import pgbackrest, wal
+from ..sql import Server, control_data
+from ..texts import Refusal
+from . import files, planning, space, target
+from .directories import COPY_HOLDING, Directories, ensure_replaceable, remove_file, remove_tree, set_recovery_settings, tablespaces
+from .server import TemporaryServer
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from ..site import Site
+    from .progress import Progress
+    from .records import ChosenBackup, Live, Plan, Purpose
+
+# PostgreSQL retries a failed read of the archive every 15 s.
+END_OF_ARCHIVE_SECONDS = 35
+
+
+def discard(site: Site) -> None:
+    """Stops the temporary server, and deletes the copy. The previous data of an undo is moved back instead."""
+    directories = Directories(site.data)
+    TemporaryServer(site).stop("fast" if os.path.exists(directories.taken) else "immediate")
+    directories.discard()
+
+
+def new_plan(recovery_target: str, purpose: Purpose, live: Live, locations: list[str], backup: ChosenBackup | None) -> Plan:
+    return {
+        "target": recovery_target,
+        "purpose": purpose,
+        "stage": "planned",
+        "is_released": False,
+        "live": live,
+        "locations": locations,
+        "backup": backup,
+        "settings": None,
+        "time": None,
+        "last_timeline": 0,
+    }
+
+
+def is_outdated(site: Site, plan: Plan) -> bool:
+    """Returns whether a copy that follows the archive has stopped doing so, because the tablespaces have changed."""
+    return plan["target"] == "latest" and Directories(site.data).has_data() and tablespaces(site.data) != plan["live"]["tablespaces"]
+
+
+def plan_restore(site: Site, recovery_target: str, purpose: Purpose, progress: Progress, older_than: str | None = None) -> Plan:
+    """Returns the stored plan if it can be continued, or else stores a new one. It changes no live data."""
+    directories = Directories(site.data)
+    plan, has_data = directories.plan(), directories.has_data()
+    was_taken = plan is not None and plan["purpose"] == "in_place" and not has_data
+    if (
+        plan
+        and not plan["is_released"]
+        and plan["purpose"] != "scheduled"
+        and (plan["target"], plan["purpose"]) != (recovery_target, purpose)
+    ):
+        raise Refusal("busy")
+    if was_taken and purpose != "in_place":
+        raise Refusal("busy")
+    if not plan or "undo" in (recovery_target, plan["target"]) or plan["purpose"] == "scheduled" or (purpose == "in_place" and has_data):
+        discard(site)
+        plan = None
+    if plan and plan["target"] == recovery_target and not older_than and not is_outdated(site, plan):
+        if plan["stage"] == "recovered" or (plan["stage"] != "promoted" and not plan["is_released"]):
+            if not plan["live"]["owns_backups"]:
+                planning.ensure_no_tables(site)
+            plan["purpose"], plan["is_released"] = purpose, False
+            directories.save(plan)
+            return plan
+    ensure_replaceable(site)
+    if recovery_target == "undo":
+        return plan_undo(site, purpose)
+    if not was_taken:
+        planning.ensure_mounted(site)
+    live = plan["live"] if plan and was_taken else planning.read_live(site)
+    try:
+        return plan_backup(site, new_plan(recovery_target, purpose, live, plan["locations"] if plan else [], None), progress, older_than)
+    except Exception:
+        if not directories.plan():
+            remove_tree(directories.state)
+        raise
+
+
+def plan_backup(site: Site, plan: Plan, progress: Progress, older_than: str | None) -> Plan:
+    directories, live, is_in_place = Directories(site.data), plan["live"], plan["purpose"] == "in_place"
+    if is_in_place and not live["owns_backups"]:
+        raise Refusal("in_place_other_cluster")
+    # pgBackRest needs a pg_control to read the archive, and deletes that of the copy during a restore.
+    control = f"{directories.state}/control"
+    if directories.has_data():
+        os.makedirs(directories.state, 0o700, exist_ok=True)
+        os.makedirs(f"{control}/global", 0o700, exist_ok=True)
+        shutil.copyfile(f"{site.data}/global/pg_control", f"{control}/global/pg_control")
+    while True:
+        plan["backup"] = backup = planning.choose(site, live, plan["target"], older_than)
+        if not live["owns_backups"]:
+            planning.ensure_no_tables(site)
+        if not is_in_place and (shortage := space.shortage(site, backup["size"])):
+            raise Refusal("no_space", shortage.needed_mib, shortage.free_mib)
+        try:
+            # Only the restored pg_control opens the archive of a lost cluster, so its target is searched for later.
+            plan["settings"] = find_target(site, plan, backup, control, progress) if live["owns_backups"] else None
+            break
+        except target.BackupTooLate:
+            older_than = backup["label"]
+    plan["locations"] = sorted({*plan["locations"], *backup["locations"], *live["tablespaces"].values()})
+    for location in plan["locations"]:
+        ensure_usable(site, location)
+    TemporaryServer(site).stop("immediate")
+    directories.save(plan)
+    return plan
+
+
+def ensure_usable(site: Site, location: str) -> None:
+    """The holding directory is mounted over the location, which must therefore neither contain the data nor move with it."""
+    real, data = os.path.realpath(location), os.path.realpath(site.data)
+    if os.path.commonpath([real, data]) in (real, data):
+        raise Refusal("nested_tablespace", location)
+    if not os.path.isdir(location) or not os.access(location, os.W_OK):
+        raise Refusal("no_tablespace", location)
+
+
+def plan_undo(site: Site, purpose: Purpose) -> Plan:
+    directories, live = Directories(site.data), planning.read_live(site)
+    if int(control_data(site, directories.previous)["Database system identifier"]) != live["system_id"]:
+        raise Refusal("undo_other_cluster", directories.previous)
+    if Server(site).is_in_recovery() is not False:
+        raise Refusal("undo_not_leader", directories.previous, site.node)
+    plan = new_plan("undo", purpose, live, sorted(tablespaces(directories.previous).values()), None)
+    # The previous data stays on its own timeline. It still needs the archive's history files: after an abandoned undo, one of its
+    # timelines may have the same number as the cluster's.
+    plan["settings"] = {"recovery_target_timeline": "current", "restore_command": f"test ! -e pg_wal/%f && {fetch_command(site)}"}
+    plan["stage"] = "copied"
+    directories.take_previous_data()
+    directories.save(plan)
+    return plan
+
+
+def fetch_command(site: Site, *options: str) -> str:
+    command = pgbackrest.command(site, f"--pg1-path={Directories(site.data).copy}", *options, "archive-get")
+    return shlex.join(command).replace("%", "%%") + ' %f "%p"'
+
+
+def find_target(site: Site, plan: Plan, backup: ChosenBackup, pg_path: str, progress: Progress) -> dict[str, str]:
+    """Returns the recovery settings, and checks that the archive has the WAL up to the target."""
+    state, live = Directories(site.data).state, plan["live"]
+    archive, segment_bytes = pgbackrest.Archive(site, backup["archive_id"]), int(control_data(site, pg_path)["Bytes per WAL segment"])
+    # The live archiver has the default lock and spool directory.
+    fetch = fetch_command(site, "--archive-async", f"--spool-path={state}/spool", f"--lock-path={state}/lock")
+    if plan["target"] == "latest":
+        if plan["purpose"] == "in_place":
+            last = wal.segment_number(backup["newest_segment"], segment_bytes)
+            planning.ensure_no_gap(archive, planning.recovery_history(archive, live, backup), backup["last_segment"], last, segment_bytes)
+        else:
+            # Replaying a new CREATE TABLESPACE would write into the directory that the live server uses.
+            links = shlex.quote(f"{site.data}/pg_tblspc").replace("%", "%%")
+            known = shlex.quote(" ".join(sorted(os.listdir(f"{site.data}/pg_tblspc"))))
+            fetch = f'test "$(LC_ALL=C ls {links} | xargs)" = {known} && {fetch}'
+        return {"restore_command": fetch, "recovery_target_timeline": "latest"}
+    history = planning.recovery_history(archive, live, backup)
+    search = target.Search(site, pg_path, f"{state}/scan", history, segment_bytes)
+    lsn = search.find(plan["target"], backup["last_segment"], lambda done: progress.report("search", done))
+    planning.ensure_no_gap(archive, history, backup["last_segment"], (lsn or 0) // segment_bytes, segment_bytes)
+    return {
+        "restore_command": fetch,
+        **({"recovery_target_lsn": wal.format_lsn(lsn)} if lsn else {"recovery_target": "immediate"}),
+        "recovery_target_timeline": str(history.timeline) if history.ends else "current",
+        "recovery_target_action": "pause",
+    }
+
+
+def create_holdings(site: Site, plan: Plan) -> None:
+    """Creates the directories that hold the copy's tablespaces, and removes the files that pgBackRest would not overwrite."""
+    directories, backup = Directories(site.data), plan["backup"]
+    if backup and plan["stage"] == "planned":
+        directories.delete_unplanned_tablespaces(plan["locations"])
+        # Without one of these files, pgBackRest refuses a delta restore.
+        if not any(os.path.exists(f"{directories.copy}/{name}") for name in ("PG_VERSION", "backup.manifest")):
+            remove_tree(directories.copy)
+        for location in plan["locations"]:
+            if location not in backup["locations"] or not os.path.exists(directories.copy):
+                remove_tree(f"{location}/{COPY_HOLDING}")
+    for location in plan["locations"]:
+        os.makedirs(f"{location}/{COPY_HOLDING}", 0o700, exist_ok=True)
+
+
+def recover(site: Site, plan: Plan, progress: Progress) -> bool:
+    """Restores the files and replays the WAL. The holding directories must be mounted. Returns False if an older backup is needed."""
+    directories, server, backup = Directories(site.data), TemporaryServer(site), plan["backup"]
+    if backup and plan["stage"] == "planned":
+        files.restore(site, backup, progress)
+        try:
+            plan["settings"] = plan["settings"] or find_target(site, plan, backup, directories.copy, progress)
+        except target.BackupTooLate:
+            return False
+        plan["stage"] = "copied"
+        directories.save(plan)
+    settings = plan["settings"] or {}
+    set_recovery_settings(directories.copy, settings)
+    signal, other = ("recovery", "standby") if "recovery_target_action" in settings else ("standby", "recovery")
+    open(f"{directories.copy}/{signal}.signal", "ab").close()
+    remove_file(f"{directories.copy}/{other}.signal")
+    segment_bytes = int(control_data(site, directories.copy)["Bytes per WAL segment"])
+
+    def report() -> None:
+        segment = server.last_fetched()
+        if not backup or not segment:
+            return progress.report("replay")
+        first, lsn = wal.segment_number(backup["first_segment"], segment_bytes), settings.get("recovery_target_lsn")
+        last = wal.parse_lsn(lsn) // segment_bytes if lsn else wal.segment_number(backup["newest_segment"], segment_bytes)
+        done = max(0, wal.segment_number(segment, segment_bytes) - first)
+        return progress.report("replay", done * segment_bytes, max(done, last - first + 1) * segment_bytes)
+
+    report()
+    server.recover(plan["live"]["limits"], report)
+    if backup and plan["target"] == "latest":
+        # A failed read looks like the end of the archive.
+        fetched, deadline = None, 0.0
+        while (segment := server.last_fetched() or "") < backup["newest_segment"] and (segment != fetched or time.monotonic() < deadline):
+            if segment != fetched:
+                fetched, deadline = segment, time.monotonic() + END_OF_ARCHIVE_SECONDS
+            report()
+            time.sleep(1)
+        if not server.wait_for_target(report):
+            raise server.failure()
+    plan["stage"] = "recovered"
+    directories.save(plan)
+    return True
+
+
+def abandon(site: Site, is_final: bool) -> None:
+    """Cleans up after a failed recovery. The copy is kept if another attempt can succeed, unless it threatens to fill the disk."""
+    directories = Directories(site.data)
+    plan = directories.plan()
+    if not plan:
+        return
+    is_full = space.is_nearly_full([os.path.dirname(site.data), *plan["locations"]])
+    if plan["purpose"] != "in_place" and (is_final or is_full or plan["target"] == "undo" or not os.path.exists(directories.copy)):
+        discard(site)
+    else:
+        TemporaryServer(site).stop("immediate")
+        plan["is_released"] = True
+        directories.save(plan)

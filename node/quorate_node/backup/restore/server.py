@@ -1,0 +1,174 @@
+"""The temporary PostgreSQL server on the restored copy."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import re
+import shlex
+import subprocess
+import time
+
+from .. import wal
+from ..sql import Server, SqlError, control_data
+from ..texts import Refusal
+from .directories import Directories, remove_file, remove_tree
+from .planning import LIMITS, limits
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from typing import Callable
+
+    from ..site import Site
+
+SETTINGS = {
+    "listen_addresses": "",
+    "shared_buffers": "128MB",
+    "huge_pages": "off",
+    "ssl": "off",
+    "synchronous_standby_names": "",
+    "primary_conninfo": "",
+    "primary_slot_name": "",
+    # The log is parsed.
+    "logging_collector": "off",
+    "log_destination": "stderr",
+    "log_min_messages": "warning",
+    "lc_messages": "C",
+    # The wait before a retry shows that recovery has reached the end of the archive. It must outlast two requests to a remote repository.
+    "wal_retrieve_retry_interval": "15s",
+    # If the restore is abandoned, the live data stays, and the archive must not get a timeline that this data lacks.
+    "archive_command": "",
+}
+
+# Values of `LIMITS` that are high enough for nearly every cluster.
+GENEROUS_LIMITS = [1000, 100, 100, 1000, 256]
+
+HAS_REACHED_TARGET = """
+SELECT pg_is_wal_replay_paused() OR EXISTS (
+    SELECT FROM pg_stat_activity WHERE backend_type = 'startup' AND wait_event = 'RecoveryRetrieveRetryInterval')
+"""
+
+# The time limit for pg_ctl. Recovery and checkpoints take longer in a larger database.
+WAIT_SECONDS = 7 * 86400
+
+
+class TemporaryServer(Server):
+    """It has no TCP listener, little memory and no synchronous standby."""
+
+    def __init__(self, site: Site) -> None:
+        self.directories = Directories(site.data)
+        self.path, self.log = self.directories.copy, f"{self.directories.copy}/restore.log"
+        super().__init__(site, self.path)
+
+    def command(self, *arguments: str) -> list[str]:
+        return [self.site.program("pg_ctl"), "-s", "-D", self.path, "-w", "-t", str(WAIT_SECONDS), *arguments]
+
+    def is_running(self) -> bool:
+        """After a reboot, the PID in postmaster.pid may belong to another process."""
+        try:
+            with open(f"{self.path}/postmaster.pid", encoding="utf-8") as file:
+                return os.readlink(f"/proc/{int(file.readline())}/cwd") == os.path.realpath(self.path)
+        except (OSError, ValueError):
+            return False
+
+    def stop(self, mode: str) -> None:
+        if self.is_running() and subprocess.run(self.command("-m", mode, "stop"), capture_output=True).returncode and self.is_running():
+            raise Refusal("not_stopped", self.path)
+
+    def log_tail(self) -> str:
+        with contextlib.suppress(FileNotFoundError), open(self.log, "rb") as file:
+            file.seek(max(0, file.seek(0, os.SEEK_END) - (1 << 18)))
+            return file.read().decode("utf-8", "replace")
+        return ""
+
+    def failure(self) -> OSError:
+        errors = re.findall(r"(FATAL|ERROR|PANIC|HINT): *(.*)", self.log_tail())[-3:]
+        return OSError("\n".join(f"{level}: {text}" for level, text in errors) or f"the temporary server exited; see {self.log}")
+
+    def last_fetched(self) -> str | None:
+        """Returns the last segment that recovery has fetched from the archive."""
+        return max(re.findall(r'restored log file "([0-9A-F]{24})"', self.log_tail()), default=None)
+
+    def start(self, limit_values: list[int], poll: Callable[[], None]) -> bool:
+        """Returns whether the server accepts connections. `poll` is called while it starts."""
+        hba = f"{self.path}/restore.hba"
+        with open(hba, "w", encoding="utf-8") as file:
+            # Only postgres can reach the socket.
+            file.write("local all postgres peer\nlocal all all trust\n")
+        remove_file(self.log)
+        remove_file(f"{self.path}/postmaster.pid")
+        self.clear_spool()
+        settings = {"port": self.site.port, "unix_socket_directories": f'"{self.path}"', "hba_file": hba, **SETTINGS}
+        options = shlex.join(word for name, value in [*settings.items(), *zip(LIMITS, limit_values)] for word in ("-c", f"{name}={value}"))
+        quiet = subprocess.DEVNULL
+        with subprocess.Popen(self.command("-l", self.log, "-o", options, "start"), stdin=quiet, stdout=quiet, stderr=quiet) as child:
+            while True:
+                with contextlib.suppress(subprocess.TimeoutExpired):
+                    return child.wait(1) == 0
+                poll()
+
+    def clear_spool(self) -> None:
+        """Deletes the prefetched WAL, and pgBackRest's notes that a segment is missing."""
+        with contextlib.suppress(OSError):  # pgBackRest may be writing to it.
+            remove_tree(f"{self.directories.state}/spool")
+
+    def wait_for_target(self, poll: Callable[[], None]) -> bool:
+        """Waits until recovery has reached the target or the end of the archive. Returns False if the server exits."""
+        started = time.monotonic()
+        while self.is_running():
+            try:
+                if self.execute(HAS_REACHED_TARGET) == "t":
+                    return True
+            except SqlError:
+                if self.is_running() and self.accepts_connections() and self.is_in_recovery() is None:
+                    raise
+            poll()
+            time.sleep(0.2 if time.monotonic() - started < 10 else 1)
+        return False
+
+    def accepts_connections(self) -> bool:
+        command = [self.site.program("pg_isready"), "-q", "-h", self.path, "-p", str(self.site.port), "-d", "postgres"]
+        return subprocess.run(command).returncode == 0
+
+    def recover(self, live_limits: list[int], poll: Callable[[], None]) -> None:
+        """Starts the server, and waits for the recovery target."""
+        self.stop("fast")
+        values, attempts = live_limits, 3
+        while True:
+            has_reached = self.start(values, poll) and self.wait_for_target(poll)
+            log = self.log_tail()
+            # Recovery pauses or fails if a limit was higher on the primary at that time. PostgreSQL 13 has the second message.
+            if "insufficient parameter settings" in log or "is a lower setting than" in log:
+                self.stop("fast")
+                higher = list(map(max, zip(values, limits(control_data(self.site, self.path)), GENEROUS_LIMITS)))
+                if higher == values:
+                    raise self.failure()
+                values = higher
+            elif has_reached:
+                return
+            elif "recovery ended before" not in log:
+                raise self.failure()
+            # A failed read looks like the end of the archive.
+            elif (attempts := attempts - 1) == 0:
+                segment = self.last_fetched()
+                raise Refusal("wal_gap", segment) if segment else self.failure()
+            else:
+                time.sleep(5)
+
+    def promote(self, last_timeline: int) -> None:
+        """Ends recovery on a timeline after `last_timeline`.
+
+        PostgreSQL takes the first number without a history file, and the archive has none for periods in which archiving was off. So each
+        used number gets an empty history file during the promotion.
+        """
+        paths = [f"{self.path}/pg_wal/{wal.history_name(timeline)}" for timeline in range(2, last_timeline + 1)]
+        for path in paths:
+            open(path, "ab").close()
+        self.clear_spool()
+        result = subprocess.run(self.command("promote"), capture_output=True)
+        for path in paths:
+            with contextlib.suppress(FileNotFoundError):
+                if os.path.getsize(path) == 0:
+                    os.unlink(path)
+        if result.returncode != 0:
+            raise self.failure()

@@ -1,0 +1,240 @@
+"""The steps of a restore before and after the recovery. src/protocol/restore.rs describes each one."""
+
+from __future__ import annotations
+
+import fcntl
+import glob
+import json
+import os
+import time
+
+from .. import pgbackrest, wal
+from ..sql import Server, control_data
+from ..texts import Refusal
+from . import planning, recovery
+from .directories import Directories, ensure_replaceable, remove_file, remove_recovery_files
+from .server import TemporaryServer
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from ..site import Site
+    from .records import CopyState, NodeState, Plan, Restored, Verified
+
+NOTE = "INSERT INTO quorate.backup (kind, said) VALUES (:'kind', :'said') ON CONFLICT (kind) DO UPDATE SET at = now(), said = excluded.said"
+
+UTC_TEXT = "SELECT to_char({} AT TIME ZONE 'UTC', 'YYYY-MM-DD HH24:MI:SS.US+00') {}"
+
+# The copy knows only the restores before its target. Its new timeline needs a backup of its own.
+RECORD_RESTORES = """
+INSERT INTO quorate.backup (kind, at, said)
+SELECT 'left ' || abandoned_timeline, to_timestamp(performed), to_timestamp(target)::text
+FROM json_to_recordset(:'restores') AS (abandoned_timeline int, performed float8, target float8) ON CONFLICT (kind) DO NOTHING;
+DELETE FROM quorate.backup WHERE kind IN ('full', 'incr', 'began', 'running', 'failed', 'failures');
+"""
+
+BACKUP_WAIT_SECONDS = 10
+
+# The shutdown checkpoint can take longer than systemd waits for Patroni.
+SHUTDOWN_SECONDS = 300
+
+
+def status(site: Site, is_held: bool) -> NodeState:
+    directories, in_recovery = Directories(site.data), Server(site).is_in_recovery()
+    copy: CopyState | None = None
+    if plan := directories.plan():
+        is_running = TemporaryServer(site).is_running() and not recovery.is_outdated(site, plan)
+        copy = {
+            "target": plan["target"],
+            "purpose": plan["purpose"],
+            "stage": plan["stage"],
+            "is_released": plan["is_released"],
+            "is_running": is_running,
+        }
+    return {
+        "role": "stopped" if in_recovery is None else "replica" if in_recovery else "leader",
+        "has_data": directories.has_data(),
+        "has_previous_data": directories.has_previous_data() or (os.path.exists(directories.taken) and os.path.exists(directories.copy)),
+        "is_held": is_held,
+        "copy": copy,
+    }
+
+
+def check_replaceable(site: Site) -> None:
+    ensure_replaceable(site)
+    Directories(site.data).ensure_no_previous_data()
+
+
+def check_no_backup(site: Site) -> None:
+    """Replacing the data would abort a running backup."""
+    deadline = time.monotonic() + BACKUP_WAIT_SECONDS
+    for path in glob.glob(glob.escape(f"{site.options.get('lock-path', '/tmp/pgbackrest')}/{site.stanza}") + "-backup*.lock"):
+        while True:
+            try:
+                with open(path, "rb") as file:
+                    fcntl.flock(file, fcntl.LOCK_SH | fcntl.LOCK_NB)
+                break
+            except FileNotFoundError:
+                break
+            except BlockingIOError:
+                if time.monotonic() > deadline:
+                    raise Refusal("backup_running", site.node) from None
+                time.sleep(0.2)
+
+
+def mark(site: Site, target: str) -> None:
+    """Commits a transaction and archives it. A recovery target can only be found if the archive has a later commit."""
+    planning.ensure_mounted(site)
+    if planning.repository_id(Server(site)) is not None:
+        Server(site).execute(NOTE, kind="restore", said=target)
+        pgbackrest.run(site, "check")
+
+
+def checkpoint(site: Site) -> None:
+    """Shortens the shutdown of the leader."""
+    if Server(site).is_in_recovery() is False:
+        Server(site).execute("CHECKPOINT")
+
+
+def record_test(site: Site) -> None:
+    if planning.repository_id(Server(site)) is not None:
+        Server(site).execute(NOTE, kind="tried", said="")
+
+
+def recovered_plan(site: Site, expected_time: str | None = None) -> Plan:
+    plan = Directories(site.data).plan()
+    if not plan or plan["stage"] != "recovered" or expected_time not in (None, plan["time"]) or not TemporaryServer(site).is_running():
+        raise Refusal("copy_replaced")
+    return plan
+
+
+def is_other_cluster(site: Site, plan: Plan) -> bool:
+    return int(control_data(site, Directories(site.data).copy)["Database system identifier"]) != plan["live"]["system_id"]
+
+
+def describe(site: Site) -> Restored:
+    plan, server = recovered_plan(site), TemporaryServer(site)
+    reached, backup, notes = plan["target"], plan["backup"], []
+    if reached == "undo":
+        reached = server.execute(UTC_TEXT.format("checkpoint_time", "FROM pg_control_checkpoint()"))
+    elif reached == "latest" and backup:
+        reached = server.execute(UTC_TEXT.format("coalesce(pg_last_xact_replay_timestamp(), now())", ""))
+        if (fetched := server.last_fetched() or backup["last_segment"]) < backup["newest_segment"]:
+            notes.append(["incomplete", fetched, backup["newest_segment"]])
+    if not plan["live"]["owns_backups"]:
+        planning.ensure_no_tables(site)
+        notes.append(["former_cluster", site.stanza])
+    if backup:
+        replayed = server.execute("SELECT pg_last_xact_replay_timestamp()")
+        notes.append(["last_transaction", replayed] if replayed else ["no_transaction"])
+    plan["time"], plan["is_released"] = reached, False
+    Directories(site.data).save(plan)
+    return {"time": reached, "is_other_cluster": is_other_cluster(site, plan), "notes": notes}
+
+
+def verify(site: Site, expected_time: str) -> Verified:
+    """Does everything that needs the repository before the outage begins."""
+    directories, plan = Directories(site.data), recovered_plan(site, expected_time)
+    if recovery.is_outdated(site, plan):
+        raise Refusal("tablespaces_changed")
+    info = pgbackrest.info(site)
+    if not info.archive_id:
+        raise Refusal("no_backup")
+    if directories.has_data():
+        plan["live"] = planning.read_live(site)
+        # Archiving would fail in the same way after PostgreSQL has stopped.
+        if info.system_id == plan["live"]["system_id"]:
+            pgbackrest.run(site, "check")
+    plan["last_timeline"] = max(pgbackrest.Archive(site, info.archive_id).timelines(), default=1)
+    directories.save(plan)
+    return {"is_other_cluster": info.system_id != plan["live"]["system_id"]}
+
+
+def wait_for_shutdown(site: Site) -> None:
+    deadline = time.monotonic() + SHUTDOWN_SECONDS
+    while True:
+        try:
+            with open(f"{site.data}/postmaster.pid", encoding="utf-8") as file:
+                pid = file.readline().strip()
+        except FileNotFoundError:
+            return
+        if not os.path.exists(f"/proc/{pid}/cwd") or time.monotonic() > deadline:
+            raise Refusal("not_shut_down", site.data)
+        time.sleep(0.2)
+
+
+def archive_remaining(site: Site) -> None:
+    from .. import rescue
+
+    wait_for_shutdown(site)
+    if Directories(site.data).has_data():
+        rescue.archive_remaining(site)
+
+
+def read_stopped_data(site: Site, plan: Plan) -> None:
+    """Updates the plan from the live data after its shutdown."""
+    if Directories(site.data).has_data():
+        wait_for_shutdown(site)
+        control = control_data(site, site.data)
+        plan["live"]["timeline"], plan["live"]["limits"] = int(control["Latest checkpoint's TimeLineID"]), planning.limits(control)
+
+
+def take_data(site: Site) -> None:
+    directories = Directories(site.data)
+    plan = directories.plan()
+    if not plan or plan["purpose"] != "in_place" or not plan["backup"]:
+        raise Refusal("copy_replaced")
+    if directories.has_data():
+        read_stopped_data(site, plan)
+        directories.save(plan)
+        directories.take_data()
+
+
+def promote(site: Site, expected_time: str, roles_sql: str) -> None:
+    """The holding directories must be mounted."""
+    directories, server, plan = Directories(site.data), TemporaryServer(site), recovered_plan(site, expected_time)
+    read_stopped_data(site, plan)
+    live, backup = plan["live"], plan["backup"]
+    # The abandoned timeline has the changes after the target. In a new cluster, that is the last timeline of the lost cluster.
+    abandoned: int | None = live["timeline"]
+    if is_other_cluster(site, plan):
+        abandoned = wal.timeline_of(backup["newest_segment"]) if backup and plan["target"] != "latest" else None
+    # From here on, the copy cannot be recovered further. `swap` is requested only after this step has succeeded.
+    plan["stage"] = "promoted"
+    directories.save(plan)
+    server.promote(max(plan["last_timeline"], live["timeline"]))
+    server.execute(roles_sql)
+    server.execute(RECORD_RESTORES, restores=json.dumps(live["restores"]))
+    if abandoned is not None:
+        server.execute(NOTE, kind=f"left {abandoned}", said=expected_time)
+    server.execute(NOTE, kind="tried", said="")
+    server.stop("fast")
+    # pg_control records the limits of the last start, and Patroni would not start the server with lower values.
+    if planning.limits(control_data(site, directories.copy)) != live["limits"]:
+        if not server.start(live["limits"], lambda: None):
+            raise server.failure()
+        server.stop("fast")
+    # Patroni must use the dynamic configuration in etcd, not the restored copy of it.
+    remove_file(f"{directories.copy}/patroni.dynamic.json")
+    remove_recovery_files(directories.copy)
+
+
+def empty(site: Site) -> None:
+    wait_for_shutdown(site)
+    recovery.discard(site)
+    Directories(site.data).empty()
+
+
+def keep(site: Site) -> None:
+    """Lets the next restore reuse or overwrite the copy. The previous data of an undo is moved back."""
+    directories = Directories(site.data)
+    plan = directories.plan()
+    if not plan or plan["target"] == "undo" or not os.path.exists(directories.copy):
+        recovery.discard(site)
+    else:
+        plan["is_released"] = True
+        directories.save(plan)
+
+
+def forget(site: Site) -> None:
+    recovery.discard(site)
+    Directories(site.data).delete_previous_data()

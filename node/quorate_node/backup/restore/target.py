@@ -1,0 +1,132 @@
+"""Searches the archived WAL for the last transaction that ended at or before a time.
+
+A time target is not enough: PostgreSQL replays everything up to the first commit after it. That includes the work of such a transaction
+that cannot be rolled back, such as DROP DATABASE, DROP TABLESPACE and setval().
+"""
+
+from __future__ import annotations
+
+import os
+import re
+import subprocess
+import time
+from typing import NamedTuple
+
+from .. import pgbackrest, wal
+from ..texts import Refusal
+from .directories import remove_tree
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from typing import Callable, Literal
+
+    from ..site import Site
+
+TRANSACTION_END = re.compile(r"Transaction [^;]*? lsn: ([0-9A-F/]+), prev [0-9A-F/]+, desc: (?:COMMIT|ABORT|PREPARE)")
+TIMESTAMP = re.compile(r"(?::|COMMIT|ABORT) ([0-9]{4}-[0-9-]{5} [0-9:]{8}\.[0-9]{6}) UTC")
+BACKUP_END = re.compile(r"^rmgr: XLOG.* lsn: ([0-9A-F/]+), prev [0-9A-F/]+, desc: BACKUP_END", re.MULTILINE)
+
+
+class BackupTooLate(Exception):
+    """The backup ended after the target. pgBackRest rounds the end of a backup down to a second."""
+
+
+class Scanned(NamedTuple):
+    # `before`: all transactions ended by the target. `after`: one ended later. `unfinished`: that one ended during the backup.
+    outcome: Literal["before", "after", "unfinished", "missing", "unreadable"]
+    # The last transaction that ended by the target, or the end of the backup.
+    lsn: int | None = None
+    error: str = ""
+
+
+def last_transaction(records: str, target: str, backup_end: int | None) -> Scanned:
+    """Evaluates the output of pg_waldump."""
+    last = backup_end
+    for record in re.split(r"^rmgr: ", records, flags=re.MULTILINE):
+        # The name of a prepared transaction comes before the timestamp, and may look like one.
+        match, times = TRANSACTION_END.match(record), TIMESTAMP.findall(record.replace("\n", ""))
+        if not match or not times:
+            continue
+        lsn = wal.parse_lsn(match[1])
+        in_backup = backup_end is not None and lsn < backup_end
+        if times[-1] > target.removesuffix("+00"):
+            return Scanned("unfinished" if in_backup else "after", last)
+        if not in_backup:
+            last = lsn
+    return Scanned("before", last)
+
+
+class Search:
+    """`pg_path` is a directory with the pg_control of the archive's cluster, and `scratch` receives the fetched segments."""
+
+    def __init__(self, site: Site, pg_path: str, scratch: str, history: wal.History, segment_bytes: int) -> None:
+        self.site, self.pg_path, self.scratch, self.history, self.segment_bytes = site, pg_path, scratch, history, segment_bytes
+
+    def local_name(self, number: int) -> str:
+        """pg_waldump reads only one timeline, so a segment is stored under the name that it would have on timeline 1."""
+        return wal.segment_name(1, number, self.segment_bytes)
+
+    def fetch(self, number: int) -> bool:
+        """Returns False if the archive does not have the segment."""
+        segment, path = self.history.segment_name(number, self.segment_bytes), f"{self.scratch}/{self.local_name(number)}"
+        attempts = 3
+        while True:
+            try:
+                pgbackrest.run(self.site, f"--pg1-path={self.pg_path}", "--no-archive-async", "archive-get", segment, path)
+                return True
+            except pgbackrest.PgbackrestError as error:
+                if error.code == 1:
+                    return False
+                if (attempts := attempts - 1) == 0:
+                    raise
+                time.sleep(5)
+
+    def dump(self, first: int, last: int, *options: str) -> subprocess.CompletedProcess[str]:
+        command = [self.site.program("pg_waldump"), "-p", self.scratch, *options, self.local_name(first), self.local_name(last)]
+        return subprocess.run(command, capture_output=True, encoding="utf-8", errors="replace", env={"LC_ALL": "C", "TZ": "UTC"})
+
+    def scan(self, number: int, target: str, is_backup_end: bool) -> Scanned:
+        remove_tree(self.scratch)
+        os.mkdir(self.scratch)
+        if not self.fetch(number):
+            return Scanned("missing")
+        # The last record may continue in the following segments, so read up to one in which another record begins.
+        last = number
+        while self.fetch(last + 1):
+            last += 1
+            if self.dump(last, last, "-n", "1").stdout:
+                break
+        end = BACKUP_END.search(self.dump(number, number, "-r", "XLOG").stdout) if is_backup_end else None
+        dump = self.dump(number, last, "-r", "Transaction")
+        scanned = last_transaction(dump.stdout, target, wal.parse_lsn(end[1]) if end else None)
+        # Unreadable WAL is harmless only after the target.
+        return Scanned("unreadable", error=dump.stderr.partition("\n")[0]) if dump.returncode and scanned.outcome == "before" else scanned
+
+    def find(self, target: str, backup_last_segment: str, report: Callable[[int], None]) -> int | None:
+        """Returns the LSN of the last transaction that ended by the target, or else of the end of the backup, if that is known.
+
+        The step doubles while segments end before the target, and halves otherwise, so few segments of a large archive are read.
+        """
+        first = wal.segment_number(backup_last_segment, self.segment_bytes)
+        results: dict[int, Scanned] = {}
+        position, step, lsn = first - 1, 1, None
+        while True:
+            number = position + step
+            if number not in results:
+                results[number] = self.scan(number, target, number == first)
+                report(len(results) * self.segment_bytes)
+            scanned = results[number]
+            if step > 1 and (scanned.outcome != "before" or scanned.lsn is None):
+                step //= 2
+                continue
+            if scanned.outcome == "unfinished":
+                raise BackupTooLate
+            if scanned.outcome == "missing":
+                raise Refusal("wal_gap", self.history.segment_name(position, self.segment_bytes))
+            if scanned.outcome == "unreadable":
+                raise Refusal("unreadable_wal", self.history.segment_name(number, self.segment_bytes), scanned.error)
+            lsn = scanned.lsn or lsn
+            if scanned.outcome == "after":
+                remove_tree(self.scratch)
+                return lsn
+            position, step = number, step * 2
