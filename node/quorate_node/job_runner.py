@@ -1,7 +1,7 @@
 """The main process of a job's systemd unit: runs the program, stops it if it stalls, and records the result.
 
 jobs.py copies this file into the job's directory, so it cannot import other modules of the package. systemd terminates all remaining
-processes of the job when this one exits.
+processes of the job when this one exits, unless the job keeps them.
 """
 
 from __future__ import annotations

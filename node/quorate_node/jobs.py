@@ -81,6 +81,8 @@ def start(request: StartJob) -> None:
             file.write(loader.get_source(job_runner.__name__))
         os.mkfifo(f"{directory}/environment", 0o600)
         options = ["--quiet", "--collect", f"--unit={unit(name)}", f"--description=quorate job {name}"]
+        if request["definition"].get("keeps_processes"):
+            options.append("--remain-after-exit")
         runner = [sys.executable, "-I", "-S", "-B", "-X", "utf8", f"{directory}/runner.py", directory]
         process.run(["systemd-run", *options, f"--property=TimeoutStopSec={STOP_SECONDS}", *runner], START_SECONDS)
         # The job inherits the login's variables, as every other script does. A site may set its proxy there.

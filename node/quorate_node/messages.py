@@ -356,7 +356,11 @@ class JobProgram(TypedDict):
     arguments: list[str]
 
 
-class JobDefinition(TypedDict):
+class OptionalJobFields(TypedDict, total=False):
+    keeps_processes: bool
+
+
+class JobDefinition(OptionalJobFields):
     key: str
     program: JobProgram
     stall_seconds: int

@@ -39,7 +39,7 @@ pub(super) async fn send(host: &Host, call: &Call) -> Result<Response, ApplyErro
 }
 
 /// Sends a request that has no result, as a step.
-pub(super) async fn perform(events: &Events, host: &Host, call: Call) -> Result<(), ApplyError> {
+pub(crate) async fn perform(events: &Events, host: &Host, call: Call) -> Result<(), ApplyError> {
     request(events, host, &call).await.map(drop)
 }
 

@@ -162,7 +162,7 @@ impl ApplyError {
     }
 
     /// The cluster is no longer in the state for which the plan was approved.
-    pub(super) fn changed_since_planning() -> Self {
+    pub(crate) fn changed_since_planning() -> Self {
         Self::Stale(msg!("the cluster changed after the plan was made"))
     }
 

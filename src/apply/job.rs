@@ -9,7 +9,7 @@ use super::poll::{Attempt, Pace, poll};
 use super::step::{failure, last_lines};
 use crate::host::{Call, Command, Host, HostError};
 use crate::message::{Message, msg};
-use crate::observe::{Event, Events, millis};
+use crate::observe::Events;
 use crate::protocol::{JobDefinition, JobOperation, JobProgram, JobProgress, JobState, JobStatus, Request, Response};
 
 /// Stores a job's input. Arguments: the job's name, and the size, which reveals a truncated transfer.
@@ -28,27 +28,30 @@ const OPERATION_LIMIT: Duration = Duration::from_secs(90);
 /// How long the node program may be unavailable, for example while a package installation upgrades Python.
 const UNAVAILABLE_LIMIT: Duration = Duration::from_secs(300);
 
-const REPORT_INTERVAL: Duration = Duration::from_secs(30);
-
 /// Work that continues on the host when quorate exits or loses the connection.
-pub(super) struct Job {
+pub(crate) struct Job {
     /// A host has at most one job of a name.
-    pub(super) name: String,
+    pub(crate) name: String,
     /// Identifies the work; see [`JobDefinition::key`].
-    pub(super) key: String,
+    pub(crate) key: String,
     /// The title, the script, and the script's arguments, variables and input. The timeout is the limit for a period without progress.
-    pub(super) command: Command,
-    /// Describes a progress report for the user.
-    pub(super) describe: fn(&JobProgress) -> Message,
+    pub(crate) command: Command,
+    /// See [`JobDefinition::keeps_processes`].
+    pub(crate) keeps_processes: bool,
 }
 
 impl Job {
     /// Starts the job unless it exists, waits for its end, and returns its standard output. The job stays on the host until the caller
-    /// calls [`forget`].
+    /// calls [`forget`]. `report` receives the job's progress and the time since the wait began, several times per second.
     ///
     /// # Errors
     /// [`ApplyError::Step`] if the job fails, or if a job of this name has another key. To replace that one, forget it first.
-    pub(super) async fn run(&self, events: &Events, host: &Host) -> Result<Vec<u8>, ApplyError> {
+    pub(crate) async fn run(
+        &self,
+        events: &Events,
+        host: &Host,
+        report: impl FnMut(&JobProgress, Duration),
+    ) -> Result<Vec<u8>, ApplyError> {
         let first = match self.status(host).await? {
             Some(status) if status.key == self.key => {
                 let title = msg!("attaching to the job {name} of an earlier run", name = self.name);
@@ -59,7 +62,7 @@ impl Job {
         };
         let last = match first {
             Some(status) if status.key == self.key && status.state == JobState::Running => {
-                self.wait(events, host).await?
+                self.wait(host, report).await?
             }
             other => other,
         };
@@ -87,14 +90,19 @@ impl Job {
     }
 
     async fn start(&self, host: &Host) -> Result<Option<JobStatus>, ApplyError> {
-        let Self { name, key, command, .. } = self;
+        let Self { name, key, command, keeps_processes } = self;
         let upload =
             Command::new("job-input", self.title(), UPLOAD).args([name.clone(), command.stdin.len().to_string()]);
         self.transfer(host, upload.shared_stdin(command.stdin.clone())).await?;
         let program = JobProgram::Shell { script: command.script.clone(), arguments: command.args.clone() };
         let operation = JobOperation::Start {
             name: name.clone(),
-            definition: JobDefinition { key: key.clone(), program, stall_seconds: command.timeout.as_secs() },
+            definition: JobDefinition {
+                key: key.clone(),
+                program,
+                stall_seconds: command.timeout.as_secs(),
+                keeps_processes: *keeps_processes,
+            },
             environment: command
                 .environment
                 .iter()
@@ -113,14 +121,16 @@ impl Job {
     }
 
     /// Polls until the job has ended. The host enforces the limit for progress, so only failed requests count toward a timeout here.
-    async fn wait(&self, events: &Events, host: &Host) -> Result<Option<JobStatus>, ApplyError> {
-        let until = msg!("the job {name} on {host}", name = self.name, host = host.name);
+    async fn wait(
+        &self,
+        host: &Host,
+        mut report: impl FnMut(&JobProgress, Duration),
+    ) -> Result<Option<JobStatus>, ApplyError> {
         let polling = poll(UNAVAILABLE_LIMIT, Pace::Millis(250), async |timer| match self.status(host).await {
             Ok(Some(status)) if status.state == JobState::Running => {
                 timer.reset();
-                if timer.report_due(REPORT_INTERVAL) {
-                    let missing = status.progress.iter().map(self.describe).collect();
-                    events.send(Event::Waiting { until: until.clone(), missing, ms: millis(timer.elapsed()) });
+                if let Some(progress) = &status.progress {
+                    report(progress, timer.elapsed());
                 }
                 Ok(Attempt::Pending(Ok(Some(status))))
             }
@@ -142,12 +152,17 @@ const fn is_transient(error: &HostError) -> bool {
 }
 
 /// Returns the jobs of a host.
-pub(super) async fn list(host: &Host) -> Result<Vec<JobStatus>, ApplyError> {
+pub(crate) async fn list(host: &Host) -> Result<Vec<JobStatus>, ApplyError> {
     request(host, msg!("listing the jobs"), JobOperation::List).await
 }
 
+/// Returns the status of a job, if it exists.
+pub(crate) async fn status(host: &Host, name: &str) -> Result<Option<JobStatus>, ApplyError> {
+    Ok(request(host, msg!("listing the jobs"), JobOperation::Status { name: name.to_owned() }).await?.pop())
+}
+
 /// Terminates a job if it is running, and deletes its files.
-pub(super) async fn forget(host: &Host, name: &str) -> Result<(), ApplyError> {
+pub(crate) async fn forget(host: &Host, name: &str) -> Result<(), ApplyError> {
     let title = msg!("removing the job {name}");
     request(host, title, JobOperation::Forget { name: name.to_owned() }).await.map(drop)
 }

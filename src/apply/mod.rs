@@ -6,13 +6,13 @@
 //! Imports go one way: `rollout` uses `install`, `database` and `members`; `database` and `members` use `wait`; all of them use
 //! the shared files `service.rs`, `step.rs`, `job.rs`, `poll.rs`, `run.rs` and `error.rs`.
 
-mod call;
+pub(crate) mod call;
 mod database;
 mod destroy;
 mod error;
 mod failure;
 mod install;
-mod job;
+pub(crate) mod job;
 mod lock;
 mod members;
 mod operate;

@@ -75,8 +75,14 @@ async fn observe_settled(
 ) -> Result<Observation, ApplyError> {
     let mut observation = observe(context, fleet, events, VipWrite::Tested).await?;
     // These operations repair faults that do not clear without intervention.
-    let waits =
-        !matches!(operation, Operation::Remove(_) | Operation::Recover(_) | Operation::Failover(_) | Operation::Resume);
+    let waits = !matches!(
+        operation,
+        Operation::Remove(_)
+            | Operation::Recover(_)
+            | Operation::Failover(_)
+            | Operation::Resume
+            | Operation::RestoreInPlace(..)
+    );
     if waits && !not_well(&observation.unexcused(context, observation.health.clone(), &[])).is_empty() {
         // For example, a replica has just restarted, or Patroni has not chosen a synchronous standby yet.
         health::refresh_after_transient_faults(context, fleet, &mut observation, events).await;

@@ -3,12 +3,10 @@
 use super::script::Errors;
 use crate::apply::ApplyError;
 use crate::cluster::{NodeName, exit};
-use crate::host::{HostError, Output};
+use crate::host::HostError;
 use crate::message::{Message, Phrase, ToMessage, impl_error, msg, phrase};
 use crate::observe::ObserveError;
-
-/// The exit code of the restore script if another restore is using the node.
-const BUSY: i32 = 75;
+use crate::protocol::RestorePurpose;
 
 /// The purpose of a script on the nodes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -19,6 +17,8 @@ pub enum Task {
     Check,
     /// Restoring a copy from a backup.
     Restore,
+    /// Restoring over the leader's data.
+    RestoreInPlace,
     /// Preparing the data from before the last restore as the copy.
     Undo,
     /// Keeping or deleting the copy.
@@ -38,18 +38,12 @@ impl Task {
 pub struct ScriptFailure {
     task: Task,
     node: NodeName,
-    code: i32,
     errors: Errors,
 }
 
 impl ScriptFailure {
-    pub(super) fn new(task: Task, node: &NodeName, output: &Output) -> Self {
-        Self { task, node: node.clone(), code: output.code, errors: Errors::parse(&output.errors()) }
-    }
-
-    /// Returns whether the script refused to run because another restore is using the node.
-    pub(super) const fn is_busy(&self) -> bool {
-        self.code == BUSY
+    pub(super) fn new(task: Task, node: &NodeName, stderr: &str) -> Self {
+        Self { task, node: node.clone(), errors: Errors::parse(stderr) }
     }
 
     fn message(&self) -> Message {
@@ -57,7 +51,7 @@ impl ScriptFailure {
         let summary = match self.task {
             Task::Backup => msg!("backup failed on {node}"),
             Task::Check => msg!("backup check failed on {node}"),
-            Task::Restore | Task::Undo => msg!("could not restore on {node}"),
+            Task::Restore | Task::RestoreInPlace | Task::Undo => msg!("could not restore on {node}"),
             Task::CleanUp => msg!("could not clean up the restored copy on {node}"),
             Task::Forget => msg!("could not delete the data from before the restore on {node}"),
         };
@@ -71,13 +65,57 @@ impl ScriptFailure {
         match &self.errors.known {
             Some((_, hint)) if !hint.is_empty() => Some(hint.clone()),
             _ if !self.task.is_restore() => Some(RUN_AGAIN.to_message()),
-            _ if self.task == Task::Restore && self.errors.detail.is_some() => {
-                Some(msg!("Run `quorate backup list` to see the available backups."))
-            }
+            _ if self.task == Task::Restore && self.errors.detail.is_some() => Some(msg!(
+                "Correct the problem shown above, then run the command again; it reuses the files that are already restored. To delete them instead, run `quorate restore --cancel`."
+            )),
             _ => None,
         }
     }
 }
+
+/// A restore that is running, or whose work is kept for the run that was interrupted.
+#[derive(Debug)]
+pub struct OtherRestore {
+    pub(super) node: NodeName,
+    pub(super) purpose: RestorePurpose,
+    pub(super) target: String,
+    /// Whether recovery has reached the target.
+    pub(super) is_finished: bool,
+}
+
+impl OtherRestore {
+    fn message(&self) -> Message {
+        let node = &self.node;
+        if self.is_finished {
+            msg!("another restore has prepared a restored copy on {node} and is waiting for confirmation")
+        } else {
+            msg!("another restore is unfinished on {node}")
+        }
+    }
+
+    fn hint(&self) -> Message {
+        let target = match self.target.as_str() {
+            word @ ("latest" | "undo") => format!("--{word}"),
+            time => format!("--time '{time}'"),
+        };
+        let options = match self.purpose {
+            RestorePurpose::Replace => target,
+            RestorePurpose::InPlace => format!("{target} --in-place"),
+            RestorePurpose::Rehearsal | RestorePurpose::Scheduled => format!("{target} --rehearse"),
+        };
+        msg!("Run `quorate restore {options}` to continue that restore, or `quorate restore --cancel` to discard it.")
+    }
+}
+
+/// The hint for a restore in place that has not finished.
+pub const STILL_STOPPED: Phrase = phrase!(
+    "The cluster stays stopped. Run `quorate restore --in-place` again with the same or another target, or run `quorate restore --cancel` to start the cluster on the data of the replicas."
+);
+
+/// The hint for a restore whose job quorate no longer follows.
+pub const CONTINUES: Phrase = phrase!(
+    "The restored files are kept, and a running restore continues on the host. Run the same command again to finish it, or `quorate restore --cancel` to discard it."
+);
 
 const RUN_AGAIN: Phrase = phrase!("Correct the problem shown above, then run the command again.");
 
@@ -98,6 +136,18 @@ pub enum BackupError {
     FutureTime(String),
     /// No node has data from before a restore.
     NothingToUndo,
+    /// A node that the restore needs is unreachable.
+    Unreachable(NodeName),
+    /// Another restore must be finished or canceled first.
+    OtherRestore(Box<OtherRestore>),
+    /// The copy is on this node, which has stopped being the leader.
+    NotLeader(NodeName),
+    /// A restore in place has ended, but was interrupted before it started Patroni.
+    StillHeld,
+    /// A restore in place cannot be canceled, because no replica has data.
+    OnlyCopy,
+    /// The connection to the job on this node was lost, or the job ended without a result.
+    Unfinished(NodeName, Box<ApplyError>),
     /// The inspection program failed on a node. Contains its standard error.
     Inspection(NodeName, String),
     /// An unfinished `DROP DATABASE` has left these databases invalid in the copy.
@@ -129,6 +179,14 @@ impl ToMessage for BackupError {
             Self::InvalidTime(time) => msg!("{time} is not a valid time", time = format!("{time:?}")),
             Self::FutureTime(time) => msg!("recovery target {time} is in the future", time = format!("{time:?}")),
             Self::NothingToUndo => msg!("there is nothing to undo: no node has data from before a restore"),
+            Self::Unreachable(node) => msg!("could not restore: {node} is unreachable"),
+            Self::OtherRestore(other) => other.message(),
+            Self::NotLeader(node) => msg!("the restored copy is on {node}, which is not the leader"),
+            Self::StillHeld => msg!("an interrupted restore in place keeps Patroni stopped"),
+            Self::OnlyCopy => msg!("cannot cancel the restore: no replica has data to start the cluster on"),
+            Self::Unfinished(node, error) => {
+                msg!("{summary}: {reason}", summary = msg!("could not restore on {node}"), reason = error.to_message())
+            }
             Self::Inspection(node, _) => msg!("could not inspect the restored copy on {node}"),
             Self::InvalidDatabases(names) => {
                 Message::lines(names.iter().map(|name| msg!("database \"{name}\" is invalid in the restored copy")))
@@ -166,12 +224,22 @@ impl From<HostError> for BackupError {
 }
 
 impl BackupError {
+    /// Marks an error of a restore in place as one that has left the cluster running on its data.
+    pub(super) fn before_any_change(mut self) -> Self {
+        if let Self::Script(failure) = &mut self {
+            failure.task = Task::Restore;
+        }
+        self
+    }
+
     /// Returns the exit code, as listed in `docs/reference/exit-codes.md`.
     pub fn exit_code(&self) -> u8 {
         match self {
-            Self::Hosts(error) => error.exit_code(),
+            Self::Hosts(error) | Self::Unfinished(_, error) => error.exit_code(),
             Self::InvalidTime(_) | Self::FutureTime(_) => exit::USAGE,
-            Self::Script(failure) if !failure.task.is_restore() => exit::HALF_WAY,
+            Self::Script(failure) if !failure.task.is_restore() || failure.task == Task::RestoreInPlace => {
+                exit::HALF_WAY
+            }
             Self::NoLeader(Task::Backup | Task::Check) | Self::UnreadableRepository(_) => exit::HALF_WAY,
             _ => exit::REFUSED,
         }
@@ -182,6 +250,19 @@ impl BackupError {
         let unchanged = || msg!("The cluster's live data was not changed.");
         match self {
             Self::Hosts(error) => error.hints(),
+            Self::Script(failure) if failure.task == Task::RestoreInPlace => {
+                failure.hint().into_iter().chain([STILL_STOPPED.to_message()]).collect()
+            }
+            Self::Unreachable(_) => vec![RUN_AGAIN.to_message()],
+            Self::OtherRestore(other) => vec![other.hint()],
+            Self::NotLeader(node) => vec![msg!(
+                "Run `quorate switchover --to {node}`, then repeat the command. To discard the copy instead, run `quorate restore --cancel`."
+            )],
+            Self::StillHeld => {
+                vec![msg!("Run `quorate restore --cancel` to start Patroni. It deletes no data that is in use.")]
+            }
+            Self::OnlyCopy => vec![msg!("Run `quorate restore --in-place` again to finish the restore.")],
+            Self::Unfinished(..) => vec![CONTINUES.to_message()],
             Self::Script(failure) => {
                 failure.hint().into_iter().chain(failure.task.is_restore().then(unchanged)).collect()
             }
@@ -220,7 +301,7 @@ impl BackupError {
     /// Returns the output of the failed program.
     pub fn detail(&self) -> Option<Message> {
         match self {
-            Self::Hosts(error) => error.detail().map(Message::verbatim),
+            Self::Hosts(error) | Self::Unfinished(_, error) => error.detail().map(Message::verbatim),
             Self::Script(failure) => failure.errors.detail.as_ref().map(Message::verbatim),
             Self::UnreadableRepository(errors) => Some(errors.clone()),
             Self::Inspection(_, error)

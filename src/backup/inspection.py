@@ -165,15 +165,8 @@ def prepared_transactions() -> list[dict[str, Any]]:
     return [found[key] for key in sorted(found)]
 
 
-def system_identifier(data: Path) -> bytes:
-    """Returns the first field of pg_control."""
-    return (data / "global/pg_control").read_bytes()[:8]
-
-
 def inspect() -> dict[str, Any]:
     result = {
-        "is_other_cluster": system_identifier(RESTORED) != system_identifier(Path(DATA)),
-        "has_time_target": select("SELECT to_json(current_setting('recovery_target_time') <> '')"),
         "invalid_databases": select("SELECT coalesce(json_agg(datname ORDER BY datname), '[]') FROM pg_database WHERE datconnlimit = -2"),
     }
     try:

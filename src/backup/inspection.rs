@@ -41,11 +41,6 @@ impl Checks<'_> {
 /// The output of `inspection.py`.
 #[derive(Debug, Deserialize)]
 pub struct Inspection {
-    /// Whether the copy has another system identifier than the running cluster. Such a restore cannot be undone, because the
-    /// archive does not accept the WAL of both.
-    pub is_other_cluster: bool,
-    /// Whether the node's restore script is of an earlier release, which recovers up to the first commit after the time.
-    pub has_time_target: bool,
     /// The databases that an unfinished `DROP DATABASE` has left invalid.
     pub invalid_databases: Vec<String>,
     /// The open prepared transactions.
@@ -166,9 +161,7 @@ mod tests {
     #[test]
     fn a_copy_is_accepted_only_if_it_passes_the_checks() {
         let accept = |invalid: &str, query: &str, allow_invalid_databases| {
-            let text = format!(
-                r#"{{"is_other_cluster": false, "has_time_target": false, "prepared": [], "invalid_databases": [{invalid}], "query": {query}}}"#
-            );
+            let text = format!(r#"{{"prepared": [], "invalid_databases": [{invalid}], "query": {query}}}"#);
             let checks =
                 Checks { query: None, database: "shop", timeout: Duration::from_secs(90), allow_invalid_databases };
             serde_json::from_str::<Inspection>(&text).unwrap().accept(&checks)

@@ -1,4 +1,4 @@
-//! Runs a backup or restore program as `postgres` on the nodes.
+//! Runs the backup program as `postgres` on the nodes.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -15,15 +15,6 @@ pub const TIME_LIMIT: Duration = Duration::from_secs(7 * 86_400);
 /// Runs its arguments as `postgres`, and terminates the program when quorate disconnects.
 pub(super) const AS_POSTGRES_WATCHED: &str = include_str!("as-postgres-watched.sh");
 
-/// Which nodes a program needs.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Nodes {
-    /// The program is not started if any node is unreachable.
-    All,
-    /// Unreachable nodes are skipped.
-    Reachable,
-}
-
 /// The results of one program on the nodes.
 pub(super) struct Outputs {
     pub(super) by_node: BTreeMap<NodeName, Output>,
@@ -35,7 +26,9 @@ impl Outputs {
     /// Fails if the program failed on any node.
     pub(super) fn successful(self, task: Task) -> Result<Self, BackupError> {
         match self.by_node.iter().find(|(_, output)| !output.success()) {
-            Some((node, output)) => Err(BackupError::Script(Box::new(ScriptFailure::new(task, node, output)))),
+            Some((node, output)) => {
+                Err(BackupError::Script(Box::new(ScriptFailure::new(task, node, &output.errors()))))
+            }
             None => Ok(self),
         }
     }
@@ -62,21 +55,11 @@ pub(super) async fn run_detached(cluster: &Cluster, title: Phrase, argv: &[&str]
     if by_node.is_empty() { Err(unreachable.into()) } else { Ok(Outputs { by_node, unreachable }) }
 }
 
-/// Connects to the nodes and calls [`run_on`].
-pub(super) async fn run(cluster: &Cluster, nodes: Nodes, title: Phrase, argv: &[&str]) -> Result<Outputs, BackupError> {
-    let (fleet, unreachable) = match nodes {
-        Nodes::All => (connect_all(cluster).await?, BTreeMap::new()),
-        Nodes::Reachable => Fleet::connect(cluster).await?,
-    };
-    let outputs = run_on(&fleet, title, argv).await;
-    fleet.close().await;
-    Ok(Outputs { unreachable: unreachable.into_values().collect(), ..outputs? })
-}
-
-/// Runs a program that is terminated if quorate disconnects. Fails if the response of any host is lost.
-pub(super) async fn run_on(fleet: &Fleet, title: Phrase, argv: &[&str]) -> Result<Outputs, BackupError> {
-    let command = command(title, AS_POSTGRES_WATCHED, argv).watched();
+/// Runs a program on all nodes, and terminates it if quorate disconnects. Fails if any node does not respond.
+pub(super) async fn run(cluster: &Cluster, title: Phrase, argv: &[&str]) -> Result<Outputs, BackupError> {
+    let (fleet, command) = (connect_all(cluster).await?, command(title, AS_POSTGRES_WATCHED, argv).watched());
     let (by_node, lost) = split_answers(fleet.ask_all(|_| command.clone()).await);
+    fleet.close().await;
     let lost: Vec<HostError> = lost.into_values().collect();
     if lost.is_empty() { Ok(Outputs { by_node, unreachable: Vec::new() }) } else { Err(lost.into()) }
 }

@@ -63,12 +63,10 @@ impl Errors {
 #[cfg(test)]
 mod tests {
     use std::process::Command;
-    use std::time::SystemTime;
 
     use super::{TOKENS, lines, texts};
     use crate::backup::{BackupError, ScriptFailure, Task};
     use crate::cluster::NodeName;
-    use crate::host::Output;
     use crate::message::{Language, Message};
 
     /// Prints every message of the node program, with distinct values.
@@ -80,8 +78,7 @@ for token, text in texts.TEXTS.items():
 "#;
 
     fn failed(errors: &str) -> BackupError {
-        let output = Output { code: 1, stdout: Vec::new(), stderr: errors.into(), began: SystemTime::now() };
-        BackupError::Script(Box::new(ScriptFailure::new(Task::Backup, &NodeName::new("db01").unwrap(), &output)))
+        BackupError::Script(Box::new(ScriptFailure::new(Task::Backup, &NodeName::new("db01").unwrap(), errors)))
     }
 
     fn messages(tokens: &str) -> String {

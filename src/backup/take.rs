@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::error::{BackupError, Task};
-use super::nodes::{self, Nodes};
+use super::nodes;
 use super::script;
 use crate::cluster::{Cluster, NodeName};
 use crate::component::pgbackrest::{self, PROGRAM};
@@ -52,7 +52,7 @@ pub async fn take(cluster: &Cluster, is_full: bool) -> Result<Taken, BackupError
 
 /// Checks that every node can read the repository. The leader also checks the WAL archive, and takes a backup if it has a gap.
 pub async fn check(cluster: &Cluster) -> Result<Checked, BackupError> {
-    let outputs = nodes::run(cluster, Nodes::All, CHECKING, &[PROGRAM, "check"]).await?.successful(Task::Check)?;
+    let outputs = nodes::run(cluster, CHECKING, &[PROGRAM, "check"]).await?.successful(Task::Check)?;
     let (leader, findings) = warnings(cluster).await?;
     if !outputs.by_node.iter().any(|(node, output)| checked_archive(&output.text(), leader.as_ref() == Some(node))) {
         return Err(BackupError::NoLeader(Task::Check));

@@ -95,12 +95,6 @@ fn backup_failure(fields: &[&str]) -> Option<(Message, Message)> {
 fn directory_failure(fields: &[&str]) -> Option<(Message, Message)> {
     Some(match fields {
         ["busy"] => (msg!("another restore is running on this node"), msg!("Wait for the other restore to finish.")),
-        ["awaiting_confirmation"] => (
-            msg!("another restore has prepared a restored copy on this node and is waiting for confirmation"),
-            msg!(
-                "Answer the confirmation prompt of the other restore, or cancel it. If it was abandoned, try again 15 minutes after its copy was restored."
-            ),
-        ),
         ["not_stopped", copy] => (msg!("could not stop the temporary PostgreSQL server in {copy}"), Message::default()),
         ["both_exist", copy, previous] => (
             msg!("both {copy} and {previous} exist, and either may hold the data from before the last restore"),
@@ -143,7 +137,16 @@ fn directory_failure(fields: &[&str]) -> Option<(Message, Message)> {
             msg!(
                 "not enough free space next to the data directory: the restored copy needs {needed} MiB, and {free} MiB are free"
             ),
-            Message::default(),
+            msg!("Use `quorate restore --in-place`, or test the restore on a replica with `--rehearse --node NAME`."),
+        ),
+        ["not_shut_down", data] => (msg!("PostgreSQL in {data} has not shut down cleanly"), Message::default()),
+        ["not_set_up"] => (msg!("backups are not set up on this host"), msg!("Run `quorate apply` to set up backups.")),
+        ["copy_replaced"] => {
+            (msg!("the restored copy no longer exists, or its server has stopped"), msg!("Run the same command again."))
+        }
+        ["unfinished_moves", source, target] => (
+            msg!("an interrupted restore must rename {source} to {target}, which is not empty"),
+            msg!("Stop Patroni on the node, and move {target} to another place."),
         ),
         _ => return None,
     })
@@ -189,9 +192,23 @@ fn restore_failure(fields: &[&str]) -> Option<(Message, Message)> {
             ),
             msg!("Run `quorate restore --latest` first, then restore to the time that you need."),
         ),
-        ["tablespaces"] => {
-            (msg!("the cluster or the backup has tablespaces, which quorate cannot restore"), Message::default())
+        ["nested_tablespace", location] => (
+            msg!(
+                "tablespace location {location} is inside the data directory or contains it, so it cannot be restored"
+            ),
+            Message::default(),
+        ),
+        ["no_tablespace", location] => (
+            msg!("tablespace location {location} is missing or does not belong to user postgres"),
+            msg!("Create the directory on every node, and make postgres its owner."),
+        ),
+        ["tablespaces_changed"] => {
+            (msg!("a tablespace was created or dropped during the restore"), msg!("Run the same command again."))
         }
+        ["in_place_other_cluster"] => (
+            msg!("the backups belong to another cluster, so they cannot be restored in place"),
+            msg!("Omit --in-place."),
+        ),
         ["no_wal"] => (msg!("the WAL archive is empty, or could not be read"), Message::default()),
         _ => return None,
     })

@@ -73,11 +73,6 @@ impl Failure {
         self
     }
 
-    /// Returns whether the operator canceled the command, at a prompt or by a signal. A hangup may be a lost connection instead.
-    pub(crate) fn was_canceled(&self) -> bool {
-        (self.code >= exit::SIGNALS && self.code != exit::HANGUP) || self.is_declined
-    }
-
     /// Returns the errors of the inventory, if they are the cause.
     pub(super) fn diagnostics(&self) -> Option<&Diagnostics> {
         self.in_file.as_ref()?.diagnostics.as_ref()
@@ -228,9 +223,9 @@ mod tests {
 
     #[test]
     fn only_a_declined_prompt_counts_as_canceled() {
-        assert!(Failure::from(ApplyError::Declined).was_canceled());
-        assert!(!Failure::bug(ApplyError::Declined.to_message()).was_canceled());
-        assert!(!Failure::from(ApplyError::NotApproved(no_terminal())).was_canceled());
+        assert!(Failure::from(ApplyError::Declined).is_declined);
+        assert!(!Failure::bug(ApplyError::Declined.to_message()).is_declined);
+        assert!(!Failure::from(ApplyError::NotApproved(no_terminal())).is_declined);
     }
 
     #[test]

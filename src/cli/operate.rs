@@ -179,6 +179,13 @@ fn failed(context: &Context, request: &Request<'_>, error: ApplyError) -> Failur
         }
         ApplyError::Stale(_) => run_again(&command),
         ApplyError::Step(_) | ApplyError::Lost(_) | ApplyError::Gate { .. } | ApplyError::Moved(_)
+            if matches!(request.operation, Operation::RestoreInPlace(..)) =>
+        {
+            msg!(
+                "Run `quorate verify` to check the state of the cluster. If Patroni is still stopped, run `{command}` again."
+            )
+        }
+        ApplyError::Step(_) | ApplyError::Lost(_) | ApplyError::Gate { .. } | ApplyError::Moved(_)
             if matches!(request.operation, Operation::Restore(_)) =>
         {
             // If the data was already replaced, repeating the command would replace it again.

@@ -97,8 +97,9 @@ pub fn runs(journals: &BTreeMap<NodeName, Vec<Record>>, running: &BTreeSet<Strin
 pub fn last_change(runs: &[PastRun]) -> Option<&PastRun> {
     let changed = |run: &PastRun| run.result == Ending::Ok || run.is_unfinished();
     let beside = |run: &PastRun| matches!(run.command.split(' ').next(), Some("upgrade" | "restore")) && changed(run);
-    // `restore --forget` deletes only data that is no longer in use.
-    runs.iter().find(|run| run.generation.is_some() || (beside(run) && run.command != "restore --forget"))
+    // These commands delete only data that is not in use.
+    let cleans_up = |run: &PastRun| matches!(run.command.as_str(), "restore --forget" | "restore --cancel");
+    runs.iter().find(|run| run.generation.is_some() || (beside(run) && !cleans_up(run)))
 }
 
 /// A run of which the journal has lost the beginning.

@@ -28,6 +28,7 @@ mod node_program;
 mod reach;
 #[cfg(test)]
 mod real_shell;
+mod restore_program;
 mod session;
 mod settings;
 mod ssh;
@@ -48,6 +49,7 @@ pub use keys::{HostKey, unknown_keys};
 pub use lock::{Holder, break_lock, look};
 pub use login::{as_root, log_in};
 pub use reach::{Unreachable, connect_all, connect_skipping};
+pub use restore_program::restore_command;
 pub use ssh::connect;
 pub use state_format::STATE_FORMAT;
 pub use sudo::{give_sudo_password, has_sudo_password, sudoers};

@@ -86,11 +86,37 @@ pub enum Event {
         /// How long already, in milliseconds.
         ms: u64,
     },
+    /// The running step of a host has processed more data.
+    Progress {
+        /// The host.
+        host: String,
+        /// The amounts.
+        #[serde(flatten)]
+        transfer: Transfer,
+        /// Their description for the progress display.
+        #[serde(skip)]
+        text: Message,
+    },
     /// A judgement.
     Judged {
         /// All findings.
         findings: Vec<Finding>,
     },
+}
+
+/// The progress of one phase of a restore.
+#[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
+pub struct Transfer {
+    /// `search`, `restore` or `replay`.
+    pub phase: String,
+    /// The bytes that are done.
+    pub bytes_done: u64,
+    /// The whole amount, if it is known.
+    pub bytes_total: Option<u64>,
+    /// The recent rate.
+    pub bytes_per_second: Option<u64>,
+    /// The time until the end of the phase, at that rate.
+    pub remaining_seconds: Option<u64>,
 }
 
 /// How a planned switchover went.

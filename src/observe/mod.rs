@@ -30,7 +30,7 @@ pub use certificates::certificates;
 pub use error::ObserveError;
 pub(crate) use error::REPORT;
 pub(crate) use event::millis;
-pub use event::{Event, Events, Moved, StopSwitch};
+pub use event::{Event, Events, Moved, StopSwitch, Transfer};
 pub use healthy::wait_until_healthy;
 pub use history::{History, history};
 pub(crate) use look::observe_with;

@@ -103,7 +103,9 @@ impl Observation {
         self.cluster_state.paused &= !(ends && *operation == Operation::Pause);
         let actions = operation.actions(context.cluster, &self.cluster_state);
         self.plan = Plan { actions, ..Plan::default() };
-        let mut findings = self.checks(context).moment();
+        // A restore in place has stopped all members.
+        let is_stopped = matches!(operation, Operation::RestoreInPlace(..));
+        let mut findings = if is_stopped { Vec::new() } else { self.checks(context).moment() };
         let health = self.unexcused(context, self.health.clone(), &[]);
         findings.extend(operation.refusals(context.cluster, &self.cluster_state, &health));
         refuse(context, findings)

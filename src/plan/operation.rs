@@ -36,18 +36,27 @@ pub enum Operation {
     Recover(NodeName),
     /// What was restored beside the leader's data takes its place: the state of that moment.
     Restore(String),
+    /// A restore in place has stopped the cluster and recovered this node's data up to this time. That data replaces all other data.
+    RestoreInPlace(NodeName, String),
 }
 
 impl Operation {
     /// Returns whether something that was written can be gone by it.
     pub const fn gives_data_up(&self) -> bool {
-        matches!(self, Self::Restore(_) | Self::Failover(_) | Self::Recover(_))
+        matches!(self, Self::Restore(_) | Self::RestoreInPlace(..) | Self::Failover(_) | Self::Recover(_))
     }
 
     /// Returns what is to be done for it; nothing where it is so already.
     pub fn actions(&self, cluster: &Cluster, cluster_state: &ClusterState) -> Vec<Action> {
         if let Self::Recover(survivor) = self {
             return vec![super::recovery::action(cluster, cluster_state, survivor)];
+        }
+        if let Self::RestoreInPlace(node, moment) = self {
+            let kind = ActionKind::Restore { leader: node.clone(), moment: moment.clone() };
+            let effect = msg!(
+                "the cluster starts on the data of {moment}; the data of the replicas is deleted, so the restore cannot be undone"
+            );
+            return vec![requested(kind, Impact::Outage).effect(effect)];
         }
         if let Self::Failover(node) = self {
             return failover(cluster_state, node).into_iter().collect();
@@ -57,7 +66,7 @@ impl Operation {
         }
         let Some(leader) = &cluster_state.leader else { return Vec::new() };
         match self {
-            Self::Recover(_) | Self::Resume | Self::Failover(_) => Vec::new(),
+            Self::Recover(_) | Self::Resume | Self::Failover(_) | Self::RestoreInPlace(..) => Vec::new(),
             Self::Switchover(Some(to)) if to == leader => Vec::new(),
             Self::Switchover(to) => {
                 let to = to.clone().or_else(|| complete_candidate(cluster, cluster_state, leader));
@@ -115,12 +124,12 @@ impl Operation {
             return no_failover(cluster, cluster_state, node).into_iter().collect();
         }
         // If the leader is lost in a pause, nobody takes over before its end.
-        if *self == Self::Resume && cluster_state.paused {
+        if (*self == Self::Resume && cluster_state.paused) || matches!(self, Self::RestoreInPlace(..)) {
             return Vec::new();
         }
         let Some(leader) = &cluster_state.leader else { return vec![super::preflight::no_leader()] };
         match self {
-            Self::Pause | Self::Resume => return Vec::new(),
+            Self::Pause | Self::Resume | Self::RestoreInPlace(..) => return Vec::new(),
             Self::Reinit(node) if node == leader => {
                 let text = msg!("cannot reinitialize {node}: it is the leader");
                 return vec![Finding::down("change.leader", node, text).remedy(guards::SWITCH_OVER_FIRST.to_message())];

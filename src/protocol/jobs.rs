@@ -47,6 +47,9 @@ pub struct JobDefinition {
     pub program: JobProgram,
     /// The host stops the program when its progress, its output and its log have not changed for this long.
     pub stall_seconds: u64,
+    /// Whether the processes that the program leaves keep running until the job is forgotten.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub keeps_processes: bool,
 }
 
 /// The program of a job. It runs as root, and appends lines `PHASE [BYTES_DONE [BYTES_TOTAL]]` to the file `$QUORATE_PROGRESS`.

@@ -3,6 +3,7 @@
 
 mod jobs;
 mod probe;
+mod restore;
 mod services;
 pub mod sources;
 mod validation;
@@ -12,6 +13,7 @@ pub use probe::{
     BackupQuery, DatabaseQuery, EtcdQuery, HaproxyQuery, Login, NetworkTests, PresentedCertificate, ProbeRequest,
     WriteTest,
 };
+pub use restore::{CopyState, RestorePurpose, RestoreStage, RestoreState, RestoreStep, Restored, ServerRole, Verified};
 use serde::{Deserialize, Serialize};
 pub use services::{
     EtcdOperation, EtcdRequest, FormerLeader, HaproxyOperation, HttpResponse, OutageWriter, PatroniOperation,

@@ -35,6 +35,8 @@ struct Running {
     began: Instant,
     told: Instant,
     bar: Option<ProgressBar>,
+    /// The last progress report, with a separator before it.
+    detail: String,
 }
 
 impl<F: Fn(&str)> Progress<F> {
@@ -62,7 +64,7 @@ impl<F: Fn(&str)> Progress<F> {
             if running.told.elapsed() >= HEARTBEAT {
                 running.told = Instant::now();
                 let (step, elapsed) = (on_host(self.style, host, step), seconds(running.began.elapsed().as_secs()));
-                (self.print_line)(&format!("  ...  {step} ({})", self.style.translate(elapsed)));
+                (self.print_line)(&format!("  ...  {step} ({}){}", self.style.translate(elapsed), running.detail));
             }
         }
     }
@@ -108,6 +110,14 @@ impl<F: Fn(&str)> Progress<F> {
                 self.print(&format!("  {}{}", self.succeeded(), self.style.translate(self::moved(moved))));
                 self.moved = Some(moved.clone());
             }
+            Event::Progress { host, text, .. } => {
+                for ((_, step), running) in self.running.iter_mut().filter(|((other, _), _)| other == host) {
+                    running.detail = format!(": {}", self.style.translate(text));
+                    if let Some(bar) = &running.bar {
+                        bar.set_message(on_host(self.style, host, step) + &running.detail);
+                    }
+                }
+            }
             Event::ActionStarted { .. } | Event::Judged { .. } => {}
         }
     }
@@ -137,7 +147,8 @@ impl<F: Fn(&str)> Progress<F> {
             bar
         });
         let now = Instant::now();
-        self.running.insert((host.to_owned(), step.clone()), Running { began: now, told: now, bar });
+        self.running
+            .insert((host.to_owned(), step.clone()), Running { began: now, told: now, bar, detail: String::new() });
     }
 
     fn ended(&mut self, host: &str, step: &Message) {

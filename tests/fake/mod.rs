@@ -430,7 +430,16 @@ impl World {
                 at_once(0, String::new())
             }
             // The lab tests cover the effects of a restore. The fake only records its commands.
-            "restore" | "afterwards" | "backup" => at_once(0, String::new()),
+            "afterwards" | "backup" => at_once(0, String::new()),
+            "restore" => {
+                let input: serde_json::Value = serde_json::from_slice(&command.stdin).unwrap();
+                let result = match input["request"]["step"]["kind"].as_str() {
+                    Some("status") => r#"{"role":"replica","has_data":true,"has_previous_data":false,"is_held":false}"#,
+                    Some("verify") => r#"{"is_other_cluster":false,"is_in_place":false}"#,
+                    _ => "null",
+                };
+                at_once(0, result.to_owned())
+            }
             "holder" => at_once(0, self.machines[name].lock.as_ref().map(|lock| lock.line.clone()).unwrap_or_default()),
             "retire" | "remove-data" | "remove-rest" | "forget" => {
                 let (code, text) = self.remove(name, command);

@@ -9,7 +9,7 @@ use crate::artifact::{ArtifactError, Recipe};
 use crate::cluster::sha256;
 use crate::host::{Command, Host};
 use crate::message::{Message, msg};
-use crate::observe::{Events, RunContext};
+use crate::observe::{Event, Events, RunContext, millis};
 use crate::protocol::{JobProgress, JobState, JobStatus};
 
 /// A build fails when the size of its directory has not changed for this long. One compiler run takes seconds.
@@ -23,6 +23,8 @@ pub(super) const NOT_FETCHED: i32 = 97;
 pub(super) const BUILD: &str = concat!(include_str!("archive.sh"), include_str!("build.sh"));
 
 pub(super) const FETCH: &str = include_str!("fetch.sh");
+
+const REPORT_INTERVAL: Duration = Duration::from_secs(30);
 
 /// One input of a recipe.
 pub(super) enum Ingredient {
@@ -103,8 +105,16 @@ pub(super) async fn build(
         stdin.extend_from_slice(bytes);
     }
     let command = proxy::with_proxy(context, command.stdin(stdin));
-    let job = Job { name: name(recipe), key: key(recipe), command, describe };
-    events.step(host.name.as_str(), title, Box::pin(job.run(events, host))).await.map_err(|error| match error {
+    let job = Job { name: name(recipe), key: key(recipe), command, keeps_processes: false };
+    let mut reported = Duration::ZERO;
+    let report = |progress: &JobProgress, elapsed: Duration| {
+        if elapsed > reported + REPORT_INTERVAL {
+            reported = elapsed;
+            let until = msg!("the job {name} on {host}", name = job.name, host = host.name);
+            events.send(Event::Waiting { until, missing: vec![describe(progress)], ms: millis(elapsed) });
+        }
+    };
+    events.step(host.name.as_str(), title, Box::pin(job.run(events, host, report))).await.map_err(|error| match error {
         ApplyError::Step(failure) if failure.code == NOT_FETCHED => {
             let file = match recipe.inputs.first() {
                 Some(input) => input.file.clone(),

@@ -84,7 +84,7 @@ data() {
         if [ -d "$etcd/member" ]; then line etcd yes "$etcd"; else line etcd no "$etcd"; fi
     fi
     # What Patroni put aside when the making of a database failed, and what a restore did.
-    for failed in "$postgresql".failed* "$postgresql".restored "$postgresql".before-restore; do [ ! -d "$failed" ] || line failed yes "$failed"; done
+    for failed in "$postgresql".failed* "$postgresql".restored "$postgresql".restore-state "$postgresql".before-restore; do [ ! -d "$failed" ] || line failed yes "$failed"; done
     # The WAL that a former leader has kept for the archive.
     for kept_wal in "$postgresql".unarchived-wal /var/lib/pgbackrest/unarchived-wal; do [ ! -d "$kept_wal" ] || line wal yes "$kept_wal"; done
     [ -d "$postgresql" ] || return 0

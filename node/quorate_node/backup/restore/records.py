@@ -74,6 +74,7 @@ class Restored(TypedDict):
 
 class Verified(TypedDict):
     is_other_cluster: bool
+    is_in_place: bool
 
 
 class EarlierRestore(TypedDict):

@@ -146,7 +146,7 @@ def verify(site: Site, expected_time: str) -> Verified:
             pgbackrest.run(site, "check")
     plan["last_timeline"] = max(pgbackrest.Archive(site, info.archive_id).timelines(), default=1)
     directories.save(plan)
-    return {"is_other_cluster": info.system_id != plan["live"]["system_id"]}
+    return {"is_other_cluster": info.system_id != plan["live"]["system_id"], "is_in_place": plan["purpose"] == "in_place"}
 
 
 def wait_for_shutdown(site: Site) -> None:

@@ -1,0 +1,82 @@
+//! Sends the steps of a restore to the nodes.
+
+use std::collections::BTreeMap;
+
+use futures_util::future::join_all;
+use serde::de::DeserializeOwned;
+
+use super::job;
+use crate::apply::ApplyError;
+use crate::backup::error::{BackupError, ScriptFailure, Task};
+use crate::backup::script::TOKENS;
+use crate::cluster::NodeName;
+use crate::host::{Command, Fleet, Host, restore_command};
+use crate::message::{Phrase, ToMessage, msg, phrase};
+use crate::protocol::{JobState, JobStatus, RestoreState, RestoreStep, ServerRole};
+
+/// The state of a node, and its restore job.
+#[derive(Debug, Clone)]
+pub(super) struct Node {
+    pub(super) state: RestoreState,
+    pub(super) job: Option<JobStatus>,
+}
+
+impl Node {
+    pub(super) fn running_job(&self) -> Option<&JobStatus> {
+        self.job.as_ref().filter(|job| job.state == JobState::Running)
+    }
+
+    pub(super) fn is_leader(&self) -> bool {
+        self.state.role == ServerRole::Leader
+    }
+}
+
+pub(super) type Nodes = BTreeMap<NodeName, Node>;
+
+pub(super) fn command(host: &Host, title: Phrase, step: &RestoreStep) -> Command {
+    restore_command(&host.name, title.to_message(), step).variable(TOKENS, "1")
+}
+
+/// Performs a step, and parses its result.
+pub(super) async fn query<T: DeserializeOwned>(
+    host: &Host,
+    task: Task,
+    title: Phrase,
+    step: &RestoreStep,
+) -> Result<T, BackupError> {
+    let output = host.run(&command(host, title, step)).await?;
+    if !output.success() {
+        return Err(BackupError::Script(Box::new(ScriptFailure::new(task, &host.name, &output.errors()))));
+    }
+    serde_json::from_slice(&output.stdout).map_err(|error| {
+        ApplyError::Bug(msg!("could not parse the response while {step}: {error}", step = title.to_message())).into()
+    })
+}
+
+/// Performs a step that has no result.
+pub(super) async fn perform(host: &Host, task: Task, title: Phrase, step: &RestoreStep) -> Result<(), BackupError> {
+    query(host, task, title, step).await
+}
+
+/// Performs a step on all hosts at once, and waits for all of them.
+pub(super) async fn on_all(fleet: &Fleet, task: Task, title: Phrase, step: &RestoreStep) -> Result<(), BackupError> {
+    join_all(fleet.hosts().map(|host| perform(host, task, title, step))).await.into_iter().collect()
+}
+
+/// Reads the state of a node. The job is read first: if it ends in between, the state includes its work.
+pub(super) async fn read(host: &Host, task: Task) -> Result<Node, BackupError> {
+    let job = job::status(host).await?;
+    let state = query(host, task, phrase!("reading the state of the restore"), &RestoreStep::Status).await?;
+    Ok(Node { state, job })
+}
+
+/// Reads the state of all hosts.
+pub(super) async fn read_all(fleet: &Fleet, task: Task) -> Result<Nodes, BackupError> {
+    let nodes = fleet.hosts().map(async |host| Ok((host.name.clone(), read(host, task).await?)));
+    join_all(nodes).await.into_iter().collect()
+}
+
+/// Returns the connection to a node.
+pub(super) fn host<'a>(fleet: &'a Fleet, node: &NodeName) -> Result<&'a Host, BackupError> {
+    fleet.host(node).ok_or_else(|| BackupError::Unreachable(node.clone()))
+}

@@ -1,0 +1,194 @@
+//! `quorate restore`.
+
+mod results;
+mod session;
+
+use std::fmt::Write as _;
+use std::process::ExitCode;
+use std::time::Duration;
+
+use quorate::backup::{self, Checks, Order, Target};
+use quorate::cluster::shell_word;
+use quorate::message::{Phrase, msg, phrase};
+use quorate::protocol::RestorePurpose;
+
+use self::session::Session;
+use crate::cli::context::Context;
+use crate::cli::failure::Failure;
+use crate::cli::help;
+use crate::cli::options::InvalidValue;
+
+const DEFAULT_DATABASE: &str = "postgres";
+const DEFAULT_TIMEOUT: &str = "5min";
+
+/// Options of `restore`.
+#[derive(Debug, clap::Args)]
+#[command(after_help = details())]
+pub(crate) struct Restore {
+    #[command(flatten)]
+    what: What,
+    #[command(flatten)]
+    checks: CheckOptions,
+    /// Test the restore on a temporary copy, without replacing the cluster's data
+    #[arg(long, conflicts_with_all = ["forget", "cancel"])]
+    rehearse: bool,
+    /// Run the test of --rehearse on this node instead of the leader
+    #[arg(long, value_name = "NODE", requires = "rehearse", conflicts_with_all = ["undo", "in_place"])]
+    node: Option<String>,
+    /// Stop the cluster and restore over the leader's data; this needs no free space, but cannot be undone
+    #[arg(long, conflicts_with_all = ["rehearse", "undo", "forget", "cancel"])]
+    in_place: bool,
+    /// Do not ask for confirmation
+    #[arg(short, long)]
+    yes: bool,
+}
+
+/// The options that select the operation.
+#[derive(Debug, clap::Args)]
+#[allow(clippy::struct_excessive_bools, reason = "clap needs one field for each option")]
+#[group(required = true, multiple = false)]
+struct What {
+    /// Restore to this time, given with its UTC offset: '2026-12-01 14:03:00+09:00'
+    #[arg(long, value_name = "TIME")]
+    time: Option<String>,
+    /// Restore to the end of the WAL archive, for example to recover a lost cluster on new hosts
+    #[arg(long)]
+    latest: bool,
+    /// Undo the last restore: replace the current data with the data from before that restore
+    #[arg(long)]
+    undo: bool,
+    /// Delete the data from before the last restore, which is kept on the node that was the leader
+    #[arg(long)]
+    forget: bool,
+    /// Stop an unfinished restore, and delete its restored files
+    #[arg(long)]
+    cancel: bool,
+}
+
+fn details() -> String {
+    help::details(
+        &[
+            phrase!(
+                "quorate first restores a copy next to the leader's data directory, while the cluster keeps running. It shows the recovery point and the result of the --show query, then asks for confirmation. Only then does the copy replace the data on all nodes."
+            ),
+            phrase!(
+                "The restore runs on the host, and continues if quorate exits or loses the connection. Run the same command again to attach to it."
+            ),
+        ],
+        &[
+            ("quorate restore --time '2026-12-01 14:03:00+09:00' --rehearse", Phrase::EMPTY),
+            (
+                "quorate restore --time '2026-12-01 14:03:00+09:00' --database shop --show 'SELECT count(*) FROM orders'",
+                Phrase::EMPTY,
+            ),
+            (
+                "quorate restore --latest",
+                phrase!("Restore the data of a lost cluster into a new cluster of the same name"),
+            ),
+            ("quorate restore --latest --rehearse --node db03", phrase!("Test the backups on a replica's host")),
+            ("quorate restore --undo", phrase!("Return to the data from before the last restore")),
+            ("quorate restore --forget", phrase!("Delete the data from before the last restore")),
+        ],
+    )
+}
+
+/// The options of `restore` that control the inspection.
+#[derive(Debug, clap::Args)]
+struct CheckOptions {
+    /// Run this query on the restored copy and print its result; if the query fails, the data is not replaced
+    #[arg(long, value_name = "SQL", conflicts_with_all = ["forget", "cancel"])]
+    show: Option<String>,
+    /// Run the --show query in this database
+    #[arg(long, value_name = "NAME", default_value = DEFAULT_DATABASE)]
+    database: String,
+    /// Cancel the --show query after this time
+    #[arg(long, value_name = "DURATION", default_value = DEFAULT_TIMEOUT, value_parser = timeout, requires = "show")]
+    show_timeout: Duration,
+    /// Continue even if an unfinished DROP DATABASE has left an invalid database in the restored copy
+    #[arg(long, conflicts_with_all = ["forget", "cancel"])]
+    allow_invalid_databases: bool,
+}
+
+/// Parses `--show-timeout` within the range of `statement_timeout`.
+fn timeout(text: &str) -> Result<Duration, InvalidValue> {
+    let allowed = Duration::from_millis(1)..=backup::TIME_LIMIT;
+    let duration = humantime::parse_duration(text).ok().filter(|duration| allowed.contains(duration));
+    duration.ok_or_else(|| InvalidValue(msg!("expected a duration from 1ms to 7d, such as 30s or 2h")))
+}
+
+impl CheckOptions {
+    fn checks(&self) -> Checks<'_> {
+        let (query, database, timeout) = (self.show.as_deref(), self.database.as_str(), self.show_timeout);
+        Checks { query, database, timeout, allow_invalid_databases: self.allow_invalid_databases }
+    }
+
+    /// Returns these options as they are typed in a shell, each after a space.
+    fn words(&self) -> String {
+        let mut words = String::new();
+        if let Some(query) = &self.show {
+            if self.database != DEFAULT_DATABASE {
+                let _ = write!(words, " --database={}", shell_word(&self.database));
+            }
+            let _ = write!(words, " --show={}", shell_word(query));
+            if timeout(DEFAULT_TIMEOUT).ok() != Some(self.show_timeout) {
+                let _ = write!(words, " --show-timeout={}", self.checks().timeout_text());
+            }
+        }
+        if self.allow_invalid_databases {
+            words.push_str(" --allow-invalid-databases");
+        }
+        words
+    }
+}
+
+/// Runs `restore`.
+pub(crate) fn run(context: &Context, verb: &Restore) -> Result<ExitCode, Failure> {
+    let cluster = super::backup::with_backups(context)?;
+    context.begin_json("restore")?;
+    let (target, mut words) = match &verb.what.time {
+        Some(time) => (Target::time(time)?, format!("restore --time '{time}'")),
+        None if verb.what.latest => (Target::Latest, "restore --latest".to_owned()),
+        None if verb.what.undo => (Target::Undo, "restore --undo".to_owned()),
+        None if verb.what.cancel => return Session::new(context, &cluster, "restore --cancel", verb.yes).cancel(),
+        None => return Session::new(context, &cluster, "restore --forget", verb.yes).forget(),
+    };
+    let purpose = if verb.rehearse {
+        RestorePurpose::Rehearsal
+    } else if verb.in_place {
+        words.push_str(" --in-place");
+        RestorePurpose::InPlace
+    } else {
+        RestorePurpose::Replace
+    };
+    words.push_str(&verb.checks.words());
+    let order = Order { target, purpose, node: verb.node.as_deref().map(|name| context.node(name)).transpose()? };
+    Session::new(context, &cluster, &words, verb.yes).restore(&order, &verb.checks.checks())
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate::cluster::NodeName;
+
+    use super::results::kept_data;
+    use super::{Duration, timeout};
+
+    #[test]
+    fn the_last_message_says_which_data_is_kept() {
+        let text =
+            |was_undo, can_undo| kept_data(&NodeName::new("db02").unwrap(), was_undo, can_undo).english().to_owned();
+        assert!(text(true, true).contains("(the restored data and everything written to it since) is kept on db02"));
+        assert!(
+            text(false, true)
+                .starts_with("The data from before this restore is kept on db02. Run `quorate restore --undo`")
+        );
+        assert!(!text(false, false).contains("--undo"));
+    }
+
+    #[test]
+    fn the_timeout_is_never_unlimited() {
+        assert_eq!(timeout("90s").ok(), Some(Duration::from_secs(90)));
+        for text in ["0s", "1ns", "30d", "5", ""] {
+            assert!(timeout(text).is_err(), "{text}");
+        }
+    }
+}

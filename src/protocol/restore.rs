@@ -1,0 +1,153 @@
+//! The steps of a restore on one node, and their results. `node/quorate_node/backup/restore/records.py` has the same types.
+
+use serde::{Deserialize, Serialize};
+
+use super::Password;
+
+/// One step. A target is a time in UTC, `latest` or `undo`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "kind", rename_all = "snake_case")]
+pub enum RestoreStep {
+    /// Returns the [`RestoreState`].
+    Status,
+    /// Checks that the data directory can be renamed, and that no data from before a restore exists.
+    CheckReplaceable,
+    /// Checks that no backup is running.
+    CheckNoBackup,
+    /// On the leader, commits a transaction and waits until it is archived.
+    Mark {
+        /// The recovery target.
+        target: String,
+    },
+    /// Restores the copy and starts its temporary server. It runs as a job, and continues the work of an interrupted one.
+    Prepare {
+        /// The recovery target.
+        target: String,
+        /// The use of the copy.
+        purpose: RestorePurpose,
+    },
+    /// Returns the [`Restored`] copy.
+    Describe,
+    /// On the leader, records a successful test of a restore.
+    RecordTest,
+    /// Checks the copy and WAL archiving before the outage, and returns [`Verified`].
+    Verify {
+        /// The time of the copy.
+        time: String,
+    },
+    /// Prevents Patroni from starting.
+    Hold,
+    /// Allows Patroni to start again.
+    Release,
+    /// Waits until PostgreSQL has stopped, and archives its remaining WAL.
+    ArchiveRemaining,
+    /// Turns the stopped leader's data into the copy, for a restore in place.
+    TakeData,
+    /// Ends recovery on a new timeline, and stops the temporary server.
+    Promote {
+        /// The time of the copy.
+        time: String,
+        /// The statements that give the roles their current passwords.
+        roles_sql: Password,
+    },
+    /// On a replica, moves the data aside.
+    Empty,
+    /// Keeps the data as the previous data, and replaces it with the copy.
+    Swap,
+    /// Lets the next restore reuse or overwrite the copy.
+    Keep,
+    /// Deletes the copy. The previous data that an undo has taken is moved back instead.
+    Discard,
+    /// Deletes the copy and the previous data.
+    Forget,
+}
+
+/// The use of a restored copy.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum RestorePurpose {
+    /// The copy is restored beside the data, and then replaces it.
+    Replace,
+    /// The copy is restored over the leader's data, while the cluster is stopped.
+    InPlace,
+    /// The copy is inspected and deleted.
+    Rehearsal,
+    /// A rehearsal that a timer has started.
+    Scheduled,
+}
+
+/// The last completed stage of a copy.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum RestoreStage {
+    /// The backup is chosen.
+    Planned,
+    /// Its files are restored.
+    Copied,
+    /// Recovery has reached the target.
+    Recovered,
+    /// Recovery has ended.
+    Promoted,
+}
+
+/// The role of a node's PostgreSQL.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum ServerRole {
+    /// It is not in recovery.
+    Leader,
+    /// It is in recovery.
+    Replica,
+    /// It does not accept connections.
+    Stopped,
+}
+
+/// The state of a node, as far as a restore is concerned.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RestoreState {
+    /// The role of PostgreSQL.
+    pub role: ServerRole,
+    /// Whether the data directory contains a database.
+    pub has_data: bool,
+    /// Whether the node has the data that an undo returns to.
+    pub has_previous_data: bool,
+    /// Whether a restore in place prevents Patroni from starting.
+    pub is_held: bool,
+    /// The restored copy, which may be incomplete.
+    pub copy: Option<CopyState>,
+}
+
+/// The state of a restored copy.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CopyState {
+    /// The recovery target.
+    pub target: String,
+    /// Its use.
+    pub purpose: RestorePurpose,
+    /// The last completed stage.
+    pub stage: RestoreStage,
+    /// Whether its restore has failed, so that a restore to another target may overwrite it.
+    pub is_released: bool,
+    /// Whether its temporary server is running.
+    pub is_running: bool,
+}
+
+/// A copy whose recovery has reached the target.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Restored {
+    /// The time that recovery reached.
+    pub time: String,
+    /// Whether the copy has another system identifier than the cluster.
+    pub is_other_cluster: bool,
+    /// Each note is a token, followed by its values.
+    pub notes: Vec<Vec<String>>,
+}
+
+/// The result of [`RestoreStep::Verify`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Verified {
+    /// Whether the archive belongs to another cluster, and so accepts no WAL from this one.
+    pub is_other_cluster: bool,
+    /// Whether the copy was restored in place, so that the cluster is already stopped.
+    pub is_in_place: bool,
+}
