@@ -5,6 +5,7 @@
 
 use super::{Action, ActionKind, SettingsChange, Situation, Verb};
 use crate::cluster::{ComponentName, NodeName};
+use crate::component::pgbackrest;
 
 /// The phases of a run, in order. A run skips the phases that have no actions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -29,6 +30,8 @@ enum Phase {
     Resume,
     /// Create the database on the first node, so that the other nodes can copy it.
     Bootstrap,
+    /// Configure pgBackRest on a new node of a cluster with backups, so that the node can copy the data from the repository.
+    ConnectRepository,
     /// Start Patroni on the other nodes.
     StartPatroni(Step),
     /// Create and update roles and databases, before any service uses a new password.
@@ -77,6 +80,7 @@ pub(super) fn order(actions: &[Action], situation: Situation<'_>, settings: &Set
     let run = Run {
         actions,
         has_leader: situation.cluster_state.leader.is_some(),
+        has_backups: situation.states().any(|node| node.sums.contains_key(pgbackrest::PROGRAM)),
         new_nodes: situation.desired.nodes.keys().filter(|name| situation.is_new_node(name)).collect(),
         awaits_etcd: situation.cluster_state.voters.login.is_none()
             && actions.iter().any(|action| action.starts(ComponentName::Etcd)),
@@ -90,9 +94,12 @@ pub(super) fn order(actions: &[Action], situation: Situation<'_>, settings: &Set
 }
 
 /// The facts that move an action to an earlier or later phase.
+#[expect(clippy::struct_excessive_bools, reason = "the facts are independent")]
 struct Run<'a> {
     actions: &'a [Action],
     has_leader: bool,
+    /// Whether an earlier run has set up backups.
+    has_backups: bool,
     new_nodes: Vec<&'a NodeName>,
     /// Whether etcd cannot report or change its authentication until the plan has started its members.
     awaits_etcd: bool,
@@ -151,6 +158,7 @@ impl Run<'_> {
             }
             ComponentName::Haproxy => Phase::Haproxy(step),
             ComponentName::Keepalived => Phase::Keepalived(step),
+            ComponentName::Pgbackrest if self.has_backups && step == Step::StartNewNode => Phase::ConnectRepository,
             ComponentName::Pgbackrest => Phase::Backups(step),
         }
     }

@@ -220,12 +220,15 @@ fn backup(id: &str) -> Option<(Look, Promise)> {
         "backup.restore" => ("/usr/local/sbin/quorate-restore", "set -u\n"),
         "backup.service" => ("/etc/systemd/system/quorate-backup.service", "[Service]\n"),
         "backup.timer" => ("/etc/systemd/system/quorate-backup.timer", "[Timer]\n"),
+        "backup.rehearsal_service" => ("/etc/systemd/system/quorate-rehearsal.service", "[Service]\n"),
+        "backup.rehearsal_timer" => ("/etc/systemd/system/quorate-rehearsal.timer", "[Timer]\n"),
+        "backup.rehearsal_start" => ("/etc/systemd/system/quorate-backup.service.d/quorate-rehearsal.conf", "[Unit]\n"),
         _ => return None,
     };
     let mut cluster = common::cluster(3);
     let server = Server::read("sftp://pg@nas.example/backup").unwrap();
     let (repository, host_key) = (Repository::Server(server), Some("ssh-ed25519 AAAA".to_owned()));
-    cluster.backup = Some(Backup { host_key, ..common::backup(repository) });
+    cluster.backup = Some(Backup { host_key, rehearse_every: Some(86_400), ..common::backup(repository) });
     if id == "backup.ca" {
         cluster = common::with_backup("repository: 's3://s3.example/pg', s3: {ca_file: ca.crt, credentials: instance}");
         let file = cluster.backup.as_mut()?.s3.ca_file.as_mut()?;

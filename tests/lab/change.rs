@@ -30,6 +30,7 @@ mod rare;
 pub(crate) mod recovery_target;
 mod rejoin;
 mod reloads;
+mod replicas;
 mod repositories;
 mod restores;
 mod rows;
@@ -257,6 +258,19 @@ pub(crate) fn long_backups() {
             ("ten moments", backups::ten_moments),
             ("waiting commits", restores::waiting_commits),
             ("another cluster", restores::another_cluster),
+        ],
+    );
+}
+
+/// Replicas from the backup repository, and scheduled rehearsals.
+pub(crate) fn long_replicas() {
+    on_a_copy(
+        "replicas",
+        &[
+            ("replica from the repository", replicas::from_repository),
+            ("replica that joins", replicas::join),
+            ("replica from the leader", replicas::fallback),
+            ("rehearsals", replicas::rehearsals),
         ],
     );
 }

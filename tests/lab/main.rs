@@ -78,6 +78,7 @@ const TESTS: &[Test] = &[
 const FULL: &[Test] = &[
     test!(Timed change::long_encryption),
     test!(Timed change::long_members),
+    test!(Beside change::long_replicas),
     test!(Beside change::long_slots),
     test!(Beside change::long_slots_before_17),
     test!(Beside change::previous::gets_the_new_defaults),

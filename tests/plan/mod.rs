@@ -8,4 +8,5 @@ mod host_answers;
 mod host_checks;
 mod preflight;
 mod removal;
+mod replicas;
 mod saved;

@@ -29,6 +29,9 @@ COMMANDS = {
     "full": ("take", "run_requested"),
     "check": ("check", "run_check"),
     "pgbackrest-push": ("push", "run_push"),
+    "replica": ("replica", "run_replica"),
+    "rehearse": ("rehearsal_schedule", "run_rehearse"),
+    "discard-rehearsal": ("rehearsal_schedule", "run_discard"),
 }
 
 

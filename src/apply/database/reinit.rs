@@ -6,6 +6,7 @@ use crate::apply::call;
 use crate::apply::error::ApplyError;
 use crate::apply::poll::{Attempt, Pace, ensure_hosts_held, poll};
 use crate::apply::run::Run;
+use crate::apply::service::STOP_LIMIT;
 use crate::apply::step::{step, waiting_for};
 use crate::apply::wait::progress::Progress;
 use crate::apply::wait::{health, logs, state};
@@ -24,13 +25,14 @@ const STALL_LIMIT: Duration = Duration::from_secs(300);
 /// than 10 minutes ago. Argument: PostgreSQL's data directory.
 const COPY_IN_PROGRESS: &str = r#"
 mark=/run/quorate/copying
-[ -n "$(find "$1/backup_manifest" -newer "$mark" -mmin +10 2>/dev/null)" ] || find "$mark" -mmin -1440 2>/dev/null
+[ -n "$(find "$1/backup_manifest" "$1/backup_label.old" -newer "$mark" -mmin +10 2>/dev/null)" ] || find "$mark" -mmin -1440 2>/dev/null
 true"#;
 
 const MARK_COPY: &str = "mkdir -p /run/quorate && touch /run/quorate/copying";
 
 /// While this file exists, `templates/patroni/copy` deletes the files of the previous data in the tablespace locations.
-const ALLOW_COPY: &str = "touch /run/quorate-reinit";
+/// A scheduled rehearsal is stopped, because its copy occupies those locations and the disk.
+const ALLOW_COPY: &str = "systemctl stop quorate-rehearsal.service 2>/dev/null; touch /run/quorate-reinit";
 
 /// Reinitializes a replica, and waits until it streams.
 pub(crate) async fn reinit(run: &Run<'_>, node: &NodeName) -> Result<(), ApplyError> {
@@ -49,7 +51,8 @@ pub(crate) async fn reinit(run: &Run<'_>, node: &NodeName) -> Result<(), ApplyEr
     step(
         run.events,
         host,
-        Command::new("allow-copy", msg!("allowing the copy to replace tablespace files"), ALLOW_COPY),
+        Command::new("allow-copy", msg!("allowing the copy to replace tablespace files"), ALLOW_COPY)
+            .timeout(STOP_LIMIT),
     )
     .await?;
     if !begun {
@@ -146,6 +149,10 @@ mod tests {
             "the manifest belongs to the previous data"
         );
         assert!(!begun("touch -d -2hours copying && touch -d -1hour backup_manifest"), "it ended long ago");
+        assert!(
+            !begun("touch -d -2hours copying && touch -d -1hour backup_label.old"),
+            "a copy from the backup repository ended long ago"
+        );
         assert!(!begun("touch -d -2days copying"), "the marker has expired");
     }
 }

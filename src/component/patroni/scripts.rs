@@ -3,12 +3,12 @@
 use serde::Serialize;
 
 use crate::cluster::{
-    Cluster, ComponentName, Daemon, NodeName, POSTGRESQL_SOCKET_FOLDER, REPLICATION_ROLE, member_slot,
+    Cluster, ComponentName, Daemon, NodeName, POSTGRESQL_SOCKET_FOLDER, REPLICATION_ROLE, ReplicaSource, member_slot,
 };
 use crate::component::desired::{Activation, File, Trace};
 use crate::component::inputs::{NodeInputs, RenderError};
-use crate::component::parts;
 use crate::component::templates::Templates;
+use crate::component::{parts, pgbackrest};
 use crate::health::{Answers, Finding};
 use crate::message::msg;
 use crate::platform::Platform;
@@ -68,6 +68,9 @@ struct Context<'a> {
     replication: &'static str,
     slot: String,
     copy_rate_kb: Option<u64>,
+    /// `backup.replica_source`, if a replica may be created from the backup repository.
+    replica_source: Option<&'static str>,
+    backup_program: &'static str,
     api_port: u16,
     api_threads: u16,
     short_replication_timeout: bool,
@@ -118,6 +121,10 @@ pub(super) fn files(node: &NodeInputs, templates: &Templates) -> Result<Vec<File
         replication: REPLICATION_ROLE,
         slot: member_slot(&node.node.name),
         copy_rate_kb: cluster.patroni.copy_rate.map(|bytes| bytes >> 10),
+        replica_source: (cluster.backup.as_ref().map(|backup| backup.replica_source))
+            .filter(|source| *source != ReplicaSource::Leader)
+            .map(ReplicaSource::as_str),
+        backup_program: pgbackrest::PROGRAM,
         api_port: cluster.patroni.port,
         api_threads: API_THREADS,
         short_replication_timeout: has_short_replication_timeout(cluster),

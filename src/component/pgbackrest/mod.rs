@@ -3,6 +3,7 @@
 mod configuration;
 mod health;
 mod program;
+mod rehearsal;
 mod rules;
 
 pub use health::{CORRUPT, LAST, age_of_last, backup_findings};
@@ -39,6 +40,9 @@ pub(super) static COMPONENT: Component = Component {
         "pgbackrest/pgbackrest.conf",
         "pgbackrest/quorate-backup.service",
         "pgbackrest/quorate-backup.timer",
+        "pgbackrest/quorate-rehearsal.service",
+        "pgbackrest/quorate-rehearsal.timer",
+        "pgbackrest/rehearsal.conf",
         "pgbackrest/quorate-restore"
     ],
     rules: rules::RULES,
@@ -104,7 +108,7 @@ fn desired(node: &NodeInputs, templates: &Templates) -> Result<DesiredNode, Rend
         file(SERVICE, "quorate-backup.service", 0o644, Activation::None)?,
         file(TIMER, "quorate-backup.timer", 0o644, Activation::None)?,
     ]);
-    Ok(DesiredNode {
+    let desired = DesiredNode {
         packages: node.platform.backup_packages().iter().map(|&name| name.to_owned()).collect(),
         repositories: node.platform.backup_archive().map(repository).into_iter().collect(),
         directories: vec![
@@ -114,7 +118,8 @@ fn desired(node: &NodeInputs, templates: &Templates) -> Result<DesiredNode, Rend
         files,
         services: vec![Service::of(ComponentName::Pgbackrest)],
         ..DesiredNode::default()
-    })
+    };
+    rehearsal::add_units(desired, node, backup, templates)
 }
 
 /// An archive that has to offer a package.

@@ -21,6 +21,8 @@ const DESCRIPTION: &str = "\
 #   incr, full            take an incremental or a full backup now, if this node is the leader
 #   check                 check that this node can read the repository; on the leader, also check the WAL archive
 #   pgbackrest-push PATH  archive one WAL file (PostgreSQL's archive_command)
+#   replica ...           create a replica's data directory from the repository (/etc/patroni/copy)
+#   rehearse ..., discard-rehearsal   as root: perform a restore rehearsal if one is due, and delete its copy (quorate-rehearsal.timer)
 ";
 
 /// The settings are JSON, which is a Python expression with these three names.

@@ -1,6 +1,7 @@
 //! What a change of the backups costs: nothing, all of it is read when the next one begins.
 
 use super::configuration::{CA_FILE, KEY};
+use super::rehearsal;
 use super::{CONFIGURATION, PROGRAM, RESTORE, SERVICE, TIMER};
 use crate::component::rules::Cost::Write;
 use crate::component::rules::Place::File;
@@ -15,4 +16,7 @@ pub(super) const RULES: &[Rule] = &[
     rule("backup.restore", File(RESTORE), &[], Write, NOTHING),
     rule("backup.service", File(SERVICE), &[], Write, NOTHING),
     rule("backup.timer", File(TIMER), &[], Write, NOTHING),
+    rule("backup.rehearsal_service", File(rehearsal::SERVICE), &[], Write, NOTHING),
+    rule("backup.rehearsal_timer", File(rehearsal::TIMER), &[], Write, NOTHING),
+    rule("backup.rehearsal_start", File(rehearsal::DROP_IN), &[], Write, NOTHING),
 ];

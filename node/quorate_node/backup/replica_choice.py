@@ -1,0 +1,112 @@
+"""Decides whether a new replica is restored from the backup repository, and from which backup."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+from typing import NamedTuple
+
+from . import wal
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from typing import Callable
+
+    from .pgbackrest import Backup, Info
+    from .site import Site
+
+# pg_basebackup copies a smaller database within seconds.
+MINIMUM_SIZE = 1 << 30
+
+SOURCE_QUERY = """SELECT checkpoint_lsn, pg_size_bytes(current_setting('wal_segment_size')),
+    pg_size_bytes(current_setting('wal_keep_size')), current_setting('max_prepared_transactions') FROM pg_control_checkpoint()"""
+
+
+class Declined(Exception):
+    """The repository is not used. The text is the reason."""
+
+
+class Source(NamedTuple):
+    """The server that Patroni has chosen to copy from: the leader, or a replica with the tag `clonefrom`."""
+
+    system_id: int
+    timeline: int
+    # The content of the timeline's history file.
+    history_file: str
+    position: int
+    checkpoint: int
+    segment_bytes: int
+    wal_keep_size: int
+    max_prepared_transactions: int
+    tablespaces: list[str]
+
+    @property
+    def history(self) -> wal.History:
+        return wal.History(self.timeline, self.history_file)
+
+    def number(self, segment: str) -> int:
+        return wal.segment_number(segment, self.segment_bytes)
+
+
+def query_source(site: Site, connection: str) -> Source:
+    """Logs in as the replication role. Patroni passes the password file in the environment."""
+
+    def query(statement: str, options: str = "") -> str:
+        command = [site.program("psql"), "-XAtqw", "-d", connection + options, "-c", statement]
+        environment = {**os.environ, "PGCONNECT_TIMEOUT": "10", "PGOPTIONS": "-c search_path=pg_catalog"}
+        result = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, env=environment, timeout=60)
+        if result.returncode != 0:
+            raise OSError(result.stderr.decode("utf-8", "replace").strip())
+        return os.fsdecode(result.stdout).removesuffix("\n")
+
+    checkpoint, segment_bytes, wal_keep_size, prepared = query(SOURCE_QUERY).split("|")
+    locations = query("SELECT pg_tablespace_location(oid) FROM pg_tablespace").splitlines()
+    system_id, timeline, position, _ = query("IDENTIFY_SYSTEM", " replication=true").split("|")
+    history = query(f"TIMELINE_HISTORY {timeline}", " replication=true").partition("|")[2] if timeline != "1" else ""
+    return Source(
+        system_id=int(system_id),
+        timeline=int(timeline),
+        history_file=history,
+        position=wal.parse_lsn(position),
+        checkpoint=wal.parse_lsn(checkpoint),
+        segment_bytes=int(segment_bytes),
+        wal_keep_size=int(wal_keep_size),
+        max_prepared_transactions=int(prepared),
+        tablespaces=[location for location in locations if location.startswith("/")],
+    )
+
+
+def leads_to(backup: Backup, source: Source) -> bool:
+    """Returns whether replaying WAL can turn a backup into a copy of the source. It cannot if a restore has abandoned the backup."""
+    return (
+        backup.system_id == source.system_id
+        and source.history.contains(backup.last_segment, source.segment_bytes)
+        and source.number(backup.last_segment) * source.segment_bytes <= source.position
+    )
+
+
+def newest_backup(info: Info, source: Source) -> Backup:
+    backups = [backup for backup in info.backups if leads_to(backup, source)]
+    if not backups:
+        raise Declined("the repository has no backup of this cluster in the history of its current timeline")
+    return backups[-1]
+
+
+def require_faster(backup: Backup, source: Source) -> None:
+    """A restore runs in parallel, but WAL is replayed by one process, so it counts twice."""
+    wal_bytes = source.position - source.number(backup.first_segment) * source.segment_bytes
+    if backup.size < MINIMUM_SIZE:
+        raise Declined(f"the database is smaller than {MINIMUM_SIZE >> 30} GiB")
+    if 2 * wal_bytes > backup.size:
+        raise Declined(f"the {wal_bytes >> 20} MiB of WAL since backup {backup.label} are more than half the size of the database")
+
+
+def require_wal(backup: Backup, source: Source, newest_segment: str | None, is_archived: Callable[[str], bool]) -> None:
+    """Checks the archive for gaps. The source still has the WAL that is not archived yet, and the last `wal_keep_size` of it."""
+    last = source.number(backup.last_segment)
+    kept = (source.position - source.wal_keep_size) // source.segment_bytes
+    history = source.history
+    for number in range(source.number(backup.first_segment), max(last + 1, min(source.number(newest_segment or "0" * 24), kept))):
+        segment = history.segment_name(number, source.segment_bytes)
+        if not is_archived(segment):
+            raise Declined(f"WAL segment {segment} is missing from the archive")
