@@ -59,7 +59,10 @@ impl Render for Pgbackrest {
 
     fn traces(&self, _: &dyn crate::platform::Platform) -> Vec<desired::Trace> {
         let names = ["archive-checked.json", "drop-through", "dropped", "spool-origin"];
-        names.map(|name| desired::Trace::File(format!("{STATE}/{name}"))).into()
+        let state = names.map(|name| desired::Trace::File(format!("{STATE}/{name}")));
+        // A restore in place writes this drop-in to keep Patroni stopped.
+        let hold = desired::Trace::WithFolders("/etc/systemd/system/patroni.service.d/quorate-restore.conf".to_owned());
+        state.into_iter().chain([hold]).collect()
     }
 }
 

@@ -85,6 +85,11 @@ data() {
     fi
     # What Patroni put aside when the making of a database failed, and what a restore did.
     for failed in "$postgresql".failed* "$postgresql".restored "$postgresql".restore-state "$postgresql".before-restore; do [ ! -d "$failed" ] || line failed yes "$failed"; done
+    for link in "$postgresql".restored/pg_tblspc/* "$postgresql".before-restore/pg_tblspc/* "$postgresql"/pg_tblspc/*; do
+        [ ! -L "$link" ] || readlink -f -- "$link"
+    done | sort -u | while IFS= read -r location; do
+        for held in "$location"/quorate.restored "$location"/quorate.before-restore; do [ ! -d "$held" ] || line failed yes "$held"; done
+    done
     # The WAL that a former leader has kept for the archive.
     for kept_wal in "$postgresql".unarchived-wal /var/lib/pgbackrest/unarchived-wal; do [ ! -d "$kept_wal" ] || line wal yes "$kept_wal"; done
     [ -d "$postgresql" ] || return 0
