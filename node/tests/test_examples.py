@@ -6,6 +6,7 @@ import unittest
 from typing import Any, Literal, Union, get_args, get_origin, get_type_hints
 
 from quorate_node import messages
+from quorate_node.backup.restore import records
 
 EXAMPLES = pathlib.Path(__file__).parent / "examples"
 
@@ -63,6 +64,15 @@ class ExamplesTest(unittest.TestCase):
     def test_every_request_has_an_example(self):
         covered = {name for path in EXAMPLES.glob("*.json") for name in json.loads(path.read_text(encoding="utf-8"))["request"]}
         self.assertEqual(covered, get_type_hints(messages.Request).keys())
+
+    def test_the_messages_of_a_restore_have_the_declared_types(self):
+        examples = json.loads((EXAMPLES.parent / "restore_examples.json").read_text(encoding="utf-8"))
+        validate(examples["steps"], list[records.Step])
+        validate(examples["state"], records.NodeState)
+        validate(examples["restored"], records.Restored)
+        validate(examples["verified"], records.Verified)
+        kinds = {kind for step in get_args(records.Step) for kind in get_args(get_type_hints(step)["kind"])}
+        self.assertEqual({step["kind"] for step in examples["steps"]}, kinds)
 
     def test_a_wrong_message_is_rejected(self):
         shell = {"command": "true", "output_limit": 1}

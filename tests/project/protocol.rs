@@ -57,3 +57,17 @@ fn the_results_of_the_probe_are_parsed() {
     }
     assert!(parsed > 0);
 }
+
+#[test]
+fn the_messages_of_a_restore_match_their_examples() {
+    #[derive(serde::Serialize, serde::Deserialize)]
+    struct Messages {
+        steps: Vec<quorate::protocol::RestoreStep>,
+        state: quorate::protocol::RestoreState,
+        restored: quorate::protocol::Restored,
+        verified: quorate::protocol::Verified,
+    }
+    let text = std::fs::read_to_string("node/tests/restore_examples.json").unwrap();
+    let messages: Messages = serde_json::from_str(&text).unwrap();
+    assert_eq!(serde_json::to_value(messages).unwrap(), serde_json::from_str::<serde_json::Value>(&text).unwrap());
+}

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Literal, TypedDict, Union
+from typing import Literal, Optional, TypedDict, Union
 
 # `scheduled` is the rehearsal that a timer starts.
 Purpose = Literal["replace", "in_place", "rehearsal", "scheduled"]
@@ -62,7 +62,7 @@ class NodeState(TypedDict):
     has_data: bool
     has_previous_data: bool
     is_held: bool
-    copy: CopyState | None
+    copy: Optional[CopyState]  # noqa: UP045 (the tests evaluate it on Python 3.9)
 
 
 class Restored(TypedDict):
