@@ -74,9 +74,8 @@ def recover(site: Site, plan: Plan, progress: Progress) -> bool:
     try:
         as_postgres(lambda: recovery.create_holdings(site, plan))
         return as_postgres(lambda: recovery.recover(site, plan, progress), plan["locations"])
-    except (Refusal, OSError) as error:
-        is_final = isinstance(error, Refusal)
-        as_postgres(lambda: recovery.abandon(site, is_final))
+    except (Refusal, OSError):
+        as_postgres(lambda: recovery.abandon(site))
         raise
 
 
@@ -143,7 +142,11 @@ def rehearse(site: Site) -> Restored:
         directories = Directories(site.data)
         plan = as_postgres(directories.plan)
         if plan["purpose"] != "scheduled" if plan else os.path.exists(directories.copy):
-            raise Refusal("busy")
+            # An unconfirmed restore in place leaves only a plan, which expires after a day.
+            is_unconfirmed = plan and plan["purpose"] == "in_place" and directories.has_data() and not os.path.exists(HOLD)
+            if not is_unconfirmed or time.time() - os.path.getmtime(directories.state) < 86400:
+                raise Refusal("busy")
+            as_postgres(lambda: recovery.discard(site))
         try:
             prepare(site, "latest", "scheduled")
             restored = as_postgres(lambda: steps.describe(site))

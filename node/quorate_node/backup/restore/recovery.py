@@ -155,24 +155,24 @@ def find_target(site: Site, plan: Plan, backup: ChosenBackup, pg_path: str, prog
     archive, segment_bytes = pgbackrest.Archive(site, backup["archive_id"]), int(control_data(site, pg_path)["Bytes per WAL segment"])
     # The live archiver has the default lock and spool directory.
     fetch = fetch_command(site, "--archive-async", f"--spool-path={state}/spool", f"--lock-path={state}/lock")
+    history = planning.recovery_history(archive, live, backup)
+    timeline = str(history.timeline) if history.ends else "current"
     if plan["target"] == "latest":
         if plan["purpose"] == "in_place":
             last = wal.segment_number(backup["newest_segment"], segment_bytes)
-            planning.ensure_no_gap(archive, planning.recovery_history(archive, live, backup), backup["last_segment"], last, segment_bytes)
-        else:
-            # Replaying a new CREATE TABLESPACE would write into the directory that the live server uses.
-            links = shlex.quote(f"{site.data}/pg_tblspc").replace("%", "%%")
-            known = shlex.quote(" ".join(sorted(os.listdir(f"{site.data}/pg_tblspc"))))
-            fetch = f'test "$(LC_ALL=C ls {links} | xargs)" = {known} && {fetch}'
-        return {"restore_command": fetch, "recovery_target_timeline": "latest"}
-    history = planning.recovery_history(archive, live, backup)
+            planning.ensure_no_gap(archive, history, backup["last_segment"], last, segment_bytes)
+            return {"restore_command": fetch, "recovery_target_timeline": timeline}
+        # Replaying a new CREATE TABLESPACE would write into the directory that the live server uses.
+        links = shlex.quote(f"{site.data}/pg_tblspc").replace("%", "%%")
+        known = shlex.quote(" ".join(sorted(os.listdir(f"{site.data}/pg_tblspc"))))
+        return {"restore_command": f'test "$(LC_ALL=C ls {links} | xargs)" = {known} && {fetch}', "recovery_target_timeline": "latest"}
     search = target.Search(site, pg_path, f"{state}/scan", history, segment_bytes)
     lsn = search.find(plan["target"], backup["last_segment"], lambda done: progress.report("search", done))
     planning.ensure_no_gap(archive, history, backup["last_segment"], (lsn or 0) // segment_bytes, segment_bytes)
     return {
         "restore_command": fetch,
         **({"recovery_target_lsn": wal.format_lsn(lsn)} if lsn else {"recovery_target": "immediate"}),
-        "recovery_target_timeline": str(history.timeline) if history.ends else "current",
+        "recovery_target_timeline": timeline,
         "recovery_target_action": "pause",
     }
 
@@ -222,6 +222,9 @@ def recover(site: Site, plan: Plan, progress: Progress) -> bool:
     report()
     server.recover(plan["live"]["limits"], report)
     if backup and plan["target"] == "latest":
+        if plan["purpose"] == "in_place":
+            # The cluster has archived more WAL between the planning and its shutdown.
+            backup["newest_segment"] = pgbackrest.info(site).newest_segment or backup["newest_segment"]
         # A failed read looks like the end of the archive.
         fetched, deadline = None, 0.0
         while (segment := server.last_fetched() or "") < backup["newest_segment"] and (segment != fetched or time.monotonic() < deadline):
@@ -229,6 +232,9 @@ def recover(site: Site, plan: Plan, progress: Progress) -> bool:
                 fetched, deadline = segment, time.monotonic() + END_OF_ARCHIVE_SECONDS
             report()
             time.sleep(1)
+        # A restore in place deletes the data of the replicas without another confirmation, so it must not miss any WAL.
+        if plan["purpose"] == "in_place" and segment < backup["newest_segment"]:
+            raise Refusal("wal_gap", segment or backup["last_segment"])
         if not server.wait_for_target(report):
             raise server.failure()
     plan["stage"] = "recovered"
@@ -236,14 +242,14 @@ def recover(site: Site, plan: Plan, progress: Progress) -> bool:
     return True
 
 
-def abandon(site: Site, is_final: bool) -> None:
-    """Cleans up after a failed recovery. The copy is kept if another attempt can succeed, unless it threatens to fill the disk."""
+def abandon(site: Site) -> None:
+    """Cleans up after a failed recovery. The copy is kept for another attempt, unless it threatens to fill the disk."""
     directories = Directories(site.data)
     plan = directories.plan()
     if not plan:
         return
     is_full = space.is_nearly_full([os.path.dirname(site.data), *plan["locations"]])
-    if plan["purpose"] != "in_place" and (is_final or is_full or plan["target"] == "undo" or not os.path.exists(directories.copy)):
+    if plan["purpose"] != "in_place" and (is_full or plan["target"] == "undo" or not os.path.exists(directories.copy)):
         discard(site)
     else:
         TemporaryServer(site).stop("immediate")

@@ -6,6 +6,7 @@ import contextlib
 import os
 import re
 import shlex
+import signal
 import subprocess
 import time
 
@@ -48,6 +49,9 @@ SELECT pg_is_wal_replay_paused() OR EXISTS (
     SELECT FROM pg_stat_activity WHERE backend_type = 'startup' AND wait_event = 'RecoveryRetrieveRetryInterval')
 """
 
+# How often recovery starts again after it could not read the archive.
+ATTEMPTS = 3
+
 # The time limit for pg_ctl. Recovery and checkpoints take longer in a larger database.
 WAIT_SECONDS = 7 * 86400
 
@@ -74,6 +78,16 @@ class TemporaryServer(Server):
     def stop(self, mode: str) -> None:
         if self.is_running() and subprocess.run(self.command("-m", mode, "stop"), capture_output=True).returncode and self.is_running():
             raise Refusal("not_stopped", self.path)
+        self.stop_prefetching()
+
+    def stop_prefetching(self) -> None:
+        """Kills pgBackRest's asynchronous archive-get, which outlives the server and writes to the state directory."""
+        option = f"--spool-path={self.directories.state}/spool".encode()
+        for pid in filter(str.isdigit, os.listdir("/proc")):
+            with contextlib.suppress(OSError), open(f"/proc/{pid}/cmdline", "rb") as file:
+                arguments = file.read().split(b"\0")
+                if arguments[0].endswith(b"pgbackrest") and option in arguments:
+                    os.kill(int(pid), signal.SIGKILL)
 
     def log_tail(self) -> str:
         with contextlib.suppress(FileNotFoundError), open(self.log, "rb") as file:
@@ -133,7 +147,7 @@ class TemporaryServer(Server):
     def recover(self, live_limits: list[int], poll: Callable[[], None]) -> None:
         """Starts the server, and waits for the recovery target."""
         self.stop("fast")
-        values, attempts = live_limits, 3
+        values, attempts, furthest = live_limits, ATTEMPTS, ""
         while True:
             has_reached = self.start(values, poll) and self.wait_for_target(poll)
             log = self.log_tail()
@@ -148,11 +162,12 @@ class TemporaryServer(Server):
                 return
             elif "recovery ended before" not in log:
                 raise self.failure()
-            # A failed read looks like the end of the archive.
-            elif (attempts := attempts - 1) == 0:
-                segment = self.last_fetched()
-                raise Refusal("wal_gap", segment) if segment else self.failure()
             else:
+                # The archive was checked for gaps, so a read has failed. Only attempts without progress count.
+                fetched = self.last_fetched() or ""
+                attempts, furthest = ATTEMPTS if fetched > furthest else attempts - 1, max(fetched, furthest)
+                if attempts == 0:
+                    raise Refusal("unreadable_wal", furthest, "recovery ended before the target") if furthest else self.failure()
                 time.sleep(5)
 
     def promote(self, last_timeline: int) -> None:
