@@ -5,7 +5,7 @@ cd "$(dirname "$0")/.."
 
 # These templates are older than this check. Remove one from the list when it is rewritten, and never add one.
 exempt="etcd/etcdctl etcd/quorate-member keepalived/quorate-check patroni/patronictl
-    pgbackrest/quorate-restore ufw/ufw"
+    ufw/ufw"
 
 rendered=$(mktemp -d)
 trap 'rm -rf "$rendered"' EXIT

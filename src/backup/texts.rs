@@ -15,6 +15,9 @@ fn notice(fields: &[&str]) -> Option<Message> {
         ["archive_complete"] => msg!("all WAL since the last backup is in the archive"),
         ["archive_gap", segment] => msg!("WAL file {segment} is missing from the archive, so a new backup is taken"),
         ["archive_repaired", count] => msg!("missing WAL files that were archived from pg_wal: {count}"),
+        ["restore_would_not_fit", path, needed, free] => msg!(
+            "warning: a restored copy would not fit next to the data: it needs {needed} MiB in {path}, and {free} MiB are free; `quorate restore --in-place` needs no space for a copy"
+        ),
         ["backup_done", kind] => msg!("backup completed (type {kind})"),
         ["incomplete", segment, newest] => msg!(
             "warning: the archive extends to WAL segment {newest}, but the segment after {segment} is missing; the restored copy contains no changes after {segment}"

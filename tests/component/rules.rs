@@ -217,7 +217,6 @@ fn backup(id: &str) -> Option<(Look, Promise)> {
         "backup.ca" => ("/etc/pgbackrest/s3-ca.crt", "-----END"),
         "patroni.fetch_wal" => ("/etc/patroni/fetch-wal", "set -u\n"),
         "backup.program" => ("/usr/local/sbin/quorate-backup", "SOURCES = {}\n"),
-        "backup.restore" => ("/usr/local/sbin/quorate-restore", "set -u\n"),
         "backup.service" => ("/etc/systemd/system/quorate-backup.service", "[Service]\n"),
         "backup.timer" => ("/etc/systemd/system/quorate-backup.timer", "[Timer]\n"),
         "backup.rehearsal_service" => ("/etc/systemd/system/quorate-rehearsal.service", "[Service]\n"),

@@ -7,6 +7,7 @@ import threading
 
 from . import gaps, pgbackrest, repository, take, texts
 from .records import Records, role
+from .restore import directories, space
 from .texts import Refusal
 
 TYPE_CHECKING = False
@@ -31,6 +32,9 @@ def run_check(site: Site, settings: Settings, arguments: list[str]) -> int:
         check_archive(site, Records(site, settings["repository"]))
     else:
         raise Refusal("archiving_off")
+    directories.ensure_replaceable(site)
+    if shortage := space.shortage(site):
+        print(texts.line("restore_would_not_fit", *shortage))
     return 0
 
 

@@ -12,6 +12,10 @@ TEXTS = {
     "archive_complete": "all WAL since the last backup is in the archive",
     "archive_gap": "WAL file {0} is missing from the archive, so a new backup is taken",
     "archive_repaired": "missing WAL files that were archived from pg_wal: {0}",
+    "restore_would_not_fit": (
+        "warning: a restored copy would not fit next to the data: it needs {1} MiB in {0}, and {2} MiB are free; "
+        "`quorate restore --in-place` needs no space for a copy"
+    ),
     "backup_done": "backup completed (type {0})",
     "other_cluster": (
         "backup repository {0} contains backups of another cluster that is also named {1}. If the other cluster is still running, or "

@@ -24,8 +24,8 @@ use crate::platform::Archive;
 pub const CONFIGURATION: &str = "/etc/pgbackrest/pgbackrest.conf";
 /// What makes a backup, if the node leads.
 pub const PROGRAM: &str = "/usr/local/sbin/quorate-backup";
-/// What brings an earlier state back.
-pub const RESTORE: &str = "/usr/local/sbin/quorate-restore";
+/// The value of the template variable `restore`. Earlier releases installed a script at this path.
+const RESTORE: &str = "/usr/local/sbin/quorate-restore";
 /// The unit that runs it.
 const SERVICE: &str = "/etc/systemd/system/quorate-backup.service";
 /// The unit that says when.
@@ -43,7 +43,6 @@ pub(super) static COMPONENT: Component = Component {
         "pgbackrest/quorate-rehearsal.service",
         "pgbackrest/quorate-rehearsal.timer",
         "pgbackrest/rehearsal.conf",
-        "pgbackrest/quorate-restore"
     ],
     rules: rules::RULES,
     finding_kinds: health::KINDS,
@@ -106,7 +105,6 @@ fn desired(node: &NodeInputs, templates: &Templates) -> Result<DesiredNode, Rend
     let mut files = configuration::files(node, backup, templates)?;
     files.extend([
         File { mode: 0o755, ..program },
-        file(RESTORE, "quorate-restore", 0o755, Activation::None)?,
         // systemd reads both anew, and neither has a process of its own.
         file(SERVICE, "quorate-backup.service", 0o644, Activation::None)?,
         file(TIMER, "quorate-backup.timer", 0o644, Activation::None)?,

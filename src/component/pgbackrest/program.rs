@@ -8,7 +8,7 @@ use serde::Serialize;
 use super::PROGRAM;
 use crate::cluster::{Backup, Daemon, InstallMethod, NodeName, sha256};
 use crate::component::inputs::NodeInputs;
-use crate::protocol::sources::{BACKUP_MODULES, LOADER};
+use crate::protocol::sources::{BACKUP_MODULES, LOADER, RESTORE_MODULES};
 
 /// The line that separates the settings from the code.
 const CODE_FOLLOWS: &str = "# The code below is the same on every node.\n";
@@ -64,7 +64,8 @@ fn assemble(python: &str, settings: &str) -> String {
     // The kernel passes everything after the interpreter as one argument.
     let mut text = format!("#!{python} -ISBXutf8\n{DESCRIPTION}{JSON_NAMES}SETTINGS = {settings}\n{CODE_FOLLOWS}");
     text.push_str("import sys\nSOURCES = {}\n");
-    for (name, source) in [("loader", LOADER), ("quorate_node", "")].iter().chain(BACKUP_MODULES) {
+    for (name, source) in [("loader", LOADER), ("quorate_node", "")].iter().chain(BACKUP_MODULES).chain(RESTORE_MODULES)
+    {
         let source = source.replace('\\', r"\\").replace("'''", r"\'\'\'");
         let _ = writeln!(text, "SOURCES[\"{name}\"] = '''\\\n{source}'''");
     }

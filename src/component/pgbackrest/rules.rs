@@ -2,7 +2,7 @@
 
 use super::configuration::{CA_FILE, KEY};
 use super::rehearsal;
-use super::{CONFIGURATION, PROGRAM, RESTORE, SERVICE, TIMER};
+use super::{CONFIGURATION, PROGRAM, SERVICE, TIMER};
 use crate::component::rules::Cost::Write;
 use crate::component::rules::Place::File;
 use crate::component::rules::{NOTHING, Rule, rule};
@@ -13,7 +13,6 @@ pub(super) const RULES: &[Rule] = &[
     rule("backup.key", File(KEY), &[], Write, NOTHING),
     rule("backup.ca", File(CA_FILE), &[], Write, NOTHING),
     rule("backup.program", File(PROGRAM), &[], Write, NOTHING),
-    rule("backup.restore", File(RESTORE), &[], Write, NOTHING),
     rule("backup.service", File(SERVICE), &[], Write, NOTHING),
     rule("backup.timer", File(TIMER), &[], Write, NOTHING),
     rule("backup.rehearsal_service", File(rehearsal::SERVICE), &[], Write, NOTHING),

@@ -188,6 +188,7 @@ pub(super) fn a_full_disk(stage: &mut Stage) {
     eprintln!("{}", stage.root(leader, &filled));
     let refused = stage.run(&rehearsal).exits(5);
     assert!(refused.err.contains("not enough free space next to the data directory"), "{}", refused.err);
+    assert!(stage.run(&["backup", "check"]).out.contains("a restored copy would not fit next to the data"));
     assert!(stage.run(&["status"]).exits(11).out.contains("less than 10% free space on"));
     assert!(stage.run(&["verify"]).exits(11).out.contains("WARN  host.room"));
     stage.root(leader, &format!("rm {RELEASE}/filler"));
