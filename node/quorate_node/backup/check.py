@@ -33,8 +33,11 @@ def run_check(site: Site, settings: Settings, arguments: list[str]) -> int:
     else:
         raise Refusal("archiving_off")
     directories.ensure_replaceable(site)
-    if shortage := space.shortage(site):
-        print(texts.line("restore_would_not_fit", *shortage))
+    try:
+        if shortage := space.shortage(site):
+            print(texts.line("restore_would_not_fit", *shortage))
+    except OSError as error:
+        print(f"could not measure the space for a restored copy: {error}")
     return 0
 
 
