@@ -70,6 +70,7 @@ bench: root
 	benches/clients.sh
 	benches/scale.sh
 	benches/size.sh
+	benches/restore.sh
 	@scripts/labs.sh
 
 clean-lab: root

@@ -23,6 +23,7 @@ mod nodes;
 mod operations;
 mod pools;
 pub(crate) mod previous;
+mod previous_backups;
 mod processes;
 mod production;
 mod races;
@@ -32,6 +33,7 @@ mod rejoin;
 mod reloads;
 mod replicas;
 mod repositories;
+mod restore_jobs;
 mod restores;
 mod rows;
 mod sessions;
@@ -294,6 +296,25 @@ pub(crate) fn long_full_disk() {
 /// The tool dies while all nodes have no data but the one that is restored.
 pub(crate) fn long_killed_restores() {
     on_a_copy("restores", &[("killed restores", restores::killed_restores)]);
+}
+
+/// Restores that are slow, interrupted or short of disk space, and restores with tablespaces.
+pub(crate) fn long_restores() {
+    on_a_copy(
+        "restore-jobs",
+        &[
+            ("on a replica", restore_jobs::on_a_replica),
+            ("canceled", restore_jobs::canceled),
+            ("throttled", restore_jobs::throttled),
+            ("tablespaces", restore_jobs::tablespaces::run),
+            ("in place", restore_jobs::in_place::run),
+        ],
+    );
+}
+
+/// The backups and restores of the previous release.
+pub(crate) fn long_previous_backups() {
+    previous_backups::run();
 }
 
 /// The same backups on hosts like RHEL, whose own archives lack a library for them.

@@ -135,6 +135,8 @@ const FULL: &[Test] = &[
     test!(Beside change::long_backups),
     test!(Beside change::long_backups_like_rhel),
     test!(Beside change::long_killed_restores),
+    test!(Beside change::long_restores),
+    test!(Beside change::long_previous_backups),
     test!(Beside change::long_full_disk),
     test!(Alone change::long_upgrade_in_steps),
     test!(Beside change::long_guarded),

@@ -17,7 +17,7 @@ const COMMIT: &str = "0d85876";
 const FORMAT: &str = "/var/lib/quorate/format";
 
 /// Builds the previous release from the repository's history, unless `QUORATE_LAB_PREVIOUS` names its binary.
-fn previous_binary() -> PathBuf {
+pub(super) fn previous_binary() -> PathBuf {
     if let Some(path) = std::env::var_os("QUORATE_LAB_PREVIOUS") {
         return path.into();
     }

@@ -151,7 +151,7 @@ pub(super) fn killed_restores(stage: &mut Stage) {
     }
 }
 
-/// Who interrupts a restore is left with nothing of it, on no host.
+/// After Ctrl-C during the download or during recovery, `--cancel` leaves nothing of the restore.
 pub(super) fn interrupted(stage: &mut Stage) {
     with_backups(stage);
     stage.run(&["backup", "now"]).exits(0);
@@ -163,7 +163,9 @@ pub(super) fn interrupted(stage: &mut Stage) {
         until("it is restored", Duration::from_secs(60), || (stage.root(leader, &there) == "there").then_some(()));
         Run::of(Command::new("kill").args(["-INT", &run.id().to_string()])).exits(0);
         assert_eq!(run.wait().expect("it ends").code(), Some(130));
-        let left = format!("ps -C pgbackrest -o args= || true; ls -d {data}*");
+        assert_eq!(stage.root(leader, &there), "there", "Ctrl-C keeps the restored files");
+        stage.run(&["restore", "--cancel", "--yes"]).exits(0);
+        let left = format!("ps -C pgbackrest -o args= | grep -F .restored; ls -d {data}*");
         until("nothing is left", Duration::from_secs(15), || (stage.root(leader, &left) == data).then_some(()));
     }
 }
