@@ -34,12 +34,14 @@ class Directories:
         self.taken, self.state, self.journal = f"{data}.former-taken", f"{data}.restore-state", f"{data}.restore-moves"
 
     def plan(self) -> Plan | None:
-        try:
-            with open(f"{self.state}/plan.json", encoding="utf-8") as file:
+        """Returns the stored plan. If its copy is partly deleted or has replaced the data, the plan is released and starts over."""
+        for name in ("plan.json", "discarded.json"):
+            with contextlib.suppress(FileNotFoundError), open(f"{self.state}/{name}", encoding="utf-8") as file:
                 plan: Plan = json.load(file)
-        except FileNotFoundError:
-            return None
-        return plan
+                if name == "discarded.json" or (plan["stage"] == "promoted" and not os.path.exists(self.copy)):
+                    plan["stage"], plan["is_released"] = "planned", True
+                return plan
+        return None
 
     def save(self, plan: Plan) -> None:
         os.makedirs(self.state, 0o700, exist_ok=True)
@@ -124,6 +126,9 @@ class Directories:
     def discard(self) -> None:
         """Deletes the copy and the plan. A copy that is the previous data is moved back instead. Its server must be stopped."""
         plan = self.plan()
+        # A partly deleted copy must never count as restored. Unlike a write, a rename works on a full disk.
+        if os.path.exists(f"{self.state}/plan.json"):
+            rename(f"{self.state}/plan.json", f"{self.state}/discarded.json")
         if os.path.exists(self.taken) and os.path.exists(self.copy):
             self.return_previous_data()
         elif os.path.exists(self.copy):
@@ -132,7 +137,6 @@ class Directories:
         for location in plan["locations"] if plan else []:
             remove_tree(f"{location}/{COPY_HOLDING}")
         remove_file(self.taken)
-        remove_file(f"{self.state}/plan.json")
         remove_tree(self.state)
 
     def return_previous_data(self) -> None:

@@ -12,7 +12,7 @@ from .. import pgbackrest, wal
 from ..sql import Server, control_data
 from ..texts import Refusal
 from . import planning, recovery
-from .directories import Directories, ensure_replaceable, remove_file, remove_recovery_files
+from .directories import Directories, ensure_replaceable, remove_file, remove_recovery_files, tablespaces
 from .server import TemporaryServer
 
 TYPE_CHECKING = False
@@ -185,6 +185,8 @@ def take_data(site: Site) -> None:
         raise Refusal("copy_replaced")
     if directories.has_data():
         read_stopped_data(site, plan)
+        # A tablespace may have been created since the plan was made.
+        plan["locations"] = sorted({*plan["locations"], *tablespaces(site.data).values()})
         directories.save(plan)
         directories.take_data()
 
