@@ -1,26 +1,146 @@
-//! The parts of a restore that run under the cluster lock.
+//! The workflow of a restore: its interruptions, and the parts that run under the cluster lock.
 
 #![allow(clippy::unwrap_used, reason = "a test that can't be set up has failed")]
 
-use quorate::backup::{self, BackupError};
+use quorate::backup::{self, BackupError, Order, Target};
 use quorate::host::Holder;
 use quorate::host::journal::Record;
-use quorate::observe::Operator;
+use quorate::observe::{Events, Operator};
 use quorate::plan::Operation;
+use quorate::protocol::{RestorePurpose, RestoreStep};
 
 use crate::fake::bench::{Bench, operator};
-use crate::fake::{Fault, Shared};
+use crate::fake::{Data, Fault, RestoreNode, Shared, asks};
+
+/// Runs the stages of `quorate restore --latest --yes` until the first failure. Returns whether all of them succeeded.
+fn restore(bench: &Bench, world: &Shared, purpose: RestorePurpose) -> bool {
+    let order = Order { target: Target::Latest, purpose, node: None };
+    let copy = bench.within(world, async |_| {
+        let (mut fleet, events) = (world.fleet(), Events::channel().0);
+        let copy = async {
+            let start = backup::locate(&fleet, &order).await?;
+            if purpose == RestorePurpose::Replace {
+                return backup::restore_copy(&fleet, &events, &order, &start).await;
+            }
+            if !start.is_stopped {
+                backup::plan_in_place(&fleet, &events, &order, &start).await?;
+            }
+            backup::restore_in_place(&bench.operator, &mut fleet, &events, &order, &start).await
+        };
+        let copy = Box::pin(copy).await;
+        fleet.close().await;
+        copy
+    });
+    let succeeded = copy.is_ok_and(|copy| {
+        let operation = match purpose {
+            RestorePurpose::InPlace => Operation::RestoreInPlace(copy.node, copy.time),
+            _ => Operation::Restore(copy.time),
+        };
+        bench.operate(world, &operation).outcome.is_ok()
+    });
+    world.with(|world| {
+        world.fault = None;
+        world.pass(60.0);
+        world.start_scheduled_patronis();
+    });
+    succeeded
+}
+
+fn cancel(bench: &Bench, world: &Shared) -> Result<bool, BackupError> {
+    bench.within(world, async |_| {
+        let mut fleet = world.fleet();
+        let result = backup::cancel(&bench.operator, &mut fleet, &Events::channel().0).await;
+        fleet.close().await;
+        result
+    })
+}
+
+fn nodes(world: &Shared) -> Vec<RestoreNode> {
+    world.with(|world| world.restores.values().cloned().collect())
+}
+
+/// Returns the data that the cluster runs on. Every Patroni must be running, and no copy may be left.
+#[track_caller]
+fn served(world: &Shared, case: &str) -> Data {
+    let nodes = nodes(world);
+    assert_eq!(world.with(|world| world.violations.clone()), Vec::<String>::new(), "{case}");
+    assert!(nodes.iter().all(|node| !node.is_stopped && !node.is_held && node.copy.is_none()), "{case}: {nodes:#?}");
+    nodes.iter().find_map(|node| node.data).unwrap()
+}
+
+/// Interrupts a restore at each of its requests, and then both cancels and repeats it.
+fn interrupt_everywhere(purpose: RestorePurpose, fault: Fault) {
+    let (bench, whole) = (Bench::new(), Bench::installed());
+    assert!(restore(&bench, &whole, purpose));
+    assert_eq!(served(&whole, "uninterrupted"), Data::Restored);
+    let requests = whole.with(|world| world.seen.clone());
+    let points: Vec<_> = requests.iter().enumerate().filter(|(_, (_, command))| !asks(command.id)).collect();
+    assert!(points.len() > 40, "{}", points.len());
+    for (number, (node, command)) in points {
+        let case = format!("{fault:?} at request {number} on {node}: {}", command.step.english());
+        let world = Bench::installed();
+        world.with(|world| world.fault = Some((number, fault)));
+        restore(&bench, &world, purpose);
+        let is_replaced = nodes(&world).iter().any(|node| node.data == Some(Data::Restored));
+        if purpose == RestorePurpose::Replace {
+            assert!(nodes(&world).iter().all(|node| !node.is_stopped), "{case}: the cluster stays down");
+        }
+
+        let canceled = Shared::of(world.with(|world| world.clone()));
+        match cancel(&bench, &canceled) {
+            Ok(_) => assert_eq!(served(&canceled, &case) == Data::Restored, is_replaced, "{case}"),
+            Err(BackupError::OnlyCopy) => assert!(nodes(&canceled).iter().any(|node| node.copy.is_some()), "{case}"),
+            Err(error) => panic!("{case}: {error}"),
+        }
+
+        if !is_replaced {
+            // If only some replicas were held, quorate asks for `--cancel` first.
+            let state = nodes(&world);
+            if state.iter().any(|node| node.is_held) && !state.iter().any(|node| node.is_held && node.copy.is_some()) {
+                cancel(&bench, &world).unwrap();
+            }
+            assert!(restore(&bench, &world, purpose), "{case}: {:#?}", nodes(&world));
+            assert_eq!(served(&world, &case), Data::Restored, "{case}");
+            assert!(nodes(&world).iter().map(|node| node.downloads).sum::<u32>() <= 1, "{case}: work was lost");
+        }
+        let can_undo = nodes(&world).iter().any(|node| node.data.is_some() && node.previous == Some(Data::Original));
+        assert_eq!(can_undo, purpose == RestorePurpose::Replace, "{case}");
+    }
+}
+
+#[test]
+fn a_killed_restore_can_be_repeated_or_canceled() {
+    interrupt_everywhere(RestorePurpose::Replace, Fault::Dead);
+}
+
+#[test]
+fn a_killed_restore_in_place_can_be_repeated_or_canceled() {
+    interrupt_everywhere(RestorePurpose::InPlace, Fault::Dead);
+}
+
+#[test]
+#[ignore = "it takes long; `make test-full` runs it"]
+fn a_restore_survives_a_failure_of_each_request() {
+    for purpose in [RestorePurpose::Replace, RestorePurpose::InPlace] {
+        interrupt_everywhere(purpose, Fault::LostAfter);
+        interrupt_everywhere(purpose, Fault::Code(1));
+    }
+}
 
 #[test]
 fn the_first_backup_starts_after_the_final_verification() {
     let world = Bench::installed();
-    let ran = Bench::new().operate(&world, &Operation::Restore("2026-12-01 05:03:00.000000+00".to_owned()));
-    assert!(ran.outcome.unwrap().findings.is_empty());
+    assert!(restore(&Bench::new(), &world, RestorePurpose::Replace));
     let ids = world.ids(0);
     let last = |id| ids.iter().rposition(|other| *other == id).unwrap();
     // The verification follows the end of the history entry.
     assert!(last("restore") < last("journal") && ids[last("journal")..last("backup")].contains(&"probe"), "{ids:?}");
     assert_eq!(ids.iter().filter(|id| **id == "backup").count(), 1);
+}
+
+fn is_deletion(command: &quorate::host::Command) -> bool {
+    let step = || serde_json::from_slice::<serde_json::Value>(&command.stdin).unwrap()["request"]["step"].clone();
+    command.id == "restore" && step() == serde_json::json!(RestoreStep::Forget)
 }
 
 fn forget(world: &Shared, is_locked: bool) -> Result<(), BackupError> {
@@ -53,16 +173,16 @@ fn recorded_exit_codes(world: &Shared) -> Vec<i32> {
 fn forget_deletes_only_under_the_lock_and_is_recorded() {
     let world = Bench::installed();
     assert_eq!(forget(&world, true).unwrap_err().exit_code(), 6);
-    assert!(!world.ids(0).contains(&"backup"));
+    assert!(!world.ids(0).contains(&"restore"));
 
     world.with(|world| world.seen.clear());
     forget(&world, false).unwrap();
     let seen = world.with(|world| world.seen.clone());
-    let deletions: Vec<_> = seen.iter().filter(|(_, command)| command.id == "backup").collect();
+    let deletions: Vec<_> = seen.iter().filter(|(_, command)| is_deletion(command)).collect();
     assert!(deletions.len() == 3 && deletions.iter().all(|(_, command)| command.fence.is_some()));
     assert_eq!(recorded_exit_codes(&world), [0; 3]);
 
-    let first_deletion = seen.iter().position(|(_, command)| command.id == "backup").unwrap();
+    let first_deletion = seen.iter().position(|(_, command)| is_deletion(command)).unwrap();
     world.with(|world| world.fault = Some((seen.len() + first_deletion, Fault::Code(1))));
     assert_eq!(forget(&world, false).unwrap_err().exit_code(), 5);
     assert_eq!(recorded_exit_codes(&world), [5; 3]);

@@ -14,6 +14,13 @@ pub(crate) struct Job {
 
 impl World {
     pub(super) fn serve_job(&mut self, host: &NodeName, operation: JobOperation) -> Response {
+        match &operation {
+            JobOperation::Start { name, definition, .. } if name == "restore" => {
+                self.start_restore_job(host, &definition.key)
+            }
+            JobOperation::Forget { name } if name == "restore" => self.forget_restore_job(host),
+            _ => {}
+        }
         let jobs = &mut self.machines.get_mut(host).unwrap().jobs;
         let selected = match operation {
             JobOperation::List => None,

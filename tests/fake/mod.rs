@@ -13,6 +13,7 @@ mod machine;
 mod patroni;
 mod probe;
 mod removal_view;
+mod restore;
 mod services;
 mod state;
 mod undo;
@@ -27,6 +28,7 @@ pub(crate) use patroni::Member;
 use quorate::cluster::{Cluster, NodeName};
 use quorate::host::{Answer, Call, Command, Fleet, Hold, Host, HostError, Output, Transport};
 use quorate::protocol::{JobState, Response};
+pub(crate) use restore::{Data, RestoreNode};
 use serde_json::Value;
 
 /// How a command fails.
@@ -117,6 +119,7 @@ pub(crate) struct World {
     /// How long a new job runs, and how it ends.
     pub(crate) job_seconds: f64,
     pub(crate) job_result: JobState,
+    pub(crate) restores: BTreeMap<NodeName, RestoreNode>,
     /// Hosts without power.
     off: BTreeSet<NodeName>,
     /// What was seen and must not be.
@@ -183,6 +186,7 @@ impl Shared {
         Self::of(World {
             machines: addresses.keys().map(|name| (name.clone(), Machine::default())).collect(),
             members: addresses.keys().map(|name| (name.clone(), Member::default())).collect(),
+            restores: addresses.keys().map(|name| (name.clone(), RestoreNode::default())).collect(),
             addresses,
             first_settings: dcs,
             dcs: Value::Null,
@@ -429,16 +433,14 @@ impl World {
             | "copy-begun" | "allow-copy" | "mark-copy" | "unmark-copy" | "automatic-updates" => {
                 at_once(0, String::new())
             }
-            // The lab tests cover the effects of a restore. The fake only records its commands.
-            "afterwards" | "backup" => at_once(0, String::new()),
+            "backup" => at_once(0, String::new()),
+            "afterwards" => {
+                self.schedule_patroni_start(name);
+                at_once(0, String::new())
+            }
             "restore" => {
-                let input: serde_json::Value = serde_json::from_slice(&command.stdin).unwrap();
-                let result = match input["request"]["step"]["kind"].as_str() {
-                    Some("status") => r#"{"role":"replica","has_data":true,"has_previous_data":false,"is_held":false}"#,
-                    Some("verify") => r#"{"is_other_cluster":false,"is_in_place":false}"#,
-                    _ => "null",
-                };
-                at_once(0, result.to_owned())
+                let (code, text) = self.restore_step(name, command);
+                at_once(code, text)
             }
             "holder" => at_once(0, self.machines[name].lock.as_ref().map(|lock| lock.line.clone()).unwrap_or_default()),
             "retire" | "remove-data" | "remove-rest" | "forget" => {

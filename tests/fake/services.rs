@@ -69,8 +69,12 @@ impl World {
                     UnitAction::Enable | UnitAction::Resume => self.start(host, &unit),
                     UnitAction::Suspend => self.stop(host, &unit),
                     UnitAction::Reload => self.reload_by_hand(host, &unit),
-                    // Only a restore uses these, and the lab tests cover its effects.
-                    UnitAction::Start | UnitAction::StartInBackground | UnitAction::Stop => 0,
+                    // Only a restore uses these. The answers to probes do not change.
+                    UnitAction::Start | UnitAction::Stop => {
+                        self.control_patroni(host, action);
+                        0
+                    }
+                    UnitAction::StartInBackground => 0,
                 };
                 done(code == 0, 0.0)
             }

@@ -130,7 +130,7 @@ pub(super) fn a_mistake(stage: &mut Stage) {
     assert_eq!(stage.sql_in("lab", leader, COUNT).as_deref(), Some("0"), "nor does one that was not approved");
     // While somebody reads the question, the same look of another leaves alone what was restored for it.
     let reading = at_a_terminal(stage, &asked).stdout(Stdio::piped()).spawn().expect("a terminal");
-    let there = format!("test ! -e {data}.restored/restore.moment || echo there");
+    let there = format!(r#"! grep -qs '"time": "' {data}.restore-state/plan.json || echo there"#);
     until("it is restored", Duration::from_secs(60), || (stage.root(leader, &there) == "there").then_some(()));
     let other = stage.run(&[asked.as_slice(), &["--rehearse"]].concat()).exits(5);
     assert!(other.err.contains("is waiting for confirmation"), "{}", other.err);
