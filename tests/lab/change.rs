@@ -270,9 +270,9 @@ pub(crate) fn long_replicas() {
         "replicas",
         &[
             ("replica from the repository", replicas::from_repository),
+            ("rehearsals", replicas::rehearsals),
             ("replica that joins", replicas::join),
             ("replica from the leader", replicas::fallback),
-            ("rehearsals", replicas::rehearsals),
         ],
     );
 }

@@ -152,6 +152,9 @@ class Copy:
             raise OSError(f"the cluster has left the timeline of backup {backup.label}")
         if source.timeline > 1:
             (self.directory / "pg_wal" / wal.history_name(source.timeline)).write_bytes(os.fsencode(source.history_file))
+        # Patroni deletes the locations with the previous data. Replaying CREATE TABLESPACE needs them.
+        for location in source.tablespaces:
+            os.makedirs(location, 0o700, exist_ok=True)
         target = recovery_target(backup, source)
         log(f"Replaying WAL up to {wal.format_lsn(target) if target else 'the end of the backup'} on timeline {source.timeline}")
         scratch = os.path.join(self.site.state, "replica")
@@ -174,8 +177,12 @@ class Copy:
         # pgBackRest fetches the next segments in parallel, into a spool of its own.
         options = [f"--pg1-path={self.directory}", "--archive-async", f"--spool-path={scratch}", f"--lock-path={scratch}"]
         fetch = shlex.join(pgbackrest.command(self.site, *options, "archive-get")).replace("%", "%%")
+        name, value = ("recovery_target_lsn", wal.format_lsn(target)) if target else ("recovery_target", "immediate")
+        # Patroni leaves empty targets in postgresql.conf, and PostgreSQL rejects an empty target after another one is set.
+        targets = [f"recovery_target{suffix}" for suffix in ("", "_lsn", "_name", "_time", "_xid")]
         return {
-            **({"recovery_target_lsn": wal.format_lsn(target)} if target else {"recovery_target": "immediate"}),
+            **{other: "" for other in targets if other != name},
+            name: value,
             "recovery_target_timeline": source.timeline,
             "recovery_target_action": "shutdown",
             "restore_command": f'case %f in {"|".join(foreign_files(source))}) exit 1 ;; esac; exec {fetch} %f "%p"',
