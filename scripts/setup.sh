@@ -58,6 +58,9 @@ if [ "$for_what" = test ] || [ "$for_what" = full ]; then
     need curl curl
     # An archive of packages is signed.
     need gpg gnupg
+    # The node program's tests restore a scratch instance.
+    need pgbackrest pgbackrest
+    ls /usr/lib/postgresql/*/bin/initdb >/dev/null 2>&1 || packages="$packages postgresql"
 fi
 if [ "$for_what" = full ]; then
     need go golang-go

@@ -1,0 +1,138 @@
+"""Restores a scratch instance with the real PostgreSQL and pgBackRest. Root runs them as postgres, and also tests tablespaces."""
+
+import glob
+import os
+import shutil
+import subprocess
+import tempfile
+import unittest
+from datetime import datetime, timezone
+from pathlib import Path
+
+from quorate_node.backup import pgbackrest
+from quorate_node.backup.restore import main
+from quorate_node.backup.restore.privileges import as_postgres
+from quorate_node.backup.site import Site
+from quorate_node.backup.sql import Server
+from quorate_node.backup.texts import Refusal
+
+BIN_DIR = os.path.dirname(max(glob.glob("/usr/lib/postgresql/*/bin/initdb"), default=""))
+IS_ROOT = os.geteuid() == 0
+
+CONFIGURATION = """[global]
+repo1-path={root}/repository
+compress-type=lz4
+start-fast=y
+lock-path={root}/state/lock
+spool-path={root}/state/spool
+log-level-file=off
+[lab]
+pg1-path={root}/data
+pg1-socket-path={root}
+"""
+
+SETTINGS = """
+listen_addresses = ''
+unix_socket_directories = '{root}'
+fsync = off
+autovacuum = off
+archive_mode = on
+archive_command = 'pgbackrest --config={root}/pgbackrest.conf --stanza=lab archive-push %p'
+"""
+
+BACKUP_TABLE = """
+CREATE SCHEMA quorate;
+CREATE TABLE quorate.backup (kind text PRIMARY KEY, at timestamptz NOT NULL DEFAULT now(), said text NOT NULL);
+INSERT INTO quorate.backup (kind, said) VALUES ('repository', 'marker place');
+"""
+
+VALUES = "SELECT (TABLE public.early), (TABLE public.late)"
+
+
+@unittest.skipUnless(BIN_DIR and shutil.which("pgbackrest"), "needs PostgreSQL and pgBackRest; see scripts/setup.sh")
+class Restore(unittest.TestCase):
+    def setUp(self):
+        self.root = Path(tempfile.mkdtemp())
+        self.addCleanup(shutil.rmtree, self.root)
+        for name in ("repository", "state", "early", "late"):
+            (self.root / name).mkdir()
+        (self.root / "repository/quorate-lab").write_text("marker\n")
+        (self.root / "pgbackrest.conf").write_text(CONFIGURATION.format(root=self.root))
+        for path in [self.root, *self.root.rglob("*")] if IS_ROOT else []:
+            shutil.chown(path, "postgres")
+        self.site = Site("db01", BIN_DIR, f"{self.root}/pgbackrest.conf", f"{self.root}/state")
+        self.execute("initdb", "--no-sync", "--wal-segsize=1", "--locale=C", self.site.data)
+        with open(f"{self.site.data}/postgresql.conf", "a") as file:
+            file.write(SETTINGS.format(root=self.root))
+        self.addCleanup(self.stop_servers)
+        self.start()
+        self.sql(BACKUP_TABLE)
+        self.create("early")
+        as_postgres(lambda: [pgbackrest.run(self.site, command) for command in ("stanza-create", "backup")])
+        self.create("late")
+
+    def execute(self, program, *arguments):
+        result = subprocess.run(
+            [self.site.program(program), *arguments], user="postgres" if IS_ROOT else None, cwd="/", capture_output=True, text=True
+        )
+        self.assertEqual(result.returncode, 0, result.stderr)
+
+    def start(self):
+        self.execute("pg_ctl", "-D", self.site.data, "-l", f"{self.root}/log", "start")
+
+    def stop(self):
+        self.execute("pg_ctl", "-D", self.site.data, "stop")
+
+    def stop_servers(self):
+        for path in self.root.glob("data*/postmaster.pid"):
+            self.execute("pg_ctl", "-D", path.parent, "-m", "immediate", "stop")
+
+    def sql(self, script, socket_dir=None):
+        return as_postgres(lambda: Server(self.site, socket_dir).execute(script))
+
+    def create(self, name):
+        if IS_ROOT:
+            self.sql(f"CREATE TABLESPACE {name} LOCATION '{self.root}/{name}'")
+        self.sql(f"CREATE TABLE public.{name} TABLESPACE {name if IS_ROOT else 'pg_default'} AS SELECT 1 AS n")
+
+    def step(self, kind, **fields):
+        return main.perform(self.site, {"kind": kind, **fields})
+
+    def replace_data(self, is_running=True):
+        time = self.step("describe")["time"]
+        self.step("verify", time=time)
+        if is_running:
+            self.stop()
+        self.step("archive_remaining")
+        self.step("promote", time=time, roles_sql="")
+        self.step("swap")
+        self.start()
+
+    def test_a_restore_its_undo_and_a_restore_in_place(self):
+        target = datetime.now(timezone.utc).strftime("%Y-%m-%d %H:%M:%S.%f+00")
+        self.sql("UPDATE public.early SET n = 2; UPDATE public.late SET n = 2; CHECKPOINT")
+        self.step("mark", target=target)
+        live_files = {path: path.read_bytes() for path in self.root.glob("*/PG_*/*/*")}
+        self.step("prepare", target=target, purpose="replace")
+        self.assertEqual(self.sql(VALUES, f"{self.site.data}.restored"), "1|1")
+        self.assertEqual({path: path.read_bytes() for path in self.root.glob("*/PG_*/*/*")}, live_files)
+        with self.assertRaises(Refusal) as refused:
+            self.step("prepare", target="latest", purpose="replace")
+        self.assertEqual(refused.exception.token, "busy")
+        self.replace_data()
+        self.assertEqual(self.sql(VALUES), "1|1")
+
+        self.step("prepare", target="undo", purpose="replace")
+        self.replace_data()
+        self.assertEqual(self.sql(VALUES), "2|2")
+        self.step("forget")
+
+        self.step("mark", target=target)
+        self.step("prepare", target=target, purpose="in_place")
+        self.stop()
+        self.step("archive_remaining")
+        self.step("take_data")
+        self.step("prepare", target=target, purpose="in_place")
+        self.replace_data(is_running=False)
+        self.assertEqual(self.sql(VALUES), "1|1")
+        self.assertEqual([*self.root.glob("data.*"), *self.root.glob("*/quorate.*")], [])
