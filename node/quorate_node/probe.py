@@ -10,7 +10,7 @@ import os
 import threading
 import time
 
-from . import etcd, network, patroni, process, systemd
+from . import archive_probe, etcd, network, patroni, process, systemd
 from .haproxy import Haproxy
 from .serve import LOCK_HOLDER, describe
 
@@ -87,7 +87,7 @@ class Probe:
     def sql(self, port: int, script: str) -> str:
         from .postgresql import Postgresql
 
-        return Postgresql(port, self.patience, self.seconds).run(script)
+        return archive_probe.with_disks(Postgresql(port, self.patience, self.seconds).run(script), measures_database=False)
 
     def database(self, query: DatabaseQuery) -> str:
         """Returns the rows of the query, followed by those of each database."""
@@ -96,6 +96,7 @@ class Probe:
         server = Postgresql(query["port"], self.patience, self.seconds)
         deadline = time.monotonic() + self.patience - 1
         rows = server.run(query["sql"], {"parameters": query["parameters"], "scan": str(query["contents"] is not None)})
+        rows = archive_probe.with_disks(rows, measures_database=query["contents"] is not None)
         listed = next((row for row in rows.split("\n") if row.startswith('["connectable",')), None)
         if listed and query["contents"]:
             # The rows so far are the result if a database does not respond in time.

@@ -1,7 +1,7 @@
 //! The phases of an operator's request, such as a switchover. It uses the same lock, history, actions and health checks
 //! as `apply`.
 
-use super::database::restore;
+use super::database::{backlog, restore};
 use super::error::ApplyError;
 use super::install::upgrade;
 use super::rollout::activate;
@@ -48,6 +48,7 @@ pub async fn operate(
         return Ok(Outcome { changed: false, generation: None, findings: Vec::new(), goes_on: false });
     }
     lock::wait_for_approval(fleet, events, observation.plan.actions.len(), approve(&observation)).await?;
+    backlog::drain_before_plan(&Run { context, fleet, events, observation: &observation }).await?;
     lock::with_lock(context.operator, fleet, async |fleet, run_id| {
         other_runs::ensure_none_since(fleet, &observation).await?;
         if !other_runs::is_fresh(&observation) {

@@ -3,6 +3,7 @@
 //! Everything that can fail without affecting clients comes first, on all hosts at once: downloads, builds, packages, and the
 //! validation of staged files. Only then are files activated and services restarted, with a health check after each action.
 
+use super::database::backlog;
 use super::error::ApplyError;
 use super::install::build::Order;
 use super::install::supply::{self, Supplies};
@@ -37,6 +38,7 @@ pub async fn apply(
         return Box::pin(verify_unchanged(context, fleet, events, approved)).await;
     }
     lock::wait_for_approval(fleet, events, approved.plan.actions.len(), approve(&approved)).await?;
+    backlog::drain_before_plan(&Run { context, fleet, events, observation: &approved }).await?;
     lock::with_lock(context.operator, fleet, async |fleet, run_id| {
         let refreshed = revalidate(context, fleet, events, &approved).await?;
         let run = Run { context, fleet, events, observation: refreshed.as_ref().unwrap_or(&approved) };

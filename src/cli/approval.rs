@@ -43,7 +43,7 @@ pub(crate) struct Approval {
 }
 
 /// The advisory checks. Checks that protect data, addresses or the quorum cannot be ignored.
-const IGNORABLE: [&str; 10] = [
+const IGNORABLE: [&str; 12] = [
     "memory.shared_buffers",
     "disk.space",
     "clock.offset",
@@ -54,6 +54,8 @@ const IGNORABLE: [&str; 10] = [
     "change.slot_sync",
     "change.roles",
     "change.extensions",
+    "change.archive",
+    "change.backup",
 ];
 
 impl Limits {

@@ -36,8 +36,15 @@ pub(crate) struct NodeByNode {
 }
 
 /// The checks for conditions that make a switchover slow or disruptive, but not unsafe.
-pub(crate) const IGNORABLE: [&str; 5] =
-    ["change.transaction", "change.lag", "change.slot_sync", "change.roles", "change.extensions"];
+pub(crate) const IGNORABLE: [&str; 7] = [
+    "change.transaction",
+    "change.lag",
+    "change.slot_sync",
+    "change.roles",
+    "change.extensions",
+    "change.archive",
+    "change.backup",
+];
 
 impl NodeByNode {
     /// Runs an operation on the named nodes. An empty set means all nodes.

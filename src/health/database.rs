@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
-use super::{Available, Contents, Guc, Objects, Prepared, Replication, Verifier, plain};
+use super::{Archive, Available, Contents, Guc, Objects, Prepared, Replication, Verifier, plain};
 
 /// The number of unlogged tables that are kept by name.
 const NAMED_TABLES: usize = 20;
@@ -58,28 +58,6 @@ pub struct Database {
     pub archive: Archive,
     /// Its replication slots and the state of its WAL.
     pub replication: Replication,
-}
-
-/// What a server knows of its backups.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Archive {
-    /// The segment of WAL that could not be archived at the last try.
-    pub fails_at: Option<String>,
-    /// How many segments wait to be archived, and since when the oldest does, in seconds.
-    pub waiting: (u64, u64),
-    /// What restores have left beside the data, each with its age in seconds: `restored` and `before-restore`.
-    pub left: BTreeMap<String, u64>,
-    /// What was noted last, by what it is about: `full`, `incr`, `failed` …
-    pub notes: BTreeMap<String, Note>,
-}
-
-/// A note on backups.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Note {
-    /// How old it is, in seconds.
-    pub seconds: u64,
-    /// What was said.
-    pub said: String,
 }
 
 /// An open transaction.
@@ -154,21 +132,7 @@ impl Database {
                     let seconds = field().parse().unwrap_or(0);
                     database.oldest = Some(Transaction { seconds, pid: field(), role: field() });
                 }
-                "archiver" => database.archive.fails_at = (field() == "true").then(field),
-                "waiting" => {
-                    let mut number = || field().parse().unwrap_or(0);
-                    database.archive.waiting = (number(), number());
-                }
-                "left" => {
-                    let kind = field();
-                    database.archive.left.insert(kind, field().parse().unwrap_or(0));
-                }
-                "backup" => {
-                    let kind = field();
-                    let seconds = field().parse().unwrap_or(0);
-                    database.archive.notes.insert(kind, Note { seconds, said: field() });
-                }
-                _ => {}
+                _ => database.archive.add_row(&kind, field),
             }
         }
         Ok(database)

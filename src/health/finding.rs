@@ -140,6 +140,18 @@ impl Verdict {
     }
 }
 
+/// Formats a number of bytes in the unit that gives it two to four digits.
+pub fn size(bytes: u64) -> String {
+    let mut number = bytes;
+    for unit in ["B", "KiB", "MiB", "GiB"] {
+        if number < 10_000 {
+            return format!("{number} {unit}");
+        }
+        number /= 1024;
+    }
+    format!("{number} TiB")
+}
+
 /// Says a number of seconds in its largest unit.
 pub fn age(seconds: u64) -> Message {
     match seconds {

@@ -2,6 +2,7 @@
 //!
 //! Each component judges its own part of the answers (`component/<name>/health.rs`); `verify` puts the questions and joins the findings.
 
+mod archive;
 mod certificate;
 mod cluster_state;
 mod contents;
@@ -16,11 +17,12 @@ mod verifier;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+pub use archive::{Archive, ArchiveStatus, Backlog, FileSystem, Note, trend};
 pub use certificate::{Certificate, CertificateFault};
 pub use cluster_state::{ClusterState, Login, Voters};
 pub use contents::{Available, Contents, Objects, Prepared};
-pub use database::{Archive, Database, Note, Own, Transaction};
-pub use finding::{Finding, Level, Verdict, age};
+pub use database::{Database, Own, Transaction};
+pub use finding::{Finding, Level, Verdict, age, size};
 pub use guc::{Guc, plain};
 pub use probe::{Claimants, Closed, Http, Probe, Server, Sql, Stat, Told, Unit};
 pub use replication::{Rejoin, RejoinFailure, Replication, SlotState};

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Finding, Level};
+use super::{ArchiveStatus, Finding, Level};
 use crate::cluster::{ClusterName, ComponentName, NodeName};
 use crate::message::{Phrase, phrase};
 
@@ -33,6 +33,8 @@ pub struct Status {
     pub limited_by: Phrase,
     /// How old the last backup is, in seconds, if any are made.
     pub backup_seconds: Option<u64>,
+    /// The archive backlog, if the cluster has backups and its leader responded.
+    pub archive: Option<ArchiveStatus>,
     /// A row for each node of the inventory, in its order.
     #[serde(skip)]
     pub nodes: Vec<NodeStatus>,

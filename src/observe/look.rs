@@ -141,6 +141,8 @@ pub async fn verify(context: &RunContext<'_>, fleet: &Fleet) -> Result<Vec<Findi
         look(context, fleet, &events, Depth::Everything, Unfit::Skipped, &PackageVersions::new()).await?;
     let mut findings = observation.findings(context);
     super::release::accept_pending_changes(context, fleet, &observation, &mut findings).await;
+    // Only `verify` reports this: it is no fault of the running cluster, so it must not change the result of `apply`.
+    findings.extend(component::pgbackrest::restore_space(&observation.cluster_state));
     let checks = by_what_they_are(context, &observation.hosts);
     // Whose clock is years ahead takes all certificates for expired.
     let clocks = checks.clocks().into_iter().filter(|finding| finding.level != Level::Ok);

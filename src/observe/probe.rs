@@ -6,7 +6,7 @@ use serde_json::Value;
 use super::RunContext;
 use crate::cluster::{Cluster, Node, NodeName, Secrets};
 use crate::component::{self, postgresql};
-use crate::health::{Asked, OfDatabase, Probe, Probes, Silence, Told};
+use crate::health::{Asked, Database, OfDatabase, Probe, Probes, Silence, Told};
 use crate::host::{Call, Fleet, Host, HostError, random_hex};
 use crate::message::{Message, ToMessage, msg};
 use crate::protocol::{Request, Response};
@@ -60,6 +60,12 @@ pub(crate) async fn ask_one(context: &RunContext<'_>, fleet: &Fleet, node: &Node
     let mut probes = left_out(fleet);
     probes.insert(node.clone(), query(context, host, Asked { units, ..Asked::default() }).await);
     probes
+}
+
+/// Queries the state of the backups on one node. Returns `None` if its PostgreSQL does not respond.
+pub(crate) async fn ask_backups(context: &RunContext<'_>, fleet: &Fleet, node: &NodeName) -> Option<Database> {
+    let asked = Asked { database: OfDatabase::Backups, ..Asked::default() };
+    query(context, fleet.host(node)?, asked).await.ok()?.backups?.ok().cloned()
 }
 
 /// Returns the nodes that the run continues without, each with its error.

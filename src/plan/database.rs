@@ -184,6 +184,10 @@ pub(super) fn switchover(
         effect = Message::clauses([effect, note]);
         switchover.unlogged = Some(UnloggedTables { count, tables });
     }
+    // An approved plan is out of date when an effect changes, so this one does not depend on whether a backup is running.
+    if cluster.backup.is_some() {
+        effect = Message::clauses([effect, msg!("a backup that is running then restarts on the new leader")]);
+    }
     Action::new(ActionKind::Switchover(switchover), origin, Impact::Switchover).effect(effect)
 }
 

@@ -8,6 +8,7 @@ macro_rules! modules {
 
 /// The modules that run on a host, by name.
 pub const MODULES: &[(&str, &str)] = modules![
+    "archive_probe",
     "certificates",
     "etcd",
     "etcd_control",

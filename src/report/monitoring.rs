@@ -5,7 +5,7 @@ use std::fmt::{Display, Write as _};
 use super::Style;
 use super::findings::subject;
 use super::status::{summary, told};
-use crate::health::{Clients, Level, NodeStatus, Role, Status};
+use crate::health::{ArchiveStatus, Clients, Level, NodeStatus, Role, Status};
 
 /// Returns the metrics in Prometheus's text format. What nobody could tell has no sample.
 pub fn prometheus(status: &Status) -> String {
@@ -45,6 +45,7 @@ pub fn prometheus(status: &Status) -> String {
     whole("backup_failing", "Whether a backup has failed since the last successful one, or is overdue.", failing);
     let corrupt = has_backups.then(|| reports("backup.checksums").into());
     whole("backup_checksum_errors", "Whether a backup has found corrupt pages that are not repaired yet.", corrupt);
+    archive(status, &mut text);
     let mut each = |name: &str, help: &str, value: &dyn Fn(&NodeStatus) -> Option<u64>| {
         let _ = writeln!(text, "# HELP quorate_node_{name} {help}\n# TYPE quorate_node_{name} gauge");
         for (node, value) in status.nodes.iter().filter_map(|node| Some((&node.node, value(node)?))) {
@@ -77,6 +78,35 @@ pub fn prometheus(status: &Status) -> String {
     text
 }
 
+/// Appends the metrics of the archive backlog.
+fn archive(status: &Status, text: &mut String) {
+    let mut gauge = |name: &str, help: &str, value: &dyn Fn(ArchiveStatus) -> Option<i128>| {
+        let _ = writeln!(text, "# HELP quorate_archive_{name} {help}\n# TYPE quorate_archive_{name} gauge");
+        if let Some(value) = status.archive.and_then(value) {
+            let _ = writeln!(text, "quorate_archive_{name}{{cluster=\"{}\"}} {value}", status.cluster);
+        }
+    };
+    gauge("failing", "Whether the leader's last attempt to archive WAL failed.", &|archive| {
+        Some(archive.failing.into())
+    });
+    gauge("backlog_segments", "Number of WAL segments on the leader that wait to be archived.", &|archive| {
+        Some(archive.segments.into())
+    });
+    gauge("backlog_bytes", "Size of the archive backlog in bytes.", &|archive| Some(archive.bytes.into()));
+    gauge("backlog_age_seconds", "Age of the oldest unarchived WAL segment in seconds.", &|archive| {
+        Some(archive.oldest_seconds.into())
+    });
+    gauge("backlog_growth_bytes_per_second", "Growth of the archive backlog; negative while it shrinks.", &|archive| {
+        Some((archive.growth_bytes_per_minute / 60).into())
+    });
+    gauge("disk_full_seconds", "Estimated time until a growing archive backlog fills the leader's disk.", &|archive| {
+        archive.disk_full_seconds.map(i128::from)
+    });
+    gauge("former_leader_segments", "Number of unarchived WAL segments on former leaders.", &|archive| {
+        Some(archive.former_leader_segments.into())
+    });
+}
+
 /// Returns the line of a Nagios plugin, with its performance data, and its exit code.
 pub fn nagios(status: &Status) -> (String, u8) {
     let word = ["OK", "WARNING", "CRITICAL"];
@@ -90,6 +120,9 @@ pub fn nagios(status: &Status) -> (String, u8) {
     text.push_str(" |");
     if let Some(hosts) = status.can_lose {
         let _ = write!(text, " can_lose={}", hosts.max(0));
+    }
+    if let Some(archive) = status.archive {
+        let _ = write!(text, " archive_backlog={}B", archive.bytes);
     }
     let mut figure = |node: &dyn Display, name: &str, value: Option<String>| {
         if let Some(value) = value {

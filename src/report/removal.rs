@@ -5,6 +5,7 @@ use std::fmt::Write as _;
 use unicode_width::UnicodeWidthStr as _;
 
 use super::{Style, plain};
+pub(super) use crate::health::size;
 use crate::message::{Message, msg, plural};
 use crate::plan::{Removal, Thing, ThingKind};
 
@@ -134,18 +135,6 @@ fn about(thing: &Thing) -> Message {
         facts.push(msg!("last written {time}"));
     }
     Message::list(facts)
-}
-
-/// Bytes in the unit that gives them two to four digits.
-pub(super) fn size(bytes: u64) -> String {
-    let mut number = bytes;
-    for unit in ["B", "KiB", "MiB", "GiB"] {
-        if number < 10_000 {
-            return format!("{number} {unit}");
-        }
-        number /= 1024;
-    }
-    format!("{number} TiB")
 }
 
 fn sum(removal: &Removal) -> Message {

@@ -7,7 +7,7 @@ use unicode_width::UnicodeWidthStr as _;
 use super::findings::{rows, to_do};
 use super::removal::size;
 use super::{Style, plain};
-use crate::health::{Clients, Finding, Level, NodeStatus, Role, Route, Status, age};
+use crate::health::{ArchiveStatus, Clients, Finding, Level, NodeStatus, Role, Route, Status, age, trend};
 use crate::message::{Message, Phrase, ToMessage, msg, phrase, plural};
 
 /// The columns of a screen that does not say.
@@ -61,7 +61,31 @@ pub(super) fn places(status: &Status) -> Vec<(Phrase, Message)> {
     run.into_iter()
         .chain([(WRITES, route(&status.writes)), (READS, route(&status.reads)), (phrase!("reboot"), reboot)])
         .chain(backup)
+        .chain(status.archive.and_then(backlog).map(|text| (phrase!("archive"), text)))
         .collect()
+}
+
+/// Describes the archive backlog, unless it is empty.
+fn backlog(archive: ArchiveStatus) -> Option<Message> {
+    let mut text = Vec::new();
+    if archive.segments > 0 {
+        text.push(plural!(
+            archive.segments,
+            "{count} WAL segment ({size}) has been waiting to be archived for {age}",
+            "{count} WAL segments ({size}) are waiting to be archived, the oldest for {age}",
+            size = size(archive.bytes),
+            age = age(archive.oldest_seconds)
+        ));
+        text.push(trend(archive.growth_bytes_per_minute));
+    }
+    if archive.former_leader_segments > 0 {
+        text.push(plural!(
+            archive.former_leader_segments,
+            "{count} segment is waiting on a former leader",
+            "{count} segments are waiting on a former leader"
+        ));
+    }
+    (!text.is_empty()).then(|| Message::clauses(text))
 }
 
 const WRITES: Phrase = phrase!("writes");

@@ -3,6 +3,7 @@
 mod apply_fake;
 mod archiving;
 mod artifacts_fake;
+mod backlog;
 mod bundle;
 mod change_fake;
 mod change_gates;

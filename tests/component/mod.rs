@@ -1,5 +1,6 @@
 //! Rendered files, the cost of changes, and known bugs of releases.
 
+mod backup_settings;
 mod certificates;
 mod hba_rules;
 mod host_files;

@@ -27,6 +27,8 @@ pub(crate) struct Bench {
     pub(crate) dcs: Value,
     /// Where packages and programs come from instead of the cache.
     pub(crate) bundle: Option<Bundle>,
+    /// The checks that `--ignore` names.
+    pub(crate) ignored: BTreeSet<String>,
     _cache: tempfile::TempDir,
 }
 
@@ -63,6 +65,7 @@ impl Bench {
             operator: operator("aki"),
             dcs: Value::Null,
             bundle: None,
+            ignored: BTreeSet::new(),
             cluster,
             _cache: cache,
         };
@@ -159,8 +162,8 @@ impl Bench {
     pub(crate) fn within<T>(&self, world: &Shared, work: impl AsyncFnOnce(&RunContext<'_>) -> T) -> T {
         let Self { cluster, secrets, templates, catalogue, store, operator, .. } = self;
         let bundle = self.bundle.as_ref();
-        let ignored = BTreeSet::new();
-        let setting = RunContext { cluster, secrets, templates, catalogue, store, operator, ignored: &ignored, bundle };
+        let setting =
+            RunContext { cluster, secrets, templates, catalogue, store, operator, ignored: &self.ignored, bundle };
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().start_paused(true).build().unwrap();
         world.with(World::begin);
         runtime.block_on(work(&setting))

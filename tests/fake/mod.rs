@@ -126,9 +126,13 @@ pub(crate) struct World {
     /// How often a leader's PostgreSQL was restarted in place.
     pub(crate) leader_restarts: u32,
     pub(crate) switchovers: u32,
+    /// The leader's rows of `backup.sql`, as `kind|field|field` lines, by the seconds since they were set.
+    pub(crate) archive: Option<(f64, ArchiveRows)>,
     /// What a host's first answer says instead of something else.
     pub(crate) altered: BTreeMap<NodeName, (String, String)>,
 }
+
+pub(crate) type ArchiveRows = fn(u64) -> String;
 
 #[derive(Clone)]
 pub(crate) struct Shared(pub(crate) Arc<Mutex<World>>);
@@ -223,6 +227,7 @@ impl Shared {
             serving: false,
             leader_restarts: 0,
             switchovers: 0,
+            archive: None,
         })
     }
 

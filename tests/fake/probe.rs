@@ -71,6 +71,9 @@ impl World {
             let wanted = query.parameters.split(',').collect::<Vec<_>>();
             told["postgresql"] = self.database(name, &wanted).unwrap_or_else(|| refused.clone());
         }
+        if request.backups.is_some() {
+            told["backups"] = self.database(name, &[]).unwrap_or_else(|| refused.clone());
+        }
         if request.write_test.is_some() {
             told["sql"] = self.through_vip().unwrap_or(refused);
         }
@@ -201,6 +204,10 @@ impl World {
         let mut row = |fields: &[&str]| writeln!(text, "{}", json!(fields)).unwrap();
         let truth = |is: bool| if is { "true" } else { "false" };
         row(&["server", truth(self.leader.as_ref() != Some(name))]);
+        if let Some((since, rows)) = self.archive.filter(|_| self.leader.as_ref() == Some(name)) {
+            let rows = rows(std::time::Duration::from_secs_f64(self.clock - since).as_secs());
+            rows.lines().for_each(|line| row(&line.split('|').collect::<Vec<_>>()));
+        }
         for (name, guc) in gucs() {
             let value = member.value(name);
             if guc.source == "default" && value == guc.setting && !asked.contains(&name.as_str()) {

@@ -6,6 +6,7 @@
 mod actions;
 pub(crate) mod applications;
 mod archiving;
+mod backlog;
 mod backups;
 mod broken;
 mod canaries;
@@ -257,6 +258,18 @@ pub(crate) fn long_backups() {
             ("ten moments", backups::ten_moments),
             ("waiting commits", restores::waiting_commits),
             ("another cluster", restores::another_cluster),
+        ],
+    );
+}
+
+/// Switchovers with an archive backlog.
+pub(crate) fn long_backlog() {
+    on_a_copy(
+        "backlog",
+        &[
+            ("steady load", backlog::steady_load),
+            ("refused and drained", backlog::refused_and_drained),
+            ("forced", backlog::forced),
         ],
     );
 }

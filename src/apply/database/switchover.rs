@@ -1,6 +1,6 @@
 //! Switchover and manual failover.
 //!
-//! A switchover waits until all members are healthy and the candidate has caught up, runs a checkpoint, and sends `POST
+//! A switchover waits until all members are healthy, the leader has archived its WAL and the candidate has caught up, runs a checkpoint, and sends `POST
 //! /switchover` to the leader's Patroni. Patroni performs it. Meanwhile, quorate updates every HAProxy without waiting
 //! for its health checks, and measures how long writes through the VIP fail. The switchover is complete when the
 //! previous leader streams as a replica.
@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::{candidate, server, settings, sql};
+use super::{backlog, candidate, server, settings, sql};
 use crate::apply::call::{self, MARGIN, SWITCHOVER_LIMIT};
 use crate::apply::error::ApplyError;
 use crate::apply::failure::{FailureKind, StepFailure};
@@ -91,6 +91,7 @@ async fn try_switchover(
 ) -> Result<(), ApplyError> {
     let requested = action.origin == Origin::Operator;
     health::all_members_healthy(run, 60).await?;
+    backlog::drain_before_switchover(run, leader).await?;
     // This waits for an election, so a missing response is not mistaken for a change of leader.
     let current = health::current_leader(run).await?;
     let cluster_state = state::query(run).await;

@@ -1,8 +1,34 @@
 -- What the leader knows of its backups. Asked last: before the first one there is no table.
+SET search_path = pg_catalog;
+SELECT pg_catalog.json_build_array('server', pg_catalog.pg_is_in_recovery());
 SELECT pg_catalog.json_build_array('archiver', coalesce(last_failed_time > coalesce(last_archived_time, '-infinity'), false), last_failed_wal)
     FROM pg_catalog.pg_stat_get_archiver();
-SELECT pg_catalog.json_build_array('waiting', pg_catalog.count(*), coalesce(pg_catalog.date_part('epoch', pg_catalog.now() - pg_catalog.min(modification)), 0)::bigint)
-    FROM pg_catalog.pg_ls_archive_statusdir() WHERE name LIKE '%.ready';
+-- The backlog: `health/archive.rs`. A status file keeps the time at which its segment was completed. Renaming it to .done sets its change time.
+-- A former leader keeps its unarchived segments in a directory of their own, because a restartpoint would remove them from pg_wal.
+WITH status AS (
+    SELECT name, modification FROM pg_catalog.pg_ls_archive_statusdir() WHERE name ~ '^[0-9A-F]{24}(\.partial)?\.(ready|done)$'),
+waiting AS (
+    SELECT min(modification) AS since FROM (
+        SELECT left(name, -6), modification FROM status
+            WHERE name LIKE '%.ready' AND (pg_catalog.pg_stat_file('pg_wal/' || left(name, -6), true)).size IS NOT NULL
+        UNION ALL SELECT name, (pg_catalog.pg_stat_file(directory || '/' || name, true)).modification
+            FROM unnest(ARRAY[current_setting('data_directory') || '.unarchived-wal', '/var/lib/pgbackrest/unarchived-wal']) directory,
+                pg_catalog.pg_ls_dir(directory, true, false) name
+            WHERE name ~ '^[0-9A-F]{24}(\.partial)?$' AND pg_catalog.pg_is_in_recovery()) segments (name, modification)
+    GROUP BY name)
+SELECT pg_catalog.json_build_array('waiting', count(*), coalesce(date_part('epoch', now() - min(since)), 0)::bigint,
+        pg_size_bytes(current_setting('wal_segment_size')),
+        (SELECT count(*) FROM status WHERE modification > now() - interval '120 s'),
+        CASE WHEN count(*) > 0 THEN (SELECT count(*) FROM status
+            WHERE name LIKE '%.done' AND (pg_catalog.pg_stat_file('pg_wal/archive_status/' || name, true)).change > now() - interval '120 s') END)
+    FROM waiting;
+-- The node program adds the free space of its file systems: `archive_probe.py`.
+SELECT pg_catalog.json_build_array('data_directory', current_setting('data_directory')) WHERE NOT pg_catalog.pg_is_in_recovery();
+SELECT pg_catalog.json_build_array(kind, date_part('epoch', now() - modification)::bigint,
+        CASE kind WHEN 'rehearsal' THEN pg_catalog.pg_read_file(path, 0, 65536, true) END)
+    FROM (VALUES ('dropped', '/var/lib/pgbackrest/dropped'), ('scheduled', '/etc/systemd/system/quorate-rehearsal.timer'),
+        ('rehearsal', '/var/lib/pgbackrest/rehearsal-result.json')) files (kind, path), pg_catalog.pg_stat_file(path, true)
+    WHERE modification IS NOT NULL;
 -- What restores have left beside the data.
 SELECT pg_catalog.json_build_array('left', CASE WHEN taken IS NULL THEN kind ELSE 'before-restore' END,
         pg_catalog.date_part('epoch', pg_catalog.now() - there.modification)::bigint)

@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use super::{backlog, readiness};
 use crate::cluster::{Cluster, NodeName};
 use crate::component::{Ends, FindingKind};
 use crate::health::{Archive, Evidence, Finding, Level, Probe, Scope, age};
-use crate::message::{Message, msg, plural};
+use crate::message::{Message, msg};
 
 /// The id of the finding about the last backup and the attempts since then.
 pub const LAST: &str = "backup.last";
@@ -20,7 +21,10 @@ const NAMED_FILES: usize = 10;
 pub(super) const KINDS: &[FindingKind] = &[
     FindingKind::new(LAST).ends(Ends::Never),
     FindingKind::new(CORRUPT).ends(Ends::Never),
-    FindingKind::new("backup.archive").ends(Ends::Never),
+    FindingKind::new(backlog::ARCHIVE).ends(Ends::Never),
+    FindingKind::new(backlog::DROPPED).ends(Ends::Never),
+    FindingKind::new(readiness::REHEARSAL).ends(Ends::Never),
+    FindingKind::new(readiness::SPACE).ends(Ends::Never),
     FindingKind::new("backup.left").ends(Ends::Never),
 ];
 
@@ -29,9 +33,6 @@ const OLD: u64 = 30 * 3600;
 
 /// A whole backup of a large database may take so long.
 const LONG: u64 = 24 * 3600;
-
-/// A segment may wait for so many seconds.
-const BACKLOG: u64 = 300;
 
 /// Somebody may look at a restored state for so long before deciding.
 const LOOKED_AT: u64 = 6 * 3600;
@@ -51,10 +52,14 @@ pub(super) fn findings(evidence: &Evidence<'_>) -> Vec<Finding> {
 /// Returns the findings about backups, from each node's answer to [`question`](super::question). There are none without the leader's answer.
 pub fn backup_findings(cluster: &Cluster, leader: &NodeName, archives: &BTreeMap<&NodeName, &Archive>) -> Vec<Finding> {
     let Some(of_leader) = archives.get(leader) else { return Vec::new() };
-    let (backup, archive) = (last(of_leader, leader), archive(of_leader));
-    // While the first one is being made, nothing could be archived yet.
-    let first = good(of_leader).is_none() && backup.level == Level::Ok;
-    let mut findings = if first { vec![backup] } else { vec![backup, archive] };
+    let backup = last(of_leader, leader);
+    // The archiver fails until the first backup has created the stanza, so only a lasting backlog is reported then.
+    let is_starting = good(of_leader).is_none() && backup.level == Level::Ok && !backlog::is_lasting(of_leader);
+    let archive = backlog::of_leader(cluster, leader, of_leader);
+    let mut findings = vec![backup];
+    findings.extend((!is_starting || archive.level == Level::Down).then_some(archive));
+    findings.extend(backlog::of_nodes(leader, archives));
+    findings.extend(readiness::rehearsal(cluster, archives));
     findings.extend(cluster.nodes.iter().filter_map(|node| corrupt(&node.name, leader, archives)));
     findings.extend(left(archives.iter().map(|(node, archive)| (*node, *archive))));
     findings
@@ -84,7 +89,7 @@ fn left<'a>(archives: impl Iterator<Item = (&'a NodeName, &'a Archive)>) -> Opti
 }
 
 /// What a node says of the cluster's backups, if it was asked.
-fn told(probe: &Probe) -> Option<&Archive> {
+pub(super) fn told(probe: &Probe) -> Option<&Archive> {
     Some(&probe.postgresql.as_ref().or(probe.backups.as_ref())?.ok()?.archive)
 }
 
@@ -94,7 +99,7 @@ pub fn age_of_last(leader: &Probe) -> Option<u64> {
 }
 
 /// How old the last good backup is, in seconds.
-fn good(archive: &Archive) -> Option<u64> {
+pub(super) fn good(archive: &Archive) -> Option<u64> {
     ["full", "incr"].iter().filter_map(|kind| archive.notes.get(*kind)).map(|note| note.seconds).min()
 }
 
@@ -171,33 +176,6 @@ fn corrupt(node: &NodeName, leader: &NodeName, archives: &BTreeMap<&NodeName, &A
     Some(Finding::degraded(CORRUPT, node, Message::clauses(text)).naming([node]).remedy(remedy))
 }
 
-fn archive(archive: &Archive) -> Finding {
-    const ID: &str = "backup.archive";
-    let risk = msg!("unarchived changes cannot be restored from a backup, and WAL accumulates on the leader's disk");
-    match &archive.fails_at {
-        None if archive.waiting.1 > BACKLOG => {
-            let (segments, since) = archive.waiting;
-            let backlog = plural!(
-                segments,
-                "{count} WAL segment has been waiting to be archived for {age}",
-                "{count} WAL segments are waiting to be archived, the oldest for {age}",
-                age = age(since)
-            );
-            let remedy = msg!(
-                "PostgreSQL writes WAL faster than it can be archived. Use a faster backup repository or network connection, or reduce the write load."
-            );
-            Finding::degraded(ID, "cluster", Message::clauses([backlog, risk])).remedy(remedy)
-        }
-        None => Finding::ok(ID, "cluster", msg!("WAL archiving is working")),
-        Some(segment) => {
-            let failing = msg!("WAL archiving is failing at segment {segment}");
-            let remedy =
-                msg!("Run `quorate backup now` to see the cause. `quorate logs patroni` shows the archiver's errors.");
-            Finding::degraded(ID, "cluster", Message::clauses([failing, risk])).remedy(remedy)
-        }
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -219,15 +197,5 @@ mod tests {
             Some("db01 has kept an unused restored copy next to its data directory for 25 h")
         );
         assert!(found("left|before-restore|900000").is_some());
-    }
-
-    #[test]
-    fn wal_that_is_not_archived_is_named() {
-        assert_eq!(archive(&told("archiver|false|")).level, Level::Ok);
-        assert_eq!(archive(&told("archiver|false|\nwaiting|3|20")).level, Level::Ok);
-        let behind = archive(&told("archiver|false|\nwaiting|900|1200"));
-        assert!(behind.level == Level::Degraded && behind.text.english().starts_with("900 WAL segments"), "{behind:?}");
-        let finding = archive(&told("archiver|true|000000010000000000000007"));
-        assert!(finding.level == Level::Degraded && finding.text.english().contains("0007"), "{finding:?}");
     }
 }

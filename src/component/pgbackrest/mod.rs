@@ -1,12 +1,18 @@
 //! pgBackRest: backups and archived WAL, made by whoever leads. Nothing of it runs between two of them but a timer.
 
+mod backlog;
 mod configuration;
 mod health;
 mod program;
+mod readiness;
 mod rules;
+mod switchover;
 
+pub use backlog::archive_status;
 pub use health::{CORRUPT, LAST, age_of_last, backup_findings};
 pub use program::abridged;
+pub use readiness::restore_space;
+pub use switchover::{UNARCHIVED, long_backup, needs_wal, unarchived_wal};
 
 use crate::cluster::{Cluster, ComponentName};
 use crate::component::desired::{self, Activation, DesiredNode, File, Service};

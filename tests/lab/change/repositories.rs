@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde_json::json;
 
 use super::backups::moved;
-use super::stage::{NODES, Stage};
+use super::stage::Stage;
 use super::table::APPLY;
 use super::writer::{Client, Figures};
 use crate::harness::{Run, until};
@@ -30,10 +30,6 @@ pub(super) fn bucket(stage: &mut Stage) {
         chmod 644 /mnt/shared/s3.crt
         ! systemctl -q is-active firewalld || firewall-cmd -q --add-port 9000/tcp
         systemd-run -q --unit s3 /mnt/shared/rclone serve s3 /srv/s3 --addr 192.168.13.47:9000 --cert /mnt/shared/s3.crt --key /srv/s3.key --auth-key a-key,the-secret-of-the-bucket";
-    const TRUST: &str = r"
-        anchors=/etc/pki/ca-trust/source/anchors
-        if [ -d $anchors ]; then cp /mnt/shared/s3.crt $anchors; update-ca-trust
-        else cp /mnt/shared/s3.crt /usr/local/share/ca-certificates; update-ca-certificates; fi";
     Run::of(std::process::Command::new("sh").args(["-c", RCLONE, "sh"]).arg(stage.shared())).exits(0);
     stage.root("db03", SERVICE);
     stage.set("backup", json!({"repository": "s3://192.168.13.47:9000/pg/lab"}));
@@ -43,16 +39,18 @@ pub(super) fn bucket(stage: &mut Stage) {
     let refused = stage.run(&["backup", "now"]).exits(9);
     let why = "does not trust the certificate of 192.168.13.47 (self-signed certificate)";
     assert!(refused.err.contains(why), "{}", refused.err);
-    for node in NODES {
-        stage.root(node, TRUST);
-    }
+    let settings = json!({"ca_file": stage.shared().join("s3.crt"), "region": "lab-1", "uri_style": "path"});
+    stage.set("backup.s3", settings);
+    // The run reports the failed backup, unless the timer has already repeated it.
+    let applied = stage.run(APPLY);
+    assert!([0, 11].contains(&applied.code), "{}", applied.err);
     // It is another place than before, so it begins with a whole one by itself.
     until("a backup", Duration::from_secs(180), || stage.run(&["backup", "list"]).out.contains(" full ").then_some(()));
     stage.run(&["restore", "--latest", "--rehearse"]).exits(0);
 
     stage.root("db03", "systemctl kill -s STOP s3");
     stage.sql(stage.leader(), "SELECT pg_create_restore_point('sent'), pg_switch_wal()").expect("a leader");
-    let moved = moved(&stage.run(&["switchover", "--yes", "--json"]));
+    let moved = moved(&stage.run(&["switchover", "--yes", "--json", "--ignore", "change.archive"]));
     eprintln!("a switchover while the bucket hangs: {moved}");
     assert!(moved["gap_ms"].as_u64().is_some_and(|gap| gap < 3000), "{moved}");
     stage.root("db03", "systemctl kill -s CONT s3");
@@ -93,7 +91,7 @@ pub(super) fn sftp_server(stage: &mut Stage) {
 
     stage.root("db03", "systemctl kill -s STOP kept");
     stage.sql(stage.leader(), "SELECT pg_create_restore_point('sent'), pg_switch_wal()").expect("a leader");
-    let moved = moved(&stage.run(&["switchover", "--yes", "--json"]));
+    let moved = moved(&stage.run(&["switchover", "--yes", "--json", "--ignore", "change.archive"]));
     eprintln!("a switchover while the server hangs: {moved}");
     assert!(moved["gap_ms"].as_u64().is_some_and(|gap| gap < 3000), "{moved}");
     // Nobody who reboots a host waits for the archive for long.

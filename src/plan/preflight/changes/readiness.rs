@@ -1,7 +1,7 @@
-//! Refuses a restart or a switchover that would expose a fault which open sessions hide.
+//! Refuses a restart or a switchover that would expose a fault which open sessions hide, or interrupt a long backup.
 
 use crate::cluster::{Cluster, NodeName};
-use crate::component::postgresql;
+use crate::component::{pgbackrest, postgresql};
 use crate::health::{ClusterState, Finding};
 use crate::message::{Message, ToMessage, msg};
 use crate::plan::{Action, Plan, Switchover, Verb};
@@ -34,7 +34,9 @@ pub(super) fn refusals(cluster: &Cluster, plan: &Plan, state: &ClusterState) -> 
         let finding = || Finding::down("change.extensions", name, Message::clauses(missing.clone()));
         (!missing.is_empty()).then(|| finding().remedy(postgresql::INSTALL_EXTENSION.to_message()))
     });
-    roles.into_iter().chain(extensions).collect()
+    let from = plan.actions.iter().find_map(Action::switchover).map(|switchover| &switchover.from);
+    let backup = from.and_then(|from| pgbackrest::long_backup(from, &leader.archive));
+    roles.into_iter().chain(extensions).chain(backup).collect()
 }
 
 /// Returns the nodes that a switchover may promote. If it names none, the choice is made when it starts.

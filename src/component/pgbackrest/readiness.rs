@@ -1,0 +1,99 @@
+//! The findings that say whether a restore would work: the free space for it, and the result of the scheduled rehearsal.
+
+use std::collections::BTreeMap;
+
+use serde::Deserialize;
+
+use crate::cluster::{Cluster, NodeName};
+use crate::component::parts;
+use crate::health::{Archive, ClusterState, FileSystem, Finding, age, size};
+use crate::message::{Message, msg};
+
+/// The id of the finding about the free space for a restore.
+pub(super) const SPACE: &str = "backup.restore_space";
+/// The id of the finding about scheduled rehearsals.
+pub(super) const REHEARSAL: &str = "backup.rehearsal";
+
+/// The delay in seconds that a rehearsal may have, in addition to twice the duration of the previous one.
+const GRACE: u64 = 3600;
+
+/// Returns the space that a restored copy needs.
+const fn needed(database: u64) -> u64 {
+    database.saturating_add(database / 5)
+}
+
+/// Checks that a restored copy fits next to the leader's data. There is no finding unless the leader has reported its file systems.
+pub fn restore_space(state: &ClusterState) -> Option<Finding> {
+    let leader = state.leader.as_ref()?;
+    let file_systems = Some(&state.databases.get(leader)?.archive.file_systems).filter(|all| !all.is_empty())?;
+    let shortage = |FileSystem { directory, free, at_least, at_most }: &FileSystem| {
+        (needed(*at_most) > *free).then(|| {
+            if needed(*at_least) > *free {
+                msg!(
+                    "a restored copy would not fit next to {directory} on {leader}: it needs at least {needed}, and {free} are free",
+                    needed = size(needed(*at_least)),
+                    free = size(*free)
+                )
+            } else {
+                msg!(
+                    "a restored copy may not fit next to {directory} on {leader}: it needs up to {needed}, and {free} are free",
+                    needed = size(needed(*at_most)),
+                    free = size(*free)
+                )
+            }
+        })
+    };
+    let shortages: Vec<Message> = file_systems.iter().filter_map(shortage).collect();
+    if shortages.is_empty() {
+        return Some(Finding::ok(SPACE, "cluster", msg!("a restored copy would fit next to the data on {leader}")));
+    }
+    Some(Finding::degraded(SPACE, "cluster", Message::clauses(shortages)).remedy(msg!(
+        "Enlarge the disk. Until then, restore with `quorate restore --in-place`, which cannot be undone, and rehearse on a replica with more free space with `quorate restore --rehearse --node NODE`."
+    )))
+}
+
+/// The fields of `rehearsal-result.json` that the finding needs. The age of the file is the age of the result.
+#[derive(Deserialize)]
+struct RehearsalResult {
+    ok: bool,
+    seconds: u64,
+    error: Option<String>,
+}
+
+/// Checks the newest result of a scheduled rehearsal on any node, if the inventory schedules rehearsals.
+pub(super) fn rehearsal(cluster: &Cluster, archives: &BTreeMap<&NodeName, &Archive>) -> Option<Finding> {
+    let every = u64::from(cluster.backup.as_ref()?.rehearse_every?);
+    let warning = |text: Message| {
+        // A node that did not respond may have a newer result.
+        let nodes =
+            parts::listed(cluster.nodes.iter().map(|node| &node.name).filter(|name| !archives.contains_key(name)));
+        let unknown = (!nodes.is_empty()).then(|| msg!("the result on {nodes} is unknown"));
+        Finding::degraded(REHEARSAL, "cluster", Message::clauses([text].into_iter().chain(unknown))).remedy(msg!(
+            "Run `journalctl -u quorate-rehearsal` on the nodes to see the cause. `quorate restore --latest --rehearse` tests a restore immediately."
+        ))
+    };
+    let results = archives.iter().filter_map(|(node, archive)| Some((node, archive.rehearsal.as_ref()?)));
+    let Some((node, file)) = results.min_by_key(|(_, file)| file.seconds) else {
+        // Hosts without a schedule are reported as a pending change.
+        let scheduled = archives.values().filter_map(|archive| archive.scheduled).max().unwrap_or(0);
+        let text = msg!("no scheduled rehearsal has finished yet");
+        return Some(if scheduled > every + GRACE { warning(text) } else { Finding::ok(REHEARSAL, "cluster", text) });
+    };
+    let ago = age(file.seconds);
+    Some(match serde_json::from_str(&file.said) {
+        Err(error) => warning(msg!("could not read the result of the scheduled rehearsal on {node}: {error}")),
+        Ok(RehearsalResult { ok: false, error, .. }) => warning(msg!(
+            "the scheduled rehearsal on {node} failed {ago} ago: {error}",
+            error = error.unwrap_or_default().replace(char::is_control, " ")
+        )),
+        Ok(RehearsalResult { seconds, .. }) => {
+            let text =
+                msg!("the scheduled rehearsal on {node} succeeded {ago} ago and took {time}", time = age(seconds));
+            if file.seconds > seconds.saturating_mul(2).saturating_add(every + GRACE) {
+                warning(Message::clauses([text, msg!("the next one is overdue")]))
+            } else {
+                Finding::ok(REHEARSAL, "cluster", text)
+            }
+        }
+    })
+}
