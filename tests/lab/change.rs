@@ -6,6 +6,7 @@
 mod actions;
 pub(crate) mod applications;
 mod archiving;
+mod backlog;
 mod backups;
 mod broken;
 mod canaries;
@@ -239,8 +240,11 @@ pub(crate) fn long_mistake() {
 }
 
 /// The leader changes while it has unarchived WAL.
-pub(crate) fn long_backlog() {
-    on_a_copy("backlog", &[("demoted leader", archiving::demoted_leader), ("leader crash", archiving::leader_crash)]);
+pub(crate) fn long_unarchived_wal() {
+    on_a_copy(
+        "unarchived",
+        &[("demoted leader", archiving::demoted_leader), ("leader crash", archiving::leader_crash)],
+    );
 }
 
 /// A gap in the archive, and backups of a cluster that is no more.
@@ -273,6 +277,18 @@ pub(crate) fn long_replicas() {
             ("rehearsals", replicas::rehearsals),
             ("replica that joins", replicas::join),
             ("replica from the leader", replicas::fallback),
+        ],
+    );
+}
+
+/// Switchovers with an archive backlog.
+pub(crate) fn long_backlog() {
+    on_a_copy(
+        "backlog",
+        &[
+            ("steady load", backlog::steady_load),
+            ("refused and drained", backlog::refused_and_drained),
+            ("forced", backlog::forced),
         ],
     );
 }
