@@ -129,7 +129,7 @@ pub(super) fn throttled(stage: &mut Stage) {
     assert!(second.progress() > before_the_kill);
     without_ssh(stage, leader, || {
         assert_eq!(second.exit_code(), Some(9));
-        throttle.wait_for_more(PAYLOAD_BYTES / 8);
+        throttle.wait_for_more(PAYLOAD_BYTES / 4);
     });
     assert_eq!(invocation(), job, "the first job is still running");
     assert_eq!(sql(stage, "SELECT count(*) FROM payload"), "0", "the cluster is unchanged");
