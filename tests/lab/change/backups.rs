@@ -331,7 +331,8 @@ pub(super) fn repository_away(stage: &mut Stage) {
     });
     assert!(told.contains(&format!("WAL archiving is failing at segment {segment}")), "{told}");
 
-    let moved = moved(&cores::timed(stage.name(), || stage.run(&["switchover", "--yes", "--json"])));
+    let switchover = ["switchover", "--yes", "--json", "--ignore", "change.archive"];
+    let moved = moved(&cores::timed(stage.name(), || stage.run(&switchover)));
     eprintln!("a switchover without the repository: {moved}");
     assert_ne!(stage.leader(), leader);
     // PostgreSQL itself would try three times before it ends.
