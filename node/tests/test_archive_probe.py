@@ -17,7 +17,8 @@ class ArchiveProbeTest(TestCase):
     def setUp(self):
         super().setUp()
         self.data = self.path("data")
-        for name, size in {"data/base/5/1": 700, "data/pg_wal/01": 5000, "space/PG_17_1/5/2": 300, "space/quorate.restored/3": 9000}.items():
+        sizes = {"data/base/5/1": 700, "data/pg_wal/01": 5000, "space/PG_17_1/5/2": 300, "space/quorate.restored/3": 9000}
+        for name, size in sizes.items():
             os.makedirs(os.path.dirname(self.path(name)))
             self.write(name, "x" * size)
         os.mkdir(f"{self.data}/pg_tblspc")
