@@ -124,16 +124,21 @@ pub(super) fn refused_and_drained(stage: &mut Stage) {
         stage.root(node, UNHIDE);
     }
     let status = switchover.wait().expect("quorate exits");
-    assert!(status.success(), "{status}: {}", printed());
+    // The timer may have recorded a failed backup while the repository was hidden, which is a warning.
+    assert!(matches!(status.code(), Some(0 | 11)), "{status}: {}", printed());
     assert_ne!(stage.leader(), backlog.leader);
     backlog.assert_restorable(stage);
+    stage.run(&["backup", "now"]).exits(0);
+    stage.run(&["verify", "--wait", "90"]).exits(0);
 }
 
 /// After a forced switchover, the former leader archives its backlog, although restartpoints have removed it from `pg_wal` on every node.
 pub(super) fn forced(stage: &mut Stage) {
     prepare(stage);
     let backlog = Backlog::write(stage);
-    stage.run(&["switchover", "--yes", "--ignore", "change.archive"]).exits(0);
+    // The run warns if the new leader has already failed to archive.
+    let switched = stage.run(&["switchover", "--yes", "--ignore", "change.archive"]);
+    assert!(matches!(switched.code, 0 | 11) && !switched.err.contains(WAITING), "{}", switched.err);
     let leader = stage.leader();
     assert_ne!(leader, backlog.leader);
     let is_removed = format!("SELECT count(*) = 0 FROM pg_ls_waldir() WHERE name = '{}'", backlog.segments[50]);
@@ -155,5 +160,6 @@ pub(super) fn forced(stage: &mut Stage) {
     });
     backlog.assert_restorable(stage);
     stage.run(&["backup", "check"]).exits(0);
+    stage.run(&["backup", "now"]).exits(0);
     stage.run(&["verify", "--wait", "90"]).exits(0);
 }
