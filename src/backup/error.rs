@@ -109,7 +109,7 @@ impl OtherRestore {
 
 /// The hint for a restore in place that has not finished.
 pub const STILL_STOPPED: Phrase = phrase!(
-    "The cluster stays stopped. Run `quorate restore --in-place` again with the same or another target, or run `quorate restore --cancel` to start the cluster on the data of the replicas."
+    "The cluster stays stopped. Run `quorate restore --time TIME --in-place` again with the same or another target, or run `quorate restore --cancel` to start the cluster on the data of the replicas."
 );
 
 /// The hint for a restore whose job quorate no longer follows.
@@ -261,7 +261,7 @@ impl BackupError {
             Self::StillHeld => {
                 vec![msg!("Run `quorate restore --cancel` to start Patroni. It deletes no data that is in use.")]
             }
-            Self::OnlyCopy => vec![msg!("Run `quorate restore --in-place` again to finish the restore.")],
+            Self::OnlyCopy => vec![msg!("Run `quorate restore --time TIME --in-place` again to finish the restore.")],
             Self::Unfinished(..) => vec![CONTINUES.to_message()],
             Self::Script(failure) => {
                 failure.hint().into_iter().chain(failure.task.is_restore().then(unchanged)).collect()

@@ -21,3 +21,5 @@ pub use restore::{
 };
 pub use take::{CHECKING, Checked, TAKING, Taken, check, take, warnings};
 pub use target::Target;
+
+pub use crate::protocol::RestorePurpose;

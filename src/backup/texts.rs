@@ -16,7 +16,7 @@ fn notice(fields: &[&str]) -> Option<Message> {
         ["archive_gap", segment] => msg!("WAL file {segment} is missing from the archive, so a new backup is taken"),
         ["archive_repaired", count] => msg!("missing WAL files that were archived from pg_wal: {count}"),
         ["restore_would_not_fit", path, needed, free] => msg!(
-            "warning: a restored copy would not fit next to the data: it needs {needed} MiB in {path}, and {free} MiB are free; `quorate restore --in-place` needs no space for a copy"
+            "warning: a restored copy would not fit next to the data: it needs {needed} MiB in {path}, and {free} MiB are free; `quorate restore --time TIME --in-place` needs no space for a copy"
         ),
         ["backup_done", kind] => msg!("backup completed (type {kind})"),
         ["incomplete", segment, newest] => msg!(
@@ -140,7 +140,9 @@ fn directory_failure(fields: &[&str]) -> Option<(Message, Message)> {
             msg!(
                 "not enough free space next to the data directory: the restored copy needs {needed} MiB, and {free} MiB are free"
             ),
-            msg!("Use `quorate restore --in-place`, or test the restore on a replica with `--rehearse --node NAME`."),
+            msg!(
+                "Use `quorate restore --time TIME --in-place`, or test the restore on a replica with `--rehearse --node NAME`."
+            ),
         ),
         ["not_shut_down", data] => (msg!("PostgreSQL in {data} has not shut down cleanly"), Message::default()),
         ["not_set_up"] => (msg!("backups are not set up on this host"), msg!("Run `quorate apply` to set up backups.")),

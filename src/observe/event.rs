@@ -87,16 +87,7 @@ pub enum Event {
         ms: u64,
     },
     /// The running step of a host has processed more data.
-    Progress {
-        /// The host.
-        host: String,
-        /// The amounts.
-        #[serde(flatten)]
-        transfer: Transfer,
-        /// Their description for the progress display.
-        #[serde(skip)]
-        text: Message,
-    },
+    Progress(Transfer),
     /// A judgement.
     Judged {
         /// All findings.
@@ -107,6 +98,8 @@ pub enum Event {
 /// The progress of one phase of a restore.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
 pub struct Transfer {
+    /// The host.
+    pub host: String,
     /// `search`, `restore` or `replay`.
     pub phase: String,
     /// The bytes that are done.
@@ -117,6 +110,9 @@ pub struct Transfer {
     pub bytes_per_second: Option<u64>,
     /// The time until the end of the phase, at that rate.
     pub remaining_seconds: Option<u64>,
+    /// The description of these amounts for the progress display.
+    #[serde(skip)]
+    pub text: Message,
 }
 
 /// How a planned switchover went.

@@ -9,7 +9,7 @@ use indicatif::{MultiProgress, ProgressBar, ProgressStyle};
 use super::style::NO_BREAK;
 use super::{Style, plain};
 use crate::message::{Message, msg};
-use crate::observe::{Event, Moved, millis};
+use crate::observe::{Event, Moved, Transfer, millis};
 
 /// Where the words of a step begin.
 const STEP: usize = 7;
@@ -110,7 +110,7 @@ impl<F: Fn(&str)> Progress<F> {
                 self.print(&format!("  {}{}", self.succeeded(), self.style.translate(self::moved(moved))));
                 self.moved = Some(moved.clone());
             }
-            Event::Progress { host, text, .. } => {
+            Event::Progress(Transfer { host, text, .. }) => {
                 for ((_, step), running) in self.running.iter_mut().filter(|((other, _), _)| other == host) {
                     running.detail = format!(": {}", self.style.translate(text));
                     if let Some(bar) = &running.bar {

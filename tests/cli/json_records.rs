@@ -47,7 +47,7 @@ const OFFLINE: [&str; 13] = [
 ];
 
 /// The types that are serialized as a record or as a part of one. The types of their fields are found from the sources.
-const TYPES: [(&str, &str); 16] = [
+const TYPES: [(&str, &str); 17] = [
     ("warning", "FileProblem"),
     ("finding", "Finding"),
     ("node", "NodeStatus"),
@@ -58,6 +58,7 @@ const TYPES: [(&str, &str); 16] = [
     ("running", "RunningDifference"),
     ("object", "ObjectDifference"),
     ("moved", "Moved"),
+    ("progress", "Transfer"),
     ("run", "PastRun"),
     ("message", "LogLine"),
     ("step", "RemovalStep"),

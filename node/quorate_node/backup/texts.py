@@ -14,7 +14,7 @@ TEXTS = {
     "archive_repaired": "missing WAL files that were archived from pg_wal: {0}",
     "restore_would_not_fit": (
         "warning: a restored copy would not fit next to the data: it needs {1} MiB in {0}, and {2} MiB are free; "
-        "`quorate restore --in-place` needs no space for a copy"
+        "`quorate restore --time TIME --in-place` needs no space for a copy"
     ),
     "backup_done": "backup completed (type {0})",
     "other_cluster": (
@@ -101,7 +101,7 @@ TEXTS = {
     ),
     "no_space": (
         "not enough free space next to the data directory: the restored copy needs {0} MiB, and {1} MiB are free. Use "
-        "`quorate restore --in-place`, or test the restore on a replica with `--rehearse --node NAME`."
+        "`quorate restore --time TIME --in-place`, or test the restore on a replica with `--rehearse --node NAME`."
     ),
     "wal_gap": (
         "the WAL segment after {0} is missing from the archive, so recovery cannot continue past it. Choose a time before the gap in "

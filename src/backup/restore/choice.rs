@@ -1,7 +1,6 @@
 //! Chooses the node of a restore, and detects a conflict with another restore.
 
-use super::steps::{self, Node, Nodes};
-use super::{CHECKING_DATA, job};
+use super::steps::{self, CHECKING_DATA, Node, Nodes};
 use crate::backup::error::{BackupError, OtherRestore, Task};
 use crate::backup::target::Target;
 use crate::cluster::NodeName;
@@ -26,6 +25,11 @@ impl Order {
             (_, RestorePurpose::InPlace) => Task::RestoreInPlace,
             _ => Task::Restore,
         }
+    }
+
+    /// Returns the purpose and the target as a JSON array, so that another run can tell which restore a job performs.
+    pub(super) fn job_key(&self) -> String {
+        serde_json::json!([self.purpose, self.target.as_str()]).to_string()
     }
 
     pub(super) fn matches(&self, copy: &CopyState) -> bool {
@@ -63,7 +67,7 @@ pub(super) fn claim(name: &NodeName, node: &Node) -> Option<OtherRestore> {
         is_finished,
     };
     if let Some(job) = node.running_job() {
-        return job::parse_key(&job.key).map(|work| other(work, false));
+        return serde_json::from_str(&job.key).ok().map(|work| other(work, false));
     }
     let copy = node.state.copy.as_ref()?;
     let is_claimed = match copy.purpose {

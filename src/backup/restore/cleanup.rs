@@ -3,8 +3,8 @@
 use futures_util::future::join_all;
 
 use super::choice::claim;
-use super::steps::{self, Node};
-use super::{FORGETTING, copy, in_place, job};
+use super::steps::{self, FORGETTING, Node};
+use super::{copy, in_place, job};
 use crate::apply;
 use crate::backup::error::{BackupError, Task};
 use crate::host::{Fleet, Host};

@@ -1,7 +1,8 @@
 //! Creates, keeps and deletes the restored copy.
 
 use super::choice::{Order, Start};
-use super::{DISCARDING, KEEPING, job, steps};
+use super::job;
+use super::steps::{self, DISCARDING, KEEPING};
 use crate::backup::error::{BackupError, Task};
 use crate::backup::inspection::{self, Checks, INSPECTING, Inspection};
 use crate::backup::target::Target;

@@ -7,7 +7,8 @@ use futures_util::future::join_all;
 
 use super::choice::{Order, Start};
 use super::copy::{self, ARCHIVING, RestoredCopy};
-use super::{CHECKING_DATA, job, steps};
+use super::job;
+use super::steps::{self, CHECKING_DATA};
 use crate::apply::{self, ApplyError};
 use crate::backup::error::{BackupError, Task};
 use crate::cluster::ComponentName;

@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::choice::Order;
-use super::steps;
+use super::steps::{self, JOB};
 use crate::apply::job::{self, Job};
 use crate::apply::{ApplyError, FailureKind};
 use crate::backup::error::{BackupError, ScriptFailure};
@@ -14,9 +14,7 @@ use crate::health::age;
 use crate::host::Host;
 use crate::message::{Message, Phrase, ToMessage, msg};
 use crate::observe::{Event, Events, Transfer};
-use crate::protocol::{JobProgress, JobStatus, RestorePurpose, RestoreStep};
-
-const NAME: &str = "restore";
+use crate::protocol::{JobProgress, RestoreStep};
 
 /// The host stops a restore that reports nothing for this long. Before recovery, PostgreSQL flushes all restored files without a report.
 const STALL_LIMIT: Duration = Duration::from_secs(2 * 3600);
@@ -28,34 +26,20 @@ const RATE_WINDOW: Duration = Duration::from_secs(60);
 
 const MIB: u64 = 1 << 20;
 
-fn key(order: &Order) -> String {
-    serde_json::json!([order.purpose, order.target.as_str()]).to_string()
-}
-
-/// Returns the purpose and the target of a job.
-pub(super) fn parse_key(key: &str) -> Option<(RestorePurpose, &str)> {
-    serde_json::from_str(key).ok()
-}
-
-pub(super) async fn status(host: &Host) -> Result<Option<JobStatus>, ApplyError> {
-    job::status(host, NAME).await
-}
-
 /// Terminates the job and the temporary server, and removes the job's own files. The copy stays.
 pub(super) async fn forget(host: &Host) -> Result<(), ApplyError> {
-    job::forget(host, NAME).await
+    job::forget(host, JOB).await
 }
 
 /// Starts the job or attaches to it, and waits for its end.
 pub(super) async fn run(events: &Events, host: &Host, title: Phrase, order: &Order) -> Result<(), BackupError> {
     let step = RestoreStep::Prepare { target: order.target.as_str().to_owned(), purpose: order.purpose };
     let command = steps::command(host, title, &step).timeout(STALL_LIMIT);
-    let job = Job { name: NAME.to_owned(), key: key(order), command, keeps_processes: true };
-    let mut meter = Meter::default();
+    let job = Job { name: JOB.to_owned(), key: order.job_key(), command, keeps_processes: true };
+    let mut meter = Meter { host: host.name.to_string(), ..Meter::default() };
     let report = |progress: &JobProgress, _| {
         if let Some(transfer) = meter.measure(progress, Instant::now()) {
-            let (host, text) = (host.name.to_string(), describe(&transfer));
-            events.send(Event::Progress { host, transfer, text });
+            events.send(Event::Progress(transfer));
         }
     };
     match events.step(host.name.as_str(), title.to_message(), Box::pin(job.run(events, host, report))).await {
@@ -70,6 +54,7 @@ pub(super) async fn run(events: &Events, host: &Host, title: Phrase, order: &Ord
 /// Computes the rate of a phase from its recent reports.
 #[derive(Default)]
 struct Meter {
+    host: String,
     phase: String,
     samples: VecDeque<(Instant, u64)>,
 }
@@ -91,13 +76,16 @@ impl Meter {
         });
         self.samples.push_back((now, bytes_done));
         let remaining = progress.bytes_total.map(|total| total.saturating_sub(bytes_done));
-        Some(Transfer {
+        let transfer = Transfer {
+            host: self.host.clone(),
             phase: progress.phase.clone(),
             bytes_done,
             bytes_total: progress.bytes_total,
             bytes_per_second: rate,
             remaining_seconds: remaining.zip(rate).and_then(|(remaining, rate)| remaining.checked_div(rate)),
-        })
+            text: Message::default(),
+        };
+        Some(Transfer { text: describe(&transfer), ..transfer })
     }
 }
 
@@ -131,7 +119,7 @@ mod tests {
             };
             meter
                 .measure(&progress, start + Duration::from_secs(seconds))
-                .map(|transfer| describe(&transfer).english().to_owned())
+                .map(|transfer| transfer.text.english().to_owned())
         };
         // A run that attaches to a job does not count the earlier work as its own rate.
         assert_eq!(report("restore", 0, 300).unwrap(), "300 of 900 MiB restored");

@@ -20,14 +20,4 @@ pub use choice::{Order, Start, locate};
 pub use cleanup::{cancel, forget};
 pub use copy::{KeptCopy, RestoredCopy, restore_copy};
 pub use in_place::{plan_in_place, restore_in_place};
-
-use crate::message::{Phrase, phrase};
-
-/// The title of [`locate`].
-pub const CHECKING_DATA: Phrase = phrase!("checking that the data directory can be replaced");
-/// The title of [`RestoredCopy::keep`].
-pub const KEEPING: Phrase = phrase!("keeping the restored copy for another attempt");
-/// The title of [`RestoredCopy::discard`] and [`cancel`].
-pub const DISCARDING: Phrase = phrase!("cleaning up the restored copy");
-/// The title of [`forget`].
-pub const FORGETTING: Phrase = phrase!("deleting the data from before the restore");
+pub use steps::{CHECKING_DATA, DISCARDING, FORGETTING, KEEPING};

@@ -5,14 +5,25 @@ use std::collections::BTreeMap;
 use futures_util::future::join_all;
 use serde::de::DeserializeOwned;
 
-use super::job;
-use crate::apply::ApplyError;
+use crate::apply::{ApplyError, job};
 use crate::backup::error::{BackupError, ScriptFailure, Task};
 use crate::backup::script::TOKENS;
 use crate::cluster::NodeName;
 use crate::host::{Command, Fleet, Host, restore_command};
 use crate::message::{Phrase, ToMessage, msg, phrase};
 use crate::protocol::{JobState, JobStatus, RestoreState, RestoreStep, ServerRole};
+
+/// The title of `locate`.
+pub const CHECKING_DATA: Phrase = phrase!("checking that the data directory can be replaced");
+/// The title of `RestoredCopy::keep`.
+pub const KEEPING: Phrase = phrase!("keeping the restored copy for another attempt");
+/// The title of `RestoredCopy::discard`.
+pub const DISCARDING: Phrase = phrase!("cleaning up the restored copy");
+/// The title of `forget`.
+pub const FORGETTING: Phrase = phrase!("deleting the data from before the restore");
+
+/// The name of the job that restores the copy.
+pub(super) const JOB: &str = "restore";
 
 /// The state of a node, and its restore job.
 #[derive(Debug, Clone)]
@@ -65,7 +76,7 @@ pub(super) async fn on_all(fleet: &Fleet, task: Task, title: Phrase, step: &Rest
 
 /// Reads the state of a node. The job is read first: if it ends in between, the state includes its work.
 pub(super) async fn read(host: &Host, task: Task) -> Result<Node, BackupError> {
-    let job = job::status(host).await?;
+    let job = job::status(host, JOB).await?;
     let state = query(host, task, phrase!("reading the state of the restore"), &RestoreStep::Status).await?;
     Ok(Node { state, job })
 }

@@ -48,7 +48,7 @@ pub fn restore_space(state: &ClusterState) -> Option<Finding> {
         return Some(Finding::ok(SPACE, "cluster", msg!("a restored copy would fit next to the data on {leader}")));
     }
     Some(Finding::degraded(SPACE, "cluster", Message::clauses(shortages)).remedy(msg!(
-        "Enlarge the disk. Until then, restore with `quorate restore --in-place`, which cannot be undone, and rehearse on a replica with more free space with `quorate restore --rehearse --node NODE`."
+        "Enlarge the disk. Until then, restore with `quorate restore --time TIME --in-place`, which cannot be undone, and rehearse on a replica with more free space with `quorate restore --latest --rehearse --node NODE`."
     )))
 }
 

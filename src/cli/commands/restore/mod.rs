@@ -7,10 +7,9 @@ use std::fmt::Write as _;
 use std::process::ExitCode;
 use std::time::Duration;
 
-use quorate::backup::{self, Checks, Order, Target};
+use quorate::backup::{self, Checks, Order, RestorePurpose, Target};
 use quorate::cluster::shell_word;
 use quorate::message::{Phrase, msg, phrase};
-use quorate::protocol::RestorePurpose;
 
 use self::session::Session;
 use crate::cli::context::Context;

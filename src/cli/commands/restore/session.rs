@@ -3,13 +3,12 @@
 use std::collections::BTreeSet;
 use std::process::ExitCode;
 
-use quorate::backup::{self, BackupError, Checks, Order, RestoredCopy, Start, Target};
+use quorate::backup::{self, BackupError, Checks, Order, RestorePurpose, RestoredCopy, Start, Target};
 use quorate::cluster::{Cluster, exit};
 use quorate::host::{Fleet, HostError, connect_all};
 use quorate::message::{Message, Phrase, ToMessage, msg};
 use quorate::observe::{Events, Operator};
 use quorate::plan::Operation;
-use quorate::protocol::RestorePurpose;
 use serde_json::json;
 
 use super::results;
