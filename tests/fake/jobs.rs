@@ -16,7 +16,7 @@ impl World {
     pub(super) fn serve_job(&mut self, host: &NodeName, operation: JobOperation) -> Response {
         match &operation {
             JobOperation::Start { name, definition, .. } if name == "restore" => {
-                self.start_restore_job(host, &definition.key)
+                self.start_restore_job(host, &definition.key);
             }
             JobOperation::Forget { name } if name == "restore" => self.forget_restore_job(host),
             _ => {}

@@ -40,11 +40,12 @@ pub(super) fn run() {
     previous(&["restore", "--time", &one, "--yes"]);
     expect_rows(&stage, 1);
     previous(&["backup", "now"]);
-    stage.run(UNDO).exits(0);
+    // Until `apply`, each command ends with warnings about the settings of the previous release.
+    stage.run(UNDO).exits(11);
     expect_rows(&stage, 3);
     stage.run(FORGET).exits(0);
     previous(&["backup", "now"]);
-    stage.run(&["restore", "--time", &two, "--yes"]).exits(0);
+    stage.run(&["restore", "--time", &two, "--yes"]).exits(11);
     expect_rows(&stage, 2);
     stage.run(FORGET).exits(0);
 

@@ -45,7 +45,7 @@ pub(super) fn set_up(stage: &mut Stage) {
         let repository = format!("sftp://downloader@{}:2022/home/downloader/lab", stage.address(SERVER));
         stage.set("backup", json!({"repository": repository, "host_key": host_key}));
         stage.secret("backup_passphrase", "the-passphrase-of-backups");
-        stage.secret("backup_key", "the-seed-of-the-key-for-backups");
+        stage.secret("backup_key", "the-seed-of-the-key-for-the-backups");
         let key = stage.run(&["backup", "key"]).exits(0).out;
         stage.root(SERVER, &format!("echo '{}' >~downloader/.ssh/authorized_keys", key.trim()));
         stage.run(APPLY).exits(0);
