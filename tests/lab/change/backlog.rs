@@ -72,7 +72,10 @@ impl Backlog {
             let part = |range| u64::from_str_radix(&name[range], 16).expect("the name of a segment");
             part(8..16) * 256 + part(16..24)
         };
-        let numbers: BTreeSet<u64> = archived.iter().map(number).collect();
+        // No restore needs the WAL from before the first backup, which is incomplete.
+        let labels = stage.root(stage.leader(), "find /mnt/shared/archive -name '*.backup' -printf '%f\\n'");
+        let first = labels.lines().map(|label| number(&label)).min().expect("a backup");
+        let numbers: BTreeSet<u64> = archived.iter().map(number).filter(|number| *number >= first).collect();
         let gaps: Vec<&u64> = numbers.iter().skip(1).filter(|number| !numbers.contains(&(**number - 1))).collect();
         assert!(gaps.is_empty(), "the repository has gaps before the segments {gaps:?}");
 
