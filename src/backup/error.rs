@@ -146,8 +146,8 @@ pub enum BackupError {
     StillHeld,
     /// A restore in place cannot be canceled, because no replica has data.
     OnlyCopy,
-    /// The connection to the job on this node was lost, or the job ended without a result.
-    Unfinished(NodeName, Box<ApplyError>),
+    /// The connection to the job was lost, or the job ended without a result.
+    Unfinished(Box<ApplyError>),
     /// The inspection program failed on a node. Contains its standard error.
     Inspection(NodeName, String),
     /// An unfinished `DROP DATABASE` has left these databases invalid in the copy.
@@ -170,7 +170,7 @@ pub enum BackupError {
 impl ToMessage for BackupError {
     fn to_message(&self) -> Message {
         match self {
-            Self::Hosts(error) => error.to_message(),
+            Self::Hosts(error) | Self::Unfinished(error) => error.to_message(),
             Self::Script(failure) => failure.message(),
             Self::NoLeader(Task::Backup) => msg!("could not take a backup: the cluster has no leader"),
             Self::NoLeader(Task::Check) => msg!("could not check the WAL archive: the cluster has no leader"),
@@ -184,9 +184,6 @@ impl ToMessage for BackupError {
             Self::NotLeader(node) => msg!("the restored copy is on {node}, which is not the leader"),
             Self::StillHeld => msg!("an interrupted restore in place keeps Patroni stopped"),
             Self::OnlyCopy => msg!("cannot cancel the restore: no replica has data to start the cluster on"),
-            Self::Unfinished(node, error) => {
-                msg!("{summary}: {reason}", summary = msg!("could not restore on {node}"), reason = error.to_message())
-            }
             Self::Inspection(node, _) => msg!("could not inspect the restored copy on {node}"),
             Self::InvalidDatabases(names) => {
                 Message::lines(names.iter().map(|name| msg!("database \"{name}\" is invalid in the restored copy")))
@@ -235,7 +232,7 @@ impl BackupError {
     /// Returns the exit code, as listed in `docs/reference/exit-codes.md`.
     pub fn exit_code(&self) -> u8 {
         match self {
-            Self::Hosts(error) | Self::Unfinished(_, error) => error.exit_code(),
+            Self::Hosts(error) | Self::Unfinished(error) => error.exit_code(),
             Self::InvalidTime(_) | Self::FutureTime(_) => exit::USAGE,
             Self::Script(failure) if !failure.task.is_restore() || failure.task == Task::RestoreInPlace => {
                 exit::HALF_WAY
@@ -262,7 +259,7 @@ impl BackupError {
                 vec![msg!("Run `quorate restore --cancel` to start Patroni. It deletes no data that is in use.")]
             }
             Self::OnlyCopy => vec![msg!("Run `quorate restore --time TIME --in-place` again to finish the restore.")],
-            Self::Unfinished(..) => vec![CONTINUES.to_message()],
+            Self::Unfinished(_) => vec![CONTINUES.to_message()],
             Self::Script(failure) => {
                 failure.hint().into_iter().chain(failure.task.is_restore().then(unchanged)).collect()
             }
@@ -301,7 +298,7 @@ impl BackupError {
     /// Returns the output of the failed program.
     pub fn detail(&self) -> Option<Message> {
         match self {
-            Self::Hosts(error) | Self::Unfinished(_, error) => error.detail().map(Message::verbatim),
+            Self::Hosts(error) | Self::Unfinished(error) => error.detail().map(Message::verbatim),
             Self::Script(failure) => failure.errors.detail.as_ref().map(Message::verbatim),
             Self::UnreadableRepository(errors) => Some(errors.clone()),
             Self::Inspection(_, error)

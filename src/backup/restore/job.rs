@@ -47,7 +47,7 @@ pub(super) async fn run(events: &Events, host: &Host, title: Phrase, order: &Ord
         Err(ApplyError::Step(failure)) if failure.kind == FailureKind::Exit => {
             Err(BackupError::Script(Box::new(ScriptFailure::new(order.task(), &host.name, &failure.said))))
         }
-        Err(error) => Err(BackupError::Unfinished(host.name.clone(), Box::new(error))),
+        Err(error) => Err(BackupError::Unfinished(Box::new(error))),
     }
 }
 

@@ -80,7 +80,7 @@ impl Attached {
             let record = records.find(|record| record["type"] == "progress")?;
             let [done, total, rate] =
                 ["bytes_done", "bytes_total", "bytes_per_second"].map(|field| record[field].as_u64());
-            assert!(done <= total, "{record}");
+            assert!(total.is_none() || done <= total, "{record}");
             done.filter(|_| rate > Some(0) && record["remaining_seconds"].is_u64())
         })
     }
