@@ -122,11 +122,15 @@ pub(super) fn rehearsals(stage: &mut Stage) {
     backups_with(stage, "rehearse_every", "1d");
     let start = |node| stage.root(node, "systemctl start quorate-backup quorate-rehearsal");
     let first = until("a rehearsal", Duration::from_secs(180), || {
-        NODES.into_iter().for_each(|node| drop(start(node)));
+        for node in NODES {
+            start(node);
+        }
         results(stage).first().copied()
     });
     assert!(first.1 && first.0 != stage.leader(), "{}", stage.root(first.0, &format!("cat {RESULT}")));
-    NODES.into_iter().for_each(|node| drop(start(node)));
+    for node in NODES {
+        start(node);
+    }
     assert_eq!(results(stage), [first]);
     assert_eq!(stage.root(first.0, "systemctl is-active quorate-rehearsal.timer"), "active");
     assert_eq!(stage.root(first.0, "ls /var/lib/postgresql/*/"), "lab");
