@@ -4,7 +4,6 @@
 //! rules that need two values to judge live in `inventory::rules`. What only a host can tell (its memory, the interface
 //! that carries the VIP) is [`Facts`]; what nobody may read is [`Secret`].
 
-mod archiving;
 mod artifacts;
 mod backup;
 mod component;
@@ -25,7 +24,6 @@ mod timings;
 mod version;
 mod vocabulary;
 
-pub use archiving::DefaultArchiveMode;
 pub use artifacts::{Artifacts, Pin, PinKind, Pinned, PinnedFile, Via};
 pub use backup::{Backup, Bucket, CaFile, ReplicaSource, Repository, S3, S3Credentials, Server, UriStyle};
 pub use component::{ComponentName, Daemon};

@@ -1,7 +1,6 @@
 //! Whole runs against fake hosts: installation, changes, operations and removal.
 
 mod apply_fake;
-mod archiving;
 mod artifacts_fake;
 mod backlog;
 mod bundle;
