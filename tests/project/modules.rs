@@ -26,7 +26,7 @@ const MAY_IMPORT: &[(&str, &[&str])] = &[
         "apply",
         &["artifact", "cluster", "component", "health", "host", "observe", "plan", "platform", "protocol", "verify"],
     ),
-    ("backup", &["apply", "cluster", "component", "health", "host", "observe"]),
+    ("backup", &["apply", "cluster", "component", "health", "host", "observe", "protocol"]),
     ("report", &["backup", "health", "host", "observe", "plan"]),
     ("selftest", &["cluster", "host", "inventory"]),
     ("lab", &["cluster", "inventory", "report"]),
