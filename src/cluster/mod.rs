@@ -4,6 +4,7 @@
 //! rules that need two values to judge live in `inventory::rules`. What only a host can tell (its memory, the interface
 //! that carries the VIP) is [`Facts`]; what nobody may read is [`Secret`].
 
+mod archiving;
 mod artifacts;
 mod backup;
 mod component;
@@ -24,6 +25,7 @@ mod timings;
 mod version;
 mod vocabulary;
 
+pub use archiving::DefaultArchiveMode;
 pub use artifacts::{Artifacts, Pin, PinKind, Pinned, PinnedFile, Via};
 pub use backup::{Backup, Bucket, CaFile, ReplicaSource, Repository, S3, S3Credentials, Server, UriStyle};
 pub use component::{ComponentName, Daemon};

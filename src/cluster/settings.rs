@@ -8,8 +8,8 @@ use std::net::Ipv4Addr;
 use std::path::PathBuf;
 
 use super::{
-    Artifacts, Backup, ClusterName, Daemon, Firewall, Identifier, Interface, Namespace, NodeName, OwnRoles,
-    ParameterValue, Postgresql, Renewal, SecretSource, Timings, Tls, TlsOrigin, Version, Vip, words,
+    Artifacts, Backup, ClusterName, Daemon, DefaultArchiveMode, Firewall, Identifier, Interface, Namespace, NodeName,
+    OwnRoles, ParameterValue, Postgresql, Renewal, SecretSource, Timings, Tls, TlsOrigin, Version, Vip, words,
 };
 
 /// One cluster: the inventory, read and checked.
@@ -55,6 +55,8 @@ pub struct Cluster {
     pub keepalived: Keepalived,
     /// Where backups go, if any are made.
     pub backup: Option<Backup>,
+    /// Whether the archiver runs without `backup`. It depends on the running cluster, not on the inventory.
+    pub default_archive_mode: DefaultArchiveMode,
     /// Where downloads come from.
     pub artifacts: Artifacts,
     /// The secrets file, absolute.

@@ -9,8 +9,8 @@ use super::tree::Span;
 use super::value::{Data, Take, Value, get, list, read, text};
 use crate::cluster::settings::Keepalived;
 use crate::cluster::{
-    Artifacts, Cluster, ClusterName, Firewall, Node, OwnRoles, Pin, PinKind, Pinned, PinnedFile, Preset, Renewal,
-    SecretName, SecretSource, Timings, TlsOrigin, Vip,
+    Artifacts, Cluster, ClusterName, DefaultArchiveMode, Firewall, Node, OwnRoles, Pin, PinKind, Pinned, PinnedFile,
+    Preset, Renewal, SecretName, SecretSource, Timings, TlsOrigin, Vip,
 };
 
 /// Makes the cluster; `None` if there is no usable name (which was reported already).
@@ -48,6 +48,7 @@ pub(super) fn cluster(root: &Value, file: &Path) -> Option<Cluster> {
         own_roles: OwnRoles::Settled,
         servers_turn: false,
         renewal: Renewal::Done,
+        default_archive_mode: DefaultArchiveMode::On,
         firewall: read(root, "firewall").or_else(|| Firewall::take(None))?,
         timings: timings(get(root, "timings"))?,
         etcd: read(root, "etcd")?,

@@ -11,7 +11,7 @@ use super::fitness::{
 };
 use super::observation::judge;
 use super::probe::{self, Depth};
-use super::{Events, Observation, ObserveError, RunContext, logins, renewal};
+use super::{Events, Observation, ObserveError, RunContext, archive_mode, logins, renewal};
 use crate::cluster::{Cluster, Daemon, Facts, NodeName, Renewal};
 use crate::component::{self, Desired, DesiredNode, Inputs, postgresql, rules};
 use crate::health::{Finding, Level, Probes, Scope, Survey, Told, Unit};
@@ -238,6 +238,8 @@ async fn look(
     if depth == Depth::Everything {
         probe::write_elsewhere(context, fleet, &mut probes).await;
     }
+    let cluster_state = verify::cluster_state(context.cluster, &probes);
+    archive_mode::keep(context, &hosts, &cluster_state, &mut desired)?;
     // Some parameters follow the smallest host, which may be the absent one: they stay as they are.
     desired.dcs = match plan::applied(&hosts) {
         Some(applied) => postgresql::as_applied(context.cluster, desired.dcs, &applied.settings, complete),
@@ -245,7 +247,6 @@ async fn look(
         None => serde_json::Value::Null,
     };
     absent.extend(read_differing(fleet, events, &desired, &mut hosts).await?);
-    let cluster_state = verify::cluster_state(context.cluster, &probes);
     let health = judge(context, &desired, &probes, Scope::Everything);
     drop(probes);
     let situation =

@@ -182,11 +182,14 @@ impl Action {
         }
     }
 
-    /// Returns whether Patroni reports a pending restart before this action. It does not for a restart that an operator requested, nor
-    /// for an option in the server's environment.
+    /// Returns whether Patroni reports a pending restart before this action. It does not for a restart that an operator requested,
+    /// for an option in the server's environment, or for a recovery parameter.
     pub fn expects_pending_restart(&self) -> bool {
         self.origin != Origin::Operator
-            && self.why.iter().any(|why| why.key.as_deref() != Some(patroni::SENDER_TIMEOUT))
+            && self
+                .why
+                .iter()
+                .any(|why| !matches!(why.key.as_deref(), Some(patroni::SENDER_TIMEOUT | "restore_command")))
     }
 
     /// Returns whether an approved action covers this one. The approved action is either the same, or it changes the same files of a

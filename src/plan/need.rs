@@ -103,6 +103,8 @@ impl Need {
     fn parameter(&mut self, key: &str, database: Option<&Database>) {
         let listens = key.ends_with(" loopback").then_some("listen_addresses");
         let name = listens.or_else(|| key.strip_prefix("postgresql.parameters."));
+        // PostgreSQL 13 reads `restore_command` only at its start, but Patroni sets it only on standbys.
+        let database = database.filter(|database| database.in_recovery || name != Some("restore_command"));
         if let Some(name) = name.filter(|name| database.is_some_and(|database| database.needs_start(name))) {
             self.restart_database.push(name.to_owned());
         }

@@ -1,6 +1,7 @@
 //! Whole runs against fake hosts: installation, changes, operations and removal.
 
 mod apply_fake;
+mod archiving;
 mod artifacts_fake;
 mod backlog;
 mod bundle;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use quorate::cluster::{Cluster, ComponentName, Facts, NodeName, Secrets, Version};
-use quorate::component::{DataFolders, Desired, DesiredNode, Inputs, Templates, desired, pgbackrest};
+use quorate::component::{DataFolders, Desired, DesiredNode, Inputs, Templates, desired, postgresql};
 use quorate::health::{ClusterState, Survey, Voters};
 use quorate::plan::{
     Action, Applied, Entry, HostView, Hosts, LiveFiles, ObservedNode, Plan, Situation, UnitState, role_mark,
@@ -127,7 +127,7 @@ impl Look {
                     {
                         database.parameters.get_mut("restore_command").unwrap().setting = command;
                     }
-                    if let Some(command) = pgbackrest::archive_command(&cluster) {
+                    if let Some(command) = postgresql::archive_command(&cluster) {
                         database.parameters.get_mut("archive_command").unwrap().setting = command;
                     }
                     (node.name.clone(), database)

@@ -7,7 +7,7 @@ use crate::cluster::{
     ComponentName, Endpoint, NodeName, POSTGRESQL_SOCKET_FOLDER, REPLICATION_ROLE, REWIND_ROLE, SUPERUSER, SecretName,
     Tls, Watchdog,
 };
-use crate::component::desired::{Activation, File};
+use crate::component::desired::{Activation, Desired, File};
 use crate::component::inputs::{Inputs, NodeInputs, RenderError};
 use crate::component::templates::Templates;
 use crate::component::{etcd, parts, postgresql};
@@ -69,6 +69,20 @@ struct Bootstrap {
 pub fn bootstrap_file(inputs: Inputs, templates: &Templates, node: &NodeName) -> Result<File, RenderError> {
     let section = templates.render("patroni/bootstrap.yml", &Bootstrap { dcs: dcs(inputs)? })?;
     configuration(&inputs.node(node)?, templates, &section)
+}
+
+/// Renders `patroni.yml` and the dynamic configuration of a target state again, for other inputs.
+///
+/// # Errors
+/// [`RenderError`].
+pub fn reconfigure(desired: &mut Desired, inputs: Inputs, templates: &Templates) -> Result<(), RenderError> {
+    for (name, node) in &mut desired.nodes {
+        for file in node.files.iter_mut().filter(|file| file.path == CONFIGURATION) {
+            *file = configuration(&inputs.node(name)?, templates, "")?;
+        }
+    }
+    desired.dcs = dcs(inputs)?;
+    Ok(())
 }
 
 pub(super) fn configuration(node: &NodeInputs, templates: &Templates, section: &str) -> Result<File, RenderError> {

@@ -21,7 +21,7 @@ mod tls;
 mod unexpected_settings;
 mod view;
 
-pub use configuration::bootstrap_file;
+pub use configuration::{bootstrap_file, reconfigure};
 pub use gates::{HAS_SETTINGS, LEADS, OF_REPLICAS, all_well};
 pub use own::{NEAR, Own, own};
 pub use rejoin::{LAG, REJOIN, lagging};

@@ -8,7 +8,7 @@ use serde_json::Value;
 use super::CONFIGURATION;
 use crate::cluster::{COMMAND_PARAMETERS, Daemon, Durability, REPLICATION_ROLE};
 use crate::component::inputs::{Inputs, NodeInputs, RenderError};
-use crate::component::{DesiredNode, pgbackrest, postgresql};
+use crate::component::{DesiredNode, postgresql};
 use crate::health::{Answers, Finding, plain};
 use crate::message::msg;
 
@@ -134,7 +134,7 @@ pub(super) struct Setting<'a> {
 pub(super) fn own_parameters<'a>(node: &NodeInputs<'a>) -> Vec<Setting<'a>> {
     let mut parameters: BTreeMap<&str, serde_json::Value> =
         COMMAND_PARAMETERS.into_iter().map(|name| (name, "".into())).collect();
-    let archive = pgbackrest::archive_command(node.inputs.cluster);
+    let archive = postgresql::archive_command(node.inputs.cluster);
     parameters.extend(archive.map(|command| ("archive_command", command.into())));
     // Patroni moves recovery parameters from here to `recovery_conf`, and replaces that section with them.
     parameters.extend(super::restore_command(node.inputs.cluster).map(|command| ("restore_command", command.into())));

@@ -8,7 +8,7 @@ use super::{Object, clients_authority, logins, own_parameters, sessions, sql};
 use crate::cluster::{
     COMMAND_PARAMETERS, Cluster, Durability, NodeName, ObjectName, PROBE_ROLE, REPLICATION_ROLE, REWIND_ROLE, SUPERUSER,
 };
-use crate::component::{masking, patroni, pgbackrest};
+use crate::component::{masking, patroni};
 use crate::health::{Database, Guc, plain};
 use crate::message::{Message, msg};
 
@@ -53,7 +53,8 @@ fn implied(cluster: &Cluster) -> impl Iterator<Item = (&'static str, &'static st
 pub(super) fn wanted(cluster: &Cluster, node: Option<&NodeName>, dcs: &Value) -> BTreeMap<String, Value> {
     let mut all: BTreeMap<String, Value> =
         implied(cluster).map(|(name, value)| (name.to_owned(), Value::from(value))).collect();
-    let archive = pgbackrest::archive_command(cluster);
+    // Only the dynamic configuration shows whether an existing cluster without backups runs the archiver.
+    let archive = super::archive_command(cluster).filter(|_| cluster.backup.is_some() || super::enables_archiving(dcs));
     all.extend(archive.map(|command| ("archive_command".to_owned(), command.into())));
     all.extend(patroni::restore_command(cluster).map(|command| ("restore_command".to_owned(), command.into())));
     let shared = dcs.pointer("/postgresql/parameters").and_then(Value::as_object);

@@ -146,9 +146,12 @@ const ENCRYPTION: [(&str, &str); 4] = [
 pub const CLIENTS_AUTHORITY: &str = "ssl_ca_file";
 /// The cluster's own authority, on each node.
 pub const OWN_AUTHORITY: &str = "/etc/patroni/tls/ca.pem";
-/// What makes PostgreSQL keep its WAL elsewhere; the command stands in each node's own file. Not before there are backups: with it each
-/// switchover takes longer, since standbys get the rest of a segment too.
-const ARCHIVING: [(&str, &str); 2] = [("archive_mode", "on"), ("archive_timeout", "1min")];
+/// Starts the archiver. Its command is in each node's own file.
+const ARCHIVE_MODE: (&str, &str) = ("archive_mode", "on");
+/// The parameters of a cluster with backups.
+const ARCHIVING: [(&str, &str); 2] = [ARCHIVE_MODE, ("archive_timeout", "1min")];
+/// The `archive_command` of a cluster without backups. With an empty command, PostgreSQL would keep all WAL.
+const DISCARD_WAL: &str = "/bin/true";
 /// Connections that Patroni itself and a monitor hold at a node.
 const MANAGEMENT_CONNECTIONS: i64 = 5;
 
@@ -188,6 +191,8 @@ pub fn parameters(inputs: Inputs) -> Result<Vec<Parameter>, RenderError> {
     }
     if inputs.cluster.backup.is_some() {
         parameters.extend(ARCHIVING.map(fixed));
+    } else if inputs.cluster.has_idle_archiver() {
+        parameters.extend([fixed(ARCHIVE_MODE)]);
     }
     for (name, value) in &inputs.cluster.postgresql.parameters {
         let name = name.as_str().to_owned();
@@ -195,6 +200,18 @@ pub fn parameters(inputs: Inputs) -> Result<Vec<Parameter>, RenderError> {
         parameters.insert(name.clone(), Parameter { name, value });
     }
     Ok(parameters.into_values().collect())
+}
+
+/// Returns whether a dynamic configuration of Patroni sets `archive_mode` to `on`.
+pub fn enables_archiving(settings: &serde_json::Value) -> bool {
+    let (name, on) = ARCHIVE_MODE;
+    let mode = settings.pointer("/postgresql/parameters").and_then(|parameters| parameters.get(name));
+    mode.is_some_and(|mode| mode == on)
+}
+
+/// Returns the `archive_command` that quorate sets, if any.
+pub fn archive_command(cluster: &Cluster) -> Option<String> {
+    pgbackrest::archive_command(cluster).or_else(|| cluster.has_idle_archiver().then(|| DISCARD_WAL.to_owned()))
 }
 
 /// Returns whether each node's own file names a parameter, whatever the settings that the members share say of it.

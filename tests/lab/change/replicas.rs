@@ -45,9 +45,11 @@ fn reinit(stage: &Stage, node: &str, expected: &str) {
     assert_eq!(log.matches("replica has been created").count(), 1, "{log}");
 }
 
-/// A replica with a tablespace and a linked `pg_wal` is restored from a backup of an earlier timeline.
+/// Adding backups restarts nothing. A replica with a tablespace and a linked `pg_wal` is restored from a backup of an earlier timeline.
 pub(super) fn from_repository(stage: &mut Stage) {
+    let started = stage.everywhere("SELECT pg_postmaster_start_time()");
     with_backups(stage);
+    assert_eq!(stage.everywhere("SELECT pg_postmaster_start_time()"), started);
     for node in NODES {
         stage.root(node, "install -d -o postgres /srv/disk /srv/disk/ts");
     }

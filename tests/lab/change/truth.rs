@@ -110,7 +110,10 @@ const DRIFT: &[Fault] = &[
             assert_eq!(stage.patroni(stage.leader(), "PATCH", "/config", Some(&patch)).0, 200);
             // What is pinned in Patroni's own file is not taken from there.
             std::thread::sleep(Duration::from_secs(4));
-            assert_eq!(stage.everywhere("SELECT reset_val FROM pg_settings WHERE name = 'archive_command'"), [""; 3]);
+            assert_eq!(
+                stage.everywhere("SELECT reset_val FROM pg_settings WHERE name = 'archive_command'"),
+                ["/bin/true"; 3]
+            );
         },
         says: ("patroni.commands", &["postgresql.callbacks", "postgresql.parameters.archive_command"]),
         back: Back::Apply,

@@ -1,0 +1,34 @@
+//! Keeps `archive_mode` off in an existing cluster without backups, because enabling it needs a restart of PostgreSQL.
+
+use serde_json::Value;
+
+use super::{ObserveError, RunContext};
+use crate::cluster::{Cluster, ComponentName, DefaultArchiveMode};
+use crate::component::{Desired, Inputs, patroni, postgresql};
+use crate::health::ClusterState;
+use crate::plan::{self, Hosts};
+
+/// Removes the idle archiver from the target state if the cluster runs without it.
+pub(super) fn keep(
+    context: &RunContext<'_>,
+    hosts: &Hosts,
+    cluster_state: &ClusterState,
+    desired: &mut Desired,
+) -> Result<(), ObserveError> {
+    if !context.cluster.has_idle_archiver() || !runs_without_archiver(hosts, cluster_state) {
+        return Ok(());
+    }
+    let cluster = Cluster { default_archive_mode: DefaultArchiveMode::Off, ..context.cluster.clone() };
+    let facts = hosts.iter().filter_map(|(name, host)| Some((name.clone(), host.facts.clone()?))).collect();
+    let inputs = Inputs { cluster: &cluster, facts: &facts, secrets: context.secrets };
+    Ok(patroni::reconfigure(desired, inputs, context.templates)?)
+}
+
+/// Returns whether the database exists, and neither the last generation nor Patroni's dynamic configuration enables archiving.
+fn runs_without_archiver(hosts: &Hosts, cluster_state: &ClusterState) -> bool {
+    let is_new = hosts.values().all(|host| host.has_data(ComponentName::Postgresql) == Some(false));
+    // An interrupted installation has a dynamic configuration, but no generation.
+    let last = plan::applied(hosts).map(|applied| &applied.settings);
+    let known: Vec<&Value> = last.into_iter().chain(&cluster_state.settings).collect();
+    !is_new && !known.is_empty() && !known.into_iter().any(postgresql::enables_archiving)
+}
