@@ -1,4 +1,4 @@
-//! Text that means harm: it is refused in less than a second, or passes byte by byte.
+//! Hostile inventories: the time to read them grows only with their size, and free text passes unchanged.
 
 #![allow(clippy::unwrap_used, reason = "a test that can't be set up has failed")]
 
@@ -23,6 +23,11 @@ fn computed() -> Duration {
 
 /// Parses within a second and renders what is wrong; `None` if it is valid.
 fn refusal(text: &str) -> Option<String> {
+    refusal_within(text, Duration::from_secs(1)).0
+}
+
+/// Like [`refusal`], with a limit on the processor time. Also returns the time used.
+fn refusal_within(text: &str, limit: Duration) -> (Option<String>, Duration) {
     let before = computed();
     let rendered = inventory::parse(text, Path::new("inventory.yml")).err().map(|diagnostics| {
         assert!(diagnostics.count() > 0, "a refusal without a reason");
@@ -30,12 +35,12 @@ fn refusal(text: &str) -> Option<String> {
     });
     let elapsed = computed().saturating_sub(before);
     let begin: String = text.chars().take(20).collect();
-    assert!(elapsed < Duration::from_secs(1), "{begin:?} took {elapsed:?}");
+    assert!(elapsed < limit, "{begin:?} ({} bytes) took {elapsed:?}; the limit is {limit:?}", text.len());
     if let Some(text) = &rendered {
         assert!(text.chars().all(|c| c == '\n' || !c.is_control()), "control characters in\n{text}");
         assert!(text.len() < 4 << 20, "{} bytes of findings", text.len());
     }
-    rendered
+    (rendered, elapsed)
 }
 
 #[test]
@@ -50,27 +55,25 @@ fn a_missing_file_a_folder_and_an_endless_file_are_named() {
     }
 }
 
-#[test]
-fn big_texts_are_refused_or_read_within_a_second() {
-    let ten_megabytes = "a: b\n".repeat(2 << 20);
-    assert!(refusal(&ten_megabytes).is_some_and(|text| text.contains("Q0102")));
+/// Returns large inventories of many shapes, each at `1 / divisor` of its full size.
+fn big_texts(divisor: usize) -> Vec<String> {
     let megabyte = 1 << 20;
-    let fill = |unit: &str| unit.repeat(megabyte / unit.len() - 200);
+    let fill = |unit: &str| unit.repeat((megabyte / unit.len() - 200) / divisor);
     let mut keys = String::new();
-    for number in 0..80_000 {
+    for number in 0..80_000 / divisor {
         let _ = writeln!(keys, "k{number}: 1");
     }
     // As many values as are allowed, in the places where each of them is compared with others.
-    let many = |item: fn(usize) -> String, count: usize| (0..count).map(item).collect::<String>();
+    let many = |item: fn(usize) -> String, count: usize| (0..count / divisor).map(item).collect::<String>();
     let parameters = many(|number| format!("    shared_bufers{number}x: 1\n"), 4900);
     let nodes =
         many(|number| format!("  - {{name: n{number}, address: 10.0.{}.{}}}\n", number / 250, number % 250), 1500);
     let order = many(|number| format!("n{}, ", number + 7), 1500);
-    let texts = [
+    vec![
         many(|number| format!("durabilit{number}: 1\n"), 4900),
         format!("{MINIMAL}postgresql:\n  parameters:\n{parameters}"),
         format!("cluster: a\nnodes:\n{nodes}vip: 10.1.0.1\nkeepalived: {{order: [{order}]}}\n"),
-        format!("{MINIMAL}postgresql:\n  hba:\n{}", "  - host a a 10.0.0.0/8 md5\n".repeat(9900)),
+        format!("{MINIMAL}postgresql:\n  hba:\n{}", "  - host a a 10.0.0.0/8 md5\n".repeat(9900 / divisor)),
         fill("- "),
         fill("["),
         fill("{"),
@@ -106,11 +109,19 @@ fn big_texts_are_refused_or_read_within_a_second() {
         format!("{MINIMAL}postgresql: {{parameters: {{a: \"{}\"}}}}", fill("x")),
         format!("{MINIMAL}postgresql: {{hba: [{}]}}", fill("x, ")),
         format!("{MINIMAL}{}: 1", fill("x")),
-    ];
-    for text in texts {
+    ]
+}
+
+#[test]
+fn the_time_for_big_texts_grows_only_with_their_size() {
+    let ten_megabytes = "a: b\n".repeat(2 << 20);
+    assert!(refusal(&ten_megabytes).is_some_and(|text| text.contains("Q0102")));
+    for (eighth, text) in big_texts(8).into_iter().zip(big_texts(1)) {
+        // Linear growth gives a factor of 8, and quadratic growth 64. The clock advances in steps of 10 ms.
+        let (_, base) = refusal_within(&eighth, Duration::MAX);
+        let (refused, _) = refusal_within(&text, 20 * (base + Duration::from_millis(10)));
         let begin: String = text.chars().take(20).collect();
-        let refused = refusal(&text).is_some();
-        assert!(refused || text.contains("parameters"), "{begin:?} was accepted");
+        assert!(refused.is_some() || text.contains("parameters"), "{begin:?} was accepted");
     }
 }
 
