@@ -12,9 +12,12 @@ cd "$(dirname "$0")/.."
 runs=${1:-3} small=${2:-1024} large=${3:-10240} few=${4:-500} many=${5:-500000}
 [ -z "${INVENTORY:-}" ] || die "this benchmark replaces the cluster's data, so it runs only in the lab"
 program
+# The repository of an earlier run has another passphrase.
+"$quorate" lab down --name "$LAB"
 cluster
 folder=$(mktemp -d)
-trap 'stop_clients; "$quorate" lab down --name "$LAB"; rm -rf "$folder"' EXIT
+trap 'stop_clients || true; "$quorate" lab down --name "$LAB"; rm -rf "$folder"' EXIT
+trap 'exit 1' HUP INT TERM
 log=$folder/log
 repository=$(dirname "$inventory")/shared
 
@@ -104,7 +107,8 @@ data=$(sql 'SHOW data_directory')
 tables=0
 for size in "$small" "$large"; do
     # Each row fills a page, and each table has at most 256 MB.
-    while missing=$(sql "SELECT least(256, $size - sum(pg_database_size(oid)) / 2 ^ 20)::int FROM pg_database") && [ "$missing" -gt 0 ]; do
+    while missing=$(sql "SELECT least(256, $size - sum(pg_database_size(oid)) / 2 ^ 20)::int FROM pg_database") ||
+        die "could not read the size of the database"; [ "$missing" -gt 0 ]; do
         tables=$((tables + 1))
         sql "CREATE TABLE filler_$tables WITH (fillfactor = 10, autovacuum_enabled = off) AS
             SELECT n, repeat('x', 400) FROM generate_series(1, $missing * 128) n"
@@ -121,7 +125,8 @@ for size in "$small" "$large"; do
             { cat "$log" >&2; die "the rehearsal failed"; }
         while read -r name value; do echo "$value" >>"$folder/$name-$size"; done <"$folder/measured"
         sync
-        milliseconds as_postgres pgbackrest --stanza=lab --pg1-path="$data.plain" --type=standby restore >>"$folder/plain-$size"
+        milliseconds as_postgres PGBACKREST_SPOOL_PATH="$data.plain-spool" \
+            pgbackrest --stanza=lab --pg1-path="$data.plain" --type=standby --target-timeline=current restore >>"$folder/plain-$size"
         as_postgres rm -r "$data.plain"
     done
 done
