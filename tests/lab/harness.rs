@@ -42,6 +42,13 @@ pub(crate) struct Run {
 }
 
 impl Run {
+    /// Returns the last line that the `--show` query of a successful rehearsal printed.
+    #[track_caller]
+    pub(crate) fn shown(&self) -> &str {
+        let (before, _) = self.err.split_once("the restore test succeeded").unwrap_or_else(|| panic!("{}", self.err));
+        before.lines().last().expect("a query result")
+    }
+
     /// Runs a command to its end, with nothing to read.
     pub(crate) fn of(command: &mut Command) -> Self {
         Self::with(command, Stdio::null())

@@ -87,7 +87,7 @@ impl Backlog {
             let time = stage.sql(stage.leader(), &time).expect("a leader");
             let show = "SELECT count(*) FROM moments";
             let restored = stage.run(&["restore", "--rehearse", "--time", &time, "--show", show]).exits(0);
-            assert!(restored.err.ends_with(&format!("\n{}\n", number - 1)), "{}", restored.err);
+            assert_eq!(restored.shown(), (number - 1).to_string());
         }
     }
 }

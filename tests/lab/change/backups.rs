@@ -118,9 +118,9 @@ pub(super) fn a_mistake(stage: &mut Stage) {
         "--show",
         "SELECT rolsuper FROM pg_roles WHERE rolname = current_user",
     ];
-    assert!(stage.run(&[who.as_slice(), &["--rehearse"]].concat()).exits(0).err.ends_with("\nf\n"));
+    assert_eq!(stage.run(&[who.as_slice(), &["--rehearse"]].concat()).exits(0).shown(), "f");
     let rehearsed = stage.run(&[asked.as_slice(), &["--rehearse"]].concat()).exits(0);
-    assert!(rehearsed.err.ends_with(&format!("{}\n", mistake.rows)), "{}", rehearsed.err);
+    assert_eq!(rehearsed.shown(), mistake.rows.to_string());
     assert_eq!(stage.sql_in("lab", leader, COUNT).as_deref(), Some("0"), "a rehearsal changes nothing");
     let data = stage.sql(leader, "SHOW data_directory").expect("a leader");
     assert_eq!(stage.root(leader, &format!("ls -d {data}*")), data, "and leaves nothing");
@@ -144,10 +144,10 @@ pub(super) fn a_mistake(stage: &mut Stage) {
     assert!(stage.run(&asked).exits(5).err.contains("restore --forget"));
     // What the cluster has left behind by that is no less a moment than others.
     let behind = ["restore", "--time", &emptied, "--database", "lab", "--show", COUNT, "--rehearse"];
-    assert!(stage.run(&behind).exits(0).err.ends_with("\n0\n"));
+    assert_eq!(stage.run(&behind).exits(0).shown(), "0");
     // It was no mistake after all.
     let undo = ["restore", "--undo", "--database", "lab", "--show", COUNT];
-    assert!(stage.run(&[undo.as_slice(), &["--rehearse"]].concat()).exits(0).err.ends_with("\n0\n"));
+    assert_eq!(stage.run(&[undo.as_slice(), &["--rehearse"]].concat()).exits(0).shown(), "0");
     let undone = stage.run(&[undo.as_slice(), &["--yes"]].concat()).exits(0);
     eprintln!("taken back: {}", undone.took.as_secs_f64());
     assert_eq!(stage.sql_in("lab", stage.leader(), COUNT).as_deref(), Some("0"));
@@ -204,6 +204,9 @@ pub(super) fn archiving_was_off(stage: &mut Stage) {
     let now = |stage: &Stage| stage.root(stage.leader(), "date -u +%FT%T.%6NZ");
     stage.run(&["backup", "now"]).exits(0);
     let (before, whole) = (backups(stage), now(stage));
+    // The search for a recovery target needs a later commit in the archive.
+    stage.sql(stage.leader(), "SELECT txid_current()").expect("a leader");
+    stage.run(&["backup", "check"]).exits(0);
     stage.set("backup", json!(null));
     stage.run(APPLY).exits(0);
     for node in NODES {
@@ -301,7 +304,7 @@ pub(super) fn ten_moments(stage: &mut Stage) {
         }
         let rehearsed = ["restore", "--rehearse", "--time", &moment, "--database", "lab", "--show", &count];
         let run = stage.run(&rehearsed).exits(0);
-        let found: usize = run.err.trim_end().lines().last().and_then(|line| line.parse().ok()).expect("a count");
+        let found: usize = run.shown().parse().expect("a count");
         eprintln!("moment {round}: {} rows acknowledged, {found} found, {:.1} s", acked.len(), run.took.as_secs_f64());
         assert!(found >= acked.len(), "{moment}: {found} of {} rows", acked.len());
     }

@@ -77,7 +77,7 @@ fn rehearse(stage: &Stage, time: &str, database: &str, query: &str, options: &[&
 /// Returns the one line that a query prints in the state at `time`.
 #[track_caller]
 fn value_at(stage: &Stage, time: &str, database: &str, query: &str) -> String {
-    rehearse(stage, time, database, query, &[]).exits(0).err.lines().last().expect("a line").to_owned()
+    rehearse(stage, time, database, query, &[]).exits(0).shown().to_owned()
 }
 
 /// A database with an unusual name comes back with every row, although DROP DATABASE is the first commit after the time. A prepared

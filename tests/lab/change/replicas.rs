@@ -13,7 +13,7 @@ use crate::harness::until;
 const RESULT: &str = "/var/lib/pgbackrest/rehearsal-result.json";
 const CREATED: &str = "Created the replica from backup";
 /// Deletes a catalog file from all backups.
-const DAMAGE_BACKUPS: &str = "rm /mnt/shared/backup/lab/*/pg_data/base/1/1259.*";
+const DAMAGE_BACKUPS: &str = "rm /mnt/shared/backup/lab/2*/pg_data/base/1/1259.*";
 
 /// Adds backups with one more key, and takes a full backup.
 fn backups_with(stage: &mut Stage, key: &str, value: &str) {
@@ -153,6 +153,9 @@ pub(super) fn rehearsals(stage: &mut Stage) {
     assert_eq!(stage.root(other, "ls /var/lib/postgresql/*/"), "lab");
 
     stage.run(&["backup", "now", "--full"]).exits(0);
+    until("two standbys", Duration::from_secs(90), || {
+        stage.sql(stage.leader(), "SELECT count(*) FROM pg_stat_replication").filter(|count| count == "2")
+    });
     stage.set("backup.rehearse_every", Value::Null);
     stage.run(APPLY).exits(0);
     let left = stage.root(other, "find /etc/systemd/system -name '*rehearsal*'; systemctl list-timers");

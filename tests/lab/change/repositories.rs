@@ -100,6 +100,7 @@ pub(super) fn sftp_server(stage: &mut Stage) {
     eprintln!("a restart while the server hangs: {} s", times[1] - times[0]);
     assert!(times[1] - times[0] < 25, "{took}");
     stage.root("db03", "systemctl kill -s CONT kept");
+    stage.leader();
     stage.run(&["backup", "now"]).exits(0);
     stage.run(&["verify", "--wait", "90"]).exits(0);
 }

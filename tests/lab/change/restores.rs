@@ -44,6 +44,7 @@ pub(super) fn two_restores(stage: &mut Stage) {
     assert_eq!(steps(stage).as_deref(), Some("1"));
     stage.run(&["restore", "--forget", "--yes"]).exits(0);
     stage.sql_in("lab", stage.leader(), "INSERT INTO steps VALUES (2), (3)").expect("a leader");
+    finish_backup(stage);
     stage.run(&["restore", "--time", &none, "--yes"]).exits(0);
     assert_eq!(steps(stage).as_deref(), Some("0"));
     let undone = stage.run(&["restore", "--undo", "--yes"]).exits(0);
@@ -53,6 +54,11 @@ pub(super) fn two_restores(stage: &mut Stage) {
     stage.run(&["backup", "now"]).exits(0);
     stage.run(&["verify", "--wait", "60"]).exits(0);
     stage.run(&["restore", "--latest", "--rehearse"]).exits(0);
+}
+
+/// Waits for the backup that a restore has started, because the next restore would be refused.
+pub(super) fn finish_backup(stage: &Stage) {
+    stage.root(stage.leader(), "systemctl start quorate-backup");
 }
 
 /// A cluster is lost. The new one gets its state of one moment, and then that of a later one, which the first restore has left behind.
@@ -72,6 +78,7 @@ pub(super) fn lost_cluster(stage: &mut Stage) {
         assert_eq!(restored.err.contains("restore --undo"), rows > 1, "{}", restored.err);
         let found = stage.sql_in("lab", stage.leader(), "SELECT count(*) FROM found");
         assert_eq!(found, Some(rows.to_string()));
+        finish_backup(stage);
         stage.run(&["restore", "--forget", "--yes"]).exits(0);
     }
     stage.run(APPLY).exits(0);
@@ -165,7 +172,7 @@ pub(super) fn interrupted(stage: &mut Stage) {
         assert_eq!(run.wait().expect("it ends").code(), Some(130));
         assert_eq!(stage.root(leader, &there), "there", "Ctrl-C keeps the restored files");
         stage.run(&["restore", "--cancel", "--yes"]).exits(0);
-        let left = format!("ps -C pgbackrest -o args= | grep -F .restored; ls -d {data}*");
+        let left = format!("ps -C pgbackrest -o args= | grep -F .restored; ls -d {data}* | grep -v unarchived-wal");
         until("nothing is left", Duration::from_secs(15), || (stage.root(leader, &left) == data).then_some(()));
     }
 }
@@ -213,7 +220,7 @@ pub(super) fn another_cluster(stage: &mut Stage) {
     let count = "SELECT count(*) FROM kept";
     let asked = ["restore", "--latest", "--database", "lab", "--show", count];
     let rehearsed = stage.run(&[asked.as_slice(), &["--rehearse"]].concat()).exits(0);
-    assert!(rehearsed.err.contains("must never run again") && rehearsed.err.ends_with("\n1000\n"), "{}", rehearsed.err);
+    assert!(rehearsed.err.contains("must never run again") && rehearsed.shown() == "1000", "{}", rehearsed.err);
     stage.run(&[asked.as_slice(), &["--yes"]].concat()).exits(0);
     for node in NODES {
         assert_eq!(stage.sql_in("lab", node, count).as_deref(), Some("1000"), "{node}");

@@ -67,6 +67,11 @@ pub(crate) fn run(stage: &mut Stage) {
     }
     throttle.wait_for_more(PAYLOAD_BYTES / 8);
     assert_eq!(stage.everywhere("SELECT 1"), ["no answer"; 3], "Patroni does not start during the restore");
+    let verified = stage.run(&["verify"]).exits(12);
+    assert!(verified.out.contains("a restore in place keeps Patroni stopped"), "{}", verified.out);
+    assert!(!verified.out.contains("drop-in"), "{}", verified.out);
+    let refused = stage.run(&["plan"]).exits(5);
+    assert!(format!("{}{}", refused.out, refused.err).contains("a restore in place keeps Patroni"), "{refused:?}");
     drop(throttle);
     let finished = run_when_unlocked(stage, &restore);
     assert!(matches!(finished.code, 0 | 11), "{}", finished.err);
@@ -83,6 +88,7 @@ pub(crate) fn run(stage: &mut Stage) {
     drop(throttle);
     let canceled = run_when_unlocked(stage, &["restore", "--cancel", "--yes"]);
     assert!(matches!(canceled.code, 0 | 11), "{}", canceled.err);
+    assert!(stage.everywhere("SELECT pg_is_in_recovery()").iter().any(|answer| answer == "f"), "no leader");
     expect_everywhere(stage, "SELECT convert_from(bytes, 'UTF8') FROM payload", "after the target");
     expect_no_leftovers(stage);
 

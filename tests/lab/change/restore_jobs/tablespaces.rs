@@ -57,6 +57,7 @@ pub(crate) fn run(stage: &mut Stage) {
     stage.run(&["restore", "--forget", "--yes"]).exits(0);
     expect_no_leftovers(stage);
     expect_everywhere(stage, COUNTS, current);
+    crate::change::restores::finish_backup(stage);
     sql(stage, "DROP TABLE early, late, newest");
     for name in SPACES {
         sql(stage, &format!("DROP TABLESPACE {name}"));
