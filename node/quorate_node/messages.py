@@ -143,6 +143,7 @@ class UnitState(TypedDict):
     active: str
     enabled: str
     restarts: int
+    is_held: bool
 
 
 class RejoinFailure(TypedDict, total=False):

@@ -14,6 +14,9 @@ if TYPE_CHECKING:
 # Has a file for each unit, whose modification time is that of the unit's last reload.
 RELOAD_MARKERS = "/run/quorate/reloaded"
 
+# A restore in place keeps Patroni stopped with this drop-in.
+RESTORE_HOLD = "/etc/systemd/system/patroni.service.d/quorate-restore.conf"
+
 # A suspended unit starts again after this time.
 SUSPEND_SECONDS = 150
 
@@ -27,8 +30,13 @@ def show(units: list[str], properties: list[str], seconds: float) -> dict[str, d
 
 def states(units: list[str], seconds: float) -> dict[str, UnitState]:
     return {
-        unit: {"active": row.get("ActiveState", ""), "enabled": row.get("UnitFileState", ""), "restarts": int(row.get("NRestarts") or 0)}
-        for unit, row in show(units, ["ActiveState", "UnitFileState", "NRestarts"], seconds).items()
+        unit: {
+            "active": row.get("ActiveState", ""),
+            "enabled": row.get("UnitFileState", ""),
+            "restarts": int(row.get("NRestarts") or 0),
+            "is_held": RESTORE_HOLD in row.get("DropInPaths", "").split(),
+        }
+        for unit, row in show(units, ["ActiveState", "UnitFileState", "NRestarts", "DropInPaths"], seconds).items()
     }
 
 

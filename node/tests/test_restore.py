@@ -122,6 +122,12 @@ class Restore(unittest.TestCase):
         self.replace_data()
         self.assertEqual(self.sql(VALUES), "1|1")
 
+        held = next(self.root.glob("*/quorate.before-restore"))
+        held.rename(held.with_name("aside"))
+        with self.assertRaises(Refusal) as refused:
+            self.step("prepare", target="undo", purpose="replace")
+        self.assertEqual(refused.exception.token, "undo_no_tablespace")
+        held.with_name("aside").rename(held)
         self.step("prepare", target="undo", purpose="replace")
         self.replace_data()
         self.assertEqual(self.sql(VALUES), "2|2")

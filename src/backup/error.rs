@@ -174,6 +174,9 @@ impl ToMessage for BackupError {
             Self::Script(failure) => failure.message(),
             Self::NoLeader(Task::Backup) => msg!("could not take a backup: the cluster has no leader"),
             Self::NoLeader(Task::Check) => msg!("could not check the WAL archive: the cluster has no leader"),
+            Self::NoLeader(Task::CleanUp) => {
+                msg!("the restore was canceled and Patroni was started, but no node has become the leader")
+            }
             Self::NoLeader(_) => msg!("could not restore: the cluster has no leader"),
             Self::UnreadableRepository(_) => msg!("no node could read the backup repository"),
             Self::InvalidTime(time) => msg!("{time} is not a valid time", time = format!("{time:?}")),
@@ -237,7 +240,9 @@ impl BackupError {
             Self::Script(failure) if !failure.task.is_restore() || failure.task == Task::RestoreInPlace => {
                 exit::HALF_WAY
             }
-            Self::NoLeader(Task::Backup | Task::Check) | Self::UnreadableRepository(_) => exit::HALF_WAY,
+            Self::NoLeader(Task::Backup | Task::Check | Task::CleanUp) | Self::UnreadableRepository(_) => {
+                exit::HALF_WAY
+            }
             _ => exit::REFUSED,
         }
     }

@@ -3,10 +3,9 @@
 use std::collections::BTreeMap;
 
 use serde::Serialize;
-use serde_json::Value;
 
 use super::error::BackupError;
-use super::nodes;
+use super::{info, nodes};
 use crate::cluster::Cluster;
 use crate::host::Output;
 use crate::message::{Message, Phrase, msg, phrase};
@@ -45,31 +44,26 @@ impl BackupSet {
     /// pgBackRest's status message if it could not read the repository. Its list of backups is empty in that case too.
     pub fn read(answer: &[u8]) -> Result<Vec<Self>, Message> {
         let invalid = || msg!("`pgbackrest info` returned no valid output");
-        let all: Value = serde_json::from_slice(answer).map_err(|_| invalid())?;
-        // Code 0 is success, and code 2 means that there is no backup yet.
-        let code = all.pointer("/0/status/code").and_then(Value::as_u64);
-        let sets = all.pointer("/0/backup").and_then(Value::as_array).filter(|_| matches!(code, Some(0 | 2)));
-        let status =
-            ["/0/repo/0/status/message", "/0/status/message"].into_iter().find_map(|path| all.pointer(path)?.as_str());
-        let sets = sets.ok_or_else(|| status.map_or_else(invalid, Message::verbatim))?;
-        Ok(sets.iter().filter_map(Self::of).collect())
+        let stanzas: Vec<info::Stanza> = serde_json::from_slice(answer).map_err(|_| invalid())?;
+        let stanza = stanzas.into_iter().next().ok_or_else(invalid)?;
+        if !stanza.is_readable() {
+            return Err(stanza.status_message().map_or_else(invalid, Message::verbatim));
+        }
+        Ok(stanza.backup.into_iter().map(Self::of).collect())
     }
 
-    fn of(set: &Value) -> Option<Self> {
-        let number = |path: &str| set.pointer(path).and_then(Value::as_u64);
-        let text = |path: &str| set.pointer(path).and_then(Value::as_str).map(str::to_owned);
-        let done = number("/timestamp/stop")?;
-        Some(Self {
-            label: text("/label")?,
-            kind: text("/type")?,
-            done,
-            seconds: done.saturating_sub(number("/timestamp/start")?),
-            size: number("/info/size")?,
-            // Some backups have only one of the two fields.
-            stored: number("/info/repository/delta").or_else(|| number("/info/repository/size"))?,
-            error: set.pointer("/error").and_then(Value::as_bool).unwrap_or(false),
+    fn of(backup: info::Backup) -> Self {
+        let info::Backup { label, kind, timestamp, info, error } = backup;
+        Self {
+            label,
+            kind,
+            done: timestamp.stop,
+            seconds: timestamp.stop.saturating_sub(timestamp.start),
+            size: info.size,
+            stored: info.repository.delta.or(info.repository.size).unwrap_or_default(),
+            error: error.unwrap_or_default(),
             corrupt_files: Vec::new(),
-        })
+        }
     }
 }
 

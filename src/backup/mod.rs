@@ -2,6 +2,7 @@
 //! nothing. `restore/mod.rs` lists the stages of a restore.
 
 mod error;
+mod info;
 mod inspection;
 mod list;
 mod nodes;

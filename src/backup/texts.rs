@@ -126,6 +126,12 @@ fn directory_failure(fields: &[&str]) -> Option<(Message, Message)> {
                 "Wait for the backup to finish. Alternatively, cancel it with `quorate ssh {node} -- sudo timeout 9 pkill -x pgbackrest` and start the restore within two minutes, before the backup is retried."
             ),
         ),
+        ["undo_no_tablespace", location] => (
+            msg!(
+                "the last restore cannot be undone: the previous files of the tablespace in {location} no longer exist"
+            ),
+            msg!("Use `quorate restore --time TIME` to restore to any time that the backups cover."),
+        ),
         ["undo_other_cluster", previous] => (
             msg!(
                 "the last restore cannot be undone: it brought in the data of another cluster, so the previous data in {previous} does not match the backup repository"

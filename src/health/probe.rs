@@ -217,6 +217,9 @@ pub struct Unit {
     pub enabled: String,
     /// `NRestarts`.
     pub restarts: u32,
+    /// Whether a restore in place keeps the unit stopped.
+    #[serde(default)]
+    pub is_held: bool,
 }
 
 /// What SQL through the VIP found.

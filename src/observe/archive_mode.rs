@@ -1,7 +1,5 @@
 //! Keeps `archive_mode` off in an existing cluster without backups, because enabling it needs a restart of PostgreSQL.
 
-use serde_json::Value;
-
 use super::{ObserveError, RunContext};
 use crate::cluster::{Cluster, ComponentName, DefaultArchiveMode};
 use crate::component::{Desired, Inputs, patroni, postgresql};
@@ -24,11 +22,10 @@ pub(super) fn keep(
     Ok(patroni::reconfigure(desired, inputs, context.templates)?)
 }
 
-/// Returns whether the database exists, and neither the last generation nor Patroni's dynamic configuration enables archiving.
+/// Returns whether the database exists, and was last configured without archiving.
 fn runs_without_archiver(hosts: &Hosts, cluster_state: &ClusterState) -> bool {
     let is_new = hosts.values().all(|host| host.has_data(ComponentName::Postgresql) == Some(false));
-    // An interrupted installation has a dynamic configuration, but no generation.
+    // The last generation decides, so that a manual change remains drift. An interrupted installation has no generation.
     let last = plan::applied(hosts).map(|applied| &applied.settings);
-    let known: Vec<&Value> = last.into_iter().chain(&cluster_state.settings).collect();
-    !is_new && !known.is_empty() && !known.into_iter().any(postgresql::enables_archiving)
+    !is_new && last.or(cluster_state.settings.as_ref()).is_some_and(|settings| !postgresql::enables_archiving(settings))
 }

@@ -350,7 +350,7 @@ fn with_units(probes: &mut Probes, hosts: &Hosts) {
         if let (Ok(probe), Some(node)) = (probe, hosts.get(name).and_then(|host| host.state.as_ref())) {
             probe.units = Told::Ok(verify::units(|unit| {
                 let state = node.units.get(unit).cloned().unwrap_or_default();
-                Unit { active: state.active, enabled: state.enabled, restarts: state.restarts }
+                Unit { active: state.active, enabled: state.enabled, restarts: state.restarts, is_held: state.is_held }
             }));
         }
     }

@@ -104,11 +104,14 @@ pub enum ServerRole {
 
 /// The state of a node, as far as a restore is concerned.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[allow(clippy::struct_excessive_bools, reason = "they are separate facts that the node reports")]
 pub struct RestoreState {
     /// The role of PostgreSQL.
     pub role: ServerRole,
     /// Whether the data directory contains a database.
     pub has_data: bool,
+    /// Whether that database is complete. It is not while a replica is being copied.
+    pub can_start: bool,
     /// Whether the node has the data that an undo returns to.
     pub has_previous_data: bool,
     /// Whether a restore in place prevents Patroni from starting.

@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 
 use crate::cluster::{Cluster, NodeName};
-use crate::component::store;
+use crate::component::{pgbackrest, store};
 use crate::health::{Answers, Finding, Told};
-use crate::message::msg;
+use crate::message::{ToMessage, msg};
 
 /// Judges the services of all nodes that answer; `silent` are those that do not.
 pub(super) fn findings(cluster: &Cluster, answers: &Answers<'_>, silent: &BTreeSet<&NodeName>) -> Vec<Finding> {
@@ -26,7 +26,11 @@ pub(super) fn findings(cluster: &Cluster, answers: &Answers<'_>, silent: &BTreeS
         };
         told.push(name.as_str());
         for (unit, state) in units {
-            if state.active != "active" {
+            if state.active != "active" && state.is_held {
+                let text = msg!("a restore in place keeps Patroni stopped");
+                let finding = Finding::degraded(ID, name, text).remedy(pgbackrest::FINISH_RESTORE.to_message());
+                wrong.push(Finding { unit: Some(unit.clone()), ..finding });
+            } else if state.active != "active" {
                 let service = unit.trim_end_matches(".service");
                 let remedy = msg!(
                     "Run `quorate apply{without}` to start the service. To see why it stopped, run `journalctl -u {service} -n 50 --no-pager` on the node."

@@ -128,6 +128,7 @@ impl RestoreNode {
                 let role = if is_leader { "leader" } else { "replica" };
                 return Some(json!({
                     "role": if self.is_stopped { "stopped" } else { role }, "has_data": self.data.is_some(),
+                    "can_start": self.data.is_some(),
                     "has_previous_data": has_previous_data, "is_held": self.is_held, "copy": self.copy,
                 }));
             }

@@ -84,7 +84,8 @@ def drops(site: Site, name: str, is_reset: bool) -> bool:
     queue, so that the archive has one gap and the next backup has time to succeed.
     """
     limit = spool.queue_limit(site)
-    if limit is None:
+    # Recovery finds no later timeline without its history file.
+    if limit is None or name.endswith(".history"):
         return False
     if is_reset and name <= spool.read_text(f"{site.state}/drop-through"):
         return not os.path.exists(f"{spool.acknowledgements(site)}/{name}.ok")

@@ -19,7 +19,7 @@ import sys
 import time
 from pathlib import Path
 
-from . import pgbackrest, replica_choice, sql, wal
+from . import pgbackrest, replica_choice, spool, sql, wal
 from .replica_choice import Declined
 
 TYPE_CHECKING = False
@@ -216,10 +216,10 @@ class Copy:
         for name in os.listdir(self.directory):
             if name != "global":
                 (self.directory / name).rename(self.data / name)
-        sync_directory(self.data)
+        spool.sync_directory(str(self.data))
         (self.directory / "global").rename(self.data / "global")
         self.directory.rmdir()
-        sync_directory(self.data)
+        spool.sync_directory(str(self.data))
 
     def discard(self) -> None:
         (self.data / "global" / "pg_control").unlink(missing_ok=True)
@@ -280,11 +280,3 @@ def supervise(command: list[str], progress: Callable[[int], object], stall_secon
             with contextlib.suppress(ProcessLookupError, subprocess.TimeoutExpired):
                 os.killpg(process.pid, number)
                 process.wait(6)
-
-
-def sync_directory(path: Path) -> None:
-    descriptor = os.open(path, os.O_RDONLY)
-    try:
-        os.fsync(descriptor)
-    finally:
-        os.close(descriptor)

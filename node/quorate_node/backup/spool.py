@@ -34,6 +34,14 @@ def write_text(path: str, text: str) -> None:
         remove(temporary)
 
 
+def sync_directory(path: str) -> None:
+    descriptor = os.open(path, os.O_RDONLY)
+    try:
+        os.fsync(descriptor)
+    finally:
+        os.close(descriptor)
+
+
 def remove(path: str) -> None:
     try:
         os.unlink(path)

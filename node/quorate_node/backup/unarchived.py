@@ -72,7 +72,7 @@ def keep(site: Site, names: Iterable[str]) -> list[str]:
                 paths.append(path)
     for directory in {os.path.dirname(path) for path in paths}:
         with contextlib.suppress(FileNotFoundError):
-            synchronize(directory)
+            spool.sync_directory(directory)
     return paths
 
 
@@ -84,14 +84,6 @@ def create_directory(site: Site) -> str:
     except OSError:
         os.makedirs(fallback, 0o700, exist_ok=True)
         return fallback
-
-
-def synchronize(path: str) -> None:
-    descriptor = os.open(path, os.O_RDONLY)
-    try:
-        os.fsync(descriptor)
-    finally:
-        os.close(descriptor)
 
 
 def reserve(path: str) -> int:

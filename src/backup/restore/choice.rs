@@ -130,7 +130,14 @@ mod tests {
         purpose: RestorePurpose,
         change: impl Fn(&mut RestoreState, &mut RestoreState),
     ) -> Result<String, String> {
-        let state = |role| RestoreState { role, has_data: true, has_previous_data: false, is_held: false, copy: None };
+        let state = |role| RestoreState {
+            role,
+            has_data: true,
+            can_start: true,
+            has_previous_data: false,
+            is_held: false,
+            copy: None,
+        };
         let (mut first, mut second) = (state(ServerRole::Leader), state(ServerRole::Replica));
         change(&mut first, &mut second);
         let nodes = [("db01", first), ("db02", second)].map(|(node, state)| (name(node), Node { state, job: None }));

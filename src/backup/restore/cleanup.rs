@@ -18,14 +18,18 @@ pub async fn cancel(operator: &Operator, fleet: &mut Fleet, events: &Events) -> 
     let work = async |fleet: &Fleet| {
         let nodes = steps::read_all(fleet, Task::CleanUp).await?;
         let is_held = nodes.values().any(|node| node.state.is_held);
-        if is_held && !nodes.values().any(|node| node.state.has_data) {
+        if is_held && !nodes.values().any(|node| node.state.can_start) {
             return Err(BackupError::OnlyCopy);
         }
         let is_restoring = |node: &Node| node.running_job().is_some() || node.state.copy.is_some();
         was_restoring = is_held || nodes.values().any(is_restoring);
         let hosts = fleet.hosts().filter_map(|host| Some(cancel_on(host, nodes.get(&host.name)?)));
         join_all(hosts).await.into_iter().collect::<Result<(), _>>()?;
-        if is_held { in_place::start_cluster(fleet, events).await } else { Ok(()) }
+        if is_held {
+            in_place::start_cluster(fleet, events).await?;
+            in_place::wait_for_leader(fleet, events).await?;
+        }
+        Ok(())
     };
     apply::locked_and_recorded(operator, fleet, "cluster/postgresql/cancel-restore", BackupError::exit_code, work)
         .await?;

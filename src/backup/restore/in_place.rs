@@ -4,21 +4,25 @@
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use tokio::time::Instant;
 
 use super::choice::{Order, Start};
 use super::copy::{self, ARCHIVING, RestoredCopy};
 use super::job;
-use super::steps::{self, CHECKING_DATA};
+use super::steps::{self, CHECKING_DATA, Node};
 use crate::apply::{self, ApplyError};
 use crate::backup::error::{BackupError, Task};
 use crate::cluster::ComponentName;
 use crate::host::{Call, Fleet, Host};
-use crate::message::{Phrase, ToMessage, phrase};
+use crate::message::{Phrase, ToMessage, msg, phrase};
 use crate::observe::{Events, Operator};
 use crate::protocol::{Request, RestoreStep, UnitAction};
 
 /// The time limit for starting or stopping Patroni.
 const UNIT_LIMIT: Duration = Duration::from_secs(600);
+
+/// The time limit for the election after a canceled restore.
+const LEADER_LIMIT: Duration = Duration::from_secs(300);
 
 const STOPPING: Phrase = phrase!("stopping Patroni");
 
@@ -94,6 +98,21 @@ pub(super) async fn start_cluster(fleet: &Fleet, events: &Events) -> Result<(), 
         Ok(unit(host, events, title, UnitAction::Start).await?)
     });
     join_all(started).await.into_iter().collect()
+}
+
+/// Waits until Patroni has promoted one of the nodes that `start_cluster` has started.
+pub(super) async fn wait_for_leader(fleet: &Fleet, events: &Events) -> Result<(), BackupError> {
+    let deadline = Instant::now() + LEADER_LIMIT;
+    let elected = async {
+        while !steps::read_all(fleet, Task::CleanUp).await?.values().any(Node::is_leader) {
+            if Instant::now() > deadline {
+                return Err(BackupError::NoLeader(Task::CleanUp));
+            }
+            tokio::time::sleep(Duration::from_secs(2)).await;
+        }
+        Ok(())
+    };
+    events.step("", msg!("waiting for a node to become the leader"), elected).await
 }
 
 async fn patroni(fleet: &Fleet, events: &Events, title: Phrase, action: UnitAction) -> Result<(), ApplyError> {

@@ -23,7 +23,7 @@ use crate::component::templates::{Templates, embedded};
 use crate::component::traits::{Health, Render, Rollout};
 use crate::component::{Component, Gate, Moment};
 use crate::health::{Evidence, Finding, Scope};
-use crate::message::phrase;
+use crate::message::{Phrase, phrase};
 use crate::platform::Archive;
 
 /// What it reads.
@@ -36,6 +36,12 @@ const RESTORE: &str = "/usr/local/sbin/quorate-restore";
 const SERVICE: &str = "/etc/systemd/system/quorate-backup.service";
 /// The unit that says when.
 const TIMER: &str = "/etc/systemd/system/quorate-backup.timer";
+/// The drop-in with which a restore in place keeps Patroni stopped.
+pub const HOLD: &str = "/etc/systemd/system/patroni.service.d/quorate-restore.conf";
+/// The hint for a node that has [`HOLD`].
+pub const FINISH_RESTORE: Phrase = phrase!(
+    "Wait for the restore to finish. If it was interrupted, run the same `quorate restore` command again, or run `quorate restore --cancel`."
+);
 /// Where it keeps what it has not sent yet.
 const STATE: &str = "/var/lib/pgbackrest";
 
@@ -65,9 +71,7 @@ impl Render for Pgbackrest {
     fn traces(&self, _: &dyn crate::platform::Platform) -> Vec<desired::Trace> {
         let names = ["archive-checked.json", "drop-through", "dropped", "spool-origin"];
         let state = names.map(|name| desired::Trace::File(format!("{STATE}/{name}")));
-        // A restore in place writes this drop-in to keep Patroni stopped.
-        let hold = desired::Trace::WithFolders("/etc/systemd/system/patroni.service.d/quorate-restore.conf".to_owned());
-        state.into_iter().chain([hold]).collect()
+        state.into_iter().chain([desired::Trace::WithFolders(HOLD.to_owned())]).collect()
     }
 }
 

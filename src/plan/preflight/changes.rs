@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
 
 use crate::cluster::{ComponentName, Node, NodeName, Version};
-use crate::component::{patroni, rules};
+use crate::component::{patroni, pgbackrest, rules};
 use crate::health::{ClusterState, Finding};
 use crate::message::{Message, ToMessage, msg};
 use crate::plan::{Action, ActionKind, HostView, Origin, Part, Plan, Preflight, Verb};
@@ -32,6 +32,15 @@ impl Preflight<'_> {
             })
         })
         .collect()
+    }
+
+    /// Refuses a change while a restore in place keeps the node's Patroni stopped.
+    pub(in crate::plan) fn restoring(&self, node: &Node) -> Option<Finding> {
+        let units = &self.hosts.get(&node.name)?.state.as_ref()?.units;
+        units.values().any(|unit| unit.is_held).then(|| {
+            Finding::down("change.refused", &node.name, msg!("a restore in place keeps Patroni stopped"))
+                .remedy(pgbackrest::FINISH_RESTORE.to_message())
+        })
     }
 
     /// Another data folder, another release or another place in etcd for a database that is there already: Patroni would not

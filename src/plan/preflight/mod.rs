@@ -110,6 +110,7 @@ impl Preflight<'_> {
             findings.extend(self.data(node));
             findings.extend(self.changes(node));
             findings.extend(self.identity(node));
+            findings.extend(self.restoring(node));
         }
         findings.extend(self.clocks());
         findings.extend(self.mixed());

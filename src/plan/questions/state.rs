@@ -9,6 +9,7 @@ use super::sections;
 use crate::cluster::{read_sha256sum, sha256};
 use crate::component::parts::MEMBER_ONLY;
 use crate::component::patroni::CONFIGURATION;
+use crate::component::pgbackrest::HOLD;
 use crate::component::{DataFolders, DesiredNode, File};
 
 /// The link to the generation that is current.
@@ -63,6 +64,8 @@ pub struct UnitState {
     pub program: String,
     /// Files of the host's own that change it.
     pub additions: Vec<String>,
+    /// Whether a restore in place keeps the unit stopped.
+    pub is_held: bool,
 }
 
 /// What one node has.
@@ -384,9 +387,10 @@ fn unit(block: &str, booted: f64) -> Option<(String, UnitState)> {
         additions: value("DropInPaths")
             .split(' ')
             .filter(|path| path.starts_with(&format!("/etc/systemd/system/{}.d/", value("Id"))))
-            .filter(|path| !path.ends_with(MEMBER_ONLY) && *path != crate::component::patroni::RUNTIME)
+            .filter(|path| !path.ends_with(MEMBER_ONLY) && ![crate::component::patroni::RUNTIME, HOLD].contains(path))
             .map(str::to_owned)
             .collect(),
+        is_held: value("DropInPaths").split(' ').any(|path| path == HOLD),
     };
     Some(((*values.get("Id")?).to_owned(), state))
 }

@@ -142,6 +142,8 @@ fn observed(node: &ObservedNode) -> Value {
             started: _,
             reloaded: _,
             restart_due: _,
+            // The preflight checks refuse every plan while this is set.
+            is_held: _,
         } = unit;
         json!([load, active, enabled, stale, program, additions])
     };

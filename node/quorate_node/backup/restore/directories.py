@@ -18,6 +18,7 @@ import os
 import re
 import shutil
 
+from ..spool import sync_directory
 from ..texts import Refusal
 
 TYPE_CHECKING = False
@@ -229,14 +230,6 @@ def write_durably(path: str, text: str) -> None:
         os.fsync(file.fileno())
     os.rename(f"{path}.new", path)
     sync_directory(os.path.dirname(path))
-
-
-def sync_directory(path: str) -> None:
-    descriptor = os.open(path, os.O_RDONLY)
-    try:
-        os.fsync(descriptor)
-    finally:
-        os.close(descriptor)
 
 
 def remove_file(path: str) -> None:

@@ -60,6 +60,7 @@ class CopyState(TypedDict):
 class NodeState(TypedDict):
     role: Literal["leader", "replica", "stopped"]
     has_data: bool
+    can_start: bool
     has_previous_data: bool
     is_held: bool
     copy: Optional[CopyState]  # noqa: UP045 (the tests evaluate it on Python 3.9)

@@ -11,7 +11,17 @@ from .. import pgbackrest, wal
 from ..sql import Server, control_data
 from ..texts import Refusal
 from . import files, planning, space, target
-from .directories import COPY_HOLDING, Directories, ensure_replaceable, remove_file, remove_tree, set_recovery_settings, tablespaces
+from .directories import (
+    COPY_HOLDING,
+    PREVIOUS_HOLDING,
+    Directories,
+    ensure_replaceable,
+    remove_file,
+    remove_tree,
+    set_recovery_settings,
+    tablespaces,
+    version_directories,
+)
 from .server import TemporaryServer
 
 TYPE_CHECKING = False
@@ -134,6 +144,10 @@ def plan_undo(site: Site, purpose: Purpose) -> Plan:
         raise Refusal("undo_other_cluster", directories.previous)
     if Server(site).is_in_recovery() is not False:
         raise Refusal("undo_not_leader", directories.previous, site.node)
+    for location in tablespaces(directories.previous).values():
+        # pg_rewind and `quorate reinit` empty the tablespace locations of a former leader.
+        if not version_directories(f"{location}/{PREVIOUS_HOLDING}", directories.previous):
+            raise Refusal("undo_no_tablespace", location)
     plan = new_plan("undo", purpose, live, sorted(tablespaces(directories.previous).values()), None)
     # The previous data stays on its own timeline. It still needs the archive's history files: after an abandoned undo, one of its
     # timelines may have the same number as the cluster's.
@@ -194,7 +208,9 @@ def create_holdings(site: Site, plan: Plan) -> None:
 
 def recover(site: Site, plan: Plan, progress: Progress) -> bool:
     """Restores the files and replays the WAL. The holding directories must be mounted. Returns False if an older backup is needed."""
-    directories, server, backup = Directories(site.data), TemporaryServer(site), plan["backup"]
+    directories, backup = Directories(site.data), plan["backup"]
+    follows_archive = plan["target"] == "latest" and plan["purpose"] in ("rehearsal", "scheduled")
+    server = TemporaryServer(site, backup["newest_segment"] if backup and follows_archive else None)
     if backup and plan["stage"] == "planned":
         files.restore(site, backup, progress)
         try:

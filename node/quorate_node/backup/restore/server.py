@@ -59,7 +59,9 @@ WAIT_SECONDS = 7 * 86400
 class TemporaryServer(Server):
     """It has no TCP listener, little memory and no synchronous standby."""
 
-    def __init__(self, site: Site) -> None:
+    def __init__(self, site: Site, last_segment: str | None = None) -> None:
+        """Recovery has reached its target once it has replayed `last_segment`, even if the archive grows faster than it is replayed."""
+        self.last_segment = last_segment
         self.directories = Directories(site.data)
         self.path, self.log = self.directories.copy, f"{self.directories.copy}/restore.log"
         super().__init__(site, self.path)
@@ -131,7 +133,7 @@ class TemporaryServer(Server):
         started = time.monotonic()
         while self.is_running():
             try:
-                if self.execute(HAS_REACHED_TARGET) == "t":
+                if self.execute(HAS_REACHED_TARGET) == "t" or (self.last_segment and (self.last_fetched() or "") > self.last_segment):
                     return True
             except SqlError:
                 if self.is_running() and self.accepts_connections() and self.is_in_recovery() is None:

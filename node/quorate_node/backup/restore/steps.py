@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+import contextlib
 import fcntl
 import glob
 import json
 import os
+import sys
 import time
 
-from .. import pgbackrest, wal
+from .. import gaps, pgbackrest, rescue, wal
+from ..records import Records
 from ..sql import Server, control_data
 from ..texts import Refusal
 from . import planning, recovery
@@ -53,6 +56,8 @@ def status(site: Site, is_held: bool) -> NodeState:
     return {
         "role": "stopped" if in_recovery is None else "replica" if in_recovery else "leader",
         "has_data": directories.has_data(),
+        # A new replica gets pg_control last.
+        "can_start": directories.has_data() and os.path.exists(f"{site.data}/global/pg_control"),
         "has_previous_data": directories.has_previous_data() or (os.path.exists(directories.taken) and os.path.exists(directories.copy)),
         "is_held": is_held,
         "copy": copy,
@@ -87,6 +92,10 @@ def mark(site: Site, target: str) -> None:
     if planning.repository_id(Server(site)) is not None:
         Server(site).execute(NOTE, kind="restore", said=target)
         pgbackrest.run(site, "check")
+        # After a switchover, the former leader may not have archived its last segments yet. Planning reports any remaining gap.
+        repository = Server(site).execute("SELECT said FROM quorate.backup WHERE kind = 'repository'").partition(" ")[2]
+        with contextlib.suppress(OSError), contextlib.redirect_stdout(sys.stderr):
+            gaps.close(site, Records(site, repository), resume=True)
 
 
 def checkpoint(site: Site) -> None:
@@ -163,8 +172,6 @@ def wait_for_shutdown(site: Site) -> None:
 
 
 def archive_remaining(site: Site) -> None:
-    from .. import rescue
-
     wait_for_shutdown(site)
     if Directories(site.data).has_data():
         rescue.archive_remaining(site)
