@@ -591,10 +591,11 @@ fn on_a_copy(name: &str, parts: &[Part]) {
     on(Stage::copy(name), parts);
 }
 
-/// Runs parts one after the other on a cluster, and says how long each took. `QUORATE_LAB_PART` selects parts by their names.
+/// Runs parts one after the other on a cluster, and says how long each took. `QUORATE_LAB_PART` selects parts by
+/// their names, separated by commas.
 fn on(mut stage: Stage, parts: &[Part]) {
     let only = std::env::var("QUORATE_LAB_PART").unwrap_or_default();
-    for (part, run) in parts.iter().filter(|(part, _)| part.contains(&only)) {
+    for (part, run) in parts.iter().filter(|(part, _)| only.split(',').any(|word| part.contains(word))) {
         let began = Instant::now();
         run(&mut stage);
         eprintln!("change: {part} took {:.1} s", began.elapsed().as_secs_f64());

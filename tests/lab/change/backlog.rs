@@ -27,10 +27,14 @@ fn prepare(stage: &mut Stage) {
     stage.run(&["backup", "now"]).exits(0);
 }
 
+/// Returns the backlog from `status`. It is null while a busy leader does not respond in time.
 fn archive(stage: &Stage) -> Value {
-    let out = stage.run(&["status", "--json"]).out;
-    let mut records = out.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
-    records.find(|record| record["type"] == "status").expect("a status record")["archive"].clone()
+    until("the state of the archive", Duration::from_secs(60), || {
+        let out = stage.run(&["status", "--json"]).out;
+        let mut records = out.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
+        let status = records.find(|record| record["type"] == "status").expect("a status record");
+        Some(status["archive"].clone()).filter(|archive| !archive.is_null())
+    })
 }
 
 /// Unarchived segments, each with one row of the table `moments`.

@@ -152,6 +152,7 @@ pub(super) fn a_mistake(stage: &mut Stage) {
     eprintln!("taken back: {}", undone.took.as_secs_f64());
     assert_eq!(stage.sql_in("lab", stage.leader(), COUNT).as_deref(), Some("0"));
     stage.run(&["verify", "--wait", "30"]).exits(0);
+    super::restores::finish_backup(stage);
     // Whoever leads by then, the former data is not replaced.
     let keeps = stage.leader();
     stage.run(&["switchover", "--yes"]).exits(0);

@@ -70,7 +70,7 @@ pub(super) fn from_repository(stage: &mut Stage) {
     drop(writer);
     assert_eq!(stage.sql(replica, "SELECT count(*) FROM spaced").as_deref(), Some("2000"));
     assert_eq!(stage.root(replica, "readlink /var/lib/postgresql/*/lab/pg_wal"), "/srv/disk/wal");
-    stage.run(&["switchover", "--to", replica, "--yes"]).exits(0);
+    stage.switch_over_to(replica);
     assert_eq!(written.lost(stage), Vec::<u64>::new());
     stage
         .sql(replica, "DROP TABLE spaced")

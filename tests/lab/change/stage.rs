@@ -350,6 +350,19 @@ impl Stage {
         until("the VIP on another host", Duration::from_secs(15), || (self.holder() != leader).then_some(leader))
     }
 
+    /// Switches over to a replica, after making it the synchronous standby.
+    #[track_caller]
+    pub(super) fn switch_over_to(&self, node: &str) {
+        let query = "SELECT application_name FROM pg_stat_replication WHERE sync_state = 'sync'";
+        let standby = until("a synchronous standby", Duration::from_secs(60), || {
+            self.sql(self.leader(), query).filter(|name| !name.is_empty())
+        });
+        if standby != node {
+            self.run(&["restart", &standby, "--yes"]).exits(0);
+        }
+        self.run(&["switchover", "--to", node, "--yes"]).exits(0);
+    }
+
     /// The leader, once it has the VIP too.
     #[track_caller]
     pub(super) fn leader_with_vip(&self) -> &'static str {

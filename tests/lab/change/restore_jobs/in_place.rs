@@ -17,7 +17,7 @@ fn leader_on_a_small_disk(stage: &Stage) -> &'static str {
     stage.root(node, &script);
     stage.run(&["verify", "--wait", "120"]);
     stage.run(APPLY).exits(0);
-    stage.run(&["switchover", "--to", node, "--yes"]).exits(0);
+    stage.switch_over_to(node);
     node
 }
 
