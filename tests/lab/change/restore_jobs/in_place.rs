@@ -12,7 +12,7 @@ fn leader_on_a_small_disk(stage: &Stage) -> &'static str {
     let node = NODES.into_iter().find(|node| *node != leader).expect("a replica");
     let script = format!(
         "set -e; systemctl stop patroni; mv {RELEASE} {RELEASE}.old; mkdir {RELEASE}
-        mount -t tmpfs -o size=2304m tmpfs {RELEASE}; cp -aT {RELEASE}.old {RELEASE}; rm -r {RELEASE}.old; systemctl start patroni"
+        mount -t tmpfs -o size=2816m tmpfs {RELEASE}; cp -aT {RELEASE}.old {RELEASE}; rm -r {RELEASE}.old; systemctl start patroni"
     );
     stage.root(node, &script);
     stage.run(&["verify", "--wait", "120"]);
