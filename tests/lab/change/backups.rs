@@ -319,6 +319,9 @@ pub(super) fn moved(run: &Run) -> Value {
 
 /// A node that does not see the repository archives nothing onto its own disk, and says so. If another one leads then, no WAL is missing later.
 pub(super) fn repository_away(stage: &mut Stage) {
+    if stage.get("backup").is_null() {
+        first_backup(stage);
+    }
     let leader = stage.leader();
     stage.root(leader, &format!("mount -t tmpfs -o mode=777 tmpfs {REPOSITORY}"));
     let refused = stage.run(&["backup", "now"]).exits(9);
