@@ -120,7 +120,7 @@ pub(super) fn a_mistake(stage: &mut Stage) {
     ];
     assert_eq!(stage.run(&[who.as_slice(), &["--rehearse"]].concat()).exits(0).shown(), "f");
     let rehearsed = stage.run(&[asked.as_slice(), &["--rehearse"]].concat()).exits(0);
-    assert_eq!(rehearsed.shown(), mistake.rows.to_string());
+    assert_eq!(rehearsed.shown(), mistake.rows);
     assert_eq!(stage.sql_in("lab", leader, COUNT).as_deref(), Some("0"), "a rehearsal changes nothing");
     let data = stage.sql(leader, "SHOW data_directory").expect("a leader");
     assert_eq!(stage.root(leader, &format!("ls -d {data}*")), data, "and leaves nothing");
