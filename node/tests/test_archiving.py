@@ -189,6 +189,12 @@ class Push(Node):
             spool.forget_dropped(self.site, name(complete_from))
             self.assertEqual(dropped.exists(), remains)
 
+    def test_a_history_file_is_never_dropped(self):
+        self.configure("archive-push-queue-max=12KiB")
+        self.write(1, 2, 3, 4)
+        self.assertFalse(push.drops(self.site, "00000002.history", False))
+        self.assertTrue(push.drops(self.site, name(1), False))
+
     def test_uploaded_segments_do_not_count_against_the_limit(self):
         self.configure(f"archive-push-queue-max={SIZE}")
         self.write(1)

@@ -8,9 +8,10 @@ import tempfile
 import unittest
 from datetime import datetime, timezone
 from pathlib import Path
+from unittest import mock
 
 from quorate_node.backup import pgbackrest
-from quorate_node.backup.restore import main
+from quorate_node.backup.restore import files, main, server
 from quorate_node.backup.restore.privileges import as_postgres
 from quorate_node.backup.site import Site
 from quorate_node.backup.sql import Server
@@ -107,6 +108,23 @@ class Restore(unittest.TestCase):
         self.step("promote", time=time, roles_sql="")
         self.step("swap")
         self.start()
+
+    def test_a_rehearsal_ends_although_the_archive_keeps_growing(self):
+        restore = files.restore
+
+        def restore_while_the_leader_writes(*arguments):
+            restore(*arguments)
+            Server(self.site).execute("UPDATE public.early SET n = 2")
+            pgbackrest.run(self.site, "check")
+
+        # Recovery seems not to reach the end of the archive. The minute only keeps a failing test from hanging.
+        at_the_end = "SELECT now() > pg_postmaster_start_time() + interval '1 minute'"
+        self.step("mark", target="latest")
+        with mock.patch.object(files, "restore", restore_while_the_leader_writes):
+            with mock.patch.object(server, "HAS_REACHED_TARGET", at_the_end):
+                self.step("prepare", target="latest", purpose="rehearsal")
+        self.assertEqual(self.sql(at_the_end, f"{self.site.data}.restored"), "f")
+        self.assertEqual(self.sql("TABLE public.late", f"{self.site.data}.restored"), "1")
 
     def test_a_restore_its_undo_and_a_restore_in_place(self):
         target = datetime.now(timezone.utc).strftime("%Y-%m-%d %H:%M:%S.%f+00")
