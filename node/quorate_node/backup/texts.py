@@ -95,7 +95,10 @@ TEXTS = {
         "the last restore cannot be undone: it brought in the data of another cluster, so the previous data in {0} does not match the "
         "backup repository"
     ),
-    "undo_no_tablespace": "the last restore cannot be undone: the previous files of the tablespace in {0} no longer exist",
+    "undo_no_tablespace": (
+        "the last restore cannot be undone: the previous files of the tablespace in {0} no longer exist. Use "
+        "`quorate restore --time TIME` to restore to any time that the backups cover."
+    ),
     "undo_not_leader": (
         "the data from before the last restore is in {0} on {1}, which is not the leader. Run `quorate switchover --to {1}`, then "
         "repeat the command."
