@@ -63,8 +63,7 @@ fn lowers(lab: &Lab, node: &LabNode) -> Result<Vec<PathBuf>, Error> {
         return Ok(layer.into_iter().chain([lab.image.clone()]).collect());
     };
     let base = Lab::load(base)?;
-    // A host that was added to the copy has no layer in the original lab.
-    let mut layers = if base.nodes.contains(node) { vec![base.node_folder(node).join(UPPER)] } else { Vec::new() };
+    let mut layers = vec![base.node_folder(node).join(UPPER)];
     layers.extend(lowers(&base, node)?);
     Ok(layers)
 }
@@ -85,11 +84,11 @@ fn personalize(lab: &Lab, node: &LabNode, root: &Path) -> Result<(), Error> {
     let id = fs::read_to_string(random).map_err(file(FileOperation::Read, random))?.replace('-', "");
     files::write(&etc.join("machine-id"), 0o444, &id)?;
     if let Some(Like::Ubuntu(_)) = lab.like {
-        ubuntu::write_netplan(node, &etc)?;
+        ubuntu::write_netplan(lab, node, &etc)?;
     } else {
         let network = format!(
             "[Match]\nName=eth0\n\n[Network]\nAddress={address}/24\nGateway={}\nIPv6AcceptRA=no\n",
-            node.subnet().gateway()
+            lab.gateway
         );
         files::write(&etc.join("systemd/network/10-eth0.network"), 0o644, &network)?;
     }

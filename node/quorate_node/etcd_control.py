@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
     from typing import Any
 
-    from .messages import EnableAuth, EtcdAccess, EtcdOperation, EtcdRequest, Response
+    from .messages import EtcdOperation, EtcdRequest, PatroniLogins, Response
 
 AUTH_RETRY_SECONDS = 15
 VERSION_CHANGE_SECONDS = 240
@@ -38,21 +38,11 @@ def auth(etcd: Etcd, path: str, **body: object) -> Any:
     return json.loads(reply["text"])
 
 
-def patroni_access(operation: EnableAuth) -> EtcdAccess:
-    """Returns Patroni's login and key prefix, from the request or else from Patroni's configuration file."""
-    if access := operation["access"]:
-        return access
-    from . import patroni_control
-
-    logins = patroni_control.logins(operation["python"])
-    if logins["etcd"] is None:
-        raise OSError("Patroni's configuration has no login for etcd")
-    return {"login": logins["etcd"], "key_prefix": logins["key_prefix"]}
-
-
-def enable_auth(etcd: Etcd, access: EtcdAccess) -> None:
+def enable_auth(etcd: Etcd, logins: PatroniLogins) -> None:
     """Recreates all users and roles, because any client with a certificate could create one while authentication was disabled."""
-    login, prefix = access["login"], access["key_prefix"]
+    login, prefix = logins["etcd"], logins["key_prefix"]
+    if login is None:
+        raise OSError("Patroni's configuration has no login for etcd")
     for user in auth(etcd, "user/list").get("users", []):
         auth(etcd, "user/delete", name=user)
     for role in auth(etcd, "role/list").get("roles", []):
@@ -68,14 +58,14 @@ def enable_auth(etcd: Etcd, access: EtcdAccess) -> None:
     auth(etcd, "enable")
 
 
-def switch_auth(etcd: Etcd, access: EtcdAccess | None) -> None:
-    """Disables authentication, and enables it again if `access` is given. An interruption is safe: only the last request enforces it."""
+def switch_auth(etcd: Etcd, logins: PatroniLogins | None) -> None:
+    """Disables authentication, and enables it again if there are logins. An interruption is safe: only the last request enforces them."""
     deadline = time.monotonic() + AUTH_RETRY_SECONDS
     while True:
         try:
             auth(etcd, "disable")
-            if access is not None:
-                enable_auth(etcd, access)
+            if logins is not None:
+                enable_auth(etcd, logins)
             return
         except OSError as error:
             # Requests fail during a leader election.
@@ -189,7 +179,9 @@ def gateway_request(operation: EtcdOperation) -> tuple[str, dict[str, object]]:
 def perform(request: EtcdRequest) -> Response:
     etcd, operation = Etcd(request["url"], request["socket"], request["seconds"]), request["operation"]
     if operation["kind"] == "enable_auth":
-        switch_auth(etcd, patroni_access(operation))
+        from . import patroni_control
+
+        switch_auth(etcd, patroni_control.logins(operation["python"]))
     elif operation["kind"] == "disable_auth":
         switch_auth(etcd, None)
     elif operation["kind"] == "force_snapshot":

@@ -91,7 +91,7 @@ class BackupQuery(TypedDict):
 
 
 class NetworkTests(TypedDict):
-    vip_port: Optional[int]
+    primary_port: int
     etcd_peers: list[str]
     firewall_rules: Optional[str]
 
@@ -104,7 +104,7 @@ class PresentedCertificate(TypedDict):
 
 
 class WriteTest(TypedDict):
-    hosts: list[str]
+    host: str
     primary_port: int
     replica_port: int
     user: str
@@ -115,13 +115,12 @@ class WriteTest(TypedDict):
 
 class ProbeRequest(TypedDict):
     seconds: int
-    etcd: Optional[EtcdQuery]
-    patroni_url: Optional[str]
-    haproxy: Optional[HaproxyQuery]
-    vip: Optional[str]
+    etcd: EtcdQuery
+    patroni_url: str
+    haproxy: HaproxyQuery
+    vip: str
     data_directories: list[str]
     units: list[str]
-    tcp_retries: bool
     database: Optional[DatabaseQuery]
     backups: Optional[BackupQuery]
     network: Optional[NetworkTests]
@@ -271,15 +270,9 @@ class DeleteKey(TypedDict):
     key: str
 
 
-class EtcdAccess(TypedDict):
-    login: Login
-    key_prefix: str
-
-
 class EnableAuth(TypedDict):
     kind: Literal["enable_auth"]
     python: str
-    access: Optional[EtcdAccess]
 
 
 class Downgrade(TypedDict):

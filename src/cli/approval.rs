@@ -42,8 +42,8 @@ pub(crate) struct Approval {
     pub(crate) forget_old: bool,
 }
 
-/// The advisory checks, and one that only the operator can decide. Other checks that protect data, addresses or the quorum cannot be ignored.
-const IGNORABLE: [&str; 13] = [
+/// The advisory checks. Checks that protect data, addresses or the quorum cannot be ignored.
+const IGNORABLE: [&str; 12] = [
     "memory.shared_buffers",
     "disk.space",
     "clock.offset",
@@ -56,7 +56,6 @@ const IGNORABLE: [&str; 13] = [
     "change.extensions",
     "change.archive",
     "change.backup",
-    "change.dropped_proxy",
 ];
 
 impl Limits {

@@ -4,8 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::fitness::facts;
-use super::look::{all_or_error, wanted};
-use super::surveys::ask_first;
+use super::look::{all_or_error, ask_first, wanted};
 use super::{Events, ObserveError, RunContext};
 use crate::cluster::{Cluster, NodeName};
 use crate::component::Desired;

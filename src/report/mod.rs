@@ -20,7 +20,6 @@ mod progress;
 mod removal;
 mod status;
 mod style;
-mod topology;
 
 pub use backups::backups;
 pub use certificates::certificates;

@@ -18,4 +18,3 @@ mod operations;
 mod restore;
 mod rollback;
 mod secrets;
-mod topologies;

@@ -54,10 +54,7 @@ impl Ran {
 
 impl Bench {
     pub(crate) fn new() -> Self {
-        Self::of(common::cluster(3))
-    }
-
-    pub(crate) fn of(cluster: Cluster) -> Self {
+        let cluster = common::cluster(3);
         let secrets = common::secrets(&cluster);
         let cache = tempfile::tempdir().unwrap();
         let mut bench = Self {
@@ -82,7 +79,7 @@ impl Bench {
         nodes
             .map(|node| {
                 let survey = Survey::parse(super::survey(&node.address.to_string(), 1e9).as_bytes()).unwrap();
-                (node.name.clone(), survey.facts(self.cluster.client_network(node)).unwrap())
+                (node.name.clone(), survey.facts(self.cluster.vip.address, None, None).unwrap())
             })
             .collect()
     }
@@ -169,7 +166,6 @@ impl Bench {
             RunContext { cluster, secrets, templates, catalogue, store, operator, ignored: &self.ignored, bundle };
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().start_paused(true).build().unwrap();
         world.with(World::begin);
-        world.with(|world| world.follow(cluster));
         runtime.block_on(work(&setting))
     }
 

@@ -14,4 +14,3 @@ mod japanese;
 mod leaks;
 mod notation;
 mod secrets;
-mod topologies;

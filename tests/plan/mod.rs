@@ -10,4 +10,3 @@ mod preflight;
 mod removal;
 mod replicas;
 mod saved;
-mod shapes;

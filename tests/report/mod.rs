@@ -2,4 +2,3 @@
 
 mod plan;
 mod status;
-mod topologies;

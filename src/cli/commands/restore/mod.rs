@@ -160,8 +160,7 @@ pub(crate) fn run(context: &Context, verb: &Restore) -> Result<ExitCode, Failure
         RestorePurpose::Replace
     };
     words.push_str(&verb.checks.words());
-    let node = verb.node.as_deref().map(|name| context.database_node(name)).transpose()?;
-    let order = Order { target, purpose, node };
+    let order = Order { target, purpose, node: verb.node.as_deref().map(|name| context.node(name)).transpose()? };
     Session::new(context, &cluster, &words, verb.yes).restore(&order, &verb.checks.checks())
 }
 
