@@ -10,13 +10,24 @@ use clap::{Args, Subcommand, ValueEnum};
 use quorate::message::Message;
 use quorate::report::{JsonLines, Style};
 
-use crate::{self as lab, LabName, Like, Rhel, Suite, Ubuntu, UpRequest};
+use crate::{self as lab, LabName, Like, Rhel, Subnet, Suite, Ubuntu, UpRequest};
 
 /// A command of the lab.
 #[derive(Debug, Subcommand)]
 pub(crate) enum LabCommand {
     /// Create a lab or boot its stopped hosts, and wait until they accept SSH connections
     Up(Up),
+    /// Add one host to a lab and boot it
+    Add {
+        #[command(flatten)]
+        lab: Name,
+        /// Put the host into the second subnet, 192.168.14.0/24
+        #[arg(long)]
+        second_subnet: bool,
+        /// Skip fsync on new hosts; their data can be lost if this machine crashes
+        #[arg(long)]
+        volatile: bool,
+    },
     /// Shut down the hosts of a lab; `up` boots them again
     Stop {
         #[command(flatten)]
@@ -115,6 +126,9 @@ pub(crate) struct Up {
     /// Number of hosts [default: 3]
     #[arg(long, value_name = "N")]
     nodes: Option<usize>,
+    /// Put this host into the second subnet, 192.168.14.0/24; can be repeated
+    #[arg(long, value_name = "NODE")]
+    second_subnet: Vec<String>,
     /// Debian mirror to build the image from [default: the one in this machine's apt sources]
     #[arg(long, value_name = "URL")]
     archive: Option<String>,
@@ -154,11 +168,17 @@ impl From<LikeArgument> for Like {
 pub(crate) fn run(command: LabCommand, json: bool, style: Style) -> Result<()> {
     // A closed standard error is no reason to stop the work.
     let progress = |event: Message| drop(writeln!(io::stderr(), "{}", style.translate(event)));
+    let mut added = None;
     let (command, name) = match command {
-        LabCommand::Up(Up { lab, suite, like, nodes, archive, only, volatile }) => {
-            let like = like.map(Like::from);
-            lab::up(&UpRequest { name: lab.name.clone(), suite, like, nodes, archive, only, volatile }, &progress)?;
+        LabCommand::Up(Up { lab, suite, like, nodes, second_subnet, archive, only, volatile }) => {
+            let (name, like) = (lab.name.clone(), like.map(Like::from));
+            lab::up(&UpRequest { name, suite, like, nodes, second_subnet, archive, only, volatile }, &progress)?;
             ("lab up", lab.name)
+        }
+        LabCommand::Add { lab, second_subnet, volatile } => {
+            let subnet = if second_subnet { Subnet::Second } else { Subnet::First };
+            added = Some(lab::add(&lab.name, subnet, volatile, &progress)?);
+            ("lab add", lab.name)
         }
         LabCommand::Stop { lab } => lab::stop(&lab.name, &progress).map(|()| ("lab stop", lab.name))?,
         LabCommand::Copy { lab, to } => lab::copy(&lab.name, &to, &progress).map(|()| ("lab copy", to))?,
@@ -175,8 +195,12 @@ pub(crate) fn run(command: LabCommand, json: bool, style: Style) -> Result<()> {
         LabCommand::Supervise { lab, node } => return Ok(lab::supervise(&lab.name, &node)?),
     };
     if json {
-        let result =
+        let mut result =
             serde_json::json!({"exit": 0, "lab": name.to_string(), "directory": name.folder().to_string_lossy()});
+        if let (Some(node), Some(fields)) = (added, result.as_object_mut()) {
+            fields.insert("node".to_owned(), node.name.into());
+            fields.insert("address".to_owned(), node.address.to_string().into());
+        }
         let mut text = Vec::new();
         JsonLines::begin(&mut text, command)?.record("result", &result)?;
         print(&String::from_utf8_lossy(&text))?;

@@ -63,7 +63,8 @@ fn lowers(lab: &Lab, node: &LabNode) -> Result<Vec<PathBuf>, Error> {
         return Ok(layer.into_iter().chain([lab.image.clone()]).collect());
     };
     let base = Lab::load(base)?;
-    let mut layers = vec![base.node_folder(node).join(UPPER)];
+    // A host that was added to the copy has no layer in the original lab.
+    let mut layers = if base.nodes.contains(node) { vec![base.node_folder(node).join(UPPER)] } else { Vec::new() };
     layers.extend(lowers(&base, node)?);
     Ok(layers)
 }
@@ -84,11 +85,11 @@ fn personalize(lab: &Lab, node: &LabNode, root: &Path) -> Result<(), Error> {
     let id = fs::read_to_string(random).map_err(file(FileOperation::Read, random))?.replace('-', "");
     files::write(&etc.join("machine-id"), 0o444, &id)?;
     if let Some(Like::Ubuntu(_)) = lab.like {
-        ubuntu::write_netplan(lab, node, &etc)?;
+        ubuntu::write_netplan(node, &etc)?;
     } else {
         let network = format!(
             "[Match]\nName=eth0\n\n[Network]\nAddress={address}/24\nGateway={}\nIPv6AcceptRA=no\n",
-            lab.gateway
+            node.subnet().gateway()
         );
         files::write(&etc.join("systemd/network/10-eth0.network"), 0o644, &network)?;
     }

@@ -14,11 +14,12 @@ pub(super) fn path(name: &LabName) -> PathBuf {
 
 /// The inventory's text. Names and addresses are the lab's own; what comes from outside is quoted.
 pub(super) fn render(lab: &Lab) -> String {
+    // keepalived cannot move an address between subnets.
+    let vip = if lab.uses_second_subnet() { "none".to_owned() } else { lab.vip.to_string() };
     let mut text = format!(
         "# The inventory of lab {name}. You can edit it: `quorate lab up` does not overwrite it.\n\
          cluster: lab\nvip: {vip}\n\nssh:\n  user: {user}\n  key: {key}\n  config: {config}\n\nnodes:\n",
         name = lab.name,
-        vip = lab.vip,
         user = ssh::USER,
         key = ssh::key(&lab.name).display(),
         config = ssh::config(&lab.name).display(),
@@ -68,7 +69,7 @@ mod tests {
             name: "test".parse().unwrap(),
             suite: Suite::Bookworm,
             like: Some(Like::Rhel(Rhel::Rhel9)),
-            nodes: Lab::default_nodes(3).unwrap(),
+            nodes: Lab::new_nodes(3, &[]).unwrap(),
             vip: Lab::default_vip(),
             gateway: Lab::default_gateway(),
             archive: "http://archive.example/debian".to_owned(),
@@ -80,6 +81,11 @@ mod tests {
         let read: serde_json::Value = serde_yaml::from_str(&render(&lab)).unwrap();
         assert_eq!(read["postgresql"]["version"], 15);
         assert_eq!(read["artifacts"]["debian_archive"], "http://archive.example/debian");
+        assert_eq!(read["vip"], "192.168.13.48");
+        let routed = Lab { nodes: Lab::new_nodes(3, &["db03".to_owned()]).unwrap(), ..lab.clone() };
+        let read: serde_json::Value = serde_yaml::from_str(&render(&routed)).unwrap();
+        assert_eq!(read["vip"], "none");
+        assert_eq!(read["nodes"][2]["address"], "192.168.14.47");
         let ubuntu = Lab { like: Some(Like::Ubuntu(crate::Ubuntu::Ubuntu24)), ..lab.clone() };
         let read: serde_json::Value = serde_yaml::from_str(&render(&ubuntu)).unwrap();
         assert_eq!(read["postgresql"], serde_json::json!({"version": 17, "packages": "pgdg"}));

@@ -53,11 +53,11 @@ pub use like::{Like, Rhel, Ubuntu};
 pub use ps::{HostState, HostStatus, ps};
 pub use relay::relay;
 pub use server::serve;
-pub use spec::{Lab, LabName, LabNode, Suite};
+pub use spec::{Lab, LabName, LabNode, Subnet, Suite};
 pub use ssh::ssh;
 pub use stop::stop;
 pub use supervise::supervise;
-pub use up::{UpRequest, up};
+pub use up::{UpRequest, add, up};
 
 /// Run test hosts as containers on this machine (requires root)
 #[derive(Debug, Parser)]

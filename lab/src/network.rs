@@ -1,4 +1,4 @@
-//! A lab's network: a namespace with a bridge, and one way out to the registries through this machine, masqueraded twice.
+//! A lab's network: a namespace with a bridge for each subnet, and one way out to the registries through this machine, masqueraded twice.
 //!
 //! This machine never learns a route to the hosts' addresses, so labs may share them and none leak.
 
@@ -10,15 +10,21 @@ use quorate::message::{msg, phrase};
 
 use super::error::{FileOperation, file};
 use super::lock::Lock;
-use super::spec::{Lab, LabName, all_labs, labs_folder};
+use super::spec::{Lab, LabName, Subnet, all_labs, labs_folder};
 use super::{Error, files, program};
 
-/// The bridge in the lab's namespace.
-pub(super) const BRIDGE: &str = "br0";
 /// The lab's end of the way out.
 const UPLINK: &str = "uplink";
 /// Private networks (of 65536 addresses) that the ways out are cut from.
 const POOLS: [[u8; 2]; 3] = [[10, 213], [172, 29], [198, 19]];
+
+/// Returns the name of a subnet's bridge in the lab's namespace.
+pub(super) const fn bridge(subnet: Subnet) -> &'static str {
+    match subnet {
+        Subnet::First => "br0",
+        Subnet::Second => "br1",
+    }
+}
 
 /// The machine's end of the way out.
 fn outer(name: &LabName) -> String {
@@ -38,11 +44,19 @@ pub(super) fn ensure(lab: &Lab) -> Result<(), Error> {
         ip(&["netns", "add", &space])?;
     }
     in_space(&["link", "set", "lo", "up"])?;
-    if !program::succeeds("ip", &["-n", &space, "link", "show", BRIDGE]) {
-        in_space(&["link", "add", BRIDGE, "type", "bridge", "stp_state", "0", "forward_delay", "0"])?;
+    // The namespace forwards packets between the bridges. Only packets that leave through the uplink are masqueraded.
+    for subnet in [Subnet::First].into_iter().chain(lab.uses_second_subnet().then_some(Subnet::Second)) {
+        let bridge = bridge(subnet);
+        if !program::succeeds("ip", &["-n", &space, "link", "show", bridge]) {
+            // A bridge without its own MAC address takes that of a port. It would change when a host boots or stops.
+            let [_, _, network, _] = subnet.gateway().octets();
+            let mac = format!("02:00:c0:a8:{network:02x}:01");
+            let options = ["type", "bridge", "stp_state", "0", "forward_delay", "0"];
+            in_space(&[&["link", "add", bridge, "address", &mac], &options[..]].concat())?;
+        }
+        in_space(&["addr", "replace", &format!("{}/24", subnet.gateway()), "dev", bridge])?;
+        in_space(&["link", "set", bridge, "up"])?;
     }
-    in_space(&["addr", "replace", &format!("{}/24", lab.gateway), "dev", BRIDGE])?;
-    in_space(&["link", "set", BRIDGE, "up"])?;
 
     let outer = outer(&lab.name);
     if !program::succeeds("ip", &["link", "show", &outer]) {

@@ -15,8 +15,10 @@ use super::{Error, files};
 
 /// Where labs keep their folders.
 const LABS: &str = "/var/lib/quorate-lab";
-/// The last bytes of the nodes' addresses: the article's three, then on past the VIP.
-const NODE_BYTES: [u8; 9] = [45, 46, 47, 49, 50, 51, 52, 53, 54];
+/// The last byte of the first node's address. The following nodes count up from it and skip the VIP.
+const FIRST_BYTE: u8 = 45;
+/// The maximum number of nodes. Their addresses must fit into a /24 network.
+const MAX_NODES: usize = 200;
 /// The last byte of the VIP, as in the article.
 const VIP_BYTE: u8 = 48;
 
@@ -117,6 +119,29 @@ impl Suite {
     }
 }
 
+/// One of the two /24 networks of a lab. The lab's network namespace routes between them.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Subnet {
+    /// 192.168.13.0/24, which contains the VIP.
+    First,
+    /// 192.168.14.0/24.
+    Second,
+}
+
+impl Subnet {
+    /// Returns the address of the subnet's bridge, which is the default gateway of its hosts.
+    pub(super) fn gateway(self) -> Ipv4Addr {
+        self.address(1)
+    }
+
+    fn address(self, byte: u8) -> Ipv4Addr {
+        match self {
+            Self::First => Ipv4Addr::new(192, 168, 13, byte),
+            Self::Second => Ipv4Addr::new(192, 168, 14, byte),
+        }
+    }
+}
+
 /// One host of a lab.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LabNode {
@@ -124,6 +149,23 @@ pub struct LabNode {
     pub name: String,
     /// Its address on the lab's bridge.
     pub address: Ipv4Addr,
+}
+
+impl LabNode {
+    /// Returns the last node of a lab with `count` nodes. The last byte of its address is the same in both subnets.
+    pub(super) fn numbered(count: usize, subnet: Subnet) -> Result<Self, Error> {
+        let mut bytes = (FIRST_BYTE..u8::MAX).filter(|byte| *byte != VIP_BYTE).take(MAX_NODES);
+        let byte = count.checked_sub(1).and_then(|index| bytes.nth(index)).ok_or_else(|| {
+            Error(msg!("a lab must have 1 to {limit} nodes, not {nodes}", limit = MAX_NODES, nodes = count))
+        })?;
+        Ok(Self { name: format!("db{count:02}"), address: subnet.address(byte) })
+    }
+
+    /// Returns the subnet that contains the node's address.
+    pub(super) fn subnet(&self) -> Subnet {
+        let [.., byte] = self.address.octets();
+        if self.address == Subnet::Second.address(byte) { Subnet::Second } else { Subnet::First }
+    }
 }
 
 /// A lab, as recorded in its folder.
@@ -140,7 +182,7 @@ pub struct Lab {
     pub nodes: Vec<LabNode>,
     /// The address that the cluster on it will share.
     pub vip: Ipv4Addr,
-    /// The bridge's own address: the hosts' gateway.
+    /// The gateway of the first subnet. The lab's package server listens on this address.
     pub gateway: Ipv4Addr,
     /// The Debian archive's root, from this machine's apt sources.
     pub archive: String,
@@ -157,23 +199,37 @@ pub struct Lab {
 }
 
 impl Lab {
-    /// The nodes of a lab of this size.
-    pub(super) fn default_nodes(count: usize) -> Result<Vec<LabNode>, Error> {
-        if count == 0 || count > NODE_BYTES.len() {
-            return Err(Error(msg!("a lab must have 1 to 9 nodes, not {nodes}", nodes = count)));
+    /// Returns the nodes of a new lab. The nodes named in `second_subnet` get an address in that subnet.
+    pub(super) fn new_nodes(count: usize, second_subnet: &[String]) -> Result<Vec<LabNode>, Error> {
+        let last = LabNode::numbered(count, Subnet::First)?;
+        let node = |number| match LabNode::numbered(number, Subnet::Second)? {
+            node if second_subnet.contains(&node.name) => Ok(node),
+            _ => LabNode::numbered(number, Subnet::First),
+        };
+        let nodes = (1..=count).map(node).collect::<Result<Vec<_>, Error>>()?;
+        match second_subnet.iter().find(|name| nodes.iter().all(|node| node.name != **name)) {
+            Some(name) => Err(Error(msg!(
+                "`--second-subnet {node}` does not name a host of the lab; the last host is {last}",
+                node = name,
+                last = last.name
+            ))),
+            None => Ok(nodes),
         }
-        let nodes = (1..).zip(NODE_BYTES).take(count);
-        Ok(nodes.map(|(number, byte)| LabNode { name: format!("db{number:02}"), address: address(byte) }).collect())
+    }
+
+    /// Returns whether a host is in the second subnet.
+    pub(super) fn uses_second_subnet(&self) -> bool {
+        self.nodes.iter().any(|node| node.subnet() == Subnet::Second)
     }
 
     /// The VIP of every lab.
     pub(super) fn default_vip() -> Ipv4Addr {
-        address(VIP_BYTE)
+        Subnet::First.address(VIP_BYTE)
     }
 
     /// The gateway of every lab.
     pub(super) fn default_gateway() -> Ipv4Addr {
-        address(1)
+        Subnet::First.gateway()
     }
 
     /// Reads the record of a lab; `None` if there is no such lab.
@@ -239,11 +295,6 @@ pub(super) fn all_labs() -> Vec<Lab> {
     names.filter_map(|name| Lab::find(&name).ok().flatten()).collect()
 }
 
-/// An address of the lab's network.
-fn address(byte: u8) -> Ipv4Addr {
-    Ipv4Addr::new(192, 168, 13, byte)
-}
-
 /// The file in a lab's folder that it is recorded in.
 pub(super) const RECORD: &str = "lab.json";
 
@@ -276,7 +327,7 @@ mod tests {
 
     #[test]
     fn five_nodes_step_over_the_vip() {
-        let nodes = Lab::default_nodes(5).unwrap();
+        let nodes = Lab::new_nodes(5, &[]).unwrap();
         let shown: Vec<_> = nodes.iter().map(|node| format!("{}={}", node.name, node.address)).collect();
         let expected = [
             "db01=192.168.13.45",
@@ -286,8 +337,16 @@ mod tests {
             "db05=192.168.13.50",
         ];
         assert_eq!(shown, expected);
-        assert!(Lab::default_nodes(0).is_err() && Lab::default_nodes(10).is_err());
-        assert!(Lab::default_nodes(9).unwrap().iter().all(|node| node.address != Lab::default_vip()));
+        assert!(Lab::new_nodes(0, &[]).is_err() && Lab::new_nodes(MAX_NODES + 1, &[]).is_err());
+        assert!(Lab::new_nodes(MAX_NODES, &[]).unwrap().iter().all(|node| node.address != Lab::default_vip()));
+    }
+
+    #[test]
+    fn a_node_in_the_second_subnet_keeps_its_last_byte() {
+        let nodes = Lab::new_nodes(12, &["db12".to_owned()]).unwrap();
+        assert_eq!((nodes[10].address, nodes[10].subnet()), (Ipv4Addr::new(192, 168, 13, 56), Subnet::First));
+        assert_eq!((nodes[11].address, nodes[11].subnet()), (Ipv4Addr::new(192, 168, 14, 57), Subnet::Second));
+        assert!(Lab::new_nodes(3, &["db04".to_owned()]).is_err());
     }
 
     #[test]

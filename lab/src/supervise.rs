@@ -110,7 +110,7 @@ fn boot(lab: &Lab, node: &LabNode, traces: &Traces) -> Result<Option<i32>, Error
 /// Hangs the host's interface on the bridge as soon as the container has made it.
 fn connect(lab: &Lab, node: &LabNode, child: &mut Child) -> Result<(), Error> {
     let space = lab.name.namespace();
-    let link = ["-n", space.as_str(), "link", "set", &node.name, "master", network::BRIDGE, "up"];
+    let link = ["-n", space.as_str(), "link", "set", &node.name, "master", network::bridge(node.subnet()), "up"];
     while !program::succeeds("ip", &link) {
         if child.try_wait().map_err(file(FileOperation::Wait, "the container"))?.is_some() {
             return Ok(());

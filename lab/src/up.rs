@@ -13,7 +13,7 @@ use super::like::Like;
 use super::lock::Lock;
 use super::process::Process;
 use super::ps::{self, HostState};
-use super::spec::{Lab, LabName, LabNode, Suite, labs_folder};
+use super::spec::{Lab, LabName, LabNode, Subnet, Suite, labs_folder};
 
 use super::supervise::{self, Traces};
 use super::{Error, cgroup, files, guest, image, inventory, machine, network, program, repository, server, ssh, wait};
@@ -33,6 +33,8 @@ pub struct UpRequest {
     pub like: Option<Like>,
     /// How many nodes.
     pub nodes: Option<usize>,
+    /// The names of the hosts in the second subnet.
+    pub second_subnet: Vec<String>,
     /// The Debian archive, in place of the one in this machine's apt sources.
     pub archive: Option<String>,
     /// The hosts to boot, by name; all if none is named.
@@ -68,6 +70,34 @@ pub fn up(request: &UpRequest, event: &(dyn Fn(Message) + Sync)) -> Result<Lab, 
     Ok(lab)
 }
 
+/// Adds one host to a lab and boots it. The other hosts and the inventory are not changed.
+pub fn add(name: &LabName, subnet: Subnet, volatile: bool, event: &(dyn Fn(Message) + Sync)) -> Result<LabNode, Error> {
+    machine::need_root()?;
+    // The lock's directory exists only if a lab does. The record is read again under the lock.
+    Lab::load(name)?;
+    let _lock = Lock::take(&name.lock_file())?;
+    let mut lab = Lab::load(name)?;
+    refuse_copied(name)?;
+    let node = LabNode::numbered(lab.nodes.len() + 1, subnet)?;
+    files::make_folder(&lab.node_folder(&node), 0o700)?;
+    lab.nodes.push(node.clone());
+    // If the command is interrupted after this point, `up` boots the host.
+    lab.save()?;
+    ssh::ensure(&lab)?;
+    network::ensure(&lab)?;
+    server::ensure(&lab)?;
+    machine::make_room();
+    make_shared_folder(&lab)?;
+    bring_up(&lab, &node, volatile, event)?;
+    event(msg!(
+        "added {node} with the address {address}; to use the host, add it to `nodes` in {inventory}",
+        node = node.name,
+        address = node.address.to_string(),
+        inventory = inventory::path(name).display().to_string()
+    ));
+    Ok(node)
+}
+
 /// The lab as it is recorded, or a new one; with its image and repository.
 fn record(request: &UpRequest, known: Option<Lab>, event: &(dyn Fn(Message) + Sync)) -> Result<Lab, Error> {
     let known = known.map(|lab| same_shape(request, lab)).transpose()?;
@@ -79,13 +109,16 @@ fn record(request: &UpRequest, known: Option<Lab>, event: &(dyn Fn(Message) + Sy
     }
     let like = request.like.or(known.as_ref().and_then(|lab| lab.like));
     let suite = request.suite.or(known.as_ref().map(|lab| lab.suite)).unwrap_or(Suite::Trixie);
-    let nodes = request.nodes.or(known.as_ref().map(|lab| lab.nodes.len())).unwrap_or(3);
+    let nodes = match known {
+        Some(lab) => lab.nodes,
+        None => Lab::new_nodes(request.nodes.unwrap_or(3), &request.second_subnet)?,
+    };
     let archive = Archive::find(request.archive.as_deref())?;
     let mut lab = Lab {
         name: request.name.clone(),
         suite: like.map_or(suite, Like::suite),
         like,
-        nodes: Lab::default_nodes(nodes)?,
+        nodes,
         vip: Lab::default_vip(),
         gateway: Lab::default_gateway(),
         uplink: network::choose_uplink(&request.name)?,
@@ -125,6 +158,15 @@ fn same_shape(request: &UpRequest, lab: Lab) -> Result<Lab, Error> {
         let nodes = |count: usize| plural!(count, "{count} node", "{count} nodes");
         return Err(other(nodes(lab.nodes.len()), nodes(count)));
     }
+    for name in &request.second_subnet {
+        if lab.node(name)?.subnet() != Subnet::Second {
+            return Err(Error(msg!(
+                "{node} already exists in the first subnet; add a host to the second subnet with `quorate lab add --name {lab} --second-subnet`",
+                node = name,
+                lab = lab.name
+            )));
+        }
+    }
     Ok(lab)
 }
 
@@ -151,8 +193,7 @@ fn write_inventory(lab: &Lab) -> Result<(), Error> {
 fn boot_all(lab: &Lab, request: &UpRequest, event: &(dyn Fn(Message) + Sync)) -> Result<bool, Error> {
     let asked = request.only.iter().map(|name| lab.node(name)).collect::<Result<Vec<_>, _>>()?;
     let asked = if asked.is_empty() { lab.nodes.iter().collect() } else { asked };
-    // Anybody may write there, as in `/tmp`.
-    files::make_folder(&lab.shared_folder(), 0o1777)?;
+    make_shared_folder(lab)?;
     let outcomes: Vec<Result<bool, Error>> = std::thread::scope(|scope| {
         let threads: Vec<_> =
             asked.into_iter().map(|node| scope.spawn(|| bring_up(lab, node, request.volatile, event))).collect();
@@ -162,6 +203,11 @@ fn boot_all(lab: &Lab, request: &UpRequest, event: &(dyn Fn(Message) + Sync)) ->
             .collect()
     });
     outcomes.into_iter().try_fold(false, |changed, outcome| Ok(changed | outcome?))
+}
+
+/// Creates the directory that all hosts mount. Every user can write to it, as to `/tmp`.
+fn make_shared_folder(lab: &Lab) -> Result<(), Error> {
+    files::make_folder(&lab.shared_folder(), 0o1777)
 }
 
 /// Boots one host if it doesn't run, and waits until it answers; whether it was booted.

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
     from typing import Any
 
-    from .messages import EtcdOperation, EtcdRequest, PatroniLogins, Response
+    from .messages import EnableAuth, EtcdAccess, EtcdOperation, EtcdRequest, Response
 
 AUTH_RETRY_SECONDS = 15
 VERSION_CHANGE_SECONDS = 240
@@ -38,11 +38,21 @@ def auth(etcd: Etcd, path: str, **body: object) -> Any:
     return json.loads(reply["text"])
 
 
-def enable_auth(etcd: Etcd, logins: PatroniLogins) -> None:
-    """Recreates all users and roles, because any client with a certificate could create one while authentication was disabled."""
-    login, prefix = logins["etcd"], logins["key_prefix"]
-    if login is None:
+def patroni_access(operation: EnableAuth) -> EtcdAccess:
+    """Returns Patroni's login and key prefix, from the request or else from Patroni's configuration file."""
+    if access := operation["access"]:
+        return access
+    from . import patroni_control
+
+    logins = patroni_control.logins(operation["python"])
+    if logins["etcd"] is None:
         raise OSError("Patroni's configuration has no login for etcd")
+    return {"login": logins["etcd"], "key_prefix": logins["key_prefix"]}
+
+
+def enable_auth(etcd: Etcd, access: EtcdAccess) -> None:
+    """Recreates all users and roles, because any client with a certificate could create one while authentication was disabled."""
+    login, prefix = access["login"], access["key_prefix"]
     for user in auth(etcd, "user/list").get("users", []):
         auth(etcd, "user/delete", name=user)
     for role in auth(etcd, "role/list").get("roles", []):
@@ -58,14 +68,14 @@ def enable_auth(etcd: Etcd, logins: PatroniLogins) -> None:
     auth(etcd, "enable")
 
 
-def switch_auth(etcd: Etcd, logins: PatroniLogins | None) -> None:
-    """Disables authentication, and enables it again if there are logins. An interruption is safe: only the last request enforces them."""
+def switch_auth(etcd: Etcd, access: EtcdAccess | None) -> None:
+    """Disables authentication, and enables it again if `access` is given. An interruption is safe: only the last request enforces it."""
     deadline = time.monotonic() + AUTH_RETRY_SECONDS
     while True:
         try:
             auth(etcd, "disable")
-            if logins is not None:
-                enable_auth(etcd, logins)
+            if access is not None:
+                enable_auth(etcd, access)
             return
         except OSError as error:
             # Requests fail during a leader election.
@@ -179,9 +189,7 @@ def gateway_request(operation: EtcdOperation) -> tuple[str, dict[str, object]]:
 def perform(request: EtcdRequest) -> Response:
     etcd, operation = Etcd(request["url"], request["socket"], request["seconds"]), request["operation"]
     if operation["kind"] == "enable_auth":
-        from . import patroni_control
-
-        switch_auth(etcd, patroni_control.logins(operation["python"]))
+        switch_auth(etcd, patroni_access(operation))
     elif operation["kind"] == "disable_auth":
         switch_auth(etcd, None)
     elif operation["kind"] == "force_snapshot":

@@ -91,7 +91,7 @@ class BackupQuery(TypedDict):
 
 
 class NetworkTests(TypedDict):
-    primary_port: int
+    vip_port: Optional[int]
     etcd_peers: list[str]
     firewall_rules: Optional[str]
 
@@ -104,7 +104,7 @@ class PresentedCertificate(TypedDict):
 
 
 class WriteTest(TypedDict):
-    host: str
+    hosts: list[str]
     primary_port: int
     replica_port: int
     user: str
@@ -115,12 +115,13 @@ class WriteTest(TypedDict):
 
 class ProbeRequest(TypedDict):
     seconds: int
-    etcd: EtcdQuery
-    patroni_url: str
-    haproxy: HaproxyQuery
-    vip: str
+    etcd: Optional[EtcdQuery]
+    patroni_url: Optional[str]
+    haproxy: Optional[HaproxyQuery]
+    vip: Optional[str]
     data_directories: list[str]
     units: list[str]
+    tcp_retries: bool
     database: Optional[DatabaseQuery]
     backups: Optional[BackupQuery]
     network: Optional[NetworkTests]
@@ -270,9 +271,15 @@ class DeleteKey(TypedDict):
     key: str
 
 
+class EtcdAccess(TypedDict):
+    login: Login
+    key_prefix: str
+
+
 class EnableAuth(TypedDict):
     kind: Literal["enable_auth"]
     python: str
+    access: Optional[EtcdAccess]
 
 
 class Downgrade(TypedDict):

@@ -122,21 +122,26 @@ def perform(request: PostgresqlRequest, seconds: int) -> Response:
     return {"rows": server.execute(operation["script"])}
 
 
+def fallback_seconds(test: WriteTest, seconds: int) -> int:
+    """Returns the time that one connection may spend on unreachable entry hosts. More than two would exceed the request's time limit."""
+    return min(len(test["hosts"]) - 1, 2) * max(2, seconds)
+
+
 def run_as_client(test: WriteTest, port: int, script: str, seconds: int) -> list[str]:
-    """Runs a script through the VIP, and returns the lines of its output. The password is passed in a file that has no name."""
+    """Runs a script through the entry address, and returns the lines of its output. The password is passed in a file that has no name."""
     certificate = test["certificate"] or ""
     target = (
-        f"host={test['host']} port={port} dbname=postgres user={test['user']} connect_timeout={max(2, seconds)} "
+        f"host={','.join(test['hosts'])} port={port} dbname=postgres user={test['user']} connect_timeout={max(2, seconds)} "
         f"application_name='quorate verify' sslcert='{certificate}' sslkey='{certificate}'"
     )
     with open(os.memfd_create("pgpass"), "w", encoding="utf-8") as passfile:
         os.fchmod(passfile.fileno(), 0o600)
         password = test["password"].replace("\\", "\\\\").replace(":", "\\:")
         print(f"*:*:*:*:{password}", file=passfile, flush=True)
-        # Any machine could hold the VIP, so the password is never sent as plain text.
+        # Any machine could answer at that address, so the password is never sent as plain text.
         environment = {"PGPASSFILE": f"/proc/self/fd/{passfile.fileno()}", "PGREQUIREAUTH": "scram-sha-256"}
         command = [psql_path(), "-XAtq", "--set=ON_ERROR_STOP=1", "-d", target]
-        return process.run(command, 3 * seconds, script, environment, (passfile.fileno(),)).splitlines()
+        return process.run(command, 3 * seconds + fallback_seconds(test, seconds), script, environment, (passfile.fileno(),)).splitlines()
 
 
 def parse_server(row: str) -> Server:

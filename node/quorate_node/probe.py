@@ -18,11 +18,16 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from .messages import CertificateFault, DatabaseQuery, HttpReply, ProbeRequest, ProbeResult, Rejoin
+    from .messages import CertificateFault, DatabaseQuery, EtcdQuery, HttpReply, ProbeRequest, ProbeResult, Rejoin
 
     Queries = dict[str, Callable[[], object]]
 
 PATRONI_HELPERS = ["quorate-slots.service", "quorate-api-guard.service"]
+
+# Exists once a run of `apply` has completed on this host.
+CURRENT_GENERATION = "/var/lib/quorate/generations/current"
+
+PATRONI_CONFIGURATION = "/etc/patroni/patroni.yml"
 
 
 def disks(directories: list[str]) -> list[list[int]]:
@@ -73,6 +78,11 @@ class Probe:
         database = request["database"]
         is_slow = request["write_test"] or request["network"] or (database and database["contents"])
         self.patience = 3 * self.seconds if is_slow else self.seconds + 1
+        if test := request["write_test"]:
+            from .postgresql import fallback_seconds
+
+            # The write and the read each open a connection.
+            self.patience += 2 * fallback_seconds(test, self.seconds)
 
     def patroni_status(self, client: patroni.Patroni) -> HttpReply:
         """Returns Patroni's status. For a replica that does not stream, it also records what the node does to rejoin."""
@@ -112,26 +122,36 @@ class Probe:
         faults = {name: tls.check(service, self.seconds) for name, service in self.request["certificates"].items()}
         return {name: fault for name, fault in faults.items() if fault}
 
-    def basic_queries(self) -> Queries:
-        request, seconds = self.request, self.seconds
-        member = etcd.Etcd(request["etcd"]["url"], request["etcd"]["socket"], seconds)
-        api = patroni.Patroni(request["patroni_url"], seconds)
+    def etcd_queries(self, query: EtcdQuery) -> Queries:
+        member = etcd.Etcd(query["url"], query["socket"], self.seconds)
         queries: Queries = {
-            "patroni": lambda: self.patroni_status(api),
-            "patroni_cluster": lambda: api.get("/cluster"),
-            "patroni_config": lambda: api.get("/config"),
             "etcd_health": lambda: member.request("/health"),
             "etcd_status": lambda: member.request("/v3/maintenance/status", {}),
             "etcd_members": lambda: member.request("/v3/cluster/member/list", {}),
             "etcd_alarms": lambda: member.request("/v3/maintenance/alarm", {"action": "GET"}),
-            "etcd_data": lambda: etcd.has_data(request["etcd"]["data_directory"]),
-            "haproxy": Haproxy(request["haproxy"]["admin_socket"], seconds).stat,
-            "haproxy_processes": Haproxy(request["haproxy"]["master_socket"], seconds).processes,
-            "vip": lambda: network.is_local(request["vip"]),
-            "disks": lambda: disks(request["data_directories"]),
+            "etcd_data": lambda: etcd.has_data(query["data_directory"]),
         }
-        if login := request["etcd"]["login"]:
+        if login := query["login"]:
             queries["etcd_login"] = lambda: member.test_login(login["name"], login["password"])
+        return queries
+
+    def basic_queries(self) -> Queries:
+        """Returns the queries for the services that this host runs."""
+        request, seconds = self.request, self.seconds
+        queries: Queries = {}
+        if url := request["patroni_url"]:
+            api = patroni.Patroni(url, seconds)
+            queries["patroni"] = lambda: self.patroni_status(api)
+            queries["patroni_cluster"] = lambda: api.get("/cluster")
+            queries["patroni_config"] = lambda: api.get("/config")
+        if member := request["etcd"]:
+            queries.update(self.etcd_queries(member))
+        if sockets := request["haproxy"]:
+            queries["haproxy"] = Haproxy(sockets["admin_socket"], seconds).stat
+            queries["haproxy_processes"] = Haproxy(sockets["master_socket"], seconds).processes
+        if vip := request["vip"]:
+            queries["vip"] = lambda: network.is_local(vip)
+        queries["disks"] = lambda: disks(request["data_directories"])
         return queries
 
     def optional_queries(self) -> Queries:
@@ -143,15 +163,18 @@ class Probe:
             queries["sql"] = lambda: test_write(test, seconds)
         if database := request["database"]:
             queries["postgresql"] = lambda: self.database(database)
-            queries["tcp_retries"] = tcp_retries
             queries["stopped_helpers"] = lambda: systemd.stopped(PATRONI_HELPERS)
+        if request["tcp_retries"]:
+            queries["tcp_retries"] = tcp_retries
         if backups := request["backups"]:
             queries["backups"] = lambda: self.sql(backups["port"], backups["sql"])
             queries["holder"] = lock_holder
         if tests := request["network"]:
-            queries["vip_claimants"] = lambda: network.claimants(vip)
-            queries["vip_reached"] = lambda: network.reaches_vip(vip, tests["primary_port"], seconds)
-            queries["etcd_away"] = lambda: etcd.unreachable_peers(tests["etcd_peers"], seconds)
+            if vip and (port := tests["vip_port"]):
+                queries["vip_claimants"] = lambda: network.claimants(vip)
+                queries["vip_reached"] = lambda: network.reaches_vip(vip, port, seconds)
+            if request["etcd"]:
+                queries["etcd_away"] = lambda: etcd.unreachable_peers(tests["etcd_peers"], seconds)
             if rules_file := tests["firewall_rules"]:
                 queries["firewall"] = lambda: firewall_state(rules_file, seconds)
         if request["certificates"]:
@@ -175,6 +198,13 @@ class Probe:
             thread.join(max(0, deadline - time.monotonic()))
         timed_out: ProbeResult = {name: {"error": f"no response within {self.patience} s"} for name in queries}
         return {**timed_out, **self.results}
+
+
+def awaits_installation(request: ProbeRequest) -> bool:
+    """Returns whether a database node is new or has lost Patroni. A node that gains the role still reports its other services."""
+    if request["patroni_url"] is None or patroni.is_installed():
+        return False
+    return os.path.exists(PATRONI_CONFIGURATION) or not os.path.exists(CURRENT_GENERATION)
 
 
 def collect(request: ProbeRequest) -> ProbeResult:

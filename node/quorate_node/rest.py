@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import functools
 import http.client
+import os
 import socket
 import ssl
 
@@ -13,8 +14,8 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from .messages import HttpReply
 
-# The CA certificates of the cluster.
-AUTHORITY = "/etc/patroni/tls/ca.pem"
+# The copies of the cluster's CA certificates. A host has those of its own services.
+AUTHORITIES = ("/etc/patroni/tls/ca.pem", "/etc/haproxy/ca.pem", "/etc/etcd/tls/ca.pem")
 
 # The accounts that may listen on a service's port. Only Patroni's account is sent a password.
 SERVICE_ACCOUNTS = ("root", "etcd", "postgres", "haproxy")
@@ -30,6 +31,11 @@ class WrongProtocolError(OSError):
 
     def __init__(self) -> None:
         super().__init__("no HTTP response")
+
+
+def authority() -> str:
+    """Returns the first copy of the CA certificates that this host has."""
+    return next(filter(os.path.exists, AUTHORITIES), AUTHORITIES[0])
 
 
 def tls_context() -> ssl.SSLContext:
@@ -51,7 +57,7 @@ def remote_context() -> ssl.SSLContext:
     """For a service on another host. It is not cached, because a run can replace the CA certificates."""
     context = tls_context()
     try:
-        context.load_verify_locations(AUTHORITY)
+        context.load_verify_locations(authority())
     except FileNotFoundError:
         raise WrongProtocolError from None
     return context

@@ -32,9 +32,9 @@ IDLE_SECONDS = 600
 def dispatch(request: Request, seconds: int) -> Response:
     """Performs a request. Modules are imported on first use, because most commands need few of them."""
     if "probe" in request:
-        from . import patroni, probe
+        from . import probe
 
-        return {"probe": probe.collect(request["probe"])} if patroni.is_installed() else "no_patroni"
+        return "no_patroni" if probe.awaits_installation(request["probe"]) else {"probe": probe.collect(request["probe"])}
     if "read_certificates" in request:
         from . import certificates
 

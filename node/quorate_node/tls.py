@@ -57,7 +57,7 @@ def check(service: PresentedCertificate, seconds: float) -> CertificateFault | N
         if service["file"] is not None:
             return check_own_file(service, service["file"], seconds)
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-        context.load_verify_locations(rest.AUTHORITY)
+        context.load_verify_locations(rest.authority())
         handshake(service, context, seconds)
     except ssl.SSLCertVerificationError as error:
         return {"rejected": {"code": error.verify_code, "reason": error.verify_message}}

@@ -93,7 +93,7 @@ class TestCase(unittest.TestCase):
         self.directory = directory.name
         self.patch(rest, "SERVICE_ACCOUNTS", (USER,))
         self.patch(rest, "PATRONI_ACCOUNTS", (USER,))
-        self.patch(rest, "AUTHORITY", self.path("ca.pem"))
+        self.patch(rest, "AUTHORITIES", (self.path("absent.pem"), self.path("ca.pem")))
 
     def patch(self, target, name, value):
         patcher = mock.patch.object(target, name, value)

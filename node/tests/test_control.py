@@ -87,4 +87,4 @@ class ControlTest(TestCase):
 
     def test_a_host_without_patroni_is_not_probed(self):
         self.patch(patroni, "is_installed", lambda: False)
-        self.assertEqual(self.call({"probe": {}})[0], "no_patroni")
+        self.assertEqual(self.call({"probe": {"patroni_url": "http://127.0.0.1:8008"}})[0], "no_patroni")

@@ -8,7 +8,7 @@ import os
 import re
 from unittest import mock
 
-from quorate_node import etcd, messages, patroni, postgresql, probe
+from quorate_node import etcd, etcd_control, messages, patroni, postgresql, probe, serve
 from quorate_node.haproxy import Haproxy
 
 from .support import PATIENCE, TestCase, http_response
@@ -59,6 +59,15 @@ class EtcdTest(TestCase):
             self.member.test_login("patroni", "secret")
         self.assertEqual(self.tcp.requests, [])
 
+    def test_a_voter_without_patroni_takes_the_login_from_the_request(self):
+        unix = self.server(http_response("{}"), self.path("etcd.sock"))
+        access = {"login": {"name": "patroni", "password": "secret"}, "key_prefix": "/service/ha"}
+        operation = {"kind": "enable_auth", "python": self.path("missing"), "access": access}
+        request = {"url": self.member.url, "socket": self.member.socket, "seconds": PATIENCE, "operation": operation}
+        validate(request, messages.EtcdRequest)
+        self.assertEqual(etcd_control.perform(request), "done")
+        self.assertIn(b'{"name": "patroni", "password": "secret"}', b"".join(unix.received(11)))
+
     def test_a_peer_that_refuses_the_connection_is_unreachable(self):
         closed = self.closed_port()
         self.assertEqual(etcd.unreachable_peers([self.tcp.address, closed], PATIENCE), [closed])
@@ -99,6 +108,7 @@ class ProbeTest(TestCase):
             "vip": "127.0.0.1",
             "data_directories": [self.directory, self.path("missing")],
             "units": [],
+            "tcp_retries": False,
             **dict.fromkeys(["database", "backups", "network", "write_test"]),
             "certificates": {},
         }
@@ -117,6 +127,27 @@ class ProbeTest(TestCase):
         self.assertEqual((results["vip"]["ok"], results["etcd_data"]["ok"], len(results["disks"]["ok"])), (True, False, 1))
         # quorate's tests parse this example, so it must have what the program really sends.
         self.assertEqual(results.keys(), json.loads((EXAMPLES / "probe_basic.json").read_text())["response"]["probe"].keys())
+
+    def test_a_witness_answers_without_patroni(self):
+        self.patch(patroni, "is_installed", lambda: False)
+        witness = {**self.request, **dict.fromkeys(["patroni_url", "haproxy", "vip"])}
+        results = serve.dispatch({"probe": witness}, PATIENCE)["probe"]
+        self.assertEqual(results.keys(), json.loads((EXAMPLES / "probe_witness.json").read_text())["response"]["probe"].keys())
+
+    def test_a_proxy_without_a_vip_tests_no_peers(self):
+        tests = {"vip_port": None, "etcd_peers": [], "firewall_rules": None}
+        proxy = {**self.request, **dict.fromkeys(["patroni_url", "etcd", "vip"]), "network": tests}
+        self.assertEqual(probe.collect(proxy).keys(), {"haproxy", "haproxy_processes", "disks"})
+
+    def test_a_node_that_gains_the_database_role_reports_its_other_services(self):
+        self.patch(patroni, "is_installed", lambda: False)
+        self.patch(probe, "CURRENT_GENERATION", self.path("current"))
+        self.patch(probe, "PATRONI_CONFIGURATION", self.path("patroni.yml"))
+        self.assertEqual(serve.dispatch({"probe": self.request}, PATIENCE), "no_patroni")
+        self.write("current", "")
+        self.assertIn("ok", serve.dispatch({"probe": self.request}, PATIENCE)["probe"]["etcd_health"])
+        self.write("patroni.yml", "")
+        self.assertEqual(serve.dispatch({"probe": self.request}, PATIENCE), "no_patroni")
 
     def test_a_service_that_is_down_is_an_error(self):
         self.request["patroni_url"] = f"http://{self.closed_port()}"
@@ -163,10 +194,12 @@ class ProbeTest(TestCase):
     def test_the_write_test_passes_its_password_in_a_file_and_reports_a_failed_read(self):
         self.psql(f"""cd {self.directory}; cat "$PGPASSFILE" >passfile; {{ echo "$@"; env; }} >visible
             case $input in *INSERT*) printf 'f|127.0.0.1|17.2\\ntime\\n' ;; *) echo 'no replica' >&2; exit 2 ;; esac""")
-        test = {"host": "127.0.0.1", "primary_port": 1, "replica_port": 2, "user": "probe", "certificate": None, "token": "ab"}
+        test = {"hosts": ["127.0.0.1", "127.0.0.2"], "primary_port": 1, "replica_port": 2, "user": "probe", "certificate": None, "token": "ab"}
         result = postgresql.test_write({**test, "password": "se:cr\\et-word"}, PATIENCE)
         validate(result, messages.WriteTestResult)
         self.assertEqual((result["primary"]["in_recovery"], result["read_error"], result.get("seen")), (False, "no replica", None))
         with open(self.path("passfile")) as passfile, open(self.path("visible"), errors="replace") as visible:
             self.assertEqual(passfile.read(), "*:*:*:*:se\\:cr\\\\et-word\n")
-            self.assertFalse("et-word" in visible.read())
+            arguments = visible.read()
+        self.assertFalse("et-word" in arguments)
+        self.assertTrue("host=127.0.0.1,127.0.0.2 port=2 " in arguments)

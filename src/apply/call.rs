@@ -5,8 +5,8 @@ use std::time::Duration;
 use super::error::ApplyError;
 use super::failure::{FailureKind, StepFailure};
 use super::run::Run;
-use super::step::{last_lines, on_all};
-use crate::cluster::{Endpoint, NodeName};
+use super::step::{last_lines, on_hosts};
+use crate::cluster::{ComponentName, Endpoint, NodeName, NodeRole};
 use crate::host::{Call, Host};
 use crate::message::{Message, msg};
 use crate::observe::{Events, Observation};
@@ -93,7 +93,7 @@ pub(super) fn patroni_request(
 /// Makes every HAProxy route to `leader` as soon as its Patroni reports the role, and no longer to `former` as soon as
 /// that server stops.
 pub(super) async fn follow(run: &Run<'_>, leader: &NodeName, former: Option<&NodeName>) -> Result<(), ApplyError> {
-    let names = run.context.cluster.nodes.iter().map(|node| &node.name);
+    let names = run.context.cluster.database_nodes().map(|node| &node.name);
     let former = match former {
         Some(name) => {
             Some(FormerLeader { name: name.to_string(), health_url: run.url(Endpoint::Patroni, name)? + "/health" })
@@ -123,8 +123,14 @@ fn primary_url(run: &Run<'_>, node: &NodeName) -> Result<String, ApplyError> {
     Ok(run.url(Endpoint::Patroni, node)? + "/primary")
 }
 
-/// Performs an HAProxy operation on all nodes at once.
+/// Performs an HAProxy operation on all proxies at once, except those that the plan starts later.
 async fn control_haproxy(run: &Run<'_>, title: Message, operation: HaproxyOperation) -> Result<(), ApplyError> {
     let call = Call::new(title, Request::Haproxy(operation)).timeout(SWITCHOVER_LIMIT + MARGIN);
-    on_all(run.fleet, |host| perform(run.events, host, call.clone())).await
+    let begun = run.events.actions();
+    let starts_later = |host: &Host| {
+        let mut actions = run.observation.plan.actions.iter().filter(|action| action.node() == Some(&host.name));
+        actions.any(|action| action.starts(ComponentName::Haproxy) && !begun.iter().any(|(id, _)| *id == action.id))
+    };
+    let proxies = run.hosts_with(NodeRole::Proxy).filter(|host| !starts_later(host));
+    on_hosts(proxies, |host| perform(run.events, host, call.clone())).await
 }

@@ -39,7 +39,8 @@ pub async fn operate(
         }
         // A restart of all nodes excludes the skipped hosts.
         Operation::Restart(named) if named.is_empty() && !fleet.left_out().is_empty() => {
-            Operation::Restart(fleet.hosts().map(|host| host.name.clone()).collect())
+            let connected = context.cluster.database_nodes().filter(|node| fleet.host(&node.name).is_some());
+            Operation::Restart(connected.map(|node| node.name.clone()).collect())
         }
         other => other.clone(),
     };
@@ -79,6 +80,7 @@ async fn observe_settled(
     let waits = !matches!(
         operation,
         Operation::Remove(_)
+            | Operation::RemoveRole(..)
             | Operation::Recover(_)
             | Operation::Failover(_)
             | Operation::Resume

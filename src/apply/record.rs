@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 
 use futures_util::future::join_all;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::error::ApplyError;
 use super::lock;
 use super::run::{self, Run};
-use super::step::{on_all, step};
-use crate::cluster::sha256;
+use super::step::{on_all, on_hosts, step};
+use crate::cluster::{NodeName, NodeRole, sha256};
 use crate::component;
 use crate::host::journal::{self, ActionState, Record};
 use crate::host::{Command, Fleet, Host, generations, random_hex};
@@ -129,7 +129,8 @@ async fn append(fleet: &Fleet, events: &Events, records: &[Record], is_request: 
     written.into_iter().try_for_each(|one| one.map(drop))
 }
 
-/// Saves the verified configuration as a generation on every host.
+/// Saves the verified configuration as a generation on every host. Only database nodes store the dynamic configuration and the
+/// marks of the SQL roles, which are derived from their passwords.
 pub(super) async fn write_generation(run: &Run<'_>, run_id: &str) -> Result<u32, ApplyError> {
     let number = next_generation(run.context, run.observation);
     let salt = random_hex::<16>().map_err(ObserveError::from)?;
@@ -137,25 +138,34 @@ pub(super) async fn write_generation(run: &Run<'_>, run_id: &str) -> Result<u32,
     let roles: BTreeMap<&String, String> =
         desired.roles.iter().map(|(name, content)| (name, role_mark(&salt, content.expose()))).collect();
     let operator = run.context.operator;
-    let record = json!({
-        "generation": number,
-        "step": run.observation.detour.filter(is_intermediate).map(|_| sha256(operator.inventory.as_bytes())),
-        "run": run_id,
-        "at": run::now(),
-        "who": format!("{}@{}", operator.user, operator.machine),
-        "command": operator.command,
-        "quorate": env!("CARGO_PKG_VERSION"),
-        "build": env!("QUORATE_VERSION"),
-        "versions": component::versions(desired, run.observation.hosts.values().map(|host| host.postgresql).max()),
-        "salt": salt,
-        "roles": roles,
-    })
-    .to_string();
+    let is_database_node = |name: &NodeName| run.context.cluster.has_role(name, NodeRole::Database);
+    let servers = run.observation.hosts.iter().filter(|(name, _)| is_database_node(name));
+    let versions = component::versions(desired, servers.map(|(_, host)| host.postgresql).max());
+    let at = run::now();
+    let record = |roles: &BTreeMap<&String, String>| {
+        json!({
+            "generation": number,
+            "step": run.observation.detour.filter(is_intermediate).map(|_| sha256(operator.inventory.as_bytes())),
+            "run": run_id,
+            "at": at,
+            "who": format!("{}@{}", operator.user, operator.machine),
+            "command": operator.command,
+            "quorate": env!("CARGO_PKG_VERSION"),
+            "build": env!("QUORATE_VERSION"),
+            "versions": versions,
+            "salt": salt,
+            "roles": roles,
+        })
+    };
     on_all(run.fleet, |host| {
         let files = desired.nodes.get(&host.name).map(|node| node.files.as_slice()).unwrap_or_default();
         let paths: Vec<String> = files.iter().map(|file| file.path.clone()).collect();
-        let settings = desired.dcs.to_string();
-        let keep = generations::write(number, &record, &operator.inventory, &settings, paths);
+        let (record, settings) = if is_database_node(&host.name) {
+            (record(&roles), &desired.dcs)
+        } else {
+            (record(&BTreeMap::new()), &Value::Null)
+        };
+        let keep = generations::write(number, &record.to_string(), &operator.inventory, &settings.to_string(), paths);
         let remember = remember(run.observation, host);
         async move {
             let (kept, remembered) = tokio::join!(step(run.events, host, keep), step(run.events, host, remember));
@@ -194,8 +204,9 @@ pub async fn forget_old(operator: &Operator, fleet: &mut Fleet, events: &Events)
     .await
 }
 
-/// Records on every host which settings and roles are about to change, for the next run if this one is interrupted.
-pub(super) async fn write_intent(fleet: &Fleet, events: &Events, begun: &Begun) -> Result<(), ApplyError> {
+/// Records on every database node which settings and roles are about to change, for the next run if this one is interrupted.
+pub(super) async fn write_intent(run: &Run<'_>, begun: &Begun) -> Result<(), ApplyError> {
     let begun = serde_json::to_string(begun).map_err(|error| ApplyError::Bug(Message::verbatim(error)))?;
-    on_all(fleet, |host| async { step(events, host, generations::begin(&begun)).await.map(drop) }).await
+    let hosts = run.hosts_with(NodeRole::Database);
+    on_hosts(hosts, |host| async { step(run.events, host, generations::begin(&begun)).await.map(drop) }).await
 }

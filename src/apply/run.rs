@@ -1,7 +1,7 @@
 //! The inputs that the steps of a run share.
 
 use super::error::ApplyError;
-use crate::cluster::{Endpoint, NodeName};
+use crate::cluster::{ComponentName, Endpoint, NodeName, NodeRole};
 use crate::health::{Finding, Level, Verdict};
 use crate::host::{Fleet, Host};
 use crate::message::msg;
@@ -50,6 +50,18 @@ impl<'a> Run<'a> {
     /// Returns the connection to a node.
     pub(crate) fn host(&self, node: &NodeName) -> Result<&'a Host, ApplyError> {
         self.fleet.host(node).ok_or_else(|| ApplyError::not_connected(node))
+    }
+
+    /// Returns the connected hosts that have a role.
+    pub(crate) fn hosts_with(&self, role: NodeRole) -> impl Iterator<Item = &'a Host> + Clone + use<'a> {
+        let cluster = self.context.cluster;
+        self.fleet.hosts().filter(move |host| cluster.has_role(&host.name, role))
+    }
+
+    /// Returns the connected hosts on which a component belongs.
+    pub(crate) fn hosts_running(&self, component: ComponentName) -> impl Iterator<Item = &'a Host> + use<'a> {
+        let cluster = self.context.cluster;
+        self.fleet.hosts().filter(move |host| cluster.node(&host.name).is_some_and(|node| node.runs(component)))
     }
 
     /// Returns the URL of a service on a node.

@@ -56,7 +56,18 @@ pub(super) async fn on_all<'a, F>(fleet: &'a Fleet, work: impl Fn(&'a Host) -> F
 where
     F: Future<Output = Result<(), ApplyError>> + 'a,
 {
-    join_all(fleet.hosts().map(work)).await.into_iter().collect()
+    on_hosts(fleet.hosts(), work).await
+}
+
+/// Like [`on_all`], for some of the hosts.
+pub(super) async fn on_hosts<'a, F>(
+    hosts: impl Iterator<Item = &'a Host>,
+    work: impl Fn(&'a Host) -> F,
+) -> Result<(), ApplyError>
+where
+    F: Future<Output = Result<(), ApplyError>> + 'a,
+{
+    join_all(hosts.map(work)).await.into_iter().collect()
 }
 
 /// Describes an action for the progress display.

@@ -138,6 +138,8 @@ pub enum BackupError {
     NothingToUndo,
     /// A node that the restore needs is unreachable.
     Unreachable(NodeName),
+    /// The node of a rehearsal does not have the role `postgresql`.
+    NotDatabaseNode(NodeName),
     /// Another restore must be finished or canceled first.
     OtherRestore(Box<OtherRestore>),
     /// The copy is on this node, which has stopped being the leader.
@@ -183,6 +185,7 @@ impl ToMessage for BackupError {
             Self::FutureTime(time) => msg!("recovery target {time} is in the future", time = format!("{time:?}")),
             Self::NothingToUndo => msg!("there is nothing to undo: no node has data from before a restore"),
             Self::Unreachable(node) => msg!("could not restore: {node} is unreachable"),
+            Self::NotDatabaseNode(node) => msg!("{node} is not a database node"),
             Self::OtherRestore(other) => other.message(),
             Self::NotLeader(node) => msg!("the restored copy is on {node}, which is not the leader"),
             Self::StillHeld => msg!("an interrupted restore in place keeps Patroni stopped"),
@@ -256,6 +259,7 @@ impl BackupError {
                 failure.hint().into_iter().chain([STILL_STOPPED.to_message()]).collect()
             }
             Self::Unreachable(_) => vec![RUN_AGAIN.to_message()],
+            Self::NotDatabaseNode(_) => vec![msg!("Choose a node that has the role `postgresql` in the inventory.")],
             Self::OtherRestore(other) => vec![other.hint()],
             Self::NotLeader(node) => vec![msg!(
                 "Run `quorate switchover --to {node}`, then repeat the command. To discard the copy instead, run `quorate restore --cancel`."

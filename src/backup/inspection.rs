@@ -90,7 +90,7 @@ pub(super) async fn run(cluster: &Cluster, node: &NodeName, checks: &Checks<'_>)
     let query = checks.query.unwrap_or_default();
     let args = [include_str!("inspection.py"), CONFIGURATION, &port, checks.database, query, &timeout];
     let command = Command::new("restore", INSPECTING.to_message(), script).args(args).timeout(TIME_LIMIT).watched();
-    let (fleet, mut unreachable) = Fleet::connect(cluster).await?;
+    let (fleet, mut unreachable) = Fleet::connect_database_nodes(cluster).await?;
     let output = match fleet.host(node) {
         Some(host) => host.run(&command).await.map_err(|error| vec![error]),
         None => Err(unreachable.remove(node).into_iter().collect()),

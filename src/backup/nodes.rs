@@ -1,4 +1,4 @@
-//! Runs the backup program as `postgres` on the nodes.
+//! Runs the backup program as `postgres` on the database nodes.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::error::{BackupError, ScriptFailure, Task};
 use super::script::TOKENS;
 use crate::cluster::{Cluster, NodeName};
-use crate::host::{Command, Fleet, HostError, Output, connect_all, split_answers};
+use crate::host::{Command, Fleet, HostError, Output, split_answers};
 use crate::message::{Phrase, ToMessage};
 
 /// The time limit of one program. A backup or a restore of a large database can take days.
@@ -47,7 +47,7 @@ impl Outputs {
 
 /// Runs a program that continues if quorate disconnects. Fails only if no node responds.
 pub(super) async fn run_detached(cluster: &Cluster, title: Phrase, argv: &[&str]) -> Result<Outputs, BackupError> {
-    let (fleet, unreachable) = Fleet::connect(cluster).await?;
+    let (fleet, unreachable) = Fleet::connect_database_nodes(cluster).await?;
     let command = command(title, include_str!("as-postgres.sh"), argv);
     let (by_node, lost) = split_answers(fleet.ask_all(|_| command.clone()).await);
     fleet.close().await;
@@ -55,9 +55,14 @@ pub(super) async fn run_detached(cluster: &Cluster, title: Phrase, argv: &[&str]
     if by_node.is_empty() { Err(unreachable.into()) } else { Ok(Outputs { by_node, unreachable }) }
 }
 
-/// Runs a program on all nodes, and terminates it if quorate disconnects. Fails if any node does not respond.
+/// Runs a program on all database nodes, and terminates it if quorate disconnects. Fails if any node does not respond.
 pub(super) async fn run(cluster: &Cluster, title: Phrase, argv: &[&str]) -> Result<Outputs, BackupError> {
-    let (fleet, command) = (connect_all(cluster).await?, command(title, AS_POSTGRES_WATCHED, argv).watched());
+    let (fleet, unreachable) = Fleet::connect_database_nodes(cluster).await?;
+    if !unreachable.is_empty() {
+        fleet.close().await;
+        return Err(unreachable.into_values().collect::<Vec<HostError>>().into());
+    }
+    let command = command(title, AS_POSTGRES_WATCHED, argv).watched();
     let (by_node, lost) = split_answers(fleet.ask_all(|_| command.clone()).await);
     fleet.close().await;
     let lost: Vec<HostError> = lost.into_values().collect();

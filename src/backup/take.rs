@@ -39,7 +39,7 @@ pub struct Checked {
     pub findings: Vec<Finding>,
 }
 
-/// Takes a backup. The script runs on every reachable node, and does nothing on a replica.
+/// Takes a backup. The script runs on every reachable database node, and does nothing on a replica.
 pub async fn take(cluster: &Cluster, is_full: bool) -> Result<Taken, BackupError> {
     let kind = if is_full { "full" } else { "incr" };
     let outputs = nodes::run_detached(cluster, TAKING, &[PROGRAM, kind]).await?.successful(Task::Backup)?;
@@ -50,7 +50,7 @@ pub async fn take(cluster: &Cluster, is_full: bool) -> Result<Taken, BackupError
     Ok(Taken { node, kind, report: Message::lines(script::messages(&output)), findings })
 }
 
-/// Checks that every node can read the repository. The leader also checks the WAL archive, and takes a backup if it has a gap.
+/// Checks that every database node can read the repository. The leader also checks the WAL archive, and takes a backup if it has a gap.
 pub async fn check(cluster: &Cluster) -> Result<Checked, BackupError> {
     let outputs = nodes::run(cluster, CHECKING, &[PROGRAM, "check"]).await?.successful(Task::Check)?;
     let (leader, findings) = warnings(cluster).await?;
@@ -73,7 +73,7 @@ pub async fn warnings(cluster: &Cluster) -> Result<(Option<NodeName>, Vec<Findin
     let role = "SELECT pg_catalog.json_build_array('server', pg_catalog.pg_is_in_recovery());";
     let sql = format!("SET statement_timeout = 5000;\n{role}\n{}", pgbackrest::question(cluster));
     let query = psql::command(cluster, "backup", CHECKING.to_message()).arg("-XAtq").stdin(sql);
-    let (fleet, _) = Fleet::connect(cluster).await?;
+    let (fleet, _) = Fleet::connect_database_nodes(cluster).await?;
     let (outputs, _) = split_answers(fleet.ask_all(|_| query.clone()).await);
     fleet.close().await;
     let responded = outputs.iter().filter(|(_, output)| output.success() && !output.stdout.is_empty());

@@ -42,8 +42,8 @@ pub(crate) struct Approval {
     pub(crate) forget_old: bool,
 }
 
-/// The advisory checks. Checks that protect data, addresses or the quorum cannot be ignored.
-const IGNORABLE: [&str; 12] = [
+/// The advisory checks, and one that only the operator can decide. Other checks that protect data, addresses or the quorum cannot be ignored.
+const IGNORABLE: [&str; 13] = [
     "memory.shared_buffers",
     "disk.space",
     "clock.offset",
@@ -56,6 +56,7 @@ const IGNORABLE: [&str; 12] = [
     "change.extensions",
     "change.archive",
     "change.backup",
+    "change.dropped_proxy",
 ];
 
 impl Limits {

@@ -85,7 +85,7 @@ const VERBS: &[(&[&str], Phrase)] = &[
     (
         &["connect", "sql"],
         phrase!(
-            "Run `quorate psql` for a superuser session. Applications connect to the VIP: `psql -h VIP -p 5000 -U ROLE DATABASE`."
+            "Run `quorate psql` for a superuser session. Applications connect to the entry address, such as the VIP: `psql -h ADDRESS -p 5000 -U ROLE DATABASE`."
         ),
     ),
     (&["exec", "shell", "login"], phrase!("See `quorate ssh --help` to log in to a node or run a command on it.")),

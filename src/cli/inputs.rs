@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use quorate::cluster::{Cluster, NodeName, Secrets};
+use quorate::cluster::{Cluster, NodeName, NodeRole, Secrets};
 use quorate::component::{TemplateError, Templates};
 use quorate::inventory::{self, Diagnostics};
 use quorate::message::{Message, ToMessage, msg};
@@ -62,6 +62,18 @@ impl Context {
         })
     }
 
+    /// Returns the node of that name, if the inventory gives it the role.
+    pub(crate) fn node_with_role(&self, name: &str, role: NodeRole) -> Result<NodeName, Failure> {
+        let cluster = self.cluster()?;
+        let node = Self::node_of(&cluster, name)?;
+        if cluster.has_role(&node, role) { Ok(node) } else { Err(lacks_role(&cluster, &node, role)) }
+    }
+
+    /// Returns the node of that name, if it runs PostgreSQL.
+    pub(crate) fn database_node(&self, name: &str) -> Result<NodeName, Failure> {
+        self.node_with_role(name, NodeRole::Database)
+    }
+
     /// Returns the built-in templates with the overrides of `--templates`.
     pub(crate) fn templates(&self) -> Result<Templates, Failure> {
         let mut overrides = BTreeMap::new();
@@ -84,6 +96,17 @@ impl Context {
             output::print_diagnostics(diagnostics, self.err);
         }
     }
+}
+
+/// Returns the error for a node argument that lacks the role that the command needs.
+pub(crate) fn lacks_role(cluster: &Cluster, node: &NodeName, role: NodeRole) -> Failure {
+    let names: Vec<&str> = cluster.with_role(role).map(|node| node.name.as_str()).collect();
+    let hint = if names.is_empty() {
+        msg!("No node in the inventory has this role.")
+    } else {
+        msg!("Specify one of these nodes: {nodes}.", nodes = names.join(", "))
+    };
+    Failure::usage(msg!("node `{node}` does not have the role `{role}`"), hint)
 }
 
 /// Reads all files below `directory` into a map by their path relative to `root`.

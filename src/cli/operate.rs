@@ -22,7 +22,7 @@ use super::{output, plan_output, progress};
 /// Options of the commands that act on one node at a time.
 #[derive(Debug, clap::Args)]
 pub(crate) struct NodeByNode {
-    /// Act only on these nodes (default: all nodes)
+    /// Act only on these nodes (default: all database nodes)
     #[arg(value_name = "NODE")]
     nodes: Vec<String>,
     /// Do not ask for confirmation
@@ -47,7 +47,7 @@ pub(crate) const IGNORABLE: [&str; 7] = [
 ];
 
 impl NodeByNode {
-    /// Runs an operation on the named nodes. An empty set means all nodes.
+    /// Runs an operation on the named nodes. An empty set means all database nodes.
     pub(crate) fn run(
         &self,
         context: &Context,
@@ -60,7 +60,7 @@ impl NodeByNode {
                 msg!("Remove {name} from the targets, or run the command when {name} is reachable again."),
             ));
         }
-        let nodes = self.nodes.iter().map(|name| context.node(name)).collect::<Result<BTreeSet<_>, _>>()?;
+        let nodes = self.nodes.iter().map(|name| context.database_node(name)).collect::<Result<BTreeSet<_>, _>>()?;
         let words = std::iter::once(verb).chain(self.nodes.iter().map(String::as_str)).collect::<Vec<_>>().join(" ");
         let (operation, ignored, skip) = (operation(nodes), self.ignore.iter().cloned().collect(), &self.skip);
         run(context, &Request { words: &words, operation, yes: self.yes, ignored, skip })

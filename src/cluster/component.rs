@@ -1,4 +1,6 @@
-//! The systems that a cluster consists of, and which of their programs quorate can bring itself.
+//! The systems that a cluster consists of, the roles that run them, and which of their programs quorate can bring itself.
+
+use std::collections::BTreeSet;
 
 use super::{PinKind, words};
 use crate::message::{Phrase, phrase};
@@ -141,5 +143,55 @@ impl Daemon {
     /// Finds the daemon of a system; PostgreSQL comes from packages alone, and firewalld is the host's own.
     pub fn of(component: ComponentName) -> Option<Self> {
         Self::ALL.into_iter().find(|daemon| daemon.component() == component)
+    }
+}
+
+words! {
+    /// A job that a node can have.
+    #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+    pub enum NodeRole {
+        /// An etcd voter.
+        Voter = "etcd",
+        /// PostgreSQL with Patroni, and pgBackRest if the cluster has backups.
+        Database = "postgresql",
+        /// A proxy for client connections.
+        Proxy = "haproxy",
+        /// A candidate for the VIP. The node also has the role `haproxy`.
+        VipCandidate = "keepalived",
+    }
+}
+
+impl ComponentName {
+    /// Returns the role that runs this component. A firewall has none, because it applies to every node.
+    pub const fn role(self) -> Option<NodeRole> {
+        match self {
+            Self::Firewalld | Self::Ufw | Self::Nftables => None,
+            Self::Etcd => Some(NodeRole::Voter),
+            Self::Postgresql | Self::Patroni | Self::Pgbackrest => Some(NodeRole::Database),
+            Self::Haproxy => Some(NodeRole::Proxy),
+            Self::Keepalived => Some(NodeRole::VipCandidate),
+        }
+    }
+}
+
+impl NodeRole {
+    /// Returns the roles of a node for which the inventory lists none.
+    pub fn defaults(has_vip: bool) -> BTreeSet<Self> {
+        Self::ALL.into_iter().filter(|role| has_vip || *role != Self::VipCandidate).collect()
+    }
+
+    /// Returns the component that names this role in the inventory.
+    pub const fn component(self) -> ComponentName {
+        match self {
+            Self::Voter => ComponentName::Etcd,
+            Self::Database => ComponentName::Postgresql,
+            Self::Proxy => ComponentName::Haproxy,
+            Self::VipCandidate => ComponentName::Keepalived,
+        }
+    }
+
+    /// Returns whether a node with this role stores data.
+    pub const fn holds_data(self) -> bool {
+        matches!(self, Self::Voter | Self::Database)
     }
 }

@@ -19,7 +19,7 @@ pub enum OwnRoles {
     Settled,
 }
 
-/// A port that a service listens on, the same on every node.
+/// A port that a service listens on, the same on every node that runs the service.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Endpoint {
     /// etcd, for Patroni and for questions.
@@ -92,7 +92,37 @@ impl Endpoint {
     }
 }
 
+/// A port that the inventory sets, and the service that listens on it.
+#[derive(Debug, Clone, Copy)]
+pub struct ServicePort {
+    /// The endpoint, or `None` for HAProxy's optional health endpoint.
+    pub endpoint: Option<Endpoint>,
+    /// The inventory key that sets the port.
+    pub key: &'static str,
+    /// The port number.
+    pub number: u16,
+    /// The component whose service listens.
+    pub component: ComponentName,
+}
+
 impl Cluster {
+    /// Returns the ports of all services: those of [`Endpoint::ALL`], and then the health endpoint if there is one.
+    pub fn service_ports(&self) -> Vec<ServicePort> {
+        let endpoints = Endpoint::ALL.map(|endpoint| ServicePort {
+            endpoint: Some(endpoint),
+            key: endpoint.key(),
+            number: self.port(endpoint),
+            component: endpoint.component(),
+        });
+        let health = self.haproxy.health_port.map(|number| ServicePort {
+            endpoint: None,
+            key: "haproxy.health_port",
+            number,
+            component: ComponentName::Haproxy,
+        });
+        endpoints.into_iter().chain(health).collect()
+    }
+
     /// Returns the port of a service.
     pub fn port(&self, endpoint: Endpoint) -> u16 {
         match endpoint {
@@ -133,6 +163,11 @@ impl Cluster {
         &self.haproxy.allow_from
     }
 
+    /// Returns whether the replica port routes to the leader while no replica is available.
+    pub const fn reads_fall_back_to_leader(&self) -> bool {
+        self.haproxy.replica_fallback
+    }
+
     /// Returns whether the cluster's own roles show PostgreSQL a certificate: one that knows another authority would refuse them for it.
     pub fn own_roles_show_certificates(&self) -> bool {
         let shown = match self.own_roles {
@@ -146,7 +181,7 @@ impl Cluster {
     /// Returns whether the inventory gives all nodes, or one, a value of its own for a parameter.
     pub fn gives(&self, parameter: &str) -> bool {
         let shared = self.postgresql.parameters.keys().any(|name| name.as_str() == parameter);
-        shared || self.nodes.iter().any(|node| node.has_own(parameter))
+        shared || self.database_nodes().any(|node| node.has_own(parameter))
     }
 
     /// Returns the URL of a node's service that speaks HTTP.

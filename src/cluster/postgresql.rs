@@ -41,9 +41,9 @@ impl Postgresql {
         self.number("max_connections").unwrap_or(MAX_CONNECTIONS)
     }
 
-    /// Returns `max_replication_slots`: the inventory's value, or the default.
-    pub fn max_replication_slots(&self) -> i64 {
-        self.number("max_replication_slots").unwrap_or(MAX_REPLICATION_SLOTS)
+    /// Returns `max_replication_slots` if the inventory sets it.
+    pub fn max_replication_slots(&self) -> Option<i64> {
+        self.number("max_replication_slots")
     }
 
     /// Returns how many connections are kept for superusers (3 by PostgreSQL's own default) and for roles with
@@ -56,7 +56,7 @@ impl Postgresql {
 /// `max_connections` where the inventory does not say. Both ports of HAProxy share what it leaves to clients.
 const MAX_CONNECTIONS: i64 = 200;
 
-/// The default of `max_replication_slots`.
+/// The default of `max_replication_slots` for up to five database nodes.
 pub const MAX_REPLICATION_SLOTS: i64 = 10;
 
 /// The superuser that Patroni works as.

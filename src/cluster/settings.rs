@@ -3,13 +3,14 @@
 //! `Option` means: the inventory does not say, and the answer depends on the hosts (the component that renders the value
 //! knows how). Everything else has its default filled in already: it stands in the field's row in `inventory::schema`.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 use std::path::PathBuf;
 
 use super::{
-    Artifacts, Backup, ClusterName, Daemon, DefaultArchiveMode, Firewall, Identifier, Interface, Namespace, NodeName,
-    OwnRoles, ParameterValue, Postgresql, Renewal, SecretSource, Timings, Tls, TlsOrigin, Version, Vip, words,
+    Artifacts, Backup, ClusterName, Daemon, DefaultArchiveMode, EntryAddress, Firewall, Identifier, Interface,
+    Namespace, NodeName, NodeRole, OwnRoles, ParameterValue, Postgresql, Renewal, SecretSource, Timings, Tls,
+    TlsOrigin, Version, words,
 };
 
 /// One cluster: the inventory, read and checked.
@@ -17,10 +18,10 @@ use super::{
 pub struct Cluster {
     /// Patroni's scope, etcd's token.
     pub name: ClusterName,
-    /// Its nodes, in the order in which they are preferred as holder of the VIP.
+    /// All nodes, in the order of the inventory. The VIP candidates among them are in the order of their priority.
     pub nodes: Vec<Node>,
-    /// The virtual address.
-    pub vip: Vip,
+    /// How clients connect.
+    pub entry: EntryAddress,
     /// What a commit waits for.
     pub durability: Durability,
     /// What is encrypted, and who shows a certificate.
@@ -127,7 +128,7 @@ impl Cluster {
 
     /// How many voters of etcd must agree.
     pub fn quorum(&self) -> usize {
-        self.nodes.len() / 2 + 1
+        self.voters().count() / 2 + 1
     }
 
     /// How long a crashed leader may take to come back before another is chosen, in seconds. Its own recovery keeps every commit; where
@@ -140,13 +141,15 @@ impl Cluster {
     }
 }
 
-/// One host of the cluster: an etcd voter, a PostgreSQL member, a HAProxy and a candidate for the VIP.
+/// One host of the cluster.
 #[derive(Debug, Clone)]
 pub struct Node {
     /// Its name in all five systems.
     pub name: NodeName,
     /// The address the systems talk to each other on.
     pub address: Ipv4Addr,
+    /// Its roles. There is at least one.
+    pub roles: BTreeSet<NodeRole>,
     /// How the operator reaches it.
     pub ssh: Ssh,
     /// The interface that carries the VIP; by default the one that routes to it.
@@ -333,6 +336,8 @@ pub struct Haproxy {
     pub replica_port: u16,
     /// Port of the statistics page, on 127.0.0.1.
     pub stats_port: u16,
+    /// The port of the health endpoint for a load balancer. A cluster with a VIP has none by default.
+    pub health_port: Option<u16>,
     /// The client addresses and networks that may connect. An empty list allows all clients.
     pub allow_from: Vec<String>,
     /// Client connections in all; by default enough for both ports.

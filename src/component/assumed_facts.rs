@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 
-use crate::cluster::{Arch, Cluster, Facts, Interface, NodeName, Os, OsFamily, Version};
+use crate::cluster::{Arch, Cluster, Facts, Interface, NodeName, Os, OsFamily, Version, Vip};
 use crate::message::{Message, msg};
 
 /// What `render` takes for granted of hosts that it does not ask.
@@ -23,24 +23,8 @@ pub fn assumed_facts(cluster: &Cluster) -> AssumedFacts {
         msg!("PostgreSQL data disk: 40 GB on every node (determines the WAL size limits)"),
     ];
     let eth0 = Interface::new("eth0").unwrap_or_else(|_| unreachable!("the literal is a valid name"));
-    let unnamed: Vec<_> = cluster.nodes.iter().filter(|node| node.interface.is_none()).collect();
-    if cluster.vip.interface.is_none() && !unnamed.is_empty() {
-        let names: Vec<_> = unnamed.iter().map(|node| node.name.as_str()).collect();
-        assumptions
-            .push(msg!("VIP interface: eth0 on {nodes} (set `vip.interface` to override)", nodes = names.join(", ")));
-    }
-    if cluster.vip.prefix.is_none() {
-        let network = |address: Ipv4Addr| u32::from(address) >> 8;
-        let outside = cluster.nodes.iter().filter(|node| network(node.address) != network(cluster.vip.address));
-        let outside: Vec<&str> = outside.map(|node| node.name.as_str()).collect();
-        assumptions.push(msg!("VIP prefix length: /24 (set `vip.prefix` to override)"));
-        if !outside.is_empty() {
-            assumptions.push(msg!(
-                "the VIP {vip} is not in the same /24 subnet as {nodes}: correct the addresses, or set `vip.prefix`",
-                nodes = outside.join(", "),
-                vip = cluster.vip.address
-            ));
-        }
+    if let Some(vip) = cluster.vip() {
+        assumptions.extend(vip_assumptions(cluster, vip));
     }
     let facts = Facts {
         os: Os {
@@ -54,7 +38,7 @@ pub fn assumed_facts(cluster: &Cluster) -> AssumedFacts {
         cpus: 2,
         sessions: None,
         interface: eth0,
-        prefix: cluster.vip.prefix.unwrap_or(24),
+        prefix: cluster.vip().and_then(|vip| vip.prefix).unwrap_or(24),
         firewalld: None,
         ufw: false,
         selinux: false,
@@ -63,4 +47,29 @@ pub fn assumed_facts(cluster: &Cluster) -> AssumedFacts {
         openssl: None,
     };
     AssumedFacts { facts: cluster.nodes.iter().map(|node| (node.name.clone(), facts.clone())).collect(), assumptions }
+}
+
+/// Returns the assumptions about the network of the nodes that can hold the VIP.
+fn vip_assumptions(cluster: &Cluster, vip: &Vip) -> Vec<Message> {
+    let mut assumptions = Vec::new();
+    let unnamed = cluster.vip_candidates().filter(|node| node.interface.is_none());
+    let unnamed: Vec<&str> = unnamed.map(|node| node.name.as_str()).collect();
+    if vip.interface.is_none() && !unnamed.is_empty() {
+        assumptions
+            .push(msg!("VIP interface: eth0 on {nodes} (set `vip.interface` to override)", nodes = unnamed.join(", ")));
+    }
+    if vip.prefix.is_none() {
+        let network = |address: Ipv4Addr| u32::from(address) >> 8;
+        let outside = cluster.vip_candidates().filter(|node| network(node.address) != network(vip.address));
+        let outside: Vec<&str> = outside.map(|node| node.name.as_str()).collect();
+        assumptions.push(msg!("VIP prefix length: /24 (set `vip.prefix` to override)"));
+        if !outside.is_empty() {
+            assumptions.push(msg!(
+                "the VIP {vip} is not in the same /24 subnet as {nodes}: correct the addresses, or set `vip.prefix`",
+                nodes = outside.join(", "),
+                vip = vip.address
+            ));
+        }
+    }
+    assumptions
 }

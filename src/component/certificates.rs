@@ -19,7 +19,7 @@ use rcgen::{
 use sha2::{Digest as _, Sha256};
 
 use super::inputs::{NodeInputs, RenderError};
-use crate::cluster::{Cluster, Renewal, SecretName, Secrets, words};
+use crate::cluster::{Cluster, EntryAddress, Renewal, SecretName, Secrets, words};
 
 /// The years in which certificates are valid, from the first day of one to that of the other. A new secret makes new ones.
 const VALID: (i32, i32) = (2025, 2055);
@@ -37,7 +37,7 @@ words! {
         EtcdClient = "etcd-client",
         /// `etcdctl`, as etcd's root user.
         EtcdRoot = "etcd-root",
-        /// PostgreSQL, which clients reach by the VIP too, and Patroni's REST API.
+        /// PostgreSQL, which clients reach through the entry address, and Patroni's REST API.
         Postgresql = "postgresql",
     }
 }
@@ -85,8 +85,9 @@ pub fn of_node(node: &NodeInputs<'_>, purpose: Purpose) -> Result<String, Render
     let mut addresses = vec![node.node.address, Ipv4Addr::LOCALHOST];
     let mut names = vec![node.node.name.as_str(), "localhost"];
     if purpose == Purpose::Postgresql {
-        names.extend(cluster.vip.name.as_deref());
-        addresses.push(cluster.vip.address);
+        let (entry_name, entry_addresses) = entry(cluster);
+        names.extend(entry_name);
+        addresses.extend(entry_addresses.into_iter().filter(|address| *address != node.node.address));
     }
     if purpose == Purpose::EtcdClient {
         // etcd takes for a member, whom no role limits, whoever comes from an address that their certificate names, or names none.
@@ -99,6 +100,18 @@ pub fn of_node(node: &NodeInputs<'_>, purpose: Purpose) -> Result<String, Render
     once(question, || Authority::new(cluster, secret).issue(purpose, name, alternative_names(&names, &addresses)?))
 }
 
+/// Returns the DNS name and the addresses that clients connect to.
+fn entry(cluster: &Cluster) -> (Option<&str>, Vec<Ipv4Addr>) {
+    match &cluster.entry {
+        EntryAddress::Vip(vip) => (vip.name.as_deref(), vec![vip.address]),
+        EntryAddress::Balancer(host) => match host.parse() {
+            Ok(address) => (None, vec![address]),
+            Err(_) => (Some(host), Vec::new()),
+        },
+        EntryAddress::Proxies => (None, cluster.proxies().map(|node| node.address).collect()),
+    }
+}
+
 /// Returns the key that etcd's members sign their tokens with, in PEM.
 ///
 /// # Errors
@@ -108,21 +121,25 @@ pub fn token_key(secrets: &Secrets) -> Result<String, RenderError> {
     once(format!("tokens {secret}"), || Key::of(secret, "tokens").pem())
 }
 
-/// Returns the request by which another authority makes PostgreSQL's certificate, in PEM: one for the VIP and all nodes.
+/// Returns the request by which another authority makes PostgreSQL's certificate, in PEM: one for the entry address and all database nodes.
 ///
 /// # Errors
 /// [`RenderError::SecretMissing`].
 pub fn request(cluster: &Cluster, secrets: &Secrets) -> Result<String, RenderError> {
     let key = Key::of(secret(secrets, &SecretName::Certificates)?, REQUESTED);
-    let nodes = cluster.nodes.iter().map(|node| node.address);
-    let addresses: Vec<Ipv4Addr> = [cluster.vip.address].into_iter().chain(nodes).collect();
-    let name = cluster.vip.name.as_deref();
+    let (name, mut addresses) = entry(cluster);
+    for node in cluster.database_nodes() {
+        if !addresses.contains(&node.address) {
+            addresses.push(node.address);
+        }
+    }
     let make = || {
         let mut params = CertificateParams::default();
         params.distinguished_name = DistinguishedName::new();
         // A common name has 64 characters at most (RFC 5280).
-        let common = name.filter(|name| name.len() <= 64);
-        params.distinguished_name.push(DnType::CommonName, common.unwrap_or(&cluster.vip.address.to_string()));
+        let common = name.filter(|name| name.len() <= 64).map(str::to_owned);
+        let common = common.or_else(|| addresses.first().map(Ipv4Addr::to_string));
+        params.distinguished_name.push(DnType::CommonName, common.unwrap_or_default());
         params.subject_alt_names = alternative_names(name.as_slice(), &addresses)?;
         params.extended_key_usages = Purpose::Postgresql.usages();
         params.serialize_request(&key)?.pem()

@@ -9,8 +9,12 @@ use crate::message::{Message, msg};
 /// Returns the versions of the programs that quorate brings, for the record of a generation. `postgresql` is the major version.
 pub fn versions(desired: &Desired, postgresql: Option<u16>) -> Value {
     let programs = desired.nodes.values().flat_map(|node| &node.programs);
+    // Nodes with different OS releases can have different default versions. A rollback must not force one of them on all nodes.
+    let uniform = programs.clone().filter(|program| {
+        programs.clone().all(|other| other.component != program.component || other.version == program.version)
+    });
     let mut all: Map<String, Value> =
-        programs.map(|program| (program.component.to_string(), json!(program.version))).collect();
+        uniform.map(|program| (program.component.to_string(), json!(program.version))).collect();
     all.insert("postgresql".to_owned(), json!(postgresql));
     all.into()
 }

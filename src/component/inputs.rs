@@ -98,9 +98,9 @@ pub struct NodeInputs<'a> {
     pub facts: &'a Facts,
     /// Its operating system.
     pub platform: &'static dyn Platform,
-    /// The version of each program.
+    /// The version of each program that runs in the cluster.
     versions: BTreeMap<Daemon, Version>,
-    /// PostgreSQL's major version.
+    /// PostgreSQL's major version in the cluster. Only a database node is sure to have packages for it.
     pub postgresql: u16,
     /// The interface that carries the VIP.
     pub interface: &'a Interface,
@@ -115,6 +115,15 @@ impl<'a> Inputs<'a> {
     /// [`RenderError`]: missing facts, an unknown operating system, a version that can't be had or that lacks a setting.
     pub fn nodes(self) -> Result<Vec<NodeInputs<'a>>, RenderError> {
         self.cluster.nodes.iter().enumerate().map(|(index, node)| self.resolve(index, node)).collect()
+    }
+
+    /// Returns the nodes that run a component, in the order of the inventory.
+    ///
+    /// # Errors
+    /// As [`Inputs::nodes`].
+    pub fn running(self, component: ComponentName) -> Result<Vec<NodeInputs<'a>>, RenderError> {
+        let nodes = self.cluster.nodes.iter().enumerate().filter(|(_, node)| node.runs(component));
+        nodes.map(|(index, node)| self.resolve(index, node)).collect()
     }
 
     /// One node.
@@ -144,12 +153,31 @@ impl<'a> Inputs<'a> {
             if daemon.component() > ComponentName::Postgresql {
                 postgresql.clone()?;
             }
-            versions.insert(daemon, self.version(node, facts, platform, daemon)?);
+            if node.runs(daemon.component()) {
+                versions.insert(daemon, self.version(node, facts, platform, daemon)?);
+            } else if let Some(version) = self.version_on_first_node(daemon) {
+                versions.insert(daemon, version);
+            }
         }
-        let interface = node.interface.as_ref().or(self.cluster.vip.interface.as_ref()).unwrap_or(&facts.interface);
-        let prefix = self.cluster.vip.prefix.unwrap_or(facts.prefix);
+        let network = self.cluster.client_network(node);
+        let interface = network.interface.unwrap_or(&facts.interface);
+        let prefix = network.prefix.unwrap_or(facts.prefix);
         let postgresql = postgresql?;
         Ok(NodeInputs { inputs: self, node, index, facts, platform, versions, postgresql, interface, prefix })
+    }
+
+    /// Returns the version of a program on the first node that runs it. If it has none, rendering that node reports the error.
+    fn version_on_first_node(self, daemon: Daemon) -> Option<Version> {
+        self.cluster.running(daemon.component()).find_map(|node| {
+            let facts = self.facts.get(&node.name)?;
+            self.version(node, facts, platform::of(&facts.os).ok()?, daemon).ok()
+        })
+    }
+
+    /// Returns the package versions of a program that the nodes with its role have reported.
+    fn package_versions(self, daemon: Daemon) -> impl Iterator<Item = &'a Version> {
+        let nodes = self.cluster.running(daemon.component());
+        nodes.filter_map(move |node| self.facts.get(&node.name)?.packages.get(&daemon))
     }
 
     /// The version of a program: that of the host's package, the one that the inventory asks for, or the one that is proven on that system.
@@ -163,7 +191,7 @@ impl<'a> Inputs<'a> {
         let (method, asked) = self.cluster.asked(daemon);
         if method == Some(InstallMethod::Package) {
             // A node whose version is unknown is most likely to get the one that the other nodes have.
-            let of_others = || self.facts.values().filter_map(|facts| facts.packages.get(&daemon)).min();
+            let of_others = || self.package_versions(daemon).min();
             let known = facts.packages.get(&daemon).or_else(of_others);
             // The preflight check `package.version` reports one that is too old.
             if let Some(version) = known.filter(|version| **version >= platform::oldest_package(daemon)) {
@@ -181,18 +209,18 @@ impl<'a> Inputs<'a> {
         Ok(asked.unwrap_or(default))
     }
 
-    /// PostgreSQL's major version. It must be the same everywhere, so the first node's system gives the default: the leader
+    /// PostgreSQL's major version. It must be the same everywhere, so the first database node's system gives the default: the leader
     /// can be any of them, and a standby of another major version can't follow it.
     fn postgresql_version(self, node: &Node, facts: &Facts, platform: &dyn Platform) -> Result<u16, RenderError> {
         let source = self.cluster.postgresql.packages;
         let offered = platform.postgresql_versions(source);
-        let first = self.cluster.nodes.first().and_then(|first| self.facts.get(&first.name));
+        let first = self.cluster.database_nodes().next().and_then(|first| self.facts.get(&first.name));
         let default = match first.and_then(|first| platform::of(&first.os).ok()) {
             Some(first) => first.postgresql_versions(source).first(),
             None => offered.first(),
         };
         let version = self.cluster.postgresql.version.or(default.copied()).unwrap_or_default();
-        if offered.contains(&version) {
+        if offered.contains(&version) || !node.runs(ComponentName::Postgresql) {
             return Ok(version);
         }
         let list = offered.iter().map(u16::to_string).collect::<Vec<_>>().join(", ");
@@ -215,15 +243,15 @@ impl NodeInputs<'_> {
         self.inputs.cluster.asked(daemon).0.unwrap_or_default()
     }
 
-    /// The version of a program.
+    /// The version of a program on this node. If the node does not run it, the version on the first node that does.
     pub fn version(&self, daemon: Daemon) -> Version {
         self.versions.get(&daemon).copied().unwrap_or_else(|| self.platform.proven_version(daemon))
     }
 
-    /// The versions of a program on all nodes. Packages can differ between hosts, and a feature of the whole cluster needs all of them.
+    /// The versions of a program on the nodes that run it. Packages can differ between hosts, and a feature of the whole cluster needs all of them.
     pub fn versions_in_cluster(&self, daemon: Daemon) -> impl Iterator<Item = Version> {
-        let hosts = self.inputs.facts.values().filter(move |_| self.method(daemon) == InstallMethod::Package);
-        hosts.filter_map(move |facts| facts.packages.get(&daemon).copied()).chain([self.version(daemon)])
+        let is_packaged = self.method(daemon) == InstallMethod::Package;
+        self.inputs.package_versions(daemon).filter(move |_| is_packaged).copied().chain([self.version(daemon)])
     }
 
     /// The data folder of PostgreSQL.
@@ -234,9 +262,10 @@ impl NodeInputs<'_> {
         }
     }
 
-    /// The folders of data on the node.
+    /// The data directories of the node's roles.
     pub fn data_folders(&self) -> DataFolders {
-        super::all().filter_map(|component| Some((component.name, (component.data?.path)(self)))).collect()
+        let components = super::all().filter(|component| self.node.runs(component.name));
+        components.filter_map(|component| Some((component.name, (component.data?.path)(self)))).collect()
     }
 
     /// The folder of PostgreSQL's programs.
@@ -251,6 +280,15 @@ impl NodeInputs<'_> {
                 format!("{}/bin/python3", parts::program_root(ComponentName::Patroni, self.version(Daemon::Patroni)))
             }
             InstallMethod::Package => self.platform.packaged_python().to_owned(),
+        }
+    }
+
+    /// Returns the operating system's Python that quorate installs on this node.
+    pub fn system_python(&self) -> &'static str {
+        if self.node.runs(ComponentName::Patroni) && self.method(Daemon::Patroni) == InstallMethod::Package {
+            self.platform.packaged_python()
+        } else {
+            self.platform.python()
         }
     }
 

@@ -17,7 +17,7 @@ pub struct Component {
     pub rollout: &'static dyn Rollout,
     /// The health checks.
     pub health: Option<&'static dyn Health>,
-    /// The column in `quorate status`. Only a component that runs its own service on every node has one.
+    /// The column in `quorate status`. Only a component that runs its own service has one.
     pub service: Option<&'static dyn ServiceStatus>,
     /// The preflight checks.
     pub host_checks: Option<&'static dyn HostChecks>,
@@ -105,7 +105,7 @@ pub fn health() -> impl Iterator<Item = &'static dyn Health> {
     all().filter_map(|component| component.health)
 }
 
-/// Returns the components that run their own service on every node.
+/// Returns the components that run their own service on the nodes with their role.
 pub fn services() -> impl Iterator<Item = (ComponentName, &'static dyn ServiceStatus)> {
     all().filter_map(|component| Some((component.name, component.service?)))
 }

@@ -3,6 +3,7 @@
 //! [`all`] lists the components, and [`traits`] has the behaviour that they share.
 
 mod assumed_facts;
+mod base;
 mod build;
 pub mod certificates;
 mod changes_table;
@@ -11,6 +12,7 @@ mod conditions;
 mod desired;
 pub mod etcd;
 mod finding_kind;
+mod firewall;
 pub mod firewalld;
 mod format;
 mod former;
@@ -70,9 +72,10 @@ pub fn desired(inputs: &Inputs, templates: &Templates) -> Result<Desired, Render
     let mut nodes = BTreeMap::new();
     for node in inputs.nodes()? {
         let mut whole = DesiredNode { labelled: node.facts.selinux, ..DesiredNode::default() };
-        for component in all() {
+        for component in all().filter(|component| node.node.runs(component.name)) {
             parts::merge(&mut whole, component.render.desired(&node, templates)?);
         }
+        parts::merge(&mut whole, base::desired(&node, templates)?);
         nodes.insert(node.node.name.clone(), whole);
     }
     let hba = postgresql::hba(inputs.cluster);

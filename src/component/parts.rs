@@ -62,11 +62,19 @@ pub const MEMBER: &str = "/usr/local/sbin/quorate-member";
 /// The name of the file that makes a unit ask it.
 pub const MEMBER_ONLY: &str = "/quorate-member.conf";
 
+/// Returns whether quorate itself writes the systemd drop-in at this path.
+pub fn is_own_drop_in(path: &str) -> bool {
+    let others = [super::patroni::RUNTIME, super::pgbackrest::HOLD, super::haproxy::SYSCTL_DROP_IN];
+    path.ends_with(MEMBER_ONLY) || others.contains(&path)
+}
+
 #[derive(Serialize)]
 struct MemberOnly<'a> {
     cluster: &'a str,
     node: &'a NodeName,
-    question: &'static str,
+    /// The script that decides whether the service may start, if the node has one.
+    question: Option<&'static str>,
+    voter: bool,
     vip: bool,
     data: Option<String>,
 }
@@ -83,7 +91,10 @@ pub fn member_only(
     let cluster = node.inputs.cluster.name.as_str();
     let vip = super::keepalived::vip_depends_on(component);
     let data = (component == ComponentName::Patroni).then(|| node.postgresql_data_dir());
-    let context = MemberOnly { cluster, node: &node.node.name, question: MEMBER, vip, data };
+    let voter = node.node.runs(ComponentName::Etcd);
+    // Only a voter can look itself up in etcd's member list.
+    let question = if voter { Some(MEMBER) } else { vip.then_some(super::keepalived::VIP_GUARD) };
+    let context = MemberOnly { cluster, node: &node.node.name, question, voter, vip, data };
     let text = templates.render("systemd/member.conf", &context)?;
     let folder = format!("/etc/systemd/system/{component}.service.d");
     let file = file(component, &format!("{folder}{MEMBER_ONLY}"), text, None, Activation::None);

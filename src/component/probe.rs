@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::{etcd, haproxy, nftables, patroni, pgbackrest, postgresql};
-use crate::cluster::{Cluster, Endpoint, FirewallMode, Node, PROBE_ROLE, SecretName, Secrets, Tls};
+use crate::cluster::{Cluster, Endpoint, FirewallMode, Node, NodeRole, PROBE_ROLE, SecretName, Secrets, Tls};
 use crate::health::{Asked, OfDatabase};
 use crate::protocol::{
     BackupQuery, EtcdQuery, HaproxyQuery, Login, NetworkTests, PresentedCertificate, ProbeRequest, WriteTest,
@@ -12,43 +12,50 @@ use crate::protocol::{
 /// The default timeout of a single query, in seconds.
 const QUERY_SECONDS: u32 = 3;
 
-/// Returns the queries that `asked` selects. Those that need a missing secret are left out.
+/// Returns the queries that `asked` selects, for the node's own services. Those that need a missing secret are left out.
 pub fn probe_request(cluster: &Cluster, node: &Node, secrets: &Secrets, asked: Asked<'_>) -> ProbeRequest {
     let is_full = asked.database == OfDatabase::Everything;
-    let login = secrets.get(&SecretName::Dcs).filter(|_| is_full);
-    let peers = cluster.nodes.iter().filter(|other| other.name != node.name);
-    let data = super::all().filter_map(|component| component.data);
+    let (is_voter, has_database) = (node.has_role(NodeRole::Voter), node.has_role(NodeRole::Database));
+    let login = secrets.get(&SecretName::Dcs).filter(|_| is_full && tests_etcd_login(cluster, node));
+    let peers = cluster.voters().filter(|other| is_voter && other.name != node.name);
+    let data = super::all().filter(|component| node.runs(component.name)).filter_map(|component| component.data);
     let checks_certificates = is_full && asked.network && cluster.tls != Tls::Off;
+    let token = asked.token.filter(|_| has_database);
     ProbeRequest {
         seconds: asked.limit.unwrap_or(QUERY_SECONDS),
-        etcd: EtcdQuery {
+        etcd: is_voter.then(|| EtcdQuery {
             url: cluster.url(Endpoint::EtcdClient, node),
             socket: Endpoint::ETCD_SOCKET.to_owned(),
             data_directory: etcd::folder(cluster),
             login: login.map(|password| Login { name: patroni::DCS_USER.to_owned(), password: password.into() }),
-        },
-        patroni_url: cluster.url(Endpoint::Patroni, node),
-        haproxy: HaproxyQuery {
+        }),
+        patroni_url: has_database.then(|| cluster.url(Endpoint::Patroni, node)),
+        haproxy: node.has_role(NodeRole::Proxy).then(|| HaproxyQuery {
             admin_socket: haproxy::SOCKET.to_owned(),
             master_socket: haproxy::MASTER_SOCKET.to_owned(),
-        },
-        vip: cluster.vip.address,
+        }),
+        // A node that has lost the role keepalived in the inventory can hold the VIP until `apply` stops the service.
+        vip: cluster.vip().map(|vip| vip.address),
         data_directories: data.flat_map(|data| (data.search_paths)(cluster)).collect(),
-        units: super::services().filter(|_| asked.units).map(|(name, _)| name.unit()).collect(),
-        database: is_full.then(|| postgresql::probe_query(cluster, asked.contents)),
+        units: super::services()
+            .filter(|(name, _)| asked.units && node.runs(*name))
+            .map(|(name, _)| name.unit())
+            .collect(),
+        tcp_retries: is_full && (has_database || node.has_role(NodeRole::Proxy)),
+        database: (is_full && has_database).then(|| postgresql::probe_query(cluster, asked.contents)),
         // Without backups, this query still shows whether PostgreSQL accepts connections.
-        backups: (asked.database == OfDatabase::Backups).then(|| BackupQuery {
+        backups: (asked.database == OfDatabase::Backups && has_database).then(|| BackupQuery {
             port: cluster.port(Endpoint::Postgresql),
             sql: pgbackrest::question(cluster).to_owned(),
         }),
         network: asked.network.then(|| NetworkTests {
-            primary_port: cluster.port(Endpoint::Primary),
+            vip_port: cluster.vip_of(node).map(|_| cluster.port(Endpoint::Primary)),
             etcd_peers: peers.map(|other| cluster.address(Endpoint::EtcdPeer, other)).collect(),
             firewall_rules: (cluster.firewall.mode == FirewallMode::Close).then(|| nftables::TABLE.to_owned()),
         }),
         certificates: if checks_certificates { certificates(cluster, node) } else { BTreeMap::new() },
-        write_test: asked.token.zip(secrets.get(&SecretName::Probe)).map(|(token, password)| WriteTest {
-            host: cluster.vip.address,
+        write_test: token.zip(secrets.get(&SecretName::Probe)).map(|(token, password)| WriteTest {
+            hosts: cluster.entry_hosts(),
             primary_port: cluster.port(Endpoint::Primary),
             replica_port: cluster.port(Endpoint::Replicas),
             user: PROBE_ROLE.to_owned(),
@@ -59,20 +66,27 @@ pub fn probe_request(cluster: &Cluster, node: &Node, secrets: &Secrets, asked: A
     }
 }
 
-/// Returns the services of a node that use TLS. Clients reach PostgreSQL through the VIP, so its certificate must name that.
+/// Returns whether a voter is sent Patroni's etcd password to test it. Database nodes already store that password. Other voters get
+/// it only if fewer than two voters are database nodes, because the test must survive the loss of one host.
+fn tests_etcd_login(cluster: &Cluster, node: &Node) -> bool {
+    let has_database = |node: &Node| node.has_role(NodeRole::Database);
+    has_database(node) || cluster.voters().filter(|voter| has_database(voter)).count() < 2
+}
+
+/// Returns the services of a node that use TLS. Clients reach PostgreSQL through the entry address, so its certificate must name that.
 fn certificates(cluster: &Cluster, node: &Node) -> BTreeMap<String, PresentedCertificate> {
-    let server = PresentedCertificate {
+    let entry = cluster.entry_hosts().into_iter().next().filter(|_| node.has_role(NodeRole::Database));
+    let server = entry.map(|name| PresentedCertificate {
         address: cluster.address(Endpoint::Postgresql, node),
-        name: cluster.vip.address.to_string(),
+        name,
         postgresql: true,
         file: postgresql::foreign_certificate(cluster, node),
-    };
-    let apis = [("etcd", Endpoint::EtcdClient), ("Patroni", Endpoint::Patroni)].into_iter().filter_map(
-        |(service, endpoint)| {
-            let address = cluster.url(endpoint, node).strip_prefix("https://")?.to_owned();
-            let name = address.rsplit_once(':')?.0.to_owned();
-            Some((service.to_owned(), PresentedCertificate { address, name, postgresql: false, file: None }))
-        },
-    );
-    apis.chain([("PostgreSQL".to_owned(), server)]).collect()
+    });
+    let apis = [("etcd", Endpoint::EtcdClient, NodeRole::Voter), ("Patroni", Endpoint::Patroni, NodeRole::Database)];
+    let apis = apis.into_iter().filter(|(.., role)| node.has_role(*role)).filter_map(|(service, endpoint, _)| {
+        let address = cluster.url(endpoint, node).strip_prefix("https://")?.to_owned();
+        let name = address.rsplit_once(':')?.0.to_owned();
+        Some((service.to_owned(), PresentedCertificate { address, name, postgresql: false, file: None }))
+    });
+    apis.chain(server.map(|server| ("PostgreSQL".to_owned(), server))).collect()
 }

@@ -64,9 +64,9 @@ pub trait Health: Sync {
     fn findings(&self, evidence: &Evidence<'_>) -> Vec<Finding>;
 }
 
-/// How `quorate status` reports a service that runs on every node.
+/// How `quorate status` reports a service.
 pub trait ServiceStatus: Sync {
-    /// Returns the state of the running service on a node, in one word.
+    /// Returns the state of the running service on a node that has its role, in one word.
     fn status(&self, node: &Node, probe: &Probe, cluster_state: &ClusterState) -> Doing;
 
     /// Returns how many more nodes may fail before clients cannot write, and what limits that number. The number is negative if clients

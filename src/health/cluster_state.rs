@@ -52,6 +52,8 @@ pub struct ClusterState {
     pub timeline: Option<i64>,
     /// What each PostgreSQL says of itself, where it was asked.
     pub databases: BTreeMap<NodeName, Database>,
+    /// The nodes without the role `postgresql`. Patroni never lists them.
+    pub without_database: BTreeSet<NodeName>,
 }
 
 impl ClusterState {
@@ -73,8 +75,10 @@ impl ClusterState {
     /// Returns whether Patroni does not run there and has no member of that name: its files may be those of a former one, although the store's
     /// new member serves by now.
     pub fn lacks_patroni(&self, name: &NodeName) -> bool {
-        let serves_alone = self.voters.serving.contains(name) && !self.members.contains(name);
-        self.is_newcomer(name) || (serves_alone && self.is_unlisted(name))
+        let is_up =
+            self.voters.serving.contains(name) || (self.voters.non_voters.contains(name) && self.mute.contains(name));
+        let serves_alone = is_up && !self.members.contains(name);
+        self.is_newcomer(name) || (serves_alone && self.is_unlisted(name) && !self.without_database.contains(name))
     }
 
     fn is_unlisted(&self, name: &NodeName) -> bool {
@@ -93,7 +97,9 @@ pub struct Voters {
     pub removed: BTreeSet<NodeName>,
     /// Nodes that they have taken in, and that have never started: a run may have died in between.
     pub awaited: BTreeSet<NodeName>,
-    /// Members that are none of the inventory's nodes, by name.
+    /// The nodes without the role `etcd`.
+    pub non_voters: BTreeSet<NodeName>,
+    /// Members that are none of the inventory's voters, by name.
     pub others: BTreeSet<String>,
     /// Whether one more is listed that never started: nobody knows its name, and it counts as one that is down.
     pub unstarted: bool,
@@ -128,7 +134,7 @@ impl Voters {
         self.lists.get(member).is_none_or(|list| list.contains(node.as_str()))
     }
 
-    /// Returns how many have to agree: a majority of the inventory's nodes, or of those that they list if these are more.
+    /// Returns how many have to agree: a majority of the inventory's voters, or of those that they list if these are more.
     pub fn quorum(&self, cluster: &Cluster) -> usize {
         cluster.quorum().max(self.listed / 2 + 1)
     }

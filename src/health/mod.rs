@@ -26,11 +26,11 @@ pub use finding::{Finding, Level, Verdict, age, size};
 pub use guc::{Guc, plain};
 pub use probe::{Claimants, Closed, Http, Probe, Server, Sql, Stat, Told, Unit};
 pub use replication::{Rejoin, RejoinFailure, Replication, SlotState};
-pub use status::{Clients, Doing, NodeStatus, Role, Route, Routes, Run, Service, Status};
+pub use status::{Clients, Doing, LossEffect, NodeStatus, Role, Route, Routes, Run, Service, Status};
 pub use survey::{Disk, Firewalls, Kernel, Listener, Survey};
 pub use verifier::Verifier;
 
-use crate::cluster::{Cluster, NodeName};
+use crate::cluster::{Cluster, NodeName, NodeRole};
 use crate::message::{Message, msg};
 
 /// What every node of a cluster said; `Err` says why one could not be asked.
@@ -61,6 +61,11 @@ pub type Answers<'a> = BTreeMap<&'a NodeName, &'a Probe>;
 /// Returns the nodes' answers without those that gave none.
 pub fn answers(probes: &Probes) -> Answers<'_> {
     probes.iter().filter_map(|(name, probe)| Some((name, probe.as_ref().ok()?))).collect()
+}
+
+/// Returns the answers of the nodes that have a role.
+pub fn with_role<'a>(cluster: &Cluster, answers: &Answers<'a>, role: NodeRole) -> Answers<'a> {
+    answers.iter().filter(|(name, _)| cluster.has_role(name, role)).map(|(name, probe)| (*name, *probe)).collect()
 }
 
 /// How much is judged: each level includes those above it. While a cluster is being started, the gates ask for a low one.
@@ -104,6 +109,18 @@ pub struct Evidence<'a> {
     pub scope: Scope,
 }
 
+impl<'a> Evidence<'a> {
+    /// Returns the answers of the nodes that have a role.
+    pub fn answers_of(&self, role: NodeRole) -> Answers<'a> {
+        with_role(self.cluster, self.answers, role)
+    }
+
+    /// Returns the nodes that have a role and could not be queried.
+    pub fn silent_of(&self, role: NodeRole) -> BTreeSet<&'a NodeName> {
+        self.silent.iter().copied().filter(|name| self.cluster.has_role(name, role)).collect()
+    }
+}
+
 /// What PostgreSQL is asked: a gate that asks several times a second needs none of it.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum OfDatabase {
@@ -129,6 +146,6 @@ pub struct Asked<'a> {
     pub network: bool,
     /// Seconds that each single question may take, if that is less than a gate gives.
     pub limit: Option<u32>,
-    /// A text to write and read through the VIP.
+    /// A text to write and read through the entry address. Only a database node does that.
     pub token: Option<&'a str>,
 }

@@ -37,25 +37,32 @@ pub struct Claimants {
     pub heard: Vec<String>,
 }
 
-/// All that one host says.
+/// The results of the health queries on one host. The queries for a service that it does not run have the error "not queried".
 #[derive(Debug, Clone, Deserialize, PartialEq)]
 pub struct Probe {
     /// `/health`: 200 only when a linearizable read succeeds.
+    #[serde(default = "not_asked")]
     pub etcd_health: Told<Http>,
     /// `/v3/maintenance/status`.
+    #[serde(default = "not_asked")]
     pub etcd_status: Told<Http>,
     /// `/v3/cluster/member/list`.
+    #[serde(default = "not_asked")]
     pub etcd_members: Told<Http>,
     /// `/v3/maintenance/alarm`.
+    #[serde(default = "not_asked")]
     pub etcd_alarms: Told<Http>,
     /// `/v3/auth/authenticate` with Patroni's password, without the token.
     #[serde(default = "not_asked")]
     pub etcd_login: Told<Http>,
     /// Patroni's own view of its node.
+    #[serde(default = "not_asked")]
     pub patroni: Told<Http>,
     /// Patroni's view of the cluster.
+    #[serde(default = "not_asked")]
     pub patroni_cluster: Told<Http>,
     /// Patroni's settings in the DCS.
+    #[serde(default = "not_asked")]
     pub patroni_config: Told<Http>,
     /// The state of the rewind or copy. Only a node that does not stream reports it.
     #[serde(default = "not_asked")]
@@ -67,11 +74,13 @@ pub struct Probe {
     #[serde(default = "not_asked")]
     pub tcp_retries: Told<u32>,
     /// HAProxy's `show stat`.
+    #[serde(default = "not_asked")]
     pub haproxy: Told<Vec<Stat>>,
     /// HAProxy's `show proc`: its processes, those among them that a reload has replaced.
     #[serde(default = "not_asked")]
     pub haproxy_processes: Told<String>,
     /// Whether the host holds the VIP.
+    #[serde(default = "not_asked")]
     pub vip: Told<bool>,
     /// Whether etcd's data directory has a write-ahead log.
     #[serde(default = "not_asked")]
@@ -106,7 +115,7 @@ pub struct Probe {
     /// The units' states; an error if they were not asked for.
     #[serde(default = "not_asked")]
     pub units: Told<BTreeMap<String, Unit>>,
-    /// SQL through the VIP, from the host that was asked for it.
+    /// SQL through the entry address, from the host that was asked for it.
     #[serde(default)]
     pub sql: Option<Told<Sql>>,
 }
@@ -222,7 +231,7 @@ pub struct Unit {
     pub is_held: bool,
 }
 
-/// What SQL through the VIP found.
+/// What SQL through the entry address found.
 #[derive(Debug, Clone, Deserialize, PartialEq, Eq)]
 pub struct Sql {
     /// The server behind the primary port.

@@ -1,12 +1,12 @@
 //! How a cluster is at this moment, in a few fields: what `status` shows.
 
 use std::borrow::Cow;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
 use super::{ArchiveStatus, Finding, Level};
-use crate::cluster::{ClusterName, ComponentName, NodeName};
+use crate::cluster::{ClusterName, ComponentName, NodeName, NodeRole};
 use crate::message::{Phrase, phrase};
 
 /// One look at a cluster. What nobody could tell is `None`, never guessed.
@@ -35,6 +35,12 @@ pub struct Status {
     pub backup_seconds: Option<u64>,
     /// The archive backlog, if the cluster has backups and its leader responded.
     pub archive: Option<ArchiveStatus>,
+    /// Whether every node has the default roles.
+    #[serde(skip)]
+    pub has_default_roles: bool,
+    /// The services that run on at least one node, in the order of installation.
+    #[serde(skip)]
+    pub services: Vec<ComponentName>,
     /// A row for each node of the inventory, in its order.
     #[serde(skip)]
     pub nodes: Vec<NodeStatus>,
@@ -54,9 +60,20 @@ impl Status {
         (!self.is_cut_off() && self.silent_leader().is_none()).then_some(false)
     }
 
-    /// Returns whether most hosts are silent: they may serve clients on the other side of a network that is split.
+    /// Returns whether most hosts or most etcd voters did not respond. They may serve clients on the other side of a network partition.
     pub fn is_cut_off(&self) -> bool {
+        let voters = || self.nodes.iter().filter(|node| node.has_role(NodeRole::Voter));
+        self.most_hosts_are_silent() || voters().filter(|node| !node.answers).count() * 2 > voters().count()
+    }
+
+    /// Returns whether more than half of the hosts did not respond.
+    pub fn most_hosts_are_silent(&self) -> bool {
         self.nodes.iter().filter(|node| !node.answers).count() * 2 > self.nodes.len()
+    }
+
+    /// Returns whether the cluster has a VIP.
+    pub fn has_vip(&self) -> bool {
+        self.services.contains(&NodeRole::VipCandidate.component())
     }
 
     /// Returns the node to which clients that write are led, and which does not answer here.
@@ -79,12 +96,12 @@ pub struct Run {
     pub command: String,
 }
 
-/// Where a port of the VIP leads to.
+/// The routing of one port of the entry address.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Route {
-    /// The VIP with the port.
+    /// Each entry host with the port, separated by commas.
     pub address: String,
-    /// The nodes behind it, as the router on the VIP's holder has them.
+    /// The nodes that it routes to, according to the HAProxy that clients reach.
     pub nodes: Option<Vec<NodeName>>,
 }
 
@@ -94,6 +111,8 @@ pub struct Route {
 pub struct NodeStatus {
     /// Its name.
     pub node: NodeName,
+    /// Its roles in the inventory.
+    pub roles: BTreeSet<NodeRole>,
     /// Whether it could be asked. Where not, the others still say whether clients are led to it.
     pub answers: bool,
     /// Its services, in the order in which a cluster is built.
@@ -116,8 +135,45 @@ pub struct NodeStatus {
     pub disk_is_short: bool,
     /// For how long clients have been led to it, or away from it, as they are now.
     pub since_seconds: Option<u64>,
-    /// Whether it may be rebooted now: writes go on, and another replica still has the data.
+    /// Whether it may be rebooted now: writes go on, and another replica still has the data if the cluster has a second one.
     pub may_reboot: bool,
+    /// What the loss of the host would cause now; empty if it has no effect. `None` if the host did not respond, or if the cluster is
+    /// not known to serve writes.
+    pub if_lost: Option<Vec<LossEffect>>,
+}
+
+impl NodeStatus {
+    /// Returns whether the node has a role in the inventory.
+    pub fn has_role(&self, role: NodeRole) -> bool {
+        self.roles.contains(&role)
+    }
+
+    /// Returns the state of a service, if the node runs it.
+    pub fn service(&self, component: ComponentName) -> Option<&Service> {
+        self.services.iter().find(|service| service.component == component)
+    }
+}
+
+/// A consequence of the loss of a host. The most severe comes first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum LossEffect {
+    /// Writes stop, and do not resume automatically.
+    WritesStop,
+    /// etcd loses its quorum.
+    QuorumLost,
+    /// Patroni promotes a replica.
+    Failover,
+    /// Commits wait until Patroni has replaced or released the synchronous standby.
+    StandbyChanges,
+    /// Another proxy gets the VIP.
+    VipMoves,
+    /// The clients of this proxy reconnect through another one.
+    ClientsReconnect,
+    /// No node serves the read port.
+    ReadsStop,
+    /// The read-only sessions on this replica reconnect to another node. It is reported only if there is no other effect.
+    ReadersReconnect,
 }
 
 /// A service of a node.

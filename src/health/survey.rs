@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 
-use crate::cluster::{Arch, Daemon, Facts, Interface, Os, Version, netmask};
+use crate::cluster::{Arch, ClientNetwork, Daemon, Facts, Interface, Os, Version, netmask};
 use crate::message::{Message, msg};
 
 /// A file system.
@@ -161,11 +161,23 @@ impl Survey {
             .map(|(name, _, prefix)| (name.as_str(), *prefix))
     }
 
-    /// The facts that files depend on; `wanted` is the interface the inventory names, if it does.
+    /// Returns the interface and the prefix length for an address, which is the node's own address or the VIP.
+    fn interface_in(&self, address: Ipv4Addr) -> Result<(&str, u8), Message> {
+        let assigned = self.addresses.iter().find(|(_, found, _)| *found == address);
+        let assigned = assigned.map(|(name, _, prefix)| (name.as_str(), *prefix));
+        if self.own == Some(address) {
+            return assigned.ok_or_else(|| msg!("no network interface has the node's address {address}"));
+        }
+        let found = self.interface_for(address).or_else(|| assigned.filter(|_| self.own.is_none()));
+        found.ok_or_else(|| msg!("no network interface is in the same subnet as the VIP {vip}", vip = address))
+    }
+
+    /// Returns the facts that the rendered files depend on. `network` is the node's [`client_network`](crate::cluster::Cluster::client_network).
     ///
     /// # Errors
     /// What is missing, fit for a finding.
-    pub fn facts(&self, vip: Ipv4Addr, wanted: Option<&Interface>, prefix: Option<u8>) -> Result<Facts, Message> {
+    pub fn facts(&self, network: ClientNetwork<'_>) -> Result<Facts, Message> {
+        let ClientNetwork { address: vip, interface: wanted, prefix } = network;
         let os =
             self.os.clone().ok_or_else(|| msg!("the operating system {os} is not supported", os = self.os_name))?;
         let arch = Arch::from_machine(&self.machine)
@@ -183,9 +195,7 @@ impl Survey {
                 })?;
                 (name.as_str(), *prefix)
             }
-            None => self
-                .interface_for(vip)
-                .ok_or_else(|| msg!("no network interface is in the same subnet as the VIP {vip}"))?,
+            None => self.interface_in(network.address)?,
         };
         let interface = Interface::new(found.0).map_err(|error| {
             msg!("cannot use the network interface `{name}`: {error}", name = found.0.escape_debug())

@@ -1,6 +1,6 @@
 //! All hosts of a cluster at once.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::time::Duration;
@@ -14,7 +14,7 @@ use super::master::keep_open;
 use super::settings::configure;
 use super::state_format::FormatGuard;
 use super::{Call, Command, Held, Holder, HostError, Output, Transport, connect};
-use crate::cluster::{Cluster, Node, NodeName, shell_word};
+use crate::cluster::{Cluster, Node, NodeName, NodeRole, shell_word};
 use crate::message::msg;
 use crate::protocol::Response;
 
@@ -26,6 +26,8 @@ const CONNECT_LIMIT: Duration = Duration::from_secs(10);
 pub struct Host {
     /// Its name.
     pub name: NodeName,
+    /// Its roles in the inventory.
+    roles: BTreeSet<NodeRole>,
     transport: Arc<Box<dyn Transport>>,
     fence: Option<Arc<str>>,
     fenced: Arc<AtomicBool>,
@@ -38,10 +40,11 @@ pub struct Host {
 }
 
 impl Host {
-    /// A host behind any transport.
+    /// A host with all roles, behind any transport.
     pub fn new(name: NodeName, transport: Box<dyn Transport>) -> Self {
         Self {
             name,
+            roles: NodeRole::ALL.into(),
             transport: Arc::new(transport),
             fence: None,
             fenced: Arc::default(),
@@ -63,7 +66,14 @@ impl Host {
     /// The same with ssh's socket in a folder that is there.
     async fn within(folder: Arc<Folder>, node: &Node, limit: Duration) -> Result<Self, HostError> {
         let transport = connect(node, folder.path(), limit).await?;
-        Ok(Self { ssh: Some(Arc::new((node.clone(), folder))), ..Self::new(node.name.clone(), transport) })
+        let host = Self::new(node.name.clone(), transport).with_roles(node.roles.clone());
+        Ok(Self { ssh: Some(Arc::new((node.clone(), folder))), ..host })
+    }
+
+    /// Returns the host with these roles.
+    #[must_use]
+    pub fn with_roles(self, roles: BTreeSet<NodeRole>) -> Self {
+        Self { roles, ..self }
     }
 
     /// Logs in through a new SSH connection and runs a command as root. The open connection is not used: it keeps working when sshd
@@ -208,10 +218,22 @@ impl Fleet {
     /// # Errors
     /// What failed before any host was tried. The failures of single hosts come beside the fleet of the others.
     pub async fn connect(cluster: &Cluster) -> Result<(Self, BTreeMap<NodeName, HostError>), HostError> {
+        Self::connect_to(cluster.nodes.clone()).await
+    }
+
+    /// Like [`Fleet::connect`], for the database nodes only. Such a fleet must not take the cluster lock.
+    ///
+    /// # Errors
+    /// As [`Fleet::connect`].
+    pub async fn connect_database_nodes(cluster: &Cluster) -> Result<(Self, BTreeMap<NodeName, HostError>), HostError> {
+        Self::connect_to(cluster.database_nodes().cloned().collect()).await
+    }
+
+    async fn connect_to(nodes: Vec<Node>) -> Result<(Self, BTreeMap<NodeName, HostError>), HostError> {
         let folder = Folder::new().map_err(HostError::local)?;
         let folder = Arc::new(folder);
         let mut tries = JoinSet::new();
-        for node in cluster.nodes.clone() {
+        for node in nodes {
             let folder = Arc::clone(&folder);
             tries.spawn(async move {
                 let host = Host::within(folder, &node, CONNECT_LIMIT).await;
@@ -245,7 +267,12 @@ impl Fleet {
         self.hosts.values()
     }
 
-    /// One of them.
+    /// Returns the connected hosts that have a role.
+    pub fn with_role(&self, role: NodeRole) -> impl Iterator<Item = &Host> + Clone {
+        self.hosts().filter(move |host| host.roles.contains(&role))
+    }
+
+    /// Returns the connection to a node.
     pub fn host(&self, name: &NodeName) -> Option<&Host> {
         self.hosts.get(name)
     }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::error::HostError;
 use super::fleet::Fleet;
 use super::frame::Command;
-use crate::cluster::{Cluster, NodeName};
+use crate::cluster::{Cluster, NodeName, NodeRole};
 use crate::message::msg;
 
 /// Writes one byte to the disk and flushes it.
@@ -60,7 +60,9 @@ pub async fn connect_skipping(cluster: &Cluster, skippable: &BTreeSet<NodeName>)
         fleet.leave_out(failures);
         return Ok(fleet);
     }
-    let to_skip = if fleet.hosts().count() >= cluster.quorum() { failures.into_keys().collect() } else { Vec::new() };
+    // Two runs that each lock a majority of the voters have a host in common, so they exclude each other.
+    let voters = fleet.with_role(NodeRole::Voter).filter(|host| !failures.contains_key(&host.name)).count();
+    let to_skip = if voters >= cluster.quorum() { failures.into_keys().collect() } else { Vec::new() };
     fleet.close().await;
     Err(Unreachable { errors, to_skip })
 }

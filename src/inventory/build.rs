@@ -1,44 +1,49 @@
 //! Values to the model, where that is more than each field taking its own key: nothing is judged here.
 
+use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
 use std::path::Path;
 use std::rc::Rc;
 
 use super::schema::{INVENTORY, field};
 use super::tree::Span;
-use super::value::{Data, Take, Value, get, list, read, text};
-use crate::cluster::settings::Keepalived;
+use super::value::{Data, NoVip, Take, Value, get, list, read, text};
+use crate::cluster::settings::{Haproxy, Keepalived};
 use crate::cluster::{
-    Artifacts, Cluster, ClusterName, DefaultArchiveMode, Firewall, Node, OwnRoles, Pin, PinKind, Pinned, PinnedFile,
-    Preset, Renewal, SecretName, SecretSource, Timings, TlsOrigin, Vip,
+    Artifacts, Cluster, ClusterName, DefaultArchiveMode, EntryAddress, Firewall, Node, NodeName, NodeRole, OwnRoles,
+    Pin, PinKind, Pinned, PinnedFile, Preset, Renewal, SecretName, SecretSource, Tags, Timings, TlsOrigin, Vip,
 };
+
+/// The default of `haproxy.health_port` in a cluster without a VIP.
+const HEALTH_PORT: u16 = 8404;
 
 /// Makes the cluster; `None` if there is no usable name (which was reported already).
 pub(super) fn cluster(root: &Value, file: &Path) -> Option<Cluster> {
     let root = Some(root);
     let secrets = get(root, "secrets");
-    let vip = Vip::take(Some(&joined([get(root, "vip"), Some(&one("address", Ipv4Addr::UNSPECIFIED))])))?;
+    let entry = entry(root)?;
+    let vip = if let EntryAddress::Vip(vip) = &entry { Some(vip.address) } else { None };
     // 51 is what samples use; it stands in only where the VIP's last byte is no router id.
-    let router_id = match vip.address.octets()[3] {
-        0 => 51,
-        byte => i64::from(byte),
+    let router_id = match vip.map(|address| address.octets()) {
+        None | Some([.., 0]) => 51,
+        Some([.., byte]) => i64::from(byte),
     };
     let mut keepalived =
         Keepalived::take(Some(&joined([get(root, "keepalived"), Some(&one("router_id", router_id))])))?;
     let mut nodes: Vec<Node> =
-        list(root, "nodes").iter().filter_map(|value| node(Some(value), get(root, "ssh"))).collect();
+        list(root, "nodes").iter().filter_map(|value| node(Some(value), get(root, "ssh"), vip.is_some())).collect();
     for name in &mut keepalived.order {
         if let Some(node) = nodes.iter().find(|node| node.name.as_str().eq_ignore_ascii_case(name.as_str())) {
             name.clone_from(&node.name);
         }
     }
-    // A stable sort: nodes that the order does not name keep their places behind those that it does.
-    let order = &keepalived.order;
-    nodes.sort_by_key(|node| order.iter().position(|name| *name == node.name).unwrap_or(order.len()));
+    order_candidates(&mut nodes, &keepalived.order);
+    let mut haproxy: Haproxy = read(root, "haproxy")?;
+    haproxy.health_port = haproxy.health_port.or(vip.is_none().then_some(HEALTH_PORT));
     Some(Cluster {
         name: read(root, "cluster").or_else(|| ClusterName::new("unnamed").ok())?,
         nodes,
-        vip,
+        entry,
         durability: field(root, INVENTORY, "durability")?,
         tls: field(root, INVENTORY, "tls")?,
         tls_origin: if get(root, "tls").is_some() { TlsOrigin::Inventory } else { TlsOrigin::Default },
@@ -54,7 +59,7 @@ pub(super) fn cluster(root: &Value, file: &Path) -> Option<Cluster> {
         etcd: read(root, "etcd")?,
         postgresql: read(root, "postgresql")?,
         patroni: read(root, "patroni")?,
-        haproxy: read(root, "haproxy")?,
+        haproxy,
         keepalived,
         backup: read(root, "backup")?,
         artifacts: artifacts(root)?,
@@ -66,6 +71,30 @@ pub(super) fn cluster(root: &Value, file: &Path) -> Option<Cluster> {
             .filter_map(|key| Some((key.clone(), SecretSource::take(Some(get(secrets, &key)?))?)))
             .collect(),
     })
+}
+
+/// Reads the entry address. If `vip` is missing or invalid, the remaining rules assume a VIP.
+fn entry(root: Option<&Value>) -> Option<EntryAddress> {
+    if read::<NoVip>(root, "vip").is_some() {
+        return Some(read(root, "balancer").map_or(EntryAddress::Proxies, EntryAddress::Balancer));
+    }
+    Vip::take(Some(&joined([get(root, "vip"), Some(&one("address", Ipv4Addr::UNSPECIFIED))]))).map(EntryAddress::Vip)
+}
+
+/// Sorts the VIP candidates by `keepalived.order`. All other nodes keep their positions.
+fn order_candidates(nodes: &mut [Node], order: &[NodeName]) {
+    let mut candidates: Vec<Node> =
+        nodes.iter().filter(|node| node.has_role(NodeRole::VipCandidate)).cloned().collect();
+    // A stable sort: nodes that the order does not name keep their places behind those that it does.
+    candidates.sort_by_key(|node| order.iter().position(|name| *name == node.name).unwrap_or(order.len()));
+    for (place, node) in nodes.iter_mut().filter(|node| node.has_role(NodeRole::VipCandidate)).zip(candidates) {
+        *place = node;
+    }
+}
+
+/// Returns the roles of an entry of `nodes`.
+pub(super) fn roles(node: Option<&Value>, has_vip: bool) -> BTreeSet<NodeRole> {
+    get(node, "roles").and_then(|_| read(node, "roles")).unwrap_or_else(|| NodeRole::defaults(has_vip))
 }
 
 /// Reads `artifacts`. A pinned source archive of etcd, which earlier releases used, causes a warning and is dropped here.
@@ -88,10 +117,20 @@ fn timings(written: Option<&Value>) -> Option<Timings> {
 }
 
 /// A node; what its own `ssh` does not say is in the common one.
-fn node(node: Option<&Value>, common: Option<&Value>) -> Option<Node> {
+fn node(node: Option<&Value>, common: Option<&Value>, has_vip: bool) -> Option<Node> {
     let host = one("host", read::<Ipv4Addr>(node, "address")?.to_string());
     let ssh = joined([get(node, "ssh"), common, Some(&host)]);
-    Node::take(Some(&joined([Some(&group("ssh", ssh)), node])))
+    let written = Node::take(Some(&joined([Some(&group("ssh", ssh)), node])))?;
+    let mut node = Node { roles: roles(node, has_vip), ..written };
+    // The rules warn about keys for a role that the node does not have.
+    if !node.has_role(NodeRole::Database) {
+        node.tags = Tags::take(None)?;
+        node.parameters.clear();
+    }
+    if !node.has_role(NodeRole::VipCandidate) {
+        node.interface = None;
+    }
+    Some(node)
 }
 
 /// One group of several: where two have the same key, the first one's counts.

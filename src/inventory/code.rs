@@ -53,7 +53,7 @@ codes! {
     SYNTAX = 105, phrase!("invalid YAML syntax"),
         phrase!("Common causes are wrong indentation, a missing colon, a missing space after a colon, an unclosed quote, a tab, and full-width punctuation. The error shows where the parser stopped, so the cause may be on an earlier line.");
     EMPTY = 106, phrase!("the inventory is empty"),
-        phrase!("An inventory needs at least a cluster name (`cluster`), three nodes (`nodes`) and a VIP (`vip`).");
+        phrase!("An inventory needs at least a cluster name (`cluster`), three nodes (`nodes`) and an entry address (`vip` or `balancer`).");
     DOCUMENTS = 107, phrase!("more than one YAML document"),
         phrase!("An inventory describes one cluster. Delete the second document, which begins at `---`, or move it to a separate file.");
     ALIAS = 108, phrase!("invalid alias or merge key"),
@@ -61,7 +61,7 @@ codes! {
     TAG = 109, phrase!("unsupported YAML tag"),
         phrase!("YAML reads a value that begins with `!` as a tag. Only the standard tags, such as `!!str`, are supported. Quote text that begins with `!`.");
     TOO_DEEP = 110, phrase!("too many values or levels of nesting"),
-        phrase!("An inventory or secrets file may have at most 24 levels of nesting, 150000 keys and values, 20000 keys in one mapping, and 16 MiB of text after its aliases are expanded.");
+        phrase!("An inventory or secrets file may have at most 24 levels of nesting, 150000 keys and values, 20000 keys in one mapping, and 16 MiB of text after its aliases are expanded. `nodes` may have at most 100 entries.");
     DUPLICATE_KEY = 111, phrase!("duplicate key"),
         phrase!("YAML does not define which value applies when a key appears twice, and parsers differ. Delete one of the two keys.");
     KEY = 112, phrase!("invalid key"),
@@ -70,7 +70,7 @@ codes! {
     UNKNOWN_KEY = 201, phrase!("unknown key"),
         phrase!("quorate rejects unknown keys, because a misspelled key would otherwise be ignored silently. `quorate schema` and docs/reference/inventory.md list all keys.");
     MISSING_KEY = 202, phrase!("a required key is missing"),
-        phrase!("`cluster`, `nodes` and `vip` are required, and each node needs a `name` and an `address`. Some settings also require another key, such as `backup.host_key` for an SFTP repository.");
+        phrase!("`cluster`, `nodes` and either `vip` or `balancer` are required, and each node needs a `name` and an `address`. Some settings also require another key, such as `backup.host_key` for an SFTP repository.");
     WRONG_TYPE = 203, phrase!("the value has the wrong type"),
         phrase!("The key requires another type of value, for example a list instead of a single value, or an integer instead of text. docs/reference/inventory.md lists the type of each key.");
     OUT_OF_RANGE = 204, phrase!("the value is out of range"),
@@ -94,8 +94,8 @@ codes! {
     PATH = 213, phrase!("invalid or unsafe path"),
         phrase!("A data directory must be a dedicated directory with an absolute path that does not contain `..`. It must not be a system directory. No path may be empty or begin with `-`.");
 
-    VOTERS = 301, phrase!("the number of nodes is not three or five"),
-        phrase!("etcd needs a majority of its members for a quorum. Two nodes tolerate no failure, and four tolerate only one, the same as three nodes. With more than five nodes, each etcd write waits for more members.");
+    VOTERS = 301, phrase!("the number of etcd voters is not three or five"),
+        phrase!("Every node with the role `etcd` is a voter, and a node without `roles` has that role. etcd needs a majority of its voters for a quorum. Two voters tolerate no failure, and four tolerate only one, the same as three. With more than five, each etcd write waits for more members. Two database nodes need a third node with `roles: [etcd]` as a witness.");
     DUPLICATE_NAME = 302, phrase!("duplicate node name"),
         phrase!("Node names must differ in more than case, `-`, `_` and `.`, because Patroni derives the name of a replication slot from each node name.");
     DUPLICATE_ADDRESS = 303, phrase!("duplicate node address"),
@@ -103,32 +103,44 @@ codes! {
     VIP_IS_NODE = 305, phrase!("the VIP is the address of a node"),
         phrase!("The VIP moves between the nodes, so it must be an address that no machine uses.");
     SUBNET = 306, phrase!("an address is outside the subnet of the VIP"),
-        phrase!("A node announces the VIP with ARP, which works only within one subnet. The VIP and all nodes must be in the same subnet.");
+        phrase!("A node announces the VIP with ARP, which works only within one subnet. The VIP and all nodes with the role `keepalived` must be in the same subnet.");
     UNUSABLE_ADDRESS = 307, phrase!("the address cannot be used for a host"),
         phrase!("The other nodes cannot connect to a loopback, multicast, broadcast or network address.");
     PORTS = 308, phrase!("two services use the same port"),
-        phrase!("All services run on every node, and HAProxy listens on all addresses, so each service needs its own port.");
+        phrase!("Services that run on the same node need different ports, because HAProxy listens on all addresses. Two services may use the same port number if no node has the roles of both.");
     ORDER = 309, phrase!("`keepalived.order` does not match the nodes"),
-        phrase!("`keepalived.order` must list every node exactly once, beginning with the node that has the highest priority for the VIP.");
+        phrase!("`keepalived.order` must list every node with the role `keepalived` exactly once, beginning with the node that has the highest priority for the VIP.");
     SAME_HOST = 310, phrase!("two nodes have the same SSH host"),
         phrase!("Each node must run on a separate host.");
+    DATABASE_NODES = 311, phrase!("the number of database nodes is not between two and nine"),
+        phrase!("Every node with the role `postgresql` is a database node. One is the leader, and a failover needs at least one replica. quorate supports at most eight replicas.");
+    MISSING_ROLE = 312, phrase!("no node has a required role"),
+        phrase!("Clients connect through HAProxy, so at least one node needs the role `haproxy`. In a cluster with a VIP, at least one proxy also needs the role `keepalived`.");
+    ROLES = 313, phrase!("invalid roles of a node"),
+        phrase!("A node needs at least one role. The role `keepalived` requires the role `haproxy` on the same node, and a cluster with a VIP.");
+    TWO_ENTRIES = 314, phrase!("more than one entry address"),
+        phrase!("Clients connect through a VIP (`vip: ADDRESS`), through your own load balancer (`balancer: HOST`), or with a connection string that lists all proxies (`vip: none`). Choose one of the three.");
+    SINGLE_ENTRY = 315, phrase!("all client connections depend on one node"),
+        phrase!("If the only proxy or the only node that can hold the VIP fails, clients cannot connect although the database is running. Give these roles to at least two nodes. A load balancer on a node has the same risk. This is a warning.");
+    NO_EFFECT = 316, phrase!("the key has no effect in this topology"),
+        phrase!("A node's `tags` and `parameters` require the role `postgresql`, and its `interface` requires the role `keepalived`. The section `keepalived` and `timings.advert_interval` require a VIP. quorate ignores the key. This is a warning.");
 
     LEASE = 401, phrase!("`ttl` is too short"),
         phrase!("Patroni renews the leader lock every `loop_wait` seconds, and may retry twice for `retry_timeout`. `ttl` must be at least `loop_wait` + 2 × `retry_timeout`. Otherwise, a slow response from etcd can trigger a failover.");
     ELECTION = 402, phrase!("the etcd election timeout is too short"),
         phrase!("etcd requires an election timeout of at least five heartbeat intervals, and recommends ten.");
     SYNC_COUNT = 403, phrase!("too many synchronous standbys"),
-        phrase!("One node is the leader, so `patroni.synchronous_node_count` must be less than the number of nodes.");
+        phrase!("One node is the leader, so `patroni.synchronous_node_count` must be less than the number of database nodes.");
     QUORUM_PATRONI = 404, phrase!("quorum commit requires Patroni 4.0"),
         phrase!("`durability: quorum` sets `synchronous_mode: quorum`, which was added in Patroni 4.0.");
     NO_CANDIDATE = 405, phrase!("the tags exclude too many nodes"),
         phrase!("The tags `nofailover` and `nosync` exclude so many nodes that there is no failover candidate or there are too few synchronous standbys.");
-    ETCD_LEASE = 406, phrase!("the etcd election timeout is too long for Patroni"),
+    LONG_ELECTION = 406, phrase!("the etcd election timeout is too long for Patroni"),
         phrase!("Patroni cannot renew the leader lock during an etcd leader election. The election must end well within `retry_timeout`.");
     LATE_CHECKS = 407, phrase!("HAProxy detects a failure later than Patroni"),
         phrase!("Patroni replaces a failed leader when the leader lock expires after `ttl`. HAProxy marks the server as down after `check_fall` failed health checks, one every `check_interval`. Until then, HAProxy routes clients to the failed leader.");
     NO_SPARE = 408, phrase!("no spare synchronous standby"),
-        phrase!("With `durability: sync-strict`, each commit waits for `synchronous_node_count` standbys. If the cluster has only that many standbys, the failure of one stops all writes.");
+        phrase!("With `durability: sync-strict`, each commit waits for `synchronous_node_count` standbys. If the cluster has only that many standbys, the failure of one stops all writes. With two database nodes, this is a warning.");
 
     TOO_OLD = 501, phrase!("the version is too old"),
         phrase!("The oldest supported versions are etcd 3.4, Patroni 3.3, HAProxy 2.2, keepalived 2.2 and PostgreSQL 13.");
@@ -146,7 +158,7 @@ codes! {
     UNIT = 605, phrase!("the number needs a unit"),
         phrase!("A number without a unit is read in the default unit of the setting, which differs between settings. For example, `checkpoint_timeout: 30` means 30 seconds. Write the unit, as in `30s`, `30min` or `64MB`.");
     CONNECTIONS = 606, phrase!("the connection limits are inconsistent"),
-        phrase!("HAProxy must not open more connections to a server than PostgreSQL's `max_connections` leaves available to clients.");
+        phrase!("HAProxy must not open more connections to a server than PostgreSQL's `max_connections` leaves available to clients. Without a VIP, all proxies share these connections, and a total that is too high causes a warning.");
     HBA_TRUST = 607, phrase!("`trust` authentication is not allowed"),
         phrase!("With `trust`, anyone who can reach the port can log in without a password as any role that the rule matches, including the superuser.");
     HBA_METHOD = 608, phrase!("unsupported authentication method"),

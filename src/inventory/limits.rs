@@ -10,7 +10,7 @@ pub(super) const KEYS: usize = 20_000;
 pub(super) const EXPANDED_BYTES: usize = 16 << 20;
 /// The levels of nesting.
 pub(super) const DEPTH: usize = 24;
-/// The entries of `nodes` and `keepalived.order` that are validated. A cluster has at most five nodes.
+/// The entries of `nodes` and `keepalived.order` that are validated. A longer list is an error.
 pub(super) const NODE_ENTRIES: usize = 100;
 /// The number of errors after which the rest of a file is not read.
 pub(super) const ERRORS: usize = 1000;

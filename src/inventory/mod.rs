@@ -47,7 +47,7 @@ pub use secret_error::SecretError;
 pub use secrets_change::{complete_rotation_hint, keys_to_add, keys_to_rotate};
 pub use secrets_edit::quoted_secret_key;
 pub use secrets_file::{keys_of_secrets_file, new_secrets, new_secrets_file, placeholder_secrets};
-pub use starter::{Login, starter};
+pub use starter::{Hosts, Login, balancer_host, starter};
 
 use crate::cluster::Cluster;
 use schema::{INVENTORY, Kind, Shaper};

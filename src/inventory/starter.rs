@@ -1,9 +1,12 @@
 //! The inventory that `quorate init` writes.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 
-use crate::cluster::{ClusterName, NodeName};
+use super::schema;
+use super::value::NoVip;
+use crate::cluster::{ClusterName, EntryAddress, NodeName, NodeRole};
+use crate::message::Message;
 
 /// How the hosts are reached; what is left out is ssh's own choice.
 #[derive(Debug, Clone, Default)]
@@ -29,15 +32,76 @@ impl Login<'_> {
     }
 }
 
-/// A commented starter; what it leaves out has defaults. It is a valid inventory as long as the nodes, the VIP and the login are.
-pub fn starter(cluster: &ClusterName, nodes: &[(NodeName, Ipv4Addr)], vip: Ipv4Addr, login: &Login<'_>) -> String {
-    let nodes = nodes.iter().map(|(name, address)| {
+/// The hosts of a new cluster, grouped by their purpose.
+#[derive(Debug, Clone, Default)]
+pub struct Hosts {
+    /// The database nodes. They also run etcd and HAProxy, unless there are dedicated hosts for those.
+    pub database: Vec<(NodeName, Ipv4Addr)>,
+    /// Hosts that run only etcd, in addition to the database nodes.
+    pub witnesses: Vec<(NodeName, Ipv4Addr)>,
+    /// Hosts that run only etcd, instead of the database nodes.
+    pub voters: Vec<(NodeName, Ipv4Addr)>,
+    /// Hosts that run only HAProxy and keepalived, instead of the database nodes.
+    pub proxies: Vec<(NodeName, Ipv4Addr)>,
+}
+
+impl Hosts {
+    /// Returns all hosts in the order of the inventory.
+    pub fn all(&self) -> impl Iterator<Item = &(NodeName, Ipv4Addr)> {
+        self.database.iter().chain(&self.witnesses).chain(&self.voters).chain(&self.proxies)
+    }
+
+    /// Returns how many database nodes run etcd. Where all of them would be an invalid number, the first three or five do.
+    fn database_voters(&self) -> usize {
+        match self.database.len() {
+            _ if !self.voters.is_empty() => 0,
+            count if !self.witnesses.is_empty() => count,
+            4 => 3,
+            count => count.min(5),
+        }
+    }
+
+    /// Returns the roles of each host, in the order of [`Self::all`].
+    fn roles(&self, has_vip: bool) -> Vec<BTreeSet<NodeRole>> {
+        let proxy = || [NodeRole::Proxy].into_iter().chain(has_vip.then_some(NodeRole::VipCandidate));
+        let database = (0..self.database.len()).map(|index| {
+            let voter = (index < self.database_voters()).then_some(NodeRole::Voter);
+            voter.into_iter().chain([NodeRole::Database]).chain(proxy().filter(|_| self.proxies.is_empty())).collect()
+        });
+        let voters = self.witnesses.iter().chain(&self.voters).map(|_| BTreeSet::from([NodeRole::Voter]));
+        database.chain(voters).chain(self.proxies.iter().map(|_| proxy().collect())).collect()
+    }
+}
+
+/// Reads the IPv4 address or DNS name of a load balancer.
+///
+/// # Errors
+/// The reason why the text is neither.
+pub fn balancer_host(text: &str) -> Result<String, Message> {
+    schema::balancer(text).map(|()| text.to_owned()).map_err(|refusal| refusal.reason)
+}
+
+/// A commented starter; what it leaves out has defaults. It is a valid inventory as long as the hosts, the entry address and the login are.
+pub fn starter(cluster: &ClusterName, hosts: &Hosts, entry: &EntryAddress, login: &Login<'_>) -> String {
+    let has_vip = matches!(entry, EntryAddress::Vip(_));
+    let roles = hosts.roles(has_vip);
+    let are_default = roles.iter().all(|roles| *roles == NodeRole::defaults(has_vip));
+    let nodes = hosts.all().zip(&roles).map(|((name, address), roles)| {
+        let roles: Vec<&str> = roles.iter().map(|role| role.as_str()).collect();
+        let roles = if are_default { String::new() } else { format!("    roles: [{}]\n", roles.join(", ")) };
         let key = login.host_keys.get(address).map(|key| format!("    ssh: {{ host_key: \"{key}\" }}\n"));
-        format!("  - name: {name}\n    address: {address}\n{}", key.unwrap_or_default())
+        format!("  - name: {name}\n    address: {address}\n{roles}{}", key.unwrap_or_default())
     });
-    include_str!("starter.yml")
+    let (template, value) = match entry {
+        EntryAddress::Vip(vip) => (include_str!("starter/vip.yml"), vip.address.to_string()),
+        EntryAddress::Balancer(host) => (include_str!("starter/balancer.yml"), host.clone()),
+        EntryAddress::Proxies => (include_str!("starter/no_vip.yml"), NoVip::WORD.to_owned()),
+    };
+    let vrrp = if has_vip { include_str!("starter/vrrp.yml") } else { "" };
+    [include_str!("starter.yml"), vrrp]
+        .concat()
         .replace("{nodes}", &nodes.collect::<String>())
         .replace("{cluster}", cluster.as_str())
-        .replace("{vip}", &vip.to_string())
+        .replace("{entry}", &template.replace("{value}", &value))
         .replace("{login}", &login.lines())
 }

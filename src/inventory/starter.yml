@@ -5,12 +5,11 @@
 # The cluster name, used as Patroni's scope and etcd's token. It cannot be changed after installation.
 cluster: {cluster}
 
-# Three or five nodes. Their order is their priority for holding the VIP.
+# A cluster needs three or five etcd voters, two to nine database nodes and at least one proxy.
+# A node runs the services in its `roles` list, or all services if it has no such list.
 nodes:
 {nodes}
-# The virtual IP address for clients. Port 5000 routes to the leader, and port 5001 to the replicas.
-vip: {vip}
-
+{entry}
 # The SSH login. A user other than root needs sudo. If sudo asks for a password, add `sudo: password`.
 {login}
 # Only the nodes can connect to the ports of etcd, Patroni and PostgreSQL. To allow a monitoring host:
@@ -27,8 +26,8 @@ tls: require
 #   version: 17
 #   parameters:
 #     work_mem: 16MB
-#   hba:                   # through the VIP, PostgreSQL sees a node's address (samenet), not the client's
-#     - host app app samenet scram-sha-256
+#   hba:                   # PostgreSQL sees the proxy's address, not the client's
+#     - host app app samenet scram-sha-256   # for proxies in another subnet, list their addresses
 #     - host app all all reject
 #   roles:
 #     - name: app          # the password is role_app in the secrets file
@@ -38,6 +37,3 @@ tls: require
 
 # haproxy:
 #   allow_from: [10.0.0.0/8]   # client addresses that may connect; default: all
-
-# keepalived:
-#   router_id: 51          # must be unique on the network; default: the last byte of the VIP

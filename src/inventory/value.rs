@@ -1,7 +1,7 @@
 //! Values that fit their rows of the table. Each knows its place, and what was read there: the model's fields take it as it is.
 
 use std::any::Any;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 use std::path::PathBuf;
 use std::rc::Rc;
@@ -10,8 +10,8 @@ use super::parameter::Parameter;
 use super::tree::Span;
 use crate::cluster::{
     Arch, CaFile, ClusterName, Daemon, Durability, FirewallMode, HbaRule, Identifier, InstallMethod, Interface,
-    Namespace, NodeName, ObjectName, PackageSource, ParameterValue, PinKind, Preset, ReplicaBalance, ReplicaSource,
-    Repository, S3Credentials, SlotType, Sudo, Tls, UriStyle, Version, Via, Watchdog,
+    Namespace, NodeName, NodeRole, ObjectName, PackageSource, ParameterValue, PinKind, Preset, ReplicaBalance,
+    ReplicaSource, Repository, S3Credentials, SlotType, Sudo, Tls, UriStyle, Version, Via, Watchdog,
 };
 use crate::message::Message;
 
@@ -39,6 +39,15 @@ pub(super) enum Data {
 
 /// What a row read: a value of one of the types that [`single!`] names.
 pub(super) type Typed = Rc<dyn Any>;
+
+/// The value of `vip: none`.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct NoVip;
+
+impl NoVip {
+    /// The word in the inventory.
+    pub(super) const WORD: &str = "none";
+}
 
 /// Looks a key up in a group.
 pub(super) fn get<'a>(group: Option<&'a Value>, key: &str) -> Option<&'a Value> {
@@ -114,7 +123,7 @@ macro_rules! single {
 }
 
 single!(bool, i64, String, PathBuf, Repository, Ipv4Addr, Version, Result<HbaRule, Message>);
-single!(ReplicaSource, S3Credentials, UriStyle);
+single!(NodeRole, NoVip, ReplicaSource, S3Credentials, UriStyle);
 single!(ClusterName, Identifier, Interface, Namespace, NodeName, ObjectName);
 single!(
     Arch,
@@ -170,6 +179,12 @@ impl<T: Take> Take for Vec<T> {
             Some(Data::List(items)) => Some(items.iter().filter_map(|item| T::take(Some(item))).collect()),
             _ => Some(Self::new()),
         }
+    }
+}
+
+impl Take for BTreeSet<NodeRole> {
+    fn take(value: Option<&Value>) -> Option<Self> {
+        Some(Vec::<NodeRole>::take(value)?.into_iter().collect())
     }
 }
 

@@ -13,7 +13,7 @@ pub(super) fn keep(
     cluster_state: &ClusterState,
     desired: &mut Desired,
 ) -> Result<(), ObserveError> {
-    if !context.cluster.has_idle_archiver() || !runs_without_archiver(hosts, cluster_state) {
+    if !context.cluster.has_idle_archiver() || !runs_without_archiver(context.cluster, hosts, cluster_state) {
         return Ok(());
     }
     let cluster = Cluster { default_archive_mode: DefaultArchiveMode::Off, ..context.cluster.clone() };
@@ -23,8 +23,9 @@ pub(super) fn keep(
 }
 
 /// Returns whether the database exists, and was last configured without archiving.
-fn runs_without_archiver(hosts: &Hosts, cluster_state: &ClusterState) -> bool {
-    let is_new = hosts.values().all(|host| host.has_data(ComponentName::Postgresql) == Some(false));
+fn runs_without_archiver(cluster: &Cluster, hosts: &Hosts, cluster_state: &ClusterState) -> bool {
+    let mut databases = cluster.database_nodes().filter_map(|node| hosts.get(&node.name));
+    let is_new = databases.all(|host| host.has_data(ComponentName::Postgresql) == Some(false));
     // The last generation decides, so that a manual change remains drift. An interrupted installation has no generation.
     let last = plan::applied(hosts).map(|applied| &applied.settings);
     !is_new && last.or(cluster_state.settings.as_ref()).is_some_and(|settings| !postgresql::enables_archiving(settings))

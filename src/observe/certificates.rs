@@ -3,7 +3,7 @@
 use futures_util::future::join_all;
 
 use super::ObserveError;
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, NodeRole};
 use crate::component::certificates::Purpose;
 use crate::component::postgresql;
 use crate::health::Certificate;
@@ -44,7 +44,8 @@ pub async fn certificates(
 
 fn call(cluster: &Cluster, host: &Host) -> Call {
     let file = |purpose: &str, path: &str| CertificateFile { purpose: purpose.to_owned(), path: path.to_owned() };
-    let foreign = cluster.node(&host.name).and_then(|node| postgresql::foreign_certificate(cluster, node));
+    let database_node = cluster.node(&host.name).filter(|node| node.has_role(NodeRole::Database));
+    let foreign = database_node.and_then(|node| postgresql::foreign_certificate(cluster, node));
     let own = Purpose::ALL.map(|purpose| file(purpose.as_str(), purpose.path()));
     let files = own.into_iter().chain(foreign.map(|path| file("server", &path))).collect();
     Call::new(msg!("reading the certificates"), Request::ReadCertificates(files))

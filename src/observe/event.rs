@@ -122,7 +122,7 @@ pub struct Moved {
     pub from: NodeName,
     /// Who leads now.
     pub to: NodeName,
-    /// For how many milliseconds a client that wrote through the VIP could not; none if that could not be measured.
+    /// For how many milliseconds a client that wrote through the entry address could not; none if that could not be measured.
     pub gap_ms: Option<u64>,
     /// After how many milliseconds all members were well again, and commits as safe as before.
     pub redundant_ms: u64,

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use super::look::read_survey;
+use super::surveys::read_survey;
 use super::{Observation, ObserveError, RunContext};
 use crate::artifact::{Recipe, system};
-use crate::cluster::{Facts, NodeName};
+use crate::cluster::{Facts, NodeName, NodeRole};
 use crate::component::{self, Desired, DesiredNode, rules};
 use crate::health::Finding;
 use crate::host::Output;
@@ -57,26 +57,31 @@ pub(super) fn unknown_versions(context: &RunContext<'_>, observation: &Observati
 
 /// Refuses a change that would query Patroni with the wrong protocol, or require a client certificate that is not presented.
 pub(super) fn older_template(desired: &Desired) -> Option<Refusal> {
-    let refusal = |fits: fn(&DesiredNode) -> bool, rule, instead| {
+    let refusal = |fits: &dyn Fn(&DesiredNode) -> bool, rule, instead| {
         let (node, _) = desired.nodes.iter().find(|(_, node)| !fits(node))?;
         Some(Refusal { node: node.clone(), key: Message::verbatim("templates"), rule, instead, by_way_of: None })
     };
-    refusal(component::asks_as_patroni_speaks, rules::TURNS_API, rules::OLDER_TEMPLATE)
-        .or_else(|| refusal(component::patroni::shows_what_it_demands, rules::CLIENTS, rules::OLDER_LOGINS))
+    refusal(&|node| component::asks_as_patroni_speaks(desired, node), rules::TURNS_API, rules::OLDER_TEMPLATE)
+        .or_else(|| refusal(&component::patroni::shows_what_it_demands, rules::CLIENTS, rules::OLDER_LOGINS))
 }
 
-/// The facts of the hosts that can hold the cluster together: of two systems, those of the one that more of them have.
+/// Returns the facts of the suitable hosts. If the database nodes run different systems, only those with the most common one count.
 pub(super) fn facts_of_the_fit(
     context: &RunContext<'_>,
     hosts: &Hosts,
 ) -> Result<BTreeMap<NodeName, Facts>, ObserveError> {
     let mut systems: BTreeMap<String, BTreeMap<NodeName, Facts>> = BTreeMap::new();
+    let mut fit = BTreeMap::new();
     for (name, facts) in each_facts(context, hosts) {
         let Ok(facts) = facts else { continue };
-        systems.entry(system(&facts.os, facts.arch)).or_default().insert(name, facts);
+        if context.cluster.has_role(&name, NodeRole::Database) {
+            systems.entry(system(&facts.os, facts.arch)).or_default().insert(name, facts);
+        } else {
+            fit.insert(name, facts);
+        }
     }
-    let most = systems.into_values().max_by_key(BTreeMap::len);
-    most.ok_or_else(|| ObserveError::Refused(by_what_they_are(context, hosts).judge()))
+    fit.extend(systems.into_values().max_by_key(BTreeMap::len).into_iter().flatten());
+    if fit.is_empty() { Err(ObserveError::Refused(by_what_they_are(context, hosts).judge())) } else { Ok(fit) }
 }
 
 /// What each host is that said so, or why it can't hold the cluster.
@@ -84,11 +89,9 @@ fn each_facts<'a>(
     context: &'a RunContext<'_>,
     hosts: &'a Hosts,
 ) -> impl Iterator<Item = (NodeName, Result<Facts, Message>)> + 'a {
-    let vip = &context.cluster.vip;
     context.cluster.nodes.iter().filter_map(move |node| {
         let survey = hosts.get(&node.name)?.survey.as_ref()?;
-        let interface = node.interface.as_ref().or(vip.interface.as_ref());
-        Some((node.name.clone(), survey.facts(vip.address, interface, vip.prefix)))
+        Some((node.name.clone(), survey.facts(context.cluster.client_network(node))))
     })
 }
 

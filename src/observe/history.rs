@@ -7,7 +7,7 @@ use futures_util::future::join_all;
 use super::error::ObserveError;
 use crate::cluster::{Cluster, NodeName};
 use crate::host::generations::{self, Generation};
-use crate::host::{Fleet, Holder, HostError, Output, PastRun, journal, look, runs, split_answers};
+use crate::host::{Fleet, Holder, Host, HostError, Output, PastRun, journal, look, runs, split_answers};
 
 /// The number of journal lines to read. It is more than a host keeps.
 pub(super) const JOURNAL_LINES: u32 = 10_000;
@@ -40,9 +40,12 @@ pub async fn history(cluster: &Cluster) -> Result<History, ObserveError> {
         unreachable.extend(failures);
         outputs
     });
+    // A host that was just added has no generation yet.
+    let source = generations.iter().find(|(_, output)| generations::parse(&output.stdout).is_some());
+    let source = source.and_then(|(name, _)| fleet.host(name));
     let generations = parse_generations(&generations);
     let kept = kept(&generations);
-    let inventories = inventories(&fleet, &kept).await;
+    let inventories = inventories(source, &kept).await;
     fleet.close().await;
     if journals.is_empty() {
         return Err(ObserveError::Hosts(unreachable.into_values().collect()));
@@ -53,9 +56,9 @@ pub async fn history(cluster: &Cluster) -> Result<History, ObserveError> {
     Ok(History { runs, current, kept, inventories, unreachable })
 }
 
-/// Reads the inventories of some generations from the first host. All hosts have the same.
-async fn inventories(fleet: &Fleet, numbers: &[u32]) -> BTreeMap<u32, String> {
-    let Some(host) = fleet.hosts().next() else { return BTreeMap::new() };
+/// Reads the inventories of some generations from one host that stores them.
+async fn inventories(host: Option<&Host>, numbers: &[u32]) -> BTreeMap<u32, String> {
+    let Some(host) = host else { return BTreeMap::new() };
     let read = numbers.iter().map(async |number| {
         let output = host.run(&generations::inventory(*number)).await.ok().filter(Output::success)?;
         Some((*number, output.text()))

@@ -2,7 +2,6 @@
 //! run at the same time. Nothing is changed except one row of the probe table.
 
 use std::collections::BTreeMap;
-use std::time::UNIX_EPOCH;
 
 use tokio::time::Instant;
 
@@ -11,19 +10,20 @@ use super::fitness::{
 };
 use super::observation::judge;
 use super::probe::{self, Depth};
+use super::surveys::ask_first;
 use super::{Events, Observation, ObserveError, RunContext, archive_mode, logins, renewal};
-use crate::cluster::{Cluster, Daemon, Facts, NodeName, Renewal};
+use crate::cluster::{Cluster, Daemon, Facts, NodeName, NodeRole, Renewal};
 use crate::component::{self, Desired, DesiredNode, Inputs, postgresql, rules};
-use crate::health::{Finding, Level, Probes, Scope, Survey, Told, Unit};
-use crate::host::{Command, Fleet, Host, HostError, Output, split_answers};
+use crate::health::{Finding, Level, Probes, Scope, Told, Unit};
+use crate::host::{Command, Fleet, HostError, Output, split_answers};
 use crate::message::{ToMessage, msg};
 use crate::plan::{self, Detour, HostView, Hosts, ObservedNode, PackageVersions, Plan, Situation};
 use crate::{platform, verify};
 
 /// The hosts that could not be asked, each with the reason: what they have is unknown.
-type Unreachable = BTreeMap<NodeName, HostError>;
+pub(super) type Unreachable = BTreeMap<NodeName, HostError>;
 
-/// Whether a look writes a row through the VIP and reads it back: the only proof that clients are served, and what takes longest.
+/// Whether a look writes a row through the entry address and reads it back: the only proof that clients are served, and what takes longest.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum VipWrite {
     /// It does.
@@ -158,18 +158,6 @@ pub async fn verify(context: &RunContext<'_>, fleet: &Fleet) -> Result<Vec<Findi
     Ok(findings)
 }
 
-/// Asks one host what it is. The VIP is none of its business: it is asked about its own loopback address, which ends that look at once.
-///
-/// # Errors
-/// [`ObserveError::Hosts`] when it could not be asked.
-pub async fn survey(context: &RunContext<'_>, host: &Host, events: &Events) -> Result<Survey, ObserveError> {
-    let mut cluster = context.cluster.clone();
-    cluster.vip.address = std::net::Ipv4Addr::LOCALHOST;
-    let command = first_question(&cluster);
-    let output = events.step(host.name.as_str(), command.step.clone(), host.run(&command)).await?;
-    read_survey(&host.name, &output)
-}
-
 /// The state of the hosts, without the health of their services.
 struct Inspection {
     hosts: Hosts,
@@ -232,7 +220,7 @@ async fn look(
     let health = async { Ok(probe::ask_all(context, fleet, depth, false).await) };
     let (inspection, mut probes) = tokio::try_join!(Box::pin(inspect(context, fleet, events, unfit, offered)), health)?;
     let Inspection { mut hosts, mut desired, complete, mut absent, unreadable } = inspection;
-    with_units(&mut probes, &hosts);
+    with_units(context.cluster, &mut probes, &hosts);
     probes.extend(unreadable);
     probes.extend(absent.iter().map(|(name, error)| (name.clone(), Err(probe::silence(error)))));
     if depth == Depth::Everything {
@@ -266,46 +254,15 @@ pub fn all_or_error(
     if bad.is_empty() { Ok(good) } else { Err(ObserveError::Hosts(bad.into_values().collect())) }
 }
 
-fn first_question(cluster: &Cluster) -> Command {
-    Command::new("survey", msg!("collecting system information"), plan::survey_script())
-        .args(plan::survey_args(cluster))
-}
-
-pub(super) fn read_survey(name: &NodeName, output: &Output) -> Result<Survey, ObserveError> {
-    Survey::parse(&output.stdout).ok_or_else(|| {
-        ObserveError::Unreadable(msg!(
-            "could not parse the system information from {name}: {error}",
-            error = output.errors()
-        ))
-    })
-}
-
-/// Surveys all hosts. Also returns the raw output of each, and the errors of the hosts that did not respond.
-pub(super) async fn ask_first(
-    context: &RunContext<'_>,
-    fleet: &Fleet,
-) -> Result<(Hosts, BTreeMap<NodeName, Output>, Unreachable), ObserveError> {
-    let (answers, absent) = split_answers(fleet.ask_all(|_| first_question(context.cluster)).await);
-    if answers.is_empty() {
-        return Err(ObserveError::Hosts(absent.into_values().collect()));
-    }
-    let mut hosts = Hosts::new();
-    for (name, output) in &answers {
-        let own = context.cluster.node(name).map(|node| node.address);
-        let asked = output.began.duration_since(UNIX_EPOCH).map_or(0.0, |since| since.as_secs_f64());
-        let survey = read_survey(name, output).ok().map(|survey| Survey { own, asked, ..survey });
-        hosts.insert(name.clone(), HostView { survey, ..HostView::default() });
-    }
-    Ok((hosts, answers, absent))
-}
-
 /// Works out what all nodes should hold, and notes where on each. A host that could not be asked is taken to be like the others.
 pub(super) fn wanted(
     context: &RunContext<'_>,
     mut facts: BTreeMap<NodeName, Facts>,
     hosts: &mut Hosts,
 ) -> Result<Desired, ObserveError> {
-    if let Some(like) = facts.values().next().cloned() {
+    // Only the database nodes must share an OS release, so one of them is the model.
+    let like = facts.iter().min_by_key(|(name, _)| !context.cluster.has_role(name, NodeRole::Database));
+    if let Some(like) = like.map(|(_, facts)| facts.clone()) {
         for node in &context.cluster.nodes {
             facts.entry(node.name.clone()).or_insert_with(|| like.clone());
         }
@@ -345,11 +302,12 @@ fn read_states(answers: &BTreeMap<NodeName, Output>, hosts: &mut Hosts) -> Resul
 }
 
 /// Adds to the probes what the second question has found out of the services.
-fn with_units(probes: &mut Probes, hosts: &Hosts) {
+fn with_units(cluster: &Cluster, probes: &mut Probes, hosts: &Hosts) {
     for (name, probe) in probes {
-        if let (Ok(probe), Some(node)) = (probe, hosts.get(name).and_then(|host| host.state.as_ref())) {
-            probe.units = Told::Ok(verify::units(|unit| {
-                let state = node.units.get(unit).cloned().unwrap_or_default();
+        let observed = hosts.get(name).and_then(|host| host.state.as_ref());
+        if let (Ok(probe), Some(node), Some(observed)) = (probe, cluster.node(name), observed) {
+            probe.units = Told::Ok(verify::units(node, |unit| {
+                let state = observed.units.get(unit).cloned().unwrap_or_default();
                 Unit { active: state.active, enabled: state.enabled, restarts: state.restarts, is_held: state.is_held }
             }));
         }

@@ -4,7 +4,7 @@ use futures_util::future::join_all;
 use serde_json::Value;
 
 use super::RunContext;
-use crate::cluster::{Cluster, Node, NodeName, Secrets};
+use crate::cluster::{Cluster, Node, NodeName, NodeRole, Secrets};
 use crate::component::{self, postgresql};
 use crate::health::{Asked, Database, OfDatabase, Probe, Probes, Silence, Told};
 use crate::host::{Call, Fleet, Host, HostError, random_hex};
@@ -20,11 +20,11 @@ pub(crate) enum Depth {
     Database,
     /// The extensions and unlogged tables in each database, too.
     Contents,
-    /// All that there is to ask: the first host writes a row through the VIP too.
+    /// All that there is to ask: the first database node writes a row through the entry address too.
     Everything,
 }
 
-/// Returns a text that has not been written through the VIP before.
+/// Returns a text that has not been written to the probe table before.
 fn token() -> Option<String> {
     random_hex::<8>().ok()
 }
@@ -41,8 +41,9 @@ pub(crate) async fn ask_all(context: &RunContext<'_>, fleet: &Fleet, depth: Dept
     let database = if depth >= Depth::Database { OfDatabase::Everything } else { OfDatabase::Nothing };
     let (contents, network) = (depth >= Depth::Contents, depth >= Depth::Everything);
     let token = token().filter(|_| depth == Depth::Everything);
-    let queries = fleet.hosts().enumerate().map(|(index, host)| {
-        let token = token.as_deref().filter(|_| index == 0);
+    let writer = database_hosts(context, fleet).next().map(|host| &host.name);
+    let queries = fleet.hosts().map(|host| {
+        let token = token.as_deref().filter(|_| writer == Some(&host.name));
         let asked = Asked { units, database, contents, network, token, ..Asked::default() };
         async move { (host.name.clone(), query(context, host, asked).await) }
     });
@@ -52,6 +53,12 @@ pub(crate) async fn ask_all(context: &RunContext<'_>, fleet: &Fleet, depth: Dept
         probes.entry(node.name.clone()).or_insert_with(|| Err(msg!("there is no SSH connection to the host").into()));
     }
     probes
+}
+
+/// Returns the connected database nodes. Only they have psql for the write test.
+fn database_hosts<'a>(context: &RunContext<'a>, fleet: &'a Fleet) -> impl Iterator<Item = &'a Host> + use<'a> {
+    let cluster = context.cluster;
+    fleet.hosts().filter(move |host| cluster.has_role(&host.name, NodeRole::Database))
 }
 
 /// Queries one node, with or without the state of its units.
@@ -73,14 +80,15 @@ fn left_out(fleet: &Fleet) -> Probes {
     fleet.left_out().iter().map(|(name, error)| (name.clone(), Err(silence(error)))).collect()
 }
 
-/// Repeats a failed write through the VIP on another host, because the first host may be at fault.
+/// Repeats a failed write test on another database node, because the first one may be at fault.
 pub(crate) async fn write_elsewhere(context: &RunContext<'_>, fleet: &Fleet, probes: &mut Probes) {
     let of = |host: &Host| probes.get(&host.name).and_then(|probe| probe.as_ref().ok());
     if fleet.hosts().filter_map(of).any(|probe| probe.sql.as_ref().is_some_and(|sql| sql.ok().is_some())) {
         return;
     }
     // The holder of the VIP is preferred, because it can always reach it.
-    let others = fleet.hosts().filter_map(|host| Some((host, of(host).filter(|probe| probe.sql.is_none())?)));
+    let others =
+        database_hosts(context, fleet).filter_map(|host| Some((host, of(host).filter(|probe| probe.sql.is_none())?)));
     let Some((host, _)) = others.max_by_key(|(_, probe)| probe.vip.ok() == Some(&true)) else { return };
     let token = token();
     let result = query(context, host, Asked { token: token.as_deref(), ..Asked::default() }).await;
@@ -93,7 +101,7 @@ async fn query(context: &RunContext<'_>, host: &Host, asked: Asked<'_>) -> Resul
     let unknown = || msg!("{node} is not in the inventory", node = host.name);
     let node = context.cluster.node(&host.name).ok_or_else(unknown)?;
     let response = host.call(&call(context.cluster, node, context.secrets, asked)).await;
-    read(context.secrets, response.map_err(|error| silence(&error))?)
+    read(context.secrets, response.map_err(|error| probe_silence(node.has_role(NodeRole::Database), &error))?)
 }
 
 /// Returns the call that runs the queries on a node.
@@ -102,12 +110,17 @@ pub(super) fn call(cluster: &Cluster, node: &Node, secrets: &Secrets, asked: Ask
     Call::new(msg!("checking the health of the services"), request)
 }
 
-/// Converts the error of a host into the reason why its health is unknown.
-pub(super) fn silence(error: &HostError) -> Silence {
+/// As [`silence`], for an error of the health queries.
+pub(super) fn probe_silence(is_database_node: bool, error: &HostError) -> Silence {
     // Patroni needs Python too, and its absence is the more useful fact.
-    if matches!(error, HostError::NoPython { .. }) {
+    if is_database_node && matches!(error, HostError::NoPython { .. }) {
         return msg!("Patroni is not installed").into();
     }
+    silence(error)
+}
+
+/// Converts the error of a host into the reason why its health is unknown.
+pub(super) fn silence(error: &HostError) -> Silence {
     Silence { reason: error.to_message(), remedy: error.hint(), names_host: !matches!(error, HostError::Local { .. }) }
 }
 

@@ -1,6 +1,6 @@
 //! Runs psql as `postgres` on a node, and finds the node for `quorate psql`.
 
-use crate::cluster::{Cluster, NodeName};
+use crate::cluster::{Cluster, NodeName, NodeRole};
 use crate::host::{Command, Fleet, HostError, as_root, split_answers};
 use crate::message::{Message, Phrase, ToMessage, phrase};
 
@@ -25,8 +25,11 @@ pub enum ServerError {
 pub async fn find_server(cluster: &Cluster, is_replica: bool) -> Result<NodeName, ServerError> {
     let query =
         command(cluster, "in-recovery", FINDING.to_message()).args(["-XAtc", "SELECT pg_catalog.pg_is_in_recovery()"]);
-    let (fleet, unreachable) = Fleet::connect(cluster).await.map_err(ServerError::Hosts)?;
-    let (outputs, failures) = split_answers(fleet.ask_all(|_| query.clone()).await);
+    let has_database = |name: &NodeName| cluster.has_role(name, NodeRole::Database);
+    let (fleet, mut unreachable) = Fleet::connect(cluster).await.map_err(ServerError::Hosts)?;
+    unreachable.retain(|name, _| has_database(name));
+    let (outputs, failures) =
+        split_answers(fleet.ask_some(|host| has_database(&host.name).then(|| query.clone())).await);
     fleet.close().await;
     if let Some(error) = failures.into_values().find(HostError::is_unsupported_state) {
         return Err(ServerError::Hosts(error));

@@ -54,7 +54,11 @@ pub(super) async fn accept_pending_changes(
                 && judged.iter().all(|finding| finding.id != id || finding.level == Level::Ok)
         })
     };
-    let is_new = |id: &str| FEATURES.iter().any(|(feature, file)| *feature == id && !applied.sums.contains_key(*file));
+    // Only the nodes with the feature's role have its file.
+    let is_installed = |file: &str| {
+        observation.states().filter_map(|node| node.applied.as_ref()).any(|own| own.sums.contains_key(file))
+    };
+    let is_new = |id: &str| FEATURES.iter().any(|(feature, file)| *feature == id && !is_installed(file));
     findings.retain(|finding| finding.level != Level::Degraded || !is_new(finding.id));
     for finding in findings.iter_mut().filter(|finding| finding.level == Level::Degraded) {
         if finding.id == CONFIGURATION || is_as_applied(finding.id) {

@@ -9,8 +9,8 @@ use tokio::sync::mpsc::{Receiver, Sender, channel};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
-use super::probe::{call, read, silence};
-use crate::cluster::{Cluster, Node, NodeName, Secrets};
+use super::probe::{call, probe_silence, read, silence};
+use crate::cluster::{Cluster, Node, NodeName, NodeRole, Secrets};
 use crate::health::{Asked, OfDatabase, Probe, Probes, Silence};
 use crate::host::{Call, Host, HostError};
 use crate::message::msg;
@@ -100,18 +100,27 @@ async fn ask(
         Some(connected) => connected,
         None => Host::connect(node, patience).await.map_err(|error| silence(&error))?,
     };
-    let output = query(&connected, question, patience, refusal).await?;
+    let output = query(&connected, node.has_role(NodeRole::Database), question, patience, refusal).await?;
     *host = Some(connected);
     read(&Secrets::default(), output)
 }
 
 /// Runs the probe on a connected host.
-async fn query(host: &Host, question: &Call, patience: Duration, refusal: &Refusal) -> Result<Response, Silence> {
+async fn query(
+    host: &Host,
+    is_database_node: bool,
+    question: &Call,
+    patience: Duration,
+    refusal: &Refusal,
+) -> Result<Response, Silence> {
     let limit = patience.max(SHORTEST_ANSWER_TIMEOUT);
     let Ok(answer) = timeout(limit, host.call(question)).await else {
         return Err(msg!("no response within {seconds} s", seconds = limit.as_secs()).into());
     };
-    answer.map_err(|error| silence(if error.is_unsupported_state() { refusal.get_or_init(|| error) } else { &error }))
+    answer.map_err(|error| {
+        let error = if error.is_unsupported_state() { refusal.get_or_init(|| error) } else { &error };
+        probe_silence(is_database_node, error)
+    })
 }
 
 #[cfg(test)]
@@ -149,6 +158,7 @@ mod tests {
             let (host, began) = (Host::new(name.clone(), Box::new(Stalled)), tokio::time::Instant::now());
             let silence = query(
                 &host,
+                true,
                 &Call::new(
                     crate::message::Message::default(),
                     crate::protocol::Request::Shell { command: String::new(), output_limit: 0 },

@@ -2,7 +2,7 @@
 //! while Patroni's password changes. Client certificates are required throughout.
 
 use super::{Action, ActionKind, Impact, Origin, Plan, Situation};
-use crate::cluster::{ComponentName, Tls};
+use crate::cluster::{ComponentName, NodeName, NodeRole, Tls};
 use crate::component::{etcd, patroni, rules};
 use crate::health::Login;
 use crate::message::msg;
@@ -12,10 +12,13 @@ pub(super) fn actions(plan: &Plan, situation: Situation<'_>, origin: Origin) -> 
     let name = ComponentName::Etcd;
     let nodes = &situation.desired.nodes;
     let wanted = nodes.values().all(etcd::can_log_in);
-    let is_new = situation.hosts.values().all(|host| host.has_data(name) == Some(false));
+    let is_database = |node: &NodeName| situation.cluster.has_role(node, NodeRole::Database);
+    let mut voters = situation.hosts.iter().filter(|(node, _)| situation.cluster.has_role(node, NodeRole::Voter));
+    let is_new = voters.all(|(_, host)| host.has_data(name) == Some(false));
     let login = situation.cluster_state.voters.login.or(is_new.then_some(Login::NotDemanded));
     // A plan names the changed keys only for running members, so any rewrite of a stopped cluster may change the password.
-    let rewritten = plan.nodes.values().all(|node| node.files.iter().any(|file| file.path == patroni::CONFIGURATION));
+    let mut databases = plan.nodes.iter().filter(|(node, _)| is_database(node));
+    let rewritten = databases.all(|(_, node)| node.files.iter().any(|file| file.path == patroni::CONFIGURATION));
     let stopped = situation.cluster.tls != Tls::Off && situation.cluster_state.voters.serving.is_empty();
     let may_change = plan.touches(rules::LOGS_IN) || (stopped && rewritten);
     let disable = match login {
@@ -28,7 +31,7 @@ pub(super) fn actions(plan: &Plan, situation: Situation<'_>, origin: Origin) -> 
         _ => None,
     };
     // The Patroni on an unreachable host may not have the password.
-    let all_reachable = nodes.keys().all(|name| situation.host(name).is_some());
+    let all_reachable = nodes.keys().filter(|name| is_database(name)).all(|name| situation.host(name).is_some());
     let enable = (wanted && all_reachable && (disable.is_some() || login == Some(Login::NotDemanded)))
         .then(|| msg!("Patroni is not yet restricted to its own keys in etcd"));
     let changes = [(ActionKind::DisableAuth, disable), (ActionKind::EnableAuth, enable)];

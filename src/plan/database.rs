@@ -50,7 +50,7 @@ fn pending_restarts<'a>(
     // Otherwise every member has taken over what it was asked to.
     let changes = !change.changes.is_empty() || !cluster_state.pending.is_empty();
     let mut waits: BTreeMap<&NodeName, Waits> = BTreeMap::new();
-    for node in &situation.cluster.nodes {
+    for node in situation.cluster.database_nodes() {
         let database = cluster_state.databases.get(&node.name).filter(|_| changes);
         let mut one = database.map(|database| waiting(node, database, &wanted, change)).unwrap_or_default();
         let local = parts.get(&node.name).and_then(|parts| parts.get(&ComponentName::Patroni));
@@ -91,7 +91,7 @@ pub(super) fn restarts(
     let Situation { cluster, cluster_state: state, .. } = situation;
     let Some(leader) = &state.leader else { return Vec::new() };
     let waits = pending_restarts(situation, change, parts, running);
-    let replicas = cluster.nodes.iter().map(|node| &node.name).filter(|name| *name != leader);
+    let replicas = cluster.database_nodes().map(|node| &node.name).filter(|name| *name != leader);
     let replicas = replicas.filter_map(|name| Some((name, waits.get(name)?)));
     let restart = |name, second_pass, why| Action { why, ..restart_replica(cluster, state, name, second_pass, origin) };
     let first = replicas.clone().filter(|(_, waits)| waits.is_due_now());
@@ -218,7 +218,7 @@ pub fn candidate<'a>(cluster: &'a Cluster, cluster_state: &ClusterState, leader:
     let fit = |set: &BTreeSet<NodeName>| {
         let fits = |node: &&Node| node.name != *leader && !node.tags.nofailover && set.contains(&node.name);
         let behind = |name: &&NodeName| cluster_state.lag.get(*name).copied().unwrap_or(u64::MAX) >> 24;
-        cluster.nodes.iter().filter(fits).map(|node| &node.name).min_by_key(behind)
+        cluster.database_nodes().filter(fits).map(|node| &node.name).min_by_key(behind)
     };
     if cluster_state.synchronous.is_empty() { fit(&cluster_state.streaming) } else { fit(&cluster_state.synchronous) }
 }

@@ -34,6 +34,8 @@ impl Action {
             Verb::Upgrade => msg!("install PostgreSQL packages"),
             Verb::Switchover => msg!("switch over to a standby"),
             Verb::Failover => msg!("promote the replica"),
+            Verb::Leave if self.component().is_some() => msg!("remove {component} from the node"),
+            Verb::Stop => msg!("stop {component}"),
             Verb::Leave => msg!("remove the node"),
             Verb::Recover => msg!("force a new {component} cluster"),
             Verb::Restore => msg!("restore from backup"),

@@ -69,9 +69,12 @@ pub fn left_out<'a>(cluster: &'a Cluster, hosts: &'a Hosts) -> impl Iterator<Ite
     cluster.nodes.iter().map(|node| &node.name).filter(absent)
 }
 
-/// Returns what was applied last, by the host that knows of the newest.
+/// Returns the newest generation that has the dynamic configuration, or else the newest one. Only database nodes record the dynamic
+/// configuration and the roles.
 pub fn applied(hosts: &Hosts) -> Option<&Applied> {
-    states(hosts).filter_map(|(_, node)| node.applied.as_ref()).max_by_key(|applied| applied.generation)
+    states(hosts)
+        .filter_map(|(_, node)| node.applied.as_ref())
+        .max_by_key(|applied| (!applied.settings.is_null(), applied.generation))
 }
 
 /// Returns the survey of each host that answered.

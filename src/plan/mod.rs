@@ -28,6 +28,7 @@ mod saved;
 mod sensitive;
 mod services;
 mod settings;
+mod shape;
 mod situation;
 mod step;
 mod upgrade;
@@ -90,6 +91,8 @@ pub struct Plan {
     pub hba: BTreeMap<NodeName, [Vec<String>; 2]>,
     /// The settings whose values quorate chooses, because the inventory does not set them.
     pub derived: BTreeSet<String>,
+    /// Whether the cluster has no VIP, which changes the wording of some warnings.
+    pub without_vip: bool,
     /// The actions, in order.
     pub actions: Vec<Action>,
     /// The changes that cannot be applied to an existing cluster. A plan that has any is refused.
@@ -161,6 +164,7 @@ impl Plan {
             settings: situation.settings(),
             roles: situation.roles(),
             hba: running::hba(situation),
+            without_vip: situation.cluster.vip().is_none(),
             ..Self::default()
         };
         plan.derived = values::derived(situation.cluster, &plan.settings);
@@ -170,6 +174,7 @@ impl Plan {
         let origin = patroni.map(|need| need.origin).fold(plan.settings.origin(), Origin::max);
         let restarts = database::restarts(situation, &plan.settings, &needs, &plan.running, origin);
 
+        plan.actions.extend(shape::stops(situation));
         plan.actions.extend(services::resume(situation));
         for component in ComponentName::ALL {
             plan.actions.extend(services::actions(situation, component, &needs, plan.bootstrap.as_ref()));

@@ -2,15 +2,15 @@
 
 use std::collections::BTreeSet;
 
-use super::{Action, ActionKind, Impact, Origin, Upgrade, database, upgrade};
-use crate::cluster::{Cluster, Durability, NodeName};
+use super::{Action, ActionKind, Impact, Origin, Upgrade, database, shape, upgrade};
+use crate::cluster::{Cluster, Durability, NodeName, NodeRole};
 use crate::component::{patroni, postgresql};
 use crate::health::{ClusterState, Finding, Level};
 use crate::message::{Message, ToMessage, msg};
 
 mod guards;
 
-use guards::{candidate, is_last, needed, no_failover, transaction};
+use guards::{candidate, is_last, needed, needed_role, no_failover, transaction, wrong_role};
 pub use guards::{no_candidate, not_ready};
 
 /// What is asked.
@@ -32,6 +32,8 @@ pub enum Operation {
     Reinit(NodeName),
     /// These are members of the cluster no more.
     Remove(BTreeSet<NodeName>),
+    /// Removes a role that holds data from a node. The node keeps its other roles and its data directory.
+    RemoveRole(NodeName, NodeRole),
     /// The store has lost its majority for good: this member's data is what it goes on with.
     Recover(NodeName),
     /// What was restored beside the leader's data takes its place: the state of that moment.
@@ -46,8 +48,31 @@ impl Operation {
         matches!(self, Self::Restore(_) | Self::RestoreInPlace(..) | Self::Failover(_) | Self::Recover(_))
     }
 
+    /// Returns the nodes that the operation names, with the role that they must have.
+    fn subjects(&self) -> (Vec<&NodeName>, NodeRole) {
+        let nodes = match self {
+            Self::Recover(node) => return (vec![node], NodeRole::Voter),
+            Self::RemoveRole(node, role) => return (vec![node], *role),
+            Self::Switchover(to) => to.iter().collect(),
+            Self::Failover(node) | Self::Reinit(node) | Self::RestoreInPlace(node, _) => vec![node],
+            Self::Restart(nodes) => nodes.iter().collect(),
+            Self::Upgrade(upgrade) => upgrade.offers.keys().collect(),
+            Self::Pause | Self::Resume | Self::Remove(_) | Self::Restore(_) => Vec::new(),
+        };
+        (nodes, NodeRole::Database)
+    }
+
+    /// Refuses each named node that lacks the role which the operation needs.
+    fn wrong_roles(&self, cluster: &Cluster) -> Vec<Finding> {
+        let (nodes, role) = self.subjects();
+        nodes.into_iter().filter_map(|name| wrong_role(cluster, name, role)).collect()
+    }
+
     /// Returns what is to be done for it; nothing where it is so already.
     pub fn actions(&self, cluster: &Cluster, cluster_state: &ClusterState) -> Vec<Action> {
+        if !self.wrong_roles(cluster).is_empty() {
+            return Vec::new();
+        }
         if let Self::Recover(survivor) = self {
             return vec![super::recovery::action(cluster, cluster_state, survivor)];
         }
@@ -75,7 +100,7 @@ impl Operation {
             }
             Self::Restart(nodes) => {
                 let asked = |name: &&NodeName| nodes.is_empty() || nodes.contains(*name);
-                let names = || cluster.nodes.iter().map(|node| &node.name).filter(asked);
+                let names = || cluster.database_nodes().map(|node| &node.name).filter(asked);
                 let replicas = names().filter(|name| *name != leader);
                 let replicas = replicas
                     .map(|name| database::restart_replica(cluster, cluster_state, name, false, Origin::Operator));
@@ -107,16 +132,28 @@ impl Operation {
             Self::Restore(moment) => vec![restore(cluster, leader, moment)],
             Self::Remove(nodes) => {
                 let voters = &cluster_state.voters;
-                let mut nodes: Vec<&NodeName> = nodes.iter().filter(|name| !voters.removed.contains(*name)).collect();
+                // The other services keep running on a node from which only the role `etcd` was removed. No member list shows
+                // whether a proxy without PostgreSQL has stopped.
+                let is_gone = |name: &NodeName| {
+                    let may_serve = cluster_state.vip_holder.as_ref() == Some(name)
+                        || (cluster.has_role(name, NodeRole::Proxy) && !cluster.has_role(name, NodeRole::Database));
+                    voters.removed.contains(name) && !cluster_state.listed.contains_key(name.as_str()) && !may_serve
+                };
+                let mut nodes: Vec<&NodeName> = nodes.iter().filter(|name| !is_gone(name)).collect();
                 // Each one that is dead counts among those of which a majority has to serve, until it is forgotten.
                 nodes.sort_by_key(|name| voters.serving.contains(*name));
-                nodes.into_iter().map(|name| leave(name, cluster_state)).collect()
+                nodes.into_iter().map(|name| leave(cluster, name, cluster_state)).collect()
             }
+            Self::RemoveRole(node, role) => leave_role(cluster, cluster_state, node, *role).into_iter().collect(),
         }
     }
 
     /// Returns what forbids it at this moment, each with what to do about it; `health` is what was found of the cluster.
     pub fn refusals(&self, cluster: &Cluster, cluster_state: &ClusterState, health: &[Finding]) -> Vec<Finding> {
+        let wrong_roles = self.wrong_roles(cluster);
+        if !wrong_roles.is_empty() {
+            return wrong_roles;
+        }
         if let Self::Recover(survivor) = self {
             return super::recovery::refusals(cluster_state, survivor);
         }
@@ -154,6 +191,7 @@ impl Operation {
             }
             Self::Reinit(_) | Self::Restore(_) => return ill(health, patroni::LEADS),
             Self::Remove(nodes) => return needed(cluster, cluster_state, leader, nodes),
+            Self::RemoveRole(node, role) => return needed_role(cluster, cluster_state, leader, node, *role),
             Self::Switchover(_) | Self::Restart(_) | Self::Upgrade(_) | Self::Recover(_) | Self::Failover(_) => {}
         }
         let actions = self.actions(cluster, cluster_state);
@@ -228,17 +266,55 @@ fn restore(cluster: &Cluster, leader: &NodeName, moment: &str) -> Action {
     action.effect(Message::clauses([away, lost]))
 }
 
-fn leave(name: &NodeName, cluster_state: &ClusterState) -> Action {
+fn leave(cluster: &Cluster, name: &NodeName, cluster_state: &ClusterState) -> Action {
     let action = |impact| requested(ActionKind::Leave { node: name.clone() }, impact);
     let action = if cluster_state.vip_holder.as_ref() == Some(name) {
         action(Impact::Switchover).effect(crate::component::rules::VIP_MOVES.text.to_message())
+    } else if cluster.vip().is_none() && cluster.has_role(name, NodeRole::Proxy) {
+        action(Impact::Switchover).effect(shape::PROXY_STOPS.to_message())
     } else if cluster_state.streaming.contains(name) {
         action(Impact::RestartReplica).effect(database::REPLICA_STOPS.to_message())
     } else {
         action(Impact::None)
     };
-    let why = msg!(
-        "the node's services are stopped and disabled, and the node is removed from etcd and Patroni; its data is kept"
-    );
-    action.because(why)
+    let has = |role| cluster.node(name).is_none_or(|node| node.has_role(role));
+    action.because(match (has(NodeRole::Voter), has(NodeRole::Database)) {
+        (true, true) => msg!(
+            "the node's services are stopped and disabled, and the node is removed from etcd and Patroni; its data is kept"
+        ),
+        (false, false) => msg!("the node's services are stopped and disabled"),
+        (is_voter, _) => msg!(
+            "the node's services are stopped and disabled, and the node is removed from {service}; its data is kept",
+            service = shape::service(if is_voter { NodeRole::Voter } else { NodeRole::Database }).title()
+        ),
+    })
+}
+
+/// Returns the action that removes a role with data from a node, unless etcd has already removed the member.
+fn leave_role(cluster: &Cluster, state: &ClusterState, node: &NodeName, role: NodeRole) -> Option<Action> {
+    let is_done = role == NodeRole::Voter && state.voters.removed.contains(node);
+    if is_done || !role.holds_data() {
+        return None;
+    }
+    let kind = ActionKind::LeaveRole { node: node.clone(), role };
+    let action =
+        if role == NodeRole::Voter { requested(kind, Impact::None) } else { stop_replica(cluster, state, kind, node) };
+    Some(action.because(msg!(
+        "{service} is stopped and disabled, and its member is removed; its data and the node's other services are kept",
+        service = shape::service(role).title()
+    )))
+}
+
+/// Returns an action that stops a replica for good. Strict synchronous replication blocks writes if too few standbys remain.
+fn stop_replica(cluster: &Cluster, state: &ClusterState, kind: ActionKind, node: &NodeName) -> Action {
+    let others = state.streaming.iter().filter(|other| *other != node).count();
+    let needed = usize::try_from(cluster.patroni.synchronous_node_count).unwrap_or(usize::MAX);
+    if !state.streaming.contains(node) {
+        requested(kind, Impact::None)
+    } else if cluster.durability == Durability::SyncStrict && others < needed {
+        requested(kind, Impact::Outage)
+            .effect(msg!("writes block until another standby is streaming, because synchronous replication is strict"))
+    } else {
+        requested(kind, Impact::RestartReplica).effect(database::REPLICA_STOPS.to_message())
+    }
 }

@@ -12,9 +12,12 @@ use crate::component::pgbackrest;
 enum Phase {
     /// Install packages, accounts, directories and programs. No running service is affected.
     PrepareHosts,
+    /// Stop keepalived and HAProxy on the nodes that have lost those roles, while the firewalls, `pg_hba.conf` and the other
+    /// keepalived instances still accept them.
+    StopRetiredProxies,
     /// Disable etcd authentication before Patroni's password changes. A leader that cannot log in to etcd demotes itself.
     DisableEtcdAuth,
-    /// Update the firewalls early if the cluster has no leader or gets a new node, because the nodes must reach each other.
+    /// Update the firewalls early if the cluster has no leader or gets a new node or role, because the nodes must reach each other.
     OpenFirewalls,
     /// Start the etcd members that have their data.
     StartEtcd,
@@ -110,6 +113,7 @@ impl Run<'_> {
     fn phase(&self, action: &Action) -> Phase {
         match &action.kind {
             ActionKind::Prepare { .. } => Phase::PrepareHosts,
+            ActionKind::Stop { .. } => Phase::StopRetiredProxies,
             ActionKind::DisableAuth if self.awaits_etcd => Phase::DisableEtcdAuthAfterStart,
             ActionKind::DisableAuth => Phase::DisableEtcdAuth,
             ActionKind::Join { .. } => Phase::JoinEtcd,
@@ -136,6 +140,7 @@ impl Run<'_> {
             | ActionKind::Upgrade { .. }
             | ActionKind::Restore { .. }
             | ActionKind::Leave { .. }
+            | ActionKind::LeaveRole { .. }
             | ActionKind::Recover { .. } => Phase::Operation,
         }
     }

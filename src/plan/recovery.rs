@@ -2,7 +2,7 @@
 
 use super::preflight::names;
 use super::{Action, ActionKind, Impact, Origin};
-use crate::cluster::{Cluster, NodeName};
+use crate::cluster::{Cluster, NodeName, NodeRole};
 use crate::component::etcd;
 use crate::health::{ClusterState, Finding};
 use crate::message::{Message, ToMessage, msg};
@@ -14,14 +14,24 @@ pub(super) fn action(cluster: &Cluster, state: &ClusterState, survivor: &NodeNam
         "etcd restarts as a single-member cluster with this node's data; the next `quorate apply` adds the other members"
     );
     let silent = names(
-        cluster.nodes.iter().map(|node| &node.name).filter(|name| *name != survivor && !state.members.contains(*name)),
+        cluster
+            .database_nodes()
+            .map(|node| &node.name)
+            .filter(|name| *name != survivor && !state.members.contains(*name)),
     );
-    let action = action.because(why).harmless_effect(msg!("PostgreSQL keeps running"));
-    if silent.is_empty() {
-        action
-    } else {
-        action.because(msg!("make sure that PostgreSQL is not running on {silent}, or two nodes could accept writes"))
+    let voters = cluster.voters().filter(|node| !node.has_role(NodeRole::Database)).map(|node| &node.name);
+    let voters = names(voters.filter(|name| *name != survivor && !state.voters.logs.contains_key(*name)));
+    let mut action = action.because(why).harmless_effect(msg!("PostgreSQL keeps running"));
+    if !silent.is_empty() {
+        action = action
+            .because(msg!("make sure that PostgreSQL is not running on {silent}, or two nodes could accept writes"));
     }
+    if !voters.is_empty() {
+        action = action.because(msg!(
+            "make sure that etcd is not running on {voters}, or the old members could form a second etcd cluster"
+        ));
+    }
+    action
 }
 
 /// Says why this member must not go on alone now: a second cluster beside one that lives would choose a second leader. Where data is,

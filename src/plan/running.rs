@@ -73,7 +73,8 @@ pub(super) fn hba(situation: Situation<'_>) -> BTreeMap<NodeName, [Vec<String>; 
             [&current, wanted].map(|rules| rules.iter().map(|rule| normalized(rule)).collect());
         (from != to).then(|| (name.clone(), [from, to]))
     };
-    situation.desired.nodes.keys().filter_map(change).collect()
+    let nodes = situation.cluster.database_nodes().map(|node| &node.name);
+    nodes.filter(|name| situation.desired.nodes.contains_key(*name)).filter_map(change).collect()
 }
 
 /// The actions that take back what `ALTER SYSTEM` has set.

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::{Hosts, Plan, applied};
+use crate::cluster::ComponentName;
 use crate::cluster::hba::access_losses;
 use crate::component::{self, Sensitive, changes, postgresql};
 
@@ -23,9 +24,12 @@ pub fn sensitive(plan: &Plan, hosts: &Hosts) -> BTreeSet<Sensitive> {
     for change in &plan.settings.changes {
         judge(&change.path, &change.from.to_string(), &change.to.to_string());
     }
-    let prefix = hosts.values().find_map(|host| Some(host.facts.as_ref()?.prefix));
+    // `samenet` refers to the subnet of a database node.
+    let databases = hosts.values().filter(|host| host.folders.contains_key(&ComponentName::Postgresql));
+    let prefix = databases.chain(hosts.values()).find_map(|host| Some(host.facts.as_ref()?.prefix));
     let versions: BTreeSet<&[Vec<String>; 2]> = plan.hba.values().collect();
-    found.extend(versions.into_iter().flat_map(|[from, to]| access_losses(from, to, prefix)).map(Sensitive::Access));
+    let losses = versions.into_iter().flat_map(|[from, to]| access_losses(from, to, prefix));
+    found.extend(losses.map(|loss| if plan.without_vip { loss.without_vip() } else { loss }).map(Sensitive::Access));
     let emptied = plan.actions.iter().filter_map(|action| action.switchover()?.unlogged.as_ref());
     found.extend(emptied.map(|tables| Sensitive::UnloggedTables(tables.count)));
     // Of a role only a mark is kept: which part of it changes, nobody knows.

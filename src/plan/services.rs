@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 
 use super::need::{Need, Needs};
-use super::{Action, ActionKind, Impact, Origin, Part, Reason, Refusal, ServiceChange, Situation};
-use crate::cluster::{ComponentName, NodeName};
+use super::{Action, ActionKind, Impact, Origin, Part, Reason, Refusal, ServiceChange, Situation, shape};
+use crate::cluster::{Cluster, ComponentName, NodeName, NodeRole};
 use crate::component::rules::{ClientEffect, Cost, Rule, VIP_MOVES};
 use crate::component::{self, keepalived};
-use crate::message::{ToMessage, msg, phrase};
+use crate::message::{Phrase, ToMessage, msg, phrase};
 
 type NodeNeeds<'a> = Vec<(&'a NodeName, &'a Need)>;
 
@@ -56,7 +56,7 @@ pub(super) fn actions(
         }
     }
     let running = needs.into_iter().filter(|(name, need)| !need.stopped && !joining.contains_key(*name));
-    actions.extend(updates(component, &running.collect(), last));
+    actions.extend(updates(situation.cluster, component, &running.collect(), last));
     actions
 }
 
@@ -81,7 +81,12 @@ pub(super) fn rollout_conflicts<'a>(name: &'a NodeName, parts: &'a Needs) -> imp
 }
 
 /// Returns the writes, reloads and restarts of running instances, the least disruptive first.
-fn updates(component: ComponentName, running: &NodeNeeds<'_>, last: Option<&NodeName>) -> Vec<Action> {
+fn updates(
+    cluster: &Cluster,
+    component: ComponentName,
+    running: &NodeNeeds<'_>,
+    last: Option<&NodeName>,
+) -> Vec<Action> {
     let mut actions = Vec::new();
     for cost in [Cost::Write, Cost::Reload, Cost::Restart] {
         for (name, need) in running.iter().filter(|(_, need)| need.cost == Some(cost)) {
@@ -91,13 +96,17 @@ fn updates(component: ComponentName, running: &NodeNeeds<'_>, last: Option<&Node
                 Cost::Reload if ends_sessions(need) => (ActionKind::Reload(change), Impact::RestartReplica),
                 Cost::Reload => (ActionKind::Reload(change), Impact::Reload),
                 _ if must_change(need) => (ActionKind::Restart(change), Impact::Outage),
-                // If the holder of the VIP is unknown, any node may be the holder.
-                _ => (ActionKind::Restart(change), restart_impact(component, last.is_none_or(|last| last == *name))),
+                _ => (ActionKind::Restart(change), restart_impact(component, has_clients(cluster, name, last))),
             };
             let mut action = Action::new(kind, need.origin, impact);
             add_need(&mut action, name, need);
             if cost == Cost::Restart && impact == Impact::RestartReplica && keepalived::vip_depends_on(component) {
                 action = action.harmless_effect(msg!("clients are not affected: the VIP is on another node"));
+            }
+            if impact == Impact::Switchover
+                && let Some(effect) = effect_without_vip_move(cluster)
+            {
+                action = action.effect(effect.to_message());
             }
             // No rule describes a restart that an earlier run left unfinished.
             if impact == Impact::Switchover && !action.affects_clients {
@@ -153,9 +162,28 @@ fn add_need(action: &mut Action, name: &NodeName, need: &Need) {
     }
 }
 
-/// Returns the impact of a restart. On the holder of the VIP, restarting HAProxy or keepalived moves the VIP.
-fn restart_impact(component: ComponentName, last: bool) -> Impact {
-    if last && keepalived::vip_depends_on(component) { Impact::Switchover } else { Impact::RestartReplica }
+/// Returns whether clients may be connected through a proxy. Without a VIP they use all proxies, and if its holder is unknown, any
+/// candidate may be the holder.
+fn has_clients(cluster: &Cluster, name: &NodeName, holder: Option<&NodeName>) -> bool {
+    cluster.vip().is_none()
+        || (cluster.has_role(name, NodeRole::VipCandidate) && holder.is_none_or(|holder| holder == name))
+}
+
+/// Returns the effect of restarting a proxy that has clients, if there is no VIP or no other node that could take it.
+fn effect_without_vip_move(cluster: &Cluster) -> Option<Phrase> {
+    let alternatives =
+        if cluster.vip().is_some() { cluster.vip_candidates().count() } else { cluster.proxies().count() };
+    if alternatives == 1 {
+        return Some(phrase!(
+            "all client sessions are terminated, and no other proxy accepts connections during the restart"
+        ));
+    }
+    cluster.vip().is_none().then_some(shape::PROXY_STOPS)
+}
+
+/// Returns the impact of a restart. Restarting HAProxy or keepalived terminates the sessions through that node.
+fn restart_impact(component: ComponentName, has_clients: bool) -> Impact {
+    if has_clients && keepalived::vip_depends_on(component) { Impact::Switchover } else { Impact::RestartReplica }
 }
 
 /// Returns the impact of a simultaneous reload: an outage if an address or port changes, and otherwise at most a move of the VIP.
@@ -181,12 +209,16 @@ fn last<'a>(
 ) -> Option<&'a NodeName> {
     let now = component::of(component).rollout.changed_last(situation.cluster_state)?;
     let holds = keepalived::vip_depends_on;
+    let cluster = situation.cluster;
+    // A holder that loses the role releases the VIP before any other service changes.
+    let is_retired = holds(component) && !cluster.has_role(now, NodeRole::VipCandidate);
+    let now = if is_retired { shape::next_holder(cluster, now)? } else { now };
     let restarts = |one: ComponentName| {
         parts.get(now).and_then(|parts| parts.get(&one)).is_some_and(|need| need.cost == Some(Cost::Restart))
     };
     // An earlier restart has moved the VIP away by then, to the node with the highest priority of the others.
     if holds(component) && ComponentName::ALL.into_iter().any(|one| one < component && holds(one) && restarts(one)) {
-        situation.cluster.nodes.iter().map(|node| &node.name).find(|name| *name != now)
+        shape::next_holder(cluster, now).or(Some(now))
     } else {
         Some(now)
     }

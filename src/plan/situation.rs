@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 
 use super::{
     Action, ActionKind, HostView, Hosts, Impact, ObservedNode, Origin, Reason, SettingsChange, applied, host,
-    object_label, role_mark,
+    object_label, role_mark, shape,
 };
-use crate::cluster::{Cluster, ComponentName, NodeName};
+use crate::cluster::{Cluster, ComponentName, NodeName, NodeRole};
 use crate::component::{Desired, patroni, rules};
 use crate::health::ClusterState;
 use crate::message::{Phrase, ToMessage, msg};
@@ -31,15 +31,25 @@ impl<'a> Situation<'a> {
         Some((host, host.state.as_ref()?))
     }
 
-    /// Returns whether a node is being added: etcd does not list it, it has no Patroni configuration, or an interrupted run has not yet
-    /// added it to the VRRP peers of another node.
+    /// Returns whether a node is being added or gains a role: etcd does not list it, it has no configuration for a role, or an
+    /// interrupted run has not yet added it to the VRRP peers of another node.
     pub(super) fn is_new_node(self, name: &NodeName) -> bool {
-        let is_unconfigured = self.host(name).is_some_and(|(_, node)| !node.sums.contains_key(patroni::CONFIGURATION));
+        let Some(node) = self.cluster.node(name) else { return false };
+        let is_unconfigured = self.host(name).is_some_and(|(host, state)| {
+            let gains_role = node.roles.iter().any(|role| shape::gains(node, host, *role));
+            if !node.has_role(NodeRole::Database) {
+                return gains_role;
+            }
+            // A database node that runs Patroni is new only if the role was added after its installation was complete.
+            let was_installed =
+                state.applied.as_ref().is_some_and(|last| last.sums.contains_key(patroni::CONFIGURATION));
+            !state.sums.contains_key(patroni::CONFIGURATION) || (was_installed && gains_role)
+        });
         let others = self.hosts.iter().filter(|(other, _)| *other != name);
         let mut peer_lists = others.filter_map(|(_, host)| host.outdated_vrrp_peers());
         self.cluster_state.voters.removed.contains(name)
             || is_unconfigured
-            || self.cluster.node(name).is_some_and(|node| peer_lists.any(|peers| !peers.contains(&node.address)))
+            || (node.has_role(NodeRole::VipCandidate) && peer_lists.any(|peers| !peers.contains(&node.address)))
     }
 
     /// Returns the state of each host that reported it.
@@ -47,11 +57,11 @@ impl<'a> Situation<'a> {
         host::states(self.hosts).map(|(_, node)| node)
     }
 
-    /// Returns the node that creates the database, if every host has reported that it has no data.
+    /// Returns the node that creates the database, if every database node has reported that it has no data.
     pub(super) fn bootstrap(self) -> Option<NodeName> {
         let database = ComponentName::Postgresql;
         let holds_data = |name: &NodeName| self.hosts.get(name).and_then(|host| host.has_data(database)) != Some(false);
-        let nodes = || self.cluster.nodes.iter().filter(|node| self.desired.nodes.contains_key(&node.name));
+        let nodes = || self.cluster.database_nodes().filter(|node| self.desired.nodes.contains_key(&node.name));
         if nodes().any(|node| holds_data(&node.name)) {
             return None;
         }

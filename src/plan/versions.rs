@@ -1,7 +1,7 @@
 //! Versions that are known to be bad: of what the inventory asks for, and of what runs.
 
 use super::{HostView, Hosts, host};
-use crate::cluster::{Cluster, ComponentName, Daemon, OsFamily, Version};
+use crate::cluster::{Cluster, ComponentName, Daemon, NodeName, OsFamily, Version};
 use crate::component::releases::{self, Versions};
 use crate::component::{Desired, parts};
 use crate::health::{ClusterState, Finding};
@@ -17,7 +17,7 @@ pub fn bad_versions_planned(
 ) -> Vec<Finding> {
     let mut versions = Versions::new();
     for (name, host) in hosts {
-        for daemon in platform::packaged(cluster) {
+        for daemon in platform::packaged(cluster).filter(|daemon| runs(cluster, name, *daemon)) {
             let Some(version) = upstream_package(host, daemon) else { continue };
             versions.entry((daemon.component(), version)).or_default().insert(name);
         }
@@ -36,7 +36,7 @@ pub fn bad_versions_planned(
 pub fn bad_versions_running(cluster: &Cluster, hosts: &Hosts, cluster_state: &ClusterState) -> Vec<Finding> {
     let mut versions = Versions::new();
     for (name, node) in host::states(hosts) {
-        for daemon in Daemon::ALL {
+        for daemon in Daemon::ALL.into_iter().filter(|daemon| runs(cluster, name, *daemon)) {
             let component = daemon.component();
             let unit = node.units.get(&component.unit());
             let facts = hosts.get(name).and_then(|host| host.facts.as_ref());
@@ -52,6 +52,10 @@ pub fn bad_versions_running(cluster: &Cluster, hosts: &Hosts, cluster_state: &Cl
     }
     servers(cluster_state, &mut versions);
     releases::judge(cluster, &versions)
+}
+
+fn runs(cluster: &Cluster, name: &NodeName, daemon: Daemon) -> bool {
+    cluster.node(name).is_some_and(|node| node.runs(daemon.component()))
 }
 
 /// Returns the version of a daemon's package on a host that answered, if the package is an unpatched upstream release.

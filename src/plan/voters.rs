@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Action, ActionKind, Hosts, Impact, Origin, Situation, Verb};
-use crate::cluster::{Cluster, ComponentName, NodeName};
+use crate::cluster::{Cluster, ComponentName, NodeName, NodeRole};
 use crate::message::{Phrase, msg, phrase};
 
 /// Returns the nodes that must join the etcd cluster again, each with the reason. No other component has members that join.
@@ -41,10 +41,11 @@ pub(super) fn compaction(situation: Situation<'_>, actions: &[Action]) -> Option
     Some(action.because(condition).because(msg!("old revisions are discarded and each member is defragmented")))
 }
 
-/// Returns the nodes whose etcd data directory is empty although the cluster exists.
+/// Returns the voters whose etcd data directory is empty although the cluster exists.
 pub(super) fn lost(cluster: &Cluster, hosts: &Hosts) -> BTreeSet<NodeName> {
     let exists = exists(cluster, hosts);
-    let empty = hosts.iter().filter(|(_, host)| exists && host.has_data(ComponentName::Etcd) == Some(false));
+    let voters = hosts.iter().filter(|(name, _)| cluster.has_role(name, NodeRole::Voter));
+    let empty = voters.filter(|(_, host)| exists && host.has_data(ComponentName::Etcd) == Some(false));
     empty.map(|(name, _)| name.clone()).collect()
 }
 

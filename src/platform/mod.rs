@@ -178,6 +178,11 @@ pub trait Platform: std::fmt::Debug + Sync {
     /// The Python that Patroni's virtual environment is made with.
     fn python(&self) -> &'static str;
 
+    /// The packages that provide [`python`](Platform::python).
+    fn python_packages(&self) -> &'static [&'static str] {
+        self.runtime_packages(Daemon::Patroni)
+    }
+
     /// A script that gives what was brought the labels of its place: arguments are pairs, `path PATH` or `boolean NAME`. It runs only
     /// where `SELinux` judges, which is no family's alone.
     fn selinux_script(&self) -> &'static str {

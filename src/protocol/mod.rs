@@ -16,8 +16,8 @@ pub use probe::{
 pub use restore::{CopyState, RestorePurpose, RestoreStage, RestoreState, RestoreStep, Restored, ServerRole, Verified};
 use serde::{Deserialize, Serialize};
 pub use services::{
-    EtcdOperation, EtcdRequest, FormerLeader, HaproxyOperation, HttpResponse, OutageWriter, PatroniOperation,
-    PatroniRequest, PostgresqlOperation, PostgresqlRequest, UnitAction,
+    EtcdAccess, EtcdOperation, EtcdRequest, FormerLeader, HaproxyOperation, HttpResponse, OutageWriter,
+    PatroniOperation, PatroniRequest, PostgresqlOperation, PostgresqlRequest, UnitAction,
 };
 pub use validation::{CertificateDetails, CertificateFile, CertificateValidation, Rehearsal, RehearsalRequest};
 

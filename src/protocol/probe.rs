@@ -7,23 +7,25 @@ use serde::{Deserialize, Serialize};
 
 use super::Password;
 
-/// The health queries for one host. etcd, Patroni, HAProxy, the VIP and the disks are always queried.
+/// The health queries for one host. A service that the host does not run is `None`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ProbeRequest {
     /// The timeout of a single query.
     pub seconds: u32,
     /// The host's etcd member.
-    pub etcd: EtcdQuery,
+    pub etcd: Option<EtcdQuery>,
     /// The URL of the host's Patroni.
-    pub patroni_url: String,
+    pub patroni_url: Option<String>,
     /// The host's HAProxy.
-    pub haproxy: HaproxyQuery,
-    /// The VIP.
-    pub vip: Ipv4Addr,
+    pub haproxy: Option<HaproxyQuery>,
+    /// The VIP, if the cluster has one.
+    pub vip: Option<Ipv4Addr>,
     /// The directories whose free space is reported.
     pub data_directories: Vec<String>,
     /// The systemd units whose state is reported.
     pub units: Vec<String>,
+    /// Whether `net.ipv4.tcp_retries2` is reported.
+    pub tcp_retries: bool,
     /// The query for PostgreSQL's settings, roles and replication.
     pub database: Option<DatabaseQuery>,
     /// The query for the state of backups alone.
@@ -32,7 +34,7 @@ pub struct ProbeRequest {
     pub network: Option<NetworkTests>,
     /// The certificates to check, by the name of the service.
     pub certificates: BTreeMap<String, PresentedCertificate>,
-    /// A write and a read through the VIP.
+    /// A write and a read through the entry address.
     pub write_test: Option<WriteTest>,
 }
 
@@ -92,9 +94,9 @@ pub struct BackupQuery {
 /// Tests whether the VIP and the other etcd members are reachable, and which machines claim the VIP.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NetworkTests {
-    /// The port to connect to on the VIP.
-    pub primary_port: u16,
-    /// The peer addresses of the other etcd members.
+    /// The port to connect to on the VIP, if the host can hold the VIP.
+    pub vip_port: Option<u16>,
+    /// The peer addresses of the other etcd members, if the host runs etcd.
     pub etcd_peers: Vec<String>,
     /// The file with quorate's nftables rules, if they should be loaded.
     pub firewall_rules: Option<String>,
@@ -116,8 +118,8 @@ pub struct PresentedCertificate {
 /// Writes a row through the primary port, and reads it through the replica port.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WriteTest {
-    /// The VIP.
-    pub host: Ipv4Addr,
+    /// The entry hosts, in the order in which libpq tries them.
+    pub hosts: Vec<String>,
     /// The port for writes.
     pub primary_port: u16,
     /// The port for reads.

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::Password;
+use super::{Login, Password};
 
 /// A request to Patroni's REST API. The host reads the login from its own configuration file.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -56,10 +56,10 @@ pub enum PatroniOperation {
     CancelResume,
 }
 
-/// A client that writes through the VIP during a switchover.
+/// A client that writes through the entry address during a switchover.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OutageWriter {
-    /// The VIP.
+    /// The entry hosts, separated by commas as in libpq.
     pub host: String,
     /// The port that routes to the leader.
     pub port: u16,
@@ -136,10 +136,12 @@ pub enum EtcdOperation {
         /// Its full name.
         key: String,
     },
-    /// Recreates the users with the login in Patroni's configuration file, and enables authentication.
+    /// Recreates the users, and enables authentication.
     EnableAuth {
-        /// The path of Patroni's interpreter.
+        /// The path of Patroni's interpreter, which reads the login from Patroni's configuration file.
         python: String,
+        /// Replaces that file on a voter that does not run Patroni.
+        access: Option<EtcdAccess>,
     },
     /// Disables authentication.
     DisableAuth,
@@ -150,6 +152,15 @@ pub enum EtcdOperation {
         /// The minor version, such as `3.5`.
         version: String,
     },
+}
+
+/// Patroni's user in etcd, and the keys that it may read and write.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct EtcdAccess {
+    /// The user.
+    pub login: Login,
+    /// Patroni's namespace and scope, as `NAMESPACE/SCOPE`.
+    pub key_prefix: String,
 }
 
 /// An operation on the host's own HAProxy.

@@ -20,6 +20,7 @@ mod progress;
 mod removal;
 mod status;
 mod style;
+mod topology;
 
 pub use backups::backups;
 pub use certificates::certificates;

@@ -5,7 +5,8 @@ use std::fmt::{Display, Write as _};
 use super::Style;
 use super::findings::subject;
 use super::status::{summary, told};
-use crate::health::{ArchiveStatus, Clients, Level, NodeStatus, Role, Status};
+use crate::cluster::NodeRole;
+use crate::health::{ArchiveStatus, Clients, Level, LossEffect, NodeStatus, Role, Status};
 
 /// Returns the metrics in Prometheus's text format. What nobody could tell has no sample.
 pub fn prometheus(status: &Status) -> String {
@@ -29,7 +30,7 @@ pub fn prometheus(status: &Status) -> String {
     whole("failures", "Number of findings at level FAIL; at least 1 while the cluster is down.", Some(failures));
     whole(
         "takes_writes",
-        "Whether the VIP routes writes to a leader that can commit them.",
+        "Whether HAProxy routes writes to a leader that can commit them.",
         status.takes_writes().map(usize::from),
     );
     whole(
@@ -55,7 +56,7 @@ pub fn prometheus(status: &Status) -> String {
     each("answers", "Whether the host responded to quorate over SSH.", &|node| Some(node.answers.into()));
     each("leads", "Whether the node is the Patroni leader.", &|node| Some((node.role? == Role::Leader).into()));
     each("works", "Whether PostgreSQL on the node is running as the leader or streaming from it.", &|node| {
-        node.answers.then(|| node.works.into())
+        (node.answers && node.has_role(NodeRole::Database)).then(|| node.works.into())
     });
     each("timeline", "PostgreSQL timeline of the node.", &|node| node.timeline?.try_into().ok());
     each("lag_bytes", "Replay lag of the node behind the leader in bytes.", &|node| node.lag_bytes);
@@ -64,6 +65,10 @@ pub fn prometheus(status: &Status) -> String {
     });
     each("vip", "Whether the node holds the VIP.", &|node| Some(node.vip?.into()));
     each("disk_percent", "Usage of the node's fullest data disk in percent.", &|node| Some(node.disk_percent?.into()));
+    each("loss_stops_writes", "Whether writes would stop if the host failed now.", &|node| {
+        Some(node.if_lost.as_ref()?.contains(&LossEffect::WritesStop).into())
+    });
+    roles(status, &mut text);
     let _ =
         writeln!(text, "# HELP quorate_service Whether a service on a node is healthy.\n# TYPE quorate_service gauge");
     for (node, service) in
@@ -76,6 +81,16 @@ pub fn prometheus(status: &Status) -> String {
         }
     }
     text
+}
+
+/// Appends a sample for each role of each node.
+fn roles(status: &Status, text: &mut String) {
+    let cluster = &status.cluster;
+    let _ =
+        writeln!(text, "# HELP quorate_node_role A role of the node in the inventory.\n# TYPE quorate_node_role gauge");
+    for (node, role) in status.nodes.iter().flat_map(|node| node.roles.iter().map(|role| (&node.node, role))) {
+        let _ = writeln!(text, "quorate_node_role{{cluster=\"{cluster}\",node=\"{node}\",role=\"{role}\"}} 1");
+    }
 }
 
 /// Appends the metrics of the archive backlog.

@@ -28,7 +28,7 @@ pub fn page(status: &Status, at: &str, style: Style) -> String {
         let _ = writeln!(text, "<p class=\"finding {class}\"><b>{word}</b> <span>{what}<br>{remedy}</span></p>");
     }
     text.push_str("<div class=\"table\"><table>\n");
-    let nodes: Vec<_> = status.nodes.iter().map(cells).collect();
+    let nodes: Vec<_> = status.nodes.iter().map(|node| cells(status, node)).collect();
     let heads =
         nodes.first().into_iter().flatten().map(|(head, ..)| format!("<th>{}</th>", escaped(&style.translate(head))));
     let _ = writeln!(text, "<tr>{}</tr>", heads.collect::<String>());

@@ -7,6 +7,7 @@ use unicode_width::UnicodeWidthStr as _;
 
 use super::change::{arrow, controls_access, items, key};
 use super::{Style, plain};
+use crate::cluster::{ComponentName, NodeRole};
 use crate::message::{Message, Phrase, ToMessage, msg, phrase, plural};
 use crate::observe::{Observation, RunContext};
 use crate::plan::{
@@ -143,27 +144,39 @@ fn paragraph(whole: &mut String, indent: usize, text: &Message, style: Style, pa
 fn installed(context: &RunContext<'_>, observation: &Observation) -> Vec<Message> {
     let cluster = context.cluster;
     let nodes: Vec<String> = cluster.nodes.iter().map(|node| node.name.to_string()).collect();
-    let first = cluster.nodes.first().and_then(|node| Some((node, observation.hosts.get(&node.name)?)));
-    let Some((node, HostView { facts: Some(facts), postgresql, .. })) = first else { return Vec::new() };
-    let programs = observation.desired.nodes.get(&node.name).into_iter().flat_map(|wanted| &wanted.programs);
-    let programs = programs.map(|program| format!(", {} {}", program.component.title(), program.version));
+    let first = cluster.database_nodes().next().and_then(|node| observation.hosts.get(&node.name));
+    let Some(HostView { facts: Some(facts), postgresql, .. }) = first else { return Vec::new() };
+    let mut programs: Vec<String> = Vec::new();
+    for component in ComponentName::ALL {
+        let wanted = cluster.running(component).next().and_then(|node| observation.desired.nodes.get(&node.name));
+        let own = wanted.into_iter().flat_map(|wanted| &wanted.programs).filter(|one| one.component == component);
+        programs.extend(own.map(|program| format!(", {} {}", component.title(), program.version)));
+    }
     let parameter = |name: &str| {
         let value = observation.desired.dcs.pointer(&format!("/postgresql/parameters/{name}"))?;
         Some(format!("{name} {}", value.as_str().map_or_else(|| value.to_string(), str::to_owned)))
     };
     let parameters: Vec<String> =
         ["shared_buffers", "effective_cache_size", "max_connections"].into_iter().filter_map(parameter).collect();
-    vec![
-        msg!("new cluster {name} on {nodes} ({os})", name = cluster.name, nodes = nodes.join(", "), os = facts.os),
-        Message::verbatim(format!("PostgreSQL {postgresql}{}", programs.collect::<String>())),
-        msg!(
+    let parameters = parameters.join(", ");
+    let candidate = cluster.vip_candidates().find_map(|node| observation.facts_of(&node.name));
+    let entry = match cluster.vip().zip(candidate) {
+        Some((vip, facts)) => msg!(
             "VIP {address}/{prefix} on {interface}; {parameters}",
-            address = cluster.vip.address,
+            address = vip.address,
             prefix = facts.prefix,
-            interface = facts.interface,
-            parameters = parameters.join(", ")
+            interface = facts.interface
         ),
-    ]
+        None => msg!("clients connect to {hosts}; {parameters}", hosts = cluster.entry_hosts().join(", ")),
+    };
+    let roles = NodeRole::ALL.into_iter().filter(|_| !cluster.has_default_roles()).filter_map(|role| {
+        let names: Vec<&str> = cluster.with_role(role).map(|node| node.name.as_str()).collect();
+        (!names.is_empty()).then(|| Message::verbatim(format!("{role}: {}", names.join(", "))))
+    });
+    let head =
+        msg!("new cluster {name} on {nodes} ({os})", name = cluster.name, nodes = nodes.join(", "), os = facts.os);
+    let software = Message::verbatim(format!("PostgreSQL {postgresql}{}", programs.concat()));
+    [head].into_iter().chain(roles).chain([software, entry]).collect()
 }
 
 /// The same action on one or several nodes.

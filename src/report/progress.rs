@@ -197,7 +197,7 @@ pub fn moved(moved: &Moved) -> Message {
     let hundredths = |ms: u64| seconds(format!("{}.{:02}", ms / 1000, ms % 1000 / 10));
     let pause = moved.gap_ms.map_or_else(
         || msg!("the write pause was not measured"),
-        |ms| msg!("writes through the VIP paused for {duration}", duration = hundredths(ms)),
+        |ms| msg!("writes paused for {duration}", duration = hundredths(ms)),
     );
     msg!(
         "switched over from {from} to {to}: {pause}; all members were healthy again after {duration}",

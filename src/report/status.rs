@@ -6,7 +6,8 @@ use unicode_width::UnicodeWidthStr as _;
 
 use super::findings::{rows, to_do};
 use super::removal::size;
-use super::{Style, plain};
+use super::{Style, plain, topology};
+use crate::cluster::NodeRole;
 use crate::health::{ArchiveStatus, Clients, Finding, Level, NodeStatus, Role, Route, Status, age, trend};
 use crate::message::{Message, Phrase, ToMessage, msg, phrase, plural};
 
@@ -29,7 +30,7 @@ pub fn status(status: &Status, style: Style) -> String {
     if !causes.is_empty() {
         let _ = writeln!(text, "{causes}");
     }
-    text.push_str(&table(&status.nodes, style));
+    text.push_str(&table(status, style));
     let places: Vec<(String, Message)> =
         places(status).into_iter().map(|(name, what)| (style.translate(name), what)).collect();
     let indent = places.iter().map(|(name, _)| name.width() + 2).max().unwrap_or(0);
@@ -59,7 +60,9 @@ pub(super) fn places(status: &Status) -> Vec<(Phrase, Message)> {
         (phrase!("active"), text)
     });
     run.into_iter()
+        .chain(topology::roles(status).map(|text| (phrase!("roles"), text)))
         .chain([(WRITES, route(&status.writes)), (READS, route(&status.reads)), (phrase!("reboot"), reboot)])
+        .chain(topology::losses(status).map(|text| (phrase!("loss"), text)))
         .chain(backup)
         .chain(status.archive.and_then(backlog).map(|text| (phrase!("archive"), text)))
         .collect()
@@ -100,10 +103,16 @@ pub(super) fn summary(status: &Status) -> Message {
             None if status.nodes.iter().all(|node| !node.answers) => {
                 msg!("{cluster}: status unknown; no host responded")
             }
-            None if status.is_cut_off() => {
+            None if status.most_hosts_are_silent() => {
                 msg!("{cluster}: status unknown; most hosts did not respond, but they may still be serving clients")
             }
-            None => msg!("{cluster}: status unknown; could not determine which node the VIP routes to"),
+            None if status.is_cut_off() => {
+                msg!("{cluster}: status unknown; most etcd hosts did not respond, but they may still have a quorum")
+            }
+            None if status.has_vip() => {
+                msg!("{cluster}: status unknown; could not determine which node the VIP routes to")
+            }
+            None => msg!("{cluster}: status unknown; could not determine which node HAProxy routes to"),
         };
     };
     let reads = status.reads.nodes.as_ref().is_some_and(|nodes| !nodes.is_empty());
@@ -205,9 +214,9 @@ impl ToMessage for Column {
 /// A cell with its column, and how bad it is.
 pub(super) type Cell = (Column, Message, Level);
 
-fn table(nodes: &[NodeStatus], style: Style) -> String {
+fn table(status: &Status, style: Style) -> String {
     let mut columns: Vec<(Column, Vec<(String, String)>)> = Vec::new();
-    for (column, text, level) in nodes.iter().flat_map(cells) {
+    for (column, text, level) in status.nodes.iter().flat_map(|node| cells(status, node)) {
         let text = plain(&style.translate(text));
         let painted = match level {
             Level::Ok => text.clone(),
@@ -233,7 +242,7 @@ fn table(nodes: &[NodeStatus], style: Style) -> String {
             columns.retain(|(column, _)| *column != spared);
         }
     }
-    let mut lines = vec![String::new(); nodes.len() + 1];
+    let mut lines = vec![String::new(); status.nodes.len() + 1];
     for (_, cells) in &columns {
         for (line, (text, painted)) in lines.iter_mut().zip(cells) {
             line.extend([painted, &" ".repeat(width(cells) + gap - text.width())].map(String::as_str));
@@ -242,8 +251,8 @@ fn table(nodes: &[NodeStatus], style: Style) -> String {
     lines.iter().flat_map(|line| [line.trim_end(), "\n"]).collect()
 }
 
-/// A node's row. `?` is what nobody could tell.
-pub(super) fn cells(node: &NodeStatus) -> Vec<Cell> {
+/// Returns a node's row. `?` marks an unknown value, and `-` one that does not apply to the node.
+pub(super) fn cells(status: &Status, node: &NodeStatus) -> Vec<Cell> {
     use Level::{Degraded, Down, Ok};
     let known = |value: Option<Message>| value.map_or((Message::verbatim("?"), Degraded), |text| (text, Ok));
     let lag = match node.lag_bytes {
@@ -258,22 +267,26 @@ pub(super) fn cells(node: &NodeStatus) -> Vec<Cell> {
     let (disk, told) = known(node.disk_percent.map(|percent| Message::verbatim(format!("{percent}%"))));
     let disk = (disk, if node.disk_is_short { Down } else { told });
     let mut row = vec![(Column::Node, (Message::verbatim(&node.node), Ok))];
-    for (at, service) in node.services.iter().enumerate() {
-        let does = match &service.does {
+    let only_if = |applies: bool, cell| if applies { cell } else { (Message::verbatim("-"), Ok) };
+    let first = node.services.first().map(|service| service.component);
+    for component in status.services.iter().copied() {
+        let service = node.service(component);
+        let does = match service.and_then(|service| service.does.as_ref()) {
             Some(does) => {
                 (does.label.map_or_else(|| Message::verbatim(&does.word), |label| label.to_message()), does.level)
             }
-            None if at == 0 => (msg!("no answer"), Down),
+            None if first == Some(component) => (msg!("no answer"), Down),
             None => (Message::verbatim("?"), Down),
         };
-        row.push((Column::Service(service.component.as_str()), does));
+        row.push((Column::Service(component.as_str()), only_if(service.is_some(), does)));
     }
+    let has_database = node.has_role(NodeRole::Database);
     row.extend([
-        (Column::Timeline, known(node.timeline.map(Message::verbatim))),
-        (Column::Lag, lag),
-        (Column::Clients, clients),
-        (Column::Disk, disk),
-        (Column::Since, known(node.since_seconds.map(age))),
+        (Column::Timeline, only_if(has_database, known(node.timeline.map(Message::verbatim)))),
+        (Column::Lag, only_if(has_database, lag)),
+        (Column::Clients, only_if(has_database, clients)),
+        (Column::Disk, only_if(node.roles.iter().any(|role| role.holds_data()), disk)),
+        (Column::Since, only_if(has_database, known(node.since_seconds.map(age)))),
     ]);
     row.into_iter().map(|(column, (text, level))| (column, text, level)).collect()
 }
@@ -281,11 +294,11 @@ pub(super) fn cells(node: &NodeStatus) -> Vec<Cell> {
 /// Returns what has become of the nodes between two looks, a line for each.
 pub fn changes(before: &Status, now: &Status) -> Vec<Message> {
     let mut changes = Vec::new();
-    for (before, now) in before.nodes.iter().zip(&now.nodes) {
-        for ((column, old, _), (_, new, _)) in cells(before).into_iter().zip(cells(now)) {
+    for (earlier, node) in before.nodes.iter().zip(&now.nodes) {
+        for ((column, old, _), (_, new, _)) in cells(before, earlier).into_iter().zip(cells(now, node)) {
             // What changes all the time is on the screen itself.
             if old != new && ![Column::Lag, Column::Disk, Column::Since].contains(&column) {
-                let change = msg!("{node} {column}: {old} → {new}", node = now.node);
+                let change = msg!("{node} {column}: {old} → {new}", node = node.node);
                 changes.push(change.map_verbatim(&plain));
             }
         }

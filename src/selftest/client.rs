@@ -1,7 +1,7 @@
-//! The client of the self-test. It runs psql on a node, because the control machine may have neither psql nor a route to the VIP.
+//! The client of the self-test. It runs psql on a database node, because the control machine may have neither psql nor a route to
+//! the entry address.
 
 use std::collections::BTreeSet;
-use std::net::SocketAddrV4;
 use std::time::Duration;
 
 use super::hosts::{require_success, run};
@@ -24,12 +24,14 @@ pub struct Login {
     pub password: Secret,
 }
 
-/// A client on one node that connects to one address.
+/// A client on one database node.
 #[derive(Clone)]
 pub(super) struct Client {
     pub(super) node: Node,
     pub(super) host: Host,
-    pub(super) address: SocketAddrV4,
+    /// The addresses or DNS names to connect to, as a libpq host list.
+    pub(super) servers: String,
+    pub(super) port: u16,
     pub(super) login: Login,
 }
 
@@ -41,12 +43,17 @@ pub(super) struct Writer {
 }
 
 impl Client {
+    /// Returns the hosts and the port, for messages.
+    pub(super) fn address(&self) -> String {
+        format!("{}:{}", self.servers, self.port)
+    }
+
     fn command(&self, mode: &str, argument: &str) -> Command {
-        let (address, Login { role, password }) = (self.address, &self.login);
+        let (address, Login { role, password }) = (self.address(), &self.login);
         let password = password.expose().replace('\\', r"\\").replace(':', r"\:");
         let step = msg!("querying PostgreSQL at {address}");
         Command::new("self-test-client", step, SCRIPT)
-            .args([address.ip().to_string(), address.port().to_string(), role.clone(), password])
+            .args([self.servers.clone(), self.port.to_string(), role.clone(), password])
             .args([mode, argument])
     }
 
@@ -106,7 +113,7 @@ impl Writer {
         let before = Figures::of(&lines).acked.len();
         while Figures::of(&lines).acked.len() < before + 3 {
             let last = lines.last().cloned().unwrap_or_default();
-            deadline.retry(msg!("a write through the VIP (last attempt: {last})")).await?;
+            deadline.retry(msg!("a write through the entry address (last attempt: {last})")).await?;
             lines = self.lines().await?;
         }
         Ok(Figures::of(&lines))

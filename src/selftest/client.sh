@@ -1,9 +1,9 @@
 # A PostgreSQL client on a node, which logs in over TCP with a password, as an application does.
-# Arguments: address, port, role (also the database), the password in the notation of .pgpass, and then one of:
+# Arguments: hosts (separated by commas), port, role (also the database), the password in the notation of .pgpass, and then one of:
 #   query SQL     run the SQL and print its result
 #   write FIRST   print a directory, and insert the numbers from FIRST on until quorate releases this script. The file `log` in
 #                 that directory gets the line `MILLISECONDS NUMBER acked|unknown MESSAGE` for each attempt.
-address=$1 port=$2 role=$3 password=$4 mode=$5
+hosts=$1 port=$2 role=$3 password=$4 mode=$5
 read -r _ programs </var/lib/quorate/probing || exit 1
 directory=$(mktemp -d -p /run quorate-self-test.XXXXXX) || exit 1
 trap 'rm -rf "$directory"' EXIT
@@ -11,7 +11,7 @@ trap 'exit 1' HUP INT TERM
 printf '*:*:*:*:%s\n' "$password" >"$directory/password"
 sql() {
     HOME=/nonexistent PGPASSFILE=$directory/password PGCONNECT_TIMEOUT=5 PGAPPNAME=quorate-self-test timeout 15 \
-        "$programs/psql" -XAtqw -v ON_ERROR_STOP=1 -h "$address" -p "$port" -U "$role" -d "$role" -c "$1"
+        "$programs/psql" -XAtqw -v ON_ERROR_STOP=1 -h "$hosts" -p "$port" -U "$role" -d "$role" -c "$1"
 }
 if [ "$mode" = query ]; then
     sql "$6"

@@ -6,7 +6,7 @@ use std::time::Duration;
 use futures_util::future::try_join_all;
 
 use super::Error;
-use crate::cluster::{Cluster, NodeName};
+use crate::cluster::{Cluster, NodeName, NodeRole};
 use crate::host::{Command, Fleet, Held, Host, Output, split_answers};
 use crate::message::{Message, msg};
 
@@ -54,7 +54,17 @@ pub(super) fn require_success(host: &Host, command: &Command, output: &Output) -
 
 /// Runs a script on all nodes at once. It must succeed on each of them.
 async fn run_everywhere(fleet: &Fleet, command: &Command) -> Result<BTreeMap<NodeName, String>, Error> {
-    let (outputs, unreachable) = split_answers(fleet.ask_all(|_| command.clone()).await);
+    run_on(fleet, |_| true, command).await
+}
+
+/// Runs a script on the selected nodes at once. It must succeed on each of them.
+async fn run_on(
+    fleet: &Fleet,
+    is_selected: impl Fn(&NodeName) -> bool,
+    command: &Command,
+) -> Result<BTreeMap<NodeName, String>, Error> {
+    let answers = fleet.ask_some(|host| is_selected(&host.name).then(|| command.clone())).await;
+    let (outputs, unreachable) = split_answers(answers);
     if !unreachable.is_empty() {
         return Err(Error::Hosts(unreachable.into_values().collect()));
     }
@@ -62,7 +72,7 @@ async fn run_everywhere(fleet: &Fleet, command: &Command) -> Result<BTreeMap<Nod
         let missing = || Error::Script { node: host.name.clone(), step: command.step.clone(), output: String::new() };
         Ok((host.name.clone(), require_success(host, command, outputs.get(&host.name).ok_or_else(missing)?)?))
     };
-    fleet.hosts().map(text).collect()
+    fleet.hosts().filter(|host| is_selected(&host.name)).map(text).collect()
 }
 
 /// Returns one message for each cluster, database process or data directory on the hosts.
@@ -102,9 +112,10 @@ pub(super) async fn fingerprint(fleet: &Fleet) -> Result<BTreeSet<String>, Error
 
 /// Returns the nodes that hold the VIP.
 pub(super) async fn vip_holders(fleet: &Fleet, cluster: &Cluster) -> Result<Vec<NodeName>, Error> {
+    let Some(vip) = cluster.vip() else { return Ok(Vec::new()) };
     let step = msg!("listing the IP addresses");
     let texts = run_everywhere(fleet, &Command::new("self-test-vip", step, "ip -o -4 addr show")).await?;
-    let vip = format!(" {}/", cluster.vip.address);
+    let vip = format!(" {}/", vip.address);
     Ok(texts.into_iter().filter(|(_, text)| text.contains(&vip)).map(|(node, _)| node).collect())
 }
 
@@ -115,9 +126,14 @@ pub(super) async fn fault(host: &Host, action: &str) -> Result<(), Error> {
     run(host, &command.timeout(Duration::from_secs(180))).await.map(drop)
 }
 
-/// Mounts or removes the temporary backup repository on all nodes. `action` is the first argument of `repository.sh`.
-pub(super) async fn temporary_repository(fleet: &Fleet, action: &str, path: &str) -> Result<(), Error> {
+/// Mounts or removes the temporary backup repository on the database nodes. `action` is the first argument of `repository.sh`.
+pub(super) async fn temporary_repository(
+    fleet: &Fleet,
+    cluster: &Cluster,
+    action: &str,
+    path: &str,
+) -> Result<(), Error> {
     let step = msg!("mounting or unmounting {path}");
     let command = Command::new("self-test-repository", step, include_str!("repository.sh")).args([action, path]);
-    run_everywhere(fleet, &command).await.map(drop)
+    run_on(fleet, |name| cluster.has_role(name, NodeRole::Database), &command).await.map(drop)
 }

@@ -1,7 +1,8 @@
 //! The scenario of `quorate self-test`: it installs, changes, breaks, restores and destroys a temporary cluster.
 //!
-//! [`Scenario`] runs quorate's own commands as child processes, and checks their results as a client of the VIP. The lab tests call
-//! its methods too. [`SelfTest`] adds what a run on a user's hosts needs: a private inventory, the order of the steps, and the report.
+//! [`Scenario`] runs quorate's own commands as child processes, and checks their results as a client of the entry address. The lab
+//! tests call its methods too. [`SelfTest`] adds what a run on a user's hosts needs: a private inventory, the order of the steps, and
+//! the report.
 
 mod client;
 mod command;

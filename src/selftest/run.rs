@@ -92,7 +92,7 @@ impl SelfTest {
     pub fn describe_backups(&self) -> Message {
         match &self.backups {
             Backups::Temporary => msg!(
-                "Backup and restore are tested with a temporary file system at {path} on each node, not with shared storage.",
+                "Backup and restore are tested with a temporary file system at {path} on each database node, not with shared storage.",
                 path = temporary_repository(self.name())
             ),
             Backups::Shared { repository, .. } => msg!(
@@ -128,9 +128,14 @@ impl SelfTest {
         written.and_then(|()| file.set_len(text.len() as u64)).map_err(Error::at(&*path))
     }
 
-    /// Returns whether the settings exclude a step.
+    /// Returns whether the settings or the topology exclude a step.
     pub fn skips(&self, step: Step) -> bool {
-        self.backups == Backups::Skipped && matches!(step, Step::Backup | Step::Restore)
+        match step {
+            Step::Backup | Step::Restore => self.backups == Backups::Skipped,
+            // The VIP can move only if a second node can hold it.
+            Step::Vip => self.scenario.cluster.vip_candidates().count() < 2,
+            _ => false,
+        }
     }
 
     /// Runs a step and records its result.
@@ -176,7 +181,7 @@ impl SelfTest {
         self.has_mounts = self.backups == Backups::Temporary;
         if let Some(path) = self.mount_point() {
             let fleet = hosts::connect(&self.scenario.cluster).await?;
-            hosts::temporary_repository(&fleet, "mount", &path).await?;
+            hosts::temporary_repository(&fleet, &self.scenario.cluster, "mount", &path).await?;
         }
         self.workspace.enable_backups()?;
         self.scenario.backup().await?;
@@ -191,7 +196,7 @@ impl SelfTest {
         self.scenario.destroy().await?;
         let fleet = hosts::connect(&self.scenario.cluster).await?;
         if let Some(path) = self.mount_point() {
-            hosts::temporary_repository(&fleet, "remove", &path).await?;
+            hosts::temporary_repository(&fleet, &self.scenario.cluster, "remove", &path).await?;
         }
         (self.has_cluster, self.has_mounts) = (false, false);
         let deadline = Deadline::after(Duration::from_secs(10));

@@ -2,14 +2,14 @@
 
 use std::collections::BTreeSet;
 use std::ffi::OsString;
-use std::net::{Ipv4Addr, SocketAddrV4};
+use std::net::Ipv4Addr;
 use std::path::PathBuf;
 use std::time::Duration;
 
 use super::client::{Client, Login, Writer};
 use super::command::{Finished, Runner};
 use super::{Deadline, Error, Figures, hosts};
-use crate::cluster::{Cluster, Durability, Endpoint, NodeName, exit, words};
+use crate::cluster::{Cluster, Durability, Endpoint, NodeName, NodeRole, exit, words};
 use crate::host::{Fleet, Host};
 use crate::message::{Message, msg};
 
@@ -26,7 +26,7 @@ words! {
     }
 }
 
-/// Operates one cluster with quorate's commands, and checks the results as a client of the VIP.
+/// Operates one cluster with quorate's commands, and checks the results as a client of the entry address.
 pub struct Scenario {
     pub(super) cluster: Cluster,
     pub(super) runner: Runner,
@@ -51,11 +51,11 @@ impl Scenario {
         std::mem::take(&mut self.runner.log)
     }
 
-    /// Installs the cluster, and checks that a client can write and read through the VIP.
+    /// Installs the cluster, and checks that a client can write and read through the entry address.
     pub async fn install(&mut self) -> Result<(), Error> {
         self.apply().await?;
         let fleet = hosts::connect(&self.cluster).await?;
-        let client = self.client_away_from(&fleet, &self.vip_holder(&fleet, None).await?)?;
+        let client = self.client(&fleet).await?;
         let writer = client.start_writer().await?;
         self.finish_writes(&client, writer, false).await
     }
@@ -77,7 +77,7 @@ impl Scenario {
     /// Applies an inventory with a new `value` of a parameter that requires a restart, while a client writes.
     pub async fn rolling_restart(&mut self, parameter: &str, value: &str) -> Result<(), Error> {
         let fleet = hosts::connect(&self.cluster).await?;
-        let client = self.client_away_from(&fleet, &self.vip_holder(&fleet, None).await?)?;
+        let client = self.client(&fleet).await?;
         let writer = client.start_writer().await?;
         self.apply().await?;
         for (node, direct) in self.direct_clients(&client) {
@@ -90,9 +90,9 @@ impl Scenario {
     /// Makes the leader fail while a client writes. Checks that a replica is promoted and that the old leader rejoins.
     pub async fn failover(&mut self, fault: Fault) -> Result<(), Error> {
         let fleet = hosts::connect(&self.cluster).await?;
-        let observer = self.client_away_from(&fleet, &self.vip_holder(&fleet, None).await?)?;
+        let observer = self.client(&fleet).await?;
         let old = self.leader(&observer, None, Duration::from_secs(60)).await?;
-        let client = self.client_away_from(&fleet, &old)?;
+        let client = self.client_away_from(&fleet, Some(&old))?;
         let writer = client.start_writer().await?;
         hosts::fault(host(&fleet, &old)?, fault.as_str()).await?;
         let leases = if fault == Fault::Stop { 2 } else { 4 };
@@ -117,22 +117,24 @@ impl Scenario {
     pub async fn move_vip(&mut self) -> Result<(), Error> {
         let fleet = hosts::connect(&self.cluster).await?;
         let old = self.vip_holder(&fleet, None).await?;
-        // This node does not get the VIP back, so its writes must cross the network afterwards.
-        let client = self.client_on(host(&fleet, &old)?)?;
+        let proxy = host(&fleet, &old)?;
+        // This node does not get the VIP back, so its writes must cross the network afterwards. It has psql only as a database node.
+        let has_psql = self.cluster.has_role(&old, NodeRole::Database);
+        let client = if has_psql { self.client_on(proxy)? } else { self.client_away_from(&fleet, Some(&old))? };
         let writer = client.start_writer().await?;
-        hosts::fault(&client.host, "proxy-stop").await?;
+        hosts::fault(proxy, "proxy-stop").await?;
         let new = self.vip_holder(&fleet, Some(&old)).await?;
         self.notes.push(msg!("stopped HAProxy on {old}; the VIP moved to {new}"));
         self.wait_for_finding("sql.write", "cluster").await?;
         self.finish_writes(&client, writer, false).await?;
-        hosts::fault(&client.host, "proxy-start").await?;
+        hosts::fault(proxy, "proxy-start").await?;
         self.verify().await
     }
 
     /// Applies an inventory with backups while a client writes. Checks the automatic full backup, and takes an incremental one.
     pub async fn backup(&mut self) -> Result<(), Error> {
         let fleet = hosts::connect(&self.cluster).await?;
-        let client = self.client_away_from(&fleet, &self.vip_holder(&fleet, None).await?)?;
+        let client = self.client(&fleet).await?;
         let writer = client.start_writer().await?;
         self.apply().await?;
         // `apply` has waited for the start of the first backup, and this command waits for its end.
@@ -147,11 +149,11 @@ impl Scenario {
         self.verify().await
     }
 
-    /// Writes rows, replaces them by mistake, and restores the time before the mistake. Every node must then have exactly those rows.
+    /// Writes rows, replaces them by mistake, and restores the time before the mistake. Every server must then have exactly those rows.
     pub async fn restore(&mut self) -> Result<(), Error> {
         const NOW: &str = r#"SELECT to_char(clock_timestamp() AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.US"Z"')"#;
         let fleet = hosts::connect(&self.cluster).await?;
-        let client = self.client_away_from(&fleet, &self.vip_holder(&fleet, None).await?)?;
+        let client = self.client(&fleet).await?;
         let figures = client.start_writer().await?.stop().await?;
         let expected = client.rows().await?;
         require_no_loss(&figures, &expected)?;
@@ -172,7 +174,10 @@ impl Scenario {
         for (_, direct) in self.direct_clients(&client) {
             require_rows(&direct, &expected).await?;
         }
-        self.notes.push(msg!("every node has exactly the {rows} rows that existed at {time}", rows = expected.len()));
+        self.notes.push(msg!(
+            "every database node has exactly the {rows} rows that existed at {time}",
+            rows = expected.len()
+        ));
         client.start_writer().await?.stop().await.map(drop)
     }
 
@@ -219,17 +224,17 @@ impl Scenario {
         }
     }
 
-    /// Waits until the VIP routes to a writable server that is not on `except`, and returns its node.
+    /// Waits until the entry address routes to a writable server that is not on `except`, and returns its node.
     async fn leader(&self, client: &Client, except: Option<&NodeName>, limit: Duration) -> Result<NodeName, Error> {
         let deadline = Deadline::after(limit);
         loop {
             let address = client.try_query("SELECT host(inet_server_addr()) WHERE NOT pg_is_in_recovery()").await?;
             let address: Option<Ipv4Addr> = address.and_then(|address| address.parse().ok());
-            let node = self.cluster.nodes.iter().find(|node| Some(node.address) == address);
+            let node = self.cluster.database_nodes().find(|node| Some(node.address) == address);
             if let Some(node) = node.filter(|node| Some(&node.name) != except) {
                 return Ok(node.name.clone());
             }
-            deadline.retry(msg!("the VIP to route to a leader")).await?;
+            deadline.retry(msg!("the entry address to route to a leader")).await?;
         }
     }
 
@@ -262,21 +267,28 @@ impl Scenario {
 
     fn client_on(&self, host: &Host) -> Result<Client, Error> {
         let node = self.cluster.node(&host.name).ok_or_else(|| unknown_node(&host.name))?.clone();
-        let address = SocketAddrV4::new(self.cluster.vip.address, self.cluster.port(Endpoint::Primary));
-        Ok(Client { node, host: host.clone(), address, login: self.login.clone() })
+        let (servers, port) = (self.cluster.entry_hosts().join(","), self.cluster.port(Endpoint::Primary));
+        Ok(Client { node, host: host.clone(), servers, port, login: self.login.clone() })
     }
 
-    /// Returns a client of the VIP that does not run on `node`.
-    fn client_away_from(&self, fleet: &Fleet, node: &NodeName) -> Result<Client, Error> {
-        let other = fleet.hosts().filter(|host| host.name != *node).last();
-        self.client_on(other.map_or_else(|| host(fleet, node), Ok)?)
+    /// Returns a client of the entry address. If that is a VIP, the client does not run on the node that holds it.
+    async fn client(&self, fleet: &Fleet) -> Result<Client, Error> {
+        let holder = if self.cluster.vip().is_some() { Some(self.vip_holder(fleet, None).await?) } else { None };
+        self.client_away_from(fleet, holder.as_ref())
     }
 
-    /// Returns a client of each node's PostgreSQL port.
+    /// Returns a client of the entry address on a database node other than `except`.
+    fn client_away_from(&self, fleet: &Fleet, except: Option<&NodeName>) -> Result<Client, Error> {
+        let node = self.cluster.database_nodes().filter(|node| Some(&node.name) != except).last();
+        let node = node.ok_or_else(|| Error::Unexpected(msg!("no database node is available for the test client")))?;
+        self.client_on(host(fleet, &node.name)?)
+    }
+
+    /// Returns a client of each database node's PostgreSQL port.
     fn direct_clients(&self, client: &Client) -> Vec<(NodeName, Client)> {
         let port = self.cluster.port(Endpoint::Postgresql);
-        let direct = |address| Client { address: SocketAddrV4::new(address, port), ..client.clone() };
-        self.cluster.nodes.iter().map(|node| (node.name.clone(), direct(node.address))).collect()
+        let direct = |address: Ipv4Addr| Client { servers: address.to_string(), port, ..client.clone() };
+        self.cluster.database_nodes().map(|node| (node.name.clone(), direct(node.address))).collect()
     }
 }
 
@@ -302,7 +314,7 @@ async fn require_rows(client: &Client, expected: &BTreeSet<u64>) -> Result<(), E
     require(rows == *expected, || {
         msg!(
             "after the restore, the server at {address} lacks {missing} rows and has {extra} rows from after the recovery target",
-            address = client.address,
+            address = client.address(),
             missing = expected.difference(&rows).count(),
             extra = rows.difference(expected).count()
         )

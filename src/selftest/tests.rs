@@ -8,7 +8,7 @@ use std::path::Path;
 
 use super::report::Report;
 use super::workspace::Workspace;
-use super::{Backups, Error, Outcome, Settings, Step, StepResult};
+use super::{Backups, Error, Outcome, SelfTest, Settings, Step, StepResult};
 use crate::cluster::{Cluster, Secret, SecretName, SecretSource};
 use crate::inventory;
 use crate::message::Message;
@@ -78,7 +78,7 @@ fn the_test_cluster_has_the_users_settings_but_not_the_users_data() {
     let (original, workspace) = derive(directory.path(), &content, Backups::Temporary);
     let mut workspace = workspace.unwrap();
     let test = inventory::load(&workspace.inventory()).unwrap();
-    let settings = |one: &Cluster| format!("{:#?}", (&one.nodes, &one.vip, &one.haproxy, &one.artifacts));
+    let settings = |one: &Cluster| format!("{:#?}", (&one.nodes, &one.entry, &one.haproxy, &one.artifacts));
     assert_eq!(settings(&test), settings(&original));
     assert_eq!(test.postgresql.parameters, original.postgresql.parameters);
     assert_eq!((test.name.as_str(), test.postgresql.roles[0].name.as_str()), ("self-test-1", "self_test"));
@@ -91,6 +91,34 @@ fn the_test_cluster_has_the_users_settings_but_not_the_users_data() {
     assert_eq!(test.postgresql.number("max_files_per_process"), Some(999));
     assert!(test.nodes.iter().all(|node| node.parameters.is_empty()));
     assert_eq!(test.backup.unwrap().repository.to_string(), "/mnt/quorate-self-test-1");
+}
+
+#[test]
+fn the_vip_step_requires_two_nodes_that_can_hold_the_vip() {
+    let directory = tempfile::tempdir().unwrap();
+    let settings = Settings {
+        program: "quorate".into(),
+        version: String::new(),
+        inventory: directory.path().join("quorate.yml"),
+        templates: None,
+        bundle_options: Vec::new(),
+        backups: Backups::Temporary,
+    };
+    for (entry, second, is_skipped) in [
+        ("vip: 192.0.2.9", "", false),
+        ("vip: 192.0.2.9", ", roles: [etcd, postgresql]", true),
+        ("vip: none", "", true),
+        ("balancer: db.example.com", "", true),
+    ] {
+        let text = format!(
+            "cluster: shop\n{entry}\nnodes:\n- {{name: db01, address: 192.0.2.1}}\n\
+             - {{name: db02, address: 192.0.2.2{second}}}\n- {{name: db03, address: 192.0.2.3, roles: [etcd]}}\n"
+        );
+        let cluster = inventory::load_text(&text, &settings.inventory).unwrap();
+        let test = SelfTest::prepare(&settings, &text, &cluster).unwrap();
+        let skipped: Vec<Step> = Step::ALL.into_iter().filter(|step| test.skips(*step)).collect();
+        assert_eq!(skipped, Vec::from_iter(is_skipped.then_some(Step::Vip)), "{text}");
+    }
 }
 
 #[test]

@@ -5,6 +5,7 @@
 //! of its own and never counts as "absent".
 
 mod cause;
+mod loss;
 mod status;
 mod units;
 
@@ -13,7 +14,7 @@ use std::collections::BTreeMap;
 pub use cause::fold;
 pub use status::status;
 
-use crate::cluster::{Cluster, ComponentName, NodeName};
+use crate::cluster::{Cluster, ComponentName, Node, NodeName, NodeRole};
 use crate::component;
 use crate::health::{ClusterState, Evidence, Finding, Probes, Scope, Silence, Unit, Wanted, answers};
 use crate::message::msg;
@@ -36,16 +37,19 @@ fn without(silent: impl Iterator<Item = impl AsRef<str>>) -> String {
 
 /// Works out from all answers who leads and who stands by.
 pub fn cluster_state(cluster: &Cluster, probes: &Probes) -> ClusterState {
-    let (answers, mut cluster_state) = (answers(probes), ClusterState::default());
+    let others = cluster.nodes.iter().filter(|node| !node.has_role(NodeRole::Database));
+    let without_database = others.map(|node| node.name.clone()).collect();
+    let (answers, mut cluster_state) = (answers(probes), ClusterState { without_database, ..ClusterState::default() });
     for health in component::health() {
         health.fill_state(cluster, &answers, &mut cluster_state);
     }
     cluster_state
 }
 
-/// Returns the states of a cluster's services, from whoever knows them.
-pub fn units(state: impl Fn(&str) -> Unit) -> BTreeMap<String, Unit> {
+/// Returns the states of a node's services, by the names of their units.
+pub fn units(node: &Node, state: impl Fn(&str) -> Unit) -> BTreeMap<String, Unit> {
     services()
+        .filter(|component| node.runs(*component))
         .map(|component| {
             let unit = component.unit();
             let state = state(&unit);
@@ -54,7 +58,7 @@ pub fn units(state: impl Fn(&str) -> Unit) -> BTreeMap<String, Unit> {
         .collect()
 }
 
-/// Returns the components that run as services of their own on every node.
+/// Returns the components that run as services of their own.
 fn services() -> impl Iterator<Item = ComponentName> {
     component::services().map(|(name, _)| name)
 }

@@ -2,7 +2,8 @@
 
 use std::cmp::Reverse;
 
-use crate::cluster::{Cluster, ComponentName, Durability, Endpoint, Node};
+use super::loss;
+use crate::cluster::{Cluster, ComponentName, Durability, Endpoint, EntryAddress, Node, NodeRole};
 use crate::component::traits::ServiceStatus;
 use crate::component::{self, haproxy, patroni, pgbackrest};
 use crate::health::{
@@ -22,7 +23,7 @@ const CUT_OFF: Phrase = phrase!(
 /// Returns how the cluster is, by answers to questions that need no secret.
 pub fn status(cluster: &Cluster, probes: &Probes) -> Status {
     let (answers, state) = (answers(probes), super::cluster_state(cluster, probes));
-    let routes = holders_routes(cluster, &answers);
+    let routes = client_routes(cluster, &answers);
     let mut nodes: Vec<NodeStatus> =
         cluster.nodes.iter().map(|node| node_status(cluster, node, &answers, &state, routes.as_ref())).collect();
     let may_reboot: Vec<bool> = nodes.iter().map(|node| may_reboot(cluster, &state, &nodes, node)).collect();
@@ -32,10 +33,8 @@ pub fn status(cluster: &Cluster, probes: &Probes) -> Status {
     let route = |endpoint, to: fn(&Routes<'_>, &str) -> bool| {
         let names = cluster.nodes.iter().map(|node| &node.name);
         let led = |routes: &Routes<'_>| names.filter(|name| to(routes, name.as_str())).cloned().collect();
-        Route {
-            address: format!("{}:{}", cluster.vip.address, cluster.port(endpoint)),
-            nodes: routes.as_ref().map(led),
-        }
+        let hosts = cluster.entry_hosts().into_iter().map(|host| format!("{host}:{}", cluster.port(endpoint)));
+        Route { address: hosts.collect::<Vec<_>>().join(","), nodes: routes.as_ref().map(led) }
     };
     let findings = findings(cluster, probes, full(&nodes));
     // The leader lists a standby that is silent here as well.
@@ -53,9 +52,12 @@ pub fn status(cluster: &Cluster, probes: &Probes) -> Status {
         limited_by: least.map_or(Phrase::EMPTY, |(_, why)| why),
         backup_seconds: state.leader.as_ref().and_then(|leader| pgbackrest::age_of_last(answers.get(leader)?)),
         archive: state.leader.as_ref().and_then(|leader| pgbackrest::archive_status(cluster, leader, &answers)),
+        has_default_roles: cluster.has_default_roles(),
+        services: super::services().filter(|service| cluster.running(*service).next().is_some()).collect(),
         nodes,
         findings,
     };
+    loss::fill(cluster, &answers, &state, &mut status);
     let takes_writes = status.takes_writes();
     if answers.is_empty() || takes_writes == Some(false) {
         status.level = Level::Down;
@@ -142,12 +144,21 @@ fn findings(cluster: &Cluster, probes: &Probes, full: Option<Finding>) -> Vec<Fi
     findings
 }
 
-/// Where the node leads them that they meet: the one with the VIP. `None` if nobody can say.
-fn holders_routes<'a>(cluster: &Cluster, answers: &Answers<'a>) -> Option<Routes<'a>> {
-    match answers.values().find(|probe| probe.vip.ok() == Some(&true)) {
-        Some(holder) => haproxy::routes(cluster, holder),
-        // Nobody holds it, so clients get nowhere; who was not asked may hold it.
-        None => (answers.len() == cluster.nodes.len()).then(Routes::default),
+/// Returns the routes of the HAProxy that clients reach. They are empty if clients reach none, and `None` if that is unknown.
+fn client_routes<'a>(cluster: &Cluster, answers: &Answers<'a>) -> Option<Routes<'a>> {
+    // A host that did not respond may still serve clients.
+    let no_routes = |role| cluster.with_role(role).all(|node| answers.contains_key(&node.name)).then(Routes::default);
+    let mut running = cluster.proxies().filter_map(|node| haproxy::routes(cluster, answers.get(&node.name)?));
+    match cluster.entry {
+        EntryAddress::Vip(_) => match answers.values().find(|probe| probe.vip.ok() == Some(&true)) {
+            Some(holder) => haproxy::routes(cluster, holder),
+            None => no_routes(NodeRole::VipCandidate),
+        },
+        // The balancer's health check prefers a proxy that has a primary.
+        EntryAddress::Balancer(_) => {
+            running.min_by_key(|routes| routes.primary.is_empty()).or_else(|| no_routes(NodeRole::Proxy))
+        }
+        EntryAddress::Proxies => running.next().or_else(|| no_routes(NodeRole::Proxy)),
     }
 }
 
@@ -171,18 +182,20 @@ fn node_status(
     let since = answers.values().filter_map(|probe| haproxy::routes(cluster, probe)?.since.get(name).copied()).max();
     NodeStatus {
         node: node.name.clone(),
+        roles: node.roles.clone(),
         answers: probe.is_some(),
         services: services(node, probe, state),
         works: own.as_ref().is_some_and(patroni::Own::works),
         role: own.as_ref().map(|own| own.role),
         timeline: own.and_then(|own| own.timeline),
         lag_bytes: state.lag.get(&node.name).copied(),
-        clients: led.map(clients),
+        clients: led.filter(|_| node.has_role(NodeRole::Database)).map(clients),
         vip: probe.and_then(|probe| probe.vip.ok().copied()),
         disk_percent: disks.iter().map(|disk| disk.percent()).max(),
         disk_is_short: disks.iter().any(|disk| disk.is_short()),
         since_seconds: since,
         may_reboot: false,
+        if_lost: None,
     }
 }
 
@@ -196,12 +209,18 @@ fn services(node: &Node, probe: Option<&Probe>, state: &ClusterState) -> Vec<Ser
         };
         Some(if stopped { Doing::DOWN } else { service.status(node, probe, state) })
     };
-    component::services().map(|(component, service)| Service { component, does: status(component, service) }).collect()
+    let own = component::services().filter(|(component, _)| node.runs(*component));
+    own.map(|(component, service)| Service { component, does: status(component, service) }).collect()
 }
 
-/// Whether writes go on while a node reboots, and another replica has their data.
+/// Whether writes go on while a node reboots, and another replica has their data if the cluster has a second one.
 fn may_reboot(cluster: &Cluster, state: &ClusterState, nodes: &[NodeStatus], node: &NodeStatus) -> bool {
-    let spared = node.answers && node.role != Some(Role::Leader) && node.vip == Some(false);
+    let keeps_entry = match cluster.vip() {
+        Some(_) => node.vip == Some(false),
+        None => !node.has_role(NodeRole::Proxy) || loss::has_other_entry(cluster, nodes, node),
+    };
+    let spared = node.answers && node.role != Some(Role::Leader) && keeps_entry;
+    let may_run_alone = cluster.database_nodes().count() == 2 && cluster.durability != Durability::SyncStrict;
     let voters = state.voters.serving.iter().filter(|name| **name != node.node).count();
     let others = || nodes.iter().filter(|other| other.node != node.node && other.works);
     // One that is far behind is no synchronous standby until it has caught up.
@@ -215,5 +234,5 @@ fn may_reboot(cluster: &Cluster, state: &ClusterState, nodes: &[NodeStatus], nod
         && !state.voters.full
         && voters >= state.voters.quorum(cluster)
         && others().any(|other| other.role == Some(Role::Leader))
-        && others().any(follows)
+        && (!node.has_role(NodeRole::Database) || may_run_alone || others().any(follows))
 }

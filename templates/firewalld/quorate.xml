@@ -6,8 +6,9 @@
   <description>PostgreSQL cluster {{ cluster }}: allows connections between the nodes, and from clients to HAProxy.</description>
   <ingress-zone name="ANY"/>
   <egress-zone name="HOST"/>
+{%- if ports or vrrp %}
 {%- for address in nodes %}
-  <!-- From node {{ address }}: etcd (client and peer ports), Patroni, PostgreSQL and VRRP. -->
+  <!-- From node {{ address }}: {% if all_roles %}etcd (client and peer ports), Patroni, PostgreSQL and VRRP{% else %}the services of this node's roles{% endif %}. -->
 {%- for port in ports %}
   <rule family="ipv4">
     <source address="{{ address }}"/>
@@ -15,12 +16,16 @@
     <accept/>
   </rule>
 {%- endfor %}
+{%- if vrrp %}
   <rule family="ipv4">
     <source address="{{ address }}"/>
     <protocol value="vrrp"/>
     <accept/>
   </rule>
+{%- endif %}
 {%- endfor %}
+{%- endif %}
+{%- if ports %}
 {%- for network in allow_from %}
   <!-- From `firewall.allow_from` in the inventory. -->
 {%- for port in ports %}
@@ -31,7 +36,14 @@
   </rule>
 {%- endfor %}
 {%- endfor %}
+{%- endif %}
+{%- if client_ports %}
   <!-- From any address: HAProxy's primary and replica ports. pg_hba.conf decides which clients can log in. -->
   <port port="{{ primary_port }}" protocol="tcp"/>
   <port port="{{ replica_port }}" protocol="tcp"/>
+{%- if health_port %}
+  <!-- From any address: HAProxy's health endpoint. -->
+  <port port="{{ health_port }}" protocol="tcp"/>
+{%- endif %}
+{%- endif %}
 </policy>

@@ -18,3 +18,4 @@ mod operations;
 mod restore;
 mod rollback;
 mod secrets;
+mod topologies;

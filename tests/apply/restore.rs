@@ -187,3 +187,15 @@ fn forget_deletes_only_under_the_lock_and_is_recorded() {
     assert_eq!(forget(&world, false).unwrap_err().exit_code(), 5);
     assert_eq!(recorded_exit_codes(&world), [5; 3]);
 }
+
+#[test]
+fn a_restore_uses_only_the_database_nodes_and_one_voter() {
+    for purpose in [RestorePurpose::Replace, RestorePurpose::InPlace] {
+        let bench = Bench::of(crate::common::shaped(crate::common::DEDICATED, "vip: none"));
+        let world = bench.install();
+        let succeeded = restore(&bench, &world, purpose);
+        assert_eq!(world.with(|world| world.violations.clone()), Vec::<String>::new());
+        assert!(succeeded && nodes(&world)[0].data == Some(Data::Restored), "{purpose:?}");
+        assert!(!cancel(&bench, &world).unwrap());
+    }
+}

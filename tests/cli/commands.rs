@@ -62,6 +62,45 @@ fn files(root: &Path) -> BTreeMap<PathBuf, (u32, Vec<u8>)> {
     all
 }
 
+/// Returns a directory whose inventory has nodes with different roles. The tests with it end before any host is contacted.
+fn folder_with_roles() -> tempfile::TempDir {
+    let folder = folder();
+    let inventory = "cluster: ha\nvip: none\nnodes:\n- {name: db01, address: 192.0.2.1}\n\
+        - {name: db02, address: 192.0.2.2, roles: [postgresql, haproxy]}\n\
+        - {name: db03, address: 192.0.2.3, roles: [etcd]}\n- {name: db04, address: 192.0.2.4, roles: [etcd]}\n\
+        ssh: {config: ssh_config}\nbackup: {repository: /mnt/backup}\n";
+    std::fs::write(folder.path().join("quorate.yml"), inventory).unwrap();
+    std::fs::write(folder.path().join("ssh_config"), "ProxyCommand /bin/false\n").unwrap();
+    exits(&run(folder.path(), &["secrets", "add"]), 0);
+    folder
+}
+
+#[test]
+fn a_node_argument_must_have_the_role_that_the_command_needs() {
+    let folder = folder_with_roles();
+    let refuses = |command: &str, error: &str, hint: &str| {
+        let (_, err) = exits(&run(folder.path(), &command.split(' ').collect::<Vec<_>>()), 2);
+        assert!(err.contains(error) && err.contains(hint), "{command}: {err}");
+    };
+    for command in [
+        "switchover --to db03",
+        "failover db03",
+        "reinit db03",
+        "restart db01 db03",
+        "upgrade db03",
+        "psql db03",
+        "logs db03 postgresql",
+        "restore --latest --rehearse --node db03",
+    ] {
+        refuses(command, "node `db03` does not have the role `postgresql`", "these nodes: db01, db02.");
+    }
+    refuses("etcd recover --survivor db02", "node `db02` does not have the role `etcd`", "db01, db03, db04.");
+    refuses("logs db01 keepalived", "does not have the role `keepalived`", "No node in the inventory");
+    refuses("node remove db01 db02 --role postgresql", "only one node", "once for each node");
+    refuses("node remove db09 --role etcd", "node `db09` is not in the inventory", "db01, db02, db03, db04.");
+    refuses("node remove db01 --role haproxy", "expected `etcd` or `postgresql`", "`keepalived`");
+}
+
 #[test]
 fn help_is_an_answer() {
     let folder = tempfile::tempdir().unwrap();

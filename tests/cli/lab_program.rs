@@ -19,7 +19,7 @@ fn help_is_that_of_quorate_lab() {
         assert!(help.status.success() && help.stderr.is_empty());
         insta::assert_snapshot!(name, text(&help.stdout));
     }
-    for command in ["up", "stop", "copy", "down", "ps", "ssh", "path"] {
+    for command in ["up", "add", "stop", "copy", "down", "ps", "ssh", "path"] {
         let help = text(&lab(&[command, "--help"]).stdout);
         assert!(help.contains(&format!("Usage: quorate lab {command} ")), "{help}");
     }

@@ -1,8 +1,8 @@
 //! What a run would see of a cluster that is as its inventory says, for a test to change either side and ask for the plan.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use quorate::cluster::{Cluster, ComponentName, Facts, NodeName, Secrets, Version};
+use quorate::cluster::{ClientNetwork, Cluster, ComponentName, Facts, Node, NodeName, NodeRole, Secrets, Version};
 use quorate::component::{DataFolders, Desired, DesiredNode, Inputs, Templates, desired, postgresql};
 use quorate::health::{ClusterState, Survey, Voters};
 use quorate::plan::{
@@ -38,6 +38,11 @@ pub(crate) fn name(node: &str) -> NodeName {
     NodeName::new(node).unwrap()
 }
 
+/// The network of the VIP of the test clusters.
+pub(crate) fn vip_network() -> ClientNetwork<'static> {
+    ClientNetwork { address: [192, 168, 13, 48].into(), interface: None, prefix: None }
+}
+
 fn render(cluster: &Cluster, secrets: &Secrets, memory: u64, firewall: fn(&mut Facts)) -> Desired {
     static TEMPLATES: std::sync::LazyLock<Templates> = std::sync::LazyLock::new(|| Templates::embedded().unwrap());
     let mut facts = facts(cluster, &debian("13"));
@@ -53,12 +58,14 @@ pub(crate) fn folders(etcd: &str, postgresql: &str) -> DataFolders {
     [(ComponentName::Etcd, etcd.to_owned()), (ComponentName::Postgresql, postgresql.to_owned())].into()
 }
 
-fn folders_of(cluster: &Cluster) -> DataFolders {
+fn folders_of(cluster: &Cluster, node: &Node) -> DataFolders {
     let postgresql = match &cluster.postgresql.data_dir {
         Some(folder) => folder.display().to_string(),
         None => format!("/var/lib/postgresql/17/{}", cluster.name.as_str()),
     };
-    folders(&cluster.etcd.data_dir.display().to_string(), &postgresql)
+    let mut folders = folders(&cluster.etcd.data_dir.display().to_string(), &postgresql);
+    folders.retain(|component, _| node.runs(*component));
+    folders
 }
 
 impl Look {
@@ -85,7 +92,8 @@ impl Look {
     fn on(cluster: Cluster, firewall: fn(&mut Facts)) -> Self {
         let (secrets, memory) = (secrets(&cluster), 4 << 30);
         let desired = render(&cluster, &secrets, memory, firewall);
-        let data: BTreeMap<_, _> = cluster.nodes.iter().map(|node| (node.name.clone(), folders_of(&cluster))).collect();
+        let data: BTreeMap<_, _> =
+            cluster.nodes.iter().map(|node| (node.name.clone(), folders_of(&cluster, node))).collect();
         let roles = desired.roles.iter().map(|(name, sql)| (name.clone(), role_mark(SALT, sql.expose()))).collect();
         let applied = Applied {
             generation: 1,
@@ -109,17 +117,19 @@ impl Look {
         let text = |file: &quorate::component::File| (file.path.clone(), file.content.expose().to_owned());
         let live =
             desired.nodes.iter().map(|(name, node)| (name.clone(), node.files.iter().map(text).collect())).collect();
-        let all: std::collections::BTreeSet<NodeName> = cluster.nodes.iter().map(|node| node.name.clone()).collect();
+        let names = |role| cluster.with_role(role).map(|node| node.name.clone()).collect::<BTreeSet<_>>();
+        let (all, serving) = (names(NodeRole::Database), names(NodeRole::Voter));
+        let etcd_leader = serving.get(&name(ETCD_LEADER)).or(serving.first()).cloned();
         let cluster_state = ClusterState {
             leader: Some(name(LEADER)),
             streaming: all.iter().filter(|node| node.as_str() != LEADER).cloned().collect(),
             synchronous: [name("db02")].into(),
             members: all.clone(),
-            voters: Voters { leader: Some(name(ETCD_LEADER)), serving: all, ..Voters::default() },
-            vip_holder: Some(name(LEADER)),
+            voters: Voters { leader: etcd_leader, serving, ..Voters::default() },
+            vip_holder: cluster.vip_candidates().next().map(|node| node.name.clone()),
             settings: Some(desired.dcs.clone()),
             timeline: Some(1),
-            databases: (cluster.nodes.iter())
+            databases: (cluster.database_nodes())
                 .map(|node| {
                     let mut database = postgres::database(&desired, node, node.name.as_str() != LEADER);
                     if let Some(command) =
@@ -143,6 +153,32 @@ impl Look {
         change(&mut self);
         self.desired = render(&self.cluster, &self.secrets, self.memory, self.firewall);
         self
+    }
+
+    /// Gives the running cluster an inventory with other nodes, roles or another entry address. New hosts are empty.
+    pub(crate) fn reshaped(mut self, cluster: Cluster) -> Self {
+        let state = &mut self.cluster_state;
+        let member = |node: &Node| (node.name.to_string(), node.address.to_string());
+        state.listed = self.cluster.database_nodes().map(member).collect();
+        let is_voter = |node: &NodeName| cluster.has_role(node, NodeRole::Voter);
+        let (serving, others): (BTreeSet<_>, BTreeSet<_>) = state.voters.serving.iter().cloned().partition(is_voter);
+        state.voters.others = others.iter().map(ToString::to_string).collect();
+        state.voters.removed =
+            cluster.voters().map(|node| node.name.clone()).filter(|node| !serving.contains(node)).collect();
+        state.voters.serving = serving;
+        state.databases.retain(|node, _| cluster.has_role(node, NodeRole::Database));
+        for node in self.nodes.values_mut() {
+            node.applied.as_mut().unwrap().sums.clone_from(&node.sums);
+        }
+        self.data = cluster.nodes.iter().map(|node| (node.name.clone(), folders_of(&cluster, node))).collect();
+        let mut look = self.wants(|look| look.cluster = cluster);
+        for (name, wanted) in &look.desired.nodes {
+            let node = look.nodes.entry(name.clone()).or_default();
+            for service in &wanted.services {
+                node.units.entry(service.unit.clone()).or_insert_with(|| unit("not-found", "inactive", "", 0.0));
+            }
+        }
+        look
     }
 
     /// Changes what is there on one host.

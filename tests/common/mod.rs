@@ -28,6 +28,32 @@ pub(crate) fn cluster(nodes: u8) -> Cluster {
     inventory::parse(&text, Path::new("/nowhere/ha.yml")).unwrap()
 }
 
+/// Two database nodes, which are also the proxies, and an etcd witness. It needs a VIP.
+pub(crate) const WITNESS: &[&str] =
+    &["etcd,postgresql,haproxy,keepalived", "etcd,postgresql,haproxy,keepalived", "etcd"];
+
+/// Three database nodes with etcd, and two proxies. It needs a VIP.
+pub(crate) const SEPARATE_PROXIES: &[&str] =
+    &["etcd,postgresql", "etcd,postgresql", "etcd,postgresql", "haproxy,keepalived", "haproxy,keepalived"];
+
+/// Three database nodes, three voters and two proxies. It needs a VIP.
+pub(crate) const DEDICATED: &[&str] =
+    &["postgresql", "postgresql", "postgresql", "etcd", "etcd", "etcd", "haproxy,keepalived", "haproxy,keepalived"];
+
+/// A cluster of the nodes db01, db02 and so on. Each item of `roles` is the comma-separated role list of one node.
+///
+/// `entry` is inventory text, such as `vip: 192.168.13.48` or `vip: none`, and may have further lines. If it sets no
+/// VIP, the role `keepalived` is dropped, so that the constants above work with every entry address.
+pub(crate) fn shaped(roles: &[&str], entry: &str) -> Cluster {
+    let has_vip = entry.lines().any(|line| line.starts_with("vip:") && line.trim_end() != "vip: none");
+    let node = |(n, roles): (u8, &&str)| {
+        let roles: Vec<_> = roles.split(',').map(str::trim).filter(|role| has_vip || *role != "keepalived").collect();
+        format!("  - {{name: db{n:02}, address: 192.168.13.{}, roles: [{}]}}\n", address(n), roles.join(", "))
+    };
+    let nodes: String = (1..).zip(roles).map(node).collect();
+    inventory::parse(&format!("cluster: ha\nnodes:\n{nodes}{entry}\n"), Path::new("/nowhere/ha.yml")).unwrap()
+}
+
 /// The `backup` section with default settings for a repository.
 pub(crate) fn backup(repository: Repository) -> Backup {
     Backup { repository, ..with_backup("repository: /mnt/backup").backup.unwrap() }

@@ -124,3 +124,22 @@ fn etcd_demands_a_login_only_where_everybody_has_one() {
         assert!(!can_log_in(&mixed), "{name}");
     }
 }
+
+#[test]
+fn the_server_certificate_and_the_request_name_the_entry_address() {
+    for (entry, names) in [
+        ("vip: none", "IP Address:192.168.13.49, IP Address:192.168.13.50"),
+        ("balancer: 192.0.2.9", "IP Address:192.0.2.9"),
+        ("balancer: db.example.org", "DNS:db.example.org"),
+    ] {
+        let cluster = Cluster { tls: Tls::Require, ..common::shaped(common::SEPARATE_PROXIES, entry) };
+        let folder = tempfile::tempdir().unwrap();
+        write(&render(&cluster, "a-secret-0123456789"), folder.path());
+        let request = component::certificates::request(&cluster, &common::secrets(&cluster)).unwrap();
+        std::fs::write(folder.path().join("request.pem"), request).unwrap();
+        for command in ["x509 -noout -text -in patroni-postgresql.pem", "req -noout -text -in request.pem"] {
+            let (_, text) = openssl(folder.path(), command);
+            assert!(text.contains(names), "{text}");
+        }
+    }
+}

@@ -295,3 +295,38 @@ fn haproxy_enforces_the_allowlist_on_both_ports() {
     let custom = Templates::with_overrides(&BTreeMap::from([("haproxy/haproxy.cfg".to_owned(), open)])).unwrap();
     assert!(render(&cluster, &custom).map(drop).unwrap_err().contains("ignores `haproxy.allow_from`"));
 }
+
+#[test]
+fn own_rules_follow_the_roles() {
+    use crate::common::{DEDICATED, SEPARATE_PROXIES, WITNESS, shaped};
+
+    for (shape, databases, clients) in [
+        (WITNESS, "45 46", "45 46"),
+        (SEPARATE_PROXIES, "45 46 47", "45 46 47 49 50"),
+        (DEDICATED, "45 46 47", "45 46 47 52 53"),
+    ] {
+        let rules = shaped(shape, "vip: none").hba_rules();
+        let hosts = |user: &str| {
+            let addresses = rules.iter().filter(|rule| rule.user == user).filter_map(|rule| rule.address.as_deref());
+            let hosts = addresses.filter_map(|address| address.strip_prefix("192.168.13.")?.strip_suffix("/32"));
+            hosts.collect::<Vec<_>>().join(" ")
+        };
+        assert_eq!([hosts("replicator"), hosts("rewind_user")], [databases; 2]);
+        assert_eq!([hosts("quorate_probe"), hosts("all")], [clients; 2]);
+    }
+    // Removing a proxy is not a loss of access for clients.
+    let lines = |roles| postgresql::hba(&shaped(roles, "vip: none"));
+    assert!(access_losses(&lines(SEPARATE_PROXIES), &lines(&SEPARATE_PROXIES[..4]), Some(24)).is_empty());
+}
+
+#[test]
+fn rules_are_reviewed_with_the_addresses_of_the_proxies() {
+    let problems = |rule: &str| {
+        let mut cluster = crate::common::shaped(crate::common::SEPARATE_PROXIES, "vip: 192.168.13.48");
+        cluster.postgresql.hba = vec![HbaRule::parse(rule).unwrap()];
+        quorate::cluster::hba::review(&cluster).into_values().map(|problem| problem.fault).collect::<Vec<_>>()
+    };
+    assert_eq!(problems("host shop shop 192.168.13.49/32 reject"), [quorate::cluster::hba::Fault::DependsOnNode]);
+    assert_eq!(problems("host shop shop 192.168.13.45/32 reject"), []);
+    assert_eq!(problems("host all all samehost reject"), []);
+}

@@ -6,6 +6,7 @@ mod hba_rules;
 mod host_files;
 mod redeploy;
 mod render;
+mod roles;
 mod rules;
 mod seed;
 mod seed_commands;

@@ -52,6 +52,11 @@ fn wants(change: impl FnOnce(&mut Look)) -> Look {
     settled().wants(change)
 }
 
+fn vip(look: &mut Look) -> &mut quorate::cluster::Vip {
+    let quorate::cluster::EntryAddress::Vip(vip) = &mut look.cluster.entry else { panic!("the cluster has no VIP") };
+    vip
+}
+
 fn set(look: &mut Look, parameter: &str, value: i64) {
     look.cluster.postgresql.parameters.insert(Identifier::new(parameter).unwrap(), ParameterValue::Integer(value));
 }
@@ -268,7 +273,7 @@ fn keepalived(id: &str) -> Option<(Look, Promise)> {
             Does(each("keepalived", "restart"), Switchover),
         ),
         "keepalived.address" => (
-            wants(|look| look.cluster.vip.address = "192.168.13.49".parse().unwrap()),
+            wants(|look| vip(look).address = "192.168.13.49".parse().unwrap()),
             // PostgreSQL's certificates name the VIP, and so does the script that ends its sessions.
             Does(
                 [each("patroni", "reload"), each("haproxy", "write"), one("cluster/keepalived/reload")].concat(),
@@ -372,6 +377,9 @@ fn case(id: &str) -> Option<(Look, Promise)> {
         "haproxy.allow_from" => {
             let allow = |look: &mut Look| look.cluster.haproxy.allow_from = vec!["10.0.0.0/8".to_owned()];
             (wants(allow), Does(each("haproxy", "reload"), Reload))
+        }
+        "haproxy.health_port" => {
+            (wants(|look| look.cluster.haproxy.health_port = Some(8404)), Does(each("haproxy", "reload"), Reload))
         }
         "haproxy.configuration" => {
             (wants(|look| look.cluster.haproxy.timeout_client += 60), Does(each("haproxy", "reload"), Reload))
@@ -600,8 +608,8 @@ const CHANGES: &[Change] = &[
     |look, n| look.cluster.haproxy.version = (n % 2 == 0).then_some(OTHER),
     |look, n| look.cluster.keepalived.router_id = 48 + u8::try_from(n % 3).unwrap(),
     |look, n| look.cluster.keepalived.version = (n % 2 == 0).then_some(OTHER),
-    |look, n| look.cluster.vip.address = std::net::Ipv4Addr::new(192, 168, 13, 48 + u8::try_from(n % 2).unwrap()),
-    |look, n| look.cluster.vip.prefix = Some(20 + u8::try_from(n % 5).unwrap()),
+    |look, n| vip(look).address = std::net::Ipv4Addr::new(192, 168, 13, 48 + u8::try_from(n % 2).unwrap()),
+    |look, n| vip(look).prefix = Some(20 + u8::try_from(n % 5).unwrap()),
     |look, n| look.cluster.nodes[usize::from(n % 3)].tags.noloadbalance = true,
     |look, n| look.cluster.nodes[usize::from(n % 3)].tags.nofailover = true,
     |look, n| look.cluster.postgresql.port = 5432 + n % 2,

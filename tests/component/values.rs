@@ -455,8 +455,71 @@ fn assumptions_are_said() {
     desired(&Inputs { cluster: &cluster, facts: &assumed.facts, secrets: &secrets }, &Templates::embedded().unwrap())
         .unwrap();
     let mut said = common::cluster(3);
-    said.vip.prefix = Some(28);
-    said.vip.interface = Some(quorate::cluster::Interface::new("bond0").unwrap());
+    let quorate::cluster::EntryAddress::Vip(vip) = &mut said.entry else { panic!("the cluster has no VIP") };
+    vip.prefix = Some(28);
+    vip.interface = Some(quorate::cluster::Interface::new("bond0").unwrap());
     // The system, its memory and its disk.
     assert_eq!(assumed_facts(&said).assumptions.len(), 3);
+}
+
+#[test]
+fn etcd_and_patroni_list_only_the_nodes_with_the_role() {
+    for (roles, voters, databases) in [
+        (common::WITNESS, [45, 46, 47], &[45, 46][..]),
+        (common::SEPARATE_PROXIES, [45, 46, 47], &[45, 46, 47]),
+        (common::DEDICATED, [49, 50, 51], &[45, 46, 47]),
+    ] {
+        for entry in ["vip: 192.168.13.48", "vip: none"] {
+            let cluster = common::shaped(roles, entry);
+            let facts = common::facts(&cluster, &common::debian("13"));
+            let inputs = Inputs { cluster: &cluster, facts: &facts, secrets: &common::secrets(&cluster) };
+            let desired = desired(&inputs, &Templates::embedded().unwrap()).unwrap();
+            let files = || desired.nodes.values().flat_map(|node| &node.files);
+            let text = |path: &str| files().find(|file| file.path == path).unwrap().content.expose();
+            let hosts = |list: &str| -> Vec<u8> {
+                list.split("192.168.13.").skip(1).map(|rest| rest[..2].parse().unwrap()).collect()
+            };
+            let between = |path, start, end| hosts(text(path).split_once(start).unwrap().1.split_once(end).unwrap().0);
+            assert_eq!(between("/etc/etcd/etcd.env", "ETCD_INITIAL_CLUSTER=", "\n"), voters);
+            assert_eq!(between("/etc/patroni/patroni.yml", "  hosts:", "\n\n"), voters);
+            assert_eq!(between("/etc/patroni/patroni.yml", "  allowlist:", "\n\n"), databases);
+            assert_eq!(desired.dcs["slots"].as_object().unwrap().len(), databases.len());
+            assert!(desired.nodes.values().all(quorate::component::etcd::can_log_in));
+        }
+    }
+}
+
+#[test]
+fn parameters_follow_the_database_nodes() {
+    let parameters = |roles: &[&str]| {
+        let cluster = common::shaped(roles, "vip: none");
+        let mut facts = common::facts(&cluster, &common::debian("13"));
+        facts.values_mut().last().unwrap().memory_bytes = 512 << 20;
+        let inputs = Inputs { cluster: &cluster, facts: &facts, secrets: &common::secrets(&cluster) };
+        quorate::component::patroni::dcs(inputs).unwrap()["postgresql"]["parameters"].clone()
+    };
+    let witness = parameters(common::WITNESS);
+    assert_eq!(witness["shared_buffers"], "1024MB");
+    assert_eq!(witness["max_wal_senders"], 10);
+    let large = parameters(&[&["etcd,postgresql,haproxy"; 3][..], &["postgresql"; 6]].concat());
+    assert_eq!(large["shared_buffers"], "128MB");
+    assert_eq!([&large["max_wal_senders"], &large["max_replication_slots"]], [20, 20]);
+}
+
+#[test]
+fn a_member_that_lost_its_role_is_visible_in_the_cluster_state() {
+    use quorate::cluster::{NodeName, NodeRole};
+
+    // The recorded answers are those of three nodes with all roles.
+    let mut lab = crate::verify::findings::Lab::healthy();
+    let (third, proxy) = (NodeName::new("db03").unwrap(), NodeName::new("db04").unwrap());
+    lab.cluster.nodes[2].roles = [NodeRole::Proxy].into();
+    let mut node = common::node("db04", "192.168.13.49");
+    node.roles = [NodeRole::Proxy].into();
+    lab.cluster.nodes.push(node);
+    let state = quorate::verify::cluster_state(&lab.cluster, &lab.probes());
+    assert_eq!(Vec::from_iter(&state.voters.others), ["db03"]);
+    assert!(state.listed.contains_key("db03") && !state.streaming.contains(&third) && !state.members.contains(&third));
+    assert!(!state.voters.serving.contains(&third) && state.voters.removed.is_empty());
+    assert!(!state.is_newcomer(&proxy) && state.mute.is_empty());
 }

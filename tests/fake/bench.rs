@@ -54,7 +54,10 @@ impl Ran {
 
 impl Bench {
     pub(crate) fn new() -> Self {
-        let cluster = common::cluster(3);
+        Self::of(common::cluster(3))
+    }
+
+    pub(crate) fn of(cluster: Cluster) -> Self {
         let secrets = common::secrets(&cluster);
         let cache = tempfile::tempdir().unwrap();
         let mut bench = Self {
@@ -79,7 +82,7 @@ impl Bench {
         nodes
             .map(|node| {
                 let survey = Survey::parse(super::survey(&node.address.to_string(), 1e9).as_bytes()).unwrap();
-                (node.name.clone(), survey.facts(self.cluster.vip.address, None, None).unwrap())
+                (node.name.clone(), survey.facts(self.cluster.client_network(node)).unwrap())
             })
             .collect()
     }
@@ -166,6 +169,7 @@ impl Bench {
             RunContext { cluster, secrets, templates, catalogue, store, operator, ignored: &self.ignored, bundle };
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().start_paused(true).build().unwrap();
         world.with(World::begin);
+        world.with(|world| world.follow(cluster));
         runtime.block_on(work(&setting))
     }
 

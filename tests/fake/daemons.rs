@@ -50,6 +50,10 @@ impl World {
     /// What follows when a process began.
     fn started(&mut self, name: &NodeName, unit: &str) {
         let clock = self.clock;
+        if unit == "keepalived.service" {
+            self.check_vrrp_peers(name);
+            self.check_proxy_is_admitted(name);
+        }
         match unit {
             "patroni.service" => self.patroni_started(name),
             "haproxy.service" => {
@@ -127,6 +131,7 @@ impl World {
         machine.units.get_mut(unit).unwrap().reloaded = clock + AFTER;
         match unit {
             "patroni.service" => self.patroni_reads(name),
+            "keepalived.service" => self.check_vrrp_peers(name),
             "haproxy.service" if !stuck => {
                 machine.haproxy.worker += 1;
                 if machine.haproxy.kept.is_none() {
@@ -159,7 +164,7 @@ impl World {
         let votes = |node: &&NodeName| !self.taken_out.contains(*node) && self.etcd_healthy(node);
         let healthy: Vec<NodeName> = self.machines.keys().filter(votes).cloned().collect();
         self.awaited.retain(|node| !healthy.contains(node));
-        let quorum = healthy.len() * 2 > self.machines.len() - self.taken_out.len();
+        let quorum = healthy.len() * 2 > self.etcd_listed().count();
         let leads = quorum && self.etcd_leader.as_ref().is_some_and(|leader| healthy.contains(leader));
         if !leads {
             self.etcd_leader = healthy.first().filter(|_| quorum).cloned();
@@ -169,14 +174,16 @@ impl World {
         }
         if self.vip.is_none() && self.clock >= self.vip_free_since + ADVERTS {
             self.vip = self.machines.keys().find(|node| self.may_hold_vip(node)).cloned();
+            self.vip_moves += u32::from(self.vip.is_some());
         }
     }
 
     /// Looks for what must not be, at this very moment.
     pub(super) fn watch(&mut self) {
         let voters = self.machines.keys().filter(|node| self.etcd_healthy(node)).count();
-        self.serving |= voters == self.machines.len();
-        if self.serving && self.machines.len() - voters > 1 {
+        let all = self.voters().count();
+        self.serving |= voters == all;
+        if self.serving && all > voters + 1 {
             self.violation(format!("only {voters} voters of etcd serve"));
         }
         let refused = |(name, member): (&NodeName, &super::Member)| {

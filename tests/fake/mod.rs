@@ -14,6 +14,7 @@ mod patroni;
 mod probe;
 mod removal_view;
 mod restore;
+mod roles;
 mod services;
 mod state;
 mod undo;
@@ -25,7 +26,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 pub(crate) use machine::{Live, Machine, Unit};
 pub(crate) use patroni::Member;
-use quorate::cluster::{Cluster, NodeName};
+use quorate::cluster::{Cluster, NodeName, NodeRole};
 use quorate::host::{Answer, Call, Command, Fleet, Hold, Host, HostError, Output, Transport};
 use quorate::protocol::{JobState, Response};
 pub(crate) use restore::{Data, RestoreNode};
@@ -59,10 +60,18 @@ type Which = fn(&Command) -> bool;
 
 /// All hosts, what is done to them, and what must never be seen.
 #[derive(Debug, Clone)]
+#[expect(clippy::struct_excessive_bools, reason = "independent facts about the fake cluster")]
 pub(crate) struct World {
     pub(crate) machines: BTreeMap<NodeName, Machine>,
     pub(crate) members: BTreeMap<NodeName, Member>,
     addresses: BTreeMap<NodeName, String>,
+    /// The roles of the hosts, by the inventory of the current run.
+    node_roles: BTreeMap<NodeName, BTreeSet<NodeRole>>,
+    pub(crate) has_vip: bool,
+    /// The hosts that etcd has never listed.
+    never_voters: BTreeSet<NodeName>,
+    /// How often a node has taken the VIP.
+    pub(crate) vip_moves: u32,
     /// What the cluster's creation writes into the DCS.
     first_settings: Value,
     /// Patroni's settings in the DCS.
@@ -190,7 +199,11 @@ impl Shared {
         Self::of(World {
             machines: addresses.keys().map(|name| (name.clone(), Machine::default())).collect(),
             members: addresses.keys().map(|name| (name.clone(), Member::default())).collect(),
-            restores: addresses.keys().map(|name| (name.clone(), RestoreNode::default())).collect(),
+            restores: cluster.database_nodes().map(|node| (node.name.clone(), RestoreNode::default())).collect(),
+            node_roles: cluster.nodes.iter().map(|node| (node.name.clone(), node.roles.clone())).collect(),
+            has_vip: cluster.vip().is_some(),
+            never_voters: addresses.keys().filter(|name| !cluster.has_role(name, NodeRole::Voter)).cloned().collect(),
+            vip_moves: 0,
             addresses,
             first_settings: dcs,
             dcs: Value::Null,
@@ -242,7 +255,11 @@ impl Shared {
     pub(crate) fn fleet(&self) -> Fleet {
         let (off, names): (Vec<NodeName>, Vec<NodeName>) =
             self.with(|world| world.machines.keys().cloned().partition(|name| world.off.contains(name)));
-        let on = names.into_iter().map(|name| Host::new(name.clone(), Box::new(Line(name, self.clone()))));
+        let on = names.into_iter().map(|name| {
+            let roles =
+                self.with(|world| NodeRole::ALL.into_iter().filter(|role| world.has_role(&name, *role)).collect());
+            Host::new(name.clone(), Box::new(Line(name, self.clone()))).with_roles(roles)
+        });
         let mut fleet = Fleet::new(on);
         let silence = |host: String| HostError::Unreachable {
             host,
@@ -394,6 +411,9 @@ impl World {
         if command.fence.is_some() && command.fence.as_deref() != held {
             return (FENCED, String::new(), Duration::ZERO);
         }
+        if self.lacks_service(name, command) {
+            return (1, String::new(), Duration::ZERO);
+        }
         let done = self.act(name, command);
         self.watch();
         done
@@ -404,6 +424,13 @@ impl World {
         let mut text = survey(&self.addresses[name], self.clock);
         if let Some((from, to)) = self.altered.get(name) {
             text = text.replace(from, to);
+        }
+        // If the inventory has no VIP any more, the planner finds the holder by its addresses.
+        if !self.has_vip && self.vip.as_ref() == Some(name) {
+            let line = "2: eth0    inet 192.168.13.48/24 scope global secondary eth0\n";
+            let (before, rest) = text.split_once("=addresses 0 ").unwrap();
+            let (length, rest) = rest.split_once('\n').unwrap();
+            text = format!("{before}=addresses 0 {}\n{line}{rest}", length.parse::<usize>().unwrap() + line.len());
         }
         let installed = |package: &str| self.machines[name].packages.contains(package);
         let versions = self.package_lines(name, "installed", installed);
@@ -477,7 +504,7 @@ impl World {
                 at_once(i32::from(refused), String::new())
             }
             "alone" => {
-                self.taken_out = self.machines.keys().filter(|node| *node != name).cloned().collect();
+                self.taken_out = self.voters().filter(|node| *node != name).cloned().collect();
                 at_once(0, String::new())
             }
             "empty-voter" => {

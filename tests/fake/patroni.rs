@@ -15,8 +15,17 @@ use crate::common::postgres::{gucs, setting};
 /// How long PostgreSQL is away when it restarts.
 const RESTART: f64 = 1.0;
 /// etcd's ids of its members, as in the recorded answers.
-pub(super) const IDS: [(&str, &str); 3] =
-    [("db01", "17620702705754907108"), ("db02", "772954328177792199"), ("db03", "2981375022979032514")];
+pub(super) const IDS: [(&str, &str); 9] = [
+    ("db01", "17620702705754907108"),
+    ("db02", "772954328177792199"),
+    ("db03", "2981375022979032514"),
+    ("db04", "444"),
+    ("db05", "555"),
+    ("db06", "666"),
+    ("db07", "777"),
+    ("db08", "888"),
+    ("db09", "999"),
+];
 
 /// The id of a member that has never started.
 pub(super) const UNSTARTED: &str = "99";

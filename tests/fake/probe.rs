@@ -30,22 +30,29 @@ impl World {
     fn told(&self, name: &NodeName, request: &ProbeRequest) -> Option<Value> {
         let machine = &self.machines[name];
         let is_built = machine.programs.keys().any(|root| root.starts_with("/opt/quorate/patroni-"));
-        if !is_built && !machine.packages.contains("patroni") {
+        let has_patroni = is_built || machine.packages.contains("patroni");
+        if request.patroni_url.is_some() && !has_patroni && machine.generations.is_empty() {
             return None;
         }
         let refused = json!({"error": "connection refused"});
-        let mut told = json!({"vip": {"ok": self.vip.as_ref() == Some(name)}, "sql": Value::Null});
-        let etcd = self.etcd_answers(name);
-        let patroni = self.patroni_says(name);
-        for (question, answer) in ["etcd_health", "etcd_status", "etcd_members", "etcd_alarms"].into_iter().zip(etcd) {
-            told[question] = answer.map_or_else(|| refused.clone(), |body| http(&body));
+        let mut told = json!({"sql": Value::Null});
+        if request.vip.is_some() {
+            told["vip"] = json!({"ok": self.vip.as_ref() == Some(name)});
         }
-        for (question, answer) in ["patroni", "patroni_cluster", "patroni_config"].into_iter().zip(patroni) {
-            told[question] = answer.map_or_else(|| refused.clone(), |body| http(&body));
+        if request.etcd.is_some() {
+            let questions = ["etcd_health", "etcd_status", "etcd_members", "etcd_alarms"];
+            for (question, answer) in questions.into_iter().zip(self.etcd_answers(name)) {
+                told[question] = answer.map_or_else(|| refused.clone(), |body| http(&body));
+            }
         }
-        if let Some(login) =
-            request.etcd.login.as_ref().filter(|_| self.etcd_healthy(name) && self.etcd_leader.is_some())
-        {
+        if request.patroni_url.is_some() {
+            let questions = ["patroni", "patroni_cluster", "patroni_config"];
+            for (question, answer) in questions.into_iter().zip(self.patroni_says(name)) {
+                told[question] = answer.map_or_else(|| refused.clone(), |body| http(&body));
+            }
+        }
+        let login = request.etcd.as_ref().and_then(|etcd| etcd.login.as_ref());
+        if let Some(login) = login.filter(|_| self.etcd_healthy(name) && self.etcd_leader.is_some()) {
             let no = |why: &str| json!({"ok": {"status": 400, "text": json!({"message": why}).to_string()}});
             told["etcd_login"] = match &self.login {
                 None => no("etcdserver: authentication is not enabled"),
@@ -53,8 +60,10 @@ impl World {
                 Some(_) => no("etcdserver: authentication failed, invalid user ID or password"),
             };
         }
-        told["haproxy"] =
-            if self.runs(name, "haproxy.service") { json!({"ok": self.routes(name)}) } else { refused.clone() };
+        if request.haproxy.is_some() {
+            told["haproxy"] =
+                if self.runs(name, "haproxy.service") { json!({"ok": self.routes(name)}) } else { refused.clone() };
+        }
         if !request.units.is_empty() {
             let mut units = json!({});
             for unit in &request.units {
@@ -75,7 +84,7 @@ impl World {
             told["backups"] = self.database(name, &[]).unwrap_or_else(|| refused.clone());
         }
         if request.write_test.is_some() {
-            told["sql"] = self.through_vip().unwrap_or(refused);
+            told["sql"] = self.through_entry().unwrap_or(refused);
         }
         Some(told)
     }
@@ -99,7 +108,7 @@ impl World {
     /// The members that etcd lists.
     pub(super) fn etcd_members(&self) -> Vec<Value> {
         let nodes = IDS.iter().map(|(node, id)| (NodeName::new(node).unwrap(), id));
-        let listed = nodes.filter(|(node, _)| !self.taken_out.contains(node));
+        let listed = nodes.filter(|(node, _)| self.etcd_listed().any(|listed| listed == node));
         let member = |(node, id): (NodeName, _)| {
             let address = &self.addresses[&node];
             let name = if self.awaited.contains(&node) { "" } else { node.as_str() };
@@ -172,7 +181,7 @@ impl World {
         let blind = machine.haproxy.blind_until > self.clock || machine.units["haproxy.service"].sick;
         let mut rows = Vec::new();
         for (section, primary) in [("primary", true), ("replicas", false)] {
-            for node in self.machines.keys() {
+            for node in self.database_nodes() {
                 let leads = self.leader.as_ref() == Some(node) && !self.members[node].is_away(self.clock);
                 let up = !blind && if primary { leads } else { self.streams(node) };
                 rows.push(json!({
@@ -184,8 +193,12 @@ impl World {
         rows
     }
 
-    fn through_vip(&self) -> Option<Value> {
-        self.vip.as_ref()?;
+    fn through_entry(&self) -> Option<Value> {
+        if self.has_vip {
+            self.vip.as_ref()?;
+        } else {
+            self.machines.keys().find(|name| self.runs(name, "haproxy.service"))?;
+        }
         let leader = self.leader.as_ref().filter(|name| !self.members[*name].is_away(self.clock))?;
         let replica = self.members.keys().find(|name| self.streams(name))?;
         let server = |name: &NodeName, recovery| json!({"in_recovery": recovery, "address": self.addresses[name], "version": "17"});

@@ -3,12 +3,13 @@
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
-use quorate::cluster::NodeName;
+use quorate::cluster::{NodeName, NodeRole};
 use quorate::host::Command;
 use serde_json::Value;
 
 use super::machine::{Live, Machine};
 use super::patroni::Member;
+use super::roles::role_of_unit;
 use super::{World, daemons};
 
 impl World {
@@ -108,8 +109,11 @@ impl World {
         let number = |at: usize| args[at].parse::<usize>().unwrap();
         let (units, files) = args[6..].split_at(number(0));
         // Where only one node leaves, its files stay.
-        let all_go = number(1) > 0;
+        let has_files = files[..number(1)].iter().any(|path| path != quorate::component::parts::MEMBER);
         for unit in units {
+            // A role that the inventory has dropped goes from this node only.
+            let is_retired = role_of_unit(unit).is_some_and(|role| !self.has_role(name, role));
+            let all_go = has_files && !is_retired;
             // Whoever serves clients is away before those behind it.
             let before: &[&str] = match unit.as_str() {
                 "etcd.service" => &["patroni.service", "haproxy.service", "keepalived.service"],
@@ -118,16 +122,19 @@ impl World {
                 _ => &[],
             };
             let still = |unit: &&&str| if all_go { self.anybody(unit) } else { self.runs(name, unit) };
-            if let Some(running) = before.iter().find(still) {
+            // The removal of one role has no VIP among its arguments, and the node's other services keep running.
+            let is_one_role = !all_go && args[3].is_empty() && unit != "haproxy.service";
+            if let Some(running) = before.iter().find(still).filter(|_| !is_one_role) {
                 self.violation(format!("{unit} goes while {running} runs"));
             }
-            let others = self.machines.keys().filter(|other| *other != name).any(|other| self.runs(other, unit));
+            let goes = |other: &NodeName| all_go || (is_retired && !self.has_role(other, NodeRole::VipCandidate));
+            let others = self.machines.keys().any(|other| other != name && self.runs(other, unit) && goes(other));
             let last = match unit.as_str() {
                 "patroni.service" => self.leader.as_ref() == Some(name),
                 "keepalived.service" => self.vip.as_ref() == Some(name),
                 _ => false,
             };
-            if last && others && all_go {
+            if last && others {
                 self.violation(format!("{unit} on {name} goes before the others"));
             }
             if unit == "patroni.service" {

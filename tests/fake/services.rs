@@ -116,8 +116,12 @@ impl World {
 
     fn serve_etcd(&mut self, host: &NodeName, operation: &EtcdOperation) -> Outcome {
         match operation {
-            EtcdOperation::EnableAuth { .. } => return done(self.switch_auth(host, true), 0.0),
-            EtcdOperation::DisableAuth => return done(self.switch_auth(host, false), 0.0),
+            EtcdOperation::EnableAuth { access, .. } => {
+                let given = access.as_ref().map(|access| access.login.password.0.clone());
+                let login = given.or_else(|| self.members[host].login.clone());
+                return done(login.is_some() && self.switch_auth(host, login), 0.0);
+            }
+            EtcdOperation::DisableAuth => return done(self.switch_auth(host, None), 0.0),
             EtcdOperation::ForceSnapshot | EtcdOperation::Downgrade { .. } => {
                 return done(self.etcd_healthy(host), 1.0);
             }
@@ -128,6 +132,7 @@ impl World {
             EtcdOperation::AddMember { peer_url } => {
                 let node = self.node_of_url(peer_url);
                 self.taken_out.remove(&node);
+                self.never_voters.remove(&node);
                 self.awaited.insert(node);
             }
             EtcdOperation::TransferLeadership { id } => self.etcd_leader = Some(member_with_id(id)),
@@ -138,10 +143,10 @@ impl World {
     }
 
     /// Returns whether it succeeded. The node program retries for longer than a member takes to start.
-    fn switch_auth(&mut self, host: &NodeName, enable: bool) -> bool {
+    fn switch_auth(&mut self, host: &NodeName, login: Option<String>) -> bool {
         let runs = self.machines[host].units.get("etcd.service").is_some_and(|unit| unit.active && !unit.sick);
         if runs {
-            self.login = enable.then(|| self.members[host].login.clone().unwrap());
+            self.login = login;
         }
         runs
     }

@@ -104,6 +104,7 @@ fn with(path: &str, value: &str) -> String {
         ["backup", key] if *key != "repository" => {
             format!("{head}{}{vip}backup: {{repository: /srv/backups, {key}: {value}}}\n", nodes(""))
         }
+        ["balancer"] => format!("{head}{}balancer: {value}\n", nodes("")),
         [group, key] => format!("{head}{}{vip}{group}: {{{key}: {value}}}\n", nodes("")),
         [group, middle, key] => format!("{head}{}{vip}{group}: {{{middle}: {{{key}: {value}}}}}\n", nodes("")),
         [key] => format!("{head}{}{vip}{key}: {value}\n", nodes("")),
@@ -133,6 +134,9 @@ fn pin(other: Option<(&str, &str)>) -> String {
 
 /// The same inventory without the key.
 fn without(path: &str) -> String {
+    if path == "balancer" {
+        return MINIMAL.replace("192.168.13.48", "none");
+    }
     if path.starts_with("postgresql.roles[]") {
         return with("postgresql.roles", "[{name: app}]");
     }
@@ -224,13 +228,14 @@ fn the_schema_describes_and_closes_every_object() {
 
 #[test]
 fn the_starter_is_a_valid_inventory_that_points_to_the_schema() {
-    use quorate::cluster::{ClusterName, NodeName};
+    use quorate::cluster::{ClusterName, EntryAddress, NodeName, Vip};
     let nodes: Vec<_> = [("db01", "10.0.0.1"), ("db02", "10.0.0.2"), ("db03", "10.0.0.3")]
         .map(|(name, address)| (NodeName::new(name).expect("a name"), address.parse().expect("an address")))
         .to_vec();
     let name = ClusterName::new("pg-prod").expect("a name");
-    let text =
-        inventory::starter(&name, &nodes, "10.0.0.100".parse().expect("an address"), &inventory::Login::default());
+    let vip = Vip { address: "10.0.0.100".parse().expect("an address"), name: None, prefix: None, interface: None };
+    let hosts = inventory::Hosts { database: nodes, ..inventory::Hosts::default() };
+    let text = inventory::starter(&name, &hosts, &EntryAddress::Vip(vip), &inventory::Login::default());
     assert!(text.starts_with("# yaml-language-server: $schema="));
     let cluster = inventory::parse(&text, Path::new("prod.yml")).unwrap_or_else(|error| panic!("{error}"));
     assert_eq!(cluster.nodes.len(), 3);
@@ -258,7 +263,8 @@ fn the_starter_is_a_valid_inventory_that_points_to_the_schema() {
 fn the_examples_are_valid() {
     for entry in std::fs::read_dir("inventories").expect("examples are there") {
         let path = entry.expect("a readable entry").path();
-        inventory::load(&path).unwrap_or_else(|error| panic!("{error}"));
+        let warnings = super::corpus::warnings(&path);
+        assert_eq!(warnings.count(), 0, "{warnings}");
     }
 }
 

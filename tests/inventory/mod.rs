@@ -14,3 +14,4 @@ mod japanese;
 mod leaks;
 mod notation;
 mod secrets;
+mod topologies;

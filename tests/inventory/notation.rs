@@ -61,7 +61,7 @@ fn other_notations_give_the_same_cluster() {
 fn addresses_may_have_a_prefix_length() {
     let vip = |value: &str| cluster(&MINIMAL.replace("192.168.13.48", value));
     let usual = vip("{address: 192.168.13.48, prefix: 24}");
-    assert_eq!(usual.vip.prefix, Some(24));
+    assert_eq!(usual.vip().and_then(|vip| vip.prefix), Some(24));
     for written in ["192.168.13.48/24", "{address: 192.168.13.48/24}", "{address: 192.168.13.48/24, prefix: 24}"] {
         assert_same(&vip(written), &usual);
     }

@@ -49,6 +49,12 @@ impl Run {
         before.lines().last().expect("a query result")
     }
 
+    /// Returns the JSON records of one type from standard output.
+    pub(crate) fn records(&self, kind: &str) -> Vec<serde_json::Value> {
+        let records = self.out.lines().filter_map(|line| serde_json::from_str::<serde_json::Value>(line).ok());
+        records.filter(|record| record["type"] == kind).collect()
+    }
+
     /// Runs a command to its end, with nothing to read.
     pub(crate) fn of(command: &mut Command) -> Self {
         Self::with(command, Stdio::null())
@@ -145,6 +151,31 @@ impl Lab {
     #[track_caller]
     pub(crate) fn boot(&self) {
         self.up(&[]);
+    }
+
+    /// Boots one host. Other hosts that are off stay off.
+    #[track_caller]
+    pub(crate) fn boot_host(&self, node: &str) {
+        self.up(&["--only", node]);
+    }
+
+    /// Adds a host and boots it. `options` go to `lab add`. Returns the host's name.
+    #[track_caller]
+    pub(crate) fn add(&self, options: &[&str]) -> String {
+        let added = self.lab("add", &[options, cores::options(), &["--json"]].concat()).exits(0);
+        self.log_in_quickly();
+        cores::share(self);
+        let result = added.records("result").pop().expect("a result record");
+        result["node"].as_str().expect("a host's name").to_owned()
+    }
+
+    /// Returns a field that `lab ps --json` prints for a host, such as `address` or `state`.
+    #[track_caller]
+    pub(crate) fn host_field(&self, node: &str, field: &str) -> String {
+        let listed = self.lab("ps", &["--json"]).exits(0).out;
+        let mut hosts = listed.lines().map(|line| serde_json::from_str::<serde_json::Value>(line).expect("JSON"));
+        let host = hosts.find(|host| host["node"] == node).expect("a host of the lab");
+        host[field].as_str().expect("a string").to_owned()
     }
 
     /// Boots a copy of a lab that is shut down.

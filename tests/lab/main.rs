@@ -33,6 +33,7 @@ mod self_test;
 mod smoke;
 mod stalls;
 mod status;
+mod topology;
 mod ubuntu;
 mod variants;
 
@@ -62,6 +63,7 @@ const TESTS: &[Test] = &[
     test!(Timed change::sessions),
     test!(Beside change::production),
     test!(Beside rhel::rhel9),
+    test!(Beside topology::witness),
     test!(Beside change::truth),
     test!(Beside change::backups),
     test!(Beside change::recovery_target::run),
@@ -78,6 +80,12 @@ const TESTS: &[Test] = &[
 const FULL: &[Test] = &[
     test!(Timed change::long_encryption),
     test!(Timed change::long_members),
+    test!(Beside topology::long_dedicated),
+    test!(Beside topology::long_move_proxies),
+    test!(Beside topology::long_separate_proxies),
+    test!(Beside topology::long_two_subnets),
+    test!(Beside topology::long_replace_host),
+    test!(Beside topology::long_lab_hosts),
     test!(Beside change::long_replicas),
     test!(Beside change::long_slots),
     test!(Beside change::long_slots_before_17),

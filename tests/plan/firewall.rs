@@ -26,7 +26,7 @@ fn finding(cluster: &Cluster, survey: &Survey) -> Finding {
 
 #[test]
 fn versions_are_read_and_what_can_not_be_read_is_too_old() {
-    let vip = common::cluster(3).vip.address;
+    let vip = common::look::vip_network();
     for (said, version) in [
         ("firewalld 1.3.4", Some(Version::new(1, 3, 4))),
         ("firewalld 2.0.0-rc1\nruntime", Some(Version::new(2, 0, 0))),
@@ -35,12 +35,12 @@ fn versions_are_read_and_what_can_not_be_read_is_too_old() {
         ("ufw", None),
         ("", None),
     ] {
-        assert_eq!(answer(said, "").facts(vip, None, None).unwrap().firewalld, version, "{said:?}");
+        assert_eq!(answer(said, "").facts(vip).unwrap().firewalld, version, "{said:?}");
     }
     let seen = answer("firewalld 1.3.4\nruntime\nufw", "").firewall;
     assert_eq!(seen, Firewalls { firewalld: Some("1.3.4".to_owned()), runtime_rules: true, ufw: true });
     for (said, judges) in [("Enforcing", true), ("Permissive", true), ("Disabled", false), ("", false)] {
-        assert_eq!(answer("", said).facts(vip, None, None).unwrap().selinux, judges, "{said}");
+        assert_eq!(answer("", said).facts(vip).unwrap().selinux, judges, "{said}");
     }
 }
 
@@ -73,7 +73,7 @@ fn the_preflight_says_what_is_open_what_to_open_and_what_would_be_lost() {
     assert!(closed == Level::Ok && text.contains("nftables") && text.contains("8008"), "{text}");
 
     cluster.firewall.mode = FirewallMode::Leave;
-    assert_eq!(survey_args(&cluster)[1], "leave");
+    assert_eq!(survey_args(&cluster, &cluster.nodes[0])[1], "leave");
     for said in ["firewalld 0.8.2", "firewalld 1.3.4\nruntime"] {
         let (left, text) = level(&cluster, said);
         assert_eq!(left, Level::Ok, "{said}");
@@ -84,9 +84,9 @@ fn the_preflight_says_what_is_open_what_to_open_and_what_would_be_lost() {
 /// The real answers of a host like RHEL 9, before its install: as it came, and after `firewall-cmd --add-port 9999/tcp`.
 #[test]
 fn a_real_host_with_firewalld_says_so() {
-    let vip = common::cluster(3).vip.address;
+    let vip = common::look::vip_network();
     let fresh = Survey::parse(include_bytes!("../fixtures/host/survey-rhel9-fresh.txt")).unwrap();
-    let facts = fresh.facts(vip, None, None).unwrap();
+    let facts = fresh.facts(vip).unwrap();
     assert_eq!((facts.os.to_string().as_str(), facts.firewalld), ("rhel-9", Some(Version::new(1, 3, 3))));
     assert!(!facts.selinux && !fresh.firewall.runtime_rules && fresh.archive.is_none());
     let opened = Survey::parse(include_bytes!("../fixtures/host/survey-rhel9-runtime.txt")).unwrap();

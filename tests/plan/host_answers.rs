@@ -27,10 +27,10 @@ const DATABASE: &str = include_str!("../fixtures/host/database-installed.txt");
 
 #[test]
 fn a_real_host_says_what_it_is() {
-    let vip = common::cluster(3).vip.address;
+    let vip = common::look::vip_network();
     for text in SURVEYS {
         let survey = Survey::parse(text.as_bytes()).unwrap();
-        let facts = survey.facts(vip, None, None).unwrap();
+        let facts = survey.facts(vip).unwrap();
         assert_eq!((facts.os, facts.arch), (common::debian("13"), Arch::Amd64));
         // The VIP's own address on the interface does not count, whoever holds it now.
         assert_eq!((facts.interface.as_str(), facts.prefix), ("eth0", 24));
@@ -279,10 +279,11 @@ fn sections() -> impl Strategy<Value = Vec<u8>> {
 }
 
 fn read(answer: &[u8]) {
-    let vip = common::cluster(3).vip.address;
+    let vip = common::look::vip_network();
     if let Some(survey) = Survey::parse(answer) {
-        let _ = survey.facts(vip, None, None);
-        let _ = survey.facts(vip, Some(&quorate::cluster::Interface::new("eth0").unwrap()), None);
+        let _ = survey.facts(vip);
+        let interface = quorate::cluster::Interface::new("eth0").unwrap();
+        let _ = survey.facts(quorate::cluster::ClientNetwork { interface: Some(&interface), ..vip });
     }
     let _ = ObservedNode::parse(answer);
     let _ = live_files(answer);

@@ -121,7 +121,7 @@ fn the_networkd_file_of_the_vips_interface_is_a_fact() {
         let answer = survey("192.168.13.45", 1e9)
             + &section("link:1", "NETWORK_FILE=/etc/lo.network")
             + &section("link:2", link);
-        Survey::parse(answer.as_bytes()).unwrap().facts([192, 168, 13, 48].into(), None, None).unwrap().network_file
+        Survey::parse(answer.as_bytes()).unwrap().facts(crate::common::look::vip_network()).unwrap().network_file
     };
     assert_eq!(
         file("ADMIN_STATE=configured\nNETWORK_FILE=\"/run/systemd/network/10-eth0.network\"").unwrap(),

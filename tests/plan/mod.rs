@@ -10,3 +10,4 @@ mod preflight;
 mod removal;
 mod replicas;
 mod saved;
+mod shapes;

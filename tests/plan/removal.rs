@@ -255,7 +255,7 @@ fn a_dry_run_says_what_happens_to_each_thing_in_both_languages() {
     leftovers.made =
         [("account", "etcd"), ("folder", "/etc/etcd")].map(|(kind, name)| (kind.to_owned(), name.to_owned())).into();
     leftovers.memory.insert("generations".to_owned());
-    leftovers.addresses = format!(" {}/24", case.cluster.vip.address);
+    leftovers.addresses = format!(" {}/24", case.cluster.vip().unwrap().address);
     (leftovers.serving, leftovers.programs_folder, leftovers.clients) = (true, true, 3);
     let shown = |language, data| quorate::report::removal(&case.make(data), Style { language, ..Style::default() });
     let both = |data| [Language::English, Language::Japanese].map(|language| shown(language, data)).join("\n");

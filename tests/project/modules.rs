@@ -27,7 +27,7 @@ const MAY_IMPORT: &[(&str, &[&str])] = &[
         &["artifact", "cluster", "component", "health", "host", "observe", "plan", "platform", "protocol", "verify"],
     ),
     ("backup", &["apply", "cluster", "component", "health", "host", "observe", "protocol"]),
-    ("report", &["backup", "health", "host", "observe", "plan"]),
+    ("report", &["backup", "cluster", "health", "host", "observe", "plan"]),
     ("selftest", &["cluster", "host", "inventory"]),
     ("lab", &["cluster", "inventory", "report"]),
     (
@@ -361,6 +361,7 @@ fn few_files_name_a_component() {
         "plan/host.rs",
         "plan/phases.rs",
         "plan/services.rs",
+        "plan/shape.rs",
         "verify/status.rs",
     ];
     let haproxy = [
@@ -369,6 +370,7 @@ fn few_files_name_a_component() {
         "plan/mod.rs",
         "plan/phases.rs",
         "plan/services.rs",
+        "plan/shape.rs",
         "plan/values.rs",
         "verify/status.rs",
     ];
@@ -384,6 +386,7 @@ fn few_files_name_a_component() {
         "plan/preflight/data.rs",
         "plan/preflight/packages.rs",
         "plan/recovery.rs",
+        "plan/shape.rs",
         "plan/step.rs",
         "plan/versions.rs",
         "plan/voters.rs",

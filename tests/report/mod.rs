@@ -2,3 +2,4 @@
 
 mod plan;
 mod status;
+mod topologies;

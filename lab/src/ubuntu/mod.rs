@@ -6,7 +6,7 @@ use std::time::Instant;
 use quorate::message::{Message, msg, phrase};
 
 use super::like::Ubuntu;
-use super::spec::{Lab, LabNode};
+use super::spec::LabNode;
 use super::{Error, cache, el, files, machine, program, wait};
 
 /// The major version of PostgreSQL in the repository: that of Debian 13.
@@ -56,11 +56,12 @@ fn tools(event: &(dyn Fn(Message) + Sync)) -> Result<PathBuf, Error> {
 }
 
 /// Writes a host's netplan file. At boot, netplan generates the configuration of systemd-networkd from it.
-pub(super) fn write_netplan(lab: &Lab, node: &LabNode, etc: &Path) -> Result<(), Error> {
+pub(super) fn write_netplan(node: &LabNode, etc: &Path) -> Result<(), Error> {
     let text = format!(
         "network:\n  version: 2\n  ethernets:\n    eth0:\n      addresses: [{}/24]\n      \
          routes: [{{to: default, via: {}}}]\n      accept-ra: false\n",
-        node.address, lab.gateway
+        node.address,
+        node.subnet().gateway()
     );
     files::write(&etc.join("netplan/50-cloud-init.yaml"), 0o600, &text)
 }

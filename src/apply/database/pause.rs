@@ -9,9 +9,9 @@ use crate::apply::call;
 use crate::apply::error::ApplyError;
 use crate::apply::poll::{Attempt, Pace, poll};
 use crate::apply::run::Run;
-use crate::apply::step::{on_all, step};
+use crate::apply::step::{on_hosts, step};
 use crate::apply::wait::{gate, health, state};
-use crate::cluster::{ComponentName, Endpoint, NodeName};
+use crate::cluster::{ComponentName, Endpoint, NodeName, NodeRole};
 use crate::component::patroni;
 use crate::health::{Level, Scope};
 use crate::host::{self, Call, Host};
@@ -53,7 +53,7 @@ pub(crate) async fn resume(run: &Run<'_>) -> Result<(), ApplyError> {
 /// Disables maintenance mode through any member. The leader may be lost, and no failover starts until the mode ends.
 async fn end_pause(run: &Run<'_>) -> Result<(), ApplyError> {
     // A Patroni that has just restarted does not respond yet.
-    let mut hosts = run.fleet.hosts().cycle();
+    let mut hosts = run.hosts_with(NodeRole::Database).cycle();
     poll(Duration::from_secs(30), Pace::Millis(300), async |_| {
         let Some(host) = hosts.next() else { return Ok(Attempt::Done(Ok(()))) };
         let operation = PatroniOperation::PatchConfig { patch: json!({"pause": null}) };
@@ -73,7 +73,8 @@ async fn end_pause(run: &Run<'_>) -> Result<(), ApplyError> {
 pub(crate) async fn resume_on_request(run: &Run<'_>) -> Result<(), ApplyError> {
     let unit = &ComponentName::Patroni.unit();
     let open = |host: &&Host| run.observation.state(&host.name).is_some_and(|node| node.undo.contains(unit));
-    let undone = run.fleet.hosts().filter(open).map(|host| step(run.events, host, host::undo_now(unit)));
+    let undone =
+        run.hosts_with(NodeRole::Database).filter(open).map(|host| step(run.events, host, host::undo_now(unit)));
     join_all(undone).await.into_iter().try_for_each(|one| one.map(drop))?;
     end_pause(run).await
 }
@@ -90,10 +91,10 @@ async fn unmark_pause(run: &Run<'_>) -> Result<(), ApplyError> {
     control_timers(run, msg!("removing the timer that ends maintenance mode"), PatroniOperation::CancelResume).await
 }
 
-/// Sets or removes the timer on every host. Each timer calls the local Patroni, so the password stays on the host and no other node
+/// Sets or removes the timer on every database node. Each timer calls the local Patroni, so the password stays on the host and no other node
 /// must be up.
 async fn control_timers(run: &Run<'_>, title: Message, operation: PatroniOperation) -> Result<(), ApplyError> {
-    on_all(run.fleet, |host| {
+    on_hosts(run.hosts_with(NodeRole::Database), |host| {
         let (title, operation) = (title.clone(), operation.clone());
         async move {
             let url = run.url(Endpoint::Patroni, &host.name)?;
@@ -116,7 +117,8 @@ async fn wait_for_pause_state(run: &Run<'_>, until: Message, paused: bool, silen
         let mut probes = probe::ask(run.context, run.fleet, Depth::Health).await;
         let outside = gate::non_members(run.context, run.observation, run.events);
         probes.retain(|name, _| !run.fleet.left_out().contains_key(name) && !outside.contains(&name));
-        if probes.values().all(says) {
+        let mut members = probes.iter().filter(|(name, _)| run.context.cluster.has_role(name, NodeRole::Database));
+        if members.all(|(_, probe)| says(probe)) {
             return Ok(());
         }
         let findings = run.observation.judge(run.context, &probes, Scope::Members);

@@ -12,7 +12,7 @@ use crate::apply::members::client;
 use crate::apply::run::Run;
 use crate::apply::step::step;
 use crate::apply::wait::health;
-use crate::cluster::{ComponentName, NodeName};
+use crate::cluster::{ComponentName, NodeName, NodeRole};
 use crate::component::pgbackrest::CONFIGURATION;
 use crate::component::{Gate, patroni, postgresql};
 use crate::health::Scope;
@@ -39,7 +39,7 @@ const STARTING: Phrase = phrase!("starting Patroni");
 /// Replaces the data of all nodes. Until the leader's directories are swapped, starting Patroni brings the previous data back, unless
 /// the copy was restored in place.
 pub(crate) async fn replace_data(run: &Run<'_>, leader: &NodeName, moment: &str) -> Result<(), ApplyError> {
-    let all: Vec<&NodeName> = run.fleet.hosts().map(|host| &host.name).collect();
+    let all: Vec<&NodeName> = run.hosts_with(NodeRole::Database).map(|host| &host.name).collect();
     let replicas: Vec<&NodeName> = all.iter().copied().filter(|name| *name != leader).collect();
     let time = moment.to_owned();
     // Another restore may have run since the copy was made. No service is stopped yet.
@@ -70,7 +70,7 @@ pub(crate) async fn replace_data(run: &Run<'_>, leader: &NodeName, moment: &str)
             .await?;
         // After this step only the leader has data, so an interrupted run cannot leave a mix of previous and restored data.
         perform(run, &replicas, phrase!("moving the replica's data directory aside"), &RestoreStep::Empty).await?;
-        client::delete_keys(run, leader, &STALE_KEYS).await?;
+        client::delete_keys(run, &client::voter(run, Some(leader))?.name, &STALE_KEYS).await?;
         perform(run, &[leader], phrase!("replacing the data directory with the restored copy"), &RestoreStep::Swap)
             .await
     };

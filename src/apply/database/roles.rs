@@ -9,6 +9,7 @@ use crate::apply::error::ApplyError;
 use crate::apply::run::Run;
 use crate::apply::wait::health;
 use crate::apply::{call, record};
+use crate::cluster::NodeRole;
 use crate::component::postgresql;
 use crate::host::Host;
 use crate::message::msg;
@@ -17,15 +18,11 @@ use crate::protocol::{Password, PostgresqlOperation, Response};
 
 /// Creates or updates the plan's roles and databases on the leader. The statements are idempotent.
 pub(crate) async fn apply_roles(run: &Run<'_>) -> Result<(), ApplyError> {
-    record::write_intent(
-        run.fleet,
-        run.events,
-        &Begun { roles: run.observation.plan.roles.clone(), ..Begun::default() },
-    )
-    .await?;
+    record::write_intent(run, &Begun { roles: run.observation.plan.roles.clone(), ..Begun::default() }).await?;
     for _ in 0..3 {
-        // The script runs on every host, and does nothing on a replica.
-        let attempts = run.fleet.hosts().map(|host| apply_on_host(run, host, &run.observation.plan.roles));
+        // The script runs on every database node, and does nothing on a replica.
+        let attempts =
+            run.hosts_with(NodeRole::Database).map(|host| apply_on_host(run, host, &run.observation.plan.roles));
         let applied: Vec<bool> = join_all(attempts).await.into_iter().collect::<Result<_, _>>()?;
         if applied.contains(&true) {
             return Ok(());

@@ -10,7 +10,7 @@ use crate::apply::run::Run;
 use crate::apply::step::{step, waiting_for};
 use crate::apply::wait::{health, state};
 use crate::apply::{call, record, service};
-use crate::cluster::{ComponentName, NodeName};
+use crate::cluster::{ComponentName, NodeName, NodeRole};
 use crate::component::{Gate, patroni, postgresql, rules};
 use crate::health::{Finding, Scope};
 use crate::host::journal::ActionState;
@@ -30,12 +30,8 @@ cp -p "$kept" "$new" && flush "$new" && touch "$new" && mv -fT "$new" "$1" && fl
 /// Changes the dynamic configuration, and waits until every member has applied it.
 pub(crate) async fn patch(run: &Run<'_>) -> Result<(), ApplyError> {
     let change = &run.observation.plan.settings;
-    record::write_intent(
-        run.fleet,
-        run.events,
-        &Begun { patch: change.patch.clone(), undo: change.undo.clone(), ..Begun::default() },
-    )
-    .await?;
+    record::write_intent(run, &Begun { patch: change.patch.clone(), undo: change.undo.clone(), ..Begun::default() })
+        .await?;
     let leader = health::current_leader(run).await?;
     let limit = Duration::from_secs(10);
     let title = msg!("updating Patroni's dynamic configuration");
@@ -50,10 +46,12 @@ pub(crate) async fn patch(run: &Run<'_>) -> Result<(), ApplyError> {
         // skipped if the client port changes, because HAProxy does not listen on the new one yet.
         let changes_port = |action: &Action| action.rules.contains(&rules::CLIENTS_PORTS);
         let changes_port = run.observation.plan.actions.iter().any(changes_port);
-        if run.observation.cluster_state.vip_holder.is_some() && !changes_port {
-            let writes =
-                Gate::new(phrase!("a new session to write through the VIP"), Scope::Everything, &["sql.write"], 30);
-            health::wait_for(run, writes, patroni).await?;
+        if had_entry(run) && !changes_port {
+            let until = match run.context.cluster.vip() {
+                Some(_) => phrase!("a new session to write through the VIP"),
+                None => phrase!("a new session to write through HAProxy"),
+            };
+            health::wait_for(run, Gate::new(until, Scope::Everything, &["sql.write"], 30), patroni).await?;
         }
         Ok(())
     };
@@ -61,6 +59,17 @@ pub(crate) async fn patch(run: &Run<'_>) -> Result<(), ApplyError> {
         Ok(()) => Ok(()),
         Err(error) => Err(roll_back_patch(run, "cluster/patroni/patch", error).await),
     }
+}
+
+/// Returns whether clients could reach a proxy when the plan was made.
+fn had_entry(run: &Run<'_>) -> bool {
+    let (cluster, observation) = (run.context.cluster, run.observation);
+    if cluster.vip().is_some() {
+        return observation.cluster_state.vip_holder.is_some();
+    }
+    let unit = NodeRole::Proxy.component().unit();
+    let mut units = cluster.proxies().filter_map(|node| observation.state(&node.name)?.units.get(&unit));
+    units.any(|unit| unit.active == "active")
 }
 
 /// Waits until every member runs with the new parameters that need no restart.
@@ -81,7 +90,9 @@ async fn unapplied_parameters(run: &Run<'_>) -> Vec<Finding> {
         return Vec::new();
     }
     let mut probes = probe::ask(run.context, run.fleet, Depth::Database).await;
-    probes.retain(|name, _| !run.fleet.left_out().contains_key(name));
+    probes.retain(|name, _| {
+        run.context.cluster.has_role(name, NodeRole::Database) && !run.fleet.left_out().contains_key(name)
+    });
     let mut missing = verify::silent(&probes);
     for (node, database) in verify::cluster_state(run.context.cluster, &probes).databases {
         let own = |name: &str| run.context.cluster.node(&node).is_some_and(|node| node.has_own(name));
@@ -124,7 +135,7 @@ async fn roll_back_patch(run: &Run<'_>, action: &str, cause: ApplyError) -> Appl
     let result = async {
         if undo.as_object().is_some_and(|undo| !undo.is_empty()) {
             let names: Vec<&str> = run.observation.plan.settings.parameters().map(|(name, _)| name).collect();
-            let unlocked = unlock_logins(run, run.fleet.hosts(), &names).await;
+            let unlocked = unlock_logins(run, run.hosts_with(NodeRole::Database), &names).await;
             let leader = health::current_leader(run).await?;
             let title = msg!("rolling back Patroni's dynamic configuration");
             let operation = PatroniOperation::PatchConfig { patch: undo };
@@ -143,7 +154,7 @@ async fn roll_back_patch(run: &Run<'_>, action: &str, cause: ApplyError) -> Appl
             actions.any(|action| action.verb() == Verb::RestartDatabase && done(action))
         };
         let leader = health::current_leader(run).await?;
-        for node in run.context.cluster.nodes.iter().map(|node| &node.name).filter(|node| **node != leader) {
+        for node in run.context.cluster.database_nodes().map(|node| &node.name).filter(|node| **node != leader) {
             if !restarted(node) || !server::wait_for_pending_restart(run, node).await? {
                 continue;
             }

@@ -2,7 +2,7 @@
 //!
 //! A switchover waits until all members are healthy, the leader has archived its WAL and the candidate has caught up, runs a checkpoint, and sends `POST
 //! /switchover` to the leader's Patroni. Patroni performs it. Meanwhile, quorate updates every HAProxy without waiting
-//! for its health checks, and measures how long writes through the VIP fail. The switchover is complete when the
+//! for its health checks, and measures how long writes through the entry address fail. The switchover is complete when the
 //! previous leader streams as a replica.
 
 use std::time::Duration;
@@ -16,7 +16,7 @@ use crate::apply::failure::{FailureKind, StepFailure};
 use crate::apply::run::Run;
 use crate::apply::step::step;
 use crate::apply::wait::{health, logs, state};
-use crate::cluster::{ComponentName, Durability, Endpoint, NodeName, PROBE_ROLE, SecretName};
+use crate::cluster::{ComponentName, Durability, Endpoint, NodeName, NodeRole, PROBE_ROLE, SecretName};
 use crate::component::{patroni, postgresql};
 use crate::health::ClusterState;
 use crate::host::{Call, Command};
@@ -157,15 +157,15 @@ async fn switch_leader(
     moved.map(|(gap_ms, ())| gap_ms)
 }
 
-/// Sends the request to the leader's Patroni. It is sent from a host that is neither leader nor candidate, if there is
-/// one, so that the measured outage is that of an ordinary client.
+/// Sends the request to the leader's Patroni. Only database nodes have Patroni's login and a PostgreSQL driver. One that
+/// is neither leader nor candidate is preferred, so that the measured outage is that of an ordinary client.
 async fn request_switchover(
     run: &Run<'_>,
     leader: &NodeName,
     candidate: &NodeName,
     cluster_state: &ClusterState,
 ) -> Result<HttpResponse, ApplyError> {
-    let third = run.fleet.hosts().find(|host| host.name != *leader && host.name != *candidate);
+    let third = run.hosts_with(NodeRole::Database).find(|host| host.name != *leader && host.name != *candidate);
     let host = third.map_or_else(|| run.host(candidate), Ok)?;
     // The running Patroni may still use the previous TLS setting.
     let scheme = if cluster_state.api_in_the_clear.contains(leader) { "http" } else { "https" };
@@ -184,7 +184,7 @@ async fn request_switchover(
 fn outage_writer(context: &RunContext<'_>) -> OutageWriter {
     let cluster = context.cluster;
     OutageWriter {
-        host: cluster.vip.address.to_string(),
+        host: cluster.entry_hosts().join(","),
         port: cluster.port(Endpoint::Primary),
         user: PROBE_ROLE.to_owned(),
         password: context.secrets.get(&SecretName::Probe).map(Password::from),

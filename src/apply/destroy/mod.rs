@@ -214,11 +214,8 @@ impl Removing<'_> {
         let host = self.seen.hosts.get(node).filter(|_| database);
         let bin = host.map(|host| host.programs.clone()).unwrap_or_default();
         let data = host.map(|host| host.folder(ComponentName::Postgresql).to_owned());
-        let vip = if keeps_running == Some(KeepsRunning::Vip) {
-            self.context.cluster.vip.address.to_string()
-        } else {
-            String::new()
-        };
+        let vip = self.context.cluster.vip().filter(|_| keeps_running == Some(KeepsRunning::Vip));
+        let vip = vip.map(|vip| vip.address.to_string()).unwrap_or_default();
         let kinds = [ThingKind::Service, ThingKind::File, ThingKind::Reload];
         Command::new("retire", title, include_str!("../retire.sh"))
             .args(kinds.map(|kind| of(kind).len().to_string()))

@@ -13,6 +13,7 @@ use crate::apply::error::{self, ApplyError};
 use crate::apply::run::Run;
 use crate::apply::service;
 use crate::apply::step::{label, on_all, step};
+use crate::cluster::NodeRole;
 use crate::component;
 use crate::host::{Command, Host};
 use crate::message::{ToMessage, msg, plural};
@@ -71,6 +72,9 @@ pub(crate) async fn hosts(run: &Run<'_>, programs: &Programs) -> Result<(), Appl
     on_all(run.fleet, |host| prepare_host(run, host, programs)).await?;
     let staged = on_all(run.fleet, |host| async {
         service::stage_files(run.events, host, &run.node_plan(host).files).await?;
+        if !run.context.cluster.has_role(&host.name, NodeRole::Database) {
+            return Ok(());
+        }
         validate::certificates(run, host).await?;
         validate::parameters(run, host).await
     })

@@ -12,14 +12,13 @@ use crate::cluster::{NodeName, Via};
 pub(crate) struct Spread {
     /// Which machine downloads the source files.
     pub(crate) via: Via,
-    /// Whether the cluster is in service. Only one host builds then, so the others stay free for clients.
+    /// Whether the cluster is in service. Only the first host that needs a program builds it then, so the others stay free for clients.
     pub(crate) serves: bool,
 }
 
 impl Spread {
-    /// Assigns each build to one of the hosts that need its program. Builds that download on the host all run on the
-    /// first host, so that no other host needs internet access. The others go, longest first, to the host that would
-    /// finish earliest.
+    /// Assigns each build to one of the hosts that need its program. Builds that download on the host run on the first
+    /// of them, so that few hosts need internet access. The others go, longest first, to the host that would finish earliest.
     pub(crate) fn over(self, mut missing: Vec<Wanted<'_>>) -> Vec<(Recipe, Missing<'_>, Vec<Missing<'_>>)> {
         let on_first = |recipe: &Recipe| self.serves || self.via == Via::Host || !recipe.own_inputs.is_empty();
         missing.sort_by_key(|(recipe, _)| Reverse((on_first(recipe), recipe.effort)));

@@ -89,9 +89,15 @@ pub(crate) fn check_bundle(context: &RunContext<'_>, observation: &Observation) 
     let Some(bundle) = context.bundle else { return Ok(()) };
     let manifest = &bundle.manifest;
     let mut reasons = BTreeSet::new();
-    for (name, facts) in observation.facts() {
+    let systems = observation.facts();
+    let matches = |facts: &Facts| facts.os.to_string() == manifest.os && facts.arch.to_string() == manifest.arch;
+    let matches_any = systems.values().any(matches);
+    for (name, facts) in &systems {
         let (os, arch) = (facts.os.to_string(), facts.arch.to_string());
-        if (&os, &arch) != (&manifest.os, &manifest.arch) {
+        // Nodes can run different releases. A node that installs nothing does not use the bundle.
+        let plan = observation.plan.nodes.get(name);
+        let installs = plan.is_some_and(|plan| !plan.packages.is_empty() || !plan.programs.is_empty());
+        if !matches(facts) && (installs || !matches_any) {
             reasons.insert(msg!(
                 "the offline bundle is for {bundle_os} on {bundle_arch}, but {name} runs {os} on {arch}",
                 bundle_os = manifest.os,

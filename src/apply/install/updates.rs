@@ -2,7 +2,7 @@
 
 use futures_util::future::join_all;
 
-use crate::cluster::{Cluster, NodeName, PackageSource};
+use crate::cluster::{Cluster, NodeName, NodeRole, PackageSource};
 use crate::health::Finding;
 use crate::host::{Command, Fleet, Host};
 use crate::message::{Message, ToMessage, msg};
@@ -17,14 +17,16 @@ pub(super) async fn check(cluster: &Cluster, fleet: &Fleet, observation: &Observ
         let view = observation.hosts.get(&host.name)?;
         let platform = platform::of(&view.facts.as_ref()?.os).ok()?;
         let updates = platform.automatic_updates();
-        let daemons = platform::packaged(cluster).filter(|_| updates.upgrades_daemons);
+        let node = cluster.node(&host.name)?;
+        let daemons =
+            platform::packaged(cluster).filter(|daemon| updates.upgrades_daemons && node.runs(daemon.component()));
         let daemons = daemons.filter_map(|daemon| platform.daemon_packages(daemon).first().copied());
         let origin = match cluster.postgresql.packages {
             PackageSource::Distribution => "distribution",
             PackageSource::Pgdg => "pgdg",
         };
         let title = msg!("checking for automatic updates");
-        let server = platform.postgresql_packages(view.postgresql).pop();
+        let server = platform.postgresql_packages(view.postgresql).pop().filter(|_| node.has_role(NodeRole::Database));
         let command = Command::new("automatic-updates", title, updates.script).arg(origin).args(server).args(daemons);
         match host.run(&command).await {
             Ok(output) => finding(&host.name, updates, &output.text()),

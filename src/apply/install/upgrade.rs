@@ -9,7 +9,7 @@ use super::{check, proxy};
 use crate::apply::error::{self, ApplyError};
 use crate::apply::run::Run;
 use crate::apply::step::step;
-use crate::cluster::NodeName;
+use crate::cluster::{NodeName, NodeRole};
 use crate::health::Finding;
 use crate::host::{Command, Fleet, Host};
 use crate::message::{ToMessage, msg};
@@ -17,7 +17,7 @@ use crate::observe::{Events, Observation, ObserveError, RunContext};
 use crate::plan::{Offer, Upgrade};
 use crate::platform::{self, Platform};
 
-/// Queries the installed release of PostgreSQL on the hosts, and whether the requested release is available.
+/// Queries the installed release of PostgreSQL on the database nodes, and whether the requested release is available.
 pub(crate) async fn offers(
     context: &RunContext<'_>,
     fleet: &Fleet,
@@ -26,7 +26,12 @@ pub(crate) async fn offers(
     asked: &Upgrade,
 ) -> Result<Upgrade, ApplyError> {
     let named = |host: &&Host| asked.offers.is_empty() || asked.offers.contains_key(&host.name);
-    let hosts = fleet.hosts().filter(named);
+    let is_database_node = |name: &NodeName| context.cluster.has_role(name, NodeRole::Database);
+    if !asked.offers.keys().all(is_database_node) {
+        // The planner refuses this operation.
+        return Ok(asked.clone());
+    }
+    let hosts = fleet.hosts().filter(|host| is_database_node(&host.name)).filter(named);
     let queue = UpgradeQueue::default();
     let offers = hosts.map(|host| async {
         let title = msg!("checking the available PostgreSQL packages");

@@ -9,8 +9,8 @@ use crate::apply::call;
 use crate::apply::error::ApplyError;
 use crate::apply::poll::{Attempt, Pace, poll};
 use crate::apply::run::Run;
-use crate::cluster::{Endpoint, NodeName};
-use crate::host::Call;
+use crate::cluster::{Endpoint, NodeName, NodeRole};
+use crate::host::{Call, Host};
 use crate::message::{Message, msg};
 use crate::protocol::{EtcdOperation, EtcdRequest, Request};
 
@@ -46,6 +46,15 @@ impl Member {
 #[derive(Debug, Deserialize)]
 struct MemberList {
     members: Vec<Member>,
+}
+
+/// Returns a voter to send requests to: one that was healthy when the plan was made, and among those `preferred`. In a new cluster,
+/// no member was healthy then, and all are by now.
+pub(crate) fn voter<'a>(run: &Run<'a>, preferred: Option<&NodeName>) -> Result<&'a Host, ApplyError> {
+    let serving = &run.observation.cluster_state.voters.serving;
+    let voters = run.hosts_with(NodeRole::Voter);
+    let best = voters.min_by_key(|host| (!serving.contains(&host.name), preferred != Some(&host.name)));
+    best.ok_or_else(|| ApplyError::Bug(msg!("no host is connected")))
 }
 
 /// Returns the member list from a node's etcd.

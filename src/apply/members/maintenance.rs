@@ -7,37 +7,42 @@ use crate::apply::call;
 use crate::apply::error::ApplyError;
 use crate::apply::poll::{Attempt, Pace, poll};
 use crate::apply::run::Run;
-use crate::cluster::NodeName;
+use crate::cluster::{NodeName, NodeRole, SecretName};
+use crate::component::patroni;
 use crate::host::Call;
 use crate::message::msg;
-use crate::protocol::EtcdOperation;
+use crate::observe::RunContext;
+use crate::protocol::{EtcdAccess, EtcdOperation, Login};
 
 /// The number of bytes by which the sizes of two members with the same data may differ.
 const SLACK: u64 = 4 << 20;
 
 /// Enables or disables etcd authentication.
 pub(crate) async fn switch_auth(run: &Run<'_>, enable: bool) -> Result<(), ApplyError> {
-    // In a new cluster, no member was healthy when the run began, and all are by now.
-    let serving = &run.observation.cluster_state.voters.serving;
-    let host = run.fleet.hosts().min_by_key(|host| !serving.contains(&host.name)).ok_or_else(no_host)?;
+    let host = client::voter(run, None)?;
     let (title, operation) = if enable {
         let python = run.observation.python(&host.name);
-        (msg!("creating etcd users and enabling authentication"), EtcdOperation::EnableAuth { python })
+        // A database node reads the login from patroni.yml. Other voters get it for this request only, and store only its hash.
+        let has_patroni = run.context.cluster.has_role(&host.name, NodeRole::Database);
+        let access = if has_patroni { None } else { patroni_access(run.context) };
+        (msg!("creating etcd users and enabling authentication"), EtcdOperation::EnableAuth { python, access })
     } else {
         (msg!("disabling etcd authentication"), EtcdOperation::DisableAuth)
     };
     call::perform(run.events, host, Call::new(title, client::loopback_request(operation)).timeout(ETCD_LIMIT)).await
 }
 
-fn no_host() -> ApplyError {
-    ApplyError::Bug(msg!("no host is connected"))
+fn patroni_access(context: &RunContext<'_>) -> Option<EtcdAccess> {
+    let cluster = context.cluster;
+    let login = Login { name: patroni::DCS_USER.to_owned(), password: context.secrets.get(&SecretName::Dcs)?.into() };
+    Some(EtcdAccess { login, key_prefix: format!("/{}/{}", cluster.patroni.namespace, cluster.name) })
 }
 
 /// If etcd's database is full, compacts it, defragments each member and clears the alarm.
 pub(crate) async fn compact(run: &Run<'_>) -> Result<(), ApplyError> {
     // All members are running by now. One that was down has a full database too.
-    let members: Vec<&NodeName> = run.fleet.hosts().map(|host| &host.name).collect();
-    let first = members.first().copied().ok_or_else(no_host)?;
+    let members: Vec<&NodeName> = run.hosts_with(NodeRole::Voter).map(|host| &host.name).collect();
+    let first = &client::voter(run, None)?.name;
     if members_without_space(run, first).await?.is_empty() {
         return Ok(());
     }

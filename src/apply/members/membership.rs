@@ -8,7 +8,7 @@ use crate::apply::run::Run;
 use crate::apply::service::{self, STOP_LIMIT};
 use crate::apply::step::{step, waiting_for};
 use crate::apply::wait::{health, logs, state};
-use crate::cluster::{ComponentName, Endpoint, Node, NodeName};
+use crate::cluster::{ComponentName, Endpoint, Node, NodeName, NodeRole};
 use crate::component::{self, Gate, Moment};
 use crate::health::{ClusterState, Finding};
 use crate::host::{Command, Host};
@@ -53,7 +53,8 @@ pub(crate) async fn join(run: &Run<'_>, node: &NodeName, part: &Part) -> Result<
     let directory = run.context.cluster.etcd.data_dir.display().to_string();
     let seen = &run.observation.cluster_state;
     let state = if seen.voters.removed.contains(node) { "removed" } else { "listed" };
-    let former = seen.is_stranger(node).then(|| ComponentName::Patroni.unit());
+    let former = (seen.is_stranger(node) && run.context.cluster.has_role(node, NodeRole::Database))
+        .then(|| ComponentName::Patroni.unit());
     let script = concat!(include_str!("../account.sh"), include_str!("empty-voter.sh"));
     step(
         run.events,
@@ -201,7 +202,7 @@ pub(super) async fn remove_member(run: &Run<'_>, on: &NodeName, node: &NodeName)
         let has_url = |url: &str| member.peer_url() == Some(url);
         // A member that never started has no name, and its address may no longer be in the inventory.
         let known = |node: &Node| run.url(Endpoint::EtcdPeer, &node.name).is_ok_and(|url| has_url(&url));
-        let stranger = member.name.is_empty() && !run.context.cluster.nodes.iter().any(known);
+        let stranger = member.name.is_empty() && !run.context.cluster.voters().any(known);
         if member.name == node.as_str() || has_url(&url) || stranger {
             let title = msg!("removing {node} from the etcd cluster");
             client::change_membership(run, on, title, EtcdOperation::RemoveMember { id: member.id }).await?;

@@ -68,6 +68,7 @@ async fn run_action(run: &Run<'_>, run_id: &str, action: &Action) -> Result<(), 
             ActionKind::PauseRestart { .. } => {
                 paused_restart::restart_patroni(run, &update(ComponentName::Patroni, Method::RestartPaused)).await
             }
+            ActionKind::Stop { node, component, vip } => remove::stop_service(run, node, *component, *vip).await,
             ActionKind::Remove { node, part } => remove::remove_files(run, node, part).await,
             ActionKind::Sql => roles::apply_roles(run).await,
             ActionKind::Reset { node } => sql::reset_parameters(run, node).await,
@@ -84,7 +85,8 @@ async fn run_action(run: &Run<'_>, run_id: &str, action: &Action) -> Result<(), 
             ActionKind::Reinit { node } => reinit::reinit(run, node).await,
             ActionKind::Upgrade { node, release } => upgrade::upgrade(run, node, release.as_deref()).await,
             ActionKind::Restore { leader, moment } => restore::replace_data(run, leader, moment).await,
-            ActionKind::Leave { node } => leave::leave(run, node).await,
+            ActionKind::Leave { node } => leave::leave(run, node, None).await,
+            ActionKind::LeaveRole { node, role } => leave::leave(run, node, Some(*role)).await,
             ActionKind::Recover { survivor } => membership::recover(run, survivor).await,
             ActionKind::Compact => maintenance::compact(run).await,
             ActionKind::EnableAuth => maintenance::switch_auth(run, true).await,

@@ -11,14 +11,13 @@ use crate::apply::database::{settings, sql};
 use crate::apply::error::ApplyError;
 use crate::apply::members::{client, membership};
 use crate::apply::run::Run;
-use crate::apply::step::{on_all, step};
+use crate::apply::step::{on_hosts, step};
 use crate::apply::wait::{health, state};
 use crate::apply::{call, service};
-use crate::cluster::{ComponentName, NodeName, Version};
-use crate::component::{self, Gate, Moment, etcd, keepalived};
-use crate::health::Scope;
-use crate::host::{self, Call, Fleet, Host, Mode, UnitChange};
-use crate::message::{Phrase, ToMessage, msg, phrase};
+use crate::cluster::{ComponentName, NodeName, NodeRole, Version};
+use crate::component::{self, Moment, etcd, keepalived};
+use crate::host::{self, Call, Host, Mode, UnitChange};
+use crate::message::{Phrase, ToMessage, msg};
 use crate::observe::{Events, Observation};
 use crate::plan::{Action, ActionKind, Impact, Part};
 use crate::protocol::{EtcdOperation, HaproxyOperation, Request, UnitAction};
@@ -46,10 +45,7 @@ pub(super) async fn change_node(
         call::perform(run.events, host, call.timeout(PREPARATION_LIMIT)).await?;
     }
     let stopped = transfer_duty(run, update, node).await?;
-    let change = UnitChange {
-        stays: is_irreversible(run.fleet, run.observation, update, node),
-        ..update.unit_change(run, node, part)
-    };
+    let change = UnitChange { stays: is_irreversible(run, update, node), ..update.unit_change(run, node, part) };
     let mut result = apply_change(run.events, update, host, &change).await;
     let irreversible = result.is_ok() && change.stays;
     if result.is_ok() {
@@ -107,7 +103,8 @@ async fn apply_change(
 
 /// Returns whether this restart upgrades the last etcd member to a new minor version. The cluster version then rises,
 /// and the previous program would no longer start.
-fn is_irreversible(fleet: &Fleet, observation: &Observation, update: &Update<'_>, node: &NodeName) -> bool {
+fn is_irreversible(run: &Run<'_>, update: &Update<'_>, node: &NodeName) -> bool {
+    let observation = run.observation;
     let restarts =
         |other: &&Action| matches!(&other.kind, ActionKind::Restart(change) if change.component == update.component);
     let is_last = observation.plan.actions.iter().rfind(restarts).is_some_and(|last| last.id == update.action_id);
@@ -118,7 +115,7 @@ fn is_irreversible(fleet: &Fleet, observation: &Observation, update: &Update<'_>
     // A downgrade stays reversible. So does an upgrade while a member is unreachable, which keeps the cluster version
     // low.
     is_last
-        && fleet.left_out().is_empty()
+        && !run.fleet.left_out().keys().any(|name| run.context.cluster.has_role(name, NodeRole::Voter))
         && update.component == ComponentName::Etcd
         && wanted.map(|wanted| wanted.version).zip(running).is_some_and(|(new, old)| series(&new) > series(old))
 }
@@ -148,7 +145,10 @@ pub(super) async fn change_all_nodes(run: &Run<'_>, update: &Update<'_>) -> Resu
         result = health::wait_without_logs(run, update.health_check()).await;
     }
     match result {
-        Ok(()) => on_all(run.fleet, |host| async { step(run.events, host, host::confirm(unit)).await.map(drop) }).await,
+        Ok(()) => {
+            let confirm = |host| async move { step(run.events, host, host::confirm(unit)).await.map(drop) };
+            on_hosts(run.hosts_running(update.component), confirm).await
+        }
         Err(error) => Err(rollback::roll_back(run, &hosts, unit, update, error).await),
     }
 }
@@ -160,6 +160,9 @@ async fn transfer_duty(
     node: &NodeName,
 ) -> Result<Option<ComponentName>, ApplyError> {
     if update.method != Method::Restart || !matches!(update.component, ComponentName::Etcd | ComponentName::Haproxy) {
+        return Ok(None);
+    }
+    if update.component == ComponentName::Haproxy && !run.context.cluster.has_role(node, NodeRole::VipCandidate) {
         return Ok(None);
     }
     let rollout = component::of(update.component).rollout;
@@ -179,8 +182,7 @@ async fn transfer_duty(
         return Err(ApplyError::Moved(text));
     }
     call::perform(run.events, run.host(node)?, service::control(holder, UnitAction::Suspend)).await?;
-    let vip_moved = Gate::new(phrase!("the VIP to move to another node"), Scope::Everything, &["vip.holder"], 20);
-    if let Err(error) = health::wait_without_logs(run, vip_moved).await {
+    if let Err(error) = health::vip_moved(run).await {
         // No other node took the VIP, so this node takes it back.
         call::perform(run.events, run.host(node)?, service::control(holder, UnitAction::Resume)).await?;
         return Err(error);

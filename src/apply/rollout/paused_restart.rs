@@ -8,7 +8,7 @@ use crate::apply::call;
 use crate::apply::database::pause;
 use crate::apply::error::ApplyError;
 use crate::apply::run::Run;
-use crate::apply::step::{on_all, step};
+use crate::apply::step::{on_hosts, step};
 use crate::apply::wait::health;
 use crate::cluster::ComponentName;
 use crate::component::patroni;
@@ -50,7 +50,7 @@ pub(super) async fn restart_patroni(run: &Run<'_>, update: &Update<'_>) -> Resul
     let outcome = match result {
         Ok(()) => {
             let confirm = |host| async move { step(run.events, host, host::confirm(unit)).await.map(drop) };
-            match on_all(run.fleet, confirm).await {
+            match on_hosts(run.hosts_running(update.component), confirm).await {
                 Err(lost @ ApplyError::Lost(_)) => return Err(lost),
                 confirmed => confirmed,
             }

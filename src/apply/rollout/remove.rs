@@ -1,13 +1,42 @@
 //! Removes the services and files that the inventory no longer needs.
 
+use std::net::Ipv4Addr;
+
 use crate::apply::error::ApplyError;
 use crate::apply::run::Run;
 use crate::apply::service::STOP_LIMIT;
 use crate::apply::step::step;
-use crate::cluster::NodeName;
+use crate::apply::wait::health;
+use crate::cluster::{ComponentName, NodeName, NodeRole};
 use crate::host::Command;
 use crate::message::msg;
-use crate::plan::{self, Part};
+use crate::plan::{self, Action, Part, Verb};
+
+/// Stops and disables HAProxy or keepalived on a node that has lost the role, and removes `vip` from the host. After the last
+/// keepalived that the plan stops, it waits until one of the remaining candidates holds the VIP.
+pub(super) async fn stop_service(
+    run: &Run<'_>,
+    node: &NodeName,
+    component: ComponentName,
+    vip: Option<Ipv4Addr>,
+) -> Result<(), ApplyError> {
+    // One unit, no files and no reloads. The two empty arguments mean that PostgreSQL is not stopped.
+    let command = Command::new("retire", msg!("stopping {service}", service = component), include_str!("../retire.sh"))
+        .args(["1", "0", "0"])
+        .arg(vip.map(|vip| vip.to_string()).unwrap_or_default())
+        .args(["", ""])
+        .arg(component.unit())
+        .timeout(STOP_LIMIT);
+    step(run.events, run.host(node)?, command).await?;
+    let stops_it = |action: &&Action| action.verb() == Verb::Stop && action.component() == Some(component);
+    let is_last = run.observation.plan.actions.iter().rfind(stops_it).and_then(Action::node) == Some(node);
+    // If the same run changes the VIP, the remaining candidates get the new address only later.
+    let keeps_vip = run.context.cluster.vip().is_some_and(|wanted| Some(wanted.address) == vip);
+    if component.role() == Some(NodeRole::VipCandidate) && is_last && keeps_vip {
+        health::vip_moved(run).await?;
+    }
+    Ok(())
+}
 
 /// Stops and disables the units among the files, and deletes the files.
 pub(super) async fn remove_files(run: &Run<'_>, node: &NodeName, part: &Part) -> Result<(), ApplyError> {

@@ -10,7 +10,7 @@ use crate::apply::error::ApplyError;
 use crate::apply::poll::{Attempt, Pace, ensure_hosts_held, poll};
 use crate::apply::run::Run;
 use crate::apply::step::waiting_for;
-use crate::cluster::{ComponentName, NodeName};
+use crate::cluster::{ComponentName, NodeName, NodeRole};
 use crate::component::{self, Ends, Gate, patroni};
 use crate::health::{Finding, Level, Probes, Scope};
 use crate::message::{Message, ToMessage, msg};
@@ -84,7 +84,7 @@ impl Check<'_> {
         match last.await? {
             Ok(findings) => Ok(findings),
             Err(missing) => {
-                let journal = logs::of_all_hosts(run.fleet, self.unit).await;
+                let journal = logs::of_all_hosts(run, self.unit).await;
                 Err(ApplyError::Gate { until: until.clone(), seconds: self.gate.seconds, missing, journal })
             }
         }
@@ -102,7 +102,9 @@ impl Check<'_> {
         let Run { context, fleet, events, observation } = *run;
         let depth = if self.is_full() { Depth::Everything } else { Depth::Health };
         let units = self.gate.scope == Scope::Everything;
-        let mut probes = match self.node.filter(|_| self.gate.own_answer) {
+        // A node without Patroni cannot tell which member is the leader.
+        let suffices = |node: &&NodeName| self.gate.own_answer && context.cluster.has_role(node, NodeRole::Database);
+        let mut probes = match self.node.filter(suffices) {
             Some(node) => probe::ask_one(context, fleet, node, units).await,
             None => probe::ask_all(context, fleet, depth, units).await,
         };

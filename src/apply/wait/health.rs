@@ -78,6 +78,12 @@ pub(crate) async fn leader_elected(run: &Run<'_>) -> Result<(), ApplyError> {
     wait_for(run, elected, ComponentName::Patroni.as_str()).await
 }
 
+/// Waits until a node holds the VIP, after keepalived has stopped on another one.
+pub(crate) async fn vip_moved(run: &Run<'_>) -> Result<(), ApplyError> {
+    let moved = Gate::new(phrase!("the VIP to move to another node"), Scope::Everything, &["vip.holder"], 20);
+    wait_without_logs(run, moved).await
+}
+
 /// Returns the current leader, which may differ from the one in the plan. Waits for an election if there is none.
 pub(crate) async fn current_leader(run: &Run<'_>) -> Result<NodeName, ApplyError> {
     if let Some(leader) = state::query(run).await.leader {

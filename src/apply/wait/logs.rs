@@ -1,15 +1,19 @@
 //! Reads the journal of a unit, which an error shows after a timeout.
 
-use crate::host::{Command, Fleet, Host};
+use crate::apply::run::Run;
+use crate::cluster::ComponentName;
+use crate::host::{Command, Host};
 use crate::message::msg;
 
-/// Returns the last lines of a unit's journal on every host.
-pub(super) async fn of_all_hosts(fleet: &Fleet, unit: &str) -> String {
+/// Returns the last lines of a unit's journal on every host that runs it.
+pub(super) async fn of_all_hosts(run: &Run<'_>, unit: &str) -> String {
     if unit.is_empty() {
         return String::new();
     }
     let mut text = String::new();
-    for (name, answer) in fleet.ask_all(|_| last_lines(unit)).await {
+    let role = ComponentName::ALL.into_iter().find(|name| name.as_str() == unit).and_then(ComponentName::role);
+    let runs_it = |host: &Host| role.is_none_or(|role| run.context.cluster.has_role(&host.name, role));
+    for (name, answer) in run.fleet.ask_some(|host| runs_it(host).then(|| last_lines(unit))).await {
         for line in answer.map(|output| output.text()).unwrap_or_default().lines() {
             text.extend([name.as_str(), " ", unit, ": ", line, "\n"]);
         }

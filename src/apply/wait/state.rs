@@ -8,7 +8,7 @@ use crate::apply::call;
 use crate::apply::error::ApplyError;
 use crate::apply::poll::{Attempt, Pace, poll};
 use crate::apply::run::Run;
-use crate::cluster::{Endpoint, NodeName};
+use crate::cluster::{Endpoint, NodeName, NodeRole};
 use crate::health::{ClusterState, Finding};
 use crate::host::Call;
 use crate::message::{Message, msg};
@@ -24,7 +24,7 @@ pub(crate) async fn query(run: &Run<'_>) -> ClusterState {
 
 /// Triggers the HA loop of every Patroni, or of `only` one, and ignores failures.
 pub(crate) async fn wake_patroni(run: &Run<'_>, only: Option<&NodeName>) {
-    let hosts = run.fleet.hosts().filter(|host| only.is_none_or(|name| *name == host.name));
+    let hosts = run.hosts_with(NodeRole::Database).filter(|host| only.is_none_or(|name| *name == host.name));
     join_all(hosts.map(|host| async move {
         let Ok(url) = run.url(Endpoint::Patroni, &host.name) else { return };
         let request = call::patroni_request(run.observation, host, url, PatroniOperation::Wake, Duration::from_secs(2));

@@ -50,7 +50,11 @@ pub struct Start {
 
 /// Chooses the node. Unless it is a rehearsal, it also checks that the data of every node can be replaced.
 pub async fn locate(fleet: &Fleet, order: &Order) -> Result<Start, BackupError> {
-    let start = choose(&steps::read_all(fleet, order.task()).await?, order)?;
+    let nodes = steps::read_all(fleet, order.task()).await?;
+    if let Some(node) = order.node.as_ref().filter(|node| fleet.host(node).is_some() && !nodes.contains_key(*node)) {
+        return Err(BackupError::NotDatabaseNode(node.clone()));
+    }
+    let start = choose(&nodes, order)?;
     if order.purpose != RestorePurpose::Rehearsal && order.target != Target::Undo && !start.is_stopped {
         steps::on_all(fleet, Task::Restore, CHECKING_DATA, &RestoreStep::CheckReplaceable).await?;
         steps::on_all(fleet, Task::Restore, CHECKING_DATA, &RestoreStep::CheckNoBackup).await?;

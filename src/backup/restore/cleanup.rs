@@ -7,6 +7,7 @@ use super::steps::{self, FORGETTING, Node};
 use super::{copy, in_place, job};
 use crate::apply;
 use crate::backup::error::{BackupError, Task};
+use crate::cluster::NodeRole;
 use crate::host::{Fleet, Host};
 use crate::observe::{Events, Operator};
 use crate::protocol::{RestorePurpose, RestoreStep};
@@ -23,7 +24,8 @@ pub async fn cancel(operator: &Operator, fleet: &mut Fleet, events: &Events) -> 
         }
         let is_restoring = |node: &Node| node.running_job().is_some() || node.state.copy.is_some();
         was_restoring = is_held || nodes.values().any(is_restoring);
-        let hosts = fleet.hosts().filter_map(|host| Some(cancel_on(host, nodes.get(&host.name)?)));
+        let hosts =
+            fleet.with_role(NodeRole::Database).filter_map(|host| Some(cancel_on(host, nodes.get(&host.name)?)));
         join_all(hosts).await.into_iter().collect::<Result<(), _>>()?;
         if is_held {
             in_place::start_cluster(fleet, events).await?;
@@ -60,7 +62,10 @@ pub async fn forget(operator: &Operator, fleet: &mut Fleet) -> Result<(), Backup
             }
         }
         steps::on_all(fleet, Task::Forget, FORGETTING, &RestoreStep::Forget).await?;
-        Ok(join_all(fleet.hosts().map(job::forget)).await.into_iter().collect::<Result<(), _>>()?)
+        Ok(join_all(fleet.with_role(NodeRole::Database).map(job::forget))
+            .await
+            .into_iter()
+            .collect::<Result<(), _>>()?)
     };
     apply::locked_and_recorded(operator, fleet, "cluster/postgresql/forget", BackupError::exit_code, work).await
 }

@@ -12,7 +12,7 @@ use super::job;
 use super::steps::{self, CHECKING_DATA, Node};
 use crate::apply::{self, ApplyError};
 use crate::backup::error::{BackupError, Task};
-use crate::cluster::ComponentName;
+use crate::cluster::{ComponentName, NodeRole};
 use crate::host::{Call, Fleet, Host};
 use crate::message::{Phrase, ToMessage, msg, phrase};
 use crate::observe::{Events, Operator};
@@ -93,7 +93,7 @@ async fn stop_cluster(fleet: &Fleet, events: &Events) -> Result<(), BackupError>
 pub(super) async fn start_cluster(fleet: &Fleet, events: &Events) -> Result<(), BackupError> {
     let title = phrase!("starting Patroni");
     // A node is started as soon as it is released, because the next run repeats this only while some node is held.
-    let started = fleet.hosts().map(async |host| {
+    let started = fleet.with_role(NodeRole::Database).map(async |host| {
         steps::perform(host, Task::CleanUp, title, &RestoreStep::Release).await?;
         Ok(unit(host, events, title, UnitAction::Start).await?)
     });
@@ -116,7 +116,10 @@ pub(super) async fn wait_for_leader(fleet: &Fleet, events: &Events) -> Result<()
 }
 
 async fn patroni(fleet: &Fleet, events: &Events, title: Phrase, action: UnitAction) -> Result<(), ApplyError> {
-    join_all(fleet.hosts().map(|host| unit(host, events, title, action))).await.into_iter().collect()
+    join_all(fleet.with_role(NodeRole::Database).map(|host| unit(host, events, title, action)))
+        .await
+        .into_iter()
+        .collect()
 }
 
 async fn unit(host: &Host, events: &Events, title: Phrase, action: UnitAction) -> Result<(), ApplyError> {

@@ -8,7 +8,7 @@ use serde::de::DeserializeOwned;
 use crate::apply::{ApplyError, job};
 use crate::backup::error::{BackupError, ScriptFailure, Task};
 use crate::backup::script::TOKENS;
-use crate::cluster::NodeName;
+use crate::cluster::{NodeName, NodeRole};
 use crate::host::{Command, Fleet, Host, restore_command};
 use crate::message::{Phrase, ToMessage, msg, phrase};
 use crate::protocol::{JobState, JobStatus, RestoreState, RestoreStep, ServerRole};
@@ -69,9 +69,12 @@ pub(super) async fn perform(host: &Host, task: Task, title: Phrase, step: &Resto
     query(host, task, title, step).await
 }
 
-/// Performs a step on all hosts at once, and waits for all of them.
+/// Performs a step on all database nodes at once, and waits for all of them.
 pub(super) async fn on_all(fleet: &Fleet, task: Task, title: Phrase, step: &RestoreStep) -> Result<(), BackupError> {
-    join_all(fleet.hosts().map(|host| perform(host, task, title, step))).await.into_iter().collect()
+    join_all(fleet.with_role(NodeRole::Database).map(|host| perform(host, task, title, step)))
+        .await
+        .into_iter()
+        .collect()
 }
 
 /// Reads the state of a node. The job is read first: if it ends in between, the state includes its work.
@@ -81,9 +84,9 @@ pub(super) async fn read(host: &Host, task: Task) -> Result<Node, BackupError> {
     Ok(Node { state, job })
 }
 
-/// Reads the state of all hosts.
+/// Reads the state of all database nodes.
 pub(super) async fn read_all(fleet: &Fleet, task: Task) -> Result<Nodes, BackupError> {
-    let nodes = fleet.hosts().map(async |host| Ok((host.name.clone(), read(host, task).await?)));
+    let nodes = fleet.with_role(NodeRole::Database).map(async |host| Ok((host.name.clone(), read(host, task).await?)));
     join_all(nodes).await.into_iter().collect()
 }
 

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use quorate::apply::{self, ApplyError, Outcome};
-use quorate::cluster::{Endpoint, SecretName};
+use quorate::cluster::{Cluster, Endpoint, SecretName};
 use quorate::health::{Level, Verdict};
 use quorate::message::{msg, phrase};
 use quorate::observe::{Events, Observation};
@@ -105,12 +105,17 @@ pub(crate) fn drive(
     }
     output::print(&table(&outcome.findings, false, context.out));
     if level == Level::Ok {
-        let (vip, port) = (input.cluster.vip.address, |endpoint| input.cluster.port(endpoint));
-        let (write, read) = (port(Endpoint::Primary), port(Endpoint::Replicas));
+        let [write, read] = [Endpoint::Primary, Endpoint::Replicas].map(|port| entry_address(&input.cluster, port));
         let cluster = &input.cluster.name;
-        context.say(msg!("{cluster} is up: read-write at {vip}:{write}, read-only at {vip}:{read}"));
+        context.say(msg!("{cluster} is up: read-write at {write}, read-only at {read}"));
     }
     Ok(ExitCode::from(code))
+}
+
+/// Returns the entry address with a port, in the notation of a libpq URI: `HOST:PORT[,HOST:PORT]...`.
+fn entry_address(cluster: &Cluster, endpoint: Endpoint) -> String {
+    let port = cluster.port(endpoint);
+    cluster.entry_hosts().iter().map(|host| format!("{host}:{port}")).collect::<Vec<_>>().join(",")
 }
 
 /// Connects to the hosts and applies the inventory, with a confirmation before each stage.

@@ -19,7 +19,7 @@ use crate::cli::{help, output};
 pub(crate) enum Backup {
     /// Take a backup on the leader now
     Now(Now),
-    /// Check that the WAL archive has no gap since the last backup, and that every node can read the backup repository
+    /// Check that the WAL archive has no gap since the last backup, and that every database node can read the backup repository
     Check,
     /// List the backups and show the earliest recovery point
     List,
@@ -61,7 +61,7 @@ pub(super) fn with_backups(context: &Context) -> Result<Cluster, Failure> {
         return Ok(cluster);
     }
     let hint = msg!(
-        "Add `backup: {{repository: /mnt/backup}}` to the inventory, with a directory that every host has mounted, then run `quorate apply`."
+        "Add `backup: {{repository: /mnt/backup}}` to the inventory, with a directory that every database node has mounted, then run `quorate apply`."
     );
     Err(Failure::usage(msg!("backups are not configured in the inventory"), hint))
 }

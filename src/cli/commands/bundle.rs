@@ -35,7 +35,7 @@ pub(crate) struct Create {
     /// Write the bundle to this file
     #[arg(short, long, value_name = "FILE")]
     output: PathBuf,
-    /// Build on this host, given as a node name or as `[USER@]HOST[:PORT]` (default: the first reachable node)
+    /// Build on this host, given as a node name or as `[USER@]HOST[:PORT]` (default: the first reachable database node)
     #[arg(long, value_name = "DESTINATION")]
     on: Option<String>,
     /// Sign the checksums with this SSH key: a private key, or a public key whose private key is in ssh-agent
@@ -77,10 +77,10 @@ pub(crate) struct Source {
 fn create_details() -> String {
     help::details(
         &[phrase!(
-            "The host that builds the offline bundle must run the same operating system as the nodes and must have access to the package repositories."
+            "The host that builds the offline bundle must run the same operating system as the database nodes and must have access to the package repositories."
         )],
         &[
-            ("quorate bundle create -o pg.bundle", phrase!("Build on the first reachable node")),
+            ("quorate bundle create -o pg.bundle", phrase!("Build on the first reachable database node")),
             ("quorate bundle create -o pg.bundle --on root@vm13", phrase!("Build on a host outside the cluster")),
             ("quorate bundle create -o pg.bundle --sign ~/.ssh/id_ed25519", phrase!("Sign the offline bundle")),
         ],
@@ -167,7 +167,8 @@ async fn make(
 ) -> Result<(Manifest, Written), Failure> {
     let hosts = match staging {
         Some(node) => Cluster { nodes: vec![node], ..input.cluster.clone() },
-        None => input.cluster.clone(),
+        // The other nodes may run another operating system release.
+        None => Cluster { nodes: input.cluster.database_nodes().cloned().collect(), ..input.cluster.clone() },
     };
     let (fleet, failures) = Fleet::connect(&hosts).await?;
     let first = hosts.nodes.iter().map(|node| &node.name).find(|name| fleet.host(name).is_some());
@@ -181,7 +182,7 @@ async fn make(
     Ok(made?)
 }
 
-/// Parses `--on`: a node, or another host, which gets the first node's sudo, agent and SSH configuration.
+/// Parses `--on`: a node, or another host, which gets the first database node's sudo, agent and SSH configuration.
 fn staging(cluster: &Cluster, on: &str) -> Result<Node, Failure> {
     if let Some(node) = cluster.nodes.iter().find(|node| node.name.as_str() == on) {
         return Ok(node.clone());
@@ -202,7 +203,7 @@ fn staging(cluster: &Cluster, on: &str) -> Result<Node, Failure> {
     if !word(host) || !user.as_deref().is_none_or(word) {
         return Err(wrong());
     }
-    let like = cluster.nodes.first().ok_or_else(wrong)?;
+    let like = cluster.database_nodes().next().ok_or_else(wrong)?;
     let name = NodeName::new(STAGING).map_err(|error| Failure::bug(error.to_message()))?;
     let ssh = Ssh {
         host: host.to_owned(),

@@ -88,7 +88,9 @@ fn status(context: &Context, cluster: &Cluster) -> Result<ExitCode, Failure> {
     if level != Level::Ok {
         context.hint(msg!("Run `quorate apply` to restore the certificates that quorate issues. To renew `server_certificate`, run `quorate certs request`."));
     }
-    for node in cluster.nodes.iter().filter(|node| all.iter().all(|one| one.node != node.name.as_str())) {
+    // A proxy has no certificate of its own.
+    let holders = cluster.nodes.iter().filter(|node| node.roles.iter().any(|role| role.holds_data()));
+    for node in holders.filter(|node| all.iter().all(|one| one.node != node.name.as_str())) {
         context.warning(msg!("{node} has no certificates; run `quorate apply` to install them", node = node.name));
         level = level.max(Level::Degraded);
     }

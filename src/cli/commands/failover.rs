@@ -43,7 +43,7 @@ fn details() -> String {
 
 /// Makes a replica the leader.
 pub(crate) fn run(context: &Context, verb: &Failover) -> Result<ExitCode, Failure> {
-    let node = context.node(&verb.node)?;
+    let node = context.database_node(&verb.node)?;
     let (words, ignored, skip) = (format!("failover {node}"), BTreeSet::new(), &verb.skip);
     operate::run(
         context,

@@ -6,9 +6,9 @@ use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-use quorate::cluster::{ClusterName, NodeName, SecretName};
+use quorate::cluster::{ClusterName, EntryAddress, NodeName, NodeRole, SecretName, Vip};
 use quorate::host::{HostKey, unknown_keys};
-use quorate::inventory::{self, Login};
+use quorate::inventory::{self, Hosts, Login};
 use quorate::message::{Message, ToMessage, msg, phrase};
 
 use crate::cli::context::Context;
@@ -17,21 +17,33 @@ use crate::cli::{output, signals};
 
 /// Options of `init`.
 #[derive(Debug, Clone, clap::Args)]
-#[command(after_help = phrase!("At a terminal, this command prompts for the missing values if the nodes or the VIP are omitted. It never overwrites an inventory or a secrets file.").english())]
+#[command(after_help = phrase!("At a terminal, this command prompts for the missing values if the nodes or the entry address (--vip or --balancer) are omitted. The database nodes also run etcd and HAProxy, unless you specify dedicated hosts. Of four database nodes, the first three run etcd; of six or more, the first five. The command never overwrites an inventory or a secrets file.").english())]
 pub(crate) struct Init {
     /// The name of the cluster (default: pg)
     #[arg(long, value_parser = ClusterName::new)]
     name: Option<ClusterName>,
-    /// The virtual IP address that clients connect to
+    /// The virtual IP address that clients connect to, or "none" if clients list all proxies
     #[arg(long, value_name = "ADDRESS")]
-    vip: Option<Ipv4Addr>,
+    vip: Option<String>,
+    /// The IPv4 address or DNS name of your own load balancer, instead of a VIP
+    #[arg(long, value_name = "HOST")]
+    balancer: Option<String>,
+    /// A host that runs only etcd, in addition to two or four database nodes
+    #[arg(long, value_name = "[NAME=]ADDRESS", conflicts_with = "voters")]
+    witness: Option<String>,
+    /// Three or five dedicated etcd hosts; repeat the option or separate them with commas
+    #[arg(long = NodeRole::Voter.as_str(), value_name = "[NAME=]ADDRESS")]
+    voters: Vec<String>,
+    /// Dedicated HAProxy hosts; repeat the option or separate them with commas
+    #[arg(long, value_name = "[NAME=]ADDRESS")]
+    proxy: Vec<String>,
     /// The SSH user: root, or a user with sudo privileges
     #[arg(long, value_name = "NAME")]
     user: Option<String>,
     /// The SSH private key file
     #[arg(long, value_name = "FILE")]
     key: Option<String>,
-    /// The addresses of three or five nodes; unnamed nodes are called db01, db02 and so on
+    /// The addresses of two to nine database nodes; unnamed nodes are called db01, db02 and so on
     #[arg(value_name = "[NAME=]ADDRESS")]
     nodes: Vec<String>,
 }
@@ -45,15 +57,62 @@ fn node(name: &str, address_text: &str) -> Result<(NodeName, Ipv4Addr), Message>
     Ok((name, address(address_text)?))
 }
 
-/// Reads the nodes: addresses alone are named db01, db02 and so on.
-fn nodes(text: &str) -> Result<Vec<(NodeName, Ipv4Addr)>, Message> {
+/// Reads a list of nodes. An address without a name gets `prefix` and its position as its name, such as db01.
+fn nodes(prefix: &str, text: &str) -> Result<Vec<(NodeName, Ipv4Addr)>, Message> {
     let words = text.split([' ', ',', '\t']).filter(|word| !word.is_empty());
     let named = words.zip(1..).map(|(word, number)| match word.split_once('=') {
         Some((name, address)) => node(name, address),
-        None => node(&format!("db{number:02}"), word),
+        None => node(&format!("{prefix}{number:02}"), word),
     });
-    let nodes: Vec<_> = named.collect::<Result<_, _>>()?;
-    if matches!(nodes.len(), 3 | 5) { Ok(nodes) } else { Err(msg!("a cluster requires three or five nodes")) }
+    named.collect()
+}
+
+fn database_nodes(text: &str) -> Result<Vec<(NodeName, Ipv4Addr)>, Message> {
+    let nodes = nodes("db", text)?;
+    if matches!(nodes.len(), 2..=9) { Ok(nodes) } else { Err(msg!("a cluster requires two to nine database nodes")) }
+}
+
+fn witness(text: &str) -> Result<Vec<(NodeName, Ipv4Addr)>, Message> {
+    let nodes = nodes("witness", text)?;
+    if nodes.len() == 1 { Ok(nodes) } else { Err(msg!("specify exactly one witness")) }
+}
+
+/// Reads a VIP, or `none`.
+fn vip(text: &str, hosts: &Hosts) -> Result<EntryAddress, Message> {
+    if text.eq_ignore_ascii_case("none") {
+        return Ok(EntryAddress::Proxies);
+    }
+    let vip = address(text)?;
+    match hosts.all().find(|(_, address)| *address == vip) {
+        Some((name, _)) => Err(msg!("{vip} is the address of {name}; the VIP must be an unused address")),
+        None => Ok(EntryAddress::Vip(Vip { address: vip, name: None, prefix: None, interface: None })),
+    }
+}
+
+fn balancer(text: &str) -> Result<EntryAddress, Message> {
+    let host = inventory::balancer_host(text).map_err(|error| msg!("invalid load balancer address: {error}"))?;
+    Ok(EntryAddress::Balancer(host))
+}
+
+impl Init {
+    /// Returns the hosts that the options name.
+    fn hosts(&self) -> Result<Hosts, Message> {
+        Ok(Hosts {
+            database: if self.nodes.is_empty() { Vec::new() } else { database_nodes(&self.nodes.join(" "))? },
+            witnesses: self.witness.as_deref().map(witness).transpose()?.unwrap_or_default(),
+            voters: nodes(NodeRole::Voter.as_str(), &self.voters.join(" "))?,
+            proxies: nodes("proxy", &self.proxy.join(" "))?,
+        })
+    }
+
+    /// Returns the entry address that the options name, if any.
+    fn entry(&self, hosts: &Hosts) -> Result<Option<EntryAddress>, Message> {
+        match (self.vip.as_deref().map(|text| vip(text, hosts)).transpose()?, &self.balancer) {
+            (Some(EntryAddress::Vip(_)), Some(_)) => Err(msg!("a cluster cannot have both a VIP and a load balancer")),
+            (_, Some(host)) => balancer(host).map(Some),
+            (entry, None) => Ok(entry),
+        }
+    }
 }
 
 /// Asks until an answer can be read.
@@ -78,20 +137,20 @@ fn usage(problem: Message) -> Failure {
 /// What a starter says.
 struct Answers {
     name: ClusterName,
-    nodes: Vec<(NodeName, Ipv4Addr)>,
-    vip: Ipv4Addr,
+    hosts: Hosts,
+    entry: EntryAddress,
     user: Option<String>,
     key: Option<String>,
 }
 
 /// Asks for what was left out, if there is a terminal to ask at.
 async fn completed(context: &Context, verb: &Init) -> Result<Answers, Failure> {
-    let given = (!verb.nodes.is_empty()).then(|| nodes(&verb.nodes.join(" "))).transpose();
-    let given = given.map_err(usage)?;
+    let mut hosts = verb.hosts().map_err(usage)?;
+    let entry = verb.entry(&hosts).map_err(usage)?;
     let (mut name, mut user, mut key) = (verb.name.clone(), verb.user.clone(), verb.key.clone());
-    let asks = given.is_none() || verb.vip.is_none();
+    let asks = hosts.database.is_empty() || entry.is_none();
     if asks && !context.can_ask() {
-        return Err(usage(msg!("the node addresses and the VIP are required")));
+        return Err(usage(msg!("the node addresses and either `--vip` or `--balancer` are required")));
     }
     let optional = |text: &str| Ok(Some(text.to_owned()).filter(|text| !text.is_empty()));
     if asks && name.is_none() {
@@ -101,22 +160,21 @@ async fn completed(context: &Context, verb: &Init) -> Result<Answers, Failure> {
         };
         name = Some(ask(context, question, read).await?);
     }
-    let nodes = if let Some(nodes) = given {
-        nodes
-    } else {
-        ask(context, msg!("IP addresses of the hosts (three or five, separated by spaces):"), nodes).await?
-    };
-    let free = |text: &str| {
-        let vip = address(text)?;
-        let taken = nodes.iter().find(|(_, address)| *address == vip);
-        taken
-            .map_or(Ok(vip), |(name, _)| Err(msg!("{vip} is the address of {name}; the VIP must be an unused address")))
-    };
-    let vip = if let Some(vip) = verb.vip {
-        vip
-    } else {
-        ask(context, msg!("VIP (an unused address in the same subnet):"), free).await?
-    };
+    if hosts.database.is_empty() {
+        let question = msg!("IP addresses of the database hosts (usually three, separated by spaces):");
+        hosts.database = ask(context, question, database_nodes).await?;
+    }
+    if hosts.database.len() == 2 && hosts.witnesses.is_empty() && hosts.voters.is_empty() {
+        if !asks {
+            return Err(Failure::usage(
+                msg!("two database nodes need a third etcd voter to keep the quorum when one of them fails"),
+                msg!("Add `--witness ADDRESS` for a small host that runs only etcd."),
+            ));
+        }
+        let question = msg!("IP address of the witness (a third host that runs only etcd):");
+        hosts.witnesses = ask(context, question, witness).await?;
+    }
+    let entry = if let Some(entry) = entry { entry } else { ask_for_entry(context, &hosts).await? };
     if asks && user.is_none() {
         let question = msg!("SSH user (root, or a user with sudo privileges; default: from your SSH configuration):");
         user = ask(context, question, optional).await?;
@@ -125,21 +183,31 @@ async fn completed(context: &Context, verb: &Init) -> Result<Answers, Failure> {
         key = ask(context, msg!("SSH private key file (default: from your SSH configuration):"), optional).await?;
     }
     let name = name.map_or_else(|| ClusterName::new("pg"), Ok).map_err(|error| Failure::bug(error.to_message()))?;
-    Ok(Answers { name, nodes, vip, user, key })
+    Ok(Answers { name, hosts, entry, user, key })
+}
+
+async fn ask_for_entry(context: &Context, hosts: &Hosts) -> Result<EntryAddress, Failure> {
+    let question = msg!("VIP (an unused address in the same subnet, or `none`):");
+    let entry = ask(context, question, |text| vip(text, hosts)).await?;
+    if entry != EntryAddress::Proxies {
+        return Ok(entry);
+    }
+    let question = msg!("Address or DNS name of your load balancer (leave empty if clients list all proxies):");
+    ask(context, question, |text| if text.is_empty() { Ok(EntryAddress::Proxies) } else { balancer(text) }).await
 }
 
 /// Shows the keys of hosts that ssh does not know yet; returns them if they are the right ones.
-async fn pinned(context: &Context, nodes: &[(NodeName, Ipv4Addr)]) -> BTreeMap<Ipv4Addr, String> {
+async fn pinned(context: &Context, hosts: &Hosts) -> BTreeMap<Ipv4Addr, String> {
     if !context.can_ask() {
         return BTreeMap::new();
     }
-    let addresses = nodes.iter().map(|(_, address)| *address);
+    let addresses = hosts.all().map(|(_, address)| *address);
     let keys = context.watched(msg!("fetching the SSH host keys"), unknown_keys(addresses)).await;
     if keys.is_empty() {
         return BTreeMap::new();
     }
     context.remark(msg!("These hosts are not in your known_hosts file. Their host key fingerprints are:"));
-    for (name, address) in nodes {
+    for (name, address) in hosts.all() {
         if let Some(fingerprint) = keys.get(address).and_then(HostKey::fingerprint) {
             output::note(&format!("  {name}  {address}  {fingerprint}"));
         }
@@ -165,13 +233,13 @@ pub(crate) fn run(context: &Context, verb: &Init) -> Result<ExitCode, Failure> {
             ));
         }
     }
-    let Answers { name, nodes, vip, user, key } = signals::block_on(completed(context, verb))?;
+    let Answers { name, hosts, entry, user, key } = signals::block_on(completed(context, verb))?;
     let mut login = Login { user: user.as_deref(), key: key.as_deref(), ..Login::default() };
-    let text = inventory::starter(&name, &nodes, vip, &login);
+    let text = inventory::starter(&name, &hosts, &entry, &login);
     // What the starter says must be an inventory: a wrong VIP or an even number of nodes is told now, not at apply.
     inventory::parse(&text, &context.inventory)?;
-    login.host_keys = signals::block_on(async { Ok(pinned(context, &nodes).await) })?;
-    let text = inventory::starter(&name, &nodes, vip, &login);
+    login.host_keys = signals::block_on(async { Ok(pinned(context, &hosts).await) })?;
+    let text = inventory::starter(&name, &hosts, &entry, &login);
     let secrets_text = inventory::new_secrets_file(&SecretName::BUILT_IN)?;
     create(&secrets_path, &secrets_text, 0o600)?;
     create(&context.inventory, &text, 0o644)?;

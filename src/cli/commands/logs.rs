@@ -2,7 +2,7 @@
 
 use std::process::ExitCode;
 
-use quorate::cluster::{ComponentName, NodeName};
+use quorate::cluster::{Cluster, ComponentName, NodeName};
 use quorate::component;
 use quorate::message::{msg, phrase};
 use quorate::observe::logs::{self, LogsError};
@@ -10,6 +10,7 @@ use quorate::report;
 
 use crate::cli::context::Context;
 use crate::cli::failure::Failure;
+use crate::cli::inputs::lacks_role;
 use crate::cli::{help, output};
 
 /// Options of `logs`.
@@ -49,23 +50,40 @@ impl From<LogsError> for Failure {
     }
 }
 
+/// Returns the named nodes, or by default the nodes that run one of the services. Fails if a named node runs none of them.
+fn nodes_to_read(
+    cluster: &Cluster,
+    named: Vec<NodeName>,
+    services: &[ComponentName],
+) -> Result<Vec<NodeName>, Failure> {
+    let running = cluster.nodes.iter().filter(|node| services.iter().any(|service| node.runs(*service)));
+    let running: Vec<NodeName> = running.map(|node| node.name.clone()).collect();
+    let role = services.iter().find_map(|service| service.role());
+    if let Some((node, role)) = named.iter().find(|node| !running.contains(node)).zip(role) {
+        return Err(lacks_role(cluster, node, role));
+    }
+    Ok(if named.is_empty() { running } else { named })
+}
+
 /// Prints the logs of the reachable nodes, then fails if any node was unreachable.
 pub(crate) fn run(context: &Context, verb: &Logs) -> Result<ExitCode, Failure> {
     let cluster = context.cluster_to_ask()?;
     let secrets = Context::secrets(&cluster)?;
-    let (mut nodes, mut units): (Vec<NodeName>, Vec<String>) = (Vec::new(), Vec::new());
+    let (mut nodes, mut selected): (Vec<NodeName>, Vec<ComponentName>) = (Vec::new(), Vec::new());
     let services: Vec<ComponentName> = component::services().map(|(name, _)| name).collect();
     for word in &verb.of {
         // PostgreSQL's messages are in Patroni's journal.
         let word = if word == ComponentName::Postgresql.as_str() { ComponentName::Patroni.as_str() } else { word };
         match services.iter().find(|service| service.as_str() == word) {
-            Some(service) => units.push(service.unit()),
+            Some(service) => selected.push(*service),
             None => nodes.push(context.node(word)?),
         }
     }
-    if units.is_empty() {
-        units = services.iter().map(|service| service.unit()).collect();
+    if selected.is_empty() {
+        selected = services;
     }
+    let nodes = nodes_to_read(&cluster, nodes, &selected)?;
+    let units: Vec<String> = selected.iter().map(|service| service.unit()).collect();
     let logs = context.step(logs::READING, logs::read(&cluster, &secrets, &nodes, &units, &verb.since))?;
     for name in &logs.truncated {
         context.warning(msg!("showing only the newest {limit} messages of {name}", limit = logs::LIMIT));

@@ -71,7 +71,7 @@ pub(super) enum Command {
     Bundle(bundle::Bundle),
     /// Show node roles, replication, routing and current problems
     Status(status::Status),
-    /// Run all health checks, including a test write through the VIP
+    /// Run all health checks, including a test write through the entry address
     Verify(verify::Verify),
     /// Switch over to a standby (writes stop for a few seconds)
     Switchover(switchover::Switchover),

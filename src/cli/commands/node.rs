@@ -3,14 +3,15 @@
 use std::collections::BTreeSet;
 use std::process::ExitCode;
 
-use quorate::cluster::{InvalidName, NodeName};
-use quorate::message::{msg, phrase};
+use quorate::cluster::{Cluster, InvalidName, NodeName, NodeRole};
+use quorate::message::{Message, msg, phrase};
 use quorate::plan::Operation;
 
 use crate::cli::context::Context;
 use crate::cli::failure::Failure;
 use crate::cli::help;
 use crate::cli::operate::{self, Request};
+use crate::cli::options::InvalidValue;
 use crate::cli::skip::Skip;
 
 /// Verbs of `node`.
@@ -27,6 +28,9 @@ pub(crate) struct Remove {
     /// The nodes to remove
     #[arg(value_name = "NODE", required = true)]
     nodes: Vec<String>,
+    /// Remove only this role, `etcd` or `postgresql`, from one node; the node keeps its other roles
+    #[arg(long, value_name = "ROLE", value_parser = role)]
+    role: Option<NodeRole>,
     /// Do not ask for confirmation
     #[arg(short, long)]
     yes: bool,
@@ -42,14 +46,53 @@ fn details() -> String {
         &[
             ("quorate node remove db04 db05", phrase!("Reduce the cluster from five nodes to three")),
             ("quorate node remove db02 --skip-unreachable db02", phrase!("Remove a node whose host is lost")),
+            ("quorate node remove db03 --role postgresql", phrase!("Stop running PostgreSQL on db03")),
         ],
     )
+}
+
+/// Parses `--role`. The roles without data need no command, because `apply` removes them.
+fn role(text: &str) -> Result<NodeRole, InvalidValue> {
+    NodeRole::of_word(text).filter(|role| role.holds_data()).ok_or_else(|| {
+        InvalidValue(msg!(
+            "expected `etcd` or `postgresql`; to remove `haproxy` or `keepalived`, edit the inventory and run `quorate apply`"
+        ))
+    })
+}
+
+/// Removes one role from a node. The planner refuses a role that the inventory does not give the node.
+fn remove_role(context: &Context, cluster: &Cluster, verb: &Remove, role: NodeRole) -> Result<ExitCode, Failure> {
+    let [name] = verb.nodes.as_slice() else {
+        return Err(Failure::usage(
+            msg!("`--role` accepts only one node"),
+            msg!("Run the command once for each node."),
+        ));
+    };
+    let node = Context::node_of(cluster, name)?;
+    let words = format!("node remove {node} --role {role}");
+    let (operation, ignored, skip) = (Operation::RemoveRole(node.clone(), role), BTreeSet::new(), &verb.skip);
+    let code = operate::run(context, &Request { words: &words, operation, yes: verb.yes, ignored, skip })?;
+    let keeps_a_role = cluster.node(&node).is_some_and(|node| node.roles.iter().any(|other| *other != role));
+    context.hint(if keeps_a_role {
+        msg!("In the inventory, set the `roles` of {node} to a list without `{role}`, then run `quorate apply`.")
+    } else {
+        edit_inventory(node.as_str())
+    });
+    Ok(code)
+}
+
+/// Returns the hint for nodes that have been removed from the cluster, but are still in the inventory.
+fn edit_inventory(names: &str) -> Message {
+    msg!("Delete or replace {names} in the inventory, then run `quorate apply` to update the other nodes.")
 }
 
 /// Changes which nodes belong to the cluster.
 pub(crate) fn run(context: &Context, verb: &Node) -> Result<ExitCode, Failure> {
     let Node::Remove(verb) = verb;
     let cluster = context.cluster()?;
+    if let Some(role) = verb.role {
+        return remove_role(context, &cluster, verb, role);
+    }
     let name = |name: &String| {
         let wrong = |error: InvalidName| {
             Failure::usage(msg!("invalid node name `{name}`: {error}"), msg!("Specify a node name such as `db02`."))
@@ -63,9 +106,7 @@ pub(crate) fn run(context: &Context, verb: &Node) -> Result<ExitCode, Failure> {
     let (operation, ignored, skip) = (Operation::Remove(nodes), BTreeSet::new(), &verb.skip);
     let code = operate::run(context, &Request { words: &words, operation, yes: verb.yes, ignored, skip })?;
     if listed {
-        context.hint(msg!(
-            "Delete or replace {names} in the inventory, then run `quorate apply` to update the other nodes."
-        ));
+        context.hint(edit_inventory(&names));
     } else {
         context.next("apply");
     }

@@ -14,7 +14,7 @@ use crate::cli::help;
 #[derive(Debug, clap::Args)]
 #[command(after_help = details())]
 pub(crate) struct Psql {
-    /// Connect to this node, regardless of its role
+    /// Connect to this database node, whether it is the leader or a replica
     #[arg(value_name = "NODE", conflicts_with_all = ["leader", "replica"])]
     node: Option<String>,
     /// Connect to the leader (default)
@@ -31,7 +31,7 @@ pub(crate) struct Psql {
 fn details() -> String {
     help::details(
         &[phrase!(
-            "psql runs on the node over SSH and connects as the superuser `postgres` through the local socket. It needs no password and does not use the VIP."
+            "psql runs on the node over SSH and connects as the superuser `postgres` through the local socket. It needs no password and does not use HAProxy."
         )],
         &[
             ("quorate psql", phrase!("Open a session on the leader")),
@@ -45,7 +45,7 @@ fn details() -> String {
 pub(crate) fn run(context: &Context, verb: &Psql) -> Result<ExitCode, Failure> {
     context.refuse_json()?;
     let node = match &verb.node {
-        Some(name) => context.node(name)?,
+        Some(name) => context.database_node(name)?,
         None => find(context, verb.replica)?,
     };
     super::ssh::log_in_to(context, node.as_str(), &psql::session(&context.cluster()?, &verb.args))

@@ -39,7 +39,7 @@ fn details() -> String {
 
 /// Replaces a replica's data.
 pub(crate) fn run(context: &Context, verb: &Reinit) -> Result<ExitCode, Failure> {
-    let node = context.node(&verb.node)?;
+    let node = context.database_node(&verb.node)?;
     let words = format!("reinit {node}");
     let ignored = verb.ignore.iter().cloned().collect();
     let skip = &verb.skip;

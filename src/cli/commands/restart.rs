@@ -24,7 +24,7 @@ fn details() -> String {
             "Replicas restart first, each one only when all other members are healthy. Before the leader restarts, quorate switches over to a replica. The former leader then stays a replica."
         )],
         &[
-            ("quorate restart", phrase!("Restart PostgreSQL on all nodes")),
+            ("quorate restart", phrase!("Restart PostgreSQL on all database nodes")),
             ("quorate restart db02", phrase!("Restart PostgreSQL on db02 only")),
         ],
     )

@@ -25,7 +25,7 @@ pub(crate) struct Options {
     /// Do not destroy the test cluster, even after a failure
     #[arg(long)]
     keep: bool,
-    /// Store the test backups in this shared directory or S3 bucket instead of a temporary file system on each node
+    /// Store the test backups in this shared directory or S3 bucket instead of a temporary file system on each database node
     #[arg(long, value_name = "REPOSITORY")]
     repository: Option<String>,
     /// Read the credentials of the S3 bucket, as `ACCESS_KEY:SECRET_KEY`, from this file
@@ -155,10 +155,10 @@ pub(crate) fn run(context: &Context, options: &Options) -> Result<ExitCode, Fail
 fn confirm(context: &Context, options: &Options, cluster: &Cluster, test: &SelfTest) -> Result<(), Failure> {
     let hosts: Vec<String> = cluster.nodes.iter().map(|node| format!("{} ({})", node.name, node.address)).collect();
     context.remark(msg!(
-        "The self-test installs the temporary cluster {name} on {hosts}, with the VIP {vip}. It restarts PostgreSQL, crashes the leader and stops HAProxy. It installs operating system packages, and does not remove them.",
+        "The self-test installs the temporary cluster {name} on {hosts}, with the entry address {entry}. It restarts PostgreSQL, crashes the leader and stops HAProxy. It installs operating system packages, and does not remove them.",
         name = test.name(),
         hosts = hosts.join(", "),
-        vip = cluster.vip.address
+        entry = cluster.entry_hosts().join(",")
     ));
     context.remark(test.describe_backups());
     context.remark(if options.keep {
@@ -256,9 +256,8 @@ fn cleanup_hints(test: &mut SelfTest) -> Vec<Message> {
     let directory = shell_path(inventory.parent().unwrap_or(&inventory));
     let mut hints =
         vec![msg!("The test cluster is still on the hosts. To remove it, run `{command}`, then delete {directory}.")];
-    hints.extend(
-        test.mount_point()
-            .map(|path| msg!("To delete the test backups, run `umount {path} && rmdir {path}` as root on each node.")),
-    );
+    hints.extend(test.mount_point().map(|path| {
+        msg!("To delete the test backups, run `umount {path} && rmdir {path}` as root on each database node.")
+    }));
     hints
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::process::ExitCode;
 
 use quorate::artifact::{PinError, pin_modules};
-use quorate::cluster::{Version, exit};
+use quorate::cluster::{NodeRole, Version, exit};
 use quorate::component::store::VERB;
 use quorate::message::{Phrase, msg, phrase};
 use quorate::plan::Operation;
@@ -101,7 +101,7 @@ fn pin(context: &Context, version: Version) -> Result<ExitCode, Failure> {
 
 /// Brings etcd back.
 fn recover(context: &Context, verb: &Recover) -> Result<ExitCode, Failure> {
-    let survivor = context.node(&verb.survivor)?;
+    let survivor = context.node_with_role(&verb.survivor, NodeRole::Voter)?;
     let words = format!("{VERB} recover --survivor {survivor}");
     let (operation, ignored, skip) = (Operation::Recover(survivor), BTreeSet::new(), &verb.skip);
     let code = operate::run(context, &Request { words: &words, operation, yes: verb.yes, ignored, skip })?;

@@ -43,7 +43,7 @@ fn details() -> String {
 
 /// Hands the lead over.
 pub(crate) fn run(context: &Context, verb: &Switchover) -> Result<ExitCode, Failure> {
-    let to = verb.to.as_deref().map(|name| context.node(name)).transpose()?;
+    let to = verb.to.as_deref().map(|name| context.database_node(name)).transpose()?;
     let words = to.as_ref().map_or_else(|| "switchover".to_owned(), |to| format!("switchover --to {to}"));
     let ignored = verb.ignore.iter().cloned().collect();
     let skip = &verb.skip;

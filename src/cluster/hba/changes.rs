@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::matching::{Client, Source, Table, node_clients, sample_logins};
 use super::{HbaRule, Name, Network, OWN_ROLES};
-use crate::cluster::REPLICATION_ROLE;
+use crate::cluster::{PROBE_ROLE, REPLICATION_ROLE};
 use crate::message::{Message, ToMessage, msg};
 
 /// A way in which a change of the rules affects clients that can connect now.
@@ -16,10 +16,23 @@ pub enum AccessLoss {
     Removed(String),
     /// The same, but its clients can still connect through HAProxy, or never could.
     RemovedDirect(String),
+    /// [`AccessLoss::RemovedDirect`] in a cluster without a VIP.
+    RemovedDirectWithoutVip(String),
     /// They must use TLS.
     NeedsTls,
     /// They must use another authentication method: the rule that is added or removed, the old method and the new one.
     Method(String, String, String),
+}
+
+impl AccessLoss {
+    /// Returns the same loss for a cluster without a VIP.
+    #[must_use]
+    pub fn without_vip(self) -> Self {
+        match self {
+            Self::RemovedDirect(rule) => Self::RemovedDirectWithoutVip(rule),
+            other => other,
+        }
+    }
 }
 
 impl ToMessage for AccessLoss {
@@ -33,6 +46,9 @@ impl ToMessage for AccessLoss {
             }
             Self::RemovedDirect(rule) => msg!(
                 "direct connections that the pg_hba.conf rule `{rule}` currently accepts will be rejected (this does not affect clients of the VIP)"
+            ),
+            Self::RemovedDirectWithoutVip(rule) => msg!(
+                "direct connections that the pg_hba.conf rule `{rule}` currently accepts will be rejected (this does not affect clients of HAProxy)"
             ),
             Self::NeedsTls => msg!("clients that connect without TLS will be rejected"),
             Self::Method(rule, from, to) => {
@@ -97,14 +113,17 @@ pub fn access_losses(from: &[String], to: &[String], prefix: Option<u8>) -> BTre
     losses.iter().filter(|loss| !is_redundant(loss)).cloned().collect()
 }
 
-/// Returns the addresses of the nodes. Each node has a rule for the replication role.
+/// Returns the addresses of the database nodes, which have a rule for the replication role, and then those of the other proxies, which
+/// have one for the probe role.
 fn nodes(table: &Table) -> Vec<u32> {
-    let rules = table.rules.iter().zip(&table.sources).filter(|(rule, _)| rule.user == REPLICATION_ROLE);
-    let address = |(_, source): (_, &Source)| match source {
-        Source::Network(network) => Some(network.start().into()),
-        _ => None,
+    let networks = |role: &'static str| {
+        let rules = table.rules.iter().zip(&table.sources).filter(move |(rule, _)| rule.user == role);
+        rules.filter_map(|(_, source)| if let Source::Network(network) = source { Some(*network) } else { None })
     };
-    rules.filter_map(address).collect()
+    let address = |network: Network| u32::from(network.start());
+    let databases: Vec<u32> = networks(REPLICATION_ROLE).map(address).collect();
+    let probes = networks(PROBE_ROLE).filter(|network| !network.is_subnet() && *network != Network::ALL).map(address);
+    databases.iter().copied().chain(probes.filter(|node| !databases.contains(node))).collect()
 }
 
 /// Returns the method of a rule, with the option that makes clients present a certificate.

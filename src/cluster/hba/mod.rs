@@ -13,7 +13,7 @@ pub use matching::{Name, Network};
 pub use review::{Fault, Problem, review};
 pub use tokens::{Field, Token, fields, normalized};
 
-use super::{Cluster, PROBE_ROLE, REPLICATION_ROLE, REWIND_ROLE, SUPERUSER, Tls};
+use super::{Cluster, Node, NodeRole, PROBE_ROLE, REPLICATION_ROLE, REWIND_ROLE, SUPERUSER, Tls};
 use crate::message::{Message, msg};
 
 /// The roles that the nodes use to connect to each other.
@@ -113,8 +113,9 @@ impl Cluster {
         // The superuser connects through the socket, unless a rule of the inventory opens the network to it.
         rules.push(rule("host", "all", SUPERUSER, Some("0.0.0.0/0"), "reject"));
         rules.push(rule("local", "all", "all", None, "scram-sha-256"));
-        // Clients of HAProxy have the address of a node.
-        rules.extend(self.node_networks().map(|node| rule("host", "all", "all", Some(&node), "scram-sha-256")));
+        // Clients of HAProxy have the address of a proxy.
+        let nodes = self.connecting_nodes();
+        rules.extend(nodes.map(|(_, network)| rule("host", "all", "all", Some(&network), "scram-sha-256")));
         // PostgreSQL does not encrypt yet while a cluster is being converted to TLS.
         if self.tls == Tls::Require && !self.tls_turns {
             for rule in rules.iter_mut().filter(|rule| rule.kind == "host" && !rule.rejects()) {
@@ -136,10 +137,12 @@ impl Cluster {
             if certified { ("hostssl", "scram-sha-256 clientcert=verify-ca") } else { ("host", "scram-sha-256") };
         // Standbys connect to the database `postgres` to synchronize logical slots.
         let replicated = if certified { "replication,postgres" } else { "replication" };
-        for node in self.node_networks() {
-            rules.push(rule(kind, replicated, REPLICATION_ROLE, Some(&node), method));
-            rules.push(rule(kind, "postgres", REWIND_ROLE, Some(&node), method));
-            rules.push(rule(kind, "postgres", PROBE_ROLE, Some(&node), method));
+        for (node, network) in self.connecting_nodes() {
+            if node.has_role(NodeRole::Database) {
+                rules.push(rule(kind, replicated, REPLICATION_ROLE, Some(&network), method));
+                rules.push(rule(kind, "postgres", REWIND_ROLE, Some(&network), method));
+            }
+            rules.push(rule(kind, "postgres", PROBE_ROLE, Some(&network), method));
         }
         if certified {
             // No later rule may accept these roles without a certificate.
@@ -148,8 +151,10 @@ impl Cluster {
         rules
     }
 
-    fn node_networks(&self) -> impl Iterator<Item = String> {
-        self.nodes.iter().map(|node| format!("{}/32", node.address))
+    /// Returns the nodes that connect to PostgreSQL, each with its address as a network: the database nodes and the proxies.
+    fn connecting_nodes(&self) -> impl Iterator<Item = (&Node, String)> {
+        let connects = |node: &&Node| node.has_role(NodeRole::Database) || node.has_role(NodeRole::Proxy);
+        self.nodes.iter().filter(connects).map(|node| (node, format!("{}/32", node.address)))
     }
 }
 

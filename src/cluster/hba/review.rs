@@ -1,14 +1,14 @@
 //! Finds rules of the inventory that cannot do what they say.
 //!
 //! Each sample connection is matched twice: with the client's own address, which is what the rules say, and with the address of each
-//! node, which is what PostgreSQL sees through HAProxy.
+//! proxy, which is what PostgreSQL sees through HAProxy.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use super::matching::{Candidates, Client, Login, Source, Table, named_logins, node_clients, sample_logins};
+use super::matching::{Candidates, Client, Login, Source, Table, named_logins, sample_logins};
 use super::{HbaRule, Name, Network};
-use crate::cluster::{Cluster, Tls};
+use crate::cluster::{Cluster, NodeRole, Tls};
 
 /// The faults of a rule, from the least to the most serious.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -57,11 +57,14 @@ pub fn review(cluster: &Cluster) -> BTreeMap<usize, Problem> {
     let first = cluster.own_hba_rules().len();
     let networks = |list: &[String]| list.iter().filter_map(|text| Network::parse(text)).collect();
     let table = Table::new(cluster.hba_rules());
+    let other_databases = cluster.database_nodes().filter(|node| !node.has_role(NodeRole::Proxy));
     let mut review = Review {
         cluster,
         table: &table,
         written: first..first + cluster.postgresql.hba.len(),
-        nodes: cluster.nodes.iter().map(|node| node.address.into()).collect(),
+        nodes: cluster.proxies().map(|node| node.address.into()).collect(),
+        proxied: proxied_clients(cluster),
+        local: other_databases.map(|node| node.address.into()).collect(),
         has_tls: cluster.tls != Tls::Off || cluster.gives("ssl"),
         allowed: networks(cluster.allowed_clients()),
         direct: networks(&cluster.firewall.allow_from),
@@ -79,12 +82,24 @@ pub fn review(cluster: &Cluster) -> BTreeMap<usize, Problem> {
     review.problems.into_iter().map(|(index, problem)| (index - first, problem)).collect()
 }
 
+/// Returns a client for each proxy. The first proxy that is also a database node stands for a connection to its own PostgreSQL.
+fn proxied_clients(cluster: &Cluster) -> Vec<Client> {
+    let shared = cluster.proxies().find(|node| node.has_role(NodeRole::Database)).map(|node| node.address);
+    let addresses = cluster.proxies().map(|node| node.address);
+    addresses.map(|address| Client::Node { address: address.into(), same_host: Some(address) == shared }).collect()
+}
+
 struct Review<'a> {
     cluster: &'a Cluster,
     table: &'a Table,
     /// The indexes of the inventory's rules.
     written: Range<usize>,
+    /// The addresses of the proxies.
     nodes: Vec<u32>,
+    /// The proxies as PostgreSQL sees them.
+    proxied: Vec<Client>,
+    /// The addresses of the database nodes that are not proxies. Programs on them connect to PostgreSQL directly.
+    local: Vec<u32>,
     has_tls: bool,
     /// `haproxy.allow_from`.
     allowed: Vec<Network>,
@@ -105,13 +120,18 @@ impl<'a> Review<'a> {
         let mut clients: BTreeSet<Client> = candidates.clients(logins).cloned().collect();
         let listed = self.allowed.iter().take(64).flat_map(|network| network.bounds());
         clients.extend(listed.chain(self.nodes.iter().map(|node| node.wrapping_add(1))).map(Client::Address));
-        clients.retain(|client| !matches!(client, Client::Address(address) if self.nodes.contains(address)));
+        let is_node = |address: &u32| self.nodes.contains(address) || self.local.contains(address);
+        clients.retain(|client| !matches!(client, Client::Address(address) if is_node(address)));
         self.used.extend(candidates.first_match(&Client::Socket, false));
         for tls in [false, true].into_iter().take(if self.has_tls { 2 } else { 1 }) {
             let proxied: Vec<Option<usize>> =
-                node_clients(&self.nodes).iter().map(|node| candidates.first_match(node, tls)).collect();
-            self.used.extend(proxied.iter().flatten());
-            self.reachable.extend(proxied.iter().flatten());
+                self.proxied.iter().map(|node| candidates.first_match(node, tls)).collect();
+            let local = self.local.iter().flat_map(|&address| {
+                [true, false].map(|same_host| candidates.first_match(&Client::Node { address, same_host }, tls))
+            });
+            let matched: Vec<usize> = proxied.iter().copied().chain(local).flatten().collect();
+            self.used.extend(&matched);
+            self.reachable.extend(matched);
             if login.0 != Name::Replication {
                 self.compare_nodes(&proxied);
             }
@@ -248,7 +268,7 @@ impl<'a> Review<'a> {
                 Client::Address(network.start().into())
             }
             Source::Network(network) => Client::Node { address: network.start().into(), same_host: false },
-            _ => node_clients(&self.nodes).into_iter().next()?,
+            _ => self.proxied.first()?.clone(),
         };
         let login = sample_logins([rule].into_iter()).into_iter().next()?;
         self.table.candidates(&login).first_match(&client, self.has_tls && rule.kind != "hostnossl")
@@ -274,8 +294,12 @@ impl<'a> Review<'a> {
     }
 
     fn covers_a_node(&self, index: usize) -> bool {
-        matches!(self.table.sources[index], Source::SameNet | Source::SameHost)
-            || self.network(index).is_some_and(|network| self.nodes.iter().any(|node| network.contains(*node)))
+        match self.table.sources[index] {
+            Source::SameNet => true,
+            Source::SameHost => self.proxied.iter().any(|proxy| matches!(proxy, Client::Node { same_host: true, .. })),
+            Source::Network(network) => self.nodes.iter().any(|node| network.contains(*node)),
+            Source::Socket | Source::Host(_) | Source::Unreachable => false,
+        }
     }
 
     fn is_only_for_nodes(&self, index: usize) -> bool {
@@ -292,7 +316,7 @@ impl<'a> Review<'a> {
         let has_pattern = || rule.databases().iter().chain(&rule.roles()).any(|name| matches!(name, Name::Pattern(_)));
         let may_be_node = |host: &str| {
             let label = |name: &str| name.split('.').next().map(str::to_ascii_lowercase);
-            host.starts_with('.') || self.cluster.nodes.iter().any(|node| label(node.name.as_str()) == label(host))
+            host.starts_with('.') || self.cluster.proxies().any(|node| label(node.name.as_str()) == label(host))
         };
         matches!(&self.table.sources[index], Source::Host(name) if may_be_node(name))
             || (self.covers_a_node(index) && has_pattern())

@@ -44,14 +44,22 @@ pub fn has_users(node: &NodeInputs<'_>) -> bool {
         && Daemon::ALL.into_iter().all(|daemon| node.versions_in_cluster(daemon).all(|one| supports_users(daemon, one)))
 }
 
-/// Returns whether everybody on a node can log in, by its files: an operator's own templates may be older than the users.
+/// Returns whether the files of a node's Patroni and etcd support authentication; a custom template may predate it. A service that
+/// the node does not run is no obstacle.
 pub fn can_log_in(node: &DesiredNode) -> bool {
-    let text = |path: &str| node.files.iter().find(|file| file.path == path).map_or("", |file| file.content.expose());
-    let section = text(patroni::CONFIGURATION).lines().skip_while(|line| *line != "etcd3:").skip(1);
+    let check = |path: &str, is_ready: fn(&str) -> bool| {
+        node.files.iter().find(|file| file.path == path).is_none_or(|file| is_ready(file.content.expose()))
+    };
+    check(patroni::CONFIGURATION, has_password)
+        && check(CONFIGURATION, |text| text.contains(TOKEN_KEY))
+        && check(super::UNIT, |text| text.contains(TOKEN_KEY))
+        && check(super::CLIENT, |text| text.contains(ROOT_CERTIFICATE))
+}
+
+/// Returns whether the section `etcd3` of `patroni.yml` has a password.
+fn has_password(configuration: &str) -> bool {
+    let section = configuration.lines().skip_while(|line| *line != "etcd3:").skip(1);
     section.take_while(|line| !line.starts_with(char::is_alphabetic)).any(|line| line.starts_with("  password:"))
-        && text(CONFIGURATION).contains(TOKEN_KEY)
-        && text(super::UNIT).contains(TOKEN_KEY)
-        && text(super::CLIENT).contains(ROOT_CERTIFICATE)
 }
 
 /// Returns what the members say to Patroni's password; nothing without a majority, or where nobody tried it.

@@ -49,7 +49,7 @@ pub(super) fn failures_left(cluster: &Cluster, answers: &Answers<'_>, state: &Cl
 }
 
 fn health(cluster: &Cluster, answers: &Answers<'_>) -> Finding {
-    let (serving, all) = (serving(answers), cluster.nodes.len());
+    let (serving, all) = (serving(answers), cluster.voters().count());
     let text = msg!("{serving} of {all} etcd members are healthy");
     if serving == all {
         return Finding::ok("etcd.health", "cluster", text);
@@ -74,7 +74,7 @@ fn health(cluster: &Cluster, answers: &Answers<'_>) -> Finding {
 fn members(cluster: &Cluster, answers: &Answers<'_>) -> Finding {
     const ID: &str = "etcd.members";
     let mut wanted: Vec<(String, String)> =
-        cluster.nodes.iter().map(|node| (node.name.to_string(), cluster.address(Endpoint::EtcdPeer, node))).collect();
+        cluster.voters().map(|node| (node.name.to_string(), cluster.address(Endpoint::EtcdPeer, node))).collect();
     wanted.sort();
     let mut differing = Vec::new();
     // A list that only lacks nodes is about these: one that was taken out while its host is away is no fault of the others.
@@ -164,7 +164,7 @@ fn leader(cluster: &Cluster, answers: &Answers<'_>) -> Finding {
     match (views.len(), leaders.as_slice()) {
         (1, [leader]) => {
             let term = views.first().map(|(_, term)| term.clone()).unwrap_or_default();
-            let all = cluster.nodes.len();
+            let all = cluster.voters().count();
             Finding::ok(
                 ID,
                 "cluster",
@@ -176,7 +176,7 @@ fn leader(cluster: &Cluster, answers: &Answers<'_>) -> Finding {
                 .remedy(remedy)
         }
         (_, []) => {
-            let silent = cluster.nodes.iter().map(|node| &node.name);
+            let silent = cluster.voters().map(|node| &node.name);
             let silent = silent.filter(|name| !answers.get(name).is_some_and(|probe| healthy(probe)));
             Finding::degraded(ID, "cluster", msg!("the etcd leader did not respond")).naming(silent).remedy(remedy)
         }
@@ -256,7 +256,7 @@ fn peers(cluster: &Cluster, answers: &Answers<'_>) -> Option<Finding> {
 /// Reports how many more members can fail.
 fn margin(cluster: &Cluster, answers: &Answers<'_>) -> Finding {
     const ID: &str = "quorum.margin";
-    let (serving, quorum, all) = (serving(answers), quorum(cluster, answers), cluster.nodes.len());
+    let (serving, quorum, all) = (serving(answers), quorum(cluster, answers), cluster.voters().count());
     if majority_is_elsewhere(cluster, answers) {
         let text = msg!("etcd has a quorum, but too few hosts responded to tell how many more members can fail");
         return Finding::degraded(ID, "cluster", text);

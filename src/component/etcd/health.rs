@@ -1,10 +1,10 @@
-//! Reads the state of etcd's members from the answers of the hosts.
+//! Reads the state of etcd's members from the answers of the hosts. The functions expect only the answers of the voters.
 
 use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-use crate::cluster::{Cluster, Endpoint, Node, NodeName, Version};
+use crate::cluster::{Cluster, Endpoint, Node, NodeName, NodeRole, Version};
 use crate::health::{Answers, ClusterState, Http, Probe, Told, Voters};
 
 /// The answer of an HTTP question if it was a good one.
@@ -78,13 +78,14 @@ fn removed(cluster: &Cluster, answers: &Answers<'_>) -> BTreeSet<NodeName> {
     let listed = listed(answers);
     let serves = |node: &Node| answers.get(&node.name).is_some_and(|probe| healthy(probe));
     let out = |node: &&Node| !serves(node) && !listed.iter().any(|member| is(cluster, member, node));
-    let out = cluster.nodes.iter().filter(|node| !listed.is_empty() && out(node));
+    let out = cluster.voters().filter(|node| !listed.is_empty() && out(node));
     out.map(|node| node.name.clone()).collect()
 }
 
-/// Returns the members that are no node's, by name. One without a name has not started yet.
+/// Returns the names of the members that are not voters in the inventory. This includes a node that no longer has the role `etcd`.
+/// A member without a name has not started yet.
 fn others(cluster: &Cluster, answers: &Answers<'_>) -> BTreeSet<String> {
-    let other = |member: &&Value| !cluster.nodes.iter().any(|node| is(cluster, member, node));
+    let other = |member: &&Value| !cluster.voters().any(|node| is(cluster, member, node));
     let names = listed(answers).iter().filter(other).filter_map(|member| member.get("name")?.as_str());
     names.filter(|name| !name.is_empty()).map(str::to_owned).collect()
 }
@@ -96,7 +97,7 @@ fn is_awaited(member: &Value) -> bool {
 
 /// Returns whether there is a member that is no node's and has never started.
 pub(super) fn unstarted(cluster: &Cluster, answers: &Answers<'_>) -> bool {
-    let stranger = |member: &Value| !cluster.nodes.iter().any(|node| is(cluster, member, node));
+    let stranger = |member: &Value| !cluster.voters().any(|node| is(cluster, member, node));
     listed(answers).iter().any(|member| stranger(member) && is_awaited(member))
 }
 
@@ -104,7 +105,7 @@ pub(super) fn unstarted(cluster: &Cluster, answers: &Answers<'_>) -> bool {
 fn awaited(cluster: &Cluster, answers: &Answers<'_>) -> BTreeSet<NodeName> {
     let listed = listed(answers);
     let awaited = |node: &&Node| listed.iter().any(|member| is_awaited(member) && is(cluster, member, node));
-    cluster.nodes.iter().filter(awaited).map(|node| node.name.clone()).collect()
+    cluster.voters().filter(awaited).map(|node| node.name.clone()).collect()
 }
 
 /// Fills in which members serve, and which one leads.
@@ -113,11 +114,13 @@ pub(super) fn fill_state(cluster: &Cluster, answers: &Answers<'_>, cluster_state
     let version = |probe: &Probe| Version::parse(&good(&probe.etcd_status)?.text("/version")).ok();
     let versions = answers.iter().filter_map(|(name, probe)| Some(((*name).clone(), version(probe)?)));
     let log = |probe: &Probe| good(&probe.etcd_status)?.text("/raftIndex").parse().ok();
+    let non_voters = cluster.nodes.iter().filter(|node| !node.has_role(NodeRole::Voter));
     cluster_state.voters = Voters {
         leader: leads(answers),
         serving: serving.map(|(name, _)| (*name).clone()).collect(),
         removed: removed(cluster, answers),
         awaited: awaited(cluster, answers),
+        non_voters: non_voters.map(|node| node.name.clone()).collect(),
         others: others(cluster, answers),
         unstarted: unstarted(cluster, answers),
         versions: versions.collect(),
@@ -136,5 +139,5 @@ pub(super) fn serving(answers: &Answers<'_>) -> usize {
 
 /// Whether hosts that do not answer here serve: a member is healthy only as long as a majority answers it.
 pub(super) fn majority_is_elsewhere(cluster: &Cluster, answers: &Answers<'_>) -> bool {
-    (1..quorum(cluster, answers)).contains(&serving(answers)) && answers.len() < cluster.nodes.len()
+    (1..quorum(cluster, answers)).contains(&serving(answers)) && answers.len() < cluster.voters().count()
 }

@@ -17,7 +17,9 @@ pub use auth::{can_log_in, has_users, prevents_auth};
 pub(super) use releases::upgrade_hint;
 pub use version_change::{before_version_change, intermediate_release, version_change_refusal};
 
-use crate::cluster::{Arch, Cluster, ComponentName, Daemon, Endpoint, InstallMethod, Node, NodeName, Tls, Version};
+use crate::cluster::{
+    Arch, Cluster, ComponentName, Daemon, Endpoint, InstallMethod, Node, NodeName, NodeRole, Tls, Version,
+};
 use crate::component::certificates::{self, Purpose};
 use crate::component::desired::{Account, Activation, DesiredNode, File, Service};
 use crate::component::inputs::{NodeInputs, RenderError};
@@ -25,7 +27,7 @@ use crate::component::parts::{self, directory};
 use crate::component::templates::{Templates, embedded};
 use crate::component::traits::{Health, HostChecks, Render, Rollout, ServiceStatus};
 use crate::component::{Build, Candidate, Component, DataDirectory, Gate, Moment, Source};
-use crate::health::{Answers, ClusterState, Doing, Evidence, Finding, Probe, Scope};
+use crate::health::{Answers, ClusterState, Doing, Evidence, Finding, Probe, Scope, with_role};
 use crate::message::{Message, Phrase, msg, phrase};
 
 /// Where etcd's settings lie.
@@ -94,8 +96,7 @@ impl Render for Etcd {
             tokens,
             etcdctl: format!("{}ctl", node.program(Daemon::Etcd)),
             initial_cluster: cluster
-                .nodes
-                .iter()
+                .voters()
                 .map(|member| format!("{}={}", member.name, cluster.url(Endpoint::EtcdPeer, member)))
                 .collect::<Vec<_>>()
                 .join(","),
@@ -134,12 +135,7 @@ impl Render for Etcd {
         let member = Member {
             cluster: cluster.name.as_str(),
             node: &node.node.name,
-            endpoints: cluster
-                .nodes
-                .iter()
-                .map(|one| cluster.url(Endpoint::EtcdClient, one))
-                .collect::<Vec<_>>()
-                .join(","),
+            endpoints: cluster.voters().map(|one| cluster.url(Endpoint::EtcdClient, one)).collect::<Vec<_>>().join(","),
             peer: cluster.address(Endpoint::EtcdPeer, node.node),
         };
         let script =
@@ -198,7 +194,7 @@ impl Rollout for Etcd {
 
 impl Health for Etcd {
     fn fill_state(&self, cluster: &Cluster, answers: &Answers<'_>, cluster_state: &mut ClusterState) {
-        health::fill_state(cluster, answers, cluster_state);
+        health::fill_state(cluster, &with_role(cluster, answers, NodeRole::Voter), cluster_state);
     }
 
     fn summary(&self, cluster_state: &ClusterState) -> Vec<(&'static str, String)> {
@@ -209,7 +205,8 @@ impl Health for Etcd {
     }
 
     fn findings(&self, evidence: &Evidence<'_>) -> Vec<Finding> {
-        findings::findings(evidence)
+        let answers = &evidence.answers_of(NodeRole::Voter);
+        findings::findings(&Evidence { answers, ..*evidence })
     }
 }
 
@@ -232,7 +229,7 @@ impl ServiceStatus for Etcd {
         answers: &Answers<'_>,
         state: &ClusterState,
     ) -> Option<(i64, Phrase)> {
-        Some(findings::failures_left(cluster, answers, state))
+        Some(findings::failures_left(cluster, &with_role(cluster, answers, NodeRole::Voter), state))
     }
 }
 

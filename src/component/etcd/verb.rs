@@ -1,7 +1,7 @@
 //! What the command line says of etcd: the verb of its own, and when to use it.
 
-use crate::cluster::{Cluster, ComponentName, NodeName};
-use crate::health::{Answers, ClusterState};
+use crate::cluster::{Cluster, ComponentName, NodeName, NodeRole};
+use crate::health::{Answers, ClusterState, with_role};
 use crate::message::{Message, msg};
 
 /// The verb's name.
@@ -17,8 +17,9 @@ pub fn remedy_for_stopped(unit: &str, cluster: &Cluster, answers: &Answers<'_>) 
 
 /// Returns the recovery command if members have lost their data directories and the others are too few to elect a leader.
 pub(super) fn recovery_needed(cluster: &Cluster, answers: &Answers<'_>) -> Option<Message> {
+    let answers = &with_role(cluster, answers, NodeRole::Voter);
     let with = |has_data: Option<bool>| -> Vec<&NodeName> {
-        let names = cluster.nodes.iter().map(|node| &node.name);
+        let names = cluster.voters().map(|node| &node.name);
         names.filter(|name| answers.get(*name).and_then(|probe| probe.etcd_data.ok().copied()) == has_data).collect()
     };
     let (intact, lost, unknown) = (with(Some(true)), with(Some(false)), with(None));

@@ -3,12 +3,11 @@
 mod preflight;
 mod rules;
 
-use std::net::Ipv4Addr;
-
 use serde::Serialize;
 
 use crate::cluster::{ComponentName, Endpoint, FirewallMode, Version};
 use crate::component::desired::{Activation, Check, DesiredNode, File, Service};
+use crate::component::firewall::Openings;
 use crate::component::inputs::{NodeInputs, RenderError};
 use crate::component::templates::{Templates, embedded};
 use crate::component::traits::{HostChecks, Render, Rollout};
@@ -53,13 +52,14 @@ impl Render for Firewalld {
             return Ok(DesiredNode::default());
         }
         let cluster = node.inputs.cluster;
+        let openings = Openings::of(cluster, node.node);
         let policy = Policy {
             cluster: cluster.name.as_str(),
-            nodes: cluster.nodes.iter().map(|node| node.address).collect(),
-            allow_from: &cluster.firewall.allow_from,
-            ports: Endpoint::BETWEEN_NODES.map(|endpoint| cluster.port(endpoint)),
+            all_roles: openings.vrrp && openings.ports.len() == Endpoint::BETWEEN_NODES.len(),
+            openings,
             primary_port: cluster.haproxy.primary_port,
             replica_port: cluster.haproxy.replica_port,
+            health_port: cluster.haproxy.health_port,
         };
         let check = Check {
             argv: ["/bin/sh", "-c", CHECK, "quorate", "{}"].map(str::to_owned).to_vec(),
@@ -113,11 +113,12 @@ pub(super) fn nodes_reach_each_other() -> Gate {
 #[derive(Serialize)]
 struct Policy<'a> {
     cluster: &'a str,
-    nodes: Vec<Ipv4Addr>,
-    allow_from: &'a [String],
-    ports: [u16; 4],
+    all_roles: bool,
+    #[serde(flatten)]
+    openings: Openings<'a>,
     primary_port: u16,
     replica_port: u16,
+    health_port: Option<u16>,
 }
 
 /// Whether the node's firewalld is ours to tell, and can hold a policy.

@@ -1,8 +1,9 @@
 //! Whether a host's firewall lets the nodes reach each other.
 
 use super::OLDEST;
-use crate::cluster::{Endpoint, FirewallMode};
+use crate::cluster::FirewallMode;
 use crate::component::Candidate;
+use crate::component::firewall::Openings;
 use crate::health::Finding;
 use crate::message::{Message, msg};
 
@@ -10,11 +11,8 @@ use crate::message::{Message, msg};
 pub(super) fn firewall(host: &Candidate<'_>) -> Finding {
     const ID: &str = "net.firewall";
     let Candidate { cluster, node, survey, .. } = *host;
-    let [client, peer, patroni, postgresql] = Endpoint::BETWEEN_NODES.map(|endpoint| cluster.port(endpoint));
-    let [primary, replicas] = [Endpoint::Primary, Endpoint::Replicas].map(|endpoint| cluster.port(endpoint));
-    let needed = msg!(
-        "TCP {client}, {peer}, {patroni}, {postgresql} and VRRP (IP protocol 112) from the other nodes, and TCP {primary}, {replicas} from clients"
-    );
+    let openings = Openings::of(cluster, node);
+    let needed = describe(&openings);
     let unmanaged = |firewall: &str| {
         Finding::ok(ID, &node.name, msg!("quorate does not manage {firewall}; your rules must allow {needed}"))
     };
@@ -39,12 +37,34 @@ pub(super) fn firewall(host: &Candidate<'_>) -> Finding {
         Some(version) => Finding::ok(ID, &node.name, msg!("firewalld {version}: quorate's policy allows {needed}")),
         None if survey.firewall.ufw && cluster.firewall.mode == FirewallMode::Leave => unmanaged("ufw"),
         None if survey.firewall.ufw => Finding::ok(ID, &node.name, msg!("ufw: quorate's rules allow {needed}")),
-        None if cluster.firewall.mode == FirewallMode::Close => {
+        None if cluster.firewall.mode == FirewallMode::Close && !openings.ports.is_empty() => {
             let text = msg!(
-                "firewalld is not running; quorate's nftables rules restrict TCP {client}, {peer}, {patroni}, {postgresql} to the nodes and `firewall.allow_from`"
+                "firewalld is not running; quorate's nftables rules restrict TCP {ports} to the nodes and `firewall.allow_from`",
+                ports = listed(&openings.ports)
             );
             Finding::ok(ID, &node.name, text)
         }
         None => Finding::ok(ID, &node.name, msg!("neither firewalld nor ufw is active")),
     }
+}
+
+/// Returns the traffic that a node must accept, as a part of a sentence.
+fn describe(openings: &Openings<'_>) -> Message {
+    let ports = listed(&openings.ports);
+    let from_nodes = match (openings.ports.is_empty(), openings.vrrp) {
+        (false, true) => Some(msg!("TCP {ports} and VRRP (IP protocol 112) from the other nodes")),
+        (false, false) => Some(msg!("TCP {ports} from the other nodes")),
+        (true, true) => Some(msg!("VRRP (IP protocol 112) from the other nodes")),
+        (true, false) => None,
+    };
+    let from_clients = msg!("TCP {ports} from clients", ports = listed(&openings.client_ports));
+    match from_nodes {
+        Some(from_nodes) if openings.client_ports.is_empty() => from_nodes,
+        Some(from_nodes) => msg!("{from_nodes}, and {from_clients}"),
+        None => from_clients,
+    }
+}
+
+fn listed(ports: &[u16]) -> Message {
+    Message::list(ports.iter().map(Message::verbatim))
 }

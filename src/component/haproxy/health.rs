@@ -2,7 +2,7 @@
 
 use super::routes::{PRIMARY, REPLICAS, up};
 use super::sessions;
-use crate::cluster::NodeName;
+use crate::cluster::{NodeName, NodeRole};
 use crate::component::{Ends, FindingKind, Names, hints, patroni};
 use crate::health::{Evidence, Finding, Scope, Told};
 use crate::message::{Message, msg};
@@ -19,7 +19,7 @@ pub(super) fn findings(evidence: &Evidence<'_>) -> Vec<Finding> {
         findings.extend(routes(evidence));
     }
     if evidence.scope >= Scope::Everything {
-        findings.extend(sessions::judge(evidence.cluster, evidence.answers));
+        findings.extend(sessions::judge(evidence.cluster, &evidence.answers_of(NodeRole::Proxy)));
     }
     findings
 }
@@ -27,7 +27,8 @@ pub(super) fn findings(evidence: &Evidence<'_>) -> Vec<Finding> {
 fn routes(evidence: &Evidence<'_>) -> Vec<Finding> {
     let Evidence { cluster, answers, silent, leader, .. } = *evidence;
     let offered = |node: &&crate::cluster::Node| Some(&node.name) != leader && !node.tags.noloadbalance;
-    let mut wanted_replicas: Vec<&str> = cluster.nodes.iter().filter(offered).map(|node| node.name.as_str()).collect();
+    let mut wanted_replicas: Vec<&str> =
+        cluster.database_nodes().filter(offered).map(|node| node.name.as_str()).collect();
     wanted_replicas.sort_unstable();
     // HAProxy is right to exclude a replica that lags. `patroni.lag` reports that.
     let lagging = patroni::lagging(cluster, answers);
@@ -35,7 +36,7 @@ fn routes(evidence: &Evidence<'_>) -> Vec<Finding> {
         silent.iter().copied().chain(lagging.iter().map(|(name, _)| name)).all(|other| other.as_str() != *name)
     };
     let mut findings = Vec::new();
-    for (name, probe) in answers {
+    for (name, probe) in &evidence.answers_of(NodeRole::Proxy) {
         let stats = match &probe.haproxy {
             Told::Ok(stats) => stats,
             Told::Error(error) => {

@@ -2,29 +2,33 @@
 
 mod allowlist;
 mod health;
+mod limits;
 mod releases;
 mod routes;
 mod rules;
 mod sessions;
+mod sysctl;
 
 use std::net::Ipv4Addr;
 
 use serde::Serialize;
 
-pub use routes::routes;
+pub use limits::{Connections, Port, connections};
+pub use routes::{routes, server_addresses};
+pub use sysctl::{SYSCTL, SYSCTL_DROP_IN};
 
-use crate::cluster::{Cluster, ComponentName, Daemon, InstallMethod, Node, NodeName, ReplicaBalance, SecretName, Tls};
+use crate::cluster::{
+    Cluster, ComponentName, Daemon, InstallMethod, Node, NodeName, NodeRole, ReplicaBalance, SecretName, Tls,
+};
 use crate::component::certificates;
-use crate::component::desired::{Account, Activation, DesiredNode, File, Service};
+use crate::component::desired::{Account, Activation, Desired, DesiredNode, File, Service};
 use crate::component::inputs::{NodeInputs, RenderError};
 use crate::component::parts::{self, directory};
-use crate::component::templates::{Templates, embedded};
+use crate::component::templates::{TemplateError, Templates, embedded};
 use crate::component::traits::{Health, HostChecks, Render, Rollout, ServiceStatus};
-use crate::component::{
-    Build, Candidate, Component, Gate, KernelFault, Moment, Sensitive, Source, patroni, postgresql,
-};
-use crate::health::{ClusterState, Doing, Evidence, Finding, Probe, Scope};
-use crate::message::{msg, phrase};
+use crate::component::{Build, Candidate, Component, Gate, KernelFault, Moment, Sensitive, Source, patroni};
+use crate::health::{Answers, ClusterState, Doing, Evidence, Finding, Probe, Scope, with_role};
+use crate::message::{Phrase, msg, phrase};
 
 /// Where HAProxy's configuration lies.
 pub const CONFIGURATION: &str = "/etc/haproxy/haproxy.cfg";
@@ -45,7 +49,7 @@ pub(super) static COMPONENT: Component = Component {
     host_checks: Some(&Haproxy),
     known_bugs: releases::FAULTS,
     recommended_releases: releases::RECOMMENDED,
-    templates: embedded!["haproxy/haproxy.cfg", "haproxy/haproxy.service"],
+    templates: embedded!["haproxy/haproxy.cfg", "haproxy/haproxy.service", "haproxy/sysctl-drop-in.conf"],
     rules: rules::RULES,
     finding_kinds: health::KINDS,
     symptoms: &["haproxy.routes", "host.configuration"],
@@ -60,40 +64,7 @@ impl Render for Haproxy {
         let haproxy = &cluster.haproxy;
         let version = node.version(Daemon::Haproxy);
         let connections = connections(node);
-        let stats_password = node.inputs.secret(&SecretName::HaproxyStats)?;
-        let configuration = Configuration {
-            cluster: cluster.name.as_str(),
-            node: &node.node.name,
-            address: node.node.address,
-            vip: cluster.vip.address,
-            allow_from: &haproxy.allow_from,
-            connections,
-            timeout_connect: haproxy.timeout_connect,
-            timeout_queue: haproxy.timeout_queue,
-            timeout_client: haproxy.timeout_client,
-            timeout_server: haproxy.timeout_server,
-            check_interval: cluster.timings.check_interval,
-            check_fall: cluster.timings.check_fall,
-            check_rise: cluster.timings.check_rise,
-            init_state: version.at_least(3, 1),
-            // If the leader is marked down during a connection attempt, HAProxy 2.6 closes the session, but 3.0 leaves it open.
-            connecting_filter: version.at_least(2, 7),
-            keepalive_times: version.at_least(2, 3),
-            primary_port: haproxy.primary_port,
-            replica_port: haproxy.replica_port,
-            stats_port: haproxy.stats_port,
-            postgresql_port: cluster.postgresql.port,
-            patroni_port: cluster.patroni.port,
-            patroni_certified: cluster.patroni_is_certified(),
-            patroni_turns: cluster.api_turns,
-            authority: AUTHORITY,
-            replica_fallback: haproxy.replica_fallback,
-            balance_by_source: haproxy.replica_balance == ReplicaBalance::Source,
-            replica_uri: format!("/replica?lag={}", haproxy.replica_max_lag),
-            monitor_uri: MONITOR_URI,
-            servers: (2..).zip(&cluster.nodes).map(|(number, node)| server(number, node)).collect(),
-            stats_credentials: format!("{STATS_USER}:{stats_password}"),
-        };
+        let ports = [haproxy.primary_port, haproxy.replica_port, haproxy.stats_port];
         let unit = Unit {
             cluster: cluster.name.as_str(),
             node: &node.node.name,
@@ -103,7 +74,7 @@ impl Render for Haproxy {
             // These versions also accept the options of master-worker mode during a configuration check.
             master_check: version.at_least(2, 6),
             open_files: connections.global.saturating_mul(2).saturating_add(1000).max(65536),
-            low_port: [haproxy.primary_port, haproxy.replica_port, haproxy.stats_port].iter().any(|port| *port < 1024),
+            low_port: ports.into_iter().chain(haproxy.health_port).any(|port| port < 1024),
             protection: parts::protection(node, ComponentName::Haproxy, &haproxy.unit),
         };
         let authority = if cluster.tls == Tls::Off {
@@ -119,14 +90,14 @@ impl Render for Haproxy {
                 ..parts::file(
                     ComponentName::Haproxy,
                     CONFIGURATION,
-                    allowlist::enforced(templates.render("haproxy/haproxy.cfg", &configuration)?, &haproxy.allow_from)?,
+                    configuration(node, templates)?,
                     Some(parts::check(&[&node.judge(Daemon::Haproxy), "-c", "-f", "{}"])),
                     Activation::Reload,
                 )
             },
             parts::unit(node, ComponentName::Haproxy, templates.render("haproxy/haproxy.service", &unit)?),
         ];
-        Ok(DesiredNode {
+        let mut desired = DesiredNode {
             packages: parts::packages(node, Daemon::Haproxy),
             accounts: vec![Account { name: "haproxy".to_owned(), home: "/var/lib/haproxy".to_owned() }],
             directories: vec![
@@ -144,7 +115,9 @@ impl Render for Haproxy {
                 Vec::new()
             },
             ..DesiredNode::default()
-        })
+        };
+        sysctl::add(node, templates, &mut desired)?;
+        Ok(desired)
     }
 
     fn build(&self, _: InstallMethod) -> Option<Build> {
@@ -152,6 +125,56 @@ impl Render for Haproxy {
         let script = include_str!("../../../templates/build/haproxy.sh");
         Some(Build { script, from: Source::Archive, effort: 250, smoke_test })
     }
+}
+
+/// Renders `haproxy.cfg`, and checks that a custom template has not dropped the allowlist or the health endpoint.
+fn configuration(node: &NodeInputs<'_>, templates: &Templates) -> Result<String, RenderError> {
+    const TEMPLATE: &str = "haproxy/haproxy.cfg";
+    let cluster = node.inputs.cluster;
+    let haproxy = &cluster.haproxy;
+    let version = node.version(Daemon::Haproxy);
+    let stats_password = node.inputs.secret(&SecretName::HaproxyStats)?;
+    let configuration = Configuration {
+        cluster: cluster.name.as_str(),
+        node: &node.node.name,
+        address: node.node.address,
+        vip: cluster.vip().map(|vip| vip.address),
+        nodes: cluster.nodes.iter().map(|node| node.address).collect(),
+        allow_from: &haproxy.allow_from,
+        connections: connections(node),
+        timeout_connect: haproxy.timeout_connect,
+        timeout_queue: haproxy.timeout_queue,
+        timeout_client: haproxy.timeout_client,
+        timeout_server: haproxy.timeout_server,
+        check_interval: cluster.timings.check_interval,
+        check_fall: cluster.timings.check_fall,
+        check_rise: cluster.timings.check_rise,
+        init_state: version.at_least(3, 1),
+        // If the leader is marked down during a connection attempt, HAProxy 2.6 closes the session, but 3.0 leaves it open.
+        connecting_filter: version.at_least(2, 7),
+        keepalive_times: version.at_least(2, 3),
+        primary_port: haproxy.primary_port,
+        replica_port: haproxy.replica_port,
+        stats_port: haproxy.stats_port,
+        health_port: haproxy.health_port,
+        postgresql_port: cluster.postgresql.port,
+        patroni_port: cluster.patroni.port,
+        patroni_certified: cluster.patroni_is_certified(),
+        patroni_turns: cluster.api_turns,
+        authority: AUTHORITY,
+        replica_fallback: haproxy.replica_fallback,
+        balance_by_source: haproxy.replica_balance == ReplicaBalance::Source,
+        replica_uri: format!("/replica?lag={}", haproxy.replica_max_lag),
+        monitor_uri: MONITOR_URI,
+        servers: (2..).zip(cluster.database_nodes()).map(|(number, node)| server(number, node)).collect(),
+        stats_credentials: format!("{STATS_USER}:{stats_password}"),
+    };
+    let text = allowlist::enforced(templates.render(TEMPLATE, &configuration)?, &haproxy.allow_from)?;
+    if haproxy.health_port.is_some_and(|port| !text.contains(&format!(":{port}"))) {
+        let (key, variable) = ("haproxy.health_port", "health_port");
+        return Err(TemplateError::Ignores { name: TEMPLATE, key, variable }.into());
+    }
+    Ok(text)
 }
 
 impl Rollout for Haproxy {
@@ -187,6 +210,17 @@ impl ServiceStatus for Haproxy {
     fn status(&self, _: &Node, probe: &Probe, _: &ClusterState) -> Doing {
         if probe.haproxy.ok().is_some() { Doing::well("ok") } else { Doing::DOWN }
     }
+
+    fn failure_tolerance(&self, cluster: &Cluster, answers: &Answers<'_>, _: &ClusterState) -> Option<(i64, Phrase)> {
+        // With a VIP, clients also need keepalived, whose count includes the state of HAProxy.
+        if cluster.vip().is_some() {
+            return None;
+        }
+        let proxies = with_role(cluster, answers, NodeRole::Proxy);
+        let running = proxies.values().filter(|probe| probe.haproxy.ok().is_some()).count();
+        let spare = i64::try_from(running).unwrap_or(i64::MAX) - 1;
+        Some((spare, if spare < 0 { phrase!("no proxy is running") } else { phrase!("no other proxy is running") }))
+    }
 }
 
 impl HostChecks for Haproxy {
@@ -218,16 +252,15 @@ pub const STATS_USER: &str = "quorate";
 /// A burst of new connections waits in a queue of this length; below that, the kernel refuses some.
 const SOMAXCONN_LEAST: u64 = 1024;
 
-/// Connections set aside for the statistics page and keepalived's question.
-const STATS_CONNECTIONS: u32 = 10;
-
 #[derive(Serialize)]
 #[expect(clippy::struct_excessive_bools, reason = "what a release knows, and a switch of the inventory")]
 struct Configuration<'a> {
     cluster: &'a str,
     node: &'a NodeName,
     address: Ipv4Addr,
-    vip: Ipv4Addr,
+    vip: Option<Ipv4Addr>,
+    /// The addresses of all nodes, which the allowlist always admits.
+    nodes: Vec<Ipv4Addr>,
     allow_from: &'a [String],
     connections: Connections,
     timeout_connect: u32,
@@ -243,6 +276,7 @@ struct Configuration<'a> {
     primary_port: u16,
     replica_port: u16,
     stats_port: u16,
+    health_port: Option<u16>,
     postgresql_port: u16,
     patroni_port: u16,
     patroni_certified: bool,
@@ -277,64 +311,20 @@ struct Unit<'a> {
     protection: parts::Protection<'a>,
 }
 
-/// How many connections HAProxy takes.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
-pub struct Connections {
-    /// In all.
-    pub global: u32,
-    /// By the leader's port.
-    pub primary: Port,
-    /// By the replicas' port.
-    pub replicas: Port,
-}
-
-/// How many connections one of the two ports takes.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
-pub struct Port {
-    /// From clients; those above what its servers take wait in the queue for `haproxy.timeout_queue`.
-    pub clients: u32,
-    /// To each server.
-    pub server: u32,
-}
-
-/// The connections of each level. Both ports may lead to the same PostgreSQL: after a failover the new leader still has the readers that
-/// it had as a replica. So the two share what PostgreSQL leaves to clients. The replicas' port has the smaller share, and several servers.
-pub fn connections(node: &NodeInputs) -> Connections {
-    let cluster = node.inputs.cluster;
-    let haproxy = &cluster.haproxy;
-    let slots = haproxy.server_max_connections.unwrap_or_else(|| postgresql::client_connections(cluster));
-    let reads = (slots / 4).max(1);
-    let writes = slots.saturating_sub(reads).max(1);
-    let replicas = u32::try_from(cluster.nodes.len().saturating_sub(1).max(1)).unwrap_or(u32::MAX);
-    // Twice as many as the servers take: the others wait here instead of in the kernel's backlog.
-    let (to_primary, to_replicas) = (writes.saturating_mul(2), reads.saturating_mul(2).saturating_mul(replicas));
-    let both = to_primary.saturating_add(to_replicas);
-    let global = haproxy.max_connections.unwrap_or(both.saturating_add(STATS_CONNECTIONS));
-    // Of a total that the inventory gives, each port has its share: one that is full of clients can't lock the other out.
-    let total = global.saturating_sub(STATS_CONNECTIONS).max(2);
-    let share = u64::from(total) * u64::from(to_primary) / u64::from(both);
-    let primary = u32::try_from(share).unwrap_or(total).clamp(1, total - 1);
-    Connections {
-        global,
-        primary: Port { clients: primary, server: writes },
-        replicas: Port { clients: total - primary, server: reads },
-    }
-}
-
 fn server(number: u8, node: &Node) -> Server<'_> {
     Server { name: &node.name, address: node.address, relay: Ipv4Addr::new(127, 0, 0, number) }
 }
 
-/// Returns whether a node's `HAProxy` asks Patroni as that speaks, with TLS or without. Not so where one of the two files is made from an
-/// operator's own template that is older than the other.
-pub fn asks_as_patroni_speaks(node: &DesiredNode) -> bool {
-    let lines = |path: &str| {
-        let file = node.files.iter().find(|file| file.path == path);
-        file.map(|file| file.content.expose().lines()).into_iter().flatten()
-    };
-    let asked = lines(CONFIGURATION).any(|line| line.contains(" check-ssl "));
-    let section = lines(patroni::CONFIGURATION).skip_while(|line| *line != "restapi:").skip(1);
-    let served =
-        section.take_while(|line| !line.starts_with(char::is_alphabetic)).any(|line| line.starts_with("  certfile:"));
-    asked == served
+/// Returns whether a node's HAProxy and every Patroni agree about TLS for the health checks. They can disagree if one of the two files comes
+/// from an outdated custom template. A node without HAProxy always agrees.
+pub fn asks_as_patroni_speaks(desired: &Desired, node: &DesiredNode) -> bool {
+    fn text<'a>(node: &'a DesiredNode, path: &str) -> Option<&'a str> {
+        node.files.iter().find(|file| file.path == path).map(|file| file.content.expose())
+    }
+    let Some(checks_with_tls) = text(node, CONFIGURATION).map(|text| text.contains(" check-ssl ")) else { return true };
+    desired.nodes.values().filter_map(|node| text(node, patroni::CONFIGURATION)).all(|text| {
+        let section = text.lines().skip_while(|line| *line != "restapi:").skip(1);
+        let mut section = section.take_while(|line| !line.starts_with(char::is_alphabetic));
+        checks_with_tls == section.any(|line| line.starts_with("  certfile:"))
+    })
 }

@@ -1,6 +1,7 @@
 //! Where one HAProxy leads clients.
 
 use std::collections::BTreeMap;
+use std::net::Ipv4Addr;
 
 use crate::cluster::Cluster;
 use crate::health::{Probe, Routes, Stat};
@@ -21,6 +22,12 @@ pub fn routes<'a>(cluster: &Cluster, probe: &'a Probe) -> Option<Routes<'a>> {
     let (primary, replicas) = (up(stats, PRIMARY), up(stats, REPLICAS));
     let falls_back = cluster.haproxy.replica_fallback && replicas.is_empty();
     Some(Routes { replicas: if falls_back { primary.clone() } else { replicas }, primary, since })
+}
+
+/// Returns the address in each `server` line of a `haproxy.cfg`.
+pub fn server_addresses(configuration: &str) -> Vec<Ipv4Addr> {
+    let servers = configuration.lines().filter_map(|line| line.trim_start().strip_prefix("server "));
+    servers.filter_map(|server| server.split_whitespace().nth(1)?.split(':').next()?.parse().ok()).collect()
 }
 
 /// The servers of a section.

@@ -32,6 +32,15 @@ pub(super) const RULES: &[Rule] = &[
         )),
     ),
     rule(
+        "haproxy.health_port",
+        File(CONFIGURATION),
+        &["frontend health bind"],
+        Reload,
+        noticed(phrase!(
+            "a load balancer that checks the previous `haproxy.health_port` stops sending clients to this proxy until you update its health check"
+        )),
+    ),
+    rule(
         "haproxy.configuration",
         File(CONFIGURATION),
         &[],

@@ -59,17 +59,18 @@ fn other_limit(answers: &Answers<'_>, ports: &[(&str, u16)]) -> Option<Finding> 
 pub(super) fn judge(cluster: &Cluster, answers: &Answers<'_>) -> Option<Finding> {
     const ID: &str = "haproxy.sessions";
     let ports = [("primary", cluster.haproxy.primary_port), ("replicas", cluster.haproxy.replica_port)];
-    let (mut clients, mut full, mut holder_is_full) = (Vec::new(), Vec::new(), false);
+    let (mut clients, mut full, mut entry_is_full) = (Vec::new(), Vec::new(), false);
     for (section, port_number) in ports {
         let rows = answers.iter().filter_map(|(name, probe)| Some((name, probe, port(probe.haproxy.ok()?, section)?)));
-        let mut sessions = 0;
+        let (mut sessions, mut full_proxies) = (0, 0);
         for (name, probe, row) in rows {
             let (now, limit) = (number(&row.scur), number(&row.slim));
             sessions += now;
             let waiting = probe.haproxy.ok().and_then(|stats| queued(stats, section));
             if limit > 0 && now >= limit {
                 full.push(msg!("port {port_number} on {name} is at its connection limit ({now} of {limit})"));
-                holder_is_full |= probe.vip.ok() == Some(&true);
+                entry_is_full |= probe.vip.ok() == Some(&true);
+                full_proxies += 1;
             } else if let Some(waiting) = waiting {
                 full.push(plural!(
                     waiting,
@@ -78,6 +79,8 @@ pub(super) fn judge(cluster: &Cluster, answers: &Answers<'_>) -> Option<Finding>
                 ));
             }
         }
+        // Without a VIP, clients can use any proxy.
+        entry_is_full |= cluster.vip().is_none() && full_proxies == cluster.proxies().count();
         clients.push(msg!("{sessions} on port {port_number}"));
     }
     if let Some(finding) = other_limit(answers, &ports) {
@@ -85,7 +88,7 @@ pub(super) fn judge(cluster: &Cluster, answers: &Answers<'_>) -> Option<Finding>
     }
     if !full.is_empty() {
         let text = msg!("new clients get no response: {reasons}", reasons = Message::clauses(full));
-        let finding = if holder_is_full { Finding::down } else { Finding::degraded };
+        let finding = if entry_is_full { Finding::down } else { Finding::degraded };
         return Some(finding(ID, "cluster", text).remedy(
             msg!("Reduce the size of the clients' connection pools, or increase `postgresql.parameters.max_connections` in the inventory and run `quorate apply`. HAProxy's limits are derived from that parameter."),
         ));

@@ -1,9 +1,10 @@
 //! Whether one node alone holds the VIP.
 
 use std::collections::BTreeSet;
+use std::net::Ipv4Addr;
 
 use super::route;
-use crate::cluster::{Cluster, NodeName};
+use crate::cluster::{Cluster, Node, NodeName, NodeRole};
 use crate::component::{Ends, FindingKind, Names, parts};
 use crate::health::{Answers, Claimants, Evidence, Finding, Scope, Told};
 use crate::message::msg;
@@ -23,25 +24,35 @@ pub(super) fn findings(evidence: &Evidence<'_>) -> Vec<Finding> {
     if evidence.scope < Scope::Everything {
         return Vec::new();
     }
-    let holder = holder(evidence.cluster, evidence.answers);
-    let mut findings: Vec<Finding> =
-        std::iter::once(holder).chain(claimants(evidence.cluster, evidence.answers)).collect();
-    findings.extend(reachable(evidence.cluster, evidence.answers));
-    findings.extend(route::sql(evidence.cluster, evidence.answers, evidence.leader));
+    let Evidence { cluster, answers, leader, .. } = *evidence;
+    let mut findings = Vec::new();
+    if let Some(vip) = cluster.vip() {
+        findings.push(holder(cluster, answers, vip.address));
+        findings.extend(claimants(cluster, answers, vip.address));
+        findings.extend(reachable(cluster, answers, vip.address));
+    }
+    findings.extend(route::sql(cluster, answers, leader));
     findings
 }
 
-fn holder(cluster: &Cluster, answers: &Answers<'_>) -> Finding {
-    let address = cluster.vip.address;
+fn holder(cluster: &Cluster, answers: &Answers<'_>, address: Ipv4Addr) -> Finding {
+    // Any node counts as a holder, because it can still have the VIP while its role `keepalived` is being removed.
     let holders: Vec<&str> =
         answers.iter().filter(|(_, probe)| probe.vip.ok() == Some(&true)).map(|(name, _)| name.as_str()).collect();
     // Who can't say may hold it too, or alone.
     let says = |name: &NodeName| answers.get(name).is_some_and(|probe| probe.vip.ok().is_some());
     let unknown: Vec<&str> =
-        cluster.nodes.iter().map(|node| &node.name).filter(|name| !says(name)).map(NodeName::as_str).collect();
-    let ask = msg!(
-        "Run `systemctl status keepalived haproxy --no-pager` on each node. A node can hold the VIP only while both services are running."
-    );
+        cluster.vip_candidates().map(|node| &node.name).filter(|name| !says(name)).map(NodeName::as_str).collect();
+    let ask = if cluster.vip_candidates().count() == cluster.nodes.len() {
+        msg!(
+            "Run `systemctl status keepalived haproxy --no-pager` on each node. A node can hold the VIP only while both services are running."
+        )
+    } else {
+        msg!(
+            "Run `systemctl status keepalived haproxy --no-pager` on {nodes}. A node can hold the VIP only while both services are running.",
+            nodes = parts::listed(cluster.vip_candidates().map(|node| &node.name))
+        )
+    };
     match holders.as_slice() {
         [holder] if unknown.is_empty() => Finding::ok("vip.holder", holder, msg!("only {holder} holds the VIP {address}")),
         [holder] => {
@@ -67,9 +78,8 @@ fn holder(cluster: &Cluster, answers: &Answers<'_>) -> Finding {
 
 /// Whether somebody who is none of the nodes answers for the VIP: some clients end there, and neither the holder nor anybody who only asks
 /// the nodes notices.
-fn claimants(cluster: &Cluster, answers: &Answers<'_>) -> Option<Finding> {
+fn claimants(cluster: &Cluster, answers: &Answers<'_>, address: Ipv4Addr) -> Option<Finding> {
     const ID: &str = "vip.claimants";
-    let address = cluster.vip.address;
     let heard: Vec<&Claimants> = answers.values().filter_map(|probe| probe.vip_claimants.ok()).collect();
     let own: BTreeSet<&String> = heard.iter().flat_map(|told| &told.own).collect();
     let strangers: BTreeSet<&String> =
@@ -78,7 +88,13 @@ fn claimants(cluster: &Cluster, answers: &Answers<'_>) -> Option<Finding> {
         return None;
     }
     // A node that could not be asked may be the holder: its own address is not known then.
-    Some(if strangers.len() <= cluster.nodes.len().saturating_sub(heard.len()) {
+    let may_be_holder = |node: &&Node| {
+        let probe = answers.get(&node.name);
+        let has_vip = probe.is_some_and(|probe| probe.vip.ok() == Some(&true));
+        (has_vip || node.has_role(NodeRole::VipCandidate))
+            && probe.is_none_or(|probe| probe.vip_claimants.ok().is_none())
+    };
+    Some(if strangers.len() <= cluster.nodes.iter().filter(may_be_holder).count() {
         Finding::ok(ID, "cluster", msg!("no machine outside the cluster uses the VIP {address}"))
     } else {
         let strangers: Vec<&str> = strangers.into_iter().map(String::as_str).collect();
@@ -88,7 +104,7 @@ fn claimants(cluster: &Cluster, answers: &Answers<'_>) -> Option<Finding> {
 }
 
 /// Checks that the network delivers the VIP's packets. A connection from the holder itself never leaves that host, so it proves nothing.
-fn reachable(cluster: &Cluster, answers: &Answers<'_>) -> Option<Finding> {
+fn reachable(cluster: &Cluster, answers: &Answers<'_>, vip: Ipv4Addr) -> Option<Finding> {
     let mut holders = answers.iter().filter(|(_, probe)| probe.vip.ok() == Some(&true));
     // Other findings report a missing holder, a second holder, and a stopped HAProxy.
     let (holder, _) = holders.next().filter(|(_, probe)| probe.haproxy.ok().is_some() && holders.next().is_none())?;
@@ -103,7 +119,7 @@ fn reachable(cluster: &Cluster, answers: &Answers<'_>) -> Option<Finding> {
             _ => {}
         }
     }
-    let address = format!("{}:{}", cluster.vip.address, cluster.haproxy.primary_port);
+    let address = format!("{vip}:{}", cluster.haproxy.primary_port);
     if failed.is_empty() {
         let text = msg!(
             "the VIP {address} on {holder} is reachable from {nodes}",

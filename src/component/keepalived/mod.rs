@@ -11,9 +11,9 @@ use std::net::Ipv4Addr;
 
 use serde::Serialize;
 
-pub use peers::unicast_peers;
+pub use peers::{dedicated_peers, unicast_peers};
 
-use crate::cluster::{Cluster, ComponentName, Daemon, InstallMethod, Interface, Node, NodeName, Version};
+use crate::cluster::{Cluster, ComponentName, Daemon, InstallMethod, Interface, Node, NodeName, NodeRole, Version};
 use crate::component::desired::{Account, Activation, Check, DesiredNode, File, Service, Trace};
 use crate::component::haproxy::MONITOR_URI;
 use crate::component::inputs::{NodeInputs, RenderError};
@@ -21,12 +21,15 @@ use crate::component::parts::{self, directory};
 use crate::component::templates::{Templates, embedded};
 use crate::component::traits::{Health, HostChecks, Render, Rollout, ServiceStatus};
 use crate::component::{Build, Candidate, Component, Gate, KeepsRunning, Moment, Source};
-use crate::health::{Answers, ClusterState, Doing, Evidence, Finding, Probe, Scope};
+use crate::health::{Answers, ClusterState, Doing, Evidence, Finding, Probe, Scope, with_role};
 use crate::message::{Phrase, phrase};
 use crate::platform::Platform;
 
 /// Where keepalived's configuration lies.
 pub const CONFIGURATION: &str = "/etc/keepalived/keepalived.conf";
+
+/// The script that prevents a duplicate VIP when keepalived starts on a node without etcd.
+pub const VIP_GUARD: &str = "/usr/local/sbin/quorate-vip-guard";
 
 /// The service that holds the VIP.
 pub(super) static COMPONENT: Component = Component {
@@ -40,7 +43,8 @@ pub(super) static COMPONENT: Component = Component {
         "keepalived/keepalived.service",
         "keepalived/networkd.conf",
         "keepalived/quorate-check",
-        "keepalived/quorate-release"
+        "keepalived/quorate-release",
+        "keepalived/quorate-vip-guard"
     ],
     rules: rules::RULES,
     finding_kinds: health::KINDS,
@@ -53,23 +57,29 @@ struct Keepalived;
 impl Render for Keepalived {
     fn desired(&self, node: &NodeInputs<'_>, templates: &Templates) -> Result<DesiredNode, RenderError> {
         let cluster = node.inputs.cluster;
+        let Some(vip) = cluster.vip_of(node.node) else { return Ok(DesiredNode::default()) };
         let keepalived = &cluster.keepalived;
+        let candidates = cluster.vip_candidates().count();
+        let rank = cluster.vip_candidates().take_while(|other| other.name != node.node.name).count();
         let version = node.version(Daemon::Keepalived);
         let configuration = Configuration {
             cluster: cluster.name.as_str(),
             node: &node.node.name,
             interface: node.interface,
             router_id: keepalived.router_id,
-            priority: priority(node.index, cluster.nodes.len()),
+            priority: priority(rank, candidates),
             advert_interval: cluster.timings.advert_interval,
             address: node.node.address,
-            peers: cluster.nodes.iter().map(|peer| peer.address).filter(|peer| *peer != node.node.address).collect(),
-            vip: cluster.vip.address,
+            peers: peers::addresses(cluster, node.node),
+            dedicated_peers: peers::dedicated(cluster),
+            placeholder_peer: candidates == 1,
+            vip: vip.address,
             prefix: node.prefix,
+            python: node.system_python(),
         };
         let haproxy = &cluster.haproxy;
         let script = Script {
-            vip: cluster.vip.address,
+            vip: vip.address,
             primary_port: haproxy.primary_port,
             replica_port: haproxy.replica_port,
             stats_port: haproxy.stats_port,
@@ -122,17 +132,7 @@ impl Render for Keepalived {
             services: vec![Service::of(ComponentName::Keepalived)],
             ..DesiredNode::default()
         };
-        if let Some(network_file) = &node.facts.network_file {
-            // systemd-networkd reads the drop-in file when it restarts or reloads, so nothing has to be restarted now.
-            let drop_ins = format!("/etc/systemd/network/{network_file}.d");
-            let (path, text) =
-                (format!("{drop_ins}/60-quorate.conf"), templates.render("keepalived/networkd.conf", &configuration)?);
-            desired
-                .directories
-                .extend(["/etc/systemd/network", &drop_ins].map(|path| directory(path, "root", "root", 0o755)));
-            let drop_in = parts::file(ComponentName::Keepalived, &path, text, None, Activation::None);
-            desired.files.push(File { mode: 0o644, ..drop_in });
-        }
+        add_host_files(node, templates, &configuration, &mut desired)?;
         Ok(desired)
     }
 
@@ -145,6 +145,30 @@ impl Render for Keepalived {
     fn traces(&self, _: &dyn Platform) -> Vec<Trace> {
         vec![Trace::WithFolders(PROTOCOLS.to_owned())]
     }
+}
+
+/// Adds the files that only some hosts need: the guard on a node without etcd, and the drop-in for systemd-networkd.
+fn add_host_files(
+    node: &NodeInputs<'_>,
+    templates: &Templates,
+    configuration: &Configuration<'_>,
+    desired: &mut DesiredNode,
+) -> Result<(), RenderError> {
+    let file = |path: &str, text, check| parts::file(ComponentName::Keepalived, path, text, check, Activation::None);
+    if !node.node.runs(ComponentName::Etcd) {
+        let text = templates.render("keepalived/quorate-vip-guard", configuration)?;
+        let check = parts::check(&["/bin/bash", "-n", "{}"]);
+        desired.files.push(File { mode: 0o755, ..file(VIP_GUARD, text, Some(check)) });
+    }
+    if let Some(network_file) = &node.facts.network_file {
+        // systemd-networkd reads the drop-in file when it restarts or reloads, so nothing has to be restarted now.
+        let drop_ins = format!("/etc/systemd/network/{network_file}.d");
+        let parents = ["/etc/systemd/network", &drop_ins];
+        desired.directories.extend(parents.map(|path| directory(path, "root", "root", 0o755)));
+        let text = templates.render("keepalived/networkd.conf", configuration)?;
+        desired.files.push(File { mode: 0o644, ..file(&format!("{drop_ins}/60-quorate.conf"), text, None) });
+    }
+    Ok(())
 }
 
 impl Rollout for Keepalived {
@@ -180,7 +204,9 @@ impl ServiceStatus for Keepalived {
         Doing::well(if probe.vip.ok() == Some(&true) { "VIP" } else { "ok" })
     }
 
-    fn failure_tolerance(&self, _: &Cluster, answers: &Answers<'_>, _: &ClusterState) -> Option<(i64, Phrase)> {
+    fn failure_tolerance(&self, cluster: &Cluster, answers: &Answers<'_>, _: &ClusterState) -> Option<(i64, Phrase)> {
+        cluster.vip()?;
+        let answers = with_role(cluster, answers, NodeRole::VipCandidate);
         let holds = |probe: &&&Probe| {
             let unit = probe.units.ok().and_then(|units| units.get(&ComponentName::Keepalived.unit()));
             probe.haproxy.ok().is_some() && unit.is_some_and(|unit| unit.active == "active")
@@ -195,7 +221,8 @@ impl ServiceStatus for Keepalived {
 
 impl HostChecks for Keepalived {
     fn preflight(&self, host: &Candidate<'_>) -> Vec<Finding> {
-        vec![preflight::vip(host), preflight::vrrp(host)]
+        let Some(vip) = host.cluster.vip_of(host.node) else { return Vec::new() };
+        vec![preflight::vip(host, vip.address), preflight::vrrp(host)]
     }
 }
 
@@ -220,8 +247,11 @@ struct Configuration<'a> {
     advert_interval: u32,
     address: Ipv4Addr,
     peers: Vec<Ipv4Addr>,
+    dedicated_peers: Vec<Ipv4Addr>,
+    placeholder_peer: bool,
     vip: Ipv4Addr,
     prefix: u8,
+    python: &'static str,
 }
 
 #[derive(Serialize)]
@@ -244,7 +274,7 @@ struct Unit<'a> {
     protection: parts::Protection<'a>,
 }
 
-/// A node's VRRP priority: the first of the inventory has the highest, 150, 100, 50 for three nodes. VRRP has room for 1 to
+/// A node's VRRP priority: the first candidate has the highest, 150, 100, 50 for three nodes. VRRP has room for 1 to
 /// 254; the steps are as wide as that allows.
 pub fn priority(index: usize, nodes: usize) -> u8 {
     let step = 254_usize.checked_div(nodes).unwrap_or(50).clamp(1, 50);

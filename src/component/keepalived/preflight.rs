@@ -1,12 +1,14 @@
 //! Whether the VIP and its router id are free on a host's network.
 
+use std::net::Ipv4Addr;
+
 use crate::component::Candidate;
 use crate::health::Finding;
 use crate::message::{Message, msg};
 
-pub(super) fn vip(host: &Candidate<'_>) -> Finding {
+pub(super) fn vip(host: &Candidate<'_>, vip: Ipv4Addr) -> Finding {
     const ID: &str = "net.vip";
-    let (name, vip) = (&host.node.name, host.cluster.vip.address);
+    let name = &host.node.name;
     match host.survey.vip_answers.as_ref().map(|answers| answers.join(", ")) {
         None => Finding::ok(
             ID,

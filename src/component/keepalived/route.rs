@@ -1,30 +1,54 @@
-//! Where clients end that come to the VIP: a row is written through the leader's port and read through the replicas'.
+//! The test of the entry address: a row is written through the primary port and read through the replica port.
 
-use crate::cluster::{Cluster, Node, NodeName};
+use crate::cluster::{Cluster, EntryAddress, Node, NodeName};
+use crate::component::parts;
 use crate::health::{Answers, Finding, Sql, Told};
-use crate::message::{Phrase, ToMessage, msg, phrase};
+use crate::message::{Message, Phrase, ToMessage, msg, phrase};
 
 const CHECK_ROUTES: Phrase = phrase!(
     "On a node, run `journalctl -u haproxy -n 20 --no-pager` to see which backend server went down, and `patronictl list` to see the leader."
 );
 
+/// Returns the hint for a test that failed or reached the wrong server.
+fn routes_hint(cluster: &Cluster) -> Message {
+    match &cluster.entry {
+        EntryAddress::Balancer(balancer) => msg!(
+            "Check that the load balancer {balancer} forwards HAProxy's ports to {proxies}, and that the database nodes can connect to it. On a proxy, run `journalctl -u haproxy -n 20 --no-pager` to see which backend server went down.",
+            proxies = parts::listed(cluster.proxies().map(|node| &node.name))
+        ),
+        _ if cluster.has_default_roles() => CHECK_ROUTES.to_message(),
+        _ => msg!(
+            "On a proxy, run `journalctl -u haproxy -n 20 --no-pager` to see which backend server went down. Run `quorate status` to see the leader."
+        ),
+    }
+}
+
+/// Returns the entry hosts with a port, in the form of a libpq host list.
+fn entry_address(cluster: &Cluster, port: u16) -> String {
+    cluster.entry_hosts().iter().map(|host| format!("{host}:{port}")).collect::<Vec<_>>().join(",")
+}
+
 pub(super) fn sql(cluster: &Cluster, answers: &Answers<'_>, leader: Option<&NodeName>) -> Vec<Finding> {
     const ID: &str = "sql.write";
     let tried = || answers.iter().filter_map(|(name, probe)| Some((*name, probe.sql.as_ref()?)));
     let Some((_, told)) = tried().find(|(_, told)| told.ok().is_some()).or_else(|| tried().next()) else {
-        let text = msg!("writes through the VIP were not tested: the host that runs the test did not respond");
+        let text = if cluster.vip().is_some() {
+            msg!("writes through the VIP were not tested: the host that runs the test did not respond")
+        } else {
+            msg!("writes through HAProxy were not tested: the host that runs the test did not respond")
+        };
         return vec![
             Finding::degraded(ID, "cluster", text)
                 .remedy(msg!("Resolve the other reported problems, then run `quorate verify` again.")),
         ];
     };
     let address_of = |name: &NodeName| cluster.node(name).map(|node| node.address.to_string());
-    let address = format!("{}:{}", cluster.vip.address, cluster.haproxy.primary_port);
+    let address = entry_address(cluster, cluster.haproxy.primary_port);
     let sql = match told {
         Told::Ok(sql) => sql,
         Told::Error(error) => {
             let text = msg!("could not write through {address}: {error}");
-            return vec![Finding::down(ID, "cluster", text).remedy(CHECK_ROUTES.to_message())];
+            return vec![Finding::down(ID, "cluster", text).remedy(routes_hint(cluster))];
         }
     };
     let node = name_of(cluster, &sql.primary.address);
@@ -32,7 +56,7 @@ pub(super) fn sql(cluster: &Cluster, answers: &Answers<'_>, leader: Option<&Node
         || leader.and_then(address_of).is_some_and(|leader| leader != sql.primary.address)
     {
         Finding::down(ID, "cluster", msg!("{address} routes to {node}, which is not the leader"))
-            .remedy(CHECK_ROUTES.to_message())
+            .remedy(routes_hint(cluster))
     } else if let Some((name, Told::Error(error))) = tried().find(|(_, told)| told.ok().is_none()) {
         let text = msg!("{address} routes to {node}, but the test write from {name} failed: {error}");
         Finding::degraded(ID, name, text).remedy(msg!("Check `ip -br addr` and `ip route` on {name}."))
@@ -51,12 +75,11 @@ fn name_of(cluster: &Cluster, address: &str) -> String {
 
 fn read(cluster: &Cluster, sql: &Sql, leader: Option<&NodeName>) -> Finding {
     const ID: &str = "sql.read";
-    let address = format!("{}:{}", cluster.vip.address, cluster.haproxy.replica_port);
-    let degraded = |fault: &str, text| {
-        Finding::degraded(ID, "cluster", text).with_faults([fault]).remedy(CHECK_ROUTES.to_message())
-    };
+    let address = entry_address(cluster, cluster.haproxy.replica_port);
+    let degraded =
+        |fault: &str, text| Finding::degraded(ID, "cluster", text).with_faults([fault]).remedy(routes_hint(cluster));
     let is_offered = |node: &Node| Some(&node.name) != leader && !node.tags.noloadbalance;
-    if !cluster.nodes.iter().any(is_offered) {
+    if !cluster.database_nodes().any(is_offered) {
         return Finding::ok(
             ID,
             "cluster",
@@ -67,7 +90,12 @@ fn read(cluster: &Cluster, sql: &Sql, leader: Option<&NodeName>) -> Finding {
         return degraded("error", msg!("could not read through {address}: {error}"));
     }
     let Some(server) = &sql.replica else {
-        return degraded("untested", msg!("reads through the VIP were not tested, because the test write failed"));
+        let text = if cluster.vip().is_some() {
+            msg!("reads through the VIP were not tested, because the test write failed")
+        } else {
+            msg!("reads through HAProxy were not tested, because the test write failed")
+        };
+        return degraded("untested", text);
     };
     let node = name_of(cluster, &server.address);
     if server.in_recovery && sql.seen {

@@ -5,12 +5,11 @@
 mod health;
 mod rules;
 
-use std::net::Ipv4Addr;
-
 use serde::Serialize;
 
-use crate::cluster::{ComponentName, Endpoint, FirewallMode};
+use crate::cluster::{ComponentName, FirewallMode};
 use crate::component::desired::{Activation, Check, DesiredNode, File, Service};
+use crate::component::firewall::Openings;
 use crate::component::inputs::{NodeInputs, RenderError};
 use crate::component::parts::{self, directory};
 use crate::component::templates::{Templates, embedded};
@@ -51,19 +50,15 @@ pub(super) static COMPONENT: Component = Component {
 struct Nftables;
 
 impl Render for Nftables {
-    /// Installs nothing where firewalld runs, or the inventory does not ask for it.
+    /// Installs nothing if firewalld runs, the inventory does not ask for the table, or the node has only client ports.
     fn desired(&self, node: &NodeInputs<'_>, templates: &Templates) -> Result<DesiredNode, RenderError> {
         let cluster = node.inputs.cluster;
-        if cluster.firewall.mode != FirewallMode::Close || node.facts.firewalld.is_some() {
+        let openings = Openings::of(cluster, node.node);
+        let is_wanted = cluster.firewall.mode == FirewallMode::Close && openings.has_internal_traffic();
+        if !is_wanted || node.facts.firewalld.is_some() {
             return Ok(DesiredNode::default());
         }
-        let context = Context {
-            cluster: cluster.name.as_str(),
-            nodes: cluster.nodes.iter().map(|node| node.address).collect(),
-            allow_from: &cluster.firewall.allow_from,
-            ports: Endpoint::BETWEEN_NODES.map(|endpoint| cluster.port(endpoint)),
-            table: TABLE,
-        };
+        let context = Context { cluster: cluster.name.as_str(), openings, table: TABLE };
         let file = |path: &str, template: &str, check| {
             let text = templates.render(&format!("nftables/{template}"), &context)?;
             Ok::<_, RenderError>(File {
@@ -107,8 +102,7 @@ impl Health for Nftables {
 #[derive(Serialize)]
 struct Context<'a> {
     cluster: &'a str,
-    nodes: Vec<Ipv4Addr>,
-    allow_from: &'a [String],
-    ports: [u16; 4],
+    #[serde(flatten)]
+    openings: Openings<'a>,
     table: &'static str,
 }

@@ -100,8 +100,9 @@ pub(super) fn configuration(node: &NodeInputs, templates: &Templates, section: &
         restapi_threads: scripts::API_THREADS,
         restapi_username: RESTAPI_USER,
         restapi_password: inputs.secret(&SecretName::RestApi)?,
+        // The allowlist applies only to requests that change something. HAProxy's health checks do not need it.
         allowlist: std::iter::once("127.0.0.1".to_owned())
-            .chain(cluster.nodes.iter().map(|node| node.address.to_string()))
+            .chain(cluster.database_nodes().map(|node| node.address.to_string()))
             .collect(),
         certificates: cluster.tls != Tls::Off,
         checks_leader: cluster.postgresql_is_certified(),
@@ -116,7 +117,7 @@ pub(super) fn configuration(node: &NodeInputs, templates: &Templates, section: &
         etcd_protocol: if cluster.tls == Tls::Off { "http" } else { "https" },
         etcd_username: DCS_USER,
         etcd_password: etcd::has_users(node).then(|| inputs.secret(&SecretName::Dcs)).transpose()?,
-        etcd_hosts: cluster.nodes.iter().map(|node| cluster.address(Endpoint::EtcdClient, node)).collect(),
+        etcd_hosts: cluster.voters().map(|node| cluster.address(Endpoint::EtcdClient, node)).collect(),
         postgresql_listen: at(Endpoint::Postgresql),
         postgresql_address: at(Endpoint::Postgresql),
         data_dir: node.postgresql_data_dir(),

@@ -64,7 +64,7 @@ pub(super) fn failures_left(cluster: &Cluster, answers: &Answers<'_>, state: &Cl
 
 /// Returns how many quorum standbys must respond so that one of them is certain to have every commit.
 fn votes_needed(cluster: &Cluster) -> usize {
-    let voters = cluster.nodes.iter().filter(|node| !node.tags.nosync).count().saturating_sub(1);
+    let voters = cluster.database_nodes().filter(|node| !node.tags.nosync).count().saturating_sub(1);
     (voters + 1).saturating_sub(usize::try_from(cluster.patroni.synchronous_node_count).unwrap_or(usize::MAX))
 }
 

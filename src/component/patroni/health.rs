@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::view::{Member, fresh_view, leader, leaders, leads};
 use super::{rejoin, scripts, settings, unexpected_settings};
-use crate::cluster::{Cluster, Durability, NodeName};
+use crate::cluster::{Cluster, Durability, NodeName, NodeRole};
 use crate::component::{Ends, FindingKind, Names, hints, parts};
 use crate::health::{Answers, Evidence, Finding, Probe, Role, Scope};
 use crate::message::{Message, msg, plural};
@@ -30,7 +30,7 @@ pub(super) fn findings(evidence: &Evidence<'_>) -> Vec<Finding> {
     }
     // Patroni lists for half a minute who has left.
     let belongs = |member: &Member| {
-        member.state != "stopped" || cluster.nodes.iter().any(|node| node.name.as_str() == member.name)
+        member.state != "stopped" || cluster.database_nodes().any(|node| node.name.as_str() == member.name)
     };
     let members = |probe: &Probe| Some(fresh_view(probe, answers)?.into_iter().filter(belongs).collect());
     let views: BTreeMap<&NodeName, Vec<Member>> =
@@ -88,7 +88,7 @@ fn one_leader(cluster: &Cluster, answers: &Answers<'_>, views: &BTreeMap<&NodeNa
                     msg!(
                         "{leader} is the leader ({agreeing} of {all} members agree)",
                         agreeing = views.len(),
-                        all = cluster.nodes.len()
+                        all = cluster.database_nodes().count()
                     ),
                 )
             } else {
@@ -136,7 +136,7 @@ fn reachable(cluster: &Cluster, answers: &Answers<'_>, views: &BTreeMap<&NodeNam
     let own = own_words(answers);
     let answers_us = |name: &NodeName| views.contains_key(name) || own.contains_key(name.as_str());
     let silent: Vec<&str> = answers.keys().filter(|name| !answers_us(name)).map(|name| name.as_str()).collect();
-    if silent.is_empty() && answers.len() == cluster.nodes.len() {
+    if silent.is_empty() && answers.len() == cluster.database_nodes().count() {
         Finding::ok(
             "patroni.api",
             "cluster",
@@ -155,7 +155,7 @@ fn reachable(cluster: &Cluster, answers: &Answers<'_>, views: &BTreeMap<&NodeNam
 fn replicas(cluster: &Cluster, answers: &Answers<'_>, members: &[Member]) -> Finding {
     let (mut wrong, mut named) = (Vec::new(), Vec::new());
     let mut remedy = hints::patroni_log();
-    for node in &cluster.nodes {
+    for node in cluster.database_nodes() {
         match members.iter().find(|member| member.name == node.name.as_str()) {
             None => {
                 wrong.push(msg!("{node} is not in Patroni's member list", node = node.name));
@@ -180,9 +180,12 @@ fn replicas(cluster: &Cluster, answers: &Answers<'_>, members: &[Member]) -> Fin
         }
     }
     for member in members {
-        if !cluster.nodes.iter().any(|node| node.name.as_str() == member.name) {
-            wrong.push(msg!("{member} is a Patroni member, but is not in the inventory", member = member.name));
-        }
+        let member = member.name.as_str();
+        wrong.extend(match cluster.nodes.iter().find(|node| node.name.as_str() == member) {
+            None => Some(msg!("{member} is a Patroni member, but is not in the inventory")),
+            Some(node) if node.has_role(NodeRole::Database) => None,
+            Some(_) => Some(msg!("{member} is a Patroni member, but lacks the role `postgresql` in the inventory")),
+        });
     }
     if wrong.is_empty() {
         let lag = super::own::lag(answers, |own| own.replayed).into_values().max().unwrap_or(0);

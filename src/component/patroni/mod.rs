@@ -32,7 +32,9 @@ pub use unexpected_settings::unexpected;
 
 use serde::Serialize;
 
-use crate::cluster::{Cluster, ComponentName, Daemon, InstallMethod, Node, NodeName, Version, Watchdog, sha256};
+use crate::cluster::{
+    Cluster, ComponentName, Daemon, InstallMethod, Node, NodeName, NodeRole, Version, Watchdog, sha256,
+};
 use crate::component::certificates::Purpose;
 use crate::component::desired::{DesiredNode, Program, Service, Trace};
 use crate::component::inputs::{NodeInputs, RenderError};
@@ -40,7 +42,7 @@ use crate::component::parts::{self, directory};
 use crate::component::templates::{Templates, embedded};
 use crate::component::traits::{Health, HostChecks, Render, Rollout, ServiceStatus};
 use crate::component::{Build, Candidate, Component, Gate, KeepsRunning, Moment, Sensitive, Source};
-use crate::health::{Answers, ClusterState, Doing, Evidence, Finding, Probe};
+use crate::health::{Answers, ClusterState, Doing, Evidence, Finding, Probe, with_role};
 use crate::message::Phrase;
 use crate::platform::Platform;
 
@@ -174,7 +176,7 @@ impl Rollout for Patroni {
 
 impl Health for Patroni {
     fn fill_state(&self, cluster: &Cluster, answers: &Answers<'_>, cluster_state: &mut ClusterState) {
-        state::fill_state(cluster, answers, cluster_state);
+        state::fill_state(cluster, &with_role(cluster, answers, NodeRole::Database), cluster_state);
     }
 
     fn summary(&self, cluster_state: &ClusterState) -> Vec<(&'static str, String)> {
@@ -192,7 +194,8 @@ impl Health for Patroni {
     }
 
     fn findings(&self, evidence: &Evidence<'_>) -> Vec<Finding> {
-        health::findings(evidence)
+        let answers = &evidence.answers_of(NodeRole::Database);
+        health::findings(&Evidence { answers, ..*evidence })
     }
 }
 
@@ -207,7 +210,7 @@ impl ServiceStatus for Patroni {
         answers: &Answers<'_>,
         cluster_state: &ClusterState,
     ) -> Option<(i64, Phrase)> {
-        Some(failover::failures_left(cluster, answers, cluster_state))
+        Some(failover::failures_left(cluster, &with_role(cluster, answers, NodeRole::Database), cluster_state))
     }
 }
 

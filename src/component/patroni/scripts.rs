@@ -79,7 +79,7 @@ struct Context<'a> {
 /// Returns whether the standbys set a short `wal_sender_timeout` for their own connections. A value in the inventory applies to them too.
 pub fn has_short_replication_timeout(cluster: &Cluster) -> bool {
     cluster.postgresql.parameters.keys().all(|name| name.as_str() != SENDER_TIMEOUT)
-        && cluster.nodes.iter().all(|node| !node.has_own(SENDER_TIMEOUT))
+        && cluster.database_nodes().all(|node| !node.has_own(SENDER_TIMEOUT))
 }
 
 /// Returns the `restore_command` of the standbys, if the cluster has backups.

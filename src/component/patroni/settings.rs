@@ -6,7 +6,7 @@ use serde::Serialize;
 use serde_json::Value;
 
 use super::CONFIGURATION;
-use crate::cluster::{COMMAND_PARAMETERS, Daemon, Durability, REPLICATION_ROLE};
+use crate::cluster::{COMMAND_PARAMETERS, ComponentName, Daemon, Durability, REPLICATION_ROLE};
 use crate::component::inputs::{Inputs, NodeInputs, RenderError};
 use crate::component::{DesiredNode, postgresql};
 use crate::health::{Answers, Finding, plain};
@@ -18,7 +18,8 @@ use crate::message::msg;
 /// [`RenderError::TooOld`] if the chosen Patroni does not know a setting.
 pub fn dcs(inputs: Inputs) -> Result<serde_json::Value, RenderError> {
     let cluster = inputs.cluster;
-    for node in inputs.nodes()? {
+    let nodes = inputs.running(ComponentName::Patroni)?;
+    for node in &nodes {
         let version = node.version(Daemon::Patroni);
         if !cluster.durability.is_known_to(version) {
             return Err(RenderError::TooOld {
@@ -38,7 +39,7 @@ pub fn dcs(inputs: Inputs) -> Result<serde_json::Value, RenderError> {
     let mode: serde_json::Value = mode;
     let parameters: serde_json::Map<_, _> =
         postgresql::parameters(inputs)?.into_iter().map(|one| (one.name, one.value)).collect();
-    let major = inputs.nodes()?.iter().map(|node| node.postgresql).min().unwrap_or_default();
+    let major = nodes.iter().map(|node| node.postgresql).min().unwrap_or_default();
     Ok(serde_json::json!({
         "ttl": cluster.timings.ttl,
         "loop_wait": cluster.timings.loop_wait,

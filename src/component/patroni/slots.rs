@@ -16,7 +16,7 @@ pub fn ignored_slots() -> Value {
 pub(super) fn permanent_slots(cluster: &Cluster, major: u16) -> Map<String, Value> {
     // A permanent slot does not expire while its member is absent. `max_slot_wal_keep_size` limits its WAL.
     let members =
-        cluster.nodes.iter().map(|node| (member_slot(&node.name), json!({"type": "physical", "member": true})));
+        cluster.database_nodes().map(|node| (member_slot(&node.name), json!({"type": "physical", "member": true})));
     let declared = cluster.postgresql.slots.iter().map(|slot| {
         let name = slot.name.to_string();
         let Some(decoding) = &slot.decoding else { return (name, json!({"type": "physical"})) };

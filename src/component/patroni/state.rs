@@ -39,7 +39,7 @@ pub(super) fn fill_state(cluster: &Cluster, answers: &Answers<'_>, cluster_state
         if member.state != "stopped" {
             cluster_state.listed.insert(member.name.clone(), member.address.clone());
         }
-        let Some(node) = cluster.nodes.iter().find(|node| node.name.as_str() == member.name) else { continue };
+        let Some(node) = cluster.database_nodes().find(|node| node.name.as_str() == member.name) else { continue };
         if Some(&node.name) == leader.as_ref() {
             cluster_state.timeline = member.timeline;
         } else if member.state == "streaming" {

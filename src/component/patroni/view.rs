@@ -92,7 +92,7 @@ pub(super) fn leaders(members: &[Member]) -> String {
 pub(super) fn leader(cluster: &Cluster, answers: &Answers<'_>) -> Option<NodeName> {
     let named: BTreeSet<String> = answers.values().filter_map(|probe| view(probe)).map(|view| leaders(&view)).collect();
     match named.len() {
-        1 => cluster.nodes.iter().map(|node| node.name.clone()).find(|name| named.contains(name.as_str())),
+        1 => cluster.database_nodes().map(|node| node.name.clone()).find(|name| named.contains(name.as_str())),
         _ => None,
     }
 }

@@ -60,7 +60,7 @@ pub fn backup_findings(cluster: &Cluster, leader: &NodeName, archives: &BTreeMap
     findings.extend((!is_starting || archive.level == Level::Down).then_some(archive));
     findings.extend(backlog::of_nodes(leader, archives));
     findings.extend(readiness::rehearsal(cluster, archives));
-    findings.extend(cluster.nodes.iter().filter_map(|node| corrupt(&node.name, leader, archives)));
+    findings.extend(cluster.database_nodes().filter_map(|node| corrupt(&node.name, leader, archives)));
     findings.extend(left(archives.iter().map(|(node, archive)| (*node, *archive))));
     findings
 }

@@ -15,7 +15,7 @@ pub use program::abridged;
 pub use readiness::restore_space;
 pub use switchover::{UNARCHIVED, long_backup, needs_wal, unarchived_wal};
 
-use crate::cluster::{Cluster, ComponentName};
+use crate::cluster::{Cluster, ComponentName, NodeRole};
 use crate::component::desired::{self, Activation, DesiredNode, File, Service};
 use crate::component::inputs::{NodeInputs, RenderError};
 use crate::component::parts::{self, directory};
@@ -87,7 +87,8 @@ impl Rollout for Pgbackrest {
 
 impl Health for Pgbackrest {
     fn findings(&self, evidence: &Evidence<'_>) -> Vec<Finding> {
-        health::findings(evidence)
+        let answers = &evidence.answers_of(NodeRole::Database);
+        health::findings(&Evidence { answers, ..*evidence })
     }
 }
 

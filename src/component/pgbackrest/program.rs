@@ -6,8 +6,9 @@ use std::fmt::Write as _;
 use serde::Serialize;
 
 use super::PROGRAM;
-use crate::cluster::{Backup, Daemon, InstallMethod, NodeName, sha256};
+use crate::cluster::{Backup, Daemon, InstallMethod, NodeName, NodeRole, sha256};
 use crate::component::inputs::NodeInputs;
+use crate::component::patroni;
 use crate::protocol::sources::{BACKUP_MODULES, LOADER, RESTORE_MODULES};
 
 /// The line that separates the settings from the code.
@@ -34,6 +35,9 @@ from quorate_node.backup.main import main
 sys.exit(main(SETTINGS, sys.argv[1:]))
 "#;
 
+const GATEWAY_CLIENT: &str = include_str!("gateway_client.py");
+const GATEWAY_STORE: &str = include_str!("gateway_store.py");
+
 /// The values that pgbackrest.conf does not have. `Settings` in `node/quorate_node/backup/main.py` has the same fields.
 #[derive(Serialize)]
 struct Settings<'a> {
@@ -56,20 +60,33 @@ pub(super) fn text(node: &NodeInputs, backup: &Backup) -> String {
         InstallMethod::Source | InstallMethod::Release => node.platform.python(),
         InstallMethod::Package => node.platform.packaged_python(),
     };
-    assemble(python, &serde_json::to_string_pretty(&settings).unwrap_or_default())
+    let lacks_etcdctl = backup.rehearse_every.is_some() && !node.node.has_role(NodeRole::Voter);
+    let additions = if lacks_etcdctl { gateway_store(&node.patroni_python()) } else { String::new() };
+    assemble(python, &serde_json::to_string_pretty(&settings).unwrap_or_default(), &additions)
+}
+
+/// Returns the statement that makes scheduled rehearsals use etcd's JSON gateway. Only a voter has `etcdctl`.
+fn gateway_store(patroni_python: &str) -> String {
+    let command = serde_json::json!([patroni_python, "-IB", "-c", GATEWAY_CLIENT, patroni::CONFIGURATION]);
+    let source = format!("\n\nGATEWAY_CLIENT = {command}\n{GATEWAY_STORE}");
+    format!("SOURCES[\"quorate_node.backup.rehearsal_schedule\"] += {}", literal(&source))
+}
+
+/// Returns a Python string literal, followed by a line break.
+fn literal(source: &str) -> String {
+    format!("'''\\\n{}'''\n", source.replace('\\', r"\\").replace("'''", r"\'\'\'"))
 }
 
 /// Each module is a string, so that a command compiles only the modules that it imports.
-fn assemble(python: &str, settings: &str) -> String {
+fn assemble(python: &str, settings: &str, additions: &str) -> String {
     // The kernel passes everything after the interpreter as one argument.
     let mut text = format!("#!{python} -ISBXutf8\n{DESCRIPTION}{JSON_NAMES}SETTINGS = {settings}\n{CODE_FOLLOWS}");
     text.push_str("import sys\nSOURCES = {}\n");
     for (name, source) in [("loader", LOADER), ("quorate_node", "")].iter().chain(BACKUP_MODULES).chain(RESTORE_MODULES)
     {
-        let source = source.replace('\\', r"\\").replace("'''", r"\'\'\'");
-        let _ = writeln!(text, "SOURCES[\"{name}\"] = '''\\\n{source}'''");
+        let _ = write!(text, "SOURCES[\"{name}\"] = {}", literal(source));
     }
-    text + START
+    text + additions + START
 }
 
 /// Returns a file's text for a diff. The code of `quorate-backup` is replaced by one line with its checksum.
@@ -91,7 +108,7 @@ mod tests {
 
     /// Runs the program with other last lines.
     fn run(settings: &str, end: &str) -> String {
-        let text = assemble("/usr/bin/python3", settings).replace("sys.exit(main(SETTINGS, sys.argv[1:]))", end);
+        let text = assemble("/usr/bin/python3", settings, "").replace("sys.exit(main(SETTINGS, sys.argv[1:]))", end);
         let file = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(&file, text).unwrap();
         let output = Command::new("python3").arg("-ISBXutf8").arg(file.path()).output().unwrap();
@@ -118,7 +135,7 @@ mod tests {
 
     #[test]
     fn a_diff_shows_the_settings_and_whether_the_code_has_changed() {
-        let text = assemble("/usr/bin/python3", r#"{"at": "01:30"}"#);
+        let text = assemble("/usr/bin/python3", r#"{"at": "01:30"}"#, "");
         let short = abridged(PROGRAM, &text);
         assert!(short.lines().count() < 20 && short.contains("01:30"), "{short}");
         assert_ne!(abridged(PROGRAM, &text.replace("def main(", "def other(")), short);

@@ -66,7 +66,7 @@ pub(super) fn rehearsal(cluster: &Cluster, archives: &BTreeMap<&NodeName, &Archi
     let warning = |text: Message| {
         // A node that did not respond may have a newer result.
         let nodes =
-            parts::listed(cluster.nodes.iter().map(|node| &node.name).filter(|name| !archives.contains_key(name)));
+            parts::listed(cluster.database_nodes().map(|node| &node.name).filter(|name| !archives.contains_key(name)));
         let unknown = (!nodes.is_empty()).then(|| msg!("the result on {nodes} is unknown"));
         Finding::degraded(REHEARSAL, "cluster", Message::clauses([text].into_iter().chain(unknown))).remedy(msg!(
             "Run `journalctl -u quorate-rehearsal` on the nodes to see the cause. `quorate restore --latest --rehearse` tests a restore immediately."

@@ -8,7 +8,7 @@ use crate::cluster::MAX_REPLICATION_SLOTS;
 const MB: u64 = 1 << 20;
 const GB: u64 = 1 << 30;
 
-/// The inputs for the defaults. Sizes are in bytes, and are those of the smallest node.
+/// The inputs for the defaults. Sizes are in bytes, and are those of the smallest database node.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Sizing {
     pub(super) memory: u64,
@@ -17,6 +17,8 @@ pub(super) struct Sizing {
     pub(super) max_connections: i64,
     /// `max_wal_size`, if the inventory sets it.
     pub(super) max_wal_size: Option<u64>,
+    /// The default of `max_replication_slots` and `max_wal_senders`, which depends on the number of database nodes.
+    pub(super) replication_slots: i64,
     /// PostgreSQL's major version.
     pub(super) major: u16,
 }
@@ -24,13 +26,20 @@ pub(super) struct Sizing {
 impl Sizing {
     /// Returns a sizing for the newest PostgreSQL, for callers that need only the names or the range of the defaults.
     pub(super) const fn of(memory: u64, disk: Option<u64>) -> Self {
-        Self { memory, disk, max_connections: 1, max_wal_size: None, major: u16::MAX }
+        Self {
+            memory,
+            disk,
+            max_connections: 1,
+            max_wal_size: None,
+            replication_slots: MAX_REPLICATION_SLOTS,
+            major: u16::MAX,
+        }
     }
 }
 
 /// Returns all defaults.
 pub(super) fn derived(sizing: Sizing) -> Vec<Parameter> {
-    let mut all = [memory(sizing), wal(sizing), fixed()].concat();
+    let mut all = [memory(sizing), wal(sizing), replication(sizing), fixed()].concat();
     if sizing.major >= 14 {
         all.push(parameter("client_connection_check_interval", "2s"));
     }
@@ -83,14 +92,16 @@ fn slot_limit(disk: Option<u64>) -> u64 {
     disk.map_or(10, |disk| rounded(disk / 10 * 3).clamp(1, 100).max(rounded(disk / 10))) * GB
 }
 
+fn replication(Sizing { replication_slots, .. }: Sizing) -> Vec<Parameter> {
+    vec![parameter("max_wal_senders", replication_slots), parameter("max_replication_slots", replication_slots)]
+}
+
 fn fixed() -> Vec<Parameter> {
     vec![
         parameter("wal_level", "replica"),
         parameter("hot_standby", "on"),
         parameter("hot_standby_feedback", "on"),
         parameter("wal_log_hints", "on"),
-        parameter("max_wal_senders", 10),
-        parameter("max_replication_slots", MAX_REPLICATION_SLOTS),
         parameter("checkpoint_timeout", "15min"),
         parameter("checkpoint_completion_target", json!(0.9)),
         parameter("wal_retrieve_retry_interval", "1s"),

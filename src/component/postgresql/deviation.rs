@@ -177,7 +177,7 @@ pub(super) fn parameter_names(cluster: &Cluster) -> String {
     let postgresql = &cluster.postgresql;
     let given = postgresql.roles.iter().map(|role| &role.parameters);
     let given = given.chain(postgresql.databases.iter().map(|database| &database.parameters));
-    let given = given.chain(cluster.nodes.iter().map(|node| &node.parameters)).chain([&postgresql.parameters]);
+    let given = given.chain(cluster.database_nodes().map(|node| &node.parameters)).chain([&postgresql.parameters]);
     let parameters = given.flat_map(BTreeMap::keys).map(ToString::to_string).chain(own_parameters());
     let parameters = parameters.chain(implied(cluster).map(|(name, _)| name.to_owned()));
     // The release: `plan/versions.rs`.

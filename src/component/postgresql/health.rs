@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::deviation::{deviations, login_lines, roles};
 use super::{databases, extensions, sessions, slots};
-use crate::cluster::{Cluster, NodeName};
+use crate::cluster::{Cluster, NodeName, NodeRole};
 use crate::component::{Ends, FindingKind, Names, hints, parts, patroni};
 use crate::health::{Answers, Database, Evidence, Finding, Scope, Told, Wanted};
 use crate::message::{Message, msg, plural};
@@ -41,7 +41,8 @@ pub(super) const QUESTION: &str = include_str!("database.sql");
 
 /// Judges what all servers said. Where none was asked, as while a cluster is made, there is nothing to say.
 pub(super) fn findings(evidence: &Evidence<'_>) -> Vec<Finding> {
-    let Evidence { cluster, wanted, answers, leader, scope, .. } = *evidence;
+    let Evidence { cluster, wanted, leader, scope, .. } = *evidence;
+    let answers = &evidence.answers_of(NodeRole::Database);
     if scope < Scope::Everything {
         return Vec::new();
     }
@@ -66,23 +67,30 @@ pub(super) fn findings(evidence: &Evidence<'_>) -> Vec<Finding> {
         .chain(of_contents)
         .chain(program(&told))
         .chain(of_slots)
-        .chain(dead_peers(answers))
+        .chain(dead_peers(cluster, evidence.answers))
         .collect()
 }
 
-/// Reports the hosts on which the kernel needs more than about two minutes to detect a dead peer.
-fn dead_peers(answers: &Answers<'_>) -> Option<Finding> {
-    let slow = answers.iter().filter(|(_, probe)| probe.tcp_retries.ok().is_some_and(|retries| *retries > 8));
+/// Reports the database nodes and proxies on which the kernel needs more than about two minutes to detect a dead peer.
+fn dead_peers(cluster: &Cluster, answers: &Answers<'_>) -> Option<Finding> {
+    let is_database = |name: &NodeName| cluster.has_role(name, NodeRole::Database);
+    let hosts = answers.iter().filter(|(name, _)| is_database(name) || cluster.has_role(name, NodeRole::Proxy));
+    let slow = hosts.filter(|(_, probe)| probe.tcp_retries.ok().is_some_and(|retries| *retries > 8));
     let slow: Vec<&NodeName> = slow.map(|(name, _)| *name).collect();
     let nodes = parts::listed(slow.iter().copied());
     let text = msg!(
         "net.ipv4.tcp_retries2 is above 8 on {nodes}, so the session of a dead client can hold its locks for many minutes"
     );
-    (!slow.is_empty()).then(|| {
-        Finding::degraded("host.tcp", "cluster", text).naming(&slow).remedy(
-            msg!("Run `quorate apply` to install /etc/sysctl.d/60-quorate.conf. If the value does not change, run `sysctl --system` on the host and check which file overrides it."),
+    let remedy = if slow.iter().all(|name| is_database(name)) {
+        msg!(
+            "Run `quorate apply` to install /etc/sysctl.d/60-quorate.conf. If the value does not change, run `sysctl --system` on the host and check which file overrides it."
         )
-    })
+    } else {
+        msg!(
+            "Run `quorate apply` to install the setting in /etc/sysctl.d. If the value does not change, run `sysctl --system` on the host and check which file overrides it."
+        )
+    };
+    (!slow.is_empty()).then(|| Finding::degraded("host.tcp", "cluster", text).naming(&slow).remedy(remedy))
 }
 
 /// Checks that each server accepts new connections. It may reject them while Patroni's open session still works. Without the database

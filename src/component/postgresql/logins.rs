@@ -88,7 +88,11 @@ pub fn explain_symptoms(evidence: &Evidence<'_>, findings: &mut [Finding]) {
             finding.remedy = msg!("The cause is that {cause}. Run `quorate apply` to repair the role.");
         } else if let Some(cause) = probe.as_ref().filter(|_| finding.id == "sql.write") {
             // Applications have other roles, so this does not show that they are down.
-            let text = msg!("writes through the VIP were not tested: {cause}");
+            let text = if evidence.cluster.vip().is_some() {
+                msg!("writes through the VIP were not tested: {cause}")
+            } else {
+                msg!("writes through HAProxy were not tested: {cause}")
+            };
             *finding =
                 Finding::degraded("sql.write", "cluster", text).remedy(msg!("Run `quorate apply` to repair the role."));
         }

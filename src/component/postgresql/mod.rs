@@ -31,14 +31,16 @@ pub use slots::{local_slots, unprotected_slots};
 
 use defaults::{Sizing, derived};
 
-use crate::cluster::{COMMAND_PARAMETERS, Cluster, ComponentName, Endpoint, HbaRule, NodeName, OwnRoles, Tls};
+use crate::cluster::{
+    COMMAND_PARAMETERS, Cluster, ComponentName, Endpoint, HbaRule, NodeName, NodeRole, OwnRoles, Tls,
+};
 use crate::component::desired::{DesiredNode, Repository};
 use crate::component::inputs::{Inputs, NodeInputs, RenderError};
 use crate::component::parts::directory;
 use crate::component::templates::Templates;
 use crate::component::traits::{Health, HostChecks, Render, Rollout};
 use crate::component::{Candidate, Component, DataDirectory, Gate, KernelFault, Moment, patroni, pgbackrest};
-use crate::health::{Answers, ClusterState, Evidence, Finding, Probe};
+use crate::health::{Answers, ClusterState, Evidence, Finding, Probe, with_role};
 use crate::platform::POSTGRES_HOMES;
 
 /// The database server, which runs in Patroni's unit.
@@ -104,13 +106,14 @@ pub(super) fn probe_query(cluster: &Cluster, contents: bool) -> crate::protocol:
 }
 
 impl Health for Postgresql {
-    fn fill_state(&self, _: &Cluster, answers: &Answers<'_>, cluster_state: &mut ClusterState) {
+    fn fill_state(&self, cluster: &Cluster, answers: &Answers<'_>, cluster_state: &mut ClusterState) {
         let told =
             |(name, probe): (&&NodeName, &&Probe)| Some(((*name).clone(), probe.postgresql.as_ref()?.ok()?.clone()));
-        cluster_state.databases = answers.iter().filter_map(told).collect();
+        cluster_state.databases = with_role(cluster, answers, NodeRole::Database).iter().filter_map(told).collect();
     }
 
     fn findings(&self, evidence: &Evidence<'_>) -> Vec<Finding> {
+        // The finding about certificates includes etcd's, so it applies to all nodes.
         health::findings(evidence).into_iter().chain(shown::refused(evidence)).collect()
     }
 }
@@ -165,12 +168,12 @@ pub struct Parameter {
 }
 
 /// The parameters for the whole cluster, by name: derived ones, replaced by the inventory's. Memory follows the smallest
-/// node, because any node can become the leader.
+/// database node, because any of them can become the leader.
 ///
 /// # Errors
 /// [`RenderError`] as for [`Inputs::nodes`].
 pub fn parameters(inputs: Inputs) -> Result<Vec<Parameter>, RenderError> {
-    let nodes = inputs.nodes()?;
+    let nodes = inputs.running(ComponentName::Postgresql)?;
     let memory = nodes.iter().map(|node| node.facts.memory_bytes).min().unwrap_or_default();
     let disk = nodes.iter().filter_map(|node| node.facts.database_disk_bytes).min();
     let postgresql = &inputs.cluster.postgresql;
@@ -180,6 +183,7 @@ pub fn parameters(inputs: Inputs) -> Result<Vec<Parameter>, RenderError> {
         disk,
         max_connections: postgresql.max_connections(),
         max_wal_size: max_wal_size.and_then(|(_, value)| value.bytes_of_megabytes()),
+        replication_slots: inputs.cluster.default_replication_slots(),
         major: nodes.iter().map(|node| node.postgresql).min().unwrap_or_default(),
     };
     let mut parameters: BTreeMap<String, Parameter> =
@@ -281,7 +285,7 @@ pub fn hba(cluster: &Cluster) -> Vec<String> {
 }
 
 /// The PostgreSQL project's archive, where the packages come from there.
-fn repository(node: &NodeInputs, major: u16) -> Vec<Repository> {
+pub(super) fn repository(node: &NodeInputs, major: u16) -> Vec<Repository> {
     let wanted = &node.inputs.cluster.postgresql;
     let Some(archive) = node.platform.postgresql_archive(wanted.packages) else { return Vec::new() };
     let base = wanted.repository.as_deref().map_or(archive.base, |base| base.trim_end_matches('/'));

@@ -26,7 +26,7 @@ const LOGIN_MILLISECONDS: f64 = 10.0;
 /// replication, a backup or quorate.
 pub(super) fn exemptions(cluster: &Cluster) -> impl Iterator<Item = &'static str> {
     SESSION_LIMITS.into_iter().filter(|limit| {
-        let of_nodes = cluster.nodes.iter().flat_map(|node| &node.parameters);
+        let of_nodes = cluster.database_nodes().flat_map(|node| &node.parameters);
         let mut all = of_nodes.chain(&cluster.postgresql.parameters);
         all.any(|(name, value)| name.as_str() == *limit && *value != ParameterValue::Integer(0))
     })

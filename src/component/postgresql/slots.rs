@@ -36,7 +36,7 @@ pub fn unprotected_slots<'a>(cluster: &'a Cluster, leader: &Database, replica: &
 pub fn local_slots<'a>(cluster: &Cluster, database: &'a Database) -> Vec<&'a str> {
     let is_managed = |name: &str| {
         name.starts_with(MIRROR_PREFIX)
-            || cluster.nodes.iter().any(|node| member_slot(&node.name) == name)
+            || cluster.database_nodes().any(|node| member_slot(&node.name) == name)
             || cluster.postgresql.slots.iter().any(|slot| slot.name.as_str() == name)
     };
     // PostgreSQL itself synchronizes a failover slot, if the operator has configured that.
@@ -68,7 +68,7 @@ pub(super) fn permanent(
             Some(_) => {}
         }
     }
-    for node in cluster.nodes.iter().filter(|node| node.name != **leader && !node.tags.nofailover) {
+    for node in cluster.database_nodes().filter(|node| node.name != **leader && !node.tags.nofailover) {
         let Some(replica) = databases.get(&node.name) else { continue };
         for name in unprotected_slots(cluster, primary, replica) {
             problems.push(msg!("the permanent slot {name} is not synchronized to {node} yet", node = node.name));
@@ -98,7 +98,7 @@ pub(super) fn retention(cluster: &Cluster, databases: &BTreeMap<&NodeName, &Data
             if name.starts_with(MIRROR_PREFIX) || (database.in_recovery && !local.contains(&name.as_str())) {
                 continue;
             }
-            let is_member = cluster.nodes.iter().any(|node| member_slot(&node.name) == *name);
+            let is_member = cluster.database_nodes().any(|node| member_slot(&node.name) == *name);
             let half_used =
                 slot.headroom.is_some_and(|left| i64::try_from(slot.retained).is_ok_and(|used| used > left));
             let drop = format!("`SELECT pg_drop_replication_slot('{name}')`");

@@ -3,12 +3,11 @@
 
 mod rules;
 
-use std::net::Ipv4Addr;
-
 use serde::Serialize;
 
-use crate::cluster::{ComponentName, Endpoint, FirewallMode};
+use crate::cluster::{ComponentName, FirewallMode};
 use crate::component::desired::{Activation, DesiredNode, File, Service};
+use crate::component::firewall::Openings;
 use crate::component::inputs::{NodeInputs, RenderError};
 use crate::component::parts::{self, directory};
 use crate::component::templates::{Templates, embedded};
@@ -47,16 +46,11 @@ impl Render for Ufw {
         if !node.facts.ufw || cluster.firewall.mode == FirewallMode::Leave {
             return Ok(DesiredNode::default());
         }
-        let mut ports = Endpoint::BETWEEN_NODES.map(|endpoint| cluster.port(endpoint));
+        let mut openings = Openings::of(cluster, node.node);
         // ufw lists ports in ascending order.
-        ports.sort_unstable();
-        let context = Context {
-            cluster: cluster.name.as_str(),
-            nodes: cluster.nodes.iter().map(|node| node.address).collect(),
-            allow_from: &cluster.firewall.allow_from,
-            ports,
-            client_ports: [Endpoint::Primary, Endpoint::Replicas].map(|endpoint| cluster.port(endpoint)),
-        };
+        openings.ports.sort_unstable();
+        let all_ports = openings.ports.iter().chain(&openings.client_ports).copied().collect();
+        let context = Context { cluster: cluster.name.as_str(), openings, all_ports };
         let file = |path: &str, template: &str| {
             let text = templates.render(template, &context)?;
             Ok::<_, RenderError>(File {
@@ -88,8 +82,7 @@ impl Rollout for Ufw {
 #[derive(Serialize)]
 struct Context<'a> {
     cluster: &'a str,
-    nodes: Vec<Ipv4Addr>,
-    allow_from: &'a [String],
-    ports: [u16; 4],
-    client_ports: [u16; 2],
+    #[serde(flatten)]
+    openings: Openings<'a>,
+    all_ports: Vec<u16>,
 }

@@ -101,7 +101,7 @@ fn elections(context: &mut Context<'_>) {
             retry_timeout = timings.retry_timeout
         );
         let problem = context
-            .about(Code::ETCD_LEASE, &both, title)
+            .about(Code::LONG_ELECTION, &both, title)
             .why(msg!("Patroni could demote the PostgreSQL leader each time etcd elects a new etcd leader."))
             .help(msg!("Reduce `etcd.election_ms`, or increase both `timings.retry_timeout` and `timings.ttl`."));
         context.report(problem);
@@ -166,6 +166,27 @@ fn connections(context: &mut Context<'_>) {
                 available = slots - reserved
             ));
         context.report(problem);
+    } else if context.cluster.vip().is_none() && context.known(&["nodes"]) {
+        shared_connections(context, server, slots - reserved);
+    }
+}
+
+/// Without a VIP, all proxies serve clients at the same time and share PostgreSQL's `available` connections.
+fn shared_connections(context: &mut Context<'_>, per_proxy: i64, available: i64) {
+    let Ok(proxies) = i64::try_from(context.cluster.proxies().count()) else { return };
+    let total = per_proxy * proxies;
+    if total > available {
+        let title = msg!(
+            "the {proxies} proxies allow {total} connections to each server, but PostgreSQL has only {available} for clients"
+        );
+        let problem = context
+            .about(Code::CONNECTIONS, &["haproxy.server_max_connections"], title)
+            .why(msg!("`server_max_connections` applies to each proxy. Without a VIP, clients can use all proxies at the same time, and PostgreSQL would reject the excess clients."))
+            .help(msg!(
+                "Set `server_max_connections: {available}` or less, or increase PostgreSQL's `max_connections`.",
+                available = (available / proxies).max(1)
+            ));
+        context.report(problem.warning());
     }
 }
 

@@ -9,6 +9,7 @@ mod bucket;
 mod certificate;
 mod components;
 mod databases;
+mod entry;
 mod hba;
 mod lockout;
 mod network;
@@ -17,6 +18,7 @@ mod parameter_table;
 mod parameter_value;
 mod parameters;
 mod ports;
+mod roles;
 mod secrets;
 mod slots;
 mod versions;
@@ -29,10 +31,11 @@ pub(super) use certificate::chain;
 pub(super) use parameter_table::is_parameter;
 pub(super) use parameter_value::plain;
 
+use super::build;
 use super::diagnostic::{Code, Diagnostic};
 use super::tree::Span;
-use super::value::{Data, Value, get, key_span};
-use crate::cluster::Cluster;
+use super::value::{Data, Value, get, key_span, list, text};
+use crate::cluster::{Cluster, NodeRole};
 use crate::message::{Message, Phrase, ToMessage, msg};
 
 /// What rules look at, and where they put what they find.
@@ -55,7 +58,9 @@ pub(super) type Look = fn(&Path) -> Result<Option<String>, Message>;
 pub(super) fn check(root: &Value, cluster: &Cluster, refused: &BTreeSet<String>, look: Look) -> Vec<Diagnostic> {
     let mut context = Context { root, cluster, refused, look, problems: Vec::new() };
     for rule in [
+        roles::check,
         nodes::check,
+        entry::check,
         network::check,
         ports::check,
         components::check,
@@ -75,7 +80,42 @@ pub(super) fn check(root: &Value, cluster: &Cluster, refused: &BTreeSet<String>,
     context.problems
 }
 
-impl Context<'_> {
+/// An entry of `nodes`. Unlike [`Cluster::nodes`], these include the nodes whose name or address is invalid.
+struct WrittenNode<'a> {
+    value: &'a Value,
+    /// The node's name, or its position in the list if the name is invalid.
+    name: String,
+    roles: BTreeSet<NodeRole>,
+    /// False if `roles` or one of its items is invalid.
+    has_known_roles: bool,
+}
+
+impl WrittenNode<'_> {
+    fn has_role(&self, role: NodeRole) -> bool {
+        self.roles.contains(&role)
+    }
+
+    /// Returns the place of the node's roles, or of the node if it has the default roles.
+    fn roles_span(&self) -> Span {
+        get(Some(self.value), "roles").unwrap_or(self.value).span
+    }
+}
+
+impl<'a> Context<'a> {
+    /// Returns the entries of `nodes` in the order of the file.
+    fn written_nodes(&self) -> Vec<WrittenNode<'a>> {
+        let has_vip = self.cluster.vip().is_some();
+        // An entry that is not a mapping is missing from the list, but counts in the paths.
+        let paths = (0..).map(|index| format!("nodes[{index}]")).filter(|path| !self.refused.contains(path));
+        let node = |(value, path): (&'a Value, String)| WrittenNode {
+            value,
+            roles: build::roles(Some(value), has_vip),
+            has_known_roles: self.known(&[&format!("{path}.roles")]),
+            name: text(Some(value), "name").map_or(path, str::to_owned),
+        };
+        list(Some(self.root), "nodes").iter().zip(paths).map(node).collect()
+    }
+
     /// The value at a path such as `timings.ttl`, if it is written.
     fn value(&self, path: &str) -> Option<&Value> {
         path.split('.').try_fold(self.root, |value, key| get(Some(value), key))

@@ -1,24 +1,33 @@
-//! Addresses: of nodes and of the VIP.
+//! Addresses: of the nodes, the VIP and the load balancer.
 
 use std::net::Ipv4Addr;
 
 use super::Context;
-use crate::cluster::netmask;
+use crate::cluster::{NodeRole, netmask};
 use crate::inventory::diagnostic::{Code, Diagnostic};
 use crate::inventory::tree::Span;
-use crate::inventory::value::{Value, get, list, read};
+use crate::inventory::value::{Value, get, read};
 use crate::message::{Message, msg};
 
 pub(super) fn check(context: &mut Context<'_>) {
     let place = |owner: Option<&Value>| -> Option<(Ipv4Addr, Span)> {
         Some((read(owner, "address")?, get(owner, "address")?.span))
     };
-    let nodes: Vec<(Ipv4Addr, Span)> =
-        list(Some(context.root), "nodes").iter().filter_map(|node| place(Some(node))).collect();
+    let written = context.written_nodes();
+    let nodes: Vec<(Ipv4Addr, Span)> = written.iter().filter_map(|node| place(Some(node.value))).collect();
+    let candidates = written.iter().filter(|node| node.has_known_roles && node.has_role(NodeRole::VipCandidate));
+    let candidates: Vec<(Ipv4Addr, Span)> = candidates.filter_map(|node| place(Some(node.value))).collect();
     let vip = place(get(Some(context.root), "vip"));
-    let usable_prefix = context.cluster.vip.prefix.filter(|prefix| (8..31).contains(prefix));
-    for (address, span) in nodes.iter().chain(&vip) {
-        if let Some(title) = unusable(*address, usable_prefix) {
+    let balancer = context.value("balancer").and_then(|value| Some((value.text()?.parse().ok()?, value.span)));
+    let usable_prefix = context.cluster.vip().and_then(|vip| vip.prefix).filter(|prefix| (8..31).contains(prefix));
+    for entry @ (address, span) in nodes.iter().chain(&vip).chain(&balancer) {
+        // The prefix length of an address in another subnet is unknown.
+        let prefix = usable_prefix.filter(|prefix| {
+            let shares_subnet =
+                |(vip, _): (Ipv4Addr, Span)| (u32::from(vip) ^ u32::from(*address)) & netmask(*prefix) == 0;
+            candidates.contains(entry) || vip.is_some_and(shares_subnet)
+        });
+        if let Some(title) = unusable(*address, prefix) {
             context.report(
                 Diagnostic::new(Code::UNUSABLE_ADDRESS, *span, title)
                     .why(msg!("Other hosts cannot connect to this address."))
@@ -39,7 +48,7 @@ pub(super) fn check(context: &mut Context<'_>) {
     let Some(prefix) = usable_prefix else { return };
     let network = |address: Ipv4Addr| u32::from(address) & netmask(prefix);
     let subnet = format!("{}/{prefix}", Ipv4Addr::from(network(vip)));
-    for (address, span) in nodes.iter().filter(|(address, _)| network(*address) != network(vip)) {
+    for (address, span) in candidates.iter().filter(|(address, _)| network(*address) != network(vip)) {
         context.report(
             Diagnostic::new(
                 Code::SUBNET,
@@ -48,7 +57,7 @@ pub(super) fn check(context: &mut Context<'_>) {
             )
             .also(vip_span, msg!("the VIP"))
             .why(msg!("keepalived announces the VIP with ARP, which works only within one subnet."))
-            .help(msg!("Correct the node's address, the VIP or `vip.prefix`.")),
+            .help(msg!("Correct the node's address, the VIP or `vip.prefix`. A node in another subnet needs a `roles` list without `keepalived`.")),
         );
     }
 }

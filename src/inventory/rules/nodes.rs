@@ -1,7 +1,7 @@
-//! The nodes among each other: how many, their names, and which of them may take over.
+//! The nodes among each other: their names, their priority for the VIP, and which of them may take over.
 
 use super::Context;
-use crate::cluster::{Durability, NodeName, member_slot};
+use crate::cluster::{Durability, NodeName, NodeRole, member_slot};
 use crate::inventory::diagnostic::{Code, Diagnostic};
 use crate::inventory::tree::Span;
 use crate::inventory::value::{get, list, text};
@@ -13,7 +13,6 @@ pub(super) fn check(context: &mut Context<'_>) {
         nodes.iter().filter_map(|node| Some((text(Some(node), key)?.to_owned(), get(Some(node), key)?.span))).collect()
     };
     let (names, addresses) = (field("name"), field("address"));
-    voters(context, nodes.len());
     distinct_names(context, &names);
     context.twice(
         &addresses,
@@ -57,34 +56,6 @@ fn distinct_names(context: &mut Context<'_>, names: &[(String, Span)]) {
     }
 }
 
-fn voters(context: &mut Context<'_>, count: usize) {
-    if matches!(count, 3 | 5) || !context.known(&["nodes"]) && count < 3 {
-        return;
-    }
-    let (why, help) = match count {
-        0..=2 => (
-            msg!("etcd needs at least three members to keep its quorum when one node fails."),
-            msg!("List three nodes."),
-        ),
-        4 => (
-            msg!(
-                "Four etcd members tolerate only one failure, the same as three members, and each write to etcd needs one more acknowledgment."
-            ),
-            msg!("Remove one node or add one."),
-        ),
-        _ => (
-            msg!("Each write to etcd waits for a majority of its members, so more than five members make etcd slower."),
-            msg!("List five nodes."),
-        ),
-    };
-    let title = plural!(
-        count,
-        "the cluster has {count} node, but must have 3 or 5",
-        "the cluster has {count} nodes, but must have 3 or 5"
-    );
-    context.report(context.about(Code::VOTERS, &["nodes"], title).why(why).help(help));
-}
-
 /// Two nodes that ssh would reach on the same host.
 fn hosts(context: &mut Context<'_>) {
     let hosts: Vec<(String, Span)> = list(Some(context.root), "nodes")
@@ -108,7 +79,7 @@ fn hosts(context: &mut Context<'_>) {
 
 fn order(context: &mut Context<'_>, names: &[(String, Span)]) {
     let Some(list_span) = context.value("keepalived.order").map(|value| value.span) else { return };
-    if !context.known(&["keepalived.order", "nodes"]) {
+    if !context.known(&["keepalived.order", "nodes"]) || context.cluster.vip().is_none() {
         return;
     }
     let keepalived = get(Some(context.root), "keepalived");
@@ -117,12 +88,23 @@ fn order(context: &mut Context<'_>, names: &[(String, Span)]) {
         |name: &str| known.iter().find(|known| known.eq_ignore_ascii_case(name)).map_or(name, |known| known).to_owned();
     let order: Vec<(String, Span)> =
         list(keepalived, "order").iter().filter_map(|name| Some((spelling(name.text()?), name.span))).collect();
-    let all = known.join(", ");
-    for (name, span) in order.iter().filter(|(name, _)| !known.contains(&name.as_str())) {
-        context.report(
+    let nodes = context.written_nodes();
+    let candidates: Vec<&str> =
+        nodes.iter().filter(|node| node.has_role(NodeRole::VipCandidate)).map(|node| node.name.as_str()).collect();
+    let all = candidates.join(", ");
+    for (name, span) in order.iter().filter(|(name, _)| !candidates.contains(&name.as_str())) {
+        context.report(if known.contains(&name.as_str()) {
+            Diagnostic::new(
+                Code::ORDER,
+                *span,
+                msg!("`keepalived.order` lists {name}, which does not have the role `keepalived`"),
+            )
+            .why(msg!("Only a node with the role `keepalived` can hold the VIP."))
+            .help(msg!("Remove {name} from the list, or add the role to the node."))
+        } else {
             Diagnostic::new(Code::ORDER, *span, msg!("`keepalived.order` lists the unknown node `{name}`"))
-                .help(msg!("Use the node names of the inventory: {all}.")),
-        );
+                .help(msg!("Use the node names of the inventory: {all}."))
+        });
     }
     context.twice(
         &order,
@@ -132,7 +114,7 @@ fn order(context: &mut Context<'_>, names: &[(String, Span)]) {
         phrase!("List each node once."),
     );
     let missing: Vec<&str> =
-        known.iter().copied().filter(|name| !order.iter().any(|(listed, _)| listed == name)).collect();
+        candidates.iter().copied().filter(|name| !order.iter().any(|(listed, _)| listed == name)).collect();
     if !missing.is_empty() {
         context.report(
             Diagnostic::new(
@@ -140,15 +122,15 @@ fn order(context: &mut Context<'_>, names: &[(String, Span)]) {
                 list_span,
                 msg!("`keepalived.order` does not list {nodes}", nodes = missing.join(", ")),
             )
-            .why(msg!("Each node needs a priority, so that it can hold the VIP when the other nodes fail."))
-            .help(msg!("List each node once, beginning with the preferred holder of the VIP.")),
+            .why(msg!("Each node with the role `keepalived` needs a priority, so that it can hold the VIP when the other nodes fail."))
+            .help(msg!("List each of these nodes once, beginning with the preferred holder of the VIP.")),
         );
     }
 }
 
 fn candidates(context: &mut Context<'_>) {
-    let nodes = &context.cluster.nodes;
-    if nodes.len() < 3 || !context.known(&["nodes"]) {
+    let nodes: Vec<_> = context.cluster.database_nodes().collect();
+    if nodes.len() < 2 || !context.known(&["nodes"]) {
         return;
     }
     let wanted = context.cluster.patroni.synchronous_node_count as usize;
@@ -157,24 +139,28 @@ fn candidates(context: &mut Context<'_>) {
     let total = nodes.len();
     let durable = context.cluster.durability != Durability::Async && context.known(&["durability", "patroni"]);
     if can_lead < 2 {
-        let title = msg!("`nofailover` allows only {can_lead} of {total} nodes to be the leader");
+        let title = msg!("`nofailover` allows only {can_lead} of {total} database nodes to be the leader");
         let problem = context
             .about(Code::NO_CANDIDATE, &["nodes"], title)
             .why(msg!("If the leader fails, Patroni cannot promote any replica."))
-            .help(msg!("Leave at least two nodes without `nofailover`."));
+            .help(msg!("Leave at least two database nodes without `nofailover`."));
         context.report(problem);
     }
     if durable && wanted >= total {
         let replicas = total - 1;
-        let title = msg!("`synchronous_node_count` is {wanted}, but the cluster has only {replicas} replicas");
+        let title = plural!(
+            replicas,
+            "`synchronous_node_count` is {wanted}, but the cluster has only {count} replica",
+            "`synchronous_node_count` is {wanted}, but the cluster has only {count} replicas"
+        );
         let problem = context
             .about(Code::SYNC_COUNT, &["patroni.synchronous_node_count", "nodes"], title)
-            .why(msg!("One of the {total} nodes is the leader, which cannot be a synchronous standby."))
-            .help(msg!("Set `synchronous_node_count` to a value from 1 to {replicas}."));
+            .why(msg!("One of the {total} database nodes is the leader, which cannot be a synchronous standby."))
+            .help(msg!("Set `synchronous_node_count` to at most {replicas}, or add database nodes."));
         context.report(problem);
     } else if durable && can_sync <= wanted {
         let title = msg!(
-            "only {can_sync} of {total} nodes can be a synchronous standby because of `nosync`, but `synchronous_node_count: {wanted}` requires {required}",
+            "only {can_sync} of {total} database nodes can be a synchronous standby because of `nosync`, but `synchronous_node_count: {wanted}` requires {required}",
             required = wanted + 1
         );
         let problem = context
@@ -182,6 +168,14 @@ fn candidates(context: &mut Context<'_>) {
             .why(msg!("If a node without `nosync` is the leader, too few nodes remain to confirm commits as synchronous standbys."))
             .help(msg!("Remove `nosync` from some nodes, or set `durability: async`."));
         context.report(problem);
+    } else if context.cluster.durability == Durability::SyncStrict && durable && total == 2 {
+        // With two database nodes, this is the only way to keep every commit on two nodes, so it is allowed.
+        let title = msg!("with `durability: sync-strict` and two database nodes, writes stop when either node is down");
+        let problem = context
+            .about(Code::NO_SPARE, &["durability", "nodes"], title)
+            .why(msg!("Each commit waits for the only standby. Writes also wait while that standby restarts, and after a failover until the former leader is a standby again."))
+            .help(msg!("Add a third database node, or set `durability: sync` to let the leader continue alone."));
+        context.report(problem.warning());
     } else if context.cluster.durability == Durability::SyncStrict && durable && can_sync == wanted + 1 {
         let title = msg!(
             "`durability: sync-strict` with `synchronous_node_count: {wanted}` leaves no spare synchronous standby"

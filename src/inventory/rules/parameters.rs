@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::parameter_table::{CLUSTER_WIDE, Kind, MINIMUM, OWNED, REMOVE, REPLACED, UNITS, names, rows};
 use super::parameter_value::judge;
 use super::{Context, lockout};
-use crate::cluster::{Durability, ParameterValue, Tls};
+use crate::cluster::{Durability, NodeRole, ParameterValue, Tls};
 use crate::inventory::diagnostic::{Code, Diagnostic};
 use crate::inventory::parameter::Parameter;
 use crate::inventory::text::narrow;
@@ -39,8 +39,10 @@ pub(super) fn check(context: &mut Context<'_>) {
     let postgresql = get(root, "postgresql");
     let of = |owner, whose| parameters(owner).iter().map(move |parameter| (parameter, whose));
     let sessions = ["roles", "databases"].into_iter().flat_map(|key| list(postgresql, key));
+    let nodes = context.written_nodes();
+    let database_nodes = nodes.iter().filter(|node| node.has_role(NodeRole::Database));
     let written = of(postgresql, Whose::Cluster)
-        .chain(list(root, "nodes").iter().flat_map(|node| of(Some(node), Whose::Node)))
+        .chain(database_nodes.flat_map(|node| of(Some(node.value), Whose::Node)))
         .chain(sessions.flat_map(|one| of(Some(one), Whose::Session)));
     let version = context.cluster.postgresql.version.filter(|_| context.known(&["postgresql.version"]));
     let names: BTreeSet<&str> = names().collect();
@@ -201,7 +203,7 @@ fn without_its_other_half(context: &Context<'_>, parameter: &Parameter) -> Optio
     };
     let cluster = context.cluster;
     let is_set = cluster.postgresql.parameters.keys().any(|name| name.as_str() == other)
-        || cluster.nodes.iter().any(|node| node.has_own(other));
+        || cluster.database_nodes().any(|node| node.has_own(other));
     (cluster.tls != Tls::Off && !is_set).then(|| {
         Diagnostic::new(Code::MISSING_KEY, parameter.name_span, msg!("`{name}` is set without `{other}`"))
             .why(msg!("The missing parameter defaults to a file that quorate generates. The certificate and the key would not match, and PostgreSQL would not start."))
@@ -235,8 +237,8 @@ fn minimum(context: &Context<'_>, parameter: &Parameter) -> Option<Diagnostic> {
                 .help(msg!("Set the parameter to {least} or more, or remove it.")),
         );
     }
-    let nodes = i64::try_from(context.cluster.nodes.len()).ok()?;
-    // Every other node streams, and a new one is copied over one more connection.
+    let nodes = i64::try_from(context.cluster.database_nodes().count()).ok()?;
+    // Every other database node streams, and a new one is copied over one more connection.
     let needed = match name {
         "max_wal_senders" => nodes + 1,
         "max_replication_slots" => nodes,
@@ -246,12 +248,15 @@ fn minimum(context: &Context<'_>, parameter: &Parameter) -> Option<Diagnostic> {
         Diagnostic::new(
             Code::PARAMETER_MINIMUM,
             parameter.span,
-            msg!("`{name}` is {number}, which is too low for {nodes} nodes"),
+            msg!("`{name}` is {number}, which is too low for {nodes} database nodes"),
         )
         .why(msg!(
             "Each replica uses one WAL sender and one replication slot, and creating a replica needs additional ones."
         ))
-        .help(msg!("Set the parameter to {needed} or more. The recommended value is 10."))
+        .help(msg!(
+            "Set the parameter to {needed} or more. The recommended value is {default}.",
+            default = context.cluster.default_replication_slots()
+        ))
     })
 }
 

@@ -1,33 +1,38 @@
-//! Ports: every service runs on every node.
-
-use std::collections::BTreeMap;
+//! Ports: services that run on the same node need different ports.
 
 use super::Context;
-use crate::cluster::Endpoint;
+use crate::cluster::{Endpoint, ServicePort};
 use crate::inventory::diagnostic::Code;
-use crate::message::{Message, Phrase, msg};
+use crate::message::{Message, Phrase, msg, phrase};
+
+/// Returns the name of a port in messages.
+fn port_name(port: &ServicePort) -> Phrase {
+    port.endpoint.map_or(phrase!("the HAProxy health check port"), Endpoint::title)
+}
 
 pub(super) fn check(context: &mut Context<'_>) {
-    let cluster = context.cluster;
-    let mut seen: BTreeMap<u16, (&str, Phrase)> = BTreeMap::new();
-    for endpoint in Endpoint::ALL {
-        let (path, name, port) = (endpoint.key(), endpoint.title(), cluster.port(endpoint));
-        let Some((first_path, first_name)) = seen.get(&port).copied() else {
-            seen.insert(port, (path, name));
+    let listeners = context.cluster.service_ports();
+    let nodes = context.written_nodes();
+    for (index, second) in listeners.iter().enumerate() {
+        let port = second.number;
+        let conflict = listeners.iter().take(index).filter(|first| first.number == port).find_map(|first| {
+            let roles = [first.component.role(), second.component.role()];
+            let mut known = nodes.iter().filter(|node| node.has_known_roles);
+            Some((first, known.find(|node| roles.iter().flatten().all(|role| node.has_role(*role)))?))
+        });
+        let Some((first, node)) = conflict.filter(|(first, _)| context.known(&[first.key, second.key])) else {
             continue;
         };
-        if !context.known(&[path, first_path]) {
-            continue;
-        }
         let key = |path: &str| match context.value(path) {
             Some(_) => Message::verbatim(format!("`{path}`")),
             None => msg!("`{path}` (default: {port})"),
         };
-        let title = msg!("{first_name} and {name} are both {port}");
+        let title =
+            msg!("{first_name} and {name} are both {port}", first_name = port_name(first), name = port_name(second));
         let problem = context
-            .about(Code::PORTS, &[path, first_path], title)
-            .why(msg!("Every node runs all services, and two services cannot listen on the same port."))
-            .help(msg!("Set {first} or {second} to another port.", first = key(first_path), second = key(path)));
+            .about(Code::PORTS, &[second.key, first.key], title)
+            .why(msg!("{node} would listen on this port twice, which is not possible.", node = node.name))
+            .help(msg!("Set {first} or {second} to another port.", first = key(first.key), second = key(second.key)));
         context.report(problem);
     }
 }

@@ -37,12 +37,12 @@ pub(super) fn check(context: &mut Context<'_>) {
             context.report(problem);
         }
     }
-    let (postgresql, nodes) = (&context.cluster.postgresql, context.cluster.nodes.len());
+    let (postgresql, nodes) = (&context.cluster.postgresql, context.cluster.database_nodes().count());
     // On PostgreSQL 17 and later, each logical slot has a mirror.
     let mirrors = postgresql.slots.iter().filter(|slot| slot.decoding.is_some()).count();
     let mirrors = if postgresql.version.is_some_and(|version| version < 17) { 0 } else { mirrors };
     let needed = nodes.saturating_sub(1) + postgresql.slots.len() + mirrors;
-    let limit = postgresql.max_replication_slots();
+    let limit = postgresql.max_replication_slots().unwrap_or_else(|| context.cluster.default_replication_slots());
     if !postgresql.slots.is_empty() && i64::try_from(needed).is_ok_and(|needed| needed > limit) {
         let title = msg!("the cluster needs {needed} replication slots, but max_replication_slots is {limit}");
         let problem = context
@@ -54,7 +54,7 @@ pub(super) fn check(context: &mut Context<'_>) {
 }
 
 fn invalid_name(context: &Context<'_>, name: &str) -> Option<Message> {
-    if let Some(node) = context.cluster.nodes.iter().find(|node| member_slot(&node.name) == name) {
+    if let Some(node) = context.cluster.database_nodes().find(|node| member_slot(&node.name) == name) {
         Some(msg!("Patroni uses this slot for the node {node}.", node = node.name))
     } else if name.starts_with(MIRROR_PREFIX) {
         Some(msg!("Slot names that begin with `{prefix}` are reserved.", prefix = MIRROR_PREFIX))

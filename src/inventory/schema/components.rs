@@ -91,7 +91,7 @@ keys!(Patroni {
         "Keeps the leader running while etcd is unavailable, as long as the leader can reach all other members. With `off`, an etcd outage demotes the leader and stops writes.",
     ),
     synchronous_node_count: optional(
-        Kind::Integer(1, 4),
+        Kind::Integer(1, 8),
         "1",
         "2",
         "The number of standbys that must confirm each commit. A higher number keeps commits on more nodes, but each commit waits for the slowest of them."
@@ -116,6 +116,12 @@ keys!(Haproxy {
     primary_port: optional(PORT, "5000", "15000", "The port that routes to the leader, for read-write connections."),
     replica_port: optional(PORT, "5001", "15001", "The port that routes to the replicas, for read-only connections."),
     stats_port: optional(PORT, "7000", "17000", "The port of the statistics page, which listens on 127.0.0.1."),
+    health_port: optional(
+        PORT,
+        "(8404 without a VIP; no port with a VIP)",
+        "18404",
+        "The port of the HTTP health endpoint for a load balancer. `GET /primary` and `GET /replica` return 200 if that HAProxy port has a usable server, and 503 otherwise. `GET /alive` returns 200 while HAProxy is running. `allow_from` also applies to this port, so it must include the addresses of the balancer's health checks.",
+    ),
     allow_from: optional(
         Kind::List(&Kind::Text(Word::Network)),
         "[]",
@@ -130,9 +136,9 @@ keys!(Haproxy {
     ),
     server_max_connections: optional(
         Kind::Integer(1, 100_000),
-        "(the part of PostgreSQL's `max_connections` that is available to clients)",
+        "(the part of PostgreSQL's `max_connections` that is available to clients; without a VIP, divided by the number of proxies)",
         "80",
-        "The maximum number of connections from HAProxy to one PostgreSQL server. The primary port gets three quarters of these connections, and the replica port one quarter, so that a newly promoted replica can serve both ports. Further connections are queued for up to `timeout_queue`.",
+        "The maximum number of connections from one proxy to one PostgreSQL server. The primary port gets three quarters of these connections, and the replica port one quarter, so that a newly promoted replica can serve both ports. Further connections are queued for up to `timeout_queue`.",
     ),
     replica_balance: optional(
         choice!(ReplicaBalance),
@@ -197,7 +203,7 @@ keys!(Keepalived {
         Kind::List(&Kind::Text(Word::Node)),
         "(the order of `nodes`)",
         "[db02, db01, db03]",
-        "All nodes, in order of their priority for holding the VIP. The first node has the highest priority.",
+        "All nodes with the role `keepalived`, in order of their priority for holding the VIP. The first node has the highest priority.",
     ),
     unit: optional(UNIT, "[]", "[NoNewPrivileges=no]", UNIT_DOC),
 });

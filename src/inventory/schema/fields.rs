@@ -8,13 +8,15 @@ use super::kind::{Doc, Field, Kind, choice, keys, optional, required, section};
 use super::secrets::SECRETS;
 use crate::cluster::settings::{Etcd, Haproxy, Keepalived, Patroni};
 use crate::cluster::{
-    Artifacts, Backup, Durability, Firewall, FirewallMode, Node, Postgresql, Preset, Ssh, Sudo, Tags, Timings, Tls, Vip,
+    Artifacts, Backup, Durability, Firewall, FirewallMode, Node, NodeRole, Postgresql, Preset, Ssh, Sudo, Tags,
+    Timings, Tls, Vip,
 };
 use crate::message::phrase;
 
 pub(super) const PORT: Kind = Kind::Integer(1, 65_535);
 /// The supported major versions of PostgreSQL.
 pub(super) const MAJOR_VERSIONS: std::ops::RangeInclusive<i64> = 13..=18;
+const NODE_ROLE: Kind = choice!(NodeRole);
 pub(super) const DAY: i64 = 86_400;
 
 /// The whole inventory.
@@ -33,7 +35,7 @@ pub(in crate::inventory) const INVENTORY: &[Field] = &[
         Kind::List(&Kind::Section(Node::KEYS)),
         "",
         phrase!(
-            "A cluster has three or five nodes. Each runs etcd, PostgreSQL with Patroni, HAProxy and keepalived. The order of the nodes is their priority for holding the VIP."
+            "A cluster needs three or five etcd voters, two to nine database nodes and at least one proxy. By default, every node has all of these roles. The order of the nodes is their priority for holding the VIP."
         ),
     ),
     Field {
@@ -43,9 +45,16 @@ pub(in crate::inventory) const INVENTORY: &[Field] = &[
         default: "",
         example: "192.168.13.48",
         doc: Doc::Translated(phrase!(
-            "The VIP is the virtual IP address that clients connect to. No other machine may use this address. Write an address or a mapping."
+            "The VIP is the virtual IP address that clients connect to. No other machine may use this address. Write an address or a mapping. For a cluster without a VIP, set `balancer` instead, or write `vip: none` if clients list all proxies in their connection string."
         )),
     },
+    optional(
+        "balancer",
+        Kind::Text(Word::Balancer),
+        "(none)",
+        "db.example.com",
+        "The address of your own load balancer, which clients connect to instead of a VIP. The balancer must forward `haproxy.primary_port` and `haproxy.replica_port` to the same ports on the proxies, and can check them at `haproxy.health_port`. The PostgreSQL server certificates name this address, and `quorate verify` writes through it. quorate does not configure the balancer.",
+    ),
     section(
         "ssh",
         SSH_DEFAULTS,
@@ -99,7 +108,11 @@ pub(in crate::inventory) const INVENTORY: &[Field] = &[
         Haproxy::KEYS,
         "Settings for HAProxy, which routes one port to the leader and one to the replicas.",
     ),
-    section("keepalived", Keepalived::KEYS, "Settings for keepalived, which assigns the VIP to one node."),
+    section(
+        "keepalived",
+        Keepalived::KEYS,
+        "Settings for keepalived, which assigns the VIP to one node. They have no effect without a VIP.",
+    ),
     section(
         "backup",
         Backup::KEYS,
@@ -130,19 +143,25 @@ keys!(Node {
         "192.168.13.45",
         phrase!("The other nodes connect to this node at this IPv4 address."),
     ),
+    roles: optional(
+        Kind::List(&NODE_ROLE),
+        "(all roles; without a VIP, all except `keepalived`)",
+        "[etcd, postgresql]",
+        "The services that the node runs. `etcd`: the node is an etcd voter. `postgresql`: it is a database node, with PostgreSQL, Patroni and, if the cluster has backups, pgBackRest. `haproxy`: it is a proxy for client connections. `keepalived`: it can hold the VIP; this role requires `haproxy` and a VIP.",
+    ),
     ssh: section(Ssh::KEYS, "SSH settings for this node. They override the top-level `ssh` section."),
     interface: optional(
         Kind::Text(Word::Interface),
         "(`vip.interface`, or the interface that has a route to the VIP)",
         "ens224",
-        "The network interface to which the VIP is assigned on this node.",
+        "The network interface to which the VIP is assigned on this node. It requires the role `keepalived`.",
     ),
-    tags: section(Tags::KEYS, "Patroni's tags for this node."),
+    tags: section(Tags::KEYS, "Patroni's tags for this node. They require the role `postgresql`."),
     parameters: optional(
         Kind::Parameters,
         "{}",
         "{work_mem: 16MB}",
-        "PostgreSQL parameters for this node only. They override `postgresql.parameters`.",
+        "PostgreSQL parameters for this node only. They override `postgresql.parameters`, and require the role `postgresql`.",
     ),
 });
 
@@ -162,13 +181,13 @@ keys!(Vip {
         Kind::Integer(8, 32),
         "(the prefix length of the interface)",
         "24",
-        "The prefix length of the VIP's subnet. If it is set, all nodes must be in that subnet.",
+        "The prefix length of the VIP's subnet. If it is set, all nodes with the role `keepalived` must be in that subnet.",
     ),
     interface: optional(
         Kind::Text(Word::Interface),
         "(the interface that has a route to the VIP)",
         "ens192",
-        "The network interface to which the VIP is assigned, on every node.",
+        "The network interface to which the VIP is assigned, on every node with the role `keepalived`.",
     ),
 });
 

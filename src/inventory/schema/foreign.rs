@@ -47,6 +47,11 @@ const KEYS: &[(&[&str], Phrase)] = &[
         &["virtual_ipaddress", "virtual_ip", "vip_address", "cluster_vip"],
         phrase!("Set the VIP with `vip: 192.168.13.48`."),
     ),
+    (&["load_balancer", "loadbalancer", "lb"], phrase!("Set the address of your load balancer with `balancer: HOST`.")),
+    (
+        &["witness", "arbiter", "services"],
+        phrase!("List the services of a node in its `roles`. A witness has `roles: [etcd]`."),
+    ),
     (
         &["priority"],
         phrase!(

@@ -3,6 +3,7 @@
 use serde_json::{Map, Value, json};
 
 use super::{Field, INVENTORY, Kind, Word};
+use crate::inventory::value::NoVip;
 use crate::message::ToMessage;
 
 /// The schema of an inventory (draft 2020-12). What only `quorate` itself can judge (rules across keys) is not in it.
@@ -12,6 +13,14 @@ pub fn json_schema() -> Value {
         map.insert("$schema".to_owned(), json!("https://json-schema.org/draft/2020-12/schema"));
         map.insert("title".to_owned(), json!("quorate inventory"));
         map.insert("patternProperties".to_owned(), json!({ "^x-": {} }));
+        // `vip` may be omitted if `balancer` is set.
+        if let Some(Value::Array(required)) = map.get_mut("required") {
+            required.retain(|key| key != "vip");
+        }
+        map.insert("anyOf".to_owned(), json!([{ "required": ["vip"] }, { "required": ["balancer"] }]));
+    }
+    if let Some(Value::Array(forms)) = schema.pointer_mut("/properties/vip/oneOf") {
+        forms.push(json!({ "const": NoVip::WORD }));
     }
     schema
 }

@@ -265,6 +265,9 @@ impl Kind {
             Self::List(Self::Text(Word::Argument)) => {
                 msg!("Write the command as a list of arguments: `command: [pass, show, pg/app]`.")
             }
+            Self::List(Self::Choice(choices, _)) => {
+                msg!("Write a list of one or more of these values: `{key}: [{choices}]`.", choices = choices.join(", "))
+            }
             Self::List(_) => msg!("Write `{key}:` and one line per item below it, each beginning with `- `."),
             Self::Bool => msg!("Write `{key}: on` or `{key}: off`."),
             Self::Integer(..) => msg!("Write an integer, with digits only."),
@@ -301,7 +304,7 @@ fn choose(text: &str, read: fn(&str) -> Option<Typed>) -> Option<Typed> {
         .or_else(|| read("off").filter(|_| switch(text) == Some(false)))
 }
 
-fn switch(text: &str) -> Option<bool> {
+pub(super) fn switch(text: &str) -> Option<bool> {
     match text.to_ascii_lowercase().as_str() {
         "on" | "yes" | "true" => Some(true),
         "off" | "no" | "false" => Some(false),

@@ -6,6 +6,7 @@ use super::words::{Refusal, refuse};
 use crate::cluster::netmask;
 use crate::inventory::diagnostic::Code;
 use crate::inventory::syntax::write_this;
+use crate::inventory::value::NoVip;
 use crate::message::msg;
 
 /// Checks an address, or a network with its prefix length.
@@ -47,6 +48,22 @@ pub(super) fn address(text: &str) -> Result<Ipv4Addr, Refusal> {
         };
         refuse(Code::ADDRESS, reason, help)
     })
+}
+
+/// Checks the IPv4 address or DNS name of a load balancer.
+pub(in crate::inventory) fn balancer(text: &str) -> Result<(), Refusal> {
+    if text.eq_ignore_ascii_case(NoVip::WORD) {
+        let help = msg!("For a cluster without a load balancer and without a VIP, write only `vip: none`.");
+        return refuse(Code::NAME, msg!("`none` is not a host name"), help);
+    }
+    if text.contains('/') || text.matches(':').count() == 1 {
+        let help =
+            msg!("Write only the IPv4 address or DNS name. The load balancer must use the same ports as HAProxy.");
+        return refuse(Code::ADDRESS, msg!("a port, a prefix length or a URL is not allowed"), help);
+    }
+    // The last label of a DNS name is never a number, so such a text is a mistyped address.
+    let ends_with_number = text.rsplit('.').next().is_some_and(|label| label.parse::<u64>().is_ok());
+    if ends_with_number || text.contains(':') { address(text).map(drop) } else { domain(text) }
 }
 
 /// Checks a name in DNS, as a certificate takes it.

@@ -4,12 +4,19 @@ use std::net::Ipv4Addr;
 
 use crate::inventory::diagnostic::{Code, Diagnostic};
 use crate::inventory::tree::{Entry, Node, Span, Tree};
+use crate::inventory::value::NoVip;
 use crate::message::msg;
 
-/// Moves the prefix length of `vip: ADDRESS/PREFIX` to `vip.prefix`, and drops that of a node's address.
+/// Moves the prefix length of `vip: ADDRESS/PREFIX` to `vip.prefix`, and drops that of a node's address. With
+/// `balancer`, a missing `vip` means `vip: none`.
 pub(in crate::inventory) fn normalize(root: &mut Tree, problems: &mut Vec<Diagnostic>) {
     if let Some(vip) = child(root, "vip") {
         split_vip(vip, problems);
+    } else if let Some(span) = child(root, "balancer").map(|balancer| balancer.span)
+        && let Node::Map(entries) = &mut root.node
+    {
+        let value = Tree { node: Node::Scalar { text: NoVip::WORD.to_owned(), plain: true }, span };
+        entries.push(Entry { key: "vip".to_owned(), key_span: span, value });
     }
     if let Some(Tree { node: Node::List(nodes), .. }) = child(root, "nodes") {
         for address in nodes.iter_mut().filter_map(|node| child(node, "address")) {

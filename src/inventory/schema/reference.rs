@@ -34,6 +34,10 @@ nodes:
 vip: 192.168.13.48
 ```
 
+Every node then runs all services. `nodes[].roles` assigns the services to different hosts, and
+`balancer` or `vip: none` replaces the VIP. The directory `inventories/` has a commented example of
+each common topology.
+
 ## Values
 
 | Type | Notation |
@@ -133,6 +137,7 @@ fn table(out: &mut String, fields: &[Field]) {
     out.push_str("| Key | Type | Default | Example | Description |\n|---|---|---|---|---|\n");
     for field in fields {
         let default = match field.default {
+            _ if field.key == "vip" => "**required** without `balancer`".to_owned(),
             _ if field.required => "**required**".to_owned(),
             "" => String::new(),
             text if text.starts_with('(') => text.trim_matches(['(', ')']).to_owned(),

@@ -3,15 +3,17 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
+use std::rc::Rc;
 
 use super::advice::{self, closest};
+use super::kind::switch;
 use super::words::Refusal;
 use super::{Field, Kind, Word};
 use crate::inventory::diagnostic::{Code, Diagnostic};
 use crate::inventory::secret_words::{is_secret_key, is_secret_parameter};
 use crate::inventory::text::swallowed_separator;
 use crate::inventory::tree::{Entry, Node, Span, Tree, show};
-use crate::inventory::value::{Data, Value};
+use crate::inventory::value::{Data, NoVip, Value};
 use crate::inventory::{limits, parameter, syntax};
 use crate::message::{Message, ToMessage, msg};
 
@@ -71,6 +73,15 @@ impl Shaper {
                 Some(Data::Section(Vec::new()))
             }
             (Kind::Parameters, _) if tree.is_empty() => Some(Data::Parameters(Vec::new())),
+            (_, Node::Scalar { text, .. }) if path == "vip" && text.eq_ignore_ascii_case(NoVip::WORD) => {
+                Some(Data::One(text.clone(), Rc::new(NoVip)))
+            }
+            (_, Node::Scalar { text, .. }) if path == "vip" && switch(text) == Some(false) => {
+                let title = msg!("invalid value `{value}` for `{path}`", value = show(text));
+                let help = msg!("For a cluster without a VIP, write `vip: none`.");
+                self.problems.push(Diagnostic::new(Code::ADDRESS, tree.span, title).help(help));
+                None
+            }
             (Kind::Short(key, fields), Node::Scalar { .. }) => {
                 let field = fields.iter().find(|field| field.key == *key)?;
                 let value = self.value(tree, &field.kind, &format!("{path}.{key}"))?;
@@ -79,9 +90,10 @@ impl Shaper {
             (Kind::List(_), Node::List(items))
                 if items.len() > limits::NODE_ENTRIES && matches!(path, "nodes" | "keepalived.order") =>
             {
-                let title = msg!("`{path}` has {count} entries, but a cluster has 3 or 5 nodes", count = items.len());
-                let help = msg!("List three or five nodes.");
-                self.problems.push(Diagnostic::new(Code::VOTERS, tree.span, title).help(help));
+                let (count, limit) = (items.len(), limits::NODE_ENTRIES);
+                let title = msg!("`{path}` has {count} entries, but the limit is {limit}");
+                let help = msg!("List only the nodes of one cluster.");
+                self.problems.push(Diagnostic::new(Code::TOO_DEEP, tree.span, title).help(help));
                 None
             }
             (Kind::List(item @ Kind::Text(Word::Network | Word::Protection)), Node::Scalar { .. }) => {

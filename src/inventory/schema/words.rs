@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
 use super::login::{host, host_key, user};
-use super::network::{address, domain, network};
+use super::network::{address, balancer, domain, network};
 use super::protection::protection;
 use super::repository::{region, repository};
 use crate::cluster::{ClusterName, Identifier, Interface, InvalidName, Namespace, NodeName, ObjectName, Version};
@@ -36,6 +36,8 @@ pub(in crate::inventory) enum Word {
     Network,
     /// A name in DNS.
     Domain,
+    /// The IPv4 address or DNS name of a load balancer.
+    Balancer,
     /// A version.
     Version,
     /// What ssh connects to.
@@ -95,6 +97,7 @@ impl Word {
             Self::Address => msg!("an IPv4 address"),
             Self::Network => msg!("an IPv4 address or network"),
             Self::Domain => msg!("a DNS name"),
+            Self::Balancer => msg!("an IPv4 address or DNS name"),
             Self::Version => msg!("a version number"),
             Self::Host => msg!("an SSH host"),
             Self::User => msg!("an SSH user name"),
@@ -123,7 +126,7 @@ impl Word {
             Self::Object => "^.{1,63}$",
             Self::Interface => "^[A-Za-z0-9][A-Za-z0-9_.@-]{0,14}$",
             Self::Address | Self::Network => "^[0-9]{1,3}(\\.[0-9]{1,3}){3}(/[0-9]{1,2})?$",
-            Self::Domain => "^[A-Za-z0-9][A-Za-z0-9.-]{0,252}$",
+            Self::Domain | Self::Balancer => "^[A-Za-z0-9][A-Za-z0-9.-]{0,252}$",
             Self::Version => "^[vV]?[0-9]+(\\.[0-9]+){0,2}$",
             Self::Host => "^[A-Za-z0-9_][A-Za-z0-9_.:-]{0,252}$",
             Self::User => "^[A-Za-z0-9_.][A-Za-z0-9_.@+ \\\\-]{0,254}$",
@@ -211,6 +214,7 @@ impl Word {
             Self::Url => url(text),
             Self::Network => network(text),
             Self::Domain => domain(text),
+            Self::Balancer => balancer(text),
             Self::Variable => variable(text),
             Self::Region => region(text),
             Self::Protection => protection(text),

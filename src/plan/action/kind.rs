@@ -1,10 +1,11 @@
 //! The kinds of action, each with the data that `apply` needs to perform it.
 
 use std::collections::BTreeMap;
+use std::net::Ipv4Addr;
 
 use serde::Serialize;
 
-use crate::cluster::{ComponentName, NodeName};
+use crate::cluster::{ComponentName, NodeName, NodeRole};
 
 /// What an action does, and where.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -30,6 +31,9 @@ pub enum ActionKind {
     ReloadTogether { component: ComponentName, parts: BTreeMap<NodeName, Part> },
     /// Restarts Patroni on several nodes in maintenance mode, so that PostgreSQL keeps running.
     PauseRestart { parts: BTreeMap<NodeName, Part> },
+    /// Stops and disables HAProxy or keepalived on a node that has lost the role. A later `Remove` deletes its files. For
+    /// keepalived, `vip` is the address in its configuration, which the node must not keep.
+    Stop { node: NodeName, component: ComponentName, vip: Option<Ipv4Addr> },
     /// Stops the units and deletes the files that the inventory no longer requires.
     Remove { node: NodeName, part: Part },
     /// Creates or updates the roles and databases of [`Plan::roles`](crate::plan::Plan::roles) on the leader.
@@ -56,8 +60,10 @@ pub enum ActionKind {
     Upgrade { node: NodeName, release: Option<String> },
     /// Replaces the data of all nodes with the copy that was restored on the leader. `moment` is its recovery target.
     Restore { leader: NodeName, moment: String },
-    /// Stops and disables the services of a node, and removes its etcd member.
+    /// Stops and disables the services of a node, and removes its etcd member if it has one.
     Leave { node: NodeName },
+    /// Stops and disables the services of the role `etcd` or `postgresql`. For `etcd`, it also removes the member.
+    LeaveRole { node: NodeName, role: NodeRole },
     /// Restarts etcd as a single-member cluster.
     Recover { survivor: NodeName },
     /// Compacts and defragments etcd's database, and clears its NOSPACE alarm.
@@ -171,10 +177,11 @@ verbs! {
     RestartDatabase = "restart-database" for RestartDatabase,
     Switchover = "switchover" for Switchover,
     Failover = "failover" for Failover,
-    Leave = "leave" for Leave,
+    Leave = "leave" for Leave | LeaveRole,
     Recover = "recover" for Recover,
     Restore = "restore" for Restore,
     Remove = "remove" for Remove,
+    Stop = "stop" for Stop,
 }
 
 impl ActionKind {
@@ -197,6 +204,8 @@ impl ActionKind {
             | Self::Upgrade { node, .. }
             | Self::Restore { leader: node, .. }
             | Self::Leave { node }
+            | Self::LeaveRole { node, .. }
+            | Self::Stop { node, .. }
             | Self::Recover { survivor: node } => Some(node),
             Self::ReloadTogether { .. }
             | Self::PauseRestart { .. }
@@ -218,7 +227,10 @@ impl ActionKind {
             Self::Start(change) | Self::Write(change) | Self::Reload(change) | Self::Restart(change) => {
                 change.component
             }
-            Self::Enable { component, .. } | Self::ReloadTogether { component, .. } => *component,
+            Self::Enable { component, .. } | Self::ReloadTogether { component, .. } | Self::Stop { component, .. } => {
+                *component
+            }
+            Self::LeaveRole { role, .. } => role.component(),
             Self::Join { .. } | Self::Recover { .. } | Self::Compact | Self::EnableAuth | Self::DisableAuth => {
                 ComponentName::Etcd
             }

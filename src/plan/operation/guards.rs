@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::cluster::{Cluster, NodeName};
+use crate::cluster::{Cluster, NodeName, NodeRole};
 use crate::component::{parts, patroni, postgresql};
 use crate::health::{ClusterState, Database, Finding};
 use crate::message::{Message, Phrase, ToMessage, msg, phrase};
@@ -47,7 +47,16 @@ pub(super) fn no_failover(cluster: &Cluster, state: &ClusterState, node: &NodeNa
     refuse("change.candidate", msg!("{name} has received more WAL than {node}"), remedy)
 }
 
-/// Returns why these nodes cannot be removed now. The remaining nodes must be a majority, and all of them must be healthy.
+/// Refuses an operation on a node of the inventory that lacks the role which it needs.
+pub(super) fn wrong_role(cluster: &Cluster, name: &NodeName, role: NodeRole) -> Option<Finding> {
+    cluster.node(name).filter(|node| !node.has_role(role))?;
+    let (nodes, role) = (parts::listed(cluster.with_role(role).map(|node| &node.name)), role.as_str());
+    let text = msg!("{name} does not have the role `{role}` in the inventory");
+    let remedy = msg!("Choose a node with that role ({nodes}), or restore the role of {name} in the inventory.");
+    Some(Finding::down("change.refused", name, text).remedy(remedy))
+}
+
+/// Returns why these nodes cannot be removed now. A healthy quorum, a streaming replica and a proxy must remain.
 pub(super) fn needed(
     cluster: &Cluster,
     state: &ClusterState,
@@ -55,34 +64,99 @@ pub(super) fn needed(
     nodes: &BTreeSet<NodeName>,
 ) -> Vec<Finding> {
     let mut refusals: Vec<Finding> = nodes.iter().filter_map(|name| stays(cluster, state, leader, name)).collect();
-    let stay = || {
-        let names = cluster.nodes.iter().map(|node| &node.name);
-        names.filter(|name| !nodes.contains(*name) && !state.voters.removed.contains(*name))
-    };
-    let silent = parts::listed(stay().filter(|name| !state.voters.serving.contains(*name)));
+    // A member that is not in the inventory may have any role.
+    let removes = |role| nodes.iter().any(|name| cluster.node(name).is_none_or(|node| node.has_role(role)));
+    let quorum = no_quorum(cluster, state, nodes).filter(|_| removes(NodeRole::Voter));
+    let replica = || no_replica(cluster, state, leader, nodes).filter(|_| removes(NodeRole::Database));
+    refusals.extend(quorum.or_else(replica));
+    if refusals.is_empty() {
+        refusals.extend(no_proxy(cluster, nodes));
+    }
+    refusals
+}
+
+/// Returns why a role cannot be removed from a node now.
+pub(super) fn needed_role(
+    cluster: &Cluster,
+    state: &ClusterState,
+    leader: &NodeName,
+    name: &NodeName,
+    role: NodeRole,
+) -> Vec<Finding> {
+    let nodes = BTreeSet::from([name.clone()]);
+    let refuse = |text: Message, remedy: Message| vec![Finding::down("change.refused", name, text).remedy(remedy)];
+    match role {
+        _ if cluster.node(name).is_none() => refuse(
+            msg!("cannot remove a role from {name}: it is not in the inventory"),
+            msg!(
+                "Check the node name. The nodes in the inventory are {nodes}.",
+                nodes = parts::listed(cluster.nodes.iter().map(|node| &node.name))
+            ),
+        ),
+        NodeRole::Voter => no_quorum(cluster, state, &nodes).into_iter().collect(),
+        NodeRole::Database => {
+            stays(cluster, state, leader, name).into_iter().chain(no_replica(cluster, state, leader, &nodes)).collect()
+        }
+        NodeRole::Proxy | NodeRole::VipCandidate => refuse(
+            msg!("the role `{role}` holds no data, so this command does not remove it", role = role.as_str()),
+            msg!("Remove the role from the inventory and run `quorate apply`."),
+        ),
+    }
+}
+
+/// Refuses to remove voters unless the remaining ones are a majority and all of them are healthy.
+fn no_quorum(cluster: &Cluster, state: &ClusterState, nodes: &BTreeSet<NodeName>) -> Option<Finding> {
+    let names = cluster.voters().map(|node| &node.name);
+    let stay = names.filter(|name| !nodes.contains(*name) && !state.voters.removed.contains(*name));
+    let silent = parts::listed(stay.clone().filter(|name| !state.voters.serving.contains(*name)));
     let refuse = |text: Message| Finding::down("change.quorum", "cluster", text);
     if !silent.is_empty() {
         let text = msg!("all remaining etcd members must be healthy, but etcd is unavailable on {silent}");
-        refusals.push(refuse(text).remedy(msg!(
+        return Some(refuse(text).remedy(msg!(
             "Recover each unavailable node first, or add its name to this command if it is permanently lost."
         )));
-    } else if stay().count() < cluster.quorum() {
+    }
+    let remaining = stay.count();
+    (remaining < cluster.quorum()).then(|| {
         let text = msg!(
             "only {remaining} of {total} etcd members would remain, which is not a quorum",
-            remaining = stay().count(),
-            total = cluster.nodes.len()
+            total = cluster.voters().count()
         );
-        refusals.push(
-            refuse(text)
-                .remedy(msg!("Remove fewer nodes at a time, and add their replacements before you remove more.")),
-        );
-    } else if !stay().any(|name| state.streaming.contains(name)) {
-        let text = msg!("no streaming replica would remain for a failover from {leader}");
-        refusals.push(
-            Finding::down("change.candidate", "cluster", text).remedy(msg!("Wait until another replica is streaming.")),
-        );
+        refuse(text).remedy(msg!("Remove fewer nodes at a time, and add their replacements before you remove more."))
+    })
+}
+
+/// Refuses to remove database nodes unless a streaming replica remains. The only replica can be removed if it does not stream.
+fn no_replica(
+    cluster: &Cluster,
+    state: &ClusterState,
+    leader: &NodeName,
+    nodes: &BTreeSet<NodeName>,
+) -> Option<Finding> {
+    let replicas = cluster.database_nodes().map(|node| &node.name).filter(|name| *name != leader);
+    let mut stay = replicas.clone().filter(|name| !nodes.contains(*name));
+    let has_others = stay.clone().next().is_some();
+    let is_only_and_down = replicas.count() == 1 && !has_others && state.streaming.is_disjoint(nodes);
+    if is_only_and_down || stay.any(|name| state.streaming.contains(name)) {
+        return None;
     }
-    refusals
+    let text = msg!("no streaming replica would remain for a failover from {leader}");
+    Some(Finding::down("change.candidate", "cluster", text).remedy(if has_others {
+        msg!("Wait until another replica is streaming.")
+    } else {
+        msg!("Add another database node to the inventory and run `quorate apply` first.")
+    }))
+}
+
+/// Refuses to remove the last nodes through which clients connect.
+fn no_proxy(cluster: &Cluster, nodes: &BTreeSet<NodeName>) -> Option<Finding> {
+    let role = if cluster.vip().is_some() { NodeRole::VipCandidate } else { NodeRole::Proxy };
+    cluster.with_role(role).all(|node| nodes.contains(&node.name)).then(|| {
+        let role = role.as_str();
+        let text = msg!("no node with the role `{role}` would remain, so clients could not connect");
+        Finding::down("change.refused", "cluster", text)
+            .remedy(msg!("Give another node that role in the inventory and run `quorate apply` first."))
+    })
 }
 
 /// Returns why one node cannot be removed, regardless of the others.

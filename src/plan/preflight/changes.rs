@@ -5,11 +5,11 @@ mod readiness;
 use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
 
-use crate::cluster::{ComponentName, Node, NodeName, Version};
+use crate::cluster::{Cluster, ComponentName, Node, NodeName, NodeRole, Version};
 use crate::component::{patroni, pgbackrest, rules};
 use crate::health::{ClusterState, Finding};
 use crate::message::{Message, ToMessage, msg};
-use crate::plan::{Action, ActionKind, HostView, Origin, Part, Plan, Preflight, Verb};
+use crate::plan::{Action, ActionKind, HostView, Origin, Part, Plan, Preflight, Verb, shape};
 
 impl Preflight<'_> {
     /// Changes that the table of changes refuses, each with what to do instead.
@@ -17,7 +17,8 @@ impl Preflight<'_> {
         let refused = self.plan.map(|plan| plan.refused.as_slice()).unwrap_or_default();
         let here = refused.iter().filter(|refusal| refusal.node == node.name);
         let serving = self.cluster_state.map(|state| &state.voters.serving);
-        let is_away = serving.is_some_and(|serving| !serving.is_empty() && !serving.contains(&node.name));
+        let is_away = node.has_role(NodeRole::Voter)
+            && serving.is_some_and(|serving| !serving.is_empty() && !serving.contains(&node.name));
         // A disk of before, perhaps from an image: its store would have forgotten how it voted.
         let is_older = is_away && refused.iter().all(|refusal| refusal.node == node.name);
         here.map(|refusal| {
@@ -109,7 +110,7 @@ impl Preflight<'_> {
             && plan
                 .serving()
                 .all(|action| action.verb() == Verb::Start && action.parts().into_values().all(Part::is_empty));
-        let needed = |name: &&NodeName| needed(name, plan, cluster_state, shuts_out, only_starts);
+        let needed = |name: &&NodeName| needed(self.cluster, name, plan, cluster_state, shuts_out, only_starts);
         findings.extend(away.iter().filter_map(needed));
         // What takes a member out judges the others by itself, and a pause stops nobody.
         let harmless = |verb| matches!(verb, Verb::Start | Verb::Join | Verb::Leave | Verb::Pause);
@@ -180,9 +181,9 @@ impl Preflight<'_> {
     /// so that they would take it.
     pub(in crate::plan) fn taken_out(&self) -> Vec<Finding> {
         let Some(cluster_state) = self.cluster_state else { return Vec::new() };
-        // A Patroni member that is not a VRRP peer was never a node of the inventory.
-        let peers: BTreeSet<Ipv4Addr> =
-            self.hosts.values().filter_map(HostView::outdated_vrrp_peers).flatten().collect();
+        // A Patroni member that is neither a VRRP peer nor a server of HAProxy was never a node of the inventory.
+        let peers = self.hosts.values().filter_map(HostView::outdated_vrrp_peers).flatten();
+        let peers: BTreeSet<Ipv4Addr> = peers.chain(self.hosts.values().flat_map(shape::outdated_servers)).collect();
         let was_peer = |address: &str| address.parse().is_ok_and(|address| peers.contains(&address));
         let ours = |name: &str| self.cluster.nodes.iter().any(|node| node.name.as_str() == name);
         let listed = cluster_state.listed.iter().filter(|(name, address)| !ours(name) && was_peer(address));
@@ -198,7 +199,12 @@ impl Preflight<'_> {
             };
             Finding::down("change.refused", name, text).remedy(remedy)
         };
-        let names: BTreeSet<&String> = listed.iter().copied().chain(&cluster_state.voters.others).collect();
+        // A node that has only lost the role `etcd` is reported with the other changes of roles.
+        let lost_role = |name: &str| {
+            self.cluster.nodes.iter().any(|node| node.name.as_str() == name && !node.has_role(NodeRole::Voter))
+        };
+        let voters = cluster_state.voters.others.iter().filter(|name| !lost_role(name));
+        let names: BTreeSet<&String> = listed.iter().copied().chain(voters).collect();
         names.into_iter().map(finding).collect()
     }
 
@@ -230,6 +236,7 @@ pub(in crate::plan) fn no_leader() -> Finding {
 
 /// Why a plan can't be carried out without a host that is away.
 fn needed(
+    cluster: &Cluster,
     name: &NodeName,
     plan: &Plan,
     cluster_state: &ClusterState,
@@ -237,23 +244,33 @@ fn needed(
     only_starts: bool,
 ) -> Option<Finding> {
     let mut there = plan.actions.iter().filter(|action| action.node() == Some(name));
+    let node = cluster.node(name)?;
+    let reloads_together =
+        |action: &Action| matches!(action.kind, ActionKind::ReloadTogether { component, .. } if node.runs(component));
+    let uses_etcd = node.has_role(NodeRole::Voter) || node.has_role(NodeRole::Database);
+    // A whole node can be removed without its host. A host that stays in the cluster would start a removed role's service at boot.
+    let needs_host =
+        |action: &Action| action.verb() != Verb::Leave || matches!(action.kind, ActionKind::LeaveRole { .. });
     let why = match &cluster_state.leader {
         None if only_starts => return None,
         None => msg!("all hosts are needed to install or start a cluster"),
         Some(leader) if leader == name => msg!("it is the leader"),
-        Some(_) if there.any(|action| action.verb() != Verb::Leave) => msg!("the plan has actions for this node"),
+        Some(_) if there.any(needs_host) => msg!("the plan has actions for this node"),
         // One that etcd has taken out counts no more among those that would have to agree.
         Some(_)
-            if !cluster_state.voters.removed.contains(name)
+            if node.has_role(NodeRole::Voter)
+                && !cluster_state.voters.removed.contains(name)
                 && plan.actions.iter().any(|action| action.verb() == Verb::Join) =>
         {
             msg!("an etcd member cannot be added while another one is unavailable")
         }
         // Until all have it, they do not understand each other: a host that comes back with the former values would take the VIP, too.
-        Some(_) if plan.actions.iter().any(|action| matches!(action.kind, ActionKind::ReloadTogether { .. })) => {
+        Some(_) if plan.actions.iter().any(reloads_together) => {
             msg!("part of the change must reach all hosts at the same time")
         }
-        Some(_) if shuts_out => msg!("with its old configuration the node could not rejoin etcd after this change"),
+        Some(_) if shuts_out && uses_etcd => {
+            msg!("with its old configuration the node could not rejoin etcd after this change")
+        }
         Some(_) => return None,
     };
     let text = msg!("{name} is unreachable and cannot be skipped: {why}");

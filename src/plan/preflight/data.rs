@@ -1,10 +1,10 @@
 //! What the preflight says of data that is there: this cluster's, another's, or gone. Pure.
 
-use crate::cluster::{ComponentName, Node, NodeName};
+use crate::cluster::{ComponentName, Node, NodeName, NodeRole};
 use crate::component::{self, DataFolders, etcd};
 use crate::health::{Finding, Voters};
 use crate::message::{Message, msg, plural};
-use crate::plan::{HostView, Preflight};
+use crate::plan::{HostView, Preflight, shape};
 
 impl Preflight<'_> {
     /// Data that is there already and is not this cluster's.
@@ -27,10 +27,10 @@ impl Preflight<'_> {
                 "Check whether a disk should be mounted at /var/lib/quorate. If that directory is permanently lost, run `mkdir -p -m 0700 /var/lib/quorate && echo {cluster} >/var/lib/quorate/cluster` on that host."
             ))];
         }
-        let ours = seen.owner.as_deref() == Some(cluster);
         // The database first: it is what people ask for.
-        for (component, folder) in folders.iter().rev() {
+        for (component, folder) in folders.iter().rev().filter(|(component, _)| node.runs(**component)) {
             let Some(id) = component::of(*component).data.map(|data| data.finding) else { continue };
+            let ours = shape::owns(self.cluster, seen, *component);
             findings.push(if seen.mounts.contains(folder) && !ours {
                 Finding::down(id, &node.name, msg!("{folder} is a mount point and contains `lost+found`"))
                     .remedy(msg!("A data directory must be empty at first. Set a subdirectory such as {folder}/data in the inventory."))
@@ -59,6 +59,9 @@ impl Preflight<'_> {
             .iter()
             .filter(|(unit, _)| **unit != firewall)
             .filter(|(unit, state)| {
+                let ours = self
+                    .component_of(node, unit)
+                    .map_or(seen.owner.is_some(), |component| shape::owns(self.cluster, seen, component));
                 !ours && matches!(state.active.as_str(), "active" | "activating") && !idle(unit, state.pid)
             })
             .map(|(unit, _)| unit.as_str())
@@ -80,13 +83,21 @@ impl Preflight<'_> {
         findings
     }
 
+    /// Returns the component that runs a unit on a node. The masked units are the distribution's PostgreSQL services.
+    fn component_of(&self, node: &Node, unit: &str) -> Option<ComponentName> {
+        let wanted = self.desired?.nodes.get(&node.name)?;
+        let is_masked = wanted.masked.iter().any(|masked| masked == unit);
+        let service = wanted.services.iter().find(|service| service.unit == unit);
+        service.map(|service| service.component).or(is_masked.then_some(ComponentName::Postgresql))
+    }
+
     /// The nodes that have a component's data, and those of which nobody knows; and how many are a majority. A host that the survivor counts no more
     /// among the members has only what it had before it was taken out.
     fn holders(&self, of: ComponentName, survivor: Option<&NodeName>) -> (Vec<&NodeName>, Vec<&NodeName>, usize) {
         let voters = self.cluster_state.map(|state| &state.voters);
         let counts = |name: &&NodeName| voters.zip(survivor).is_none_or(|(voters, member)| voters.counts(member, name));
         let has = |name: &NodeName| self.hosts.get(name).and_then(|host| host.has_data(of));
-        let names = || self.cluster.nodes.iter().map(|node| &node.name).filter(counts);
+        let names = || self.cluster.running(of).map(|node| &node.name).filter(counts);
         let listed = voters.zip(survivor).and_then(|(voters, member)| voters.lists.get(member));
         (
             names().filter(|name| has(name) == Some(true)).collect(),
@@ -149,8 +160,9 @@ impl Preflight<'_> {
     fn others(&self, node: &Node, own: &DataFolders) -> Option<Finding> {
         const ID: &str = "data.others";
         let survey = self.survey(node)?;
-        let others: Vec<&str> = survey.others.iter().map(String::as_str).collect();
-        let others: Vec<&str> = others.into_iter().filter(|path| !own.values().any(|folder| folder == path)).collect();
+        let role = |path: &str| if path.starts_with("/var/lib/etcd") { NodeRole::Voter } else { NodeRole::Database };
+        let others = survey.others.iter().map(String::as_str).filter(|path| node.has_role(role(path)));
+        let others: Vec<&str> = others.filter(|path| !own.values().any(|folder| folder == path)).collect();
         if others.is_empty() {
             return Some(Finding::ok(ID, &node.name, msg!("the host has no data of another cluster")));
         }

@@ -5,6 +5,7 @@ mod data;
 mod fapolicyd;
 mod packages;
 mod ports;
+mod shape;
 mod slots;
 mod system;
 
@@ -14,7 +15,7 @@ pub(super) use data::names;
 use std::collections::BTreeMap;
 
 use super::{Hosts, Plan, host};
-use crate::cluster::{Cluster, Node, NodeName};
+use crate::cluster::{Cluster, Node, NodeName, NodeRole};
 use crate::component::{self, Candidate, Desired};
 use crate::health::{ClusterState, Finding, Level, Survey};
 use crate::message::{Message, Phrase, ToMessage, msg, phrase};
@@ -24,6 +25,10 @@ use crate::platform;
 pub(super) const RESUME_FIRST: Phrase = phrase!("Confirm that the maintenance is finished, then run `quorate resume`.");
 /// The hint for a cluster that has to be repaired first.
 pub(super) const VERIFY_FIRST: Phrase = phrase!("Run `quorate verify` and fix the problems that it reports first.");
+/// The hint for a host that does not have its node's address.
+const CHECK_ADDRESS: Phrase = phrase!(
+    "Check that this is the right host. A node's `address` is for traffic between the nodes; set `ssh.host` if you log in through another address."
+);
 
 /// Clocks may differ by this before it is said.
 const CLOCK_WARNING: f64 = 0.5;
@@ -101,6 +106,7 @@ impl Preflight<'_> {
             of_host.extend(self.packages_of(node));
             of_host.extend(
                 component::all()
+                    .filter(|component| node.runs(component.name))
                     .filter_map(|component| component.host_checks)
                     .flat_map(|checks| checks.preflight(&host)),
             );
@@ -116,6 +122,7 @@ impl Preflight<'_> {
         findings.extend(self.mixed());
         findings.extend(self.moment());
         findings.extend(self.taken_out());
+        findings.extend(self.shape());
         findings.extend(self.moved());
         findings.extend(self.slots());
         if let Some(desired) = self.desired {
@@ -127,9 +134,8 @@ impl Preflight<'_> {
     /// Returns why a host can't hold the cluster at all, whatever is installed there.
     pub fn unfit(&self) -> Vec<Finding> {
         let nodes = self.cluster.nodes.iter().filter_map(|node| Some((node, self.survey(node)?)));
-        let vip = &self.cluster.vip;
         let each = nodes.flat_map(|(node, survey)| {
-            let facts = survey.facts(vip.address, node.interface.as_ref().or(vip.interface.as_ref()), vip.prefix);
+            let facts = survey.facts(self.cluster.client_network(node));
             let interface = facts.is_err().then(|| self.interface(node, survey));
             [Some(self.system(node, survey)), interface].into_iter().flatten()
         });
@@ -165,7 +171,7 @@ impl Preflight<'_> {
         }
         let wanted = &self.cluster.postgresql;
         let offered = platform.postgresql_versions(wanted.packages);
-        match wanted.version {
+        match wanted.version.filter(|_| node.has_role(NodeRole::Database)) {
             Some(version) if !offered.contains(&version) => refuse(
                 msg!(
                     "PostgreSQL {version} is not available for {os}; available versions: {versions}",
@@ -182,10 +188,14 @@ impl Preflight<'_> {
     }
 
     fn interface(&self, node: &Node, survey: &Survey) -> Finding {
-        let vip = &self.cluster.vip;
-        let wanted = node.interface.as_ref().or(vip.interface.as_ref());
+        let (network, is_candidate) = (self.cluster.client_network(node), self.cluster.vip_of(node).is_some());
         let own = survey.addresses.iter().find(|(_, address, _)| *address == node.address).map(|(name, ..)| name);
-        match survey.facts(vip.address, wanted, vip.prefix) {
+        match survey.facts(network) {
+            Ok(facts) if !is_candidate => Finding::ok(
+                "net.interface",
+                &node.name,
+                msg!("the node's address is on {interface}", interface = facts.interface),
+            ),
             Ok(facts) if own.is_some_and(|own| own != facts.interface.as_str()) => {
                 let own = own.map(String::as_str).unwrap_or_default();
                 let text = msg!(
@@ -208,8 +218,11 @@ impl Preflight<'_> {
             Err(_) if survey.os.is_none() => {
                 Finding::ok("net.interface", &node.name, msg!("not checked: the operating system is not supported"))
             }
+            Err(reason) if !is_candidate => {
+                Finding::down("net.interface", &node.name, reason).remedy(CHECK_ADDRESS.to_message())
+            }
             Err(reason) => {
-                let fitting = survey.interface_for(vip.address).map(|(name, _)| name.to_owned());
+                let fitting = survey.interface_for(network.address).map(|(name, _)| name.to_owned());
                 let remedy = fitting.map_or_else(
                     || msg!("Choose a VIP in the nodes' subnet."),
                     |name| {
@@ -243,12 +256,14 @@ impl Preflight<'_> {
             address = node.address,
             found = has.join(", ")
         );
-        Finding::down("net.address", &node.name, text).remedy(msg!("Check that this is the right host. A node's `address` is for traffic between the nodes; set `ssh.host` if you log in through another address."))
+        Finding::down("net.address", &node.name, text).remedy(CHECK_ADDRESS.to_message())
     }
 
     fn disk(node: &Node, survey: &Survey) -> Finding {
         let mut needed = BTreeMap::from(NEEDED);
-        for (folder, bytes) in [(&survey.database, DATABASE_NEEDED), (&survey.store, STORE_NEEDED)] {
+        let data =
+            [(NodeRole::Database, &survey.database, DATABASE_NEEDED), (NodeRole::Voter, &survey.store, STORE_NEEDED)];
+        for (_, folder, bytes) in data.into_iter().filter(|(role, ..)| node.has_role(*role)) {
             let most = needed.entry(folder).or_default();
             *most = bytes.max(*most);
         }
@@ -301,11 +316,11 @@ impl Preflight<'_> {
             .collect()
     }
 
-    /// Returns that hosts run different systems or architectures, if they do: the C library sorts text, and an index that was sorted by another
+    /// Returns that database nodes run different systems or architectures, if they do: the C library sorts text, and an index that was sorted by another
     /// release's rules is corrupt on a replica, without a word.
     pub fn mixed(&self) -> Vec<Finding> {
         let mut systems: BTreeMap<String, Vec<&str>> = BTreeMap::new();
-        for node in &self.cluster.nodes {
+        for node in self.cluster.database_nodes() {
             let Some(survey) = self.survey(node) else { continue };
             let Some(os) = &survey.os else { continue };
             systems.entry(format!("{os} ({})", survey.machine)).or_default().push(node.name.as_str());
@@ -316,10 +331,17 @@ impl Preflight<'_> {
         let list = Message::clauses(
             systems.iter().map(|(system, nodes)| Message::verbatim(format!("{}: {system}", nodes.join(", ")))),
         );
-        vec![
-            Finding::down("os.mixed", "cluster", msg!("the nodes run different operating systems or architectures: {list}"))
-                .remedy(msg!("Use the same OS release and architecture on all nodes. Collation order depends on the C library, so an index built on one node can be corrupt on another.")),
-        ]
+        let remedy = if self.cluster.database_nodes().count() == self.cluster.nodes.len() {
+            msg!(
+                "Use the same OS release and architecture on all nodes. Collation order depends on the C library, so an index built on one node can be corrupt on another."
+            )
+        } else {
+            msg!(
+                "Use the same OS release and architecture on all database nodes. Collation order depends on the C library, so an index built on one node can be corrupt on another."
+            )
+        };
+        let text = msg!("the nodes run different operating systems or architectures: {list}");
+        vec![Finding::down("os.mixed", "cluster", text).remedy(remedy)]
     }
 }
 

@@ -20,7 +20,8 @@ impl Preflight<'_> {
     pub(super) fn packages_of(&self, node: &Node) -> Vec<Finding> {
         let Some(host) = self.hosts.get(&node.name).filter(|host| host.survey.is_some()) else { return Vec::new() };
         let version = |daemon| self.version(node, host, daemon, *host.facts.as_ref()?.packages.get(&daemon)?);
-        available(node, host).into_iter().chain(platform::packaged(self.cluster).filter_map(version)).collect()
+        let daemons = platform::packaged(self.cluster).filter(|daemon| node.runs(daemon.component()));
+        available(node, host).into_iter().chain(daemons.filter_map(version)).collect()
     }
 
     fn version(&self, node: &Node, host: &HostView, daemon: Daemon, version: Version) -> Option<Finding> {

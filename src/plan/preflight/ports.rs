@@ -1,10 +1,10 @@
 //! Checks that no other program listens on a port that the cluster needs.
 
-use crate::cluster::{ComponentName, Endpoint, Node};
+use crate::cluster::{ComponentName, Endpoint, Node, ServicePort};
 use crate::component::File;
 use crate::health::{Finding, Listener, Survey};
 use crate::message::{Message, msg};
-use crate::plan::{Preflight, need};
+use crate::plan::{Preflight, need, shape};
 
 const ID: &str = "net.ports";
 
@@ -20,21 +20,22 @@ impl Preflight<'_> {
         let ours = |component: ComponentName| {
             let unit = component.unit();
             state
-                .filter(|seen| seen.owner.as_deref() == Some(cluster.name.as_str()))
+                .filter(|seen| shape::owns(cluster, seen, component))
                 .and_then(|seen| seen.units.get(&unit))
                 // One that is just stopping, by a run that has broken off, has its port still.
                 .is_some_and(|state| !matches!(&*state.active, "inactive" | "failed"))
         };
-        let taken: Vec<Message> = Endpoint::ALL
+        let taken: Vec<Message> = cluster
+            .service_ports()
             .into_iter()
-            .filter_map(|endpoint| {
-                let (port, component) = (cluster.port(endpoint), endpoint.component());
+            .filter(|port| node.runs(port.component))
+            .filter_map(|ServicePort { endpoint, number: port, component, .. }| {
                 let listener = survey.listeners.iter().find(|listener| listener.port == port && !unclear(listener))?;
-                if ours(component) && !self.comes_to(node, endpoint) {
+                if ours(component) && !self.comes_to(node, component, port) {
                     return None;
                 }
                 let component =
-                    if endpoint == Endpoint::Postgresql { ComponentName::Postgresql } else { component }.title();
+                    if endpoint == Some(Endpoint::Postgresql) { ComponentName::Postgresql } else { component }.title();
                 let program = if listener.program.is_empty() {
                     msg!("an unknown program")
                 } else {
@@ -58,20 +59,20 @@ impl Preflight<'_> {
     }
 
     /// Whether a service that runs is to listen at a port that its present files do not name.
-    fn comes_to(&self, node: &Node, endpoint: Endpoint) -> bool {
+    fn comes_to(&self, node: &Node, component: ComponentName, port: u16) -> bool {
         let (Some(host), Some(wanted)) =
             (self.hosts.get(&node.name), self.desired.and_then(|desired| desired.nodes.get(&node.name)))
         else {
             return false;
         };
         let Some((state, unit)) =
-            host.state.as_ref().and_then(|state| Some((state, state.units.get(&endpoint.component().unit())?)))
+            host.state.as_ref().and_then(|state| Some((state, state.units.get(&component.unit())?)))
         else {
             return false;
         };
-        let port = self.cluster.port(endpoint).to_string();
+        let port = port.to_string();
         let names = |text: &str| text.split(|letter: char| !letter.is_ascii_digit()).any(|number| number == port);
-        let files = wanted.files.iter().filter(|file| file.component == endpoint.component());
+        let files = wanted.files.iter().filter(|file| file.component == component);
         let mut of_port = files.filter(|file| names(file.content.expose())).peekable();
         // A file that is as wanted was not read here, and one that was edited since says nothing of what the service has.
         let is_new = |file: &File| {

@@ -20,7 +20,7 @@ impl Preflight<'_> {
 
     /// Patroni drops a slot that has the name of a permanent slot but another type, database or plugin.
     fn redefined(&self, node: &NodeName, database: &Database) -> Vec<Finding> {
-        let members = self.cluster.nodes.iter().map(|node| (member_slot(&node.name), None));
+        let members = self.cluster.database_nodes().map(|node| (member_slot(&node.name), None));
         let declared = self.cluster.postgresql.slots.iter().flat_map(|slot| {
             [slot.name.to_string(), format!("{MIRROR_PREFIX}{}", slot.name)].map(|name| (name, slot.decoding.as_ref()))
         });

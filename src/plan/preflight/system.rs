@@ -1,6 +1,6 @@
 //! What the preflight says of a host's release, clock, kernel and sshd. Pure.
 
-use crate::cluster::{Node, Os};
+use crate::cluster::{Node, NodeRole, Os};
 use crate::component::{self, Candidate, KernelFault};
 use crate::health::{Finding, Level, Survey};
 use crate::message::{Message, msg};
@@ -65,10 +65,17 @@ pub(in crate::plan) fn sessions(node: &Node, survey: &Survey) -> Option<Finding>
 /// Settings of the kernel that any component suffers from, with one command that fixes them all.
 pub(in crate::plan) fn kernel(host: &Candidate<'_>) -> Finding {
     const ID: &str = "kernel.settings";
-    let checks = component::all().filter_map(|component| component.host_checks);
+    let checks = component::all()
+        .filter(|component| host.node.runs(component.name))
+        .filter_map(|component| component.host_checks);
     let faults: Vec<KernelFault> = checks.flat_map(|checks| checks.kernel_faults(host)).collect();
     if faults.is_empty() {
-        return Finding::ok(ID, &host.node.name, msg!("the kernel settings are suitable for PostgreSQL"));
+        let text = if host.node.has_role(NodeRole::Database) {
+            msg!("the kernel settings are suitable for PostgreSQL")
+        } else {
+            msg!("the kernel settings are suitable for the node's roles")
+        };
+        return Finding::ok(ID, &host.node.name, text);
     }
     let level = if faults.iter().any(|fault| fault.fatal) { Level::Down } else { Level::Degraded };
     let (texts, lines): (Vec<Message>, Vec<String>) = faults.into_iter().map(|one| (one.text, one.line)).unzip();

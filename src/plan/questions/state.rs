@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use super::sections;
 use crate::cluster::{read_sha256sum, sha256};
-use crate::component::parts::MEMBER_ONLY;
+use crate::component::parts::is_own_drop_in;
 use crate::component::patroni::CONFIGURATION;
 use crate::component::pgbackrest::HOLD;
 use crate::component::{DataFolders, DesiredNode, File};
@@ -387,7 +387,7 @@ fn unit(block: &str, booted: f64) -> Option<(String, UnitState)> {
         additions: value("DropInPaths")
             .split(' ')
             .filter(|path| path.starts_with(&format!("/etc/systemd/system/{}.d/", value("Id"))))
-            .filter(|path| !path.ends_with(MEMBER_ONLY) && ![crate::component::patroni::RUNTIME, HOLD].contains(path))
+            .filter(|path| !is_own_drop_in(path))
             .map(str::to_owned)
             .collect(),
         is_held: value("DropInPaths").split(' ').any(|path| path == HOLD),

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 
 use super::sections::{self, Section};
-use crate::cluster::{Cluster, Daemon, Os, OsFamily, Version, Watchdog};
+use crate::cluster::{Cluster, Daemon, Node, NodeRole, Os, OsFamily, Version, Watchdog};
 use crate::component;
 use crate::health::{Disk, Firewalls, Kernel, Listener, Survey};
 use crate::platform;
@@ -19,19 +19,23 @@ pub fn script() -> String {
 }
 
 /// Returns the script's arguments: the VIP, the firewall mode, whether a watchdog is wanted, the packages of the daemons with
-/// `install: package`, etcd's data directory, and PostgreSQL's data directory or the directories that may contain it.
-pub fn args(cluster: &Cluster) -> Vec<String> {
+/// `install: package`, etcd's data directory, and PostgreSQL's data directory or the directories that may contain it. The VIP
+/// and the directories are empty for a node without the role that needs them.
+pub fn args(cluster: &Cluster, node: &Node) -> Vec<String> {
     let watchdog = match cluster.patroni.watchdog {
-        Watchdog::Off => "off",
-        Watchdog::Automatic | Watchdog::Required => "wanted",
+        Watchdog::Automatic | Watchdog::Required if node.has_role(NodeRole::Database) => "wanted",
+        _ => "off",
     };
+    let daemons = platform::packaged(cluster).filter(|daemon| node.runs(daemon.component()));
     let mut args = vec![
-        cluster.vip.address.to_string(),
+        cluster.vip_of(node).map(|vip| vip.address.to_string()).unwrap_or_default(),
         cluster.firewall.mode.to_string(),
         watchdog.to_owned(),
-        platform::packaged(cluster).flat_map(platform::main_packages).collect::<Vec<_>>().join(" "),
+        daemons.flat_map(platform::main_packages).collect::<Vec<_>>().join(" "),
     ];
-    args.extend(component::all().filter_map(|component| component.data).flat_map(|data| (data.search_paths)(cluster)));
+    for (name, data) in component::all().filter_map(|component| Some((component.name, component.data?))) {
+        args.extend(if node.runs(name) { (data.search_paths)(cluster) } else { vec![String::new()] });
+    }
     args
 }
 
@@ -238,7 +242,7 @@ mod tests {
         let looks = SCRIPT.split_once("if [ ! -e /etc/keepalived").unwrap().1.replace("/run", path);
         let script = format!(
             "for name in section vrrp neighbour sync_write; do eval \"$name() {{ :; }}\"; done\n\
-             store=$1\nif [ ! -e {path}/none{looks}\nfolder=$1/data written=$1/data\n"
+             store=$1 vip=192.0.2.1\nif [ ! -e {path}/none{looks}\nfolder=$1/data written=$1/data\n"
         );
         for shell in ["sh", "bash"] {
             let run = std::process::Command::new(shell).args(["-c", &script, "sh", path]).status().unwrap();

@@ -1,9 +1,10 @@
 # Where data will lie: etcd's folder, then PostgreSQL's; of several the one that is there.
+# The VIP and each directory are empty on a node without the role that needs them.
 vip=$1 firewall=$2 watchdog=$3 packaged=$4 store=$5
 shift 5
 for database; do [ ! -e "$database" ] || break; done
 # A home has a folder for each release, where a disk may be mounted: the newest counts.
-for release in "$database"/[1-9][0-9]; do [ ! -d "$release" ] || database=$release; done
+for release in "$database"/[1-9][0-9]; do [ -z "$database" ] || [ ! -d "$release" ] || database=$release; done
 # What of a folder's way is there already: it lies on the file system that the folder will be on.
 there() {
     there=$1
@@ -12,10 +13,8 @@ there() {
         there=${there:-/}
     done
 }
-there "$store"
-store=$there
-there "$database"
-database=$there
+[ -z "$store" ] || { there "$store"; store=$there; }
+[ -z "$database" ] || { there "$database"; database=$there; }
 neighbour() {
     # Any packet to the VIP makes the kernel ask who has it; the packet itself (discard port) is never answered.
     ip -o -4 addr show | grep -q " $vip/" && return 0
@@ -159,7 +158,7 @@ section addresses ip -o -4 addr show
 section listeners ss "-Htn$owners" state listening
 # The state directory may be a separate file system.
 there /var/lib/quorate
-section disks stat -f -c '%a %f %b %S %n' /var/lib /opt /var/tmp "$there" "$store" "$database"
+section disks stat -f -c '%a %f %b %S %n' /var/lib /opt /var/tmp "$there" ${store:+"$store"} ${database:+"$database"}
 say store "$store"
 say database "$database"
 timekeeper
@@ -184,23 +183,28 @@ if command -v getenforce >/dev/null; then
 elif { read -r enforce </sys/fs/selinux/enforce; } 2>/dev/null; then
     case $enforce in 1) say selinux Enforcing ;; 0) say selinux Permissive ;; esac
 fi
-if [ ! -e /etc/keepalived/keepalived.conf ]; then
+if [ ! -e /etc/keepalived/keepalived.conf ] && { [ -n "$vip" ] || { [ -n "$store" ] && [ ! -e /etc/etcd/etcd.env ]; }; }; then
     # The three looks that take time, at the same time. The subshell limits the scope of the traps.
     (
         # The folder of the data may be another account's, so no name that can be foreseen.
-        folder=$(mktemp -d -p /run) written=$(mktemp "$store/.quorate-sync-XXXXXX")
+        folder=$(mktemp -d -p /run) written=
+        [ -z "$store" ] || written=$(mktemp "$store/.quorate-sync-XXXXXX")
         # Also when the line breaks or time runs out: nothing of ours stays behind.
         trap 'rm -rf "$folder" "$written"' EXIT
         trap 'exit 1' HUP INT PIPE TERM
-        vrrp >"$folder/vrrp" 2>/dev/null & heard=$!
-        neighbour >"$folder/vip" 2>/dev/null & asked=$!
-        sync_write >"$folder/sync" 2>/dev/null
-        wait $asked
-        wait $heard && section vrrp cat "$folder/vrrp"
-        section vip_answer cat "$folder/vip"
-        section sync_write cat "$folder/sync"
+        if [ -n "$vip" ]; then
+            vrrp >"$folder/vrrp" 2>/dev/null & heard=$!
+            neighbour >"$folder/vip" 2>/dev/null & asked=$!
+        fi
+        [ -z "$store" ] || sync_write >"$folder/sync" 2>/dev/null
+        if [ -n "$vip" ]; then
+            wait "$asked"
+            wait "$heard" && section vrrp cat "$folder/vrrp"
+            section vip_answer cat "$folder/vip"
+        fi
+        [ -z "$store" ] || section sync_write cat "$folder/sync"
     )
-elif ! is_ours; then
+elif [ -n "$vip" ] && ! is_ours; then
     # Another VIP than the one that is ours: somebody else may have it.
     section vip_answer neighbour
 fi

@@ -188,7 +188,10 @@ pub fn args(cluster: &Cluster, node: &DesiredNode, data: &DataFolders, platform:
     for path in platform.script_files() {
         push("script", path);
     }
-    for trace in component::all().flat_map(|component| component.render.traces(platform)) {
+    // On a host without a role, the files that its service leaves behind may belong to another installation.
+    let has_role = |role| node.files.iter().any(|file| file.component.role() == Some(role));
+    let components = component::all().filter(|component| component.name.role().is_none_or(has_role));
+    for trace in components.flat_map(|component| component.render.traces(platform)) {
         match trace {
             Trace::File(path) => push("trace", &path),
             Trace::WithFolders(path) => push("alone", &path),

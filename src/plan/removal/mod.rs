@@ -139,7 +139,7 @@ impl One<'_> {
             .map(|(name, url)| (name, url.split("://").nth(1).and_then(|rest| rest.split(':').next()).unwrap_or(url)))
             .collect();
         let addresses: BTreeMap<String, &str> =
-            self.input.cluster.nodes.iter().map(|node| (node.address.to_string(), node.name.as_str())).collect();
+            self.input.cluster.voters().map(|node| (node.address.to_string(), node.name.as_str())).collect();
         let wanted: BTreeSet<(&str, &str)> =
             addresses.iter().map(|(address, name)| (*name, address.as_str())).collect();
         if live != wanted {
@@ -191,7 +191,7 @@ impl One<'_> {
     fn keeps_running(&self, one: KeepsRunning) -> Option<Thing> {
         match one {
             KeepsRunning::Vip => {
-                let vip = self.input.cluster.vip.address.to_string();
+                let vip = self.input.cluster.vip()?.address.to_string();
                 self.holds_the_vip().then(|| thing(ThingKind::Address, &vip))
             }
             KeepsRunning::Database => {
@@ -202,7 +202,7 @@ impl One<'_> {
     }
 
     fn holds_the_vip(&self) -> bool {
-        self.leftovers.addresses.contains(&format!(" {}/", self.input.cluster.vip.address))
+        self.input.cluster.vip().is_some_and(|vip| self.leftovers.addresses.contains(&format!(" {}/", vip.address)))
     }
 
     /// What a stage does to clients: an outage if anything of it serves now.

@@ -188,6 +188,8 @@ fn members(state: &ClusterState) -> Value {
         api_in_the_clear: _,
         failsafe: _,
         databases: _,
+        // This follows from the inventory.
+        without_database: _,
     } = state;
     // Likewise, the ignored fields are in `observed`, or affect only the actions.
     let Voters {
@@ -203,6 +205,7 @@ fn members(state: &ClusterState) -> Value {
         full: _,
         login: _,
         lists: _,
+        non_voters: _,
     } = voters;
     let versions: Vec<_> = versions.iter().map(|(node, version)| (node, version.to_string())).collect();
     json!([listed, removed, awaited, others, unstarted, versions, count])
@@ -210,8 +213,9 @@ fn members(state: &ClusterState) -> Value {
 
 /// Returns the details of a plan that the JSON form of its actions omits.
 fn changes(plan: &Plan) -> Value {
-    // `derived` only marks values in the output, and a plan with refused changes is never applied.
-    let Plan { nodes, bootstrap, settings, roles, running, hba, actions, derived: _, refused: _ } = plan;
+    // `derived` and `without_vip` affect only the output, and a plan with refused changes is never applied.
+    let Plan { nodes, bootstrap, settings, roles, running, hba, actions, derived: _, without_vip: _, refused: _ } =
+        plan;
     let SettingsChange { patch, undo, changes: _ } = settings;
     let deviation = |Deviation { name, by_system, running: _, wanted: _ }: &Deviation| json!([name, by_system]);
     let running: Vec<_> = running.iter().map(|(node, found)| (node, list(found, deviation))).collect();

@@ -160,7 +160,8 @@ pub(crate) fn run(context: &Context, verb: &Restore) -> Result<ExitCode, Failure
         RestorePurpose::Replace
     };
     words.push_str(&verb.checks.words());
-    let order = Order { target, purpose, node: verb.node.as_deref().map(|name| context.node(name)).transpose()? };
+    let node = verb.node.as_deref().map(|name| context.database_node(name)).transpose()?;
+    let order = Order { target, purpose, node };
     Session::new(context, &cluster, &words, verb.yes).restore(&order, &verb.checks.checks())
 }
 

@@ -1,7 +1,7 @@
 //! Reports the problems that [`review`] finds in the effect of `postgresql.hba`.
 
-use crate::cluster::HbaRule;
 use crate::cluster::hba::{Fault, Name, Network, Problem, review};
+use crate::cluster::{Cluster, HbaRule, NodeRole};
 use crate::inventory::diagnostic::{Code, Diagnostic};
 use crate::inventory::rules::Context;
 use crate::inventory::rules::components::{CLIENT_ALLOWLIST, PROXY_HIDES_CLIENTS, allowlist_setting};
@@ -14,13 +14,14 @@ pub(super) fn check(context: &mut Context<'_>, spans: &[Span]) {
         return;
     }
     let cluster = context.cluster;
+    let entry = entry_name(cluster);
     let describe = |(index, problem): (usize, Problem)| {
         let (rule, span) = (cluster.postgresql.hba.get(index)?, *spans.get(index)?);
-        let mut diagnostic = unused(rule, span, &problem).or_else(|| by_address(rule, span, &problem))?;
+        let mut diagnostic = unused(rule, span, &problem).or_else(|| by_address(cluster, rule, span, &problem))?;
         if let Some(other) = problem.other.as_ref().and_then(|(_, index)| spans.get((*index)?)) {
             let label = match problem.fault {
                 Fault::Shadowed => msg!("this rule matches first"),
-                Fault::AcceptsAllClients => msg!("this rule does not reject clients of the VIP"),
+                Fault::AcceptsAllClients => msg!("this rule does not reject clients of {entry}"),
                 _ => msg!("this rule matches the clients instead"),
             };
             diagnostic = diagnostic.also(*other, label);
@@ -28,6 +29,11 @@ pub(super) fn check(context: &mut Context<'_>, spans: &[Span]) {
         Some(if problem.is_error { diagnostic } else { diagnostic.warning() })
     };
     context.problems.extend(review(cluster).into_iter().filter_map(describe));
+}
+
+/// Returns what clients connect to, as messages name it.
+fn entry_name(cluster: &Cluster) -> Message {
+    if cluster.vip().is_some() { msg!("the VIP") } else { Message::verbatim(NodeRole::Proxy.component().title()) }
 }
 
 /// Describes a rule that matches no connection.
@@ -59,7 +65,8 @@ fn unused(rule: &HbaRule, span: Span, problem: &Problem) -> Option<Diagnostic> {
 }
 
 /// Describes a rule whose address has another meaning for clients of HAProxy.
-fn by_address(rule: &HbaRule, span: Span, problem: &Problem) -> Option<Diagnostic> {
+fn by_address(cluster: &Cluster, rule: &HbaRule, span: Span, problem: &Problem) -> Option<Diagnostic> {
+    let entry = entry_name(cluster);
     let network = problem.network.filter(|network| *network != Network::ALL);
     let list = network.map_or_else(|| "[ADDRESS, ...]".to_owned(), |network| format!("[{network}]"));
     // Options are left out: they are long, and stay as they are.
@@ -81,7 +88,7 @@ fn by_address(rule: &HbaRule, span: Span, problem: &Problem) -> Option<Diagnosti
     let (code, title, help) = match (problem.fault, &problem.other) {
         (Fault::RejectsEverything, _) => (
             Code::HBA_REJECT,
-            msg!("this rule rejects all clients of the VIP"),
+            msg!("this rule rejects all clients of {entry}"),
             msg!("Before this rule, add rules that accept clients, such as `host app app samenet scram-sha-256`."),
         ),
         (Fault::LockedOut, other) => {
@@ -90,20 +97,20 @@ fn by_address(rule: &HbaRule, span: Span, problem: &Problem) -> Option<Diagnosti
             });
             (
                 Code::HBA_REJECT,
-                msg!("the clients that this rule accepts are rejected when they connect through the VIP"),
+                msg!("the clients that this rule accepts are rejected when they connect through {entry}"),
                 Message::sentences([if problem.is_error { restrict } else { accept }].into_iter().chain(place)),
             )
         }
         (Fault::RejectsAllClients, _) => (
             Code::HBA_REJECT,
-            msg!("this rule rejects clients of the VIP from every address, because its network contains the nodes"),
+            msg!("this rule rejects clients of {entry} from every address, because its network contains the nodes"),
             msg!(
                 "To reject these clients from every address, write the rule as `{for_nodes}`. Otherwise, remove the rule and list the allowed clients in `haproxy.allow_from`."
             ),
         ),
         (Fault::NotRejected, _) => (
             Code::HBA_CLIENT_ADDRESS,
-            msg!("the clients that this rule rejects can still log in through the VIP"),
+            msg!("the clients that this rule rejects can still log in through {entry}"),
             msg!(
                 "Remove the rule and list the allowed clients in `haproxy.allow_from`. To reject this database and role for all clients, write the address `all`."
             ),
@@ -111,7 +118,7 @@ fn by_address(rule: &HbaRule, span: Span, problem: &Problem) -> Option<Diagnosti
         (Fault::OtherMethod, Some((other, _))) => (
             Code::HBA_CLIENT_ADDRESS,
             msg!(
-                "this rule does not match clients of the VIP, so another rule authenticates them with `{method}`",
+                "this rule does not match clients of {entry}, so another rule authenticates them with `{method}`",
                 method = other.method
             ),
             accept,
@@ -119,14 +126,21 @@ fn by_address(rule: &HbaRule, span: Span, problem: &Problem) -> Option<Diagnosti
         (Fault::DoesNotRestrict, _) => (
             Code::HBA_CLIENT_ADDRESS,
             msg!(
-                "this rule does not match clients of the VIP, so they can also log in from addresses that it does not list"
+                "this rule does not match clients of {entry}, so they can also log in from addresses that it does not list"
             ),
             accept,
         ),
         (Fault::AcceptsAllClients, _) => (
             Code::HBA_CLIENT_ADDRESS,
-            msg!("this rule accepts clients of the VIP from every address, because its network contains the nodes"),
+            msg!("this rule accepts clients of {entry} from every address, because its network contains the nodes"),
             restrict,
+        ),
+        (Fault::DependsOnNode, _) if cluster.vip().is_none() => (
+            Code::HBA_CLIENT_ADDRESS,
+            msg!(
+                "this rule matches only some proxies, so its effect on clients depends on which proxy they connect to"
+            ),
+            msg!("Write the rule as `{for_nodes}` to match all nodes."),
         ),
         (Fault::DependsOnNode, _) => (
             Code::HBA_CLIENT_ADDRESS,
@@ -136,7 +150,7 @@ fn by_address(rule: &HbaRule, span: Span, problem: &Problem) -> Option<Diagnosti
         (Fault::NotAllowed, _) => (
             Code::HBA_CLIENT_ADDRESS,
             msg!(
-                "this rule does not match clients of the VIP, and `haproxy.allow_from` does not include the rule's addresses"
+                "this rule does not match clients of {entry}, and `haproxy.allow_from` does not include the rule's addresses"
             ),
             Message::sentences([
                 msg!("Add the rule's addresses to `haproxy.allow_from` and write the rule as `{for_nodes}`."),
@@ -145,5 +159,10 @@ fn by_address(rule: &HbaRule, span: Span, problem: &Problem) -> Option<Diagnosti
         ),
         _ => return None,
     };
+    let shares_one_subnet = cluster.nodes.iter().all(|node| cluster.vip_of(node).is_some());
+    let subnets = (!shares_one_subnet && problem.fault != Fault::NotRejected).then(|| {
+        msg!("`samenet` matches only the subnets of the database node. If a proxy is in another subnet, write one rule for the address of each proxy instead.")
+    });
+    let help = Message::sentences([help].into_iter().chain(subnets));
     Some(Diagnostic::new(code, span, title).why(PROXY_HIDES_CLIENTS.to_message()).help(help))
 }

@@ -41,6 +41,6 @@ pub(super) fn refusals(cluster: &Cluster, plan: &Plan, state: &ClusterState) -> 
 
 /// Returns the nodes that a switchover may promote. If it names none, the choice is made when it starts.
 fn candidates<'a>(cluster: &'a Cluster, switchover: &'a Switchover) -> impl Iterator<Item = &'a NodeName> {
-    let eligible = cluster.nodes.iter().filter(|node| !node.tags.nofailover).map(|node| &node.name);
+    let eligible = cluster.database_nodes().filter(|node| !node.tags.nofailover).map(|node| &node.name);
     eligible.filter(|name| switchover.from != **name && switchover.to.as_ref().is_none_or(|to| to == *name))
 }

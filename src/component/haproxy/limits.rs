@@ -1,0 +1,67 @@
+//! HAProxy's connection limits, which follow from PostgreSQL's `max_connections`.
+
+use serde::Serialize;
+
+use crate::cluster::Cluster;
+use crate::component::{NodeInputs, postgresql};
+
+/// Connections set aside for the statistics page and keepalived's question.
+const STATS_CONNECTIONS: u32 = 10;
+
+/// The connections of the health endpoint. They are added to the total, so that health checks succeed when the client ports are full.
+const HEALTH_CONNECTIONS: u32 = 50;
+
+/// How many connections HAProxy takes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+pub struct Connections {
+    /// In all.
+    pub global: u32,
+    /// By the leader's port.
+    pub primary: Port,
+    /// By the replicas' port.
+    pub replicas: Port,
+    /// To the health endpoint, or 0 if there is none.
+    pub health: u32,
+}
+
+/// How many connections one of the two ports takes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+pub struct Port {
+    /// From clients; those above what its servers take wait in the queue for `haproxy.timeout_queue`.
+    pub clients: u32,
+    /// To each server.
+    pub server: u32,
+}
+
+/// The connections of each level. Both ports may lead to the same PostgreSQL: after a failover the new leader still has the readers that
+/// it had as a replica. So the two share what PostgreSQL leaves to clients. The replicas' port has the smaller share, and several servers.
+pub fn connections(node: &NodeInputs) -> Connections {
+    let cluster = node.inputs.cluster;
+    let haproxy = &cluster.haproxy;
+    let slots = haproxy.server_max_connections.unwrap_or_else(|| default_slots(cluster));
+    let reads = (slots / 4).max(1);
+    let writes = slots.saturating_sub(reads).max(1);
+    let replicas = u32::try_from(cluster.database_nodes().count().saturating_sub(1).max(1)).unwrap_or(u32::MAX);
+    // Twice as many as the servers take: the others wait here instead of in the kernel's backlog.
+    let (to_primary, to_replicas) = (writes.saturating_mul(2), reads.saturating_mul(2).saturating_mul(replicas));
+    let both = to_primary.saturating_add(to_replicas);
+    let global = haproxy.max_connections.unwrap_or(both.saturating_add(STATS_CONNECTIONS));
+    // Of a total that the inventory gives, each port has its share: one that is full of clients can't lock the other out.
+    let total = global.saturating_sub(STATS_CONNECTIONS).max(2);
+    let share = u64::from(total) * u64::from(to_primary) / u64::from(both);
+    let primary = u32::try_from(share).unwrap_or(total).clamp(1, total - 1);
+    let health = if haproxy.health_port.is_some() { HEALTH_CONNECTIONS } else { 0 };
+    Connections {
+        global: global.saturating_add(health),
+        primary: Port { clients: primary, server: writes },
+        replicas: Port { clients: total - primary, server: reads },
+        health,
+    }
+}
+
+/// Returns the connections that one proxy may open to a server by default. Only the holder of the VIP serves clients. Without a VIP, all
+/// proxies do, so they share the server's connection slots.
+fn default_slots(cluster: &Cluster) -> u32 {
+    let active = if cluster.vip().is_some() { 1 } else { cluster.proxies().count().max(1) };
+    postgresql::client_connections(cluster) / u32::try_from(active).unwrap_or(u32::MAX)
+}

@@ -1,0 +1,6 @@
+cluster: pg-prod
+nodes:
+  - {name: db01, address: 192.168.13.11}
+  - {name: db02, address: 192.168.13.12, roles: [etcd, postgresql, haproxy]}
+  - {name: db03, address: 192.168.13.13, roles: [etcd, postgresql]}
+vip: 192.168.13.48
