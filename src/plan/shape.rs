@@ -67,6 +67,11 @@ pub(super) fn loses(node: &Node, host: &HostView, role: NodeRole) -> bool {
     !node.has_role(role) && (host.live.contains_key(configuration(role)) || host.live.contains_key(&unit))
 }
 
+/// Returns whether Patroni's unit is enabled on a host whose node does not have the role `postgresql`.
+pub(super) fn starts_patroni_at_boot(host: &HostView) -> bool {
+    host.state.as_ref().is_some_and(|state| state.entries.contains_key(patroni::ENABLED_LINK))
+}
+
 /// Returns the addresses of the servers in a host's `haproxy.cfg`. The file is read only if it differs from the target state.
 pub(super) fn outdated_servers(host: &HostView) -> Vec<Ipv4Addr> {
     let Some(text) = host.live.get(haproxy::CONFIGURATION) else { return Vec::new() };

@@ -84,7 +84,7 @@ fn an_outdated_haproxy_template_is_detected_on_a_dedicated_proxy() {
 }
 
 #[test]
-fn proxies_without_a_vip_share_the_connection_slots() {
+fn one_proxy_can_use_all_connection_slots_with_or_without_a_vip() {
     let per_proxy = |cluster: &Cluster| {
         let (facts, secrets) = (common::facts(cluster, &common::debian("13")), common::secrets(cluster));
         let proxies = Inputs { cluster, facts: &facts, secrets: &secrets }.running(ComponentName::Haproxy).unwrap();
@@ -93,7 +93,7 @@ fn proxies_without_a_vip_share_the_connection_slots() {
     };
     let slots = postgresql::client_connections(&shaped(DEDICATED, VIP));
     assert_eq!(per_proxy(&shaped(DEDICATED, VIP)), slots);
-    assert_eq!(per_proxy(&shaped(DEDICATED, "vip: none")), slots / 2);
+    assert_eq!(per_proxy(&shaped(DEDICATED, "vip: none")), slots);
     assert_eq!(per_proxy(&shaped(DEDICATED, "vip: none\nhaproxy: {server_max_connections: 40}")), 40);
 }
 

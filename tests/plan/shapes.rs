@@ -5,8 +5,9 @@ use std::collections::BTreeSet;
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 use quorate::cluster::{Cluster, ComponentName, NodeRole};
+use quorate::component::patroni::ENABLED_LINK;
 use quorate::health::{Finding, Level, Survey};
-use quorate::plan::{ActionKind, Impact, Operation, Plan, Preflight, Verb, survey_args};
+use quorate::plan::{ActionKind, Entry, Impact, Operation, Plan, Preflight, Verb, state_args, survey_args};
 
 use crate::common::look::{Look, ids, name, reasons};
 use crate::common::{DEDICATED, SEPARATE_PROXIES, WITNESS, shaped};
@@ -204,6 +205,20 @@ fn a_role_with_data_is_removed_by_its_command_first() {
 
     let look = settled(&[ALL; 5], VIP).reshaped(shaped(&[ALL, ALL, ALL, "postgresql", "postgresql"], VIP));
     assert_refused(&look, "`quorate node remove db05 --role etcd`");
+}
+
+#[test]
+fn a_stopped_database_node_does_not_lose_its_role_without_the_command() {
+    let mut look = Look::settled().reshaped(shaped(WITNESS, VIP));
+    look.cluster_state.listed.remove("db03");
+    let asks =
+        |node| state_args(&look.desired.nodes[&name(node)], &look.data[&name(node)]).contains(&ENABLED_LINK.into());
+    assert!(asks("db03") && !asks("db01"));
+    let look = look.has("db03", |_, host| {
+        let link = Entry { owner: "root".into(), group: "root".into(), mode: 0o777, folder: false, modified: 0.0 };
+        host.entries.insert(ENABLED_LINK.to_owned(), link);
+    });
+    assert_refused(&look, "`quorate node remove db03 --role postgresql`");
 }
 
 /// Returns the ids of an operation's actions and of its refusals.

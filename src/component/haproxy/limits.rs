@@ -2,7 +2,6 @@
 
 use serde::Serialize;
 
-use crate::cluster::Cluster;
 use crate::component::{NodeInputs, postgresql};
 
 /// Connections set aside for the statistics page and keepalived's question.
@@ -38,7 +37,8 @@ pub struct Port {
 pub fn connections(node: &NodeInputs) -> Connections {
     let cluster = node.inputs.cluster;
     let haproxy = &cluster.haproxy;
-    let slots = haproxy.server_max_connections.unwrap_or_else(|| default_slots(cluster));
+    // The slots are not divided among the proxies: clients that list all of them use the first one that responds.
+    let slots = haproxy.server_max_connections.unwrap_or_else(|| postgresql::client_connections(cluster));
     let reads = (slots / 4).max(1);
     let writes = slots.saturating_sub(reads).max(1);
     let replicas = u32::try_from(cluster.database_nodes().count().saturating_sub(1).max(1)).unwrap_or(u32::MAX);
@@ -57,11 +57,4 @@ pub fn connections(node: &NodeInputs) -> Connections {
         replicas: Port { clients: total - primary, server: reads },
         health,
     }
-}
-
-/// Returns the connections that one proxy may open to a server by default. Only the holder of the VIP serves clients. Without a VIP, all
-/// proxies do, so they share the server's connection slots.
-fn default_slots(cluster: &Cluster) -> u32 {
-    let active = if cluster.vip().is_some() { 1 } else { cluster.proxies().count().max(1) };
-    postgresql::client_connections(cluster) / u32::try_from(active).unwrap_or(u32::MAX)
 }

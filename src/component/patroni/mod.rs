@@ -55,6 +55,9 @@ pub const DCS_USER: &str = "patroni";
 /// Where Patroni's file lies.
 pub const CONFIGURATION: &str = "/etc/patroni/patroni.yml";
 
+/// The link that exists while Patroni's unit is enabled.
+pub const ENABLED_LINK: &str = "/etc/systemd/system/multi-user.target.wants/patroni.service";
+
 /// The certificate that a node's Patroni shows to etcd, and the cluster's own roles to PostgreSQL; with its key.
 pub const CLIENT_CERTIFICATE: &str = Purpose::EtcdClient.path();
 

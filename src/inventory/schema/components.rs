@@ -136,7 +136,7 @@ keys!(Haproxy {
     ),
     server_max_connections: optional(
         Kind::Integer(1, 100_000),
-        "(the part of PostgreSQL's `max_connections` that is available to clients; without a VIP, divided by the number of proxies)",
+        "(the part of PostgreSQL's `max_connections` that is available to clients)",
         "80",
         "The maximum number of connections from one proxy to one PostgreSQL server. The primary port gets three quarters of these connections, and the replica port one quarter, so that a newly promoted replica can serve both ports. Further connections are queued for up to `timeout_queue`.",
     ),

@@ -49,17 +49,19 @@ impl Preflight<'_> {
         let voters = &state.voters;
         let finding = |node: &Node, role: NodeRole| {
             let name = node.name.as_str();
+            let host = self.hosts.get(&node.name).filter(|host| shape::loses(node, host, role));
             let (is_member, is_known) = if role == NodeRole::Voter {
                 let mut lists = voters.serving.iter().filter_map(|member| voters.lists.get(member));
                 (voters.others.contains(name) || lists.any(|list| list.contains(name)), !voters.serving.is_empty())
             } else {
-                (state.listed.contains_key(name), !state.listed.is_empty())
+                // A stopped Patroni drops out of the member list. Only `node remove` also disables its unit.
+                let is_enabled = host.is_some_and(shape::starts_patroni_at_boot);
+                (is_enabled || state.listed.contains_key(name), !state.listed.is_empty())
             };
-            let is_configured = self.hosts.get(&node.name).is_some_and(|host| shape::loses(node, host, role));
             let role = role.as_str();
             let text = if is_member {
                 msg!("the inventory removes the role `{role}` from {name}, which is still a member of the cluster")
-            } else if is_configured && !is_known {
+            } else if host.is_some() && !is_known {
                 msg!(
                     "the inventory removes the role `{role}` from {name}, but the cluster's members could not be listed"
                 )

@@ -8,7 +8,7 @@ use serde_json::Value;
 use super::sections;
 use crate::cluster::{read_sha256sum, sha256};
 use crate::component::parts::is_own_drop_in;
-use crate::component::patroni::CONFIGURATION;
+use crate::component::patroni::{CONFIGURATION, ENABLED_LINK};
 use crate::component::pgbackrest::HOLD;
 use crate::component::{DataFolders, DesiredNode, File};
 
@@ -210,6 +210,9 @@ pub fn args(node: &DesiredNode, data: &DataFolders) -> Vec<String> {
     }
     for folder in data.values() {
         push("data", folder);
+    }
+    if !node.files.iter().any(|file| file.path == CONFIGURATION) {
+        push("path", ENABLED_LINK);
     }
     push("identity", CONFIGURATION);
     args
