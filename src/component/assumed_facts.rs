@@ -1,9 +1,8 @@
 //! Facts to render with where no host is asked.
 
 use std::collections::BTreeMap;
-use std::net::Ipv4Addr;
 
-use crate::cluster::{Arch, Cluster, Facts, Interface, NodeName, Os, OsFamily, Version, Vip};
+use crate::cluster::{Arch, Cluster, Facts, Interface, Network, NodeName, Os, OsFamily, Version, Vip};
 use crate::message::{Message, msg};
 
 /// What `render` takes for granted of hosts that it does not ask.
@@ -38,7 +37,7 @@ pub fn assumed_facts(cluster: &Cluster) -> AssumedFacts {
         cpus: 2,
         sessions: None,
         interface: eth0,
-        prefix: cluster.vip().and_then(|vip| vip.prefix).unwrap_or(24),
+        prefix: cluster.vip().and_then(|vip| vip.prefix).unwrap_or_else(|| usual_prefix(cluster)),
         firewalld: None,
         ufw: false,
         selinux: false,
@@ -47,6 +46,11 @@ pub fn assumed_facts(cluster: &Cluster) -> AssumedFacts {
         openssl: None,
     };
     AssumedFacts { facts: cluster.nodes.iter().map(|node| (node.name.clone(), facts.clone())).collect(), assumptions }
+}
+
+/// Returns the most common prefix length of a subnet in the cluster's address family.
+fn usual_prefix(cluster: &Cluster) -> u8 {
+    if cluster.is_ipv6() { 64 } else { 24 }
 }
 
 /// Returns the assumptions about the network of the nodes that can hold the VIP.
@@ -59,13 +63,15 @@ fn vip_assumptions(cluster: &Cluster, vip: &Vip) -> Vec<Message> {
             .push(msg!("VIP interface: eth0 on {nodes} (set `vip.interface` to override)", nodes = unnamed.join(", ")));
     }
     if vip.prefix.is_none() {
-        let network = |address: Ipv4Addr| u32::from(address) >> 8;
-        let outside = cluster.vip_candidates().filter(|node| network(node.address) != network(vip.address));
+        let prefix = usual_prefix(cluster);
+        let subnet = Network::new(vip.address, prefix);
+        let outside =
+            cluster.vip_candidates().filter(|node| !subnet.is_some_and(|subnet| subnet.contains(node.address)));
         let outside: Vec<&str> = outside.map(|node| node.name.as_str()).collect();
-        assumptions.push(msg!("VIP prefix length: /24 (set `vip.prefix` to override)"));
+        assumptions.push(msg!("VIP prefix length: /{prefix} (set `vip.prefix` to override)"));
         if !outside.is_empty() {
             assumptions.push(msg!(
-                "the VIP {vip} is not in the same /24 subnet as {nodes}: correct the addresses, or set `vip.prefix`",
+                "the VIP {vip} is not in the same /{prefix} subnet as {nodes}: correct the addresses, or set `vip.prefix`",
                 nodes = outside.join(", "),
                 vip = vip.address
             ));

@@ -4,7 +4,7 @@
 //! Only the certificate of etcd's user `root` has a common name: etcd takes that of a client, and of its own certificate, for the name of a user.
 
 use std::collections::BTreeMap;
-use std::net::Ipv4Addr;
+use std::net::{IpAddr, Ipv4Addr};
 use std::sync::{Mutex, PoisonError};
 
 use base64::Engine as _;
@@ -82,16 +82,17 @@ pub fn authority(cluster: &Cluster, secrets: &Secrets) -> Result<String, RenderE
 /// [`RenderError::SecretMissing`].
 pub fn of_node(node: &NodeInputs<'_>, purpose: Purpose) -> Result<String, RenderError> {
     let cluster = node.inputs.cluster;
-    let mut addresses = vec![node.node.address, Ipv4Addr::LOCALHOST];
+    let mut addresses = vec![node.node.address, Ipv4Addr::LOCALHOST.into()];
     let mut names = vec![node.node.name.as_str(), "localhost"];
+    add_missing(&mut names, node.node.dns_name.as_deref());
     if purpose == Purpose::Postgresql {
-        let (entry_name, entry_addresses) = entry(cluster);
-        names.extend(entry_name);
+        let (entry_names, entry_addresses) = entry(cluster);
+        names.extend(entry_names.into_iter().filter(|name| Some(*name) != node.node.dns_name.as_deref()));
         addresses.extend(entry_addresses.into_iter().filter(|address| *address != node.node.address));
     }
     if purpose == Purpose::EtcdClient {
         // etcd takes for a member, whom no role limits, whoever comes from an address that their certificate names, or names none.
-        (names, addresses) = (Vec::new(), vec![Ipv4Addr::UNSPECIFIED]);
+        (names, addresses) = (Vec::new(), vec![Ipv4Addr::UNSPECIFIED.into()]);
     }
     let former = cluster.renewal == Renewal::Trusted;
     let secret_name = if former { SecretName::FormerCertificates } else { SecretName::Certificates };
@@ -100,16 +101,25 @@ pub fn of_node(node: &NodeInputs<'_>, purpose: Purpose) -> Result<String, Render
     once(question, || Authority::new(cluster, secret).issue(purpose, name, alternative_names(&names, &addresses)?))
 }
 
-/// Returns the DNS name and the addresses that clients connect to.
-fn entry(cluster: &Cluster) -> (Option<&str>, Vec<Ipv4Addr>) {
+/// Returns the DNS names and the addresses that clients connect to.
+fn entry(cluster: &Cluster) -> (Vec<&str>, Vec<IpAddr>) {
     match &cluster.entry {
-        EntryAddress::Vip(vip) => (vip.name.as_deref(), vec![vip.address]),
+        EntryAddress::Vip(vip) => (vip.name.as_deref().into_iter().collect(), vec![vip.address]),
         EntryAddress::Balancer(host) => match host.parse() {
-            Ok(address) => (None, vec![address]),
-            Err(_) => (Some(host), Vec::new()),
+            Ok(address) => (Vec::new(), vec![address]),
+            Err(_) => (vec![host.as_str()], Vec::new()),
         },
-        EntryAddress::Proxies => (None, cluster.proxies().map(|node| node.address).collect()),
+        EntryAddress::Proxies => (
+            cluster.proxies().filter_map(|node| node.dns_name.as_deref()).collect(),
+            cluster.proxies().map(|node| node.address).collect(),
+        ),
     }
+}
+
+/// Appends an item unless the list already has it.
+fn add_missing<T: PartialEq>(list: &mut Vec<T>, item: Option<T>) {
+    let missing = item.filter(|item| !list.contains(item));
+    list.extend(missing);
 }
 
 /// Returns the key that etcd's members sign their tokens with, in PEM.
@@ -127,20 +137,20 @@ pub fn token_key(secrets: &Secrets) -> Result<String, RenderError> {
 /// [`RenderError::SecretMissing`].
 pub fn request(cluster: &Cluster, secrets: &Secrets) -> Result<String, RenderError> {
     let key = Key::of(secret(secrets, &SecretName::Certificates)?, REQUESTED);
-    let (name, mut addresses) = entry(cluster);
+    let (mut names, mut addresses) = entry(cluster);
+    let name = names.first().copied();
     for node in cluster.database_nodes() {
-        if !addresses.contains(&node.address) {
-            addresses.push(node.address);
-        }
+        add_missing(&mut names, node.dns_name.as_deref());
+        add_missing(&mut addresses, Some(node.address));
     }
     let make = || {
         let mut params = CertificateParams::default();
         params.distinguished_name = DistinguishedName::new();
         // A common name has 64 characters at most (RFC 5280).
         let common = name.filter(|name| name.len() <= 64).map(str::to_owned);
-        let common = common.or_else(|| addresses.first().map(Ipv4Addr::to_string));
+        let common = common.or_else(|| addresses.first().map(IpAddr::to_string));
         params.distinguished_name.push(DnType::CommonName, common.unwrap_or_default());
-        params.subject_alt_names = alternative_names(name.as_slice(), &addresses)?;
+        params.subject_alt_names = alternative_names(&names, &addresses)?;
         params.extended_key_usages = Purpose::Postgresql.usages();
         params.serialize_request(&key)?.pem()
     };
@@ -167,9 +177,9 @@ pub fn with_key(chain: &str, secrets: &Secrets) -> Result<String, RenderError> {
     key.pem().map(|key| certificates.concat() + &key).map_err(|error| RenderError::Certificate(error.to_string()))
 }
 
-fn alternative_names(names: &[&str], addresses: &[Ipv4Addr]) -> Result<Vec<SanType>, rcgen::Error> {
+fn alternative_names(names: &[&str], addresses: &[IpAddr]) -> Result<Vec<SanType>, rcgen::Error> {
     let names = names.iter().map(|name| Ok(SanType::DnsName((*name).try_into()?)));
-    names.chain(addresses.iter().map(|address| Ok(SanType::IpAddress((*address).into())))).collect()
+    names.chain(addresses.iter().map(|address| Ok(SanType::IpAddress(*address)))).collect()
 }
 
 /// The key with which the nodes log in at the SFTP server that backups go to, in PEM.

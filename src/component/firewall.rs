@@ -1,6 +1,6 @@
 //! The traffic that a node must accept for its roles. All three firewalls render their rules from it.
 
-use std::net::Ipv4Addr;
+use std::net::IpAddr;
 
 use serde::Serialize;
 
@@ -10,8 +10,10 @@ use crate::cluster::{Cluster, ComponentName, Endpoint, Node};
 #[derive(Serialize)]
 pub(super) struct Openings<'a> {
     /// The addresses of all nodes. They do not depend on roles, so a change of one node's roles affects only its own firewall.
-    pub(super) nodes: Vec<Ipv4Addr>,
-    /// `firewall.allow_from`.
+    pub(super) nodes: Vec<IpAddr>,
+    /// Whether these addresses are IPv6 addresses.
+    pub(super) ipv6: bool,
+    /// `firewall.allow_from`, which can have networks of both families.
     pub(super) allow_from: &'a [String],
     /// The ports of etcd, Patroni and PostgreSQL on this node.
     pub(super) ports: Vec<u16>,
@@ -29,6 +31,7 @@ impl<'a> Openings<'a> {
         let client_ports = [haproxy.primary_port, haproxy.replica_port].into_iter().chain(haproxy.health_port);
         Self {
             nodes: cluster.nodes.iter().map(|node| node.address).collect(),
+            ipv6: cluster.is_ipv6(),
             allow_from: &cluster.firewall.allow_from,
             ports: internal.map(|endpoint| cluster.port(endpoint)).collect(),
             client_ports: client_ports.filter(|_| node.runs(ComponentName::Haproxy)).collect(),

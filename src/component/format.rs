@@ -5,6 +5,7 @@
 
 use std::fmt::Write as _;
 use std::io::{Error, Result, Write};
+use std::net::Ipv6Addr;
 
 use tera::EscapeFn;
 
@@ -67,15 +68,28 @@ impl Format {
     }
 }
 
-/// A word that no daemon's parser splits, expands or cuts: it is written as it is, or refused.
+/// A word that no daemon's parser splits, expands or cuts: it is written as it is, or refused. Brackets are accepted only around an IPv6
+/// address. A shell would expand them, so a script must quote such a value.
 fn write_word(value: &str, out: &mut dyn Write) -> Result<()> {
-    if let Some(bad) = value.chars().find(|&c| !(c.is_ascii_alphanumeric() || "_-./:,=+@".contains(c))) {
+    if let Some(bad) =
+        without_ipv6_addresses(value).chars().find(|&c| !(c.is_ascii_alphanumeric() || "_-./:,=+@".contains(c)))
+    {
         return Err(Error::other(format!("the character {bad:?} cannot be written in this file format")));
     }
     if value.is_empty() {
         return Err(Error::other("an empty value cannot be written in this file format"));
     }
     out.write_all(value.as_bytes())
+}
+
+/// Returns a text without the IPv6 addresses that it has in brackets.
+fn without_ipv6_addresses(text: &str) -> String {
+    let is_address = |(_, address): &(&str, &str)| address.parse::<Ipv6Addr>().is_ok();
+    let pieces = text.split_inclusive(']').map(|piece| {
+        let split = piece.strip_suffix(']').and_then(|piece| piece.rsplit_once('['));
+        split.filter(is_address).map_or(piece, |(before, _)| before)
+    });
+    pieces.collect()
 }
 
 /// As [`write_word`]; the query of a check's URI is no harm to HAProxy either.
@@ -197,6 +211,17 @@ mod tests {
         }
         for bad in ["a\nb", "a\rb", "a\u{85}b", "a\u{2028}b", "\0", "\u{feff}", "\u{7f}"] {
             assert_eq!(written(Format::Yaml, bad), None, "YAML wrote {bad:?}");
+        }
+    }
+
+    #[test]
+    fn brackets_are_written_only_around_an_ipv6_address() {
+        for format in [Format::Environment, Format::Unit, Format::Haproxy, Format::Script] {
+            let urls = "a=https://[fd00::1]:2380,b=https://[2001:db8::2]:2380";
+            assert_eq!(written(format, urls).as_deref(), Some(urls));
+            for bad in ["[a-z]", "[]", "[fd00::1", "fd00::1]", "[[fd00::1]]", "a b[::1]", "[::1]$x", "[10.0.0.1]"] {
+                assert_eq!(written(format, bad), None, "{format:?} wrote {bad:?}");
+            }
         }
     }
 

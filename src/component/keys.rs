@@ -183,8 +183,8 @@ fn blocks(text: &str) -> Vec<(String, String)> {
             open.pop();
         } else {
             let first = line.split_whitespace().next().unwrap_or("");
-            // Entries of a list are values of the block, not keys.
-            let entry = first.starts_with(|c: char| c.is_ascii_digit());
+            // Entries of a list are values of the block, not keys. An IPv6 address can start with a letter.
+            let entry = first.starts_with(|c: char| c.is_ascii_digit()) || first.contains(':');
             let key = open.iter().copied().chain((!entry).then_some(first)).collect::<Vec<_>>().join(" ");
             pairs.push((key, line.to_owned()));
         }

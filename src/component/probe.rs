@@ -55,7 +55,7 @@ pub fn probe_request(cluster: &Cluster, node: &Node, secrets: &Secrets, asked: A
         }),
         certificates: if checks_certificates { certificates(cluster, node) } else { BTreeMap::new() },
         write_test: token.zip(secrets.get(&SecretName::Probe)).map(|(token, password)| WriteTest {
-            hosts: cluster.entry_hosts(),
+            hosts: cluster.entry_addresses(),
             primary_port: cluster.port(Endpoint::Primary),
             replica_port: cluster.port(Endpoint::Replicas),
             user: PROBE_ROLE.to_owned(),
@@ -75,7 +75,7 @@ fn tests_etcd_login(cluster: &Cluster, node: &Node) -> bool {
 
 /// Returns the services of a node that use TLS. Clients reach PostgreSQL through the entry address, so its certificate must name that.
 fn certificates(cluster: &Cluster, node: &Node) -> BTreeMap<String, PresentedCertificate> {
-    let entry = cluster.entry_hosts().into_iter().next().filter(|_| node.has_role(NodeRole::Database));
+    let entry = cluster.entry_addresses().into_iter().next().filter(|_| node.has_role(NodeRole::Database));
     let server = entry.map(|name| PresentedCertificate {
         address: cluster.address(Endpoint::Postgresql, node),
         name,
@@ -85,7 +85,7 @@ fn certificates(cluster: &Cluster, node: &Node) -> BTreeMap<String, PresentedCer
     let apis = [("etcd", Endpoint::EtcdClient, NodeRole::Voter), ("Patroni", Endpoint::Patroni, NodeRole::Database)];
     let apis = apis.into_iter().filter(|(.., role)| node.has_role(*role)).filter_map(|(service, endpoint, _)| {
         let address = cluster.url(endpoint, node).strip_prefix("https://")?.to_owned();
-        let name = address.rsplit_once(':')?.0.to_owned();
+        let name = node.address.to_string();
         Some((service.to_owned(), PresentedCertificate { address, name, postgresql: false, file: None }))
     });
     apis.chain(server.map(|server| ("PostgreSQL".to_owned(), server))).collect()

@@ -81,6 +81,11 @@ pub enum TemplateError {
         /// The template variable that holds its value.
         variable: &'static str,
     },
+    /// A custom template lacks the lines that an IPv6 cluster needs.
+    OnlyIpv4 {
+        /// The template.
+        name: &'static str,
+    },
     /// What came out has a character that the daemon would misread.
     Character {
         /// The template.
@@ -112,6 +117,9 @@ impl TemplateError {
             ),
             Self::Ignores { name, key, variable } => msg!(
                 "templates/{name} ignores `{key}`, so the setting would not be enforced; copy the lines that use `{variable}` from the built-in template"
+            ),
+            Self::OnlyIpv4 { name } => msg!(
+                "templates/{name} supports only IPv4, but the nodes have IPv6 addresses; copy the lines that use `ipv6` from the built-in template"
             ),
             Self::Character { name, line, character } => msg!(
                 "line {line} of the file rendered from templates/{name} contains the character {character}, which the service would misinterpret",

@@ -10,14 +10,14 @@
 {%- for address in nodes %}
   <!-- From node {{ address }}: {% if all_roles %}etcd (client and peer ports), Patroni, PostgreSQL and VRRP{% else %}the services of this node's roles{% endif %}. -->
 {%- for port in ports %}
-  <rule family="ipv4">
+  <rule family="{% if ipv6 %}ipv6{% else %}ipv4{% endif %}">
     <source address="{{ address }}"/>
     <port port="{{ port }}" protocol="tcp"/>
     <accept/>
   </rule>
 {%- endfor %}
 {%- if vrrp %}
-  <rule family="ipv4">
+  <rule family="{% if ipv6 %}ipv6{% else %}ipv4{% endif %}">
     <source address="{{ address }}"/>
     <protocol value="vrrp"/>
     <accept/>
@@ -29,7 +29,7 @@
 {%- for network in allow_from %}
   <!-- From `firewall.allow_from` in the inventory. -->
 {%- for port in ports %}
-  <rule family="ipv4">
+  <rule family="{% if ":" in network %}ipv6{% else %}ipv4{% endif %}">
     <source address="{{ network }}"/>
     <port port="{{ port }}" protocol="tcp"/>
     <accept/>

@@ -4,6 +4,7 @@ mod backup_settings;
 mod certificates;
 mod hba_rules;
 mod host_files;
+mod ipv6;
 mod redeploy;
 mod render;
 mod roles;

@@ -608,7 +608,7 @@ const CHANGES: &[Change] = &[
     |look, n| look.cluster.haproxy.version = (n % 2 == 0).then_some(OTHER),
     |look, n| look.cluster.keepalived.router_id = 48 + u8::try_from(n % 3).unwrap(),
     |look, n| look.cluster.keepalived.version = (n % 2 == 0).then_some(OTHER),
-    |look, n| vip(look).address = std::net::Ipv4Addr::new(192, 168, 13, 48 + u8::try_from(n % 2).unwrap()),
+    |look, n| vip(look).address = std::net::Ipv4Addr::new(192, 168, 13, 48 + u8::try_from(n % 2).unwrap()).into(),
     |look, n| vip(look).prefix = Some(20 + u8::try_from(n % 5).unwrap()),
     |look, n| look.cluster.nodes[usize::from(n % 3)].tags.noloadbalance = true,
     |look, n| look.cluster.nodes[usize::from(n % 3)].tags.nofailover = true,

@@ -115,6 +115,7 @@ impl Render for Etcd {
             // The unit has no access to home directories, unless the data directory is in one.
             data_at_home: ["/home", "/root", "/run/user"].iter().any(|home| etcd.data_dir.starts_with(home)),
             client_address: cluster.address(Endpoint::EtcdClient, node.node),
+            ipv6: cluster.is_ipv6(),
             socket: certificates,
             tokens,
             link_socket: (certificates && !version.at_least(3, 6)).then_some([NUMBERED_SOCKET, Endpoint::ETCD_SOCKET]),
@@ -137,6 +138,7 @@ impl Render for Etcd {
             node: &node.node.name,
             endpoints: cluster.voters().map(|one| cluster.url(Endpoint::EtcdClient, one)).collect::<Vec<_>>().join(","),
             peer: cluster.address(Endpoint::EtcdPeer, node.node),
+            ipv6: cluster.is_ipv6(),
         };
         let script =
             |path, text| File { mode: 0o755, ..parts::file(ComponentName::Etcd, path, text, None, Activation::None) };
@@ -277,9 +279,11 @@ struct Member<'a> {
     node: &'a NodeName,
     endpoints: String,
     peer: String,
+    ipv6: bool,
 }
 
 #[derive(Serialize)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a condition of the template")]
 struct Unit<'a> {
     cluster: &'a str,
     node: &'a NodeName,
@@ -287,6 +291,7 @@ struct Unit<'a> {
     data_dir: &'a str,
     data_at_home: bool,
     client_address: String,
+    ipv6: bool,
     socket: bool,
     tokens: bool,
     /// The socket that etcd makes, and the name by which it is asked for.
@@ -298,7 +303,7 @@ struct Unit<'a> {
 /// Where etcd takes its clients: with a certificate by the network, and root of the node by a socket. While a cluster turns to that, or back, it takes
 /// those that show none too.
 fn listen_client_urls(cluster: &Cluster, url: &str, version: Version) -> String {
-    let local = cluster.url_at(Endpoint::EtcdClient, Ipv4Addr::LOCALHOST);
+    let local = cluster.url_at(Endpoint::EtcdClient, Ipv4Addr::LOCALHOST.into());
     // 3.4 and the first of 3.5 take a socket only as HOST:PORT, which they make in the folder that they run in; the unit links to it.
     let socket = format!("unix://{}", if version.at_least(3, 6) { Endpoint::ETCD_SOCKET } else { NUMBERED_SOCKET });
     if cluster.tls_turns {

@@ -9,7 +9,7 @@ mod rules;
 mod sessions;
 mod sysctl;
 
-use std::net::Ipv4Addr;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use serde::Serialize;
 
@@ -127,7 +127,7 @@ impl Render for Haproxy {
     }
 }
 
-/// Renders `haproxy.cfg`, and checks that a custom template has not dropped the allowlist or the health endpoint.
+/// Renders `haproxy.cfg`, and checks that a custom template has not dropped the allowlist, the health endpoint or IPv6.
 fn configuration(node: &NodeInputs<'_>, templates: &Templates) -> Result<String, RenderError> {
     const TEMPLATE: &str = "haproxy/haproxy.cfg";
     let cluster = node.inputs.cluster;
@@ -137,7 +137,8 @@ fn configuration(node: &NodeInputs<'_>, templates: &Templates) -> Result<String,
     let configuration = Configuration {
         cluster: cluster.name.as_str(),
         node: &node.node.name,
-        address: node.node.address,
+        address: bracketed(node.node.address),
+        ipv6: cluster.is_ipv6(),
         vip: cluster.vip().map(|vip| vip.address),
         nodes: cluster.nodes.iter().map(|node| node.address).collect(),
         allow_from: &haproxy.allow_from,
@@ -173,6 +174,10 @@ fn configuration(node: &NodeInputs<'_>, templates: &Templates) -> Result<String,
     if haproxy.health_port.is_some_and(|port| !text.contains(&format!(":{port}"))) {
         let (key, variable) = ("haproxy.health_port", "health_port");
         return Err(TemplateError::Ignores { name: TEMPLATE, key, variable }.into());
+    }
+    let binds = |address: &str| text.contains(&format!("{address}:{}", haproxy.primary_port));
+    if cluster.is_ipv6() && binds("bind *") && !binds("]") && !binds("::") {
+        return Err(TemplateError::OnlyIpv4 { name: TEMPLATE }.into());
     }
     Ok(text)
 }
@@ -257,10 +262,12 @@ const SOMAXCONN_LEAST: u64 = 1024;
 struct Configuration<'a> {
     cluster: &'a str,
     node: &'a NodeName,
-    address: Ipv4Addr,
-    vip: Option<Ipv4Addr>,
+    /// The address of this node, as [`bracketed`] writes it.
+    address: String,
+    ipv6: bool,
+    vip: Option<IpAddr>,
     /// The addresses of all nodes, which the allowlist always admits.
-    nodes: Vec<Ipv4Addr>,
+    nodes: Vec<IpAddr>,
     allow_from: &'a [String],
     connections: Connections,
     timeout_connect: u32,
@@ -293,9 +300,9 @@ struct Configuration<'a> {
 #[derive(Serialize)]
 struct Server<'a> {
     name: &'a NodeName,
-    address: Ipv4Addr,
+    address: String,
     /// Where this `HAProxy` itself passes checks on, while Patroni turns to TLS or away from it.
-    relay: Ipv4Addr,
+    relay: String,
 }
 
 #[derive(Serialize)]
@@ -312,7 +319,17 @@ struct Unit<'a> {
 }
 
 fn server(number: u8, node: &Node) -> Server<'_> {
-    Server { name: &node.name, address: node.address, relay: Ipv4Addr::new(127, 0, 0, number) }
+    // A health check binds to the node's address (`source`), so the relay must be in the same family.
+    let relay = match node.address {
+        IpAddr::V4(_) => Ipv4Addr::new(127, 0, 0, number).into(),
+        IpAddr::V6(_) => Ipv6Addr::LOCALHOST.into(),
+    };
+    Server { name: &node.name, address: bracketed(node.address), relay: bracketed(relay) }
+}
+
+/// Writes an address for a place where a port can follow. Without brackets, HAProxy reads the last group of an IPv6 address as the port.
+fn bracketed(address: IpAddr) -> String {
+    if address.is_ipv6() { format!("[{address}]") } else { address.to_string() }
 }
 
 /// Returns whether a node's HAProxy and every Patroni agree about TLS for the health checks. They can disagree if one of the two files comes

@@ -1,7 +1,7 @@
 //! Where one HAProxy leads clients.
 
 use std::collections::BTreeMap;
-use std::net::Ipv4Addr;
+use std::net::IpAddr;
 
 use crate::cluster::Cluster;
 use crate::health::{Probe, Routes, Stat};
@@ -25,9 +25,15 @@ pub fn routes<'a>(cluster: &Cluster, probe: &'a Probe) -> Option<Routes<'a>> {
 }
 
 /// Returns the address in each `server` line of a `haproxy.cfg`.
-pub fn server_addresses(configuration: &str) -> Vec<Ipv4Addr> {
+pub fn server_addresses(configuration: &str) -> Vec<IpAddr> {
     let servers = configuration.lines().filter_map(|line| line.trim_start().strip_prefix("server "));
-    servers.filter_map(|server| server.split_whitespace().nth(1)?.split(':').next()?.parse().ok()).collect()
+    servers.filter_map(|server| without_port(server.split_whitespace().nth(1)?).parse().ok()).collect()
+}
+
+/// Returns the address in `address:port`. As in HAProxy, the port is optional, and so are the brackets of an IPv6 address before a port.
+fn without_port(word: &str) -> &str {
+    let address = word.rsplit_once(':').filter(|_| !word.ends_with(']')).map_or(word, |(address, _)| address);
+    address.trim_matches(['[', ']'])
 }
 
 /// The servers of a section.

@@ -1,7 +1,7 @@
 //! Whether one node alone holds the VIP.
 
 use std::collections::BTreeSet;
-use std::net::Ipv4Addr;
+use std::net::{IpAddr, SocketAddr};
 
 use super::route;
 use crate::cluster::{Cluster, Node, NodeName, NodeRole};
@@ -35,7 +35,7 @@ pub(super) fn findings(evidence: &Evidence<'_>) -> Vec<Finding> {
     findings
 }
 
-fn holder(cluster: &Cluster, answers: &Answers<'_>, address: Ipv4Addr) -> Finding {
+fn holder(cluster: &Cluster, answers: &Answers<'_>, address: IpAddr) -> Finding {
     // Any node counts as a holder, because it can still have the VIP while its role `keepalived` is being removed.
     let holders: Vec<&str> =
         answers.iter().filter(|(_, probe)| probe.vip.ok() == Some(&true)).map(|(name, _)| name.as_str()).collect();
@@ -78,7 +78,7 @@ fn holder(cluster: &Cluster, answers: &Answers<'_>, address: Ipv4Addr) -> Findin
 
 /// Whether somebody who is none of the nodes answers for the VIP: some clients end there, and neither the holder nor anybody who only asks
 /// the nodes notices.
-fn claimants(cluster: &Cluster, answers: &Answers<'_>, address: Ipv4Addr) -> Option<Finding> {
+fn claimants(cluster: &Cluster, answers: &Answers<'_>, address: IpAddr) -> Option<Finding> {
     const ID: &str = "vip.claimants";
     let heard: Vec<&Claimants> = answers.values().filter_map(|probe| probe.vip_claimants.ok()).collect();
     let own: BTreeSet<&String> = heard.iter().flat_map(|told| &told.own).collect();
@@ -97,14 +97,23 @@ fn claimants(cluster: &Cluster, answers: &Answers<'_>, address: Ipv4Addr) -> Opt
     Some(if strangers.len() <= cluster.nodes.iter().filter(may_be_holder).count() {
         Finding::ok(ID, "cluster", msg!("no machine outside the cluster uses the VIP {address}"))
     } else {
-        let strangers: Vec<&str> = strangers.into_iter().map(String::as_str).collect();
-        Finding::down(ID, "cluster", msg!("a machine outside the cluster also answers ARP requests for the VIP {address} (MAC address {strangers})", strangers = strangers.join(", ")))
+        let strangers = strangers.into_iter().map(String::as_str).collect::<Vec<_>>().join(", ");
+        let text = if address.is_ipv6() {
+            msg!(
+                "a machine outside the cluster also answers neighbor solicitations for the VIP {address} (MAC address {strangers})"
+            )
+        } else {
+            msg!(
+                "a machine outside the cluster also answers ARP requests for the VIP {address} (MAC address {strangers})"
+            )
+        };
+        Finding::down(ID, "cluster", text)
             .remedy(msg!("Remove {address} from the machine outside the cluster. Some clients connect to that machine instead of the cluster."))
     })
 }
 
 /// Checks that the network delivers the VIP's packets. A connection from the holder itself never leaves that host, so it proves nothing.
-fn reachable(cluster: &Cluster, answers: &Answers<'_>, vip: Ipv4Addr) -> Option<Finding> {
+fn reachable(cluster: &Cluster, answers: &Answers<'_>, vip: IpAddr) -> Option<Finding> {
     let mut holders = answers.iter().filter(|(_, probe)| probe.vip.ok() == Some(&true));
     // Other findings report a missing holder, a second holder, and a stopped HAProxy.
     let (holder, _) = holders.next().filter(|(_, probe)| probe.haproxy.ok().is_some() && holders.next().is_none())?;
@@ -119,7 +128,7 @@ fn reachable(cluster: &Cluster, answers: &Answers<'_>, vip: Ipv4Addr) -> Option<
             _ => {}
         }
     }
-    let address = format!("{vip}:{}", cluster.haproxy.primary_port);
+    let address = SocketAddr::new(vip, cluster.haproxy.primary_port);
     if failed.is_empty() {
         let text = msg!(
             "the VIP {address} on {holder} is reachable from {nodes}",

@@ -7,7 +7,7 @@ mod releases;
 mod route;
 mod rules;
 
-use std::net::Ipv4Addr;
+use std::net::IpAddr;
 
 use serde::Serialize;
 
@@ -18,7 +18,7 @@ use crate::component::desired::{Account, Activation, Check, DesiredNode, File, S
 use crate::component::haproxy::MONITOR_URI;
 use crate::component::inputs::{NodeInputs, RenderError};
 use crate::component::parts::{self, directory};
-use crate::component::templates::{Templates, embedded};
+use crate::component::templates::{TemplateError, Templates, embedded};
 use crate::component::traits::{Health, HostChecks, Render, Rollout, ServiceStatus};
 use crate::component::{Build, Candidate, Component, Gate, KeepsRunning, Moment, Source};
 use crate::health::{Answers, ClusterState, Doing, Evidence, Finding, Probe, Scope, with_role};
@@ -74,12 +74,14 @@ impl Render for Keepalived {
             dedicated_peers: peers::dedicated(cluster),
             placeholder_peer: candidates == 1,
             vip: vip.address,
+            ipv6: cluster.is_ipv6(),
             prefix: node.prefix,
             python: node.system_python(),
         };
         let haproxy = &cluster.haproxy;
         let script = Script {
             vip: vip.address,
+            ipv6: cluster.is_ipv6(),
             primary_port: haproxy.primary_port,
             replica_port: haproxy.replica_port,
             stats_port: haproxy.stats_port,
@@ -121,7 +123,7 @@ impl Render for Keepalived {
                 helper("quorate-release")?,
                 file(
                     CONFIGURATION,
-                    templates.render("keepalived/keepalived.conf", &configuration)?,
+                    configuration.render(templates)?,
                     Some(test(&node.judge(Daemon::Keepalived), version)),
                     Activation::Reload,
                 ),
@@ -245,18 +247,33 @@ struct Configuration<'a> {
     router_id: u8,
     priority: u8,
     advert_interval: u32,
-    address: Ipv4Addr,
-    peers: Vec<Ipv4Addr>,
-    dedicated_peers: Vec<Ipv4Addr>,
+    address: IpAddr,
+    peers: Vec<IpAddr>,
+    dedicated_peers: Vec<IpAddr>,
     placeholder_peer: bool,
-    vip: Ipv4Addr,
+    vip: IpAddr,
+    ipv6: bool,
     prefix: u8,
     python: &'static str,
 }
 
+impl Configuration<'_> {
+    /// Renders `keepalived.conf`, and checks that a custom template keeps an IPv6 VIP from becoming a source address.
+    fn render(&self, templates: &Templates) -> Result<String, TemplateError> {
+        const TEMPLATE: &str = "keepalived/keepalived.conf";
+        let text = templates.render(TEMPLATE, self)?;
+        // keepalived sets `preferred_lft 0` by default only for a /128.
+        if self.ipv6 && !text.contains(" preferred_lft 0") && !text.contains(&format!("{}/128", self.vip)) {
+            return Err(TemplateError::OnlyIpv4 { name: TEMPLATE });
+        }
+        Ok(text)
+    }
+}
+
 #[derive(Serialize)]
 struct Script {
-    vip: Ipv4Addr,
+    vip: IpAddr,
+    ipv6: bool,
     primary_port: u16,
     replica_port: u16,
     stats_port: u16,

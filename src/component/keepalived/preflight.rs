@@ -1,12 +1,12 @@
 //! Whether the VIP and its router id are free on a host's network.
 
-use std::net::Ipv4Addr;
+use std::net::IpAddr;
 
 use crate::component::Candidate;
 use crate::health::Finding;
 use crate::message::{Message, msg};
 
-pub(super) fn vip(host: &Candidate<'_>, vip: Ipv4Addr) -> Finding {
+pub(super) fn vip(host: &Candidate<'_>, vip: IpAddr) -> Finding {
     const ID: &str = "net.vip";
     let name = &host.node.name;
     match host.survey.vip_answers.as_ref().map(|answers| answers.join(", ")) {

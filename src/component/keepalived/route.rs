@@ -1,5 +1,7 @@
 //! The test of the entry address: a row is written through the primary port and read through the replica port.
 
+use std::net::{IpAddr, SocketAddr};
+
 use crate::cluster::{Cluster, EntryAddress, Node, NodeName};
 use crate::component::parts;
 use crate::health::{Answers, Finding, Sql, Told};
@@ -23,9 +25,13 @@ fn routes_hint(cluster: &Cluster) -> Message {
     }
 }
 
-/// Returns the entry hosts with a port, in the form of a libpq host list.
+/// Returns the tested hosts with a port, in the form of a libpq host list.
 fn entry_address(cluster: &Cluster, port: u16) -> String {
-    cluster.entry_hosts().iter().map(|host| format!("{host}:{port}")).collect::<Vec<_>>().join(",")
+    let with_port = |host: &String| match host.parse() {
+        Ok(address) => SocketAddr::new(address, port).to_string(),
+        Err(_) => format!("{host}:{port}"),
+    };
+    cluster.entry_addresses().iter().map(with_port).collect::<Vec<_>>().join(",")
 }
 
 pub(super) fn sql(cluster: &Cluster, answers: &Answers<'_>, leader: Option<&NodeName>) -> Vec<Finding> {
@@ -42,7 +48,7 @@ pub(super) fn sql(cluster: &Cluster, answers: &Answers<'_>, leader: Option<&Node
                 .remedy(msg!("Resolve the other reported problems, then run `quorate verify` again.")),
         ];
     };
-    let address_of = |name: &NodeName| cluster.node(name).map(|node| node.address.to_string());
+    let address_of = |name: &NodeName| cluster.node(name).map(|node| node.address);
     let address = entry_address(cluster, cluster.haproxy.primary_port);
     let sql = match told {
         Told::Ok(sql) => sql,
@@ -53,7 +59,7 @@ pub(super) fn sql(cluster: &Cluster, answers: &Answers<'_>, leader: Option<&Node
     };
     let node = name_of(cluster, &sql.primary.address);
     let write = if sql.primary.in_recovery
-        || leader.and_then(address_of).is_some_and(|leader| leader != sql.primary.address)
+        || leader.and_then(address_of).is_some_and(|leader| sql.primary.address.parse::<IpAddr>() != Ok(leader))
     {
         Finding::down(ID, "cluster", msg!("{address} routes to {node}, which is not the leader"))
             .remedy(routes_hint(cluster))
@@ -69,7 +75,7 @@ pub(super) fn sql(cluster: &Cluster, answers: &Answers<'_>, leader: Option<&Node
 
 /// Returns the name of the node with that address, or the address if there is none.
 fn name_of(cluster: &Cluster, address: &str) -> String {
-    let node = cluster.nodes.iter().find(|node| node.address.to_string() == address);
+    let node = cluster.nodes.iter().find(|node| address.parse::<IpAddr>() == Ok(node.address));
     node.map_or_else(|| address.to_owned(), |node| node.name.to_string())
 }
 
