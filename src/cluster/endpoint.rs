@@ -1,6 +1,6 @@
 //! Where the services of a cluster listen: which port, scheme and URL each has. The port's number is a key of the inventory.
 
-use std::net::Ipv4Addr;
+use std::net::{IpAddr, SocketAddr};
 
 use super::{Cluster, ComponentName, Node, Tls};
 use crate::message::{Phrase, phrase};
@@ -136,9 +136,9 @@ impl Cluster {
         }
     }
 
-    /// Returns `address:port` of a service on a node.
+    /// Returns `address:port` of a service on a node. An IPv6 address is in brackets.
     pub fn address(&self, endpoint: Endpoint, node: &Node) -> String {
-        format!("{}:{}", node.address, self.port(endpoint))
+        SocketAddr::new(node.address, self.port(endpoint)).to_string()
     }
 
     /// Returns whether every Patroni shows a certificate to whoever asks its REST API.
@@ -190,13 +190,13 @@ impl Cluster {
     }
 
     /// Returns the URL of such a service at any address, the local one for instance.
-    pub fn url_at(&self, endpoint: Endpoint, address: Ipv4Addr) -> String {
+    pub fn url_at(&self, endpoint: Endpoint, address: IpAddr) -> String {
         let encrypted = match endpoint {
             Endpoint::EtcdClient | Endpoint::EtcdPeer => self.tls != Tls::Off && !self.tls_turns,
             Endpoint::Patroni => (self.tls != Tls::Off) != self.api_turns,
             _ => false,
         };
         let scheme = if encrypted { "https" } else { "http" };
-        format!("{scheme}://{address}:{}", self.port(endpoint))
+        format!("{scheme}://{}", SocketAddr::new(address, self.port(endpoint)))
     }
 }

@@ -1,6 +1,6 @@
 //! The entry address, through which clients connect to the cluster.
 
-use std::net::Ipv4Addr;
+use std::net::IpAddr;
 
 use super::{Cluster, Interface, Node, NodeRole, Vip};
 
@@ -9,7 +9,7 @@ use super::{Cluster, Interface, Node, NodeRole, Vip};
 pub enum EntryAddress {
     /// Through an address that keepalived assigns to one proxy.
     Vip(Vip),
-    /// Through a load balancer that the user provides. Contains its IPv4 address or DNS name. It uses HAProxy's port numbers.
+    /// Through a load balancer that the user provides. Contains its IP address (without brackets) or DNS name. It uses HAProxy's port numbers.
     Balancer(String),
     /// Through a connection string that lists all proxies.
     Proxies,
@@ -19,7 +19,7 @@ pub enum EntryAddress {
 #[derive(Debug, Clone, Copy)]
 pub struct ClientNetwork<'a> {
     /// An address in the network.
-    pub address: Ipv4Addr,
+    pub address: IpAddr,
     /// The interface, if the inventory sets it.
     pub interface: Option<&'a Interface>,
     /// The prefix length, if the inventory sets it.
@@ -40,8 +40,23 @@ impl Cluster {
         self.vip().filter(|_| node.has_role(NodeRole::VipCandidate))
     }
 
-    /// Returns the addresses or DNS names that clients connect to, in the order in which they try them.
+    /// Returns whether the nodes and the VIP have IPv6 addresses. They all have the same address family.
+    pub fn is_ipv6(&self) -> bool {
+        self.nodes.iter().any(|node| node.address.is_ipv6())
+    }
+
+    /// Returns the addresses or DNS names that clients connect to, in the order in which they try them. IPv6 addresses have no brackets.
     pub fn entry_hosts(&self) -> Vec<String> {
+        match &self.entry {
+            EntryAddress::Proxies => {
+                self.proxies().map(|node| node.dns_name.clone().unwrap_or_else(|| node.address.to_string())).collect()
+            }
+            EntryAddress::Vip(_) | EntryAddress::Balancer(_) => self.entry_addresses(),
+        }
+    }
+
+    /// Returns [`Cluster::entry_hosts`] for commands that run on a node: only a load balancer can have a DNS name.
+    pub fn entry_addresses(&self) -> Vec<String> {
         match &self.entry {
             EntryAddress::Vip(vip) => vec![vip.address.to_string()],
             EntryAddress::Balancer(host) => vec![host.clone()],

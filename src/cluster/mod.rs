@@ -4,6 +4,7 @@
 //! rules that need two values to judge live in `inventory::rules`. What only a host can tell (its memory, the interface
 //! that carries the VIP) is [`Facts`]; what nobody may read is [`Secret`].
 
+mod address;
 mod archiving;
 mod artifacts;
 mod backup;
@@ -27,6 +28,7 @@ mod timings;
 mod version;
 mod vocabulary;
 
+pub use address::{InvalidNetwork, Network, full_prefix};
 pub use archiving::DefaultArchiveMode;
 pub use artifacts::{Artifacts, Pin, PinKind, Pinned, PinnedFile, Via};
 pub use backup::{Backup, Bucket, CaFile, ReplicaSource, Repository, S3, S3Credentials, Server, UriStyle};
@@ -37,7 +39,7 @@ pub use entry::{ClientNetwork, EntryAddress};
 pub use facts::{Arch, Facts, Os, OsFamily};
 pub use hba::HbaRule;
 pub use name::{ClusterName, Identifier, Interface, InvalidName, Namespace, NodeName, ObjectName};
-pub use network::{Firewall, FirewallMode, Renewal, SERVER_CERTIFICATE, Tls, TlsOrigin, Vip, netmask};
+pub use network::{Firewall, FirewallMode, Renewal, SERVER_CERTIFICATE, Tls, TlsOrigin, Vip};
 pub use postgresql::{
     COMMAND_PARAMETERS, Database, MAX_REPLICATION_SLOTS, PROBE_ROLE, PackageSource, ParameterValue, Postgresql,
     REPLICATION_ROLE, REWIND_ROLE, Role, SUPERUSER, elements,

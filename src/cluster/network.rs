@@ -1,6 +1,6 @@
 //! Where clients connect, who is let in, and what is encrypted.
 
-use std::net::Ipv4Addr;
+use std::net::IpAddr;
 
 use super::{Cluster, Identifier, Interface, ParameterValue, words};
 
@@ -26,18 +26,13 @@ impl Cluster {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Vip {
     /// The address.
-    pub address: Ipv4Addr,
+    pub address: IpAddr,
     /// Its name in DNS, for the servers' certificates.
     pub name: Option<String>,
     /// Its prefix length; by default that of the interface.
     pub prefix: Option<u8>,
     /// The interface on every node; by default the one that routes to it.
     pub interface: Option<Interface>,
-}
-
-/// Returns the netmask of a prefix length up to 32.
-pub fn netmask(prefix: u8) -> u32 {
-    u32::MAX.checked_shl(32 - u32::from(prefix.min(32))).unwrap_or(0)
 }
 
 words! {

@@ -4,7 +4,7 @@
 //! knows how). Everything else has its default filled in already: it stands in the field's row in `inventory::schema`.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::Ipv4Addr;
+use std::net::IpAddr;
 use std::path::PathBuf;
 
 use super::{
@@ -147,7 +147,9 @@ pub struct Node {
     /// Its name in all five systems.
     pub name: NodeName,
     /// The address the systems talk to each other on.
-    pub address: Ipv4Addr,
+    pub address: IpAddr,
+    /// The DNS name from which `address` was resolved, if the inventory gives a name.
+    pub dns_name: Option<String>,
     /// Its roles. There is at least one.
     pub roles: BTreeSet<NodeRole>,
     /// How the operator reaches it.

@@ -1,11 +1,11 @@
 //! Values to the model, where that is more than each field taking its own key: nothing is judged here.
 
 use std::collections::BTreeSet;
-use std::net::Ipv4Addr;
+use std::net::{IpAddr, Ipv4Addr};
 use std::path::Path;
 use std::rc::Rc;
 
-use super::schema::{INVENTORY, field};
+use super::schema::{Host, INVENTORY, field};
 use super::tree::Span;
 use super::value::{Data, NoVip, Take, Value, get, list, read, text};
 use crate::cluster::settings::{Haproxy, Keepalived};
@@ -24,10 +24,11 @@ pub(super) fn cluster(root: &Value, file: &Path) -> Option<Cluster> {
     let entry = entry(root)?;
     let vip = if let EntryAddress::Vip(vip) = &entry { Some(vip.address) } else { None };
     // 51 is what samples use; it stands in only where the VIP's last byte is no router id.
-    let router_id = match vip.map(|address| address.octets()) {
-        None | Some([.., 0]) => 51,
-        Some([.., byte]) => i64::from(byte),
-    };
+    let last_byte = vip.map(|address| match address {
+        IpAddr::V4(address) => address.octets()[3],
+        IpAddr::V6(address) => address.octets()[15],
+    });
+    let router_id = last_byte.filter(|byte| *byte != 0).map_or(51, i64::from);
     let mut keepalived =
         Keepalived::take(Some(&joined([get(root, "keepalived"), Some(&one("router_id", router_id))])))?;
     let mut nodes: Vec<Node> =
@@ -78,7 +79,14 @@ fn entry(root: Option<&Value>) -> Option<EntryAddress> {
     if read::<NoVip>(root, "vip").is_some() {
         return Some(read(root, "balancer").map_or(EntryAddress::Proxies, EntryAddress::Balancer));
     }
-    Vip::take(Some(&joined([get(root, "vip"), Some(&one("address", Ipv4Addr::UNSPECIFIED))]))).map(EntryAddress::Vip)
+    let (written, placeholder) = (get(root, "vip"), one("address", IpAddr::V4(Ipv4Addr::UNSPECIFIED)));
+    let name = dns_name(written).map(|name| one("name", name.to_ascii_lowercase()));
+    Vip::take(Some(&joined([written, name.as_ref(), Some(&placeholder)]))).map(EntryAddress::Vip)
+}
+
+/// Returns the `address` of a node or of the VIP, if it is written as a DNS name.
+fn dns_name(owner: Option<&Value>) -> Option<&str> {
+    text(owner, "address").filter(|text| matches!(text.parse(), Ok(Host::Name(_))))
 }
 
 /// Sorts the VIP candidates by `keepalived.order`. All other nodes keep their positions.
@@ -118,10 +126,11 @@ fn timings(written: Option<&Value>) -> Option<Timings> {
 
 /// A node; what its own `ssh` does not say is in the common one.
 fn node(node: Option<&Value>, common: Option<&Value>, has_vip: bool) -> Option<Node> {
-    let host = one("host", read::<Ipv4Addr>(node, "address")?.to_string());
+    let (address, name) = (read::<IpAddr>(node, "address")?, dns_name(node));
+    let host = one("host", name.map_or_else(|| address.to_string(), str::to_owned));
     let ssh = joined([get(node, "ssh"), common, Some(&host)]);
     let written = Node::take(Some(&joined([Some(&group("ssh", ssh)), node])))?;
-    let mut node = Node { roles: roles(node, has_vip), ..written };
+    let mut node = Node { roles: roles(node, has_vip), dns_name: name.map(str::to_ascii_lowercase), ..written };
     // The rules warn about keys for a role that the node does not have.
     if !node.has_role(NodeRole::Database) {
         node.tags = Tags::take(None)?;

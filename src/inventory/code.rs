@@ -79,8 +79,8 @@ codes! {
         phrase!("The key accepts only the values from a fixed list. docs/reference/inventory.md lists them.");
     NAME = 206, phrase!("invalid name"),
         phrase!("A role or database name has 1 to 63 bytes and no control characters. A node name is a host name of at most 63 characters. Other names, such as the cluster name, are used in file names, systemd units and URLs, and allow fewer characters.");
-    ADDRESS = 207, phrase!("invalid IPv4 address"),
-        phrase!("Write an IPv4 address, such as 192.168.13.45. Host names are not accepted, so that the cluster does not depend on name resolution.");
+    ADDRESS = 207, phrase!("invalid address"),
+        phrase!("Write an IPv4 address such as 192.168.13.45, or an IPv6 address such as 2001:db8::45. A node, the VIP and a load balancer can also have a DNS name. Ports and IPv6 zone IDs are not accepted.");
     VERSION = 208, phrase!("invalid version number"),
         phrase!("Write one to three numbers separated by dots, such as 3.5.16. Pre-releases are not supported.");
     QUANTITY = 209, phrase!("invalid size or duration"),
@@ -93,6 +93,8 @@ codes! {
         phrase!("Write a value, or delete the key to use the default.");
     PATH = 213, phrase!("invalid or unsafe path"),
         phrase!("A data directory must be a dedicated directory with an absolute path that does not contain `..`. It must not be a system directory. No path may be empty or begin with `-`.");
+    UNRESOLVED = 214, phrase!("the DNS name does not resolve to one usable address"),
+        phrase!("quorate resolves the names of the nodes and the VIP on the control machine each time it reads the inventory. Each name needs exactly one address in the address family of the cluster. The configuration files contain only addresses, so a failover does not depend on DNS. If DNS is unavailable, write the addresses in the inventory, or add the names to /etc/hosts on the control machine.");
 
     VOTERS = 301, phrase!("the number of etcd voters is not three or five"),
         phrase!("Every node with the role `etcd` is a voter, and a node without `roles` has that role. etcd needs a majority of its voters for a quorum. Two voters tolerate no failure, and four tolerate only one, the same as three. With more than five, each etcd write waits for more members. Two database nodes need a third node with `roles: [etcd]` as a witness.");
@@ -103,9 +105,9 @@ codes! {
     VIP_IS_NODE = 305, phrase!("the VIP is the address of a node"),
         phrase!("The VIP moves between the nodes, so it must be an address that no machine uses.");
     SUBNET = 306, phrase!("an address is outside the subnet of the VIP"),
-        phrase!("A node announces the VIP with ARP, which works only within one subnet. The VIP and all nodes with the role `keepalived` must be in the same subnet.");
+        phrase!("A node announces the VIP with ARP or IPv6 neighbor discovery, which work only within one subnet. The VIP and all nodes with the role `keepalived` must be in the same subnet.");
     UNUSABLE_ADDRESS = 307, phrase!("the address cannot be used for a host"),
-        phrase!("The other nodes cannot connect to a loopback, multicast, broadcast or network address.");
+        phrase!("The other nodes cannot connect to a loopback, multicast, broadcast or network address. IPv6 link-local and IPv4-mapped addresses are not supported.");
     PORTS = 308, phrase!("two services use the same port"),
         phrase!("Services that run on the same node need different ports, because HAProxy listens on all addresses. Two services may use the same port number if no node has the roles of both.");
     ORDER = 309, phrase!("`keepalived.order` does not match the nodes"),
@@ -124,6 +126,8 @@ codes! {
         phrase!("If the only proxy or the only node that can hold the VIP fails, clients cannot connect although the database is running. Give these roles to at least two nodes. A load balancer on a node has the same risk. This is a warning.");
     NO_EFFECT = 316, phrase!("the key has no effect in this topology"),
         phrase!("A node's `tags` and `parameters` require the role `postgresql`, and its `interface` requires the role `keepalived`. The section `keepalived` and `timings.advert_interval` require a VIP. quorate ignores the key. This is a warning.");
+    ADDRESS_FAMILY = 317, phrase!("the cluster mixes IPv4 and IPv6"),
+        phrase!("All nodes and the VIP must have the same address family. The IP addresses in the inventory determine the family. If it has only DNS names, the cluster uses IPv4 if every name has an IPv4 address, and IPv6 otherwise. A load balancer and the `allow_from` lists may use either family.");
 
     LEASE = 401, phrase!("`ttl` is too short"),
         phrase!("Patroni renews the leader lock every `loop_wait` seconds, and may retry twice for `retry_timeout`. `ttl` must be at least `loop_wait` + 2 × `retry_timeout`. Otherwise, a slow response from etcd can trigger a failover.");
@@ -198,7 +202,7 @@ codes! {
     HBA_CLIENT_ADDRESS = 625, phrase!("a pg_hba.conf rule does not apply to the clients of HAProxy"),
         phrase!("For a connection through HAProxy, PostgreSQL sees the address of a node and not that of the client. A rule for a client address therefore applies to direct connections only. Use `haproxy.allow_from` to restrict clients by address.");
     HBA_UNUSED = 626, phrase!("a pg_hba.conf rule has no effect"),
-        phrase!("PostgreSQL uses the first rule that matches a connection, and quorate's rules for its own roles come first. A rule also has no effect if it needs a feature that the cluster does not use, such as TLS, IPv6 or a user name map. This is a warning.");
+        phrase!("PostgreSQL uses the first rule that matches a connection, and quorate's rules for its own roles come first. A rule also has no effect if it needs a feature that the cluster does not use, such as TLS, the other address family or a user name map. This is a warning.");
     LOCKOUT = 630, phrase!("the parameter would block the cluster's own connections"),
         phrase!("Patroni, the replicas and quorate connect to the same server as the applications. A very short timeout for the whole server makes their logins and queries fail, and then Patroni cannot apply a corrected value either. A timeout without a unit is in milliseconds. Set a short timeout for one role in `postgresql.roles[].parameters`. A value that is short but usable causes only a warning.");
 

@@ -1,9 +1,9 @@
 //! Reads a rule of `postgresql.hba` and validates its syntax. `rules::hba` checks its method, its options and its effect.
 
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use std::net::{IpAddr, Ipv6Addr};
 
-use crate::cluster::HbaRule;
 use crate::cluster::hba::{Field, Network, fields};
+use crate::cluster::{HbaRule, full_prefix};
 use crate::message::{Message, msg};
 
 /// Reads a rule. The error says what is wrong with it.
@@ -51,10 +51,10 @@ fn check_address(written: &str) -> Result<(), Message> {
         address.split_once(['/', ' ']).map_or((address.as_str(), None), |(first, mask)| (first, Some(mask)));
     match (first.parse::<IpAddr>(), mask) {
         (Ok(ip), None) => {
-            let prefix = if ip.is_ipv4() { 32 } else { 128 };
+            let prefix = full_prefix(ip);
             Err(msg!("`{ip}` has no prefix length; write {ip}/{prefix} for a single address"))
         }
-        (Ok(IpAddr::V4(ip)), Some(_)) => check_network(&address, ip),
+        (Ok(ip @ IpAddr::V4(_)), Some(_)) => check_network(&address, ip),
         (Ok(IpAddr::V6(_)), Some(mask)) => {
             let is_prefix = mask.parse::<u8>().is_ok_and(|prefix| prefix <= 128);
             let is_valid = if address.contains('/') { is_prefix } else { mask.parse::<Ipv6Addr>().is_ok() };
@@ -68,12 +68,23 @@ fn check_address(written: &str) -> Result<(), Message> {
     }
 }
 
-fn check_network(address: &str, ip: Ipv4Addr) -> Result<(), Message> {
+/// Checks the mask and the host bits of an IPv6 rule. [`parse`] accepts both, because the rule has no effect in an IPv4 cluster.
+pub(super) fn check_ipv6_network(rule: &HbaRule) -> Result<(), Message> {
+    let address = rule.address.as_deref().unwrap_or_default().replace('"', "");
+    match address.split(['/', ' ']).next().map(str::parse) {
+        Some(Ok(ip @ IpAddr::V6(_))) => check_network(&address, ip),
+        _ => Ok(()),
+    }
+}
+
+fn check_network(address: &str, ip: IpAddr) -> Result<(), Message> {
     match Network::parse(address) {
+        None if ip.is_ipv6() => Err(msg!("`{address}` is not an IPv6 network, such as 2001:db8::/32")),
         None => Err(msg!("`{address}` is not a network, such as 10.0.0.0/8 or 10.0.0.0 255.0.0.0")),
-        Some(network) if network.start() != ip => {
-            Err(msg!("`{address}` has host bits set; write {network} for the network, or {ip}/32 for the host"))
-        }
+        Some(network) if network.start() != ip => Err(msg!(
+            "`{address}` has host bits set; write {network} for the network, or {ip}/{prefix} for the host",
+            prefix = full_prefix(ip)
+        )),
         Some(_) => Ok(()),
     }
 }

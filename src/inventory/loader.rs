@@ -1,11 +1,14 @@
-//! The one file of this module that touches the machine: the inventory's text, and the secrets it refers to.
+//! The one file of this module that touches the machine: the inventory's text, its DNS names, and the secrets it refers to.
 
+use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::fs;
 use std::io::Read as _;
+use std::net::IpAddr;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
+use std::sync::{Mutex, PoisonError};
 
 use super::Purpose;
 use super::diagnostic::{Code, Diagnostic, Diagnostics};
@@ -49,16 +52,44 @@ pub fn load_with_warnings(text: &str, path: &Path) -> Result<(Cluster, Diagnosti
 pub fn load_for(purpose: Purpose, text: &str, path: &Path) -> Result<(Cluster, Diagnostics), Diagnostics> {
     // Paths in the inventory start at its folder, whatever the current folder is later.
     let file = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
-    super::parse_at(text, path, &file, look, purpose)
+    super::parse_at(text, path, &file, look, &resolve, purpose)
 }
 
 /// Reads an earlier inventory of a cluster, which the hosts have kept; `shown` is what messages call it. No file that it names is looked
-/// at, and nothing that it says of this machine counts ([`Cluster::on_the_side_of`]).
+/// at, and nothing that it says of this machine counts ([`Cluster::on_the_side_of`]). A DNS name of a node of `own` has the same address as there.
 ///
 /// # Errors
 /// [`Diagnostics`]: all that is wrong with it.
 pub fn load_former(text: &str, shown: &Path, own: &Cluster) -> Result<Cluster, Diagnostics> {
-    super::parse_at(text, shown, shown, |_| Ok(None), Purpose::Operate).map(|(former, _)| former.on_the_side_of(own))
+    let resolver = |name: &str| {
+        let node = own.nodes.iter().find(|node| node.dns_name.as_deref() == Some(name));
+        node.map_or_else(|| resolve(name), |node| Ok(vec![node.address]))
+    };
+    let (former, _) = super::parse_at(text, shown, shown, |_| Ok(None), &resolver, Purpose::Operate)?;
+    Ok(former.on_the_side_of(own))
+}
+
+/// Looks up a DNS name with the system resolver. A process looks up each name once, so that a command uses the same addresses each time it
+/// reads the inventory. Names that end in `.invalid` never exist (RFC 6761), and cause no query.
+///
+/// # Errors
+/// The message of the resolver.
+pub fn resolve(name: &str) -> Result<Vec<IpAddr>, Message> {
+    static KNOWN: Mutex<BTreeMap<String, Vec<IpAddr>>> = Mutex::new(BTreeMap::new());
+    if name.rsplit('.').next() == Some("invalid") {
+        return Ok(Vec::new());
+    }
+    let mut known = KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
+    if let Some(addresses) = known.get(name) {
+        return Ok(addresses.clone());
+    }
+    let found = std::net::ToSocketAddrs::to_socket_addrs(&(name, 0)).map_err(|error| {
+        // The standard library puts its own clause before the text of `gai_strerror`.
+        Message::verbatim(error.to_string().rsplit(": ").next().unwrap_or_default())
+    })?;
+    let addresses: Vec<IpAddr> = found.map(|socket| socket.ip()).collect();
+    known.insert(name.to_owned(), addresses.clone());
+    Ok(addresses)
 }
 
 /// The text of a file that the inventory names; certificates and requirements are far below a megabyte.

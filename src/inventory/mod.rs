@@ -5,9 +5,10 @@
 //!            └───────────────────────────────┴──────── findings ────────────────────────────────┴─────▶ Diagnostics
 //! ```
 //!
-//! Pure but for [`loader`], the one file that reads files, variables and commands. The only module that knows the
-//! inventory's YAML.
+//! Pure but for [`loader`], the one file that reads files, variables and commands, and looks up DNS names. The only module that
+//! knows the inventory's YAML.
 
+mod addresses;
 mod build;
 mod code;
 mod diagnostic;
@@ -35,14 +36,15 @@ mod value;
 
 use std::path::Path;
 
+pub use addresses::Resolver;
 pub use code::Code;
 pub use diagnostic::{Diagnostics, Finding};
 pub use loader::{
     load, load_for, load_former, load_text, load_with_warnings, read_secrets, read_secrets_with_warnings,
-    read_sudo_password, read_text, with_new_secrets,
+    read_sudo_password, read_text, resolve, with_new_secrets,
 };
 pub use render::Line;
-pub use schema::{document, json_schema, reference};
+pub use schema::{Host, document, json_schema, reference};
 pub use secret_error::SecretError;
 pub use secrets_change::{complete_rotation_hint, keys_to_add, keys_to_rotate};
 pub use secrets_edit::quoted_secret_key;
@@ -63,11 +65,20 @@ pub enum Purpose {
 }
 
 /// Reads an inventory's text. `file` is where it stands: for messages, and because relative paths start at its folder.
+/// No DNS name of a node or the VIP is found; see [`parse_with`].
 ///
 /// # Errors
 /// [`Diagnostics`] holds everything that is wrong with it, in the order of its lines.
 pub fn parse(text: &str, file: &Path) -> Result<Cluster, Diagnostics> {
-    parse_at(text, file, file, |_| Ok(None), Purpose::Change).map(|(cluster, _)| cluster)
+    parse_with(text, file, &|_| Ok(Vec::new()))
+}
+
+/// Like [`parse`], with a resolver for the DNS names of the nodes and the VIP.
+///
+/// # Errors
+/// [`Diagnostics`]: all errors in the inventory.
+pub fn parse_with(text: &str, file: &Path, resolver: Resolver<'_>) -> Result<Cluster, Diagnostics> {
+    parse_at(text, file, file, |_| Ok(None), resolver, Purpose::Change).map(|(cluster, _)| cluster)
 }
 
 /// Like [`parse`], with the name to show apart from the path to start relative paths at, and a way to look at files that it
@@ -77,6 +88,7 @@ fn parse_at(
     shown: &Path,
     file: &Path,
     look: rules::Look,
+    resolver: Resolver<'_>,
     purpose: Purpose,
 ) -> Result<(Cluster, Diagnostics), Diagnostics> {
     if text.len() > limits::FILE_BYTES {
@@ -95,7 +107,10 @@ fn parse_at(
         shaper.value(&tree, &Kind::Section(INVENTORY), "")
     });
     // After too many errors the rest of the file was skipped, so the rules would report missing values.
-    let root = root.filter(|_| shaper.problems.len() < limits::ERRORS);
+    let mut root = root.filter(|_| shaper.problems.len() < limits::ERRORS);
+    if let Some(root) = &mut root {
+        addresses::resolve(root, resolver, &mut shaper);
+    }
     let cluster = root.as_ref().and_then(|root| build::cluster(root, file));
     let Shaper { mut problems, refused, .. } = shaper;
     if let (Some(root), Some(cluster)) = (&root, &cluster) {

@@ -1,9 +1,8 @@
 //! The inventory that `quorate init` writes.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::Ipv4Addr;
 
-use super::schema;
+use super::schema::{self, Host};
 use super::value::NoVip;
 use crate::cluster::{ClusterName, EntryAddress, NodeName, NodeRole};
 use crate::message::Message;
@@ -16,7 +15,7 @@ pub struct Login<'a> {
     /// The private key file.
     pub key: Option<&'a str>,
     /// The hosts' own keys, as far as they are pinned.
-    pub host_keys: BTreeMap<Ipv4Addr, String>,
+    pub host_keys: BTreeMap<NodeName, String>,
 }
 
 impl Login<'_> {
@@ -36,18 +35,18 @@ impl Login<'_> {
 #[derive(Debug, Clone, Default)]
 pub struct Hosts {
     /// The database nodes. They also run etcd and HAProxy, unless there are dedicated hosts for those.
-    pub database: Vec<(NodeName, Ipv4Addr)>,
+    pub database: Vec<(NodeName, Host)>,
     /// Hosts that run only etcd, in addition to the database nodes.
-    pub witnesses: Vec<(NodeName, Ipv4Addr)>,
+    pub witnesses: Vec<(NodeName, Host)>,
     /// Hosts that run only etcd, instead of the database nodes.
-    pub voters: Vec<(NodeName, Ipv4Addr)>,
+    pub voters: Vec<(NodeName, Host)>,
     /// Hosts that run only HAProxy and keepalived, instead of the database nodes.
-    pub proxies: Vec<(NodeName, Ipv4Addr)>,
+    pub proxies: Vec<(NodeName, Host)>,
 }
 
 impl Hosts {
     /// Returns all hosts in the order of the inventory.
-    pub fn all(&self) -> impl Iterator<Item = &(NodeName, Ipv4Addr)> {
+    pub fn all(&self) -> impl Iterator<Item = &(NodeName, Host)> {
         self.database.iter().chain(&self.witnesses).chain(&self.voters).chain(&self.proxies)
     }
 
@@ -73,15 +72,21 @@ impl Hosts {
     }
 }
 
-/// Reads the IPv4 address or DNS name of a load balancer.
+/// Reads the IP address or DNS name of a load balancer.
 ///
 /// # Errors
 /// The reason why the text is neither.
 pub fn balancer_host(text: &str) -> Result<String, Message> {
-    schema::balancer(text).map(|()| text.to_owned()).map_err(|refusal| refusal.reason)
+    schema::balancer(text).map_err(|refusal| refusal.reason)
+}
+
+/// Quotes an IPv6 address. Some YAML readers take its colons for a mapping or a number.
+fn scalar(host: &str) -> String {
+    if host.contains(':') { format!("\"{host}\"") } else { host.to_owned() }
 }
 
 /// A commented starter; what it leaves out has defaults. It is a valid inventory as long as the hosts, the entry address and the login are.
+/// A VIP that has a name is written as that name.
 pub fn starter(cluster: &ClusterName, hosts: &Hosts, entry: &EntryAddress, login: &Login<'_>) -> String {
     let has_vip = matches!(entry, EntryAddress::Vip(_));
     let roles = hosts.roles(has_vip);
@@ -89,11 +94,14 @@ pub fn starter(cluster: &ClusterName, hosts: &Hosts, entry: &EntryAddress, login
     let nodes = hosts.all().zip(&roles).map(|((name, address), roles)| {
         let roles: Vec<&str> = roles.iter().map(|role| role.as_str()).collect();
         let roles = if are_default { String::new() } else { format!("    roles: [{}]\n", roles.join(", ")) };
-        let key = login.host_keys.get(address).map(|key| format!("    ssh: {{ host_key: \"{key}\" }}\n"));
+        let key = login.host_keys.get(name).map(|key| format!("    ssh: {{ host_key: \"{key}\" }}\n"));
+        let address = scalar(&address.to_string());
         format!("  - name: {name}\n    address: {address}\n{roles}{}", key.unwrap_or_default())
     });
     let (template, value) = match entry {
-        EntryAddress::Vip(vip) => (include_str!("starter/vip.yml"), vip.address.to_string()),
+        EntryAddress::Vip(vip) => {
+            (include_str!("starter/vip.yml"), vip.name.clone().unwrap_or_else(|| vip.address.to_string()))
+        }
         EntryAddress::Balancer(host) => (include_str!("starter/balancer.yml"), host.clone()),
         EntryAddress::Proxies => (include_str!("starter/no_vip.yml"), NoVip::WORD.to_owned()),
     };
@@ -102,6 +110,6 @@ pub fn starter(cluster: &ClusterName, hosts: &Hosts, entry: &EntryAddress, login
         .concat()
         .replace("{nodes}", &nodes.collect::<String>())
         .replace("{cluster}", cluster.as_str())
-        .replace("{entry}", &template.replace("{value}", &value))
+        .replace("{entry}", &template.replace("{value}", &scalar(&value)))
         .replace("{login}", &login.lines())
 }

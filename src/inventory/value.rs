@@ -2,11 +2,12 @@
 
 use std::any::Any;
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::Ipv4Addr;
+use std::net::IpAddr;
 use std::path::PathBuf;
 use std::rc::Rc;
 
 use super::parameter::Parameter;
+use super::schema::Host;
 use super::tree::Span;
 use crate::cluster::{
     Arch, CaFile, ClusterName, Daemon, Durability, FirewallMode, HbaRule, Identifier, InstallMethod, Interface,
@@ -122,8 +123,8 @@ macro_rules! single {
     )+};
 }
 
-single!(bool, i64, String, PathBuf, Repository, Ipv4Addr, Version, Result<HbaRule, Message>);
-single!(NodeRole, NoVip, ReplicaSource, S3Credentials, UriStyle);
+single!(bool, i64, String, PathBuf, Repository, IpAddr, Version, Result<HbaRule, Message>);
+single!(Host, NodeRole, NoVip, ReplicaSource, S3Credentials, UriStyle);
 single!(ClusterName, Identifier, Interface, Namespace, NodeName, ObjectName);
 single!(
     Arch,

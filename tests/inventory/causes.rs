@@ -106,7 +106,7 @@ fn other_values_name_their_cause() {
         assert_one(&format!("{MINIMAL}{extra}\n"), extra.lines().last().expect("a line"), code, false, advice);
     }
     for (old, new, code, advice) in [
-        ("192.168.13.45", "db01.example.com", "Q0207", "host names are not supported"),
+        ("192.168.13.45", "db01.invalid", "Q0214", "write the IP address instead"),
         ("192.168.13.48", "{address: 192.168.13.48/24, prefix: 16}", "Q0306", "two different prefix lengths"),
         ("db02", "DB01", "Q0302", "differ only in case"),
     ] {

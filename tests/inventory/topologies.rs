@@ -80,7 +80,7 @@ fn replication_limits_count_only_database_nodes() {
 
 #[test]
 fn a_balancer_is_an_address_or_a_dns_name() {
-    for (host, code) in [("10.0.0.256", "Q0207"), ("'::1'", "Q0207"), ("127.0.0.1", "Q0307"), ("a_b.example", "Q0206")]
+    for (host, code) in [("10.0.0.256", "Q0207"), ("'::1'", "Q0307"), ("127.0.0.1", "Q0307"), ("a_b.example", "Q0206")]
     {
         assert_eq!(errors("no-vip", ("", ""), &format!("balancer: {host}")), [code], "{host}");
     }
@@ -105,13 +105,21 @@ fn the_init_command_in_each_example_writes_the_same_topology() {
         let nodes = cluster.nodes.iter().map(|node| (node.name.clone(), node.address, node.roles.clone()));
         (nodes.collect::<Vec<_>>(), cluster.entry_hosts())
     };
-    for name in ["witness", "separate-proxies", "dedicated-hosts", "no-vip"] {
+    for name in ["witness", "separate-proxies", "dedicated-hosts", "no-vip", "ipv6"] {
         let path = format!("inventories/{name}.yml");
         let text = std::fs::read_to_string(&path).expect("an example");
         let (_, arguments) = text.lines().find_map(|line| line.split_once("quorate init")).expect("a command");
         let example = inventory::load(Path::new(&path)).expect("a valid inventory");
         assert_eq!(topology(&initialized(arguments)), topology(&example));
     }
+}
+
+#[test]
+fn init_accepts_every_spelling_of_an_ipv6_address() {
+    let cluster = initialized("--balancer [2001:DB8::9] 2001:db8:0:0:0:0:0:1 b=[2001:db8::2] 2001:DB8::3");
+    let addresses: Vec<String> = cluster.nodes.iter().map(|node| node.address.to_string()).collect();
+    assert_eq!(addresses, ["2001:db8::1", "2001:db8::2", "2001:db8::3"]);
+    assert_eq!(cluster.entry_hosts(), ["2001:db8::9"]);
 }
 
 #[test]
@@ -128,6 +136,9 @@ fn init_keeps_the_number_of_voters_odd() {
 fn init_writes_nothing_for_an_invalid_topology() {
     for (arguments, expected) in [
         ("--vip none", "--witness"),
+        ("--vip none 2001:db8::3", "Q0317"),
+        ("--vip db.invalid 192.0.2.3", "Q0214"),
+        ("--vip none db03.invalid", "Q0214"),
         ("--vip none --witness 192.0.2.4 192.0.2.3", "Q0301"),
         ("--vip none --etcd 192.0.2.4,192.0.2.5", "Q0301"),
         ("--vip 192.0.2.9 --balancer db.example.com 192.0.2.3", "VIP"),

@@ -6,9 +6,9 @@ use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-use quorate::cluster::{ClusterName, EntryAddress, NodeName, NodeRole, SecretName, Vip};
+use quorate::cluster::{Cluster, ClusterName, EntryAddress, Node, NodeName, NodeRole, SecretName, Vip};
 use quorate::host::{HostKey, unknown_keys};
-use quorate::inventory::{self, Hosts, Login};
+use quorate::inventory::{self, Host, Hosts, Login};
 use quorate::message::{Message, ToMessage, msg, phrase};
 
 use crate::cli::context::Context;
@@ -25,7 +25,7 @@ pub(crate) struct Init {
     /// The virtual IP address that clients connect to, or "none" if clients list all proxies
     #[arg(long, value_name = "ADDRESS")]
     vip: Option<String>,
-    /// The IPv4 address or DNS name of your own load balancer, instead of a VIP
+    /// The IP address or DNS name of your own load balancer, instead of a VIP
     #[arg(long, value_name = "HOST")]
     balancer: Option<String>,
     /// A host that runs only etcd, in addition to two or four database nodes
@@ -43,22 +43,22 @@ pub(crate) struct Init {
     /// The SSH private key file
     #[arg(long, value_name = "FILE")]
     key: Option<String>,
-    /// The addresses of two to nine database nodes; unnamed nodes are called db01, db02 and so on
+    /// The IP addresses or DNS names of two to nine database nodes; unnamed nodes are called db01, db02 and so on
     #[arg(value_name = "[NAME=]ADDRESS")]
     nodes: Vec<String>,
 }
 
-fn address(text: &str) -> Result<Ipv4Addr, Message> {
-    text.parse().map_err(|_| msg!("`{text}` is not a valid IPv4 address"))
+fn address(text: &str) -> Result<Host, Message> {
+    text.parse().map_err(|reason: Message| msg!("invalid address `{text}`: {reason}"))
 }
 
-fn node(name: &str, address_text: &str) -> Result<(NodeName, Ipv4Addr), Message> {
+fn node(name: &str, address_text: &str) -> Result<(NodeName, Host), Message> {
     let name = NodeName::new(name).map_err(|error| msg!("invalid node name `{name}`: {error}"))?;
     Ok((name, address(address_text)?))
 }
 
 /// Reads a list of nodes. An address without a name gets `prefix` and its position as its name, such as db01.
-fn nodes(prefix: &str, text: &str) -> Result<Vec<(NodeName, Ipv4Addr)>, Message> {
+fn nodes(prefix: &str, text: &str) -> Result<Vec<(NodeName, Host)>, Message> {
     let words = text.split([' ', ',', '\t']).filter(|word| !word.is_empty());
     let named = words.zip(1..).map(|(word, number)| match word.split_once('=') {
         Some((name, address)) => node(name, address),
@@ -67,12 +67,12 @@ fn nodes(prefix: &str, text: &str) -> Result<Vec<(NodeName, Ipv4Addr)>, Message>
     named.collect()
 }
 
-fn database_nodes(text: &str) -> Result<Vec<(NodeName, Ipv4Addr)>, Message> {
+fn database_nodes(text: &str) -> Result<Vec<(NodeName, Host)>, Message> {
     let nodes = nodes("db", text)?;
     if matches!(nodes.len(), 2..=9) { Ok(nodes) } else { Err(msg!("a cluster requires two to nine database nodes")) }
 }
 
-fn witness(text: &str) -> Result<Vec<(NodeName, Ipv4Addr)>, Message> {
+fn witness(text: &str) -> Result<Vec<(NodeName, Host)>, Message> {
     let nodes = nodes("witness", text)?;
     if nodes.len() == 1 { Ok(nodes) } else { Err(msg!("specify exactly one witness")) }
 }
@@ -83,10 +83,15 @@ fn vip(text: &str, hosts: &Hosts) -> Result<EntryAddress, Message> {
         return Ok(EntryAddress::Proxies);
     }
     let vip = address(text)?;
-    match hosts.all().find(|(_, address)| *address == vip) {
-        Some((name, _)) => Err(msg!("{vip} is the address of {name}; the VIP must be an unused address")),
-        None => Ok(EntryAddress::Vip(Vip { address: vip, name: None, prefix: None, interface: None })),
+    if let Some((name, _)) = hosts.all().find(|(_, address)| *address == vip) {
+        return Err(msg!("{vip} is the address of {name}; the VIP must be an unused address"));
     }
+    let (address, name) = match vip {
+        Host::Address(address) => (address, None),
+        // The inventory gets only the name, which is resolved when the inventory is validated.
+        Host::Name(name) => (Ipv4Addr::UNSPECIFIED.into(), Some(name)),
+    };
+    Ok(EntryAddress::Vip(Vip { address, name, prefix: None, interface: None }))
 }
 
 fn balancer(text: &str) -> Result<EntryAddress, Message> {
@@ -197,25 +202,26 @@ async fn ask_for_entry(context: &Context, hosts: &Hosts) -> Result<EntryAddress,
 }
 
 /// Shows the keys of hosts that ssh does not know yet; returns them if they are the right ones.
-async fn pinned(context: &Context, hosts: &Hosts) -> BTreeMap<Ipv4Addr, String> {
+async fn pinned(context: &Context, cluster: &Cluster) -> BTreeMap<NodeName, String> {
     if !context.can_ask() {
         return BTreeMap::new();
     }
-    let addresses = hosts.all().map(|(_, address)| *address);
+    let addresses = cluster.nodes.iter().map(|node| node.address);
     let keys = context.watched(msg!("fetching the SSH host keys"), unknown_keys(addresses)).await;
     if keys.is_empty() {
         return BTreeMap::new();
     }
     context.remark(msg!("These hosts are not in your known_hosts file. Their host key fingerprints are:"));
-    for (name, address) in hosts.all() {
+    for Node { name, address, .. } in &cluster.nodes {
         if let Some(fingerprint) = keys.get(address).and_then(HostKey::fingerprint) {
             output::note(&format!("  {name}  {address}  {fingerprint}"));
         }
     }
     let kind = keys.values().next().map_or("ed25519", HostKey::kind);
     context.hint(msg!("Compare each fingerprint with the output of `ssh-keygen -lf /etc/ssh/ssh_host_{kind}_key.pub` on the console of that host."));
+    let key_of = |node: &Node| Some((node.name.clone(), keys.get(&node.address)?.as_str().to_owned()));
     match context.confirm(msg!("Trust these host keys and save them in the inventory?")).await {
-        Some(true) => keys.into_iter().map(|(address, key)| (address, key.as_str().to_owned())).collect(),
+        Some(true) => cluster.nodes.iter().filter_map(key_of).collect(),
         _ => BTreeMap::new(),
     }
 }
@@ -237,8 +243,8 @@ pub(crate) fn run(context: &Context, verb: &Init) -> Result<ExitCode, Failure> {
     let mut login = Login { user: user.as_deref(), key: key.as_deref(), ..Login::default() };
     let text = inventory::starter(&name, &hosts, &entry, &login);
     // What the starter says must be an inventory: a wrong VIP or an even number of nodes is told now, not at apply.
-    inventory::parse(&text, &context.inventory)?;
-    login.host_keys = signals::block_on(async { Ok(pinned(context, &hosts).await) })?;
+    let cluster = inventory::parse_with(&text, &context.inventory, &inventory::resolve)?;
+    login.host_keys = signals::block_on(async { Ok(pinned(context, &cluster).await) })?;
     let text = inventory::starter(&name, &hosts, &entry, &login);
     let secrets_text = inventory::new_secrets_file(&SecretName::BUILT_IN)?;
     create(&secrets_path, &secrets_text, 0o600)?;

@@ -1,6 +1,7 @@
 //! Compares two versions of `pg_hba.conf` by their effect on clients.
 
 use std::collections::BTreeSet;
+use std::net::IpAddr;
 
 use super::matching::{Client, Source, Table, node_clients, sample_logins};
 use super::{HbaRule, Name, Network, OWN_ROLES};
@@ -65,10 +66,10 @@ pub fn access_losses(from: &[String], to: &[String], prefix: Option<u8>) -> BTre
     let kept: BTreeSet<String> = new.rules.iter().map(ToString::to_string).collect();
     let is_kept: Vec<bool> = old.rules.iter().map(|rule| kept.contains(&rule.to_string())).collect();
     let (old_nodes, new_nodes) = (nodes(&old), nodes(&new));
-    let staying: Vec<u32> = old_nodes.iter().copied().filter(|node| new_nodes.contains(node)).collect();
+    let staying: Vec<IpAddr> = old_nodes.iter().copied().filter(|node| new_nodes.contains(node)).collect();
     let is_node = |client: &&Client| matches!(client, Client::Address(address) if old_nodes.contains(address));
     let subnet = staying.first().zip(prefix).map(|(node, prefix)| Network::around(*node, prefix));
-    let neighbor = subnet.map(|subnet| Client::Address(subnet.start().into()));
+    let neighbor = subnet.map(|subnet| Client::Address(subnet.start()));
     // `samenet` matches other machines in the subnet as it matches the nodes.
     let seen = |client: &Client| match *client {
         Client::Address(address) if subnet.is_some_and(|subnet| subnet.contains(address)) => {
@@ -115,14 +116,13 @@ pub fn access_losses(from: &[String], to: &[String], prefix: Option<u8>) -> BTre
 
 /// Returns the addresses of the database nodes, which have a rule for the replication role, and then those of the other proxies, which
 /// have one for the probe role.
-fn nodes(table: &Table) -> Vec<u32> {
+fn nodes(table: &Table) -> Vec<IpAddr> {
     let networks = |role: &'static str| {
         let rules = table.rules.iter().zip(&table.sources).filter(move |(rule, _)| rule.user == role);
         rules.filter_map(|(_, source)| if let Source::Network(network) = source { Some(*network) } else { None })
     };
-    let address = |network: Network| u32::from(network.start());
-    let databases: Vec<u32> = networks(REPLICATION_ROLE).map(address).collect();
-    let probes = networks(PROBE_ROLE).filter(|network| !network.is_subnet() && *network != Network::ALL).map(address);
+    let databases: Vec<IpAddr> = networks(REPLICATION_ROLE).map(Network::start).collect();
+    let probes = networks(PROBE_ROLE).filter(|network| !network.is_subnet() && !network.is_all()).map(Network::start);
     databases.iter().copied().chain(probes.filter(|node| !databases.contains(node))).collect()
 }
 

@@ -2,11 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
-use std::net::{Ipv4Addr, Ipv6Addr};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use super::HbaRule;
 use super::tokens::{self, Token};
-use crate::cluster::netmask;
+use crate::cluster::{self, REPLICATION_ROLE, full_prefix};
 
 /// Limits the samples that combine two rules, so that the work grows linearly with a long list.
 const COMBINATIONS: usize = 20_000;
@@ -49,61 +49,69 @@ impl Name {
     }
 }
 
-/// An IPv4 network.
+/// A network without host bits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Network {
-    start: u32,
-    prefix: u8,
-}
+pub struct Network(cluster::Network);
 
 impl Network {
-    /// All addresses.
-    pub const ALL: Self = Self { start: 0, prefix: 0 };
+    /// All IPv4 addresses.
+    pub const ALL: Self = Self(cluster::Network { address: IpAddr::V4(Ipv4Addr::UNSPECIFIED), prefix: 0 });
+    /// All IPv6 addresses.
+    pub const ALL_IPV6: Self = Self(cluster::Network { address: IpAddr::V6(Ipv6Addr::UNSPECIFIED), prefix: 0 });
 
-    /// Reads `10.0.0.0/8`, `10.0.0.0 255.0.0.0` or a single address.
+    /// Reads `10.0.0.0/8`, `10.0.0.0 255.0.0.0` or a single address, or the same notations of IPv6.
     pub fn parse(text: &str) -> Option<Self> {
-        let (address, prefix) = if let Some((address, mask)) = text.split_once(' ') {
-            let mask = u32::from(mask.parse::<Ipv4Addr>().ok()?);
-            (address, (0..=32).find(|prefix| netmask(*prefix) == mask)?)
+        let network: cluster::Network = if let Some((address, mask)) = text.split_once(' ') {
+            let (address, mask): (IpAddr, IpAddr) = (address.parse().ok()?, mask.parse().ok()?);
+            let ones = cluster::Network { address, prefix: 0 }.last();
+            let prefix = (0..=full_prefix(address)).find(|prefix| Self::around(ones, *prefix).start() == mask)?;
+            cluster::Network { address, prefix }
         } else {
-            let (address, prefix) = text.split_once('/').unwrap_or((text, "32"));
-            (address, prefix.parse().ok().filter(|prefix| *prefix <= 32)?)
+            text.parse().ok()?
         };
-        Some(Self::around(address.parse::<Ipv4Addr>().ok()?.into(), prefix))
+        Some(Self::around(network.address, network.prefix))
     }
 
     /// Returns the first address.
-    pub fn start(self) -> Ipv4Addr {
-        self.start.into()
+    pub const fn start(self) -> IpAddr {
+        self.0.address
     }
 
-    /// Returns whether another network is part of this one.
-    pub fn includes(self, other: Self) -> bool {
-        self.prefix <= other.prefix && self.contains(other.start)
+    /// Returns whether it contains all addresses of its family.
+    pub const fn is_all(self) -> bool {
+        self.0.prefix == 0
     }
 
-    pub(super) fn around(address: u32, prefix: u8) -> Self {
-        Self { start: address & netmask(prefix), prefix }
+    pub(super) fn around(address: IpAddr, prefix: u8) -> Self {
+        Self(cluster::Network { address: cluster::Network { address, prefix }.first(), prefix })
     }
 
-    pub(super) fn contains(self, address: u32) -> bool {
-        Self::around(address, self.prefix) == self
+    pub(super) fn contains(self, address: IpAddr) -> bool {
+        self.0.contains(address)
     }
 
     /// Returns the first address inside the network, and the first one after it.
-    pub(super) fn bounds(self) -> [u32; 2] {
-        [self.start, (self.start | !netmask(self.prefix)).wrapping_add(1)]
+    pub(super) fn bounds(self) -> [IpAddr; 2] {
+        [self.start(), next_address(self.0.last())]
     }
 
     /// Returns whether it is more than one address and less than all.
     pub(super) const fn is_subnet(self) -> bool {
-        self.prefix > 0 && self.prefix < 32
+        self.0.prefix > 0 && self.0.prefix < full_prefix(self.0.address)
+    }
+}
+
+/// Returns the following address. The first address of a family follows its last.
+pub(super) fn next_address(address: IpAddr) -> IpAddr {
+    match address {
+        IpAddr::V4(address) => Ipv4Addr::from(u32::from(address).wrapping_add(1)).into(),
+        IpAddr::V6(address) => Ipv6Addr::from(u128::from(address).wrapping_add(1)).into(),
     }
 }
 
 impl fmt::Display for Network {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(formatter, "{}/{}", self.start(), self.prefix)
+        fmt::Display::fmt(&self.0, formatter)
     }
 }
 
@@ -116,22 +124,23 @@ pub(super) enum Source {
     SameHost,
     /// A host name, or a domain with its leading dot.
     Host(String),
-    /// IPv6 or loopback. PostgreSQL listens on the node's IPv4 address only.
+    /// Loopback, or the other address family. PostgreSQL listens on the node's address only.
     Unreachable,
 }
 
 impl Source {
-    fn of(rule: &HbaRule) -> Self {
+    fn of(rule: &HbaRule, is_ipv6: bool) -> Self {
         let Some(address) = &rule.address else { return Self::Socket };
         let words: Vec<String> = tokens::of_field(address).into_iter().map(|token| token.text).collect();
         let text = words.join(" ");
-        let is_ipv6 = text.split(['/', ' ']).next().is_some_and(|first| first.parse::<Ipv6Addr>().is_ok());
+        let is_address = text.split(['/', ' ']).next().is_some_and(|first| first.parse::<IpAddr>().is_ok());
+        let is_reachable = |start: IpAddr| start.is_ipv6() == is_ipv6 && !start.is_loopback();
         match (address.as_str(), Network::parse(&text)) {
-            ("all", _) => Self::Network(Network::ALL),
+            ("all", _) => Self::Network(if is_ipv6 { Network::ALL_IPV6 } else { Network::ALL }),
             ("samenet", _) => Self::SameNet,
             ("samehost", _) => Self::SameHost,
-            (_, Some(network)) if !network.start().is_loopback() => Self::Network(network),
-            (_, None) if !is_ipv6 && text != "localhost" => Self::Host(text.to_ascii_lowercase()),
+            (_, Some(network)) if is_reachable(network.start()) => Self::Network(network),
+            (_, None) if !is_address && text != "localhost" => Self::Host(text.to_ascii_lowercase()),
             _ => Self::Unreachable,
         }
     }
@@ -143,11 +152,11 @@ pub(super) enum Client {
     Socket,
     /// HAProxy on a node; `same_host` if PostgreSQL runs on that node too.
     Node {
-        address: u32,
+        address: IpAddr,
         same_host: bool,
     },
     /// Another machine, known by its address.
-    Address(u32),
+    Address(IpAddr),
     /// Another machine, known by its name.
     Host(String),
 }
@@ -173,7 +182,11 @@ pub(super) struct Table {
 
 impl Table {
     pub(super) fn new(rules: Vec<HbaRule>) -> Self {
-        let sources: Vec<Source> = rules.iter().map(Source::of).collect();
+        // The cluster's own rules come first and name the nodes, so they show the address family.
+        let mut own = rules.iter().filter(|rule| rule.user == REPLICATION_ROLE);
+        let node = own.find_map(|rule| Network::parse(rule.address.as_deref()?));
+        let is_ipv6 = node.is_some_and(|node| node.start().is_ipv6());
+        let sources: Vec<Source> = rules.iter().map(|rule| Source::of(rule, is_ipv6)).collect();
         let mut groups: BTreeMap<Login, Group> = BTreeMap::new();
         for (index, (rule, source)) in rules.iter().zip(&sources).enumerate() {
             for login in named_logins(rule) {
@@ -185,7 +198,7 @@ impl Table {
                 }
                 match source {
                     Source::Network(network) => {
-                        group.prefixes.insert(network.prefix);
+                        group.prefixes.insert(network.0.prefix);
                         group.clients.extend(network.bounds().map(Client::Address));
                     }
                     Source::Host(name) => drop(group.clients.insert(Client::Host(name.clone()))),
@@ -222,7 +235,7 @@ impl Candidates<'_> {
     /// Returns the index of the rule that PostgreSQL uses for a connection.
     pub(super) fn first_match(&self, client: &Client, tls: bool) -> Option<usize> {
         let in_group = |group: &&Group| {
-            let networks = |address: u32| {
+            let networks = |address: IpAddr| {
                 group.prefixes.iter().map(move |prefix| Source::Network(Network::around(address, *prefix)))
             };
             let sources: Vec<Source> = match client {
@@ -234,7 +247,7 @@ impl Candidates<'_> {
                 Client::Host(name) => {
                     let domains = name.match_indices('.').filter_map(|(at, _)| name.get(at..));
                     let names = domains.chain([name.as_str()]).map(|name| Source::Host(name.to_owned()));
-                    names.chain([Source::Network(Network::ALL)]).collect()
+                    names.chain([Network::ALL, Network::ALL_IPV6].map(Source::Network)).collect()
                 }
             };
             sources.iter().filter_map(|source| group.first[usize::from(tls)].get(source)).min().copied()
@@ -273,6 +286,6 @@ fn product<'a>(databases: &'a [Name], roles: &'a [Name]) -> impl Iterator<Item =
 }
 
 /// Returns a client for each node. The first one stands for the case that HAProxy and PostgreSQL run on the same node.
-pub(super) fn node_clients(nodes: &[u32]) -> Vec<Client> {
+pub(super) fn node_clients(nodes: &[IpAddr]) -> Vec<Client> {
     nodes.iter().enumerate().map(|(index, address)| Client::Node { address: *address, same_host: index == 0 }).collect()
 }

@@ -111,7 +111,8 @@ impl Cluster {
         let mut rules = self.own_hba_rules();
         rules.extend(self.postgresql.hba.iter().cloned());
         // The superuser connects through the socket, unless a rule of the inventory opens the network to it.
-        rules.push(rule("host", "all", SUPERUSER, Some("0.0.0.0/0"), "reject"));
+        let everywhere = if self.is_ipv6() { "::/0" } else { "0.0.0.0/0" };
+        rules.push(rule("host", "all", SUPERUSER, Some(everywhere), "reject"));
         rules.push(rule("local", "all", "all", None, "scram-sha-256"));
         // Clients of HAProxy have the address of a proxy.
         let nodes = self.connecting_nodes();
@@ -154,7 +155,7 @@ impl Cluster {
     /// Returns the nodes that connect to PostgreSQL, each with its address as a network: the database nodes and the proxies.
     fn connecting_nodes(&self) -> impl Iterator<Item = (&Node, String)> {
         let connects = |node: &&Node| node.has_role(NodeRole::Database) || node.has_role(NodeRole::Proxy);
-        self.nodes.iter().filter(connects).map(|node| (node, format!("{}/32", node.address)))
+        self.nodes.iter().filter(connects).map(|node| (node, super::Network::host(node.address).to_string()))
     }
 }
 

@@ -4,9 +4,10 @@
 //! proxy, which is what PostgreSQL sees through HAProxy.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
 use std::ops::Range;
 
-use super::matching::{Candidates, Client, Login, Source, Table, named_logins, sample_logins};
+use super::matching::{Candidates, Client, Login, Source, Table, named_logins, next_address, sample_logins};
 use super::{HbaRule, Name, Network};
 use crate::cluster::{Cluster, NodeRole, Tls};
 
@@ -33,7 +34,7 @@ pub enum Fault {
     RejectsEverything,
     /// Earlier rules match all its connections.
     Shadowed,
-    /// It is for an IPv6 or loopback address, on which PostgreSQL does not listen.
+    /// It is for a loopback address or the other address family, on which PostgreSQL does not listen.
     Unreachable,
     /// It is a `hostssl` rule, and TLS is off.
     NeedsTls,
@@ -62,9 +63,9 @@ pub fn review(cluster: &Cluster) -> BTreeMap<usize, Problem> {
         cluster,
         table: &table,
         written: first..first + cluster.postgresql.hba.len(),
-        nodes: cluster.proxies().map(|node| node.address.into()).collect(),
+        nodes: cluster.proxies().map(|node| node.address).collect(),
         proxied: proxied_clients(cluster),
-        local: other_databases.map(|node| node.address.into()).collect(),
+        local: other_databases.map(|node| node.address).collect(),
         has_tls: cluster.tls != Tls::Off || cluster.gives("ssl"),
         allowed: networks(cluster.allowed_clients()),
         direct: networks(&cluster.firewall.allow_from),
@@ -86,7 +87,7 @@ pub fn review(cluster: &Cluster) -> BTreeMap<usize, Problem> {
 fn proxied_clients(cluster: &Cluster) -> Vec<Client> {
     let shared = cluster.proxies().find(|node| node.has_role(NodeRole::Database)).map(|node| node.address);
     let addresses = cluster.proxies().map(|node| node.address);
-    addresses.map(|address| Client::Node { address: address.into(), same_host: Some(address) == shared }).collect()
+    addresses.map(|address| Client::Node { address, same_host: Some(address) == shared }).collect()
 }
 
 struct Review<'a> {
@@ -95,11 +96,11 @@ struct Review<'a> {
     /// The indexes of the inventory's rules.
     written: Range<usize>,
     /// The addresses of the proxies.
-    nodes: Vec<u32>,
+    nodes: Vec<IpAddr>,
     /// The proxies as PostgreSQL sees them.
     proxied: Vec<Client>,
     /// The addresses of the database nodes that are not proxies. Programs on them connect to PostgreSQL directly.
-    local: Vec<u32>,
+    local: Vec<IpAddr>,
     has_tls: bool,
     /// `haproxy.allow_from`.
     allowed: Vec<Network>,
@@ -119,8 +120,8 @@ impl<'a> Review<'a> {
         let candidates = self.table.candidates(login);
         let mut clients: BTreeSet<Client> = candidates.clients(logins).cloned().collect();
         let listed = self.allowed.iter().take(64).flat_map(|network| network.bounds());
-        clients.extend(listed.chain(self.nodes.iter().map(|node| node.wrapping_add(1))).map(Client::Address));
-        let is_node = |address: &u32| self.nodes.contains(address) || self.local.contains(address);
+        clients.extend(listed.chain(self.nodes.iter().copied().map(next_address)).map(Client::Address));
+        let is_node = |address: &IpAddr| self.nodes.contains(address) || self.local.contains(address);
         clients.retain(|client| !matches!(client, Client::Address(address) if is_node(address)));
         self.used.extend(candidates.first_match(&Client::Socket, false));
         for tls in [false, true].into_iter().take(if self.has_tls { 2 } else { 1 }) {
@@ -240,8 +241,7 @@ impl<'a> Review<'a> {
             if rule.kind == "hostssl" && !self.has_tls {
                 self.report(index, Fault::NeedsTls, false, None);
             } else if self.table.sources[index] == Source::Unreachable {
-                // No client can connect over IPv6, so rejecting them does what it says.
-                if !(rule.rejects() && rule.address.as_ref().is_some_and(|address| address.contains(':'))) {
+                if !self.rejects_other_family(rule) {
                     self.report(index, Fault::Unreachable, false, None);
                 }
             } else if !self.used.contains(&index) {
@@ -258,16 +258,29 @@ impl<'a> Review<'a> {
         }
     }
 
+    /// Returns whether a rule rejects the address family that the cluster does not use, and does what it says.
+    fn rejects_other_family(&self, rule: &HbaRule) -> bool {
+        if !self.cluster.is_ipv6() {
+            return rule.rejects() && rule.address.as_ref().is_some_and(|address| address.contains(':'));
+        }
+        // `0.0.0.0/0` is often meant as "all clients". It rejects none of them unless the same rule exists for IPv6.
+        let is_twin = |(other, source): (&HbaRule, &Source)| {
+            *source == Source::Network(Network::ALL_IPV6)
+                && *other == HbaRule { address: other.address.clone(), ..rule.clone() }
+        };
+        rule.rejects()
+            && rule.address.as_deref().and_then(Network::parse) == Some(Network::ALL)
+            && self.table.rules.iter().zip(&self.table.sources).any(is_twin)
+    }
+
     /// Returns an earlier rule that matches a connection of this one.
     fn shadowing(&self, index: usize) -> Option<usize> {
         let rule = &self.table.rules[index];
         let client = match &self.table.sources[index] {
             Source::Socket => Client::Socket,
             Source::Host(name) => Client::Host(name.clone()),
-            Source::Network(network) if !self.nodes.contains(&network.start().into()) => {
-                Client::Address(network.start().into())
-            }
-            Source::Network(network) => Client::Node { address: network.start().into(), same_host: false },
+            Source::Network(network) if !self.nodes.contains(&network.start()) => Client::Address(network.start()),
+            Source::Network(network) => Client::Node { address: network.start(), same_host: false },
             _ => self.proxied.first()?.clone(),
         };
         let login = sample_logins([rule].into_iter()).into_iter().next()?;
@@ -303,7 +316,7 @@ impl<'a> Review<'a> {
     }
 
     fn is_only_for_nodes(&self, index: usize) -> bool {
-        self.covers_a_node(index) && !self.is_subnet(index) && self.network(index) != Some(Network::ALL)
+        self.covers_a_node(index) && !self.is_subnet(index) && !self.network(index).is_some_and(Network::is_all)
     }
 
     fn is_for_clients(&self, index: usize) -> bool {

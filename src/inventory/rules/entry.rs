@@ -30,7 +30,10 @@ pub(super) fn check(context: &mut Context<'_>) {
         }
     }
     if let EntryAddress::Balancer(host) = &cluster.entry
-        && let Some(node) = cluster.nodes.iter().find(|node| node.address.to_string() == *host)
+        && let Some(node) = cluster.nodes.iter().find(|node| {
+            host.parse() == Ok(node.address)
+                || node.dns_name.as_ref().is_some_and(|name| name.eq_ignore_ascii_case(host))
+        })
     {
         let title = msg!("the load balancer has the address of {node}", node = node.name);
         let problem = context

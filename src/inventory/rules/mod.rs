@@ -28,6 +28,7 @@ use std::path::Path;
 
 pub(super) use bucket::read_ca_file;
 pub(super) use certificate::chain;
+pub(super) use network::unusable;
 pub(super) use parameter_table::is_parameter;
 pub(super) use parameter_value::plain;
 

@@ -1,32 +1,39 @@
 //! Addresses: of the nodes, the VIP and the load balancer.
 
-use std::net::Ipv4Addr;
+use std::net::IpAddr;
 
 use super::Context;
-use crate::cluster::{NodeRole, netmask};
+use crate::cluster::{Network, NodeRole, full_prefix};
 use crate::inventory::diagnostic::{Code, Diagnostic};
 use crate::inventory::tree::Span;
 use crate::inventory::value::{Value, get, read};
 use crate::message::{Message, msg};
 
 pub(super) fn check(context: &mut Context<'_>) {
-    let place = |owner: Option<&Value>| -> Option<(Ipv4Addr, Span)> {
+    let place = |owner: Option<&Value>| -> Option<(IpAddr, Span)> {
         Some((read(owner, "address")?, get(owner, "address")?.span))
     };
     let written = context.written_nodes();
-    let nodes: Vec<(Ipv4Addr, Span)> = written.iter().filter_map(|node| place(Some(node.value))).collect();
+    let nodes: Vec<(IpAddr, Span)> = written.iter().filter_map(|node| place(Some(node.value))).collect();
     let candidates = written.iter().filter(|node| node.has_known_roles && node.has_role(NodeRole::VipCandidate));
-    let candidates: Vec<(Ipv4Addr, Span)> = candidates.filter_map(|node| place(Some(node.value))).collect();
+    let candidates: Vec<(IpAddr, Span)> = candidates.filter_map(|node| place(Some(node.value))).collect();
     let vip = place(get(Some(context.root), "vip"));
-    let balancer = context.value("balancer").and_then(|value| Some((value.text()?.parse().ok()?, value.span)));
-    let usable_prefix = context.cluster.vip().and_then(|vip| vip.prefix).filter(|prefix| (8..31).contains(prefix));
+    let balancer = context
+        .value("balancer")
+        .and_then(|value| Some((read::<String>(Some(context.root), "balancer")?.parse().ok()?, value.span)));
+    let prefix = context.cluster.vip().and_then(|vip| vip.prefix);
+    let subnet = vip.zip(prefix).map(|((address, _), prefix)| Network { address, prefix });
+    if subnet.is_some_and(|subnet| subnet.prefix > full_prefix(subnet.address)) {
+        let title = msg!("the prefix length of an IPv4 address is at most 32");
+        let help = msg!("Write the prefix length of the nodes' subnet, such as 24.");
+        context.report(context.about(Code::OUT_OF_RANGE, &["vip.prefix"], title).help(help));
+    }
+    // A subnet of one or two addresses has no network address, and no room for the nodes.
+    let subnet = subnet.filter(|subnet| subnet.prefix < full_prefix(subnet.address) - 1);
     for entry @ (address, span) in nodes.iter().chain(&vip).chain(&balancer) {
         // The prefix length of an address in another subnet is unknown.
-        let prefix = usable_prefix.filter(|prefix| {
-            let shares_subnet =
-                |(vip, _): (Ipv4Addr, Span)| (u32::from(vip) ^ u32::from(*address)) & netmask(*prefix) == 0;
-            candidates.contains(entry) || vip.is_some_and(shares_subnet)
-        });
+        let prefix = subnet.filter(|subnet| candidates.contains(entry) || subnet.contains(*address));
+        let prefix = prefix.map(|subnet| subnet.prefix);
         if let Some(title) = unusable(*address, prefix) {
             context.report(
                 Diagnostic::new(Code::UNUSABLE_ADDRESS, *span, title)
@@ -45,10 +52,16 @@ pub(super) fn check(context: &mut Context<'_>) {
                 .help(msg!("Choose an unused address in the same subnet.")),
         );
     }
-    let Some(prefix) = usable_prefix else { return };
-    let network = |address: Ipv4Addr| u32::from(address) & netmask(prefix);
-    let subnet = format!("{}/{prefix}", Ipv4Addr::from(network(vip)));
-    for (address, span) in candidates.iter().filter(|(address, _)| network(*address) != network(vip)) {
+    let Some(network) = subnet else { return };
+    let subnet = Network { address: network.first(), ..network };
+    let why = if vip.is_ipv6() {
+        msg!("keepalived announces the VIP with neighbor discovery, which works only within one subnet.")
+    } else {
+        msg!("keepalived announces the VIP with ARP, which works only within one subnet.")
+    };
+    // An address of the other family already has an error.
+    let is_outside = |address: IpAddr| address.is_ipv6() == vip.is_ipv6() && !subnet.contains(address);
+    for (address, span) in candidates.iter().filter(|(address, _)| is_outside(*address)) {
         context.report(
             Diagnostic::new(
                 Code::SUBNET,
@@ -56,27 +69,34 @@ pub(super) fn check(context: &mut Context<'_>) {
                 msg!("the node address {address} is outside the VIP's subnet {subnet}"),
             )
             .also(vip_span, msg!("the VIP"))
-            .why(msg!("keepalived announces the VIP with ARP, which works only within one subnet."))
+            .why(why.clone())
             .help(msg!("Correct the node's address, the VIP or `vip.prefix`. A node in another subnet needs a `roles` list without `keepalived`.")),
         );
     }
 }
 
 /// Why no host of a cluster can have this address.
-fn unusable(address: Ipv4Addr, prefix: Option<u8>) -> Option<Message> {
+pub(in crate::inventory) fn unusable(address: IpAddr, prefix: Option<u8>) -> Option<Message> {
     if address.is_loopback() {
         return Some(msg!("{address} is a loopback address"));
     }
     if address.is_multicast() {
         return Some(msg!("{address} is a multicast address"));
     }
-    if address.octets()[0] == 0 || address.octets()[0] >= 240 {
+    let is_reserved = match address {
+        IpAddr::V4(ipv4) => matches!(ipv4.octets(), [0 | 240.., ..]),
+        IpAddr::V6(ipv6) if ipv6.is_unicast_link_local() => return Some(msg!("{address} is a link-local address")),
+        IpAddr::V6(ipv6) if ipv6.to_ipv4_mapped().is_some() => {
+            return Some(msg!("{address} is an IPv4-mapped address"));
+        }
+        IpAddr::V6(ipv6) => matches!(ipv6.segments(), [0, ..]),
+    };
+    if is_reserved {
         return Some(msg!("{address} is a reserved address"));
     }
-    let host_bits = !netmask(prefix?);
-    match u32::from(address) & host_bits {
-        0 => Some(msg!("{address} is the network address of its subnet")),
-        bits if bits == host_bits => Some(msg!("{address} is the broadcast address of its subnet")),
-        _ => None,
+    let subnet = Network::new(address, prefix?)?;
+    if address == subnet.first() {
+        return Some(msg!("{address} is the network address of its subnet"));
     }
+    (address.is_ipv4() && address == subnet.last()).then(|| msg!("{address} is the broadcast address of its subnet"))
 }

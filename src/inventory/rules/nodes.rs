@@ -1,18 +1,21 @@
 //! The nodes among each other: their names, their priority for the VIP, and which of them may take over.
 
+use std::net::IpAddr;
+
 use super::Context;
 use crate::cluster::{Durability, NodeName, NodeRole, member_slot};
 use crate::inventory::diagnostic::{Code, Diagnostic};
 use crate::inventory::tree::Span;
-use crate::inventory::value::{get, list, text};
+use crate::inventory::value::{Value, get, list, read, text};
 use crate::message::{msg, phrase, plural};
 
 pub(super) fn check(context: &mut Context<'_>) {
     let nodes = list(Some(context.root), "nodes");
-    let field = |key: &str| -> Vec<(String, Span)> {
-        nodes.iter().filter_map(|node| Some((text(Some(node), key)?.to_owned(), get(Some(node), key)?.span))).collect()
+    let field = |key: &str, value: fn(Option<&Value>) -> Option<String>| -> Vec<(String, Span)> {
+        nodes.iter().filter_map(|node| Some((value(Some(node))?, get(Some(node), key)?.span))).collect()
     };
-    let (names, addresses) = (field("name"), field("address"));
+    let names = field("name", |node| text(node, "name").map(str::to_owned));
+    let addresses = field("address", |node| read::<IpAddr>(node, "address").map(|address| address.to_string()));
     distinct_names(context, &names);
     context.twice(
         &addresses,
@@ -62,7 +65,8 @@ fn hosts(context: &mut Context<'_>) {
         .iter()
         .filter_map(|node| {
             let ssh = get(Some(node), "ssh");
-            let host = text(ssh, "host")?.to_ascii_lowercase();
+            let host = text(ssh, "host")?;
+            let host = host.parse::<IpAddr>().map_or_else(|_| host.to_ascii_lowercase(), |address| address.to_string());
             // The same name on different ports is a host behind a forwarder.
             let port = text(ssh, "port").unwrap_or_default();
             Some((format!("{host} {port}"), get(ssh, "host")?.span))

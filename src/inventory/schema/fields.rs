@@ -141,7 +141,9 @@ keys!(Node {
     address: required(
         Kind::Text(Word::Address),
         "192.168.13.45",
-        phrase!("The other nodes connect to this node at this IPv4 address."),
+        phrase!(
+            "The other nodes connect to this node at this IPv4 address, IPv6 address or DNS name. All nodes and the VIP must have the same address family. quorate resolves a name on the control machine and writes only the address to the configuration files."
+        ),
     ),
     roles: optional(
         Kind::List(&NODE_ROLE),
@@ -162,26 +164,29 @@ keys!(Node {
         "{}",
         "{work_mem: 16MB}",
         "PostgreSQL parameters for this node only. They override `postgresql.parameters`, and require the role `postgresql`.",
-    ),
+    );
+    dns_name
 });
 
 keys!(Vip {
     address: required(
         Kind::Text(Word::Address),
         "192.168.13.48",
-        phrase!("The virtual IPv4 address. It may include the prefix length: `192.168.13.48/24`.")
+        phrase!(
+            "The virtual IPv4 or IPv6 address, or a DNS name that resolves to it. It may include the prefix length: `192.168.13.48/24`."
+        )
     ),
     name: optional(
         Kind::Text(Word::Domain),
-        "(none)",
+        "(`address`, if that is a DNS name)",
         "db.example.com",
         "The DNS name of the VIP. It is added to the PostgreSQL server certificates, so that clients can verify the server by this name. quorate does not create the DNS record.",
     ),
     prefix: optional(
-        Kind::Integer(8, 32),
+        Kind::Integer(8, 128),
         "(the prefix length of the interface)",
         "24",
-        "The prefix length of the VIP's subnet. If it is set, all nodes with the role `keepalived` must be in that subnet.",
+        "The prefix length of the VIP's subnet, at most 32 for IPv4. If it is set, all nodes with the role `keepalived` must be in that subnet.",
     ),
     interface: optional(
         Kind::Text(Word::Interface),
@@ -209,7 +214,7 @@ keys!(Firewall {
 keys!(Ssh {
     host: optional(
         Kind::Text(Word::Host),
-        "(the node's address)",
+        "(the node's address or DNS name)",
         "db01.example",
         "The host that SSH connects to: an IP address, a DNS name or an alias from your SSH configuration.",
     ),

@@ -19,14 +19,9 @@ const KEYS: &[(&[&str], Phrase)] = &[
     ),
     (
         &["ip", "ipaddr", "ip_address", "ansible_host", "ansible_ssh_host"],
-        phrase!("Use `address` for the IPv4 address of a node."),
+        phrase!("Use `address` for the IP address or DNS name of a node."),
     ),
-    (
-        &["hostname", "fqdn"],
-        phrase!(
-            "Use `name` for the node name and `address` for its IPv4 address. A DNS name can be used for SSH only: `ssh: {{host: …}}`."
-        ),
-    ),
+    (&["hostname", "fqdn"], phrase!("Use `name` for the node name and `address` for its IP address or DNS name.")),
     (
         &["ansible_user", "ansible_ssh_user", "remote_user", "ssh_user"],
         phrase!("Set the SSH user with `ssh: {{user: …}}`."),

@@ -83,9 +83,10 @@ macro_rules! choice {
     };
 }
 
-/// Declares the keys of a group: each row stands behind the field of the model that takes its value.
+/// Declares the keys of a group: each row stands behind the field of the model that takes its value. Fields after `;` have no key, and
+/// start as `None`.
 macro_rules! keys {
-    ($model:ident { $($key:ident: $row:ident($($about:expr),+ $(,)?)),+ $(,)? }) => {
+    ($model:ident { $($key:ident: $row:ident($($about:expr),+ $(,)?)),+ $(,)? $(; $derived:ident)? }) => {
         impl $model {
             /// The rows of its group.
             pub(super) const KEYS: &'static [$crate::inventory::schema::Field] =
@@ -94,7 +95,7 @@ macro_rules! keys {
 
         impl $crate::inventory::value::Take for $model {
             fn take(group: Option<&$crate::inventory::value::Value>) -> Option<Self> {
-                Some(Self { $($key: $crate::inventory::schema::field(group, Self::KEYS, stringify!($key))?),+ })
+                Some(Self { $($key: $crate::inventory::schema::field(group, Self::KEYS, stringify!($key))?,)+ $($derived: None,)? })
             }
         }
     };

@@ -26,6 +26,7 @@ pub use document::document;
 pub(super) use fields::INVENTORY;
 pub use json::json_schema;
 pub(super) use kind::{Field, Kind, field};
+pub use network::Host;
 pub(super) use network::balancer;
 pub(super) use normalize::normalize;
 pub use reference::reference;

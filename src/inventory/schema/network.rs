@@ -1,69 +1,140 @@
 //! Validates addresses, networks and DNS names.
 
-use std::net::Ipv4Addr;
+use std::fmt;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use std::str::FromStr;
 
 use super::words::{Refusal, refuse};
-use crate::cluster::netmask;
+use crate::cluster::Network;
 use crate::inventory::diagnostic::Code;
 use crate::inventory::syntax::write_this;
 use crate::inventory::value::NoVip;
-use crate::message::msg;
+use crate::message::{Message, msg};
 
-/// Checks an address, or a network with its prefix length.
-pub(super) fn network(text: &str) -> Result<(), Refusal> {
-    let help = msg!("Write an address such as `192.168.13.10`, or a network such as `10.1.0.0/16`.");
-    let (address, prefix) = match text.split_once('/') {
-        Some((address, prefix)) => (address, prefix.parse::<u8>().ok().filter(|prefix| *prefix <= 32)),
-        None => (text, Some(32)),
-    };
-    let Some((address, prefix)) = address.parse::<Ipv4Addr>().ok().zip(prefix) else {
-        return refuse(Code::ADDRESS, msg!("expected an IPv4 address or network"), help);
-    };
-    let first = Ipv4Addr::from(u32::from(address) & netmask(prefix));
-    if first == address {
-        return Ok(());
+/// The address of a node or of the VIP, before names are resolved.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Host {
+    /// An IP address.
+    Address(IpAddr),
+    /// A DNS name, as it is written.
+    Name(String),
+}
+
+impl FromStr for Host {
+    type Err = Message;
+
+    fn from_str(text: &str) -> Result<Self, Message> {
+        host(text).map_err(|refusal| refusal.reason)
     }
-    refuse(Code::ADDRESS, msg!("the network address has host bits set"), write_this(&format!("{first}/{prefix}")))
 }
 
-/// Reads an IPv4 address.
-pub(super) fn address(text: &str) -> Result<Ipv4Addr, Refusal> {
-    text.parse::<Ipv4Addr>().or_else(|_| {
-        let name = text.starts_with(|c: char| c.is_ascii_alphabetic()) && !text.contains(':');
-        let help = if text.contains('/') {
-            msg!("Write an address with a prefix length of at most 32, such as `192.168.13.48/24`.")
-        } else if text.contains(':') {
-            msg!("IPv6 is not supported. Write an IPv4 address, such as `192.168.13.45`.")
-        } else if name {
-            msg!("Write the IPv4 address here. To use a host name for SSH, set `ssh: {{host: …}}`.")
-        } else {
-            msg!("Write four numbers from 0 to 255, such as `192.168.13.45`.")
-        };
-        let reason = if name {
-            msg!("host names are not supported here")
-        } else if text.is_ascii() {
-            msg!("expected an IPv4 address")
-        } else {
-            msg!("the address contains full-width or other non-ASCII characters")
-        };
-        refuse(Code::ADDRESS, reason, help)
-    })
+impl fmt::Display for Host {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Address(address) => write!(formatter, "{address}"),
+            Self::Name(name) => formatter.write_str(name),
+        }
+    }
 }
 
-/// Checks the IPv4 address or DNS name of a load balancer.
-pub(in crate::inventory) fn balancer(text: &str) -> Result<(), Refusal> {
+/// Reads an address, or a network with its prefix length. Returns it with an IPv6 address in its canonical spelling.
+pub(super) fn network(text: &str) -> Result<String, Refusal> {
+    let (written, suffix) = text.split_at(text.find('/').unwrap_or(text.len()));
+    let canonical = literal(written).map(|address| format!("{address}{suffix}")).unwrap_or_default();
+    let Ok(network) = canonical.parse::<Network>() else {
+        let help = msg!("Write an address such as `192.168.13.10`, or a network such as `10.1.0.0/16`.");
+        let help = if text.contains(':') { ipv6_help() } else { help };
+        return refuse(Code::ADDRESS, msg!("expected an IP address or network"), help);
+    };
+    let first = Network { address: network.first(), ..network };
+    if first != network {
+        return refuse(Code::ADDRESS, msg!("the network address has host bits set"), write_this(&first.to_string()));
+    }
+    let (address, plain) = (network.address, network.address.to_canonical());
+    if plain != address {
+        let plain = Network { address: plain, prefix: network.prefix.saturating_sub(96) };
+        return refuse(Code::ADDRESS, msg!("{address} is an IPv4-mapped address"), write_this(&plain.to_string()));
+    }
+    Ok(canonical)
+}
+
+/// Reads an IP address or a DNS name. A text that resembles an IP address is never a name, so it causes no lookup.
+pub(super) fn host(text: &str) -> Result<Host, Refusal> {
+    let name = text.strip_suffix('.').unwrap_or(text);
+    let labels: Vec<&str> = name.split('.').collect();
+    let is_number = |label: &&&str| label.bytes().all(|byte| byte.is_ascii_digit());
+    // A top-level domain never begins with a digit.
+    let resembles_address = labels.last().is_some_and(|last| last.starts_with(|c: char| c.is_ascii_digit()))
+        || (labels.len() == 4 && labels.iter().filter(is_number).count() >= 3);
+    if resembles_address || text.contains([':', '/']) || !text.is_ascii() {
+        return address(text).map(Host::Address);
+    }
+    let help = msg!("Write an IP address or a DNS name, such as `192.168.13.45` or `db01.example.com`.");
+    domain(name).map_err(|refusal| Refusal { code: Code::ADDRESS, help: Some(help), ..refusal })?;
+    if name != text {
+        return refuse(Code::ADDRESS, msg!("the DNS name ends with a dot"), write_this(name));
+    }
+    Ok(Host::Name(text.to_owned()))
+}
+
+/// Reads an IP address. An IPv6 address may be in brackets.
+fn literal(text: &str) -> Option<IpAddr> {
+    match text.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')) {
+        Some(inner) => inner.parse::<Ipv6Addr>().ok().map(IpAddr::V6),
+        None => text.parse().ok(),
+    }
+}
+
+fn ipv6_help() -> Message {
+    msg!("Write an IPv6 address such as `2001:db8::45`. A prefix length is at most 128.")
+}
+
+/// Returns whether a text has the form `HOST:PORT` or `[ADDRESS]:PORT`.
+fn has_port(text: &str) -> bool {
+    text.matches(':').count() == 1 || text.contains("]:")
+}
+
+/// Reads an IP address, or explains why the text is none.
+fn address(text: &str) -> Result<IpAddr, Refusal> {
+    if let Some(address) = literal(text) {
+        return Ok(address);
+    }
+    let ipv4_help = msg!("Write four numbers from 0 to 255, such as `192.168.13.45`.");
+    let (reason, help) = if !text.is_ascii() {
+        (msg!("the address contains full-width or other non-ASCII characters"), ipv4_help)
+    } else if has_port(text) {
+        (msg!("a port or a URL is not allowed"), msg!("Write only the IP address or DNS name."))
+    } else if text.contains(':') && text.contains('%') {
+        let help = msg!("Write a global or unique local IPv6 address, without `%` and the interface name.");
+        (msg!("an IPv6 zone ID is not allowed"), help)
+    } else if text.contains(':') {
+        (msg!("expected an IPv6 address"), ipv6_help())
+    } else if text.contains('/') {
+        let help = msg!("Write an address with a prefix length of at most 32, such as `192.168.13.48/24`.");
+        (msg!("expected an IPv4 address"), help)
+    } else {
+        (msg!("expected an IPv4 address"), ipv4_help)
+    };
+    refuse(Code::ADDRESS, reason, help)
+}
+
+/// Reads the IP address or DNS name of a load balancer. Returns an address in its canonical spelling, without brackets.
+pub(in crate::inventory) fn balancer(text: &str) -> Result<String, Refusal> {
     if text.eq_ignore_ascii_case(NoVip::WORD) {
         let help = msg!("For a cluster without a load balancer and without a VIP, write only `vip: none`.");
         return refuse(Code::NAME, msg!("`none` is not a host name"), help);
     }
-    if text.contains('/') || text.matches(':').count() == 1 {
-        let help =
-            msg!("Write only the IPv4 address or DNS name. The load balancer must use the same ports as HAProxy.");
+    if text.contains('/') || has_port(text) {
+        let help = msg!("Write only the IP address or DNS name. The load balancer must use the same ports as HAProxy.");
         return refuse(Code::ADDRESS, msg!("a port, a prefix length or a URL is not allowed"), help);
     }
     // The last label of a DNS name is never a number, so such a text is a mistyped address.
     let ends_with_number = text.rsplit('.').next().is_some_and(|label| label.parse::<u64>().is_ok());
-    if ends_with_number || text.contains(':') { address(text).map(drop) } else { domain(text) }
+    if ends_with_number || text.contains(':') {
+        address(text).map(|address| address.to_string())
+    } else {
+        domain(text).map(|()| text.to_owned())
+    }
 }
 
 /// Checks a name in DNS, as a certificate takes it.

@@ -1,15 +1,19 @@
 //! Rewrites alternative notations in the parsed YAML into the form that the schema describes.
 
-use std::net::Ipv4Addr;
+use std::net::{IpAddr, Ipv6Addr};
 
+use super::Host;
 use crate::inventory::diagnostic::{Code, Diagnostic};
 use crate::inventory::tree::{Entry, Node, Span, Tree};
 use crate::inventory::value::NoVip;
 use crate::message::msg;
 
 /// Moves the prefix length of `vip: ADDRESS/PREFIX` to `vip.prefix`, and drops that of a node's address. With
-/// `balancer`, a missing `vip` means `vip: none`.
+/// `balancer`, a missing `vip` means `vip: none`. An IPv6 address in brackets needs no quotes.
 pub(in crate::inventory) fn normalize(root: &mut Tree, problems: &mut Vec<Diagnostic>) {
+    if let Some(balancer) = child(root, "balancer") {
+        remove_brackets(balancer);
+    }
     if let Some(vip) = child(root, "vip") {
         split_vip(vip, problems);
     } else if let Some(span) = child(root, "balancer").map(|balancer| balancer.span)
@@ -45,11 +49,22 @@ fn split_vip(vip: &mut Tree, problems: &mut Vec<Diagnostic>) {
     }
 }
 
-/// Removes `/PREFIX` from an IPv4 address and returns the prefix length as a value of its own.
+/// Turns `[2001:db8::1]`, which YAML reads as a list, into the address.
+fn remove_brackets(value: &mut Tree) {
+    if let Node::List(items) = &value.node
+        && let [item] = items.as_slice()
+        && item.text().is_some_and(|text| text.parse::<Ipv6Addr>().is_ok())
+    {
+        value.node = item.node.clone();
+    }
+}
+
+/// Removes `/PREFIX` from an address and returns the prefix length as a value of its own.
 fn take_prefix(value: &mut Tree) -> Option<Tree> {
+    remove_brackets(value);
     let (address, prefix) = value.text()?.split_once('/')?;
-    address.parse::<Ipv4Addr>().ok()?;
-    let prefix = prefix.parse::<u8>().ok().filter(|prefix| *prefix <= 32)?;
+    let longest = if matches!(address.parse::<Host>().ok()?, Host::Address(IpAddr::V4(_))) { 32 } else { 128 };
+    let prefix = prefix.parse::<u8>().ok().filter(|prefix| *prefix <= longest)?;
     let span: Span = value.span;
     value.node = Node::Scalar { text: address.to_owned(), plain: true };
     Some(Tree { node: Node::Scalar { text: prefix.to_string(), plain: true }, span })

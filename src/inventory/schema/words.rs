@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
 use super::login::{host, host_key, user};
-use super::network::{address, balancer, domain, network};
+use super::network::{self, balancer, domain};
 use super::protection::protection;
 use super::repository::{region, repository};
 use crate::cluster::{ClusterName, Identifier, Interface, InvalidName, Namespace, NodeName, ObjectName, Version};
@@ -30,13 +30,13 @@ pub(in crate::inventory) enum Word {
     Interface,
     /// The DCS prefix.
     Namespace,
-    /// An IPv4 address.
+    /// An IP address, or a DNS name that is resolved when the inventory is loaded.
     Address,
-    /// An IPv4 address, or a network of them.
+    /// An IP address, or a network of them.
     Network,
     /// A name in DNS.
     Domain,
-    /// The IPv4 address or DNS name of a load balancer.
+    /// The IP address or DNS name of a load balancer.
     Balancer,
     /// A version.
     Version,
@@ -94,10 +94,9 @@ impl Word {
             Self::Object => msg!("a role or database name"),
             Self::Interface => msg!("a network interface name"),
             Self::Namespace => msg!("an etcd key prefix"),
-            Self::Address => msg!("an IPv4 address"),
-            Self::Network => msg!("an IPv4 address or network"),
+            Self::Address | Self::Balancer => msg!("an IP address or DNS name"),
+            Self::Network => msg!("an IP address or network"),
             Self::Domain => msg!("a DNS name"),
-            Self::Balancer => msg!("an IPv4 address or DNS name"),
             Self::Version => msg!("a version number"),
             Self::Host => msg!("an SSH host"),
             Self::User => msg!("an SSH user name"),
@@ -125,8 +124,10 @@ impl Word {
             Self::Identifier => "^[a-z_][a-z0-9_$]{0,62}$",
             Self::Object => "^.{1,63}$",
             Self::Interface => "^[A-Za-z0-9][A-Za-z0-9_.@-]{0,14}$",
-            Self::Address | Self::Network => "^[0-9]{1,3}(\\.[0-9]{1,3}){3}(/[0-9]{1,2})?$",
-            Self::Domain | Self::Balancer => "^[A-Za-z0-9][A-Za-z0-9.-]{0,252}$",
+            Self::Address => "^([A-Za-z0-9][A-Za-z0-9.-]{0,252}|\\[?[0-9A-Fa-f:.]+\\]?)(/[0-9]{1,3})?$",
+            Self::Network => "^\\[?[0-9A-Fa-f:.]+\\]?(/[0-9]{1,3})?$",
+            Self::Domain => "^[A-Za-z0-9][A-Za-z0-9.-]{0,252}$",
+            Self::Balancer => "^([A-Za-z0-9][A-Za-z0-9.-]{0,252}|\\[?[0-9A-Fa-f:.]+\\]?)$",
             Self::Version => "^[vV]?[0-9]+(\\.[0-9]+){0,2}$",
             Self::Host => "^[A-Za-z0-9_][A-Za-z0-9_.:-]{0,252}$",
             Self::User => "^[A-Za-z0-9_.][A-Za-z0-9_.@+ \\\\-]{0,254}$",
@@ -175,7 +176,9 @@ impl Word {
             Self::Namespace => {
                 name(Namespace::new(text), phrase!("Use letters, digits, `-` and `_`, without slashes."))
             }
-            Self::Address => Ok(Rc::new(address(text)?)),
+            Self::Address => Ok(Rc::new(network::host(text)?)),
+            Self::Network => Ok(Rc::new(network::network(text)?)),
+            Self::Balancer => Ok(Rc::new(balancer(text)?)),
             Self::Version => Ok(Rc::new(version(text)?)),
             Self::Hba => Ok(Rc::new(hba::parse(text))),
             Self::TimeOfDay => Ok(Rc::new(time_of_day(text)?)),
@@ -212,9 +215,7 @@ impl Word {
             Self::Host => host(text),
             Self::User => user(text),
             Self::Url => url(text),
-            Self::Network => network(text),
             Self::Domain => domain(text),
-            Self::Balancer => balancer(text),
             Self::Variable => variable(text),
             Self::Region => region(text),
             Self::Protection => protection(text),

@@ -1,6 +1,6 @@
 //! Reports the problems that [`review`] finds in the effect of `postgresql.hba`.
 
-use crate::cluster::hba::{Fault, Name, Network, Problem, review};
+use crate::cluster::hba::{Fault, Name, Problem, review};
 use crate::cluster::{Cluster, HbaRule, NodeRole};
 use crate::inventory::diagnostic::{Code, Diagnostic};
 use crate::inventory::rules::Context;
@@ -17,7 +17,8 @@ pub(super) fn check(context: &mut Context<'_>, spans: &[Span]) {
     let entry = entry_name(cluster);
     let describe = |(index, problem): (usize, Problem)| {
         let (rule, span) = (cluster.postgresql.hba.get(index)?, *spans.get(index)?);
-        let mut diagnostic = unused(rule, span, &problem).or_else(|| by_address(cluster, rule, span, &problem))?;
+        let mut diagnostic =
+            unused(cluster, rule, span, &problem).or_else(|| by_address(cluster, rule, span, &problem))?;
         if let Some(other) = problem.other.as_ref().and_then(|(_, index)| spans.get((*index)?)) {
             let label = match problem.fault {
                 Fault::Shadowed => msg!("this rule matches first"),
@@ -37,11 +38,17 @@ fn entry_name(cluster: &Cluster) -> Message {
 }
 
 /// Describes a rule that matches no connection.
-fn unused(rule: &HbaRule, span: Span, problem: &Problem) -> Option<Diagnostic> {
+fn unused(cluster: &Cluster, rule: &HbaRule, span: Span, problem: &Problem) -> Option<Diagnostic> {
     let (why, help) = match (problem.fault, &problem.other) {
         (Fault::NeedsTls, _) => (
             msg!("A `hostssl` rule requires TLS, but the inventory has `tls: off`."),
             msg!("Set `tls: allow`, or remove the rule."),
+        ),
+        (Fault::Unreachable, _) if cluster.is_ipv6() => (
+            msg!("PostgreSQL listens only on the node's IPv6 address and on its Unix-domain socket."),
+            msg!(
+                "Write an IPv6 network, `samenet` or `all` as the address. For programs that run on a node, use a `local` rule."
+            ),
         ),
         (Fault::Unreachable, _) => (
             msg!("PostgreSQL listens only on the node's IPv4 address and on its Unix-domain socket."),
@@ -67,7 +74,7 @@ fn unused(rule: &HbaRule, span: Span, problem: &Problem) -> Option<Diagnostic> {
 /// Describes a rule whose address has another meaning for clients of HAProxy.
 fn by_address(cluster: &Cluster, rule: &HbaRule, span: Span, problem: &Problem) -> Option<Diagnostic> {
     let entry = entry_name(cluster);
-    let network = problem.network.filter(|network| *network != Network::ALL);
+    let network = problem.network.filter(|network| !network.is_all());
     let list = network.map_or_else(|| "[ADDRESS, ...]".to_owned(), |network| format!("[{network}]"));
     // Options are left out: they are long, and stay as they are.
     let for_nodes =

@@ -9,6 +9,7 @@ use super::Context;
 use crate::cluster::HbaRule;
 use crate::cluster::hba::{Name, normalized};
 use crate::inventory::diagnostic::{Code, Diagnostic};
+use crate::inventory::hba::check_ipv6_network;
 use crate::inventory::tree::Span;
 use crate::inventory::value::{Take, get, list};
 use crate::message::{Message, msg, phrase};
@@ -23,6 +24,7 @@ pub(super) fn check(context: &mut Context<'_>) {
     let roles = context.cluster.postgresql.roles.iter().filter(|role| role.replication);
     let replicating: BTreeSet<Name> = roles.map(|role| Name::Exact(role.name.as_str().to_owned())).collect();
     let major = context.cluster.postgresql.version;
+    let is_ipv6 = context.cluster.is_ipv6();
     let mut lines = Vec::new();
     for value in list(get(Some(context.root), "postgresql"), "hba") {
         let (text, span) = (value.text().unwrap_or_default(), value.span);
@@ -37,7 +39,11 @@ pub(super) fn check(context: &mut Context<'_>) {
             Some(Err(reason)) => Some(syntax(span, &reason)),
             Some(Ok(rule)) => {
                 lines.push((rule.to_string(), span));
-                replication(&rule, span, &replicating)
+                check_ipv6_network(&rule)
+                    .err()
+                    .filter(|_| is_ipv6)
+                    .map(|reason| syntax(span, &reason))
+                    .or_else(|| replication(&rule, span, &replicating))
                     .or_else(|| method(&rule, span))
                     .or_else(|| pattern(&rule, span, major))
                     .or_else(|| options::check(&rule, span, major))
