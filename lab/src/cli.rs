@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 use std::io::{self, Write as _};
-use std::net::Ipv4Addr;
+use std::net::IpAddr;
 use std::time::Duration;
 
 use anyhow::Result;
@@ -77,7 +77,7 @@ pub(crate) enum LabCommand {
         #[command(flatten)]
         lab: Name,
         /// Address of the lab host
-        host: Ipv4Addr,
+        host: IpAddr,
         /// TCP port on the lab host
         port: u16,
     },
@@ -129,6 +129,9 @@ pub(crate) struct Up {
     /// Put this host into the second subnet, 192.168.14.0/24; can be repeated
     #[arg(long, value_name = "NODE")]
     second_subnet: Vec<String>,
+    /// Give the hosts IPv6 addresses, and use only these in the inventory
+    #[arg(long)]
+    ipv6: bool,
     /// Debian mirror to build the image from [default: the one in this machine's apt sources]
     #[arg(long, value_name = "URL")]
     archive: Option<String>,
@@ -170,9 +173,9 @@ pub(crate) fn run(command: LabCommand, json: bool, style: Style) -> Result<()> {
     let progress = |event: Message| drop(writeln!(io::stderr(), "{}", style.translate(event)));
     let mut added = None;
     let (command, name) = match command {
-        LabCommand::Up(Up { lab, suite, like, nodes, second_subnet, archive, only, volatile }) => {
+        LabCommand::Up(Up { lab, suite, like, nodes, second_subnet, ipv6, archive, only, volatile }) => {
             let (name, like) = (lab.name.clone(), like.map(Like::from));
-            lab::up(&UpRequest { name, suite, like, nodes, second_subnet, archive, only, volatile }, &progress)?;
+            lab::up(&UpRequest { name, suite, like, nodes, second_subnet, ipv6, archive, only, volatile }, &progress)?;
             ("lab up", lab.name)
         }
         LabCommand::Add { lab, second_subnet, volatile } => {
@@ -197,9 +200,9 @@ pub(crate) fn run(command: LabCommand, json: bool, style: Style) -> Result<()> {
     if json {
         let mut result =
             serde_json::json!({"exit": 0, "lab": name.to_string(), "directory": name.folder().to_string_lossy()});
-        if let (Some(node), Some(fields)) = (added, result.as_object_mut()) {
-            fields.insert("node".to_owned(), node.name.into());
-            fields.insert("address".to_owned(), node.address.to_string().into());
+        if let (Some((node, address)), Some(fields)) = (added, result.as_object_mut()) {
+            fields.insert("node".to_owned(), node.into());
+            fields.insert("address".to_owned(), address.to_string().into());
         }
         let mut text = Vec::new();
         JsonLines::begin(&mut text, command)?.record("result", &result)?;

@@ -10,7 +10,7 @@ use rustix::mount::{MountFlags, mount};
 use super::error::{FileOperation, file};
 use super::like::Like;
 use super::spec::{Lab, LabNode};
-use super::{Error, files, repository, ssh, ubuntu};
+use super::{Error, files, ipv6, repository, ssh, ubuntu};
 
 /// User and group of `ops` in the image.
 const OPS: u32 = 1000;
@@ -73,7 +73,7 @@ fn lowers(lab: &Lab, node: &LabNode) -> Result<Vec<PathBuf>, Error> {
 fn personalize(lab: &Lab, node: &LabNode, root: &Path) -> Result<(), Error> {
     let etc = root.join("etc");
     let name = &node.name;
-    let address = node.address;
+    let address = lab.address(node);
     files::write(&etc.join("hostname"), 0o644, &format!("{name}\n"))?;
     let mut hosts = format!("127.0.0.1 localhost\n::1 localhost ip6-localhost ip6-loopback\n{address} {name}\n");
     if let Some(repository) = &lab.repository {
@@ -85,12 +85,17 @@ fn personalize(lab: &Lab, node: &LabNode, root: &Path) -> Result<(), Error> {
     let id = fs::read_to_string(random).map_err(file(FileOperation::Read, random))?.replace('-', "");
     files::write(&etc.join("machine-id"), 0o444, &id)?;
     if let Some(Like::Ubuntu(_)) = lab.like {
-        ubuntu::write_netplan(node, &etc)?;
+        ubuntu::write_netplan(lab, node, &etc)?;
     } else {
-        let network = format!(
-            "[Match]\nName=eth0\n\n[Network]\nAddress={address}/24\nGateway={}\nIPv6AcceptRA=no\n",
-            node.subnet().gateway()
+        let gateway = node.subnet().gateway();
+        let mut network = format!(
+            "[Match]\nName=eth0\n\n[Network]\nAddress={}/24\nGateway={gateway}\nIPv6AcceptRA=no\n",
+            node.address
         );
+        if lab.ipv6 {
+            let (subnets, gateway) = (ipv6::SUBNETS, ipv6::of(gateway));
+            let _ = writeln!(network, "Address={address}/64\n\n[Route]\nDestination={subnets}\nGateway={gateway}");
+        }
         files::write(&etc.join("systemd/network/10-eth0.network"), 0o644, &network)?;
     }
 

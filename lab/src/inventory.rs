@@ -15,7 +15,7 @@ pub(super) fn path(name: &LabName) -> PathBuf {
 /// The inventory's text. Names and addresses are the lab's own; what comes from outside is quoted.
 pub(super) fn render(lab: &Lab) -> String {
     // keepalived cannot move an address between subnets.
-    let vip = if lab.uses_second_subnet() { "none".to_owned() } else { lab.vip.to_string() };
+    let vip = if lab.uses_second_subnet() { "none".to_owned() } else { lab.vip_address().to_string() };
     let mut text = format!(
         "# The inventory of lab {name}. You can edit it: `quorate lab up` does not overwrite it.\n\
          cluster: lab\nvip: {vip}\n\nssh:\n  user: {user}\n  key: {key}\n  config: {config}\n\nnodes:\n",
@@ -25,7 +25,7 @@ pub(super) fn render(lab: &Lab) -> String {
         config = ssh::config(&lab.name).display(),
     );
     for node in &lab.nodes {
-        let _ = writeln!(text, "  - name: {}\n    address: {}", node.name, node.address);
+        let _ = writeln!(text, "  - name: {}\n    address: {}", node.name, lab.address(node));
     }
     let version = match (lab.like, lab.suite) {
         (Some(Like::Rhel(Rhel::Rhel9)), _) => Some(15),
@@ -70,6 +70,7 @@ mod tests {
             suite: Suite::Bookworm,
             like: Some(Like::Rhel(Rhel::Rhel9)),
             nodes: Lab::new_nodes(3, &[]).unwrap(),
+            ipv6: false,
             vip: Lab::default_vip(),
             gateway: Lab::default_gateway(),
             archive: "http://archive.example/debian".to_owned(),
@@ -86,6 +87,9 @@ mod tests {
         let read: serde_json::Value = serde_yaml::from_str(&render(&routed)).unwrap();
         assert_eq!(read["vip"], "none");
         assert_eq!(read["nodes"][2]["address"], "192.168.14.47");
+        let read: serde_json::Value = serde_yaml::from_str(&render(&Lab { ipv6: true, ..lab.clone() })).unwrap();
+        assert_eq!(read["vip"], "fd00:13::48");
+        assert_eq!(read["nodes"][2]["address"], "fd00:13::47");
         let ubuntu = Lab { like: Some(Like::Ubuntu(crate::Ubuntu::Ubuntu24)), ..lab.clone() };
         let read: serde_json::Value = serde_yaml::from_str(&render(&ubuntu)).unwrap();
         assert_eq!(read["postgresql"], serde_json::json!({"version": 17, "packages": "pgdg"}));

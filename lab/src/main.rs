@@ -17,6 +17,7 @@ mod files;
 mod guest;
 mod image;
 mod inventory;
+mod ipv6;
 mod like;
 mod lock;
 mod machine;

@@ -11,7 +11,7 @@ use quorate::message::{msg, phrase};
 use super::error::{FileOperation, file};
 use super::lock::Lock;
 use super::spec::{Lab, LabName, Subnet, all_labs, labs_folder};
-use super::{Error, files, program};
+use super::{Error, files, ipv6, program};
 
 /// The lab's end of the way out.
 const UPLINK: &str = "uplink";
@@ -55,6 +55,9 @@ pub(super) fn ensure(lab: &Lab) -> Result<(), Error> {
             in_space(&[&["link", "add", bridge, "address", &mac], &options[..]].concat())?;
         }
         in_space(&["addr", "replace", &format!("{}/24", subnet.gateway()), "dev", bridge])?;
+        if lab.ipv6 {
+            in_space(&["addr", "replace", &format!("{}/64", ipv6::of(subnet.gateway())), "dev", bridge, "nodad"])?;
+        }
         in_space(&["link", "set", bridge, "up"])?;
     }
 
@@ -74,12 +77,10 @@ pub(super) fn ensure(lab: &Lab) -> Result<(), Error> {
     program::feed(phrase!("setting up NAT in the lab"), "nsenter", &[net.as_str(), "nft", "-f", "-"], &inside)?;
     let outside = masquerade(&table(&lab.name), &format!("ip saddr {lab_end} oifname != \"{outer}\""));
     program::feed(phrase!("setting up NAT on this machine"), "nft", &["-f", "-"], &outside)?;
-    let forward = ["-c", "echo 1 >/proc/sys/net/ipv4/ip_forward"];
-    program::run(
-        phrase!("enabling IP forwarding in the lab"),
-        "nsenter",
-        &[&[net.as_str(), "sh"], &forward[..]].concat(),
-    )?;
+    for setting in [FORWARD].into_iter().chain(lab.ipv6.then_some("/proc/sys/net/ipv6/conf/all/forwarding")) {
+        let enable = format!("echo 1 >{setting}");
+        program::run(phrase!("enabling IP forwarding in the lab"), "nsenter", &[net.as_str(), "sh", "-c", &enable])?;
+    }
     forward_here()
 }
 

@@ -1,6 +1,6 @@
 //! Which hosts of a lab live: read from this machine's process table, without asking the hosts.
 
-use std::net::Ipv4Addr;
+use std::net::IpAddr;
 use std::time::Duration;
 
 use super::process::Process;
@@ -36,7 +36,7 @@ pub struct HostStatus {
     /// Its name.
     pub node: String,
     /// Its address.
-    pub address: Ipv4Addr,
+    pub address: IpAddr,
     /// Whether it lives.
     pub state: HostState,
     /// The id, on this machine, of its systemd.
@@ -65,7 +65,7 @@ pub(super) fn status(lab: &Lab, node: &LabNode) -> HostStatus {
     };
     HostStatus {
         node: node.name.clone(),
-        address: node.address,
+        address: lab.address(node),
         state,
         pid: init.map(|process| process.pid),
         uptime: init.and_then(Process::age),

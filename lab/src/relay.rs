@@ -2,7 +2,7 @@
 
 use std::fs::{self, File};
 use std::io::{self, Read, Write};
-use std::net::{Ipv4Addr, Shutdown, SocketAddr, TcpStream};
+use std::net::{IpAddr, Shutdown, SocketAddr, TcpStream};
 use std::os::fd::AsFd;
 use std::os::unix::fs::MetadataExt;
 use std::os::unix::process::CommandExt;
@@ -19,7 +19,7 @@ const CONNECT_LIMIT: Duration = Duration::from_secs(5);
 
 /// Connects to a host of the lab and relays until the host closes. The end of standard input is passed on, and what
 /// the host still sends after that arrives.
-pub fn relay(name: &LabName, host: Ipv4Addr, port: u16) -> Result<(), Error> {
+pub fn relay(name: &LabName, host: IpAddr, port: u16) -> Result<(), Error> {
     machine::need_root()?;
     let namespace = name.namespace_file();
     let Ok(wanted) = fs::metadata(&namespace) else { return Err(Error::no_lab(name)) };
@@ -28,7 +28,8 @@ pub fn relay(name: &LabName, host: Ipv4Addr, port: u16) -> Result<(), Error> {
     let failed = |source: io::Error| {
         Error(msg!(
             "could not connect to {host}:{port} in lab `{lab}` ({source}); check with `quorate lab ps --name {lab}` that the host is running",
-            lab = name
+            lab = name,
+            host = if host.is_ipv6() { format!("[{host}]") } else { host.to_string() }
         ))
     };
     if !inside {

@@ -147,7 +147,7 @@ impl Subnet {
 pub struct LabNode {
     /// `db01` and so on.
     pub name: String,
-    /// Its address on the lab's bridge.
+    /// Its IPv4 address on the lab's bridge.
     pub address: Ipv4Addr,
 }
 
@@ -180,6 +180,9 @@ pub struct Lab {
     pub like: Option<Like>,
     /// Its hosts.
     pub nodes: Vec<LabNode>,
+    /// Whether the hosts also have IPv6 addresses, which the inventory and SSH then use.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub ipv6: bool,
     /// The address that the cluster on it will share.
     pub vip: Ipv4Addr,
     /// The gateway of the first subnet. The lab's package server listens on this address.
@@ -355,6 +358,7 @@ mod tests {
             "archive": "http://archive.example/debian", "uplink": "10.213.0.0", "image": "/image"}"#;
         let mut lab: Lab = serde_json::from_str(text).unwrap();
         assert_eq!((lab.like, lab.kind(), &lab.base), (None, "bookworm", &None));
+        assert!(!lab.ipv6);
         lab.like = Some(Like::Rhel(crate::Rhel::Rhel9));
         let again: Lab = serde_json::from_str(&serde_json::to_string(&lab).unwrap()).unwrap();
         assert_eq!((&again, again.kind()), (&lab, "rhel9"));

@@ -8,7 +8,7 @@ use quorate::message::phrase;
 
 use super::error::FileOperation;
 use super::spec::{Lab, LabName, LabNode};
-use super::{Error, files, machine, program};
+use super::{Error, files, ipv6, machine, program};
 
 /// The user on every host, with sudo and without a password.
 pub(super) const USER: &str = "ops";
@@ -39,7 +39,7 @@ pub(super) fn ensure(lab: &Lab) -> Result<(), Error> {
         let public = files::read(&path.with_extension("pub"))?.unwrap_or_default();
         let mut words = public.split(' ');
         let (kind, value) = (words.next().unwrap_or_default(), words.next().unwrap_or_default());
-        let _ = writeln!(known, "{},{} {kind} {value}", node.name, node.address);
+        let _ = writeln!(known, "{},{} {kind} {value}", node.name, lab.address(node));
     }
     files::write(&folder.join("known_hosts"), 0o600, &known)?;
     files::write(&config(&lab.name), 0o600, &render(lab, &own_program()?))
@@ -82,7 +82,9 @@ fn render(lab: &Lab, program: &Path) -> String {
     let folder = lab.name.folder();
     let mut text = format!("# The hosts of lab {}: ssh -F {} db01\n", lab.name, config(&lab.name).display());
     for node in &lab.nodes {
-        let _ = writeln!(text, "Host {0} {1}\n    HostName {1}\n    HostKeyAlias {0}", node.name, node.address);
+        let (name, address) = (&node.name, lab.address(node));
+        let dns_name = if lab.ipv6 { format!(" {name}.{}", ipv6::DOMAIN) } else { String::new() };
+        let _ = writeln!(text, "Host {name} {address}{dns_name}\n    HostName {address}\n    HostKeyAlias {name}");
     }
     // ssh hands the line to a shell, after replacing what begins with a percent sign.
     let program = program.to_string_lossy().replace('\'', r"'\''").replace('%', "%%");

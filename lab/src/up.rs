@@ -1,5 +1,6 @@
 //! Makes a lab, or repairs what is missing of it; does nothing to what is well.
 
+use std::net::IpAddr;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
@@ -35,6 +36,8 @@ pub struct UpRequest {
     pub nodes: Option<usize>,
     /// The names of the hosts in the second subnet.
     pub second_subnet: Vec<String>,
+    /// Whether the hosts of a new lab also get IPv6 addresses.
+    pub ipv6: bool,
     /// The Debian archive, in place of the one in this machine's apt sources.
     pub archive: Option<String>,
     /// The hosts to boot, by name; all if none is named.
@@ -70,8 +73,13 @@ pub fn up(request: &UpRequest, event: &(dyn Fn(Message) + Sync)) -> Result<Lab, 
     Ok(lab)
 }
 
-/// Adds one host to a lab and boots it. The other hosts and the inventory are not changed.
-pub fn add(name: &LabName, subnet: Subnet, volatile: bool, event: &(dyn Fn(Message) + Sync)) -> Result<LabNode, Error> {
+/// Adds one host to a lab and boots it. The other hosts and the inventory are not changed. Returns its name and address.
+pub fn add(
+    name: &LabName,
+    subnet: Subnet,
+    volatile: bool,
+    event: &(dyn Fn(Message) + Sync),
+) -> Result<(String, IpAddr), Error> {
     machine::need_root()?;
     // The lock's directory exists only if a lab does. The record is read again under the lock.
     Lab::load(name)?;
@@ -92,10 +100,10 @@ pub fn add(name: &LabName, subnet: Subnet, volatile: bool, event: &(dyn Fn(Messa
     event(msg!(
         "added {node} with the address {address}; to use the host, add it to `nodes` in {inventory}",
         node = node.name,
-        address = node.address.to_string(),
+        address = lab.address(&node).to_string(),
         inventory = inventory::path(name).display().to_string()
     ));
-    Ok(node)
+    Ok((node.name.clone(), lab.address(&node)))
 }
 
 /// The lab as it is recorded, or a new one; with its image and repository.
@@ -109,6 +117,7 @@ fn record(request: &UpRequest, known: Option<Lab>, event: &(dyn Fn(Message) + Sy
     }
     let like = request.like.or(known.as_ref().and_then(|lab| lab.like));
     let suite = request.suite.or(known.as_ref().map(|lab| lab.suite)).unwrap_or(Suite::Trixie);
+    let ipv6 = known.as_ref().map_or(request.ipv6, |lab| lab.ipv6);
     let nodes = match known {
         Some(lab) => lab.nodes,
         None => Lab::new_nodes(request.nodes.unwrap_or(3), &request.second_subnet)?,
@@ -119,6 +128,7 @@ fn record(request: &UpRequest, known: Option<Lab>, event: &(dyn Fn(Message) + Sy
         suite: like.map_or(suite, Like::suite),
         like,
         nodes,
+        ipv6,
         vip: Lab::default_vip(),
         gateway: Lab::default_gateway(),
         uplink: network::choose_uplink(&request.name)?,
@@ -157,6 +167,9 @@ fn same_shape(request: &UpRequest, lab: Lab) -> Result<Lab, Error> {
     if let Some(count) = request.nodes.filter(|count| *count != lab.nodes.len()) {
         let nodes = |count: usize| plural!(count, "{count} node", "{count} nodes");
         return Err(other(nodes(lab.nodes.len()), nodes(count)));
+    }
+    if request.ipv6 && !lab.ipv6 {
+        return Err(other(Message::verbatim("IPv4"), Message::verbatim("IPv6")));
     }
     for name in &request.second_subnet {
         if lab.node(name)?.subnet() != Subnet::Second {

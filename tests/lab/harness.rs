@@ -15,6 +15,9 @@ pub(crate) const ENVIRONMENT: [&str; 2] =
 /// A lab's inventory and its secrets, in its folder.
 pub(crate) const INVENTORY_FILES: [&str; 2] = ["inventory.yml", "inventory.secrets.yml"];
 
+/// The file in a lab's directory that [`Lab::verb`] mounts over `/etc/hosts`, if it exists.
+const HOSTS_FILE: &str = "control-machine.hosts";
+
 /// What the names of the suite's labs begin with; `scripts/labs.sh` removes all of these.
 const PREFIX: &str = "suite-";
 
@@ -228,10 +231,25 @@ impl Lab {
         Run::of(Command::new(binary()).args(args))
     }
 
+    /// Adds lines to the `/etc/hosts` that [`Self::verb`] sees. This machine's own file and the lab's hosts are not affected.
+    pub(crate) fn resolve(&self, lines: &[String]) {
+        let own = std::fs::read_to_string("/etc/hosts").expect("this machine's /etc/hosts");
+        std::fs::write(self.folder().join(HOSTS_FILE), format!("{own}\n{}\n", lines.join("\n")))
+            .expect("the lab's directory can be written");
+    }
+
     /// A verb on the lab's own inventory.
     pub(crate) fn verb(&self, args: &[&str]) -> Run {
         let inventory = self.inventory();
-        self.quorate(&[args, &["-i", inventory.to_str().expect("a path of ours")]].concat())
+        let args = [args, &["-i", inventory.to_str().expect("a path of ours")]].concat();
+        let hosts = inventory.with_file_name(HOSTS_FILE);
+        if !hosts.exists() {
+            return self.quorate(&args);
+        }
+        // With `slave`, no mount leaves the namespace, but the unmounts of other labs can still reach it.
+        let mut command = Command::new("unshare");
+        command.args(["--mount", "--propagation", "slave", "sh", "-c", r#"mount --bind "$0" /etc/hosts && exec "$@""#]);
+        Run::of(command.arg(hosts).arg(binary()).args(args))
     }
 
     /// A shell command as root on a host: not by ssh, so that it is quick and works whatever ssh is like. Fails on a host that is down.

@@ -6,8 +6,8 @@ use std::time::Instant;
 use quorate::message::{Message, msg, phrase};
 
 use super::like::Ubuntu;
-use super::spec::LabNode;
-use super::{Error, cache, el, files, machine, program, wait};
+use super::spec::{Lab, LabNode};
+use super::{Error, cache, el, files, ipv6, machine, program, wait};
 
 /// The major version of PostgreSQL in the repository: that of Debian 13.
 pub(super) const POSTGRESQL: u16 = 17;
@@ -56,12 +56,19 @@ fn tools(event: &(dyn Fn(Message) + Sync)) -> Result<PathBuf, Error> {
 }
 
 /// Writes a host's netplan file. At boot, netplan generates the configuration of systemd-networkd from it.
-pub(super) fn write_netplan(node: &LabNode, etc: &Path) -> Result<(), Error> {
+pub(super) fn write_netplan(lab: &Lab, node: &LabNode, etc: &Path) -> Result<(), Error> {
+    let gateway = node.subnet().gateway();
+    let mut addresses = vec![format!("{}/24", node.address)];
+    let mut routes = vec![format!("{{to: default, via: {gateway}}}")];
+    if lab.ipv6 {
+        addresses.push(format!("\"{}/64\"", lab.address(node)));
+        routes.push(format!("{{to: \"{}\", via: \"{}\"}}", ipv6::SUBNETS, ipv6::of(gateway)));
+    }
     let text = format!(
-        "network:\n  version: 2\n  ethernets:\n    eth0:\n      addresses: [{}/24]\n      \
-         routes: [{{to: default, via: {}}}]\n      accept-ra: false\n",
-        node.address,
-        node.subnet().gateway()
+        "network:\n  version: 2\n  ethernets:\n    eth0:\n      addresses: [{}]\n      \
+         routes: [{}]\n      accept-ra: false\n",
+        addresses.join(", "),
+        routes.join(", ")
     );
     files::write(&etc.join("netplan/50-cloud-init.yaml"), 0o600, &text)
 }

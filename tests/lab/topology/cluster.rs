@@ -210,7 +210,7 @@ impl Cluster {
     #[track_caller]
     pub(super) fn vip_holder(&self) -> String {
         let address = format!(" {}/", self.vip().expect("a VIP"));
-        let holds = |node: &String| self.lab.root(node, "ip -o -4 addr show").out.contains(&address);
+        let holds = |node: &String| self.lab.root(node, "ip -o addr show").out.contains(&address);
         let mut holders: Vec<String> = self.lab.pids().into_keys().filter(holds).collect();
         assert_eq!(holders.len(), 1, "the hosts with the VIP: {holders:?}");
         holders.remove(0)

@@ -3,12 +3,14 @@
 
 mod cluster;
 mod files;
+mod ipv6;
 mod operations;
 mod writer;
 
 use std::time::{Duration, SystemTime};
 
 use cluster::Cluster;
+pub(crate) use ipv6::long_ipv6;
 use writer::Writer;
 
 use crate::cores;
