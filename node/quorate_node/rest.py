@@ -77,7 +77,7 @@ def exchange(connection: socket.socket, method: str, url: str, body: str | None,
     address, _, path = url.partition("://")[2].partition("/")
     client = http.client.HTTPConnection(address)
     client.sock = connection
-    is_tcp = connection.family == socket.AF_INET
+    is_tcp = connection.family != socket.AF_UNIX
     content_type = {} if body is None else {"Content-Type": "application/json"}
     try:
         if is_tcp:
@@ -127,6 +127,6 @@ def request(method: str, url: str, body: str | None, seconds: float, authorizati
         return request_once(method, url, body, seconds, headers)
     except WrongProtocolError:
         scheme, _, rest = url.partition("://")
-        if headers and not network.is_local(rest.partition(":")[0]):
+        if headers and not network.is_local(network.split_address(rest.partition("/")[0])[0]):
             raise
         return request_once(method, f"{'http' if scheme == 'https' else 'https'}://{rest}", body, seconds, headers)

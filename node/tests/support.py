@@ -38,13 +38,16 @@ def http_response(text, status=200):
 class Server:
     """Reads one request from each connection, and sends `reply`: bytes, or a function of the request that returns bytes."""
 
-    def __init__(self, reply, path=None, certificate=None):
+    def __init__(self, reply, path=None, certificate=None, ipv6=False):
         self.reply, self.path, self.context = reply, path, None
         if certificate:
             self.context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
             self.context.load_cert_chain(certificate)
-        self.listener = socket.create_server(path, family=socket.AF_UNIX) if path else socket.create_server(("127.0.0.1", 0))
-        self.address = path or f"127.0.0.1:{self.listener.getsockname()[1]}"
+        if ipv6:
+            self.listener = socket.create_server(("::1", 0), family=socket.AF_INET6)
+        else:
+            self.listener = socket.create_server(path, family=socket.AF_UNIX) if path else socket.create_server(("127.0.0.1", 0))
+        self.address = path or f"{'[::1]' if ipv6 else '127.0.0.1'}:{self.listener.getsockname()[1]}"
         # What each connection sent, after decryption. A failed handshake is recorded as b"".
         self.requests = []
         self.finished = threading.Semaphore(0)
@@ -116,8 +119,8 @@ class TestCase(unittest.TestCase):
         self.addCleanup(patcher.stop)
         return self.path(name)
 
-    def server(self, reply, path=None, certificate=None):
-        server = Server(reply, path, certificate)
+    def server(self, reply, path=None, certificate=None, ipv6=False):
+        server = Server(reply, path, certificate, ipv6)
         self.addCleanup(server.close)
         return server
 
@@ -139,8 +142,8 @@ class TestCase(unittest.TestCase):
         bound.bind(("127.0.0.1", 0))
         return f"127.0.0.1:{bound.getsockname()[1]}"
 
-    def certificate(self, name, days=365):
-        """Returns a file with a self-signed certificate for 127.0.0.1 and its key."""
-        command = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout - -addext subjectAltName=IP:127.0.0.1"
+    def certificate(self, name, days=365, address="127.0.0.1"):
+        """Returns a file with a self-signed certificate for an address and its key."""
+        command = f"openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout - -addext subjectAltName=IP:{address}"
         created = subprocess.run([*command.split(), "-subj", f"/CN={name}", "-days", str(days)], capture_output=True, text=True, check=True)
         return self.write(name, created.stdout)

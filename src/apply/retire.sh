@@ -31,7 +31,7 @@ while [ "$n" -lt "$units" ]; do
 done
 # A keepalived that was killed has left the address where it was.
 if [ -n "$vip" ]; then
-    ip -o -4 addr show | awk -v vip="$vip" '{split($4, part, "/"); if (part[1] == vip) print $4, $2}' | while read -r address device; do
+    ip -o addr show | awk -v vip="$vip" '{split($4, part, "/"); if (part[1] == vip) print $4, $2}' | while read -r address device; do
         ip addr del "$address" dev "$device" || exit 1
     done || fail "could not remove the VIP $vip from its interface"
 fi

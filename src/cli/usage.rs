@@ -102,9 +102,6 @@ fn message(error: &Error) -> Message {
 /// Returns why a value parser rejected a value.
 fn reason(error: &Error) -> Message {
     let Some(source) = error.source() else { return Message::default() };
-    if source.is::<std::net::AddrParseError>() {
-        return msg!("expected an IPv4 address");
-    }
     if source.is::<std::num::ParseIntError>() {
         return msg!("expected a non-negative integer");
     }

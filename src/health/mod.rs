@@ -27,7 +27,7 @@ pub use guc::{Guc, plain};
 pub use probe::{Claimants, Closed, Http, Probe, Server, Sql, Stat, Told, Unit};
 pub use replication::{Rejoin, RejoinFailure, Replication, SlotState};
 pub use status::{Clients, Doing, LossEffect, NodeStatus, Role, Route, Routes, Run, Service, Status};
-pub use survey::{Disk, Firewalls, Kernel, Listener, Survey};
+pub use survey::{AddressFault, Disk, Firewalls, Kernel, Listener, Survey};
 pub use verifier::Verifier;
 
 use crate::cluster::{Cluster, NodeName, NodeRole};

@@ -1,9 +1,9 @@
 //! What a host is, by its own word: the typed answer to the first question of a look.
 
-use std::collections::BTreeMap;
-use std::net::Ipv4Addr;
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
 
-use crate::cluster::{Arch, ClientNetwork, Daemon, Facts, Interface, Os, Version, netmask};
+use crate::cluster::{Arch, ClientNetwork, Daemon, Facts, Interface, Network, Os, Version, full_prefix};
 use crate::message::{Message, msg};
 
 /// A file system.
@@ -39,6 +39,17 @@ pub struct Listener {
     pub pid: Option<u32>,
 }
 
+/// Why an IPv6 address of a host is unsuitable as the address of a node.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum AddressFault {
+    /// Duplicate address detection found another machine with the address.
+    Duplicate,
+    /// Duplicate address detection has not finished, so no service can listen on the address.
+    Tentative,
+    /// It is a privacy address, which the kernel replaces regularly.
+    Temporary,
+}
+
 /// The firewalls of a host that we know of.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Firewalls {
@@ -64,10 +75,14 @@ pub struct Survey {
     pub memory_bytes: u64,
     /// Processors.
     pub cpus: u32,
-    /// IPv4 addresses by interface, with prefix length.
-    pub addresses: Vec<(String, Ipv4Addr, u8)>,
+    /// IPv4 and IPv6 addresses by interface, with prefix length. Link-local IPv6 addresses are omitted.
+    pub addresses: Vec<(String, IpAddr, u8)>,
+    /// The IPv6 addresses among `addresses` that a node cannot use.
+    pub address_faults: BTreeMap<IpAddr, AddressFault>,
+    /// The source addresses that the kernel selects for connections to the other nodes of an IPv6 cluster.
+    pub source_addresses: BTreeSet<IpAddr>,
     /// The address that the inventory gives it, once that was said.
-    pub own: Option<Ipv4Addr>,
+    pub own: Option<IpAddr>,
     /// The host's clock, in seconds since 1970.
     pub clock: f64,
     /// The operator's clock when it was asked, once that was said.
@@ -140,29 +155,65 @@ impl Firewalls {
     }
 }
 
+/// Returns whether the VIP is in the subnet of an interface's address. DHCP assigns IPv6 addresses with the prefix length 128; their subnet
+/// is taken to be the /64.
+fn shares_subnet(address: IpAddr, prefix: u8, vip: IpAddr) -> bool {
+    let prefix = if address.is_ipv6() && prefix == 128 { 64 } else { prefix };
+    address != vip && prefix < full_prefix(address) && Network { address, prefix }.contains(vip)
+}
+
 impl Survey {
+    /// Returns the entries of `addresses` that have the same address family as `like`.
+    pub fn addresses_like(&self, like: IpAddr) -> impl Iterator<Item = &(String, IpAddr, u8)> {
+        self.addresses.iter().filter(move |(_, address, _)| address.is_ipv6() == like.is_ipv6())
+    }
+
+    /// Returns whether this is the node's own IPv6 address. Its prefix length is preferred, because autoconfiguration adds and removes
+    /// other addresses at any time.
+    fn is_own_ipv6(&self, address: IpAddr) -> bool {
+        address.is_ipv6() && self.own == Some(address)
+    }
+
+    /// Returns the prefix length for the VIP on an interface that the inventory names.
+    fn prefix_on(&self, name: &Interface, vip: IpAddr) -> Result<u8, Message> {
+        let found = self.addresses_like(vip).filter(|(found, address, _)| found == name.as_str() && *address != vip);
+        // Of equal entries the first one is chosen. For IPv4, that is the interface's primary address.
+        let best = found.min_by_key(|(_, address, prefix)| {
+            (vip.is_ipv6() && !shares_subnet(*address, *prefix, vip), !self.is_own_ipv6(*address))
+        });
+        best.map(|(_, _, prefix)| *prefix).ok_or_else(|| {
+            let mut names: Vec<&str> =
+                self.addresses_like(vip).map(|(name, ..)| name.as_str()).filter(|name| *name != "lo").collect();
+            if vip.is_ipv4() {
+                return msg!(
+                    "the host has no network interface {name} with an IPv4 address (available: {names})",
+                    names = names.join(", ")
+                );
+            }
+            names.dedup();
+            msg!(
+                "the host has no network interface {name} with an IPv6 address that is not link-local (available: {names})",
+                names = names.join(", ")
+            )
+        })
+    }
+
     /// The interface whose subnet holds the VIP, with its prefix; the VIP's own entry does not count. Of two with such a subnet it is the one
     /// with the node's own address: another may be a bridge that came later and leads nowhere.
-    pub fn interface_for(&self, vip: Ipv4Addr) -> Option<(&str, u8)> {
-        let holds = |address: Ipv4Addr, prefix: u8| {
-            let mask = netmask(prefix);
-            u32::from(address) & mask == u32::from(vip) & mask
-        };
+    pub fn interface_for(&self, vip: IpAddr) -> Option<(&str, u8)> {
         self.addresses
             .iter()
-            .filter(|(name, address, prefix)| {
-                name != "lo" && *address != vip && *prefix < 32 && holds(*address, *prefix)
-            })
-            .max_by_key(|(name, _, prefix)| {
+            .filter(|(name, address, prefix)| name != "lo" && shares_subnet(*address, *prefix, vip))
+            .max_by_key(|(name, address, prefix)| {
                 let has_own =
                     self.addresses.iter().any(|(other, address, _)| other == name && Some(*address) == self.own);
-                (has_own, *prefix)
+                (has_own, self.is_own_ipv6(*address), *prefix)
             })
             .map(|(name, _, prefix)| (name.as_str(), *prefix))
     }
 
     /// Returns the interface and the prefix length for an address, which is the node's own address or the VIP.
-    fn interface_in(&self, address: Ipv4Addr) -> Result<(&str, u8), Message> {
+    fn interface_in(&self, address: IpAddr) -> Result<(&str, u8), Message> {
         let assigned = self.addresses.iter().find(|(_, found, _)| *found == address);
         let assigned = assigned.map(|(name, _, prefix)| (name.as_str(), *prefix));
         if self.own == Some(address) {
@@ -183,18 +234,7 @@ impl Survey {
         let arch = Arch::from_machine(&self.machine)
             .ok_or_else(|| msg!("the CPU architecture {architecture} is not supported", architecture = self.machine))?;
         let found = match wanted {
-            Some(name) => {
-                let own = self.addresses.iter().find(|(found, address, _)| found == name.as_str() && *address != vip);
-                let (_, _, prefix) = own.ok_or_else(|| {
-                    let names: Vec<&str> =
-                        self.addresses.iter().map(|(name, ..)| name.as_str()).filter(|name| *name != "lo").collect();
-                    msg!(
-                        "the host has no network interface {name} with an IPv4 address (available: {names})",
-                        names = names.join(", ")
-                    )
-                })?;
-                (name.as_str(), *prefix)
-            }
+            Some(name) => (name.as_str(), self.prefix_on(name, vip)?),
             None => self.interface_in(network.address)?,
         };
         let interface = Interface::new(found.0).map_err(|error| {

@@ -18,7 +18,7 @@ use crate::plan::{self, HostView, Hosts};
 pub async fn survey(context: &RunContext<'_>, host: &Host, events: &Events) -> Result<Survey, ObserveError> {
     let mut cluster = context.cluster.clone();
     if let EntryAddress::Vip(vip) = &mut cluster.entry {
-        vip.address = std::net::Ipv4Addr::LOCALHOST;
+        vip.address = std::net::Ipv4Addr::LOCALHOST.into();
     }
     // The host that builds a bundle need not be in the inventory.
     let node = cluster.node(&host.name).or_else(|| cluster.database_nodes().next());
@@ -30,8 +30,14 @@ pub async fn survey(context: &RunContext<'_>, host: &Host, events: &Events) -> R
 }
 
 fn first_question(cluster: &Cluster, node: &Node) -> Command {
-    Command::new("survey", msg!("collecting system information"), plan::survey_script())
-        .args(plan::survey_args(cluster, node))
+    let command = Command::new("survey", msg!("collecting system information"), plan::survey_script())
+        .args(plan::survey_args(cluster, node));
+    if !cluster.is_ipv6() {
+        return command;
+    }
+    // The script reports the source address for each of them.
+    let peers = cluster.nodes.iter().filter(|peer| peer.name != node.name).map(|peer| peer.address.to_string());
+    command.variable("ipv6_peers", peers.collect::<Vec<_>>().join(" "))
 }
 
 pub(super) fn read_survey(name: &NodeName, output: &Output) -> Result<Survey, ObserveError> {

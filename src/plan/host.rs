@@ -1,7 +1,7 @@
 //! One host as it was seen. All that looks find out about it stands in one place.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::Ipv4Addr;
+use std::net::IpAddr;
 
 use super::{Applied, Forecast, Leftovers, LiveFiles, ObservedNode};
 use crate::cluster::{Cluster, ComponentName, Facts, NodeName};
@@ -48,7 +48,7 @@ impl HostView {
     }
 
     /// Returns the VRRP peers in the host's `keepalived.conf`. The file is read only if it differs from the target state.
-    pub(super) fn outdated_vrrp_peers(&self) -> Option<BTreeSet<Ipv4Addr>> {
+    pub(super) fn outdated_vrrp_peers(&self) -> Option<BTreeSet<IpAddr>> {
         keepalived::unicast_peers(self.live.get(keepalived::CONFIGURATION)?)
     }
 

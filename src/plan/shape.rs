@@ -1,7 +1,7 @@
 //! Changes to the roles of the nodes: which roles a node gains or loses, and the order in which retired proxies stop.
 
 use std::collections::BTreeSet;
-use std::net::Ipv4Addr;
+use std::net::IpAddr;
 
 use super::{Action, ActionKind, Applied, HostView, Impact, ObservedNode, Origin, Situation, retired};
 use crate::cluster::{Cluster, ComponentName, Node, NodeName, NodeRole};
@@ -73,21 +73,22 @@ pub(super) fn starts_patroni_at_boot(host: &HostView) -> bool {
 }
 
 /// Returns the addresses of the servers in a host's `haproxy.cfg`. The file is read only if it differs from the target state.
-pub(super) fn outdated_servers(host: &HostView) -> Vec<Ipv4Addr> {
+pub(super) fn outdated_servers(host: &HostView) -> Vec<IpAddr> {
     let Some(text) = host.live.get(haproxy::CONFIGURATION) else { return Vec::new() };
     haproxy::server_addresses(text)
 }
 
 /// Returns the dedicated proxies among the VRRP peers in a host's outdated `keepalived.conf`.
-pub(super) fn outdated_dedicated_peers(host: &HostView) -> BTreeSet<Ipv4Addr> {
+pub(super) fn outdated_dedicated_peers(host: &HostView) -> BTreeSet<IpAddr> {
     host.live.get(keepalived::CONFIGURATION).map(String::as_str).map(keepalived::dedicated_peers).unwrap_or_default()
 }
 
 /// Returns the VIP in a host's outdated `keepalived.conf`. The inventory may have no VIP any more.
-fn former_vip(host: &HostView) -> Option<Ipv4Addr> {
+fn former_vip(host: &HostView) -> Option<IpAddr> {
     let lines = host.live.get(keepalived::CONFIGURATION)?.lines().filter_map(|line| line.split(['#', '!']).next());
     let block = lines.flat_map(str::split_whitespace).skip_while(|word| *word != "virtual_ipaddress");
-    block.take_while(|word| *word != "}").find_map(|word| word.split('/').next()?.parse().ok())
+    let mut addresses = block.take_while(|word| *word != "}").filter_map(|word| word.split('/').next()?.parse().ok());
+    addresses.find(|address| !matches!(address, IpAddr::V6(address) if address.is_unicast_link_local()))
 }
 
 /// Returns the holder of the VIP. Without a VIP in the inventory, only the hosts' addresses identify it.
@@ -109,7 +110,7 @@ pub(super) fn stops(situation: Situation<'_>) -> Vec<Action> {
         let hosts = cluster.nodes.iter().filter_map(move |node| Some((node, situation.hosts.get(&node.name)?)));
         hosts.filter(move |(node, host)| loses(node, host, role))
     };
-    let stop = |node: &Node, role: NodeRole, vip: Option<Ipv4Addr>, impact: Impact| {
+    let stop = |node: &Node, role: NodeRole, vip: Option<IpAddr>, impact: Impact| {
         let kind = ActionKind::Stop { node: node.name.clone(), component: service(role), vip };
         Action::new(kind, Origin::Inventory, impact)
             .because(msg!("the node no longer has the role `{role}`", role = role.as_str()))

@@ -1,7 +1,7 @@
 //! The request that selects the health queries for one host.
 
 use std::collections::BTreeMap;
-use std::net::Ipv4Addr;
+use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
 
@@ -19,7 +19,7 @@ pub struct ProbeRequest {
     /// The host's HAProxy.
     pub haproxy: Option<HaproxyQuery>,
     /// The VIP, if the cluster has one.
-    pub vip: Option<Ipv4Addr>,
+    pub vip: Option<IpAddr>,
     /// The directories whose free space is reported.
     pub data_directories: Vec<String>,
     /// The systemd units whose state is reported.

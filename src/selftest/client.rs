@@ -45,7 +45,8 @@ pub(super) struct Writer {
 impl Client {
     /// Returns the hosts and the port, for messages.
     pub(super) fn address(&self) -> String {
-        format!("{}:{}", self.servers, self.port)
+        let bracketed = |host: &str| if host.contains(':') { format!("[{host}]") } else { host.to_owned() };
+        format!("{}:{}", self.servers.split(',').map(bracketed).collect::<Vec<_>>().join(","), self.port)
     }
 
     fn command(&self, mode: &str, argument: &str) -> Command {

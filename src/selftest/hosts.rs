@@ -114,7 +114,7 @@ pub(super) async fn fingerprint(fleet: &Fleet) -> Result<BTreeSet<String>, Error
 pub(super) async fn vip_holders(fleet: &Fleet, cluster: &Cluster) -> Result<Vec<NodeName>, Error> {
     let Some(vip) = cluster.vip() else { return Ok(Vec::new()) };
     let step = msg!("listing the IP addresses");
-    let texts = run_everywhere(fleet, &Command::new("self-test-vip", step, "ip -o -4 addr show")).await?;
+    let texts = run_everywhere(fleet, &Command::new("self-test-vip", step, "ip -o addr show")).await?;
     let vip = format!(" {}/", vip.address);
     Ok(texts.into_iter().filter(|(_, text)| text.contains(&vip)).map(|(node, _)| node).collect())
 }

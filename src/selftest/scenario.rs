@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::ffi::OsString;
-use std::net::Ipv4Addr;
+use std::net::IpAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -229,7 +229,7 @@ impl Scenario {
         let deadline = Deadline::after(limit);
         loop {
             let address = client.try_query("SELECT host(inet_server_addr()) WHERE NOT pg_is_in_recovery()").await?;
-            let address: Option<Ipv4Addr> = address.and_then(|address| address.parse().ok());
+            let address: Option<IpAddr> = address.and_then(|address| address.parse().ok());
             let node = self.cluster.database_nodes().find(|node| Some(node.address) == address);
             if let Some(node) = node.filter(|node| Some(&node.name) != except) {
                 return Ok(node.name.clone());
@@ -267,7 +267,7 @@ impl Scenario {
 
     fn client_on(&self, host: &Host) -> Result<Client, Error> {
         let node = self.cluster.node(&host.name).ok_or_else(|| unknown_node(&host.name))?.clone();
-        let (servers, port) = (self.cluster.entry_hosts().join(","), self.cluster.port(Endpoint::Primary));
+        let (servers, port) = (self.cluster.entry_addresses().join(","), self.cluster.port(Endpoint::Primary));
         Ok(Client { node, host: host.clone(), servers, port, login: self.login.clone() })
     }
 
@@ -287,7 +287,7 @@ impl Scenario {
     /// Returns a client of each database node's PostgreSQL port.
     fn direct_clients(&self, client: &Client) -> Vec<(NodeName, Client)> {
         let port = self.cluster.port(Endpoint::Postgresql);
-        let direct = |address: Ipv4Addr| Client { servers: address.to_string(), port, ..client.clone() };
+        let direct = |address: IpAddr| Client { servers: address.to_string(), port, ..client.clone() };
         self.cluster.database_nodes().map(|node| (node.name.clone(), direct(node.address))).collect()
     }
 }

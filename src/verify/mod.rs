@@ -12,7 +12,7 @@ mod units;
 use std::collections::BTreeMap;
 
 pub use cause::fold;
-pub use status::status;
+pub use status::{entry_address, status};
 
 use crate::cluster::{Cluster, ComponentName, Node, NodeName, NodeRole};
 use crate::component;

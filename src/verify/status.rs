@@ -20,6 +20,14 @@ const CUT_OFF: Phrase = phrase!(
     "Check the network connection of the control machine before you change any host. On a slow connection, retry with `--timeout 30`."
 );
 
+/// Returns the entry address with a port, in the notation of a libpq URI: `HOST:PORT[,HOST:PORT]...`. An IPv6 address is in brackets.
+pub fn entry_address(cluster: &Cluster, endpoint: Endpoint) -> String {
+    let port = cluster.port(endpoint);
+    let with_port =
+        |host: &String| if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") };
+    cluster.entry_hosts().iter().map(with_port).collect::<Vec<_>>().join(",")
+}
+
 /// Returns how the cluster is, by answers to questions that need no secret.
 pub fn status(cluster: &Cluster, probes: &Probes) -> Status {
     let (answers, state) = (answers(probes), super::cluster_state(cluster, probes));
@@ -33,8 +41,7 @@ pub fn status(cluster: &Cluster, probes: &Probes) -> Status {
     let route = |endpoint, to: fn(&Routes<'_>, &str) -> bool| {
         let names = cluster.nodes.iter().map(|node| &node.name);
         let led = |routes: &Routes<'_>| names.filter(|name| to(routes, name.as_str())).cloned().collect();
-        let hosts = cluster.entry_hosts().into_iter().map(|host| format!("{host}:{}", cluster.port(endpoint)));
-        Route { address: hosts.collect::<Vec<_>>().join(","), nodes: routes.as_ref().map(led) }
+        Route { address: entry_address(cluster, endpoint), nodes: routes.as_ref().map(led) }
     };
     let findings = findings(cluster, probes, full(&nodes));
     // The leader lists a standby that is silent here as well.

@@ -57,7 +57,12 @@ fn installed(roles: &[&str], entry: &str) -> (Bench, Shared) {
 
 /// Installs a shape, switches over, and destroys it.
 fn life_cycle(roles: &[&str], entry: &str) {
-    let (bench, world) = installed(roles, entry);
+    life_cycle_of(shaped(roles, entry));
+}
+
+fn life_cycle_of(cluster: Cluster) {
+    let world = Bench::of(cluster.clone()).world();
+    let bench = applied(&world, cluster);
     let machines = world.machines();
     for node in &bench.cluster.nodes {
         let machine = &machines[&node.name];
@@ -93,6 +98,29 @@ fn life_cycle(roles: &[&str], entry: &str) {
 #[test]
 fn two_database_nodes_and_a_witness() {
     life_cycle(WITNESS, VIP);
+}
+
+/// Three nodes with IPv6 addresses. `entry` is inventory text, as for `shaped`.
+fn on_ipv6(entry: &str) -> Cluster {
+    let nodes = [1, 2, 3].map(|n| format!("  - {{name: db0{n}, address: 'fd00:13::4{}'}}\n", 4 + n)).concat();
+    quorate::inventory::parse(&format!("cluster: ha\nnodes:\n{nodes}{entry}\n"), "/nowhere/ha.yml".as_ref()).unwrap()
+}
+
+#[test]
+fn three_nodes_on_ipv6() {
+    life_cycle_of(on_ipv6("vip: 'fd00:13::48'"));
+}
+
+#[test]
+fn an_ipv6_cluster_gives_up_its_vip() {
+    let world = Bench::of(on_ipv6("vip: 'fd00:13::48'")).world();
+    applied(&world, on_ipv6("vip: 'fd00:13::48'"));
+    let bench = applied(&world, on_ipv6("vip: none"));
+    assert_eq!(world.with(|world| world.vip.clone()), None);
+    assert_eq!(
+        quorate::verify::entry_address(&bench.cluster, quorate::cluster::Endpoint::Primary),
+        "[fd00:13::45]:5000,[fd00:13::46]:5000,[fd00:13::47]:5000"
+    );
 }
 
 #[test]

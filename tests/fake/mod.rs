@@ -286,9 +286,27 @@ impl Shared {
 
 /// The survey of a bare lab host, as the host of that address would give it now.
 pub(crate) fn survey(address: &str, clock: f64) -> String {
-    include_str!("../fixtures/host/survey-fresh.txt")
-        .replace("1795386908.478594415", &format!("{clock:.9}"))
-        .replace("192.168.13.45", address)
+    let text =
+        include_str!("../fixtures/host/survey-fresh.txt").replace("1795386908.478594415", &format!("{clock:.9}"));
+    if !address.contains(':') {
+        return text.replace("192.168.13.45", address);
+    }
+    // A host without IPv4, apart from its loopback interface.
+    let lines = format!(
+        "1: lo    inet 127.0.0.1/8 scope host lo\n1: lo    inet6 ::1/128 scope host\n\
+         2: eth0    inet6 {address}/64 scope global\n2: eth0    inet6 fe80::1/64 scope link"
+    );
+    let (before, after) = (text.split_once("=addresses ").unwrap().0, text.split_once("=listeners ").unwrap().1);
+    format!("{before}=addresses 0 {}\n{lines}\n=listeners {after}", lines.len())
+}
+
+/// Returns the line of `ip -o addr` for the VIP on the host with this address.
+fn vip_line(address: &str) -> &'static str {
+    if address.contains(':') {
+        "2: eth0    inet6 fd00:13::48/64 scope global nodad deprecated\n"
+    } else {
+        "2: eth0    inet 192.168.13.48/24 scope global secondary eth0\n"
+    }
 }
 
 /// Whether a command only asks: its failure is either a refusal before any change, or a gate that asks again.
@@ -427,7 +445,7 @@ impl World {
         }
         // If the inventory has no VIP any more, the planner finds the holder by its addresses.
         if !self.has_vip && self.vip.as_ref() == Some(name) {
-            let line = "2: eth0    inet 192.168.13.48/24 scope global secondary eth0\n";
+            let line = vip_line(&self.addresses[name]);
             let (before, rest) = text.split_once("=addresses 0 ").unwrap();
             let (length, rest) = rest.split_once('\n').unwrap();
             text = format!("{before}=addresses 0 {}\n{line}{rest}", length.parse::<usize>().unwrap() + line.len());

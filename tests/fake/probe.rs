@@ -110,9 +110,9 @@ impl World {
         let nodes = IDS.iter().map(|(node, id)| (NodeName::new(node).unwrap(), id));
         let listed = nodes.filter(|(node, _)| self.etcd_listed().any(|listed| listed == node));
         let member = |(node, id): (NodeName, _)| {
-            let address = &self.addresses[&node];
+            let peer = std::net::SocketAddr::new(self.addresses[&node].parse().unwrap(), 2380);
             let name = if self.awaited.contains(&node) { "" } else { node.as_str() };
-            json!({"ID": id, "name": name, "peerURLs": [format!("http://{address}:2380")]})
+            json!({"ID": id, "name": name, "peerURLs": [format!("http://{peer}")]})
         };
         // etcd leaves out what is empty: its name.
         let unstarted = self.unstarted.then(|| json!({"ID": UNSTARTED, "peerURLs": ["http://10.0.0.4:2380"]}));

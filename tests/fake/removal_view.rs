@@ -73,8 +73,10 @@ impl World {
         memory.iter().filter(|(_, there)| *there).for_each(|(name, _)| add("memory", format!("{name}\n")));
         add("owner", machine.owner.clone());
         add("mounts", "/\n/run\n".to_owned());
-        let vip = if self.vip.as_ref() == Some(name) { " 192.168.13.48/24" } else { "" };
-        add("addresses", format!("2: eth0 inet {}/24{vip}", self.addresses[name]));
+        let address = &self.addresses[name];
+        let vip = if self.vip.as_ref() == Some(name) { super::vip_line(address) } else { "" };
+        let (family, prefix) = if address.contains(':') { ("inet6", 64) } else { ("inet", 24) };
+        add("addresses", format!("{vip}2: eth0 {family} {address}/{prefix}"));
         for name in ["found", "clients"] {
             sections.entry(name).or_default();
         }

@@ -83,7 +83,8 @@ impl World {
     }
 
     fn node_of_url(&self, url: &str) -> NodeName {
-        self.node_at(url.split_once("://").unwrap().1.split(':').next().unwrap()).unwrap()
+        let socket: std::net::SocketAddr = url.split('/').nth(2).unwrap().parse().unwrap();
+        self.node_at(&socket.ip().to_string()).unwrap()
     }
 
     fn serve_patroni(&mut self, host: &NodeName, request: &PatroniRequest) -> Outcome {

@@ -6,6 +6,7 @@ mod difference;
 mod firewall;
 mod host_answers;
 mod host_checks;
+mod ipv6;
 mod preflight;
 mod removal;
 mod replicas;

@@ -184,7 +184,7 @@ async fn request_switchover(
 fn outage_writer(context: &RunContext<'_>) -> OutageWriter {
     let cluster = context.cluster;
     OutageWriter {
-        host: cluster.entry_hosts().join(","),
+        host: cluster.entry_addresses().join(","),
         port: cluster.port(Endpoint::Primary),
         user: PROBE_ROLE.to_owned(),
         password: context.secrets.get(&SecretName::Probe).map(Password::from),

@@ -1,6 +1,6 @@
 //! Removes the services and files that the inventory no longer needs.
 
-use std::net::Ipv4Addr;
+use std::net::IpAddr;
 
 use crate::apply::error::ApplyError;
 use crate::apply::run::Run;
@@ -18,7 +18,7 @@ pub(super) async fn stop_service(
     run: &Run<'_>,
     node: &NodeName,
     component: ComponentName,
-    vip: Option<Ipv4Addr>,
+    vip: Option<IpAddr>,
 ) -> Result<(), ApplyError> {
     // One unit, no files and no reloads. The two empty arguments mean that PostgreSQL is not stopped.
     let command = Command::new("retire", msg!("stopping {service}", service = component), include_str!("../retire.sh"))

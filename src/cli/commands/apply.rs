@@ -4,12 +4,13 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use quorate::apply::{self, ApplyError, Outcome};
-use quorate::cluster::{Cluster, Endpoint, SecretName};
+use quorate::cluster::{Endpoint, SecretName};
 use quorate::health::{Level, Verdict};
 use quorate::message::{msg, phrase};
 use quorate::observe::{Events, Observation};
 use quorate::plan::SavedPlan;
 use quorate::report::table;
+use quorate::verify::entry_address;
 
 use crate::cli::approval::Approval;
 use crate::cli::context::Context;
@@ -110,12 +111,6 @@ pub(crate) fn drive(
         context.say(msg!("{cluster} is up: read-write at {write}, read-only at {read}"));
     }
     Ok(ExitCode::from(code))
-}
-
-/// Returns the entry address with a port, in the notation of a libpq URI: `HOST:PORT[,HOST:PORT]...`.
-fn entry_address(cluster: &Cluster, endpoint: Endpoint) -> String {
-    let port = cluster.port(endpoint);
-    cluster.entry_hosts().iter().map(|host| format!("{host}:{port}")).collect::<Vec<_>>().join(",")
 }
 
 /// Connects to the hosts and applies the inventory, with a confirmation before each stage.

@@ -182,6 +182,21 @@ async fn make(
     Ok(made?)
 }
 
+/// Splits `HOST[:PORT]`. An IPv6 address needs brackets if a port follows; ssh takes it without them.
+fn host_and_port(text: &str) -> Option<(&str, Option<u16>)> {
+    let (host, port) = match text.strip_prefix('[') {
+        Some(rest) => match rest.split_once(']')? {
+            (host, "") => (host, None),
+            (host, rest) => (host, Some(rest.strip_prefix(':')?)),
+        },
+        None => match text.split_once(':') {
+            Some((host, port)) if !port.contains(':') => (host, Some(port)),
+            _ => (text, None),
+        },
+    };
+    Some((host, port.map(str::parse).transpose().ok()?))
+}
+
 /// Parses `--on`: a node, or another host, which gets the first database node's sudo, agent and SSH configuration.
 fn staging(cluster: &Cluster, on: &str) -> Result<Node, Failure> {
     if let Some(node) = cluster.nodes.iter().find(|node| node.name.as_str() == on) {
@@ -191,14 +206,11 @@ fn staging(cluster: &Cluster, on: &str) -> Result<Node, Failure> {
         Failure::usage(msg!("invalid value `{on}` for `--on`"), msg!("Specify a node name or `[USER@]HOST[:PORT]`."))
     };
     let (user, rest) = on.split_once('@').map_or((None, on), |(user, rest)| (Some(user.to_owned()), rest));
-    let (host, port) = match rest.rsplit_once(':') {
-        Some((host, port)) if !host.contains(':') => (host, Some(port.parse().map_err(|_| wrong())?)),
-        _ => (rest, None),
-    };
+    let (host, port) = host_and_port(rest).ok_or_else(wrong)?;
     let word = |text: &str| {
         !text.is_empty()
             && !text.starts_with('-')
-            && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-:[]".contains(&byte))
+            && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-:".contains(&byte))
     };
     if !word(host) || !user.as_deref().is_none_or(word) {
         return Err(wrong());
@@ -286,4 +298,25 @@ fn show(
 
 fn size(bytes: u64) -> String {
     format!("{} MB", bytes.div_ceil(1_000_000))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::host_and_port;
+
+    #[test]
+    fn an_ipv6_address_has_brackets_before_a_port() {
+        for (text, expected) in [
+            ("build", Some(("build", None))),
+            ("build:2222", Some(("build", Some(2222)))),
+            ("fd00::1:22", Some(("fd00::1:22", None))),
+            ("[fd00::1]", Some(("fd00::1", None))),
+            ("[fd00::1]:22", Some(("fd00::1", Some(22)))),
+            ("[fd00::1]22", None),
+            ("[fd00::1", None),
+            ("build:ssh", None),
+        ] {
+            assert_eq!(host_and_port(text), expected, "{text}");
+        }
+    }
 }

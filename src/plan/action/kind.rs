@@ -1,7 +1,7 @@
 //! The kinds of action, each with the data that `apply` needs to perform it.
 
 use std::collections::BTreeMap;
-use std::net::Ipv4Addr;
+use std::net::IpAddr;
 
 use serde::Serialize;
 
@@ -33,7 +33,7 @@ pub enum ActionKind {
     PauseRestart { parts: BTreeMap<NodeName, Part> },
     /// Stops and disables HAProxy or keepalived on a node that has lost the role. A later `Remove` deletes its files. For
     /// keepalived, `vip` is the address in its configuration, which the node must not keep.
-    Stop { node: NodeName, component: ComponentName, vip: Option<Ipv4Addr> },
+    Stop { node: NodeName, component: ComponentName, vip: Option<IpAddr> },
     /// Stops the units and deletes the files that the inventory no longer requires.
     Remove { node: NodeName, part: Part },
     /// Creates or updates the roles and databases of [`Plan::roles`](crate::plan::Plan::roles) on the leader.

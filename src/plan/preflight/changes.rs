@@ -3,7 +3,7 @@
 mod readiness;
 
 use std::collections::BTreeSet;
-use std::net::Ipv4Addr;
+use std::net::IpAddr;
 
 use crate::cluster::{Cluster, ComponentName, Node, NodeName, NodeRole, Version};
 use crate::component::{patroni, pgbackrest, rules};
@@ -183,7 +183,7 @@ impl Preflight<'_> {
         let Some(cluster_state) = self.cluster_state else { return Vec::new() };
         // A Patroni member that is neither a VRRP peer nor a server of HAProxy was never a node of the inventory.
         let peers = self.hosts.values().filter_map(HostView::outdated_vrrp_peers).flatten();
-        let peers: BTreeSet<Ipv4Addr> = peers.chain(self.hosts.values().flat_map(shape::outdated_servers)).collect();
+        let peers: BTreeSet<IpAddr> = peers.chain(self.hosts.values().flat_map(shape::outdated_servers)).collect();
         let was_peer = |address: &str| address.parse().is_ok_and(|address| peers.contains(&address));
         let ours = |name: &str| self.cluster.nodes.iter().any(|node| node.name.as_str() == name);
         let listed = cluster_state.listed.iter().filter(|(name, address)| !ours(name) && was_peer(address));
@@ -212,17 +212,35 @@ impl Preflight<'_> {
     pub(super) fn moved(&self) -> Vec<Finding> {
         let listed = self.cluster_state.map(|state| &state.listed);
         let moved = |node: &Node| {
-            let address: Ipv4Addr = listed?.get(node.name.as_str())?.parse().ok()?;
-            let text = msg!(
-                "{node} is still running at {address}, but its address in the inventory is {wanted}",
-                node = node.name,
-                wanted = node.address
-            );
-            let remedy = msg!(
-                "Power off the old host first. Alternatively, give the new host another name, then remove the old one with `quorate node remove {node}`.",
-                node = node.name
-            );
-            (address != node.address).then(|| Finding::down("change.refused", &node.name, text).remedy(remedy))
+            let address: IpAddr = listed?.get(node.name.as_str())?.parse().ok()?;
+            if address == node.address {
+                return None;
+            }
+            let text = match &node.dns_name {
+                Some(name) => msg!(
+                    "{node} is still running at {address}, but its DNS name {name} resolves to {wanted}",
+                    node = node.name,
+                    wanted = node.address
+                ),
+                None => msg!(
+                    "{node} is still running at {address}, but its address in the inventory is {wanted}",
+                    node = node.name,
+                    wanted = node.address
+                ),
+            };
+            let remedy = if address.is_ipv6() != node.address.is_ipv6() {
+                msg!("A cluster cannot change between IPv4 and IPv6. Write the address {address} in the inventory.")
+            } else if node.dns_name.is_some() {
+                msg!(
+                    "Correct the DNS record, or write the address {address} in the inventory. To replace the host, power off the old one first."
+                )
+            } else {
+                msg!(
+                    "Power off the old host first. Alternatively, give the new host another name, then remove the old one with `quorate node remove {node}`.",
+                    node = node.name
+                )
+            };
+            Some(Finding::down("change.refused", &node.name, text).remedy(remedy))
         };
         self.cluster.nodes.iter().filter_map(moved).collect()
     }

@@ -1,5 +1,6 @@
 //! May a cluster be installed on these hosts? Every host, every check, each with its remedy. Pure.
 
+mod address;
 mod changes;
 mod data;
 mod fapolicyd;
@@ -94,7 +95,7 @@ impl Preflight<'_> {
             let mut of_host = vec![
                 self.system(node, survey),
                 self.interface(node, survey),
-                Self::address(node, survey),
+                address::check(self.cluster, node, survey),
                 Self::disk(node, survey),
                 self.ports(node, survey),
                 system::clock(node, survey),
@@ -232,31 +233,6 @@ impl Preflight<'_> {
                 Finding::down("net.interface", &node.name, reason).remedy(remedy)
             }
         }
-    }
-
-    fn address(node: &Node, survey: &Survey) -> Finding {
-        if let Some(finding) = failed_query("net.address", node, survey, "ip") {
-            return finding;
-        }
-        if survey.addresses.iter().any(|(_, address, _)| *address == node.address) {
-            return Finding::ok(
-                "net.address",
-                &node.name,
-                msg!("the host has the address {address}", address = node.address),
-            );
-        }
-        let has: Vec<String> = survey
-            .addresses
-            .iter()
-            .filter(|(name, ..)| name != "lo")
-            .map(|(_, address, _)| address.to_string())
-            .collect();
-        let text = msg!(
-            "the host does not have the address {address}; its addresses are {found}",
-            address = node.address,
-            found = has.join(", ")
-        );
-        Finding::down("net.address", &node.name, text).remedy(CHECK_ADDRESS.to_message())
     }
 
     fn disk(node: &Node, survey: &Survey) -> Finding {

@@ -1,7 +1,7 @@
 //! Refuses the changes of roles that would lose a member, leave clients without a proxy, or give the VIP to two hosts.
 
 use std::collections::BTreeSet;
-use std::net::Ipv4Addr;
+use std::net::IpAddr;
 
 use super::names;
 use crate::cluster::{Node, NodeName, NodeRole};
@@ -107,7 +107,7 @@ impl Preflight<'_> {
     }
 
     /// Returns the VRRP peers of each host whose `keepalived.conf` is outdated.
-    fn peer_lists(&self) -> impl Iterator<Item = BTreeSet<Ipv4Addr>> {
+    fn peer_lists(&self) -> impl Iterator<Item = BTreeSet<IpAddr>> {
         self.hosts.values().filter_map(HostView::outdated_vrrp_peers)
     }
 
@@ -145,9 +145,9 @@ impl Preflight<'_> {
     /// Refuses to drop a dedicated proxy from the VRRP peers. quorate does not contact the host, so it cannot tell whether keepalived
     /// is still running there. Other dropped nodes are found in the member lists of etcd and Patroni.
     fn dropped_peers(&self, state: &ClusterState) -> Option<Finding> {
-        let is_node = |address: &Ipv4Addr| self.cluster.nodes.iter().any(|node| node.address == *address);
+        let is_node = |address: &IpAddr| self.cluster.nodes.iter().any(|node| node.address == *address);
         let peers = self.hosts.values().flat_map(shape::outdated_dedicated_peers);
-        let dropped: BTreeSet<Ipv4Addr> = peers.filter(|address| !is_node(address)).collect();
+        let dropped: BTreeSet<IpAddr> = peers.filter(|address| !is_node(address)).collect();
         if dropped.is_empty() {
             return None;
         }

@@ -1,12 +1,12 @@
 //! The first question to a host: what is it, and may a cluster be installed on it? Reads only.
 
 use std::collections::BTreeMap;
-use std::net::Ipv4Addr;
+use std::net::IpAddr;
 
 use super::sections::{self, Section};
 use crate::cluster::{Cluster, Daemon, Node, NodeRole, Os, OsFamily, Version, Watchdog};
 use crate::component;
-use crate::health::{Disk, Firewalls, Kernel, Listener, Survey};
+use crate::health::{AddressFault, Disk, Firewalls, Kernel, Listener, Survey};
 use crate::platform;
 
 /// The script. The slower looks (who answers the VIP, foreign VRRP, the disk's speed) run only on
@@ -52,6 +52,8 @@ impl Survey {
             memory_bytes: memory(text("memory"), text("memory_limit")),
             cpus: cpus(text("process")).unwrap_or(1),
             addresses: text("addresses").lines().filter_map(address).collect(),
+            address_faults: text("addresses").lines().filter_map(address_fault).collect(),
+            source_addresses: text("sources").lines().filter_map(source_address).collect(),
             own: None,
             clock: text("clock").parse().ok()?,
             asked: 0.0,
@@ -190,12 +192,31 @@ fn archive(line: &str) -> Option<String> {
     (url.starts_with("http") && !url.contains("security")).then(|| url.to_owned())
 }
 
-/// `2: host0    inet 192.168.13.45/24 brd …`.
-fn address(line: &str) -> Option<(String, Ipv4Addr, u8)> {
+/// Reads `2: host0    inet 192.168.13.45/24 brd …`, or the same with `inet6`. Skips link-local IPv6 addresses.
+fn address(line: &str) -> Option<(String, IpAddr, u8)> {
     let mut words = line.split_whitespace();
     let name = words.nth(1)?.split('@').next()?.to_owned();
     let (address, prefix) = words.nth(1)?.split_once('/')?;
-    Some((name, address.parse().ok()?, prefix.parse().ok()?))
+    let address: IpAddr = address.parse().ok()?;
+    let is_link_local = matches!(address, IpAddr::V6(address) if address.is_unicast_link_local());
+    (!is_link_local).then_some((name, address, prefix.parse().ok()?))
+}
+
+/// Reads the flags of `2: eth0    inet6 fd00::45/64 scope global dadfailed tentative \ …`.
+fn address_fault(line: &str) -> Option<(IpAddr, AddressFault)> {
+    let (_, address, _) = address(line).filter(|(_, address, _)| address.is_ipv6())?;
+    let faults = [
+        ("dadfailed", AddressFault::Duplicate),
+        ("tentative", AddressFault::Tentative),
+        ("temporary", AddressFault::Temporary),
+    ];
+    let (_, fault) = faults.into_iter().find(|(flag, _)| line.split_whitespace().skip(4).any(|word| word == *flag))?;
+    Some((address, fault))
+}
+
+/// Reads `fd00::46 from :: dev eth0 proto kernel src fd00::45 metric 256 pref medium`.
+fn source_address(line: &str) -> Option<IpAddr> {
+    line.split_whitespace().skip_while(|word| *word != "src").nth(1)?.parse().ok()
 }
 
 /// `0 4096 *:2379 *:* users:(("etcd",pid=811,fd=7))`.

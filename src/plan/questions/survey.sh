@@ -1,5 +1,6 @@
 # Where data will lie: etcd's folder, then PostgreSQL's; of several the one that is there.
 # The VIP and each directory are empty on a node without the role that needs them.
+# In an IPv6 cluster, the variable ipv6_peers has the addresses of the other nodes.
 vip=$1 firewall=$2 watchdog=$3 packaged=$4 store=$5
 shift 5
 for database; do [ ! -e "$database" ] || break; done
@@ -17,7 +18,7 @@ there() {
 [ -z "$database" ] || { there "$database"; database=$there; }
 neighbour() {
     # Any packet to the VIP makes the kernel ask who has it; the packet itself (discard port) is never answered.
-    ip -o -4 addr show | grep -q " $vip/" && return 0
+    ip -o addr show | grep -qF " $vip/" && return 0
     # An answer of long ago, by somebody who is gone, is no answer: the kernel would show it for minutes.
     ip neigh flush to "$vip"
     bash -c 'echo >"/dev/udp/$0/9"' "$vip" || return 0
@@ -36,22 +37,33 @@ vrrp() {
     # Routers announce themselves every second; whoever is heard within 3.2 seconds is printed by its router id.
     [ ! -e /etc/keepalived/keepalived.conf ] || { echo skipped; return 0; }
     command -v perl >/dev/null || return 1
-    own=$(ip -o -4 addr show | awk -v vip="$vip" '{split($4, a, "/"); if ($2 != "lo" && a[1] != vip) print a[1]}')
+    # Each address family has its own router ids. IPv4 joins the multicast group by address, IPv6 by interface index.
+    case $vip in
+    *:*) own="6 $(ip -o -6 addr show | awk '$2 != "lo" && !seen[$1]++ {print $1 + 0}')" ;;
+    *) own="4 $(ip -o -4 addr show | awk -v vip="$vip" '{split($4, a, "/"); if ($2 != "lo" && a[1] != vip) print a[1]}')" ;;
+    esac
     timeout 8 perl -e '
         use Socket;
-        socket(my $s, PF_INET, SOCK_RAW, 112) or exit 1;
-        setsockopt($s, 0, 35, inet_aton("224.0.0.18") . inet_aton($_)) for @ARGV;
+        my $ipv6 = shift(@ARGV) == 6;
+        socket(my $s, $ipv6 ? PF_INET6 : PF_INET, SOCK_RAW, 112) or exit 1;
+        for (@ARGV) {
+            if ($ipv6) { setsockopt($s, 41, 20, Socket::inet_pton(AF_INET6, "ff02::12") . pack("I", $_)) }
+            else { setsockopt($s, 0, 35, inet_aton("224.0.0.18") . inet_aton($_)) }
+        }
         my ($end, %seen) = (time + 3.2);
         while ((my $left = $end - time) > 0) {
             vec(my $in = "", fileno($s), 1) = 1;
             last unless select($in, undef, undef, $left);
             recv($s, my $packet, 1500, 0);
-            my $head = (ord(substr($packet, 0, 1)) & 15) * 4;
+            # A raw IPv6 socket delivers no IP header.
+            my $head = $ipv6 ? 0 : (ord(substr($packet, 0, 1)) & 15) * 4;
             $seen{ord(substr($packet, $head + 1, 1))} = 1;
         }
         print "$_\n" for sort { $a <=> $b } keys %seen;
     ' $own
 }
+# The route to each other node of an IPv6 cluster, with the source address that the kernel selects. No packet is sent.
+sources() { for peer in $ipv6_peers; do ip -o -6 route get "$peer"; done; }
 # Whether the VIP is the one that our keepalived has. Nothing is started for that.
 is_ours() {
     while read -r line; do
@@ -153,7 +165,8 @@ files os /etc/os-release memory /proc/meminfo memory_limit /sys/fs/cgroup/memory
 say machine "$machine"
 # shellcheck disable=SC2086 # names of packages
 [ -z "$packaged" ] || section versions versions $packaged
-section addresses ip -o -4 addr show
+section addresses ip -o addr show
+[ -z "${ipv6_peers-}" ] || section sources sources
 # By state: `-l` means closed sockets too, for which some kernels go through a table of 64,000 rows.
 section listeners ss "-Htn$owners" state listening
 # The state directory may be a separate file system.

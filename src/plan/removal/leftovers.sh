@@ -139,4 +139,4 @@ section serving serving
 section clients clients $ports
 section identity identity
 section mounts awk '{print $2}' /proc/self/mounts
-section addresses ip -o -4 addr show
+section addresses ip -o addr show

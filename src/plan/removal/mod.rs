@@ -136,7 +136,7 @@ impl One<'_> {
         let live: BTreeSet<(&str, &str)> = members
             .split(',')
             .filter_map(|member| member.split_once('='))
-            .map(|(name, url)| (name, url.split("://").nth(1).and_then(|rest| rest.split(':').next()).unwrap_or(url)))
+            .map(|(name, url)| (name, host_of(url).unwrap_or(url)))
             .collect();
         let addresses: BTreeMap<String, &str> =
             self.input.cluster.voters().map(|node| (node.address.to_string(), node.name.as_str())).collect();
@@ -374,4 +374,10 @@ fn named(found: &FoundData) -> Message {
 
 fn thing(kind: ThingKind, name: &str) -> Thing {
     Thing { kind, name: name.to_owned(), note: Message::default(), data: None }
+}
+
+/// Returns the host of a URL. An IPv6 address is returned without its brackets.
+fn host_of(url: &str) -> Option<&str> {
+    let (_, rest) = url.split_once("://")?;
+    rest.strip_prefix('[').map_or_else(|| rest.split(':').next(), |rest| rest.split(']').next())
 }
