@@ -83,8 +83,8 @@ const IMPURE: &[&str] = &[
 const EXCEPTIONS: &[(&str, &[&str], &str)] = &[
     (
         "inventory/loader.rs",
-        &["std::fs", "std::io", "std::process", "std::env"],
-        "the one file that reads the inventory and its secrets",
+        &["std::fs", "std::io", "std::process", "std::env", "std::net::ToSocketAddrs"],
+        "the one file that reads the inventory and its secrets, and resolves the DNS names in it",
     ),
     ("inventory/secret_error.rs", &["std::io", "getrandom"], "names the error types of the loader and of new secrets"),
     ("inventory/secrets_file.rs", &["getrandom"], "new secrets come from the operating system"),

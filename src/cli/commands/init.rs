@@ -206,20 +206,20 @@ async fn pinned(context: &Context, cluster: &Cluster) -> BTreeMap<NodeName, Stri
     if !context.can_ask() {
         return BTreeMap::new();
     }
-    let addresses = cluster.nodes.iter().map(|node| node.address);
-    let keys = context.watched(msg!("fetching the SSH host keys"), unknown_keys(addresses)).await;
+    let hosts = cluster.nodes.iter().map(|node| node.ssh.host.clone());
+    let keys = context.watched(msg!("fetching the SSH host keys"), unknown_keys(hosts)).await;
     if keys.is_empty() {
         return BTreeMap::new();
     }
     context.remark(msg!("These hosts are not in your known_hosts file. Their host key fingerprints are:"));
-    for Node { name, address, .. } in &cluster.nodes {
-        if let Some(fingerprint) = keys.get(address).and_then(HostKey::fingerprint) {
-            output::note(&format!("  {name}  {address}  {fingerprint}"));
+    for Node { name, ssh, .. } in &cluster.nodes {
+        if let Some(fingerprint) = keys.get(&ssh.host).and_then(HostKey::fingerprint) {
+            output::note(&format!("  {name}  {}  {fingerprint}", ssh.host));
         }
     }
     let kind = keys.values().next().map_or("ed25519", HostKey::kind);
     context.hint(msg!("Compare each fingerprint with the output of `ssh-keygen -lf /etc/ssh/ssh_host_{kind}_key.pub` on the console of that host."));
-    let key_of = |node: &Node| Some((node.name.clone(), keys.get(&node.address)?.as_str().to_owned()));
+    let key_of = |node: &Node| Some((node.name.clone(), keys.get(&node.ssh.host)?.as_str().to_owned()));
     match context.confirm(msg!("Trust these host keys and save them in the inventory?")).await {
         Some(true) => cluster.nodes.iter().filter_map(key_of).collect(),
         _ => BTreeMap::new(),
