@@ -115,8 +115,8 @@ fn the_vip_step_requires_two_nodes_that_can_hold_the_vip() {
              - {{name: db02, address: 192.0.2.2{second}}}\n- {{name: db03, address: 192.0.2.3, roles: [etcd]}}\n"
         );
         let cluster = inventory::load_text(&text, &settings.inventory).unwrap();
-        let test = SelfTest::prepare(&settings, &text, &cluster).unwrap();
-        let skipped: Vec<Step> = Step::ALL.into_iter().filter(|step| test.skips(*step)).collect();
+        let prepared = SelfTest::prepare(&settings, &text, &cluster).unwrap();
+        let skipped: Vec<Step> = Step::ALL.into_iter().filter(|step| prepared.skips(*step)).collect();
         assert_eq!(skipped, Vec::from_iter(is_skipped.then_some(Step::Vip)), "{text}");
     }
 }

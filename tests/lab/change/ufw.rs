@@ -29,7 +29,7 @@ pub(super) fn is_told(stage: &mut Stage) {
         stage.run(APPLY).exits(0);
         assert_eq!(reached(stage, "db02", &PORTS), open);
     }
-    stage.template("ufw/ufw", "{{ ports | join(sep=\",\") }},", "2379,5432,8008,");
+    stage.template("ufw/ufw", "{{ all_ports | join(sep=\",\") }}", "2379,5432,8008,5000,5001");
     stage.run(APPLY).exits(10);
     stage.built_in("ufw/ufw");
     assert!(stage.run(&["apply"]).exits(0).err.contains("nothing to do"));
