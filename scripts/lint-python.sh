@@ -17,6 +17,6 @@ fi
 "$environment/bin/ruff" check --no-cache
 # One run for each file, because unrelated scripts may have the same name. A file may import one that ruff.toml exempts, such as rpms.py.
 "$environment/bin/ruff" check --show-files | sed -n "s|^$PWD/\(.*\.py\)$|\1|p" | grep -vE '(^|/)tests/|^node/' |
-    xargs -r -d '\n' -n 1 "$environment/bin/mypy" --strict --follow-imports=silent --untyped-calls-exclude=rpms --untyped-calls-exclude=postgresql --cache-dir target/mypy
+    MYPYPATH=node xargs -r -d '\n' -n 1 "$environment/bin/mypy" --strict --follow-imports=silent --untyped-calls-exclude=rpms --untyped-calls-exclude=postgresql --cache-dir target/mypy
 # The node program is one package. It runs on Python 3.9, but 3.10 is the oldest version that mypy supports.
 "$environment/bin/mypy" --strict --python-version 3.10 --cache-dir target/mypy node/quorate_node

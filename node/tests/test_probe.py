@@ -194,7 +194,8 @@ class ProbeTest(TestCase):
     def test_the_write_test_passes_its_password_in_a_file_and_reports_a_failed_read(self):
         self.psql(f"""cd {self.directory}; cat "$PGPASSFILE" >passfile; {{ echo "$@"; env; }} >visible
             case $input in *INSERT*) printf 'f|127.0.0.1|17.2\\ntime\\n' ;; *) echo 'no replica' >&2; exit 2 ;; esac""")
-        test = {"hosts": ["127.0.0.1", "127.0.0.2"], "primary_port": 1, "replica_port": 2, "user": "probe", "certificate": None, "token": "ab"}
+        test = {"hosts": ["127.0.0.1", "127.0.0.2"], "primary_port": 1, "replica_port": 2, "user": "probe"}
+        test |= {"certificate": None, "token": "ab"}
         result = postgresql.test_write({**test, "password": "se:cr\\et-word"}, PATIENCE)
         validate(result, messages.WriteTestResult)
         self.assertEqual((result["primary"]["in_recovery"], result["read_error"], result.get("seen")), (False, "no replica", None))

@@ -135,8 +135,8 @@ fn scheduled_rehearsals_need_no_etcdctl_on_a_node_without_etcd() {
     };
     assert!(!program(common::WITNESS).contains("GATEWAY_CLIENT"));
     let end = "import quorate_node.backup.rehearsal_schedule as module\n\
-               compile(module.GATEWAY_CLIENT[3], 'client', 'exec')\n\
-               print(hasattr(module.Store, 'etcdctl'), module.GATEWAY_CLIENT[4])";
+               compile(module.Store.client[3], 'client', 'exec')\n\
+               print(hasattr(module.Store, 'etcdctl'), module.Store.client[4])";
     let file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(&file, program(common::DEDICATED).replace("sys.exit(main(SETTINGS, sys.argv[1:]))", end)).unwrap();
     let output = std::process::Command::new("python3").arg("-ISBXutf8").arg(file.path()).output().unwrap();

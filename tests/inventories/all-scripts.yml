@@ -4,6 +4,7 @@ nodes:
   - {name: db-1, address: 192.168.13.45}
   - {name: db-2, address: 192.168.13.46}
   - {name: db-3, address: 192.168.13.47}
+  - {name: proxy-1, address: 192.168.13.44, roles: [haproxy, keepalived]}
 vip: 192.168.13.48
 patroni: {copy_rate: 100MB}
 backup: {repository: /mnt/backup}

@@ -8,13 +8,17 @@ import http.client
 import json
 import ssl
 import sys
+from typing import Any
 
-import yaml
+import yaml  # type: ignore[import-untyped]
+
+Json = dict[str, Any]
 
 TIMEOUT_SECONDS = 10
 
 
-def post(etcd, host, path, body, headers):
+def post(etcd: Json, host: str, path: str, body: Json, headers: dict[str, str]) -> Json:
+    connection: http.client.HTTPConnection
     if etcd.get("protocol") == "https":
         context = ssl.create_default_context(cafile=etcd["cacert"])
         context.load_cert_chain(etcd["cert"], etcd["key"])
@@ -31,10 +35,11 @@ def post(etcd, host, path, body, headers):
         connection.close()
     if response.status != 200:
         raise OSError(text.strip())
-    return json.loads(text)
+    reply: Json = json.loads(text)
+    return reply
 
 
-def log_in(etcd, host):
+def log_in(etcd: Json, host: str) -> dict[str, str]:
     """Returns the headers that authenticate a request."""
     if "password" not in etcd:
         return {}
@@ -47,7 +52,7 @@ def log_in(etcd, host):
     return {"Authorization": reply["token"]}
 
 
-def send(etcd, method, body):
+def send(etcd: Json, method: str, body: Json) -> Json:
     # A transaction is sent only once, to a member that has just completed a read. A retry could not tell whether it had succeeded.
     read = body if method == "range" else {"key": body["compare"][0]["key"]}
     errors = []

@@ -1,5 +1,13 @@
-# On a node without etcd, this text is appended to quorate_node.backup.rehearsal_schedule and replaces its Store.
-# GATEWAY_CLIENT is the command that runs gateway_client.py.
+"""Replaces the Store of quorate_node.backup.rehearsal_schedule on a node without etcd, which has no etcdctl."""
+
+from __future__ import annotations
+
+import base64
+import json
+import subprocess
+from typing import Any
+
+from quorate_node.backup.rehearsal_schedule import AS_POSTGRES, KEY, Record, View, parse_view
 
 
 def encode(text: str) -> str:
@@ -7,15 +15,19 @@ def encode(text: str) -> str:
 
 
 class Store:
+    # The command that runs gateway_client.py. program.rs sets it.
+    client: list[str]
+
     def __init__(self, prefix: str) -> None:
         self.prefix = prefix
 
-    def request(self, method: str, **body: object) -> dict:
-        command = [*AS_POSTGRES, *GATEWAY_CLIENT, method]
+    def request(self, method: str, **body: object) -> dict[str, Any]:
+        command = [*AS_POSTGRES, *self.client, method]
         result = subprocess.run(command, input=json.dumps(body), capture_output=True, encoding="utf-8", cwd="/")
         if result.returncode != 0:
             raise OSError(f"etcd: {result.stderr.strip()}")
-        return json.loads(result.stdout)
+        response: dict[str, Any] = json.loads(result.stdout)
+        return response
 
     def read(self) -> View:
         # The prefix ends with "/", and "0" is the next character.

@@ -65,11 +65,16 @@ pub(super) fn text(node: &NodeInputs, backup: &Backup) -> String {
     assemble(python, &serde_json::to_string_pretty(&settings).unwrap_or_default(), &additions)
 }
 
-/// Returns the statement that makes scheduled rehearsals use etcd's JSON gateway. Only a voter has `etcdctl`.
+/// Returns the statements that make scheduled rehearsals use etcd's JSON gateway. Only a voter has `etcdctl`.
 fn gateway_store(patroni_python: &str) -> String {
     let command = serde_json::json!([patroni_python, "-IB", "-c", GATEWAY_CLIENT, patroni::CONFIGURATION]);
-    let source = format!("\n\nGATEWAY_CLIENT = {command}\n{GATEWAY_STORE}");
-    format!("SOURCES[\"quorate_node.backup.rehearsal_schedule\"] += {}", literal(&source))
+    let replacement =
+        format!("\n\nGATEWAY_CLIENT = {command}\nfrom .gateway_store import Store\nStore.client = GATEWAY_CLIENT\n");
+    format!(
+        "SOURCES[\"quorate_node.backup.gateway_store\"] = {}SOURCES[\"quorate_node.backup.rehearsal_schedule\"] += {}",
+        literal(GATEWAY_STORE),
+        literal(&replacement)
+    )
 }
 
 /// Returns a Python string literal, followed by a line break.

@@ -50,7 +50,7 @@ def write():
         try:
             if session is None:
                 session = connect()
-            row = session.execute("INSERT INTO written VALUES (%d) RETURNING host(inet_server_addr())" % number).fetchone()
+            row = session.execute(f"INSERT INTO written VALUES ({number}) RETURNING host(inet_server_addr())").fetchone()
             report(number, "acked", row[0])
         except psycopg.Error as error:
             report(number, "failed" if session is None else "unknown", error)
