@@ -18,6 +18,7 @@ pub mod hba;
 mod name;
 mod network;
 mod postgresql;
+mod predefined_roles;
 pub mod quantity;
 mod roles;
 mod secret;
@@ -44,6 +45,7 @@ pub use postgresql::{
     COMMAND_PARAMETERS, Database, MAX_REPLICATION_SLOTS, PROBE_ROLE, PackageSource, ParameterValue, Postgresql,
     REPLICATION_ROLE, REWIND_ROLE, Role, SUPERUSER, elements,
 };
+pub use predefined_roles::PREDEFINED_ROLES;
 pub use secret::{Secret, SecretName, SecretSource, Secrets, without_private_keys};
 pub use settings::{Cluster, Durability, InstallMethod, Node, ReplicaBalance, Ssh, Sudo, Tags, Watchdog};
 pub use shell::{shell_path, shell_word};

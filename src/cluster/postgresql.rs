@@ -122,9 +122,16 @@ impl From<ParameterValue> for serde_json::Value {
 
 /// A role of PostgreSQL.
 #[derive(Debug, Clone, PartialEq)]
+#[expect(clippy::struct_excessive_bools, reason = "the attributes of a role are independent switches")]
 pub struct Role {
     /// Its name.
     pub name: ObjectName,
+    /// May log in. A role that may not has no password.
+    pub login: bool,
+    /// The roles whose privileges it inherits.
+    pub member_of: Vec<ObjectName>,
+    /// The number of its concurrent connections to one server. Without it, a limit that was set with SQL is kept.
+    pub connection_limit: Option<u32>,
     /// May create databases.
     pub createdb: bool,
     /// May create roles.

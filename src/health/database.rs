@@ -24,6 +24,10 @@ pub struct Database {
     pub own: Vec<Own>,
     /// Of the roles asked for, what they may do: in the order in which `component::postgresql` asks.
     pub roles: BTreeMap<String, Vec<bool>>,
+    /// The roles that each of those roles is a direct member of.
+    pub memberships: BTreeMap<String, BTreeSet<String>>,
+    /// The connection limits of those roles that have one.
+    pub connection_limits: BTreeMap<String, u32>,
     /// Of the databases asked for, their owners.
     pub databases: BTreeMap<String, String>,
     /// The password verifiers of those roles, on the primary. They are removed once they have been compared with the secrets.
@@ -111,6 +115,8 @@ impl Database {
                     let name = field();
                     database.roles.insert(name, fields.map(|word| word == "true").collect());
                 }
+                "member" => _ = database.memberships.entry(field()).or_default().insert(field()),
+                "connection_limit" => _ = database.connection_limits.insert(field(), field().parse().unwrap_or(0)),
                 "database" => drop(database.databases.insert(field(), field())),
                 "verifier" => drop(database.verifiers.insert(field(), Verifier::new(field()))),
                 "lacks_privileges" => _ = database.lacks_privileges.insert(field()),

@@ -205,6 +205,10 @@ codes! {
         phrase!("PostgreSQL uses the first rule that matches a connection, and quorate's rules for its own roles come first. A rule also has no effect if it needs a feature that the cluster does not use, such as TLS, the other address family or a user name map. This is a warning.");
     LOCKOUT = 630, phrase!("the parameter would block the cluster's own connections"),
         phrase!("Patroni, the replicas and quorate connect to the same server as the applications. A very short timeout for the whole server makes their logins and queries fail, and then Patroni cannot apply a corrected value either. A timeout without a unit is in milliseconds. Set a short timeout for one role in `postgresql.roles[].parameters`. A value that is short but usable causes only a warning.");
+    MEMBERSHIP = 652, phrase!("invalid role membership"),
+        phrase!("`member_of` accepts the roles in `postgresql.roles` and the predefined roles of PostgreSQL, such as `pg_monitor`. It does not accept the cluster's internal roles, and the memberships must not form a cycle.");
+    WITHOUT_LOGIN = 653, phrase!("the key has no effect on a role without login"),
+        phrase!("A password, a connection limit and session defaults apply when a role logs in. The members of a role do not inherit them. This is a warning.");
 
     SECRET_SOURCE = 701, phrase!("a secret must have exactly one source"),
         phrase!("Set exactly one of `file`, `env_file` and `command`.");

@@ -72,7 +72,7 @@ pub(super) fn sources(cluster: &Cluster) -> Vec<(SecretName, &SecretSource)> {
         let source = cluster.secret_sources.get(&name.key()).unwrap_or(&SecretSource::SecretsFile);
         (name, source)
     });
-    let roles = cluster.postgresql.roles.iter();
+    let roles = cluster.postgresql.roles.iter().filter(|role| role.login);
     let roles = roles.map(|role| (SecretName::Role(role.name.to_string()), &role.password));
     let login = cluster.artifacts.proxy_login.iter().map(|source| (SecretName::ProxyLogin, source));
     built_in.chain(roles).chain(login).collect()

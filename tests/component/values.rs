@@ -138,6 +138,9 @@ fn rich() -> Cluster {
     let mut cluster = common::cluster(3);
     cluster.postgresql.roles = vec![Role {
         name: ObjectName::new("admin").unwrap(),
+        login: true,
+        member_of: Vec::new(),
+        connection_limit: None,
         createdb: true,
         createrole: true,
         replication: false,

@@ -87,7 +87,7 @@ fn other_values_name_their_cause() {
         ("haproxy: {timeout_connect: 5000}", "Q0204", "write `5s`"),
         ("postgresql: {databases: [{name: app, extensions: [pg_trgm]}]}", "Q0201", "CREATE EXTENSION"),
         ("postgresql: {databases: [{name: app, locale: ja_JP.UTF-8}]}", "Q0201", "CREATE DATABASE"),
-        ("postgresql: {roles: [{name: report, member_of: [pg_read_all_data]}]}", "Q0201", "GRANT"),
+        ("postgresql: {roles: [{name: report, grants: [pg_read_all_data]}]}", "Q0201", "GRANT"),
         ("postgresql: {roles: [public]}", "Q0611", "PostgreSQL reserves this name"),
         ("postgresql: {roles: [pg_app]}", "Q0611", "begin with `pg_`"),
         ("postgresql: {roles: [App], databases: [{name: a, owner: app}]}", "Q0613", "Did you mean `App`"),

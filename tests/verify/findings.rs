@@ -228,6 +228,9 @@ fn sessions_of_a_role_begin_with_what_the_inventory_gives_it() {
     let mut lab = Lab::healthy().says(LEADER, "server|false\n", own);
     let mut app = Role {
         name: quorate::cluster::ObjectName::new("app").unwrap(),
+        login: true,
+        member_of: Vec::new(),
+        connection_limit: None,
         createdb: false,
         createrole: false,
         replication: false,

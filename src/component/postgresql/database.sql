@@ -24,6 +24,9 @@ SELECT pg_catalog.json_build_array('own', d.datname, r.rolname, one)
 SELECT pg_catalog.json_build_array('role', rolname, rolcanlogin AND rolconnlimit <> 0 AND coalesce(rolvaliduntil > pg_catalog.now(), true),
         rolpassword IS NOT NULL, rolsuper, rolreplication, rolbypassrls, rolcreatedb, rolcreaterole)
     FROM pg_catalog.pg_authid WHERE rolname = ANY (:'roles');
+SELECT pg_catalog.json_build_array('member', r.rolname, pg_catalog.pg_get_userbyid(m.roleid))
+    FROM pg_catalog.pg_auth_members m JOIN pg_catalog.pg_authid r ON r.oid = m.member WHERE r.rolname = ANY (:'roles');
+SELECT pg_catalog.json_build_array('connection_limit', rolname, rolconnlimit) FROM pg_catalog.pg_authid WHERE rolconnlimit >= 0 AND rolname = ANY (:'roles');
 SELECT pg_catalog.json_build_array('database', datname, pg_catalog.pg_get_userbyid(datdba)) FROM pg_catalog.pg_database WHERE datname = ANY (:'databases');
 -- The extensions and libraries on this host: `health/contents.rs`.
 \if :scan

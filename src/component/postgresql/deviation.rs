@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
-use super::{Object, clients_authority, logins, own_parameters, sessions, sql};
+use super::{Object, clients_authority, logins, memberships, own_parameters, sessions, sql};
 use crate::cluster::{
     COMMAND_PARAMETERS, Cluster, Durability, NodeName, ObjectName, PROBE_ROLE, REPLICATION_ROLE, REWIND_ROLE, SUPERUSER,
 };
@@ -142,6 +142,9 @@ pub fn roles(cluster: &Cluster, database: &Database) -> BTreeMap<String, Message
     for (name, text) in logins::failures(cluster, database).into_iter().chain(sessions::deviations(cluster, database)) {
         wrong.entry(name).or_insert(text);
     }
+    for (name, text) in memberships::deviations(cluster, database) {
+        wrong.entry(name).or_insert(text);
+    }
     wrong
 }
 
@@ -155,8 +158,10 @@ fn expected(cluster: &Cluster) -> Vec<(&str, [Option<bool>; 7])> {
         (REWIND_ROLE, plain(false, false, false)),
         (PROBE_ROLE, plain(false, false, false)),
     ];
-    let declared = cluster.postgresql.roles.iter();
-    roles.extend(declared.map(|role| (role.name.as_str(), plain(role.replication, role.createdb, role.createrole))));
+    for role in &cluster.postgresql.roles {
+        let attributes = [role.login, role.login, false, role.replication, false, role.createdb, role.createrole];
+        roles.push((role.name.as_str(), attributes.map(Some)));
+    }
     roles
 }
 

@@ -29,7 +29,7 @@ pub fn compare_passwords(secrets: &Secrets, database: &mut Database) {
 /// Returns why a login fails, by [`Object::key`]. `quorate apply` repairs all of these.
 pub fn failures(cluster: &Cluster, database: &Database) -> BTreeMap<String, Message> {
     let mut found = BTreeMap::new();
-    let declared = cluster.postgresql.roles.iter().map(|role| role.name.as_str());
+    let declared = cluster.postgresql.roles.iter().filter(|role| role.login).map(|role| role.name.as_str());
     for role in OWN_ROLES.map(|(name, _)| name).into_iter().chain(declared) {
         found.extend(role_failure(cluster, database, role).map(|text| (Object::Role(role).key(), text)));
     }

@@ -6,6 +6,7 @@ mod deviation;
 mod extensions;
 mod health;
 mod logins;
+mod memberships;
 mod object;
 mod preflight;
 mod rehearsal;

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 
 use super::Object;
+use super::memberships;
 use super::sessions::{SESSION_LIMITS, exemptions};
 use super::sql::{array, identifier, literal};
 use crate::cluster::{PROBE_ROLE, REPLICATION_ROLE, REWIND_ROLE, SUPERUSER, SecretName, elements};
@@ -47,16 +48,20 @@ pub fn roles(inputs: Inputs) -> Result<BTreeMap<String, Content>, RenderError> {
         role(PROBE_ROLE, "NOREPLICATION NOBYPASSRLS NOCREATEDB NOCREATEROLE", inputs.secret(&SecretName::Probe)?);
     roles.insert(Object::Role(PROBE_ROLE).key(), Content::new(probe + &probe_table() + &exempt(PROBE_ROLE)));
     for wanted in &inputs.cluster.postgresql.roles {
-        let password = inputs.secret(&SecretName::Role(wanted.name.as_str().to_owned()))?;
+        let name = wanted.name.as_str();
         let options = format!(
             "{} NOBYPASSRLS {} {}",
             if wanted.replication { "REPLICATION" } else { "NOREPLICATION" },
             if wanted.createdb { "CREATEDB" } else { "NOCREATEDB" },
             if wanted.createrole { "CREATEROLE" } else { "NOCREATEROLE" }
         );
-        let sql =
-            role(wanted.name.as_str(), &options, password) + &own("ROLE", wanted.name.as_str(), &wanted.parameters);
-        roles.insert(Object::Role(wanted.name.as_str()).key(), Content::new(sql));
+        let attributes = if wanted.login {
+            role(name, &options, inputs.secret(&SecretName::Role(name.to_owned()))?)
+        } else {
+            group(name, &options)
+        };
+        let sql = memberships::extend(wanted, attributes + &own("ROLE", name, &wanted.parameters));
+        roles.insert(Object::Role(name).key(), Content::new(sql));
     }
     for database in &inputs.cluster.postgresql.databases {
         let name = database.name.as_str();
@@ -103,7 +108,8 @@ pub fn roles_sql(roles: &BTreeMap<String, Content>, named: &BTreeSet<String>) ->
         .iter()
         .filter(|(key, _)| named.contains(*key))
         .partition(|(key, _)| matches!(Object::from_key(key), Some(Object::Database(_))));
-    sql.extend(roles.into_iter().chain(databases).map(|(_, content)| content.expose()));
+    sql.push_str(&memberships::ordered(roles.into_iter().map(|(_, content)| content.expose()), named));
+    sql.extend(databases.into_iter().map(|(_, content)| content.expose()));
     sql.push_str(&reopened(named));
     let named: Vec<String> = named.iter().map(|name| literal(name)).collect();
     let former = format!("FROM quorate.given WHERE at < :'began' AND kind || ' ' || name IN ({})", named.join(", "));
@@ -121,7 +127,7 @@ pub fn roles_sql(roles: &BTreeMap<String, Content>, named: &BTreeSet<String>) ->
 fn replication_roles(named: &BTreeSet<String>) -> String {
     let mut sql = String::new();
     for role in [REPLICATION_ROLE, REWIND_ROLE].into_iter().filter(|role| named.contains(&Object::Role(role).key())) {
-        sql.extend([&create_role(role), "GRANT CONNECT ON DATABASE postgres TO ", role, ";\n"]);
+        sql.extend([&create_role(role, "LOGIN"), "GRANT CONNECT ON DATABASE postgres TO ", role, ";\n"]);
         if role == REWIND_ROLE {
             sql.extend(["GRANT EXECUTE ON FUNCTION ", REWIND_FUNCTIONS, " TO ", role, ";\n"]);
         }
@@ -174,15 +180,21 @@ fn unlocked(name: &str) -> String {
 }
 
 /// Creates a role if it does not exist.
-fn create_role(name: &str) -> String {
-    let create = literal(&format!("CREATE ROLE {} LOGIN", identifier(name)));
+fn create_role(name: &str, login: &str) -> String {
+    let create = literal(&format!("CREATE ROLE {} {login}", identifier(name)));
     format!("SELECT {create} WHERE NOT EXISTS (SELECT FROM pg_roles WHERE rolname = {})\n\\gexec\n", literal(name))
 }
 
 /// Creates a role if it does not exist, and sets its attributes and its password.
 fn role(name: &str, options: &str, password: &str) -> String {
-    let (create, quoted, password) = (create_role(name), identifier(name), literal(password));
+    let (create, quoted, password) = (create_role(name, "LOGIN"), identifier(name), literal(password));
     format!("{create}ALTER ROLE {quoted} WITH LOGIN NOSUPERUSER {options} PASSWORD {password};\n{}", unlocked(name))
+}
+
+/// Creates a role without login if it does not exist, and sets its attributes.
+fn group(name: &str, options: &str) -> String {
+    let (create, quoted) = (create_role(name, "NOLOGIN"), identifier(name));
+    format!("{create}ALTER ROLE {quoted} WITH NOLOGIN NOSUPERUSER {options} PASSWORD NULL;\n")
 }
 
 /// Sets the session defaults of a role or database, and records them in `quorate.given`.

@@ -12,6 +12,7 @@ mod databases;
 mod entry;
 mod hba;
 mod lockout;
+mod memberships;
 mod network;
 mod nodes;
 mod parameter_table;
@@ -70,6 +71,7 @@ pub(super) fn check(root: &Value, cluster: &Cluster, refused: &BTreeSet<String>,
         archive::check,
         bucket::check,
         hba::check,
+        memberships::check,
         databases::check,
         slots::check,
         secrets::check,

@@ -77,8 +77,8 @@ const KEYS: &[(&[&str], Phrase)] = &[
         ),
     ),
     (
-        &["member_of", "in_role", "in_roles", "grants", "privileges"],
-        phrase!("The inventory does not manage role memberships or privileges. Run `GRANT` in `quorate psql`."),
+        &["in_role", "in_roles", "grants", "privileges"],
+        phrase!("List the memberships of a role in `member_of`. For other privileges, run `GRANT` in `quorate psql`."),
     ),
     (&["synchronous_mode", "synchronous_mode_strict"], phrase!("Set `durability: sync` or `durability: sync-strict`.")),
 ];

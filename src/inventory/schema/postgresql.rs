@@ -55,7 +55,7 @@ keys!(Postgresql {
         Kind::List(&Kind::Short("name", Role::KEYS)),
         "[]",
         "[{name: app}]",
-        "The login roles that quorate creates."
+        "The roles that quorate creates. See [roles and databases](../guides/roles-and-databases.md)."
     ),
     databases: optional(
         Kind::List(&Kind::Short("name", Database::KEYS)),
@@ -76,6 +76,24 @@ keys!(Role {
         Kind::Text(Word::Object),
         "app",
         phrase!("The role name is used exactly as written, and is case-sensitive.")
+    ),
+    login: optional(
+        Kind::Bool,
+        "yes",
+        "no",
+        "Whether the role can log in. A role without login is a group or an owner: it has no password and needs no secret.",
+    ),
+    member_of: optional(
+        Kind::List(&Kind::Text(Word::Object)),
+        "[]",
+        "[pg_read_all_data]",
+        "The roles whose privileges this role inherits: roles from `postgresql.roles`, or predefined roles such as `pg_read_all_data` and `pg_monitor`. A membership that you remove from this key is revoked.",
+    ),
+    connection_limit: optional(
+        Kind::Integer(1, 262_143),
+        "(not managed)",
+        "20",
+        "The maximum number of concurrent connections of the role on each node. Removing the key removes the limit.",
     ),
     createdb: optional(
         Kind::Bool,

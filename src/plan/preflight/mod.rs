@@ -4,6 +4,7 @@ mod address;
 mod changes;
 mod data;
 mod fapolicyd;
+mod objects;
 mod packages;
 mod ports;
 mod shape;
@@ -125,6 +126,7 @@ impl Preflight<'_> {
         findings.extend(self.taken_out());
         findings.extend(self.shape());
         findings.extend(self.moved());
+        findings.extend(self.objects());
         findings.extend(self.slots());
         if let Some(desired) = self.desired {
             findings.extend(super::bad_versions_planned(self.cluster, desired, self.hosts, self.cluster_state));

@@ -1,0 +1,88 @@
+//! The memberships and the connection limit of a role.
+//!
+//! Both are recorded in `quorate.given`, so that quorate revokes only what an earlier inventory granted. Members of
+//! `pg_write_all_data` can write to that table, so nothing is ever granted from its rows.
+
+use std::collections::BTreeSet;
+
+use super::Object;
+use super::sql::{array, identifier, literal};
+use crate::cluster::{Cluster, Role};
+use crate::health::Database;
+use crate::message::{Message, msg};
+
+/// The lines around the `GRANT` statements at the start of a role's SQL. A name cannot contain a line break.
+const GRANTS_BEGIN: &str = "-- Memberships\n";
+const GRANTS_END: &str = "\n-- Attributes\n";
+
+/// Adds the memberships and the connection limit to the SQL that creates a role. Without these keys, the SQL is unchanged.
+pub(super) fn extend(role: &Role, mut sql: String) -> String {
+    let name = role.name.as_str();
+    let record = |kind: &str, value: &str| {
+        format!(
+            "INSERT INTO quorate.given VALUES ('{kind}', {}, {}, clock_timestamp())\n\
+             ON CONFLICT (kind, name, parameter) DO UPDATE SET at = excluded.at;\n",
+            literal(name),
+            literal(value)
+        )
+    };
+    if let Some(limit) = role.connection_limit {
+        sql.push_str(&record("connection_limit", ""));
+        sql.extend(["ALTER ROLE ", &identifier(name), " CONNECTION LIMIT ", &limit.to_string(), ";\n"]);
+    }
+    let groups: BTreeSet<&str> = role.member_of.iter().map(crate::cluster::ObjectName::as_str).collect();
+    if groups.is_empty() {
+        return sql;
+    }
+    sql.extend(groups.iter().map(|group| record("member_of", group)));
+    let groups: Vec<String> = groups.into_iter().map(identifier).collect();
+    format!("{GRANTS_BEGIN}GRANT {} TO {};{GRANTS_END}{sql}", groups.join(", "), identifier(name))
+}
+
+/// Orders the SQL of the named roles: create them all, revoke what the inventory no longer lists, then grant. A group must exist
+/// before it is granted, and a reversed membership would be a cycle until the old one is revoked.
+pub(super) fn ordered<'a>(roles: impl Iterator<Item = &'a str>, named: &BTreeSet<String>) -> String {
+    let (mut sql, mut grants) = (String::new(), String::new());
+    for role in roles {
+        match role.strip_prefix(GRANTS_BEGIN).and_then(|rest| rest.split_once(GRANTS_END)) {
+            Some((grant, attributes)) => {
+                sql.push_str(attributes);
+                grants.extend([grant, "\n"]);
+            }
+            None => sql.push_str(role),
+        }
+    }
+    let names = array(named.iter().filter_map(|key| match Object::from_key(key)? {
+        Object::Role(name) => Some(name),
+        Object::Database(_) => None,
+    }));
+    let former = format!(
+        "FROM quorate.given WHERE at < :'began' AND kind IN ('member_of', 'connection_limit') AND name = ANY ({names})"
+    );
+    format!(
+        "{sql}SELECT CASE kind WHEN 'member_of' THEN format('REVOKE %I FROM %I', parameter, name)\n\
+         ELSE format('ALTER ROLE %I CONNECTION LIMIT -1', name) END {former}\n\
+         AND (kind = 'connection_limit' OR parameter IN (SELECT rolname FROM pg_roles))\n\\gexec\n\
+         DELETE {former};\n{grants}"
+    )
+}
+
+/// Describes the roles that lack a membership or have another connection limit, by [`Object::key`].
+pub(super) fn deviations(cluster: &Cluster, database: &Database) -> Vec<(String, Message)> {
+    let deviation = |wanted: &Role| {
+        let role = wanted.name.as_str();
+        let granted = database.memberships.get(role);
+        let missing =
+            wanted.member_of.iter().find(|group| granted.is_none_or(|granted| !granted.contains(group.as_str())));
+        let text = match missing {
+            Some(group) => msg!("role {role} is not a member of {group}", group = group.as_str()),
+            None => {
+                let limit =
+                    wanted.connection_limit.filter(|limit| database.connection_limits.get(role) != Some(limit))?;
+                msg!("role {role} does not have the connection limit {limit}")
+            }
+        };
+        Some((Object::Role(role).key(), text))
+    };
+    cluster.postgresql.roles.iter().filter_map(deviation).collect()
+}
