@@ -27,6 +27,7 @@ class Rehearsal(TypedDict):
     parameters: dict[str, str]
     changed: list[str]
     hba: list[str]
+    locales: list[str]
     session_settings: list[str]
     session_libraries: list[str]
     installed_libraries: list[str]

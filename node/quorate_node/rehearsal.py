@@ -14,6 +14,8 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
+from . import locales
+
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from .messages import Rehearsal, RehearsalRequest
@@ -146,6 +148,7 @@ def check_configuration(instance: Instance, rehearsal: Rehearsal, data: Path) ->
         login = instance.psql("\\set ON_ERROR_STOP on\n" + loads)
         if login.returncode != 0:
             raise OSError(f"a session cannot start with the new configuration:\n{login.stderr}")
+        locales.check(instance.psql, rehearsal["locales"])
         check_extension_parameters(instance, rehearsal)
 
 

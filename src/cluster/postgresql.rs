@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use super::{HbaRule, Identifier, ObjectName, SecretSource, Slot, words};
+use super::{Encoding, HbaRule, Identifier, LocaleProvider, ObjectName, SecretSource, Slot, words};
 
 /// PostgreSQL's settings; all of them reach it through Patroni.
 #[derive(Debug, Clone, PartialEq)]
@@ -22,6 +22,12 @@ pub struct Postgresql {
     pub parameters: BTreeMap<Identifier, ParameterValue>,
     /// Lines of `pg_hba.conf`, between those that the cluster itself needs and those that let HAProxy's clients in.
     pub hba: Vec<HbaRule>,
+    /// The locale as written; [`Postgresql::cluster_locale`] applies the defaults.
+    pub locale: Option<String>,
+    /// The encoding as written.
+    pub encoding: Option<Encoding>,
+    /// The locale provider as written.
+    pub locale_provider: Option<LocaleProvider>,
     /// Roles to create.
     pub roles: Vec<Role>,
     /// Databases to create.
@@ -149,6 +155,12 @@ pub struct Role {
 pub struct Database {
     /// Its name.
     pub name: ObjectName,
+    /// The locale as written; [`Postgresql::database_locale`] applies the defaults.
+    pub locale: Option<String>,
+    /// The encoding as written.
+    pub encoding: Option<Encoding>,
+    /// The locale provider as written.
+    pub locale_provider: Option<LocaleProvider>,
     /// The role that owns it.
     pub owner: ObjectName,
     /// What sessions in it begin with in place of the server's own values; a role's win over them.

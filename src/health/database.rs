@@ -30,6 +30,8 @@ pub struct Database {
     pub connection_limits: BTreeMap<String, u32>,
     /// Of the databases asked for, their owners.
     pub databases: BTreeMap<String, String>,
+    /// The encoding and the locale of every database, on the primary.
+    pub locales: BTreeMap<String, DatabaseLocale>,
     /// The password verifiers of those roles, on the primary. They are removed once they have been compared with the secrets.
     pub verifiers: BTreeMap<String, Verifier>,
     /// The roles whose password differs from their secret.
@@ -62,6 +64,21 @@ pub struct Database {
     pub archive: Archive,
     /// Its replication slots and the state of its WAL.
     pub replication: Replication,
+}
+
+/// The settings that a database was created with.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct DatabaseLocale {
+    /// PostgreSQL's name of the encoding.
+    pub encoding: String,
+    /// `LC_COLLATE`.
+    pub collate: String,
+    /// `LC_CTYPE`.
+    pub ctype: String,
+    /// `libc`, `icu` or `builtin`.
+    pub provider: String,
+    /// The locale of a provider other than `libc`.
+    pub locale: String,
 }
 
 /// An open transaction.
@@ -118,6 +135,10 @@ impl Database {
                 "member" => _ = database.memberships.entry(field()).or_default().insert(field()),
                 "connection_limit" => _ = database.connection_limits.insert(field(), field().parse().unwrap_or(0)),
                 "database" => drop(database.databases.insert(field(), field())),
+                "locale" => {
+                    let [name, encoding, collate, ctype, provider, locale] = std::array::from_fn(|_| field());
+                    database.locales.insert(name, DatabaseLocale { encoding, collate, ctype, provider, locale });
+                }
                 "verifier" => drop(database.verifiers.insert(field(), Verifier::new(field()))),
                 "lacks_privileges" => _ = database.lacks_privileges.insert(field()),
                 "closed" => _ = database.closed.insert(field()),

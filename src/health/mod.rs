@@ -21,7 +21,7 @@ pub use archive::{Archive, ArchiveStatus, Backlog, FileSystem, Note, trend};
 pub use certificate::{Certificate, CertificateFault};
 pub use cluster_state::{ClusterState, Login, Voters};
 pub use contents::{Available, Contents, Objects, Prepared};
-pub use database::{Database, Own, Transaction};
+pub use database::{Database, DatabaseLocale, Own, Transaction};
 pub use finding::{Finding, Level, Verdict, age, size};
 pub use guc::{Guc, plain};
 pub use probe::{Claimants, Closed, Http, Probe, Server, Sql, Stat, Told, Unit};

@@ -209,6 +209,8 @@ codes! {
         phrase!("`member_of` accepts the roles in `postgresql.roles` and the predefined roles of PostgreSQL, such as `pg_monitor`. It does not accept the cluster's internal roles, and the memberships must not form a cycle.");
     WITHOUT_LOGIN = 653, phrase!("the key has no effect on a role without login"),
         phrase!("A password, a connection limit and session defaults apply when a role logs in. The members of a role do not inherit them. This is a warning.");
+    LOCALE = 654, phrase!("invalid locale or encoding"),
+        phrase!("A locale of the C library is written as `ja_JP.UTF-8`, and must match the encoding. With `locale_provider: icu`, the locale is a language tag such as `ja-JP`. With an encoding other than UTF8, the names of roles and databases must consist of ASCII characters.");
 
     SECRET_SOURCE = 701, phrase!("a secret must have exactly one source"),
         phrase!("Set exactly one of `file`, `env_file` and `command`.");

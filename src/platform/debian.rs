@@ -96,6 +96,11 @@ impl Platform for Release {
         })
     }
 
+    /// A running server finds these locales without a restart, unlike those that `locale-gen` adds to the locale archive.
+    fn locale_package(&self, _: &str) -> String {
+        "locales-all".to_owned()
+    }
+
     fn postgresql_bin_dir(&self, major: u16) -> String {
         format!("/usr/lib/postgresql/{major}/bin")
     }

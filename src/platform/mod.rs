@@ -88,6 +88,9 @@ pub trait Platform: std::fmt::Debug + Sync {
     /// The archive that PostgreSQL's packages come from, if it is not the distribution's own.
     fn postgresql_archive(&self, source: PackageSource) -> Option<Archive>;
 
+    /// The package that has the compiled locales of a language, such as `ja`.
+    fn locale_package(&self, language: &str) -> String;
+
     /// Folder of PostgreSQL's programs.
     fn postgresql_bin_dir(&self, major: u16) -> String;
 

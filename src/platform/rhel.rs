@@ -118,6 +118,10 @@ impl Platform for Release {
         Some((epel, "libssh2"))
     }
 
+    fn locale_package(&self, language: &str) -> String {
+        format!("glibc-langpack-{language}")
+    }
+
     fn postgresql_bin_dir(&self, major: u16) -> String {
         format!("/usr/pgsql-{major}/bin")
     }

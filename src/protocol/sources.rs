@@ -16,6 +16,7 @@ pub const MODULES: &[(&str, &str)] = modules![
     "haproxy_control",
     "job_runner",
     "jobs",
+    "locales",
     "network",
     "patroni",
     "patroni_child",

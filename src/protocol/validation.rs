@@ -13,6 +13,8 @@ pub struct Rehearsal {
     pub changed: BTreeSet<String>,
     /// The rules of `pg_hba.conf`.
     pub hba: Vec<String>,
+    /// The locales that the host must provide, as options of `CREATE DATABASE`.
+    pub locales: BTreeSet<String>,
     /// The settings of roles and databases, as the clause after `SET`.
     pub session_settings: BTreeSet<String>,
     /// The libraries that those settings load.

@@ -5,9 +5,20 @@ bootstrap:
   dcs:
 {{ dcs | yaml_block(indent=4) }}
   initdb:
-    - encoding: 'UTF8'
+    - encoding: {{ encoding }}
+{%- if libc_locale %}
+    # Messages stay in English, because Patroni and quorate read them.
+    - locale: 'C.UTF-8'
+    - lc-collate: {{ libc_locale }}
+    - lc-ctype: {{ libc_locale }}
+{%- else %}
     # Sorts by code point, so an upgrade of the C library cannot change the order of an index.
     - locale: 'C.UTF-8'
+{%- endif %}
+{%- if icu_locale %}
+    - locale-provider: 'icu'
+    - icu-locale: {{ icu_locale }}
+{%- endif %}
     # Detects corrupt pages. pg_rewind requires data checksums or wal_log_hints.
     - 'data-checksums'
     # Without these two options, initdb writes `trust` rules for all local users.

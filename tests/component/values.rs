@@ -150,11 +150,17 @@ fn rich() -> Cluster {
     cluster.postgresql.databases = vec![
         Database {
             name: ObjectName::new("app").unwrap(),
+            locale: None,
+            encoding: None,
+            locale_provider: None,
             owner: ObjectName::new("admin").unwrap(),
             parameters: own(&[("plpgsql.variable_conflict", "o'clock")]),
         },
         Database {
             name: ObjectName::new("spare").unwrap(),
+            locale: None,
+            encoding: None,
+            locale_provider: None,
             owner: ObjectName::new("postgres").unwrap(),
             parameters: BTreeMap::new(),
         },

@@ -86,7 +86,7 @@ fn other_values_name_their_cause() {
         ("backup: {repository: /mnt/backup, at: 1:30, keep: 14}", "Q0204", "in seconds. If you mean days, write `14d`"),
         ("haproxy: {timeout_connect: 5000}", "Q0204", "write `5s`"),
         ("postgresql: {databases: [{name: app, extensions: [pg_trgm]}]}", "Q0201", "CREATE EXTENSION"),
-        ("postgresql: {databases: [{name: app, locale: ja_JP.UTF-8}]}", "Q0201", "CREATE DATABASE"),
+        ("postgresql: {databases: [{name: app, template: base}]}", "Q0201", "CREATE DATABASE"),
         ("postgresql: {roles: [{name: report, grants: [pg_read_all_data]}]}", "Q0201", "GRANT"),
         ("postgresql: {roles: [public]}", "Q0611", "PostgreSQL reserves this name"),
         ("postgresql: {roles: [pg_app]}", "Q0611", "begin with `pg_`"),

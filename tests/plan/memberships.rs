@@ -88,7 +88,11 @@ fn a_lost_membership_or_limit_is_drift() {
     .join("\n");
     let wrong = |rows: &str| {
         let all = postgresql::wrong_roles(&cluster, &Database::parse(rows).unwrap());
-        ["role a", "role g"].iter().filter_map(|key| all.get(*key)).map(ToString::to_string).collect::<Vec<_>>()
+        ["role a", "role g"]
+            .iter()
+            .filter_map(|key| all.get(*key))
+            .map(|text| text.english().to_owned())
+            .collect::<Vec<_>>()
     };
     assert_eq!(wrong(&rows), [""; 0]);
     assert_eq!(wrong(&rows.replace(r#""a", "g""#, r#""a", "h""#)), ["role a is not a member of g"]);

@@ -7,6 +7,7 @@ mod firewall;
 mod host_answers;
 mod host_checks;
 mod ipv6;
+mod locales;
 mod memberships;
 mod preflight;
 mod removal;

@@ -59,6 +59,9 @@ struct Configuration<'a> {
 #[derive(Serialize)]
 struct Bootstrap {
     dcs: serde_json::Value,
+    encoding: &'static str,
+    libc_locale: Option<String>,
+    icu_locale: Option<String>,
 }
 
 /// The file of the node that creates the cluster: [`CONFIGURATION`] with the section `bootstrap`. To be there only while the
@@ -67,7 +70,11 @@ struct Bootstrap {
 /// # Errors
 /// [`RenderError`].
 pub fn bootstrap_file(inputs: Inputs, templates: &Templates, node: &NodeName) -> Result<File, RenderError> {
-    let section = templates.render("patroni/bootstrap.yml", &Bootstrap { dcs: dcs(inputs)? })?;
+    let encoding = inputs.cluster.postgresql.cluster_encoding().as_str();
+    let locale = inputs.cluster.postgresql.cluster_locale();
+    let (libc_locale, icu_locale) = locale.map_or((None, None), |locale| (Some(locale.libc), locale.icu));
+    let bootstrap = Bootstrap { dcs: dcs(inputs)?, encoding, libc_locale, icu_locale };
+    let section = templates.render("patroni/bootstrap.yml", &bootstrap)?;
     configuration(&inputs.node(node)?, templates, &section)
 }
 

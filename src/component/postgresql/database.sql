@@ -48,6 +48,10 @@ SELECT json_build_array('lacks_privileges', rolname) FROM pg_authid WHERE rolnam
         ELSE true END);
 SELECT json_build_array(CASE WHEN datconnlimit = -2 THEN 'invalid' WHEN datconnlimit = 0 OR NOT datallowconn THEN 'closed' ELSE 'closed_to_owner' END, datname)
     FROM pg_database WHERE datconnlimit IN (-2, 0) OR NOT datallowconn OR NOT has_database_privilege(datdba, oid, 'CONNECT');
+-- The columns of the locale provider differ between the versions.
+SELECT json_build_array('locale', datname, pg_encoding_to_char(encoding), datcollate, datctype,
+        CASE j ->> 'datlocprovider' WHEN 'i' THEN 'icu' WHEN 'b' THEN 'builtin' ELSE 'libc' END, coalesce(j ->> 'datlocale', j ->> 'daticulocale'))
+    FROM pg_database d, to_jsonb(d) j WHERE datconnlimit <> -2;
 SELECT json_build_array('prepared', count(*), date_part('epoch', now() - min(prepared))::bigint) FROM pg_prepared_xact() HAVING count(*) > 0;
 -- The databases that the node program scans, the busiest first. A session in a template would make CREATE DATABASE wait.
 \if :scan

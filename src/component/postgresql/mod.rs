@@ -5,6 +5,7 @@ mod defaults;
 mod deviation;
 mod extensions;
 mod health;
+mod locales;
 mod logins;
 mod memberships;
 mod object;
@@ -22,6 +23,7 @@ use std::collections::BTreeMap;
 
 pub use deviation::{Deviation, deviations, login_rules, roles as wrong_roles};
 pub use extensions::{INSTALL as INSTALL_EXTENSION, lost_by_promotion};
+pub use locales::{changed_cluster_locale, changed_database_locales};
 pub use logins::{compare_passwords, explain_symptoms, failures as login_failures, replication_failure};
 pub use object::Object;
 pub use rehearsal::{Changes, rehearsal};
@@ -76,7 +78,7 @@ impl Render for Postgresql {
         }
         directories.push(directory(&data_dir, "postgres", "postgres", 0o700));
         Ok(DesiredNode {
-            packages: node.platform.postgresql_packages(major),
+            packages: node.platform.postgresql_packages(major).into_iter().chain(locales::packages(node)).collect(),
             directories,
             masked: node.platform.postgresql_units(major),
             repositories: repository(node, major),

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::{Object, deviation, roles};
+use super::{Object, deviation, locales, roles};
 use crate::cluster::{Cluster, Node, elements};
 use crate::component::Desired;
 use crate::health::{Database, plain};
@@ -53,7 +53,12 @@ pub fn rehearsal(
         }
         rehearsal.session_settings.insert(roles::setting(name, &value));
     }
-    if rehearsal.changed.is_empty() && rehearsal.session_settings.is_empty() && !rules_change {
+    rehearsal.locales = locales::to_test(cluster, changes.roles, changes.node_file && server.is_none(), leader);
+    if rehearsal.changed.is_empty()
+        && rehearsal.locales.is_empty()
+        && rehearsal.session_settings.is_empty()
+        && !rules_change
+    {
         return None;
     }
     let wanted = deviation::wanted(cluster, Some(&node.name), &desired.dcs);

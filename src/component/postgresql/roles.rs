@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 
 use super::Object;
+use super::locales;
 use super::memberships;
 use super::sessions::{SESSION_LIMITS, exemptions};
 use super::sql::{array, identifier, literal};
@@ -65,10 +66,11 @@ pub fn roles(inputs: Inputs) -> Result<BTreeMap<String, Content>, RenderError> {
     }
     for database in &inputs.cluster.postgresql.databases {
         let name = database.name.as_str();
+        let locale = locales::appended(inputs.cluster.postgresql.database_locale(database));
         let (quoted, owner) = (identifier(name), identifier(database.owner.as_str()));
         // CREATE DATABASE can't stand in a block of code: psql runs the statement that the query returns.
         let sql = format!(
-            "SELECT {} WHERE NOT EXISTS (SELECT FROM pg_database WHERE datname = {})\n\\gexec\n\
+            "SELECT {}{locale} WHERE NOT EXISTS (SELECT FROM pg_database WHERE datname = {})\n\\gexec\n\
              ALTER DATABASE {quoted} OWNER TO {owner};\n{}",
             literal(&format!("CREATE DATABASE {quoted} OWNER {owner}")),
             literal(name),

@@ -11,6 +11,7 @@ mod components;
 mod databases;
 mod entry;
 mod hba;
+mod locales;
 mod lockout;
 mod memberships;
 mod network;
@@ -72,6 +73,7 @@ pub(super) fn check(root: &Value, cluster: &Cluster, refused: &BTreeSet<String>,
         bucket::check,
         hba::check,
         memberships::check,
+        locales::check,
         databases::check,
         slots::check,
         secrets::check,

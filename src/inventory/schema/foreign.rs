@@ -71,7 +71,11 @@ const KEYS: &[(&[&str], Phrase)] = &[
         phrase!("The inventory does not manage extensions. Run `CREATE EXTENSION` in `quorate psql`."),
     ),
     (
-        &["locale", "encoding", "lc_collate", "lc_ctype", "icu_locale", "locale_provider", "template"],
+        &["lc_collate", "lc_ctype", "icu_locale"],
+        phrase!("Set `locale` under `postgresql` or for a database. For ICU, also set `locale_provider: icu`."),
+    ),
+    (
+        &["template"],
         phrase!(
             "The inventory has no key for this option of `CREATE DATABASE`. Create the database in `quorate psql`, then list it in `postgresql.databases`."
         ),

@@ -9,6 +9,7 @@ mod fields;
 mod foreign;
 mod json;
 mod kind;
+mod locale;
 mod login;
 mod network;
 mod normalize;

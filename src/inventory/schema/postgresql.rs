@@ -5,7 +5,7 @@ use super::fields::{MAJOR_VERSIONS, PORT};
 use super::kind::{Kind, choice, keys, optional, required};
 use super::secrets::SOURCE;
 use super::slots::SLOT;
-use crate::cluster::{Database, PackageSource, Postgresql, Role};
+use crate::cluster::{Database, LocaleProvider, PackageSource, Postgresql, Role};
 use crate::message::phrase;
 
 keys!(Postgresql {
@@ -50,6 +50,24 @@ keys!(Postgresql {
         "[]",
         "[host app app samenet scram-sha-256]",
         "Rules for pg_hba.conf: `host DATABASE USER ADDRESS METHOD [OPTION=VALUE ...]`. Your rules come after the rules for the cluster's own roles, and before the default rule that accepts every role through HAProxy with its password. For clients of HAProxy, PostgreSQL sees a node's address instead of the client's: write `samenet` as the ADDRESS, and restrict client addresses with `haproxy.allow_from`.",
+    ),
+    locale: optional(
+        Kind::Text(Word::Locale),
+        "(`C.UTF-8`; `C` with another encoding; `und` with ICU)",
+        "ja_JP.UTF-8",
+        "The sort order and character classification of the cluster, and the default for its databases. quorate installs the locale on every database node. It cannot be changed later. See [locale and encoding](../guides/roles-and-databases.md#locale-and-encoding).",
+    ),
+    encoding: optional(
+        Kind::Text(Word::Encoding),
+        "(the encoding in the locale's name, or `UTF8`)",
+        "EUC_JP",
+        "The encoding of the cluster, and the default for its databases. It cannot be changed later.",
+    ),
+    locale_provider: optional(
+        choice!(LocaleProvider),
+        "(`libc` for a new cluster)",
+        "icu",
+        "The library that provides the locale. `icu` needs PostgreSQL 15 or later, and takes a language tag such as `ja-JP` as the locale. It cannot be changed later.",
     ),
     roles: optional(
         Kind::List(&Kind::Short("name", Role::KEYS)),
@@ -132,6 +150,24 @@ keys!(Database {
         Kind::Text(Word::Object),
         "app",
         phrase!("The database name is used exactly as written, and is case-sensitive.")
+    ),
+    locale: optional(
+        Kind::Text(Word::Locale),
+        "(the cluster's locale)",
+        "ja_JP.UTF-8",
+        "The sort order and character classification of the database. quorate installs the locale on every database node. It cannot be changed after the database is created.",
+    ),
+    encoding: optional(
+        Kind::Text(Word::Encoding),
+        "(the encoding in the locale's name, or the cluster's)",
+        "EUC_JP",
+        "The encoding of the database. It cannot be changed after the database is created.",
+    ),
+    locale_provider: optional(
+        choice!(LocaleProvider),
+        "(the cluster's provider)",
+        "icu",
+        "The library that provides the locale of the database. It cannot be changed after the database is created.",
     ),
     owner: optional(
         Kind::Text(Word::Object),

@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
+use super::locale::{encoding, locale};
 use super::login::{host, host_key, user};
 use super::network::{self, balancer, domain};
 use super::protection::protection;
@@ -56,6 +57,10 @@ pub(in crate::inventory) enum Word {
     Repository,
     /// The region of an S3 service.
     Region,
+    /// A locale of the C library, or a language tag of ICU.
+    Locale,
+    /// The encoding of a database.
+    Encoding,
     /// An hour and a minute.
     TimeOfDay,
     /// An http or https address.
@@ -105,6 +110,8 @@ impl Word {
             Self::DataDir => msg!("an absolute directory path"),
             Self::Repository => msg!("a backup repository"),
             Self::Region => msg!("a region name"),
+            Self::Locale => msg!("a locale name"),
+            Self::Encoding => msg!("an encoding name"),
             Self::TimeOfDay => msg!("a time of day"),
             Self::Url => msg!("an HTTP or HTTPS URL"),
             Self::Proxy => msg!("a proxy URL"),
@@ -134,6 +141,8 @@ impl Word {
             Self::HostKey => "^(ssh|ecdsa|sk)-[A-Za-z0-9@.-]+ [A-Za-z0-9+/=]+( .*)?$",
             Self::DataDir => "^/[A-Za-z0-9_./-]+$",
             Self::Repository => "^((s3|sftp):/)?/[A-Za-z0-9_./:@-]+$",
+            Self::Locale => "^[A-Za-z][A-Za-z0-9_.@-]{0,99}$",
+            Self::Encoding => "^[A-Za-z0-9_-]+$",
             Self::TimeOfDay => "^([01]?[0-9]|2[0-3]):[0-5][0-9](:00)?$",
             Self::Url => "^https?://[^\\s]+$",
             Self::Proxy => "^https?://[^\\s/@]+/?$",
@@ -181,6 +190,7 @@ impl Word {
             Self::Balancer => Ok(Rc::new(balancer(text)?)),
             Self::Version => Ok(Rc::new(version(text)?)),
             Self::Hba => Ok(Rc::new(hba::parse(text))),
+            Self::Encoding => Ok(Rc::new(encoding(text)?)),
             Self::TimeOfDay => Ok(Rc::new(time_of_day(text)?)),
             Self::HostKey => Ok(Rc::new(host_key(text)?)),
             Self::Sha256 => Ok(Rc::new(sum(text)?)),
@@ -218,6 +228,7 @@ impl Word {
             Self::Domain => domain(text),
             Self::Variable => variable(text),
             Self::Region => region(text),
+            Self::Locale => locale(text),
             Self::Protection => protection(text),
             _ => Ok(()),
         }

@@ -1,0 +1,40 @@
+"""Tests locales on a temporary instance of the real PostgreSQL."""
+
+import glob
+import os
+import pwd
+import tempfile
+import unittest
+from pathlib import Path
+
+from quorate_node import locales, rehearsal
+from quorate_node.backup.restore.privileges import as_postgres
+
+BIN_DIR = os.path.dirname(max(glob.glob("/usr/lib/postgresql/1[5-9]/bin/initdb"), default=""))
+HAS_ACCOUNT = os.geteuid() == 0 and any(account.pw_name == "postgres" for account in pwd.getpwall())
+ICU = "TEMPLATE template0 ENCODING 'UTF8' LC_COLLATE 'C.UTF-8' LC_CTYPE 'C.UTF-8' LOCALE_PROVIDER icu ICU_LOCALE "
+
+
+def errors() -> list[str]:
+    found = []
+    with tempfile.TemporaryDirectory() as directory:
+        instance = rehearsal.Instance(Path(BIN_DIR), Path(directory))
+        instance.configure({**rehearsal.ISOLATION, "unix_socket_directories": directory})
+        with instance.running():
+            for options in (ICU + "'ja-JP'", ICU + "'und-u-kn'", ICU + "'jp-JP'", "TEMPLATE template0 LC_COLLATE 'jp_JP.UTF-8'"):
+                try:
+                    locales.check(instance.psql, [options])
+                    found.append("")
+                except OSError as error:
+                    found.append(str(error))
+                instance.psql("DROP DATABASE IF EXISTS locale_0")
+    return found
+
+
+@unittest.skipUnless(BIN_DIR and HAS_ACCOUNT, "needs root and PostgreSQL 15 or later")
+class LocalesTest(unittest.TestCase):
+    def test_unknown_locales_are_rejected(self) -> None:
+        japanese, root, icu_typo, libc_typo = as_postgres(errors)
+        self.assertEqual((japanese, root), ("", ""))
+        self.assertIn("does not know the language 'jp'", icu_typo)
+        self.assertIn("jp_JP.UTF-8", libc_typo)
