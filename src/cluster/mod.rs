@@ -15,9 +15,11 @@ mod entry;
 pub mod exit;
 mod facts;
 pub mod hba;
+mod locale;
 mod name;
 mod network;
 mod postgresql;
+mod predefined_roles;
 pub mod quantity;
 mod roles;
 mod secret;
@@ -38,12 +40,14 @@ pub use endpoint::{Endpoint, OwnRoles, POSTGRESQL_SOCKET_FOLDER, ServicePort};
 pub use entry::{ClientNetwork, EntryAddress};
 pub use facts::{Arch, Facts, Os, OsFamily};
 pub use hba::HbaRule;
+pub use locale::{Encoding, Locale, LocaleName, LocaleProvider};
 pub use name::{ClusterName, Identifier, Interface, InvalidName, Namespace, NodeName, ObjectName};
 pub use network::{Firewall, FirewallMode, Renewal, SERVER_CERTIFICATE, Tls, TlsOrigin, Vip};
 pub use postgresql::{
     COMMAND_PARAMETERS, Database, MAX_REPLICATION_SLOTS, PROBE_ROLE, PackageSource, ParameterValue, Postgresql,
     REPLICATION_ROLE, REWIND_ROLE, Role, SUPERUSER, elements,
 };
+pub use predefined_roles::PREDEFINED_ROLES;
 pub use secret::{Secret, SecretName, SecretSource, Secrets, without_private_keys};
 pub use settings::{Cluster, Durability, InstallMethod, Node, ReplicaBalance, Ssh, Sudo, Tags, Watchdog};
 pub use shell::{shell_path, shell_word};

@@ -24,8 +24,14 @@ pub struct Database {
     pub own: Vec<Own>,
     /// Of the roles asked for, what they may do: in the order in which `component::postgresql` asks.
     pub roles: BTreeMap<String, Vec<bool>>,
+    /// The roles that each of those roles is a direct member of.
+    pub memberships: BTreeMap<String, BTreeSet<String>>,
+    /// The connection limits of those roles that have one.
+    pub connection_limits: BTreeMap<String, u32>,
     /// Of the databases asked for, their owners.
     pub databases: BTreeMap<String, String>,
+    /// The encoding and the locale of every database, on the primary.
+    pub locales: BTreeMap<String, DatabaseLocale>,
     /// The password verifiers of those roles, on the primary. They are removed once they have been compared with the secrets.
     pub verifiers: BTreeMap<String, Verifier>,
     /// The roles whose password differs from their secret.
@@ -58,6 +64,21 @@ pub struct Database {
     pub archive: Archive,
     /// Its replication slots and the state of its WAL.
     pub replication: Replication,
+}
+
+/// The settings that a database was created with.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct DatabaseLocale {
+    /// PostgreSQL's name of the encoding.
+    pub encoding: String,
+    /// `LC_COLLATE`.
+    pub collate: String,
+    /// `LC_CTYPE`.
+    pub ctype: String,
+    /// `libc`, `icu` or `builtin`.
+    pub provider: String,
+    /// The locale of a provider other than `libc`.
+    pub locale: String,
 }
 
 /// An open transaction.
@@ -111,7 +132,13 @@ impl Database {
                     let name = field();
                     database.roles.insert(name, fields.map(|word| word == "true").collect());
                 }
+                "member" => _ = database.memberships.entry(field()).or_default().insert(field()),
+                "connection_limit" => _ = database.connection_limits.insert(field(), field().parse().unwrap_or(0)),
                 "database" => drop(database.databases.insert(field(), field())),
+                "locale" => {
+                    let [name, encoding, collate, ctype, provider, locale] = std::array::from_fn(|_| field());
+                    database.locales.insert(name, DatabaseLocale { encoding, collate, ctype, provider, locale });
+                }
                 "verifier" => drop(database.verifiers.insert(field(), Verifier::new(field()))),
                 "lacks_privileges" => _ = database.lacks_privileges.insert(field()),
                 "closed" => _ = database.closed.insert(field()),

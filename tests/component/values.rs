@@ -138,6 +138,9 @@ fn rich() -> Cluster {
     let mut cluster = common::cluster(3);
     cluster.postgresql.roles = vec![Role {
         name: ObjectName::new("admin").unwrap(),
+        login: true,
+        member_of: Vec::new(),
+        connection_limit: None,
         createdb: true,
         createrole: true,
         replication: false,
@@ -147,11 +150,17 @@ fn rich() -> Cluster {
     cluster.postgresql.databases = vec![
         Database {
             name: ObjectName::new("app").unwrap(),
+            locale: None,
+            encoding: None,
+            locale_provider: None,
             owner: ObjectName::new("admin").unwrap(),
             parameters: own(&[("plpgsql.variable_conflict", "o'clock")]),
         },
         Database {
             name: ObjectName::new("spare").unwrap(),
+            locale: None,
+            encoding: None,
+            locale_provider: None,
             owner: ObjectName::new("postgres").unwrap(),
             parameters: BTreeMap::new(),
         },

@@ -11,7 +11,9 @@ mod components;
 mod databases;
 mod entry;
 mod hba;
+mod locales;
 mod lockout;
+mod memberships;
 mod network;
 mod nodes;
 mod parameter_table;
@@ -70,6 +72,8 @@ pub(super) fn check(root: &Value, cluster: &Cluster, refused: &BTreeSet<String>,
         archive::check,
         bucket::check,
         hba::check,
+        memberships::check,
+        locales::check,
         databases::check,
         slots::check,
         secrets::check,

@@ -71,14 +71,18 @@ const KEYS: &[(&[&str], Phrase)] = &[
         phrase!("The inventory does not manage extensions. Run `CREATE EXTENSION` in `quorate psql`."),
     ),
     (
-        &["locale", "encoding", "lc_collate", "lc_ctype", "icu_locale", "locale_provider", "template"],
+        &["lc_collate", "lc_ctype", "icu_locale"],
+        phrase!("Set `locale` under `postgresql` or for a database. For ICU, also set `locale_provider: icu`."),
+    ),
+    (
+        &["template"],
         phrase!(
             "The inventory has no key for this option of `CREATE DATABASE`. Create the database in `quorate psql`, then list it in `postgresql.databases`."
         ),
     ),
     (
-        &["member_of", "in_role", "in_roles", "grants", "privileges"],
-        phrase!("The inventory does not manage role memberships or privileges. Run `GRANT` in `quorate psql`."),
+        &["in_role", "in_roles", "grants", "privileges"],
+        phrase!("List the memberships of a role in `member_of`. For other privileges, run `GRANT` in `quorate psql`."),
     ),
     (&["synchronous_mode", "synchronous_mode_strict"], phrase!("Set `durability: sync` or `durability: sync-strict`.")),
 ];
