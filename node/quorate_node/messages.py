@@ -30,6 +30,7 @@ class Rehearsal(TypedDict):
     session_settings: list[str]
     session_libraries: list[str]
     installed_libraries: list[str]
+    extensions: list[str]
 
 
 class RehearsalRequest(TypedDict):

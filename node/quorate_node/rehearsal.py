@@ -129,6 +129,19 @@ def check_extension_parameters(instance: Instance, rehearsal: Rehearsal) -> None
             raise OSError("PostgreSQL rejects a parameter of a role or database:\n" + result.stderr.rpartition("--\n")[2])
 
 
+def check_extensions(instance: Instance, names: list[str]) -> None:
+    """Creates each extension and rolls it back. Each has its own session, because some can be loaded only once."""
+    for name in names:
+        quoted = '"' + name.replace('"', '""') + '"'
+        result = instance.psql(
+            "\\set ON_ERROR_STOP on\nSET client_min_messages = error;\nSET search_path = public;\n"
+            f"BEGIN;\nCREATE EXTENSION IF NOT EXISTS {quoted} CASCADE;\nROLLBACK;\n"
+        )
+        if result.returncode != 0:
+            hint = "Check its name, and its `package` and `library` in `postgresql.extensions`."
+            raise OSError(f"PostgreSQL cannot create the extension {name}:\n{result.stderr.strip()}\n{hint}")
+
+
 def check_configuration(instance: Instance, rehearsal: Rehearsal, data: Path) -> None:
     # Patroni ignores an unknown parameter, so one that is already in the configuration must not block other changes.
     known = {line.split("\t")[0].lower() for line in instance.run("postgres", "--describe-config").stdout.splitlines()}
@@ -139,6 +152,9 @@ def check_configuration(instance: Instance, rehearsal: Rehearsal, data: Path) ->
     if parsed.returncode != 0:
         raise OSError("PostgreSQL rejects the new parameters:\n" + parsed.stderr.replace(f"{instance.data}/", ""))
     parameters = {name: value for name, value in parameters.items() if name not in OMITTED + SESSION_LIMITS}
+    # pg_cron can be created only in this database, and the instance has no other.
+    if "cron.database_name" in parameters:
+        parameters["cron.database_name"] = "postgres"
     instance.configure({**with_certificates(parameters, data), **ISOLATION, "unix_socket_directories": str(instance.directory)})
     (instance.data / "pg_hba.conf").write_text("".join(rule + "\n" for rule in rehearsal["hba"]), encoding="utf-8")
     with instance.running():
@@ -147,6 +163,7 @@ def check_configuration(instance: Instance, rehearsal: Rehearsal, data: Path) ->
         if login.returncode != 0:
             raise OSError(f"a session cannot start with the new configuration:\n{login.stderr}")
         check_extension_parameters(instance, rehearsal)
+        check_extensions(instance, rehearsal["extensions"])
 
 
 def rehearse(request: RehearsalRequest) -> None:

@@ -155,6 +155,7 @@ pub(super) async fn write_generation(run: &Run<'_>, run_id: &str) -> Result<u32,
             "versions": versions,
             "salt": salt,
             "roles": roles,
+            "extensions": desired.extensions,
         })
     };
     on_all(run.fleet, |host| {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use super::{HbaRule, Identifier, ObjectName, SecretSource, Slot, words};
+use super::{Extension, HbaRule, Identifier, ObjectName, SecretSource, Slot, words};
 
 /// PostgreSQL's settings; all of them reach it through Patroni.
 #[derive(Debug, Clone, PartialEq)]
@@ -26,6 +26,8 @@ pub struct Postgresql {
     pub roles: Vec<Role>,
     /// Databases to create.
     pub databases: Vec<Database>,
+    /// Extensions to install on every database node, besides those that the databases list.
+    pub extensions: Vec<Extension>,
     /// Permanent replication slots.
     pub slots: Vec<Slot>,
 }
@@ -144,6 +146,8 @@ pub struct Database {
     pub name: ObjectName,
     /// The role that owns it.
     pub owner: ObjectName,
+    /// The extensions to create in it.
+    pub extensions: Vec<String>,
     /// What sessions in it begin with in place of the server's own values; a role's win over them.
     pub parameters: BTreeMap<Identifier, ParameterValue>,
 }

@@ -17,6 +17,8 @@ pub struct Desired {
     pub hba: Vec<String>,
     /// The SQL that creates or repairs each role and database, by [`Object::key`](super::postgresql::Object::key). It holds passwords.
     pub roles: BTreeMap<String, Content>,
+    /// The extensions that every database node has, sorted by name.
+    pub extensions: Vec<super::postgresql::ManagedExtension>,
 }
 
 /// What one node shall hold.

@@ -79,5 +79,6 @@ pub fn desired(inputs: &Inputs, templates: &Templates) -> Result<Desired, Render
         nodes.insert(node.node.name.clone(), whole);
     }
     let hba = postgresql::hba(inputs.cluster);
-    Ok(Desired { nodes, dcs: patroni::dcs(*inputs)?, hba, roles: postgresql::roles(*inputs)? })
+    let extensions = postgresql::managed_extensions(*inputs)?;
+    Ok(Desired { nodes, dcs: patroni::dcs(*inputs)?, hba, roles: postgresql::roles(*inputs)?, extensions })
 }

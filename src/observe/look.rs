@@ -234,6 +234,7 @@ async fn look(
         None if complete => desired.dcs,
         None => serde_json::Value::Null,
     };
+    super::retained::extensions(context.cluster, &hosts, &cluster_state, &mut desired);
     absent.extend(read_differing(fleet, events, &desired, &mut hosts).await?);
     let health = judge(context, &desired, &probes, Scope::Everything);
     drop(probes);

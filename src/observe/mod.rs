@@ -21,6 +21,7 @@ pub mod psql;
 mod release;
 mod removal_view;
 mod renewal;
+mod retained;
 mod rollback;
 mod run_context;
 mod surveys;

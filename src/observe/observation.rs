@@ -119,6 +119,7 @@ impl Observation {
             applied.is_some_and(|(node, applied)| {
                 Some(applied.generation) == newest
                     && node.begun.is_empty()
+                    && applied.extensions == self.desired.extensions
                     // Only database nodes store the settings.
                     && (applied.settings == self.desired.dcs || self.cluster_state.without_database.contains(name))
                     && wanted.files.iter().all(|file| node.sums.get(&file.path) == applied.sums.get(&file.path))

@@ -8,6 +8,7 @@ mod auth;
 mod database;
 mod description;
 mod difference;
+mod extensions;
 mod forecast;
 mod host;
 mod missing;
@@ -131,6 +132,15 @@ impl Plan {
         refuses && self.actions.iter().any(|action| action.verb() == Verb::PauseRestart)
     }
 
+    /// Returns the names of the extensions that the plan creates in any database.
+    pub fn created_extensions(&self) -> BTreeSet<String> {
+        let created = self.actions.iter().filter_map(|action| match &action.kind {
+            ActionKind::CreateExtensions { uses } => Some(uses),
+            _ => None,
+        });
+        created.flatten().map(|one| one.extension.clone()).collect()
+    }
+
     /// Returns whether the plan changes HAProxy.
     pub fn changes_routes(&self) -> bool {
         self.serving().any(|action| action.component() == Some(ComponentName::Haproxy))
@@ -185,6 +195,7 @@ impl Plan {
         plan.actions.extend(running::resets(&plan.running));
         plan.actions.extend(patch::action(situation, &plan.settings, !restarts.is_empty()));
         plan.actions.extend(restarts);
+        plan.actions.extend(extensions::create(situation));
         plan.actions.extend(retired::actions(situation));
         plan.actions.extend(auth::actions(&plan, situation, origin));
 

@@ -196,10 +196,12 @@ impl Operation {
         }
         let actions = self.actions(cluster, cluster_state);
         let unfit = if let Self::Upgrade(upgrade) = self { upgrade::refusals(upgrade) } else { Vec::new() };
-        let Some(last) = actions.last() else { return unfit };
+        if actions.is_empty() {
+            return unfit;
+        }
         let mut refusals = not_well(health);
         refusals.extend(unfit);
-        if let Some(switchover) = last.switchover() {
+        if let Some(switchover) = actions.iter().find_map(Action::switchover) {
             let to = switchover.to.as_ref().or_else(|| super::candidate(cluster, cluster_state, leader));
             match to.map(|to| (to, candidate(cluster, cluster_state, leader, to))) {
                 None => refusals.push(no_candidate(leader)),

@@ -49,6 +49,8 @@ enum Phase {
     PatchSettings,
     /// Restart PostgreSQL: the replicas, then the leader, usually by a switchover.
     RestartPostgresql,
+    /// Create extensions, now that every server has loaded their libraries.
+    CreateExtensions,
     /// Start and update HAProxy, the holder of the VIP last.
     Haproxy(Step),
     /// Start and update keepalived, the holder of the VIP last.
@@ -124,6 +126,7 @@ impl Run<'_> {
             ActionKind::Reset { .. } => Phase::ResetParameters,
             ActionKind::Patch => Phase::PatchSettings,
             ActionKind::RestartDatabase { .. } | ActionKind::Switchover(_) => Phase::RestartPostgresql,
+            ActionKind::CreateExtensions { .. } => Phase::CreateExtensions,
             ActionKind::Remove { .. } => Phase::RemoveObsolete,
             ActionKind::EnableAuth => Phase::EnableEtcdAuth,
             ActionKind::Start(change)
@@ -138,6 +141,8 @@ impl Run<'_> {
             | ActionKind::Pause
             | ActionKind::Reinit { .. }
             | ActionKind::Upgrade { .. }
+            | ActionKind::UpgradeExtensions { .. }
+            | ActionKind::UpdateExtensions { .. }
             | ActionKind::Restore { .. }
             | ActionKind::Leave { .. }
             | ActionKind::LeaveRole { .. }

@@ -124,6 +124,7 @@ impl<'a> Situation<'a> {
             Reason::about(key, msg!("{object} is no longer managed and is not dropped", object = object_label(key)))
         };
         action.why = removed.map(reason).collect();
+        action.why.extend(super::extensions::unmanaged(self));
         (!action.why.is_empty()).then_some(action)
     }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Action, ActionKind, Impact, Operation, Origin};
+use super::{Action, ActionKind, Impact, Operation, Origin, extensions};
 use crate::cluster::{Cluster, NodeName};
 use crate::health::{ClusterState, Finding};
 use crate::message::{Message, msg};
@@ -29,6 +29,8 @@ pub struct Offer {
     pub all: Vec<String>,
     /// Whether the installed release could not be installed again: it is neither in a repository nor kept on the host.
     pub irreversible: bool,
+    /// The offers for the packages of the extensions, by package. They are queried only if the newest release is asked for.
+    pub extensions: BTreeMap<String, Self>,
 }
 
 impl Offer {
@@ -39,7 +41,12 @@ impl Offer {
         let held = fields.next()? == "held";
         let all: Vec<String> = fields.next().unwrap_or_default().split(' ').map(str::to_owned).collect();
         let known = !installed.is_empty() && (!offered.is_empty() || all != [""]);
-        known.then_some(Self { installed, offered, held, all, irreversible: false })
+        known.then_some(Self { installed, offered, held, all, ..Self::default() })
+    }
+
+    /// Returns the packages of extensions that have a newer version and are not on hold.
+    pub(super) fn newer_extensions(&self) -> impl Iterator<Item = (&String, &Self)> {
+        self.extensions.iter().filter(|(_, offer)| offer.is_another() && !offer.held)
     }
 
     fn is_another(&self) -> bool {
@@ -52,11 +59,13 @@ impl Offer {
 pub(super) fn actions(cluster: &Cluster, state: &ClusterState, Upgrade { release, offers }: &Upgrade) -> Vec<Action> {
     let another = |name: &NodeName| offers.get(name).filter(|offer| offer.is_another());
     let replaced = |name: &NodeName| state.databases.get(name).is_some_and(|database| database.replaced);
-    let due: BTreeSet<NodeName> =
-        offers.keys().filter(|name| another(name).is_some() || replaced(name)).cloned().collect();
+    let of_extensions = |name: &NodeName| extensions::upgrade(name, offers.get(name)?);
+    let is_due = |name: &&NodeName| another(name).is_some() || replaced(name) || of_extensions(name).is_some();
+    let due: BTreeSet<NodeName> = offers.keys().filter(is_due).cloned().collect();
+    let update = release.is_none().then(|| extensions::update(cluster, state, offers)).flatten();
     // For a restart nobody named means all.
     if due.is_empty() {
-        return Vec::new();
+        return update.into_iter().collect();
     }
     let mut actions = Vec::new();
     for restart in Operation::Restart(due).actions(cluster, state) {
@@ -77,8 +86,10 @@ pub(super) fn actions(cluster: &Cluster, state: &ClusterState, Upgrade { release
                     .harmless_effect(msg!("clients are not affected: the server keeps running until its restart"));
             actions.push(packages);
         }
+        actions.extend(restart.node().and_then(of_extensions));
         actions.push(restart);
     }
+    actions.extend(update);
     actions
 }
 

@@ -79,6 +79,19 @@ impl Platform for Release {
         vec!["postgresql-common".to_owned(), format!("postgresql-{major}")]
     }
 
+    fn extension_packages(&self, extension: &str, major: u16) -> Vec<String> {
+        let names: &[&str] = match extension {
+            "pg_cron" => &["cron"],
+            "pg_repack" => &["repack"],
+            "pgaudit" => &["pgaudit"],
+            // In some releases, the first package only recommends the second, which has the control files.
+            "postgis" => &["postgis-3", "postgis-3-scripts"],
+            "vector" => &["pgvector"],
+            _ => &[],
+        };
+        names.iter().map(|name| format!("postgresql-{major}-{name}")).collect()
+    }
+
     fn postgresql_archive(&self, source: PackageSource) -> Option<Archive> {
         (source == PackageSource::Pgdg).then_some(Archive {
             name: PGDG,

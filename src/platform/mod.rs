@@ -85,6 +85,9 @@ pub trait Platform: std::fmt::Debug + Sync {
     /// Packages that bring PostgreSQL's server.
     fn postgresql_packages(&self, major: u16) -> Vec<String>;
 
+    /// The packages of a common extension. There are none for an extension that comes with the server, or that is not known.
+    fn extension_packages(&self, extension: &str, major: u16) -> Vec<String>;
+
     /// The archive that PostgreSQL's packages come from, if it is not the distribution's own.
     fn postgresql_archive(&self, source: PackageSource) -> Option<Archive>;
 

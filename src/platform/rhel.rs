@@ -94,6 +94,21 @@ impl Platform for Release {
         vec![format!("postgresql{major}"), format!("postgresql{major}-contrib"), format!("postgresql{major}-server")]
     }
 
+    fn extension_packages(&self, extension: &str, major: u16) -> Vec<String> {
+        let name = match (extension, major) {
+            // These names contain the version of the extension.
+            ("pgaudit", 13) => "pgaudit15",
+            ("pgaudit", 14) => "pgaudit16",
+            ("pgaudit", 15) => "pgaudit17",
+            ("postgis", ..=17) => "postgis35",
+            ("postgis", _) => "postgis36",
+            ("pg_cron" | "pg_repack" | "pgaudit", _) => extension,
+            ("vector", _) => "pgvector",
+            _ => return Vec::new(),
+        };
+        vec![format!("{name}_{major}")]
+    }
+
     fn postgresql_archive(&self, _: PackageSource) -> Option<Archive> {
         Some(Archive {
             name: PGDG,
@@ -108,7 +123,7 @@ impl Platform for Release {
 
     fn backup_archive(&self) -> Option<(Archive, &'static str)> {
         let epel = Archive {
-            name: phrase!("the EPEL package repository (for a library that pgBackRest needs)"),
+            name: phrase!("the EPEL package repository (for libraries that pgBackRest or PostGIS needs)"),
             base: "https://dl.fedoraproject.org/pub/epel",
             mark: "/etc/yum.repos.d/epel.repo",
             also_in_distribution: &[],

@@ -19,6 +19,8 @@ pub struct Rehearsal {
     pub session_libraries: BTreeSet<String>,
     /// The libraries of the installed extensions. They may define parameters.
     pub installed_libraries: BTreeSet<String>,
+    /// The extensions that must be possible to create.
+    pub extensions: BTreeSet<String>,
 }
 
 /// The test of a configuration on one host.

@@ -262,7 +262,9 @@ fn changes(action: &Action, difference: &Difference) -> Vec<Message> {
     let others = others.map(ToMessage::to_message);
     let mut lines: Vec<Message> = match action.verb() {
         Verb::Unmanage | Verb::Prepare | Verb::Recover => others.collect(),
-        Verb::Sql | Verb::RestartDatabase | Verb::Switchover => vec![Message::list(others)],
+        Verb::Sql | Verb::CreateExtensions | Verb::UpdateExtensions | Verb::RestartDatabase | Verb::Switchover => {
+            vec![Message::list(others)]
+        }
         _ => vec![Message::clauses(others)],
     };
     lines.retain(|line| !line.is_empty());

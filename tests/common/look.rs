@@ -102,6 +102,7 @@ impl Look {
             settings: desired.dcs.clone(),
             roles,
             salt: SALT.to_owned(),
+            extensions: desired.extensions.clone(),
             sums: BTreeMap::new(),
         };
         let nodes = desired

@@ -148,11 +148,13 @@ fn rich() -> Cluster {
         Database {
             name: ObjectName::new("app").unwrap(),
             owner: ObjectName::new("admin").unwrap(),
+            extensions: Vec::new(),
             parameters: own(&[("plpgsql.variable_conflict", "o'clock")]),
         },
         Database {
             name: ObjectName::new("spare").unwrap(),
             owner: ObjectName::new("postgres").unwrap(),
+            extensions: Vec::new(),
             parameters: BTreeMap::new(),
         },
     ];

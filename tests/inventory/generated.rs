@@ -85,6 +85,9 @@ fn with(path: &str, value: &str) -> String {
             let roles = "roles: [{name: app}]";
             format!("{head}{}{vip}postgresql: {{{roles}, databases: [{{name: app, {key}: {value}}}]}}\n", nodes(""))
         }
+        ["postgresql", "extensions[]", key] => {
+            with("postgresql.extensions", &format!("[{{name: hypopg, {key}: {value}}}]"))
+        }
         ["postgresql", "slots[]", key] => {
             let other = if matches!(*key, "plugin" | "type") { "database: app, " } else { "" };
             let level = "parameters: {wal_level: logical}";
@@ -142,6 +145,9 @@ fn without(path: &str) -> String {
     }
     if path.starts_with("postgresql.databases[]") {
         return with("postgresql", "{roles: [{name: app}], databases: [{name: app}]}");
+    }
+    if path.starts_with("postgresql.extensions[]") {
+        return with("postgresql.extensions", "[hypopg]");
     }
     if path == "postgresql.slots[].plugin" {
         return with("postgresql.slots[].database", "app");

@@ -81,6 +81,7 @@ const FULL: &[Test] = &[
     test!(Timed change::long_encryption),
     test!(Timed change::long_members),
     test!(Beside topology::long_dedicated),
+    test!(Beside topology::long_extensions),
     test!(Beside topology::long_move_proxies),
     test!(Beside topology::long_separate_proxies),
     test!(Beside topology::long_two_subnets),

@@ -3,6 +3,7 @@
 mod actions;
 mod costs;
 mod difference;
+mod extensions;
 mod firewall;
 mod host_answers;
 mod host_checks;

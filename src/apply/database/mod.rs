@@ -3,6 +3,7 @@
 pub(super) mod backlog;
 pub(super) mod bootstrap;
 mod candidate;
+pub(super) mod extensions;
 pub(super) mod pause;
 pub(super) mod reinit;
 pub(super) mod restart;

@@ -87,7 +87,9 @@ pub(crate) async fn replace_data(run: &Run<'_>, leader: &NodeName, moment: &str)
     // Each replica copies the whole database, and may lack the free space for two copies.
     perform(run, &replicas, phrase!("deleting the replica's previous data"), &RestoreStep::Forget).await?;
     patroni_unit(run, &replicas, STARTING, UnitAction::Start).await?;
-    health::wait_for(run, patroni::all_well(24 * 3600), ComponentName::Patroni.as_str()).await
+    health::wait_for(run, patroni::all_well(24 * 3600), ComponentName::Patroni.as_str()).await?;
+    super::extensions::create_after_restore(run).await;
+    Ok(())
 }
 
 /// Starts the first backup of the restored data, and waits until it has begun, so that `verify` does not report it as missing.

@@ -99,7 +99,8 @@ async fn try_switchover(
         // A failover has already restarted the previous leader. It needs another restart if its packages were upgraded
         // since, or a parameter is still pending.
         let mut actions = run.observation.plan.actions.iter();
-        let upgraded = actions.any(|one| one.verb() == Verb::Upgrade && one.node() == Some(leader));
+        let upgraded = actions
+            .any(|one| matches!(one.verb(), Verb::Upgrade | Verb::UpgradeExtensions) && one.node() == Some(leader));
         if upgraded || cluster_state.pending.contains(leader) {
             server::restart(run, leader).await?;
         }

@@ -1,6 +1,6 @@
 //! Minor upgrades of PostgreSQL: queries the releases that each host's repositories offer, and installs one.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::future::join_all;
 
@@ -34,7 +34,6 @@ pub(crate) async fn offers(
     let hosts = fleet.hosts().filter(|host| is_database_node(&host.name)).filter(named);
     let queue = UpgradeQueue::default();
     let offers = hosts.map(|host| async {
-        let title = msg!("checking the available PostgreSQL packages");
         // `apply` sets up repositories only where a package is missing.
         let (platform, server) = server_package(observation, host)?;
         let repositories = observation.desired.nodes.get(&host.name).map(|node| node.repositories.as_slice());
@@ -48,20 +47,17 @@ pub(crate) async fn offers(
             .await
             .map_err(as_refusal)?;
         }
-        let command = Command::new("offer-packages", title, platform.offer_script());
-        let command = proxy::with_proxy(context, command.arg(server).args(&asked.release).timeout(PACKAGES_LIMIT));
-        let output = proxy::with_certificates(context, events, &[host], step(events, host, command))
-            .await
-            .map_err(as_refusal)?;
-        let (answer, irreversible) = (output.text(), output.errors().lines().any(|line| line == "irreversible"));
-        let offer = Offer::parse(&answer).ok_or_else(|| {
-            ApplyError::Bug(msg!(
-                "could not parse the PostgreSQL package versions from {host}: {output}",
-                host = host.name,
-                output = answer.trim()
-            ))
-        })?;
-        Ok::<_, ApplyError>((host.name.clone(), Offer { irreversible, ..offer }))
+        let mut offer = query(context, events, host, platform, &server, asked.release.as_deref()).await?;
+        // A specific release of the server leaves the extensions as they are.
+        let of_extensions = observation.desired.extensions.iter().flat_map(|extension| &extension.packages);
+        let is_installed =
+            |name: &&String| observation.state(&host.name).is_some_and(|has| has.packages.contains(*name));
+        let installed: BTreeSet<&String> =
+            of_extensions.filter(is_installed).filter(|_| asked.release.is_none()).collect();
+        for package in installed {
+            offer.extensions.insert(package.clone(), query(context, events, host, platform, package, None).await?);
+        }
+        Ok::<_, ApplyError>((host.name.clone(), offer))
     });
     let (mut known, mut errors) = (BTreeMap::new(), Vec::new());
     for offer in join_all(offers).await {
@@ -71,6 +67,31 @@ pub(crate) async fn offers(
         }
     }
     error::most_urgent(errors).map_or_else(|| Ok(Upgrade { offers: known, ..asked.clone() }), Err)
+}
+
+/// Queries the installed version of a package, and the requested or the newest one.
+async fn query(
+    context: &RunContext<'_>,
+    events: &Events,
+    host: &Host,
+    platform: &dyn Platform,
+    package: &str,
+    release: Option<&str>,
+) -> Result<Offer, ApplyError> {
+    let title = msg!("checking the available PostgreSQL packages");
+    let command = Command::new("offer-packages", title, platform.offer_script());
+    let command = proxy::with_proxy(context, command.arg(package).args(release).timeout(PACKAGES_LIMIT));
+    let output =
+        proxy::with_certificates(context, events, &[host], step(events, host, command)).await.map_err(as_refusal)?;
+    let (answer, irreversible) = (output.text(), output.errors().lines().any(|line| line == "irreversible"));
+    let offer = Offer::parse(&answer).ok_or_else(|| {
+        ApplyError::Bug(msg!(
+            "could not parse the PostgreSQL package versions from {host}: {output}",
+            host = host.name,
+            output = answer.trim()
+        ))
+    })?;
+    Ok(Offer { irreversible, ..offer })
 }
 
 /// Returns a host's platform and the name of its PostgreSQL server package.
@@ -115,4 +136,16 @@ pub(crate) async fn upgrade(run: &Run<'_>, node: &NodeName, release: Option<&str
         packages::change_packages(run.events, host, &queue, change),
     )
     .await
+}
+
+/// Installs the newest packages of extensions on one node. The upgrade script is not used, because it replaces the saved packages of
+/// the server.
+pub(crate) async fn upgrade_extensions(run: &Run<'_>, node: &NodeName, names: &[String]) -> Result<(), ApplyError> {
+    let title = msg!("upgrading the packages of the extensions");
+    let host = run.host(node)?;
+    let (platform, _) = server_package(run.observation, host)?;
+    let command = Command::new("install-packages", title, platform.install_script()).direct().args(names);
+    let (queue, change) = (UpgradeQueue::default(), packages::online(run.context, platform, command));
+    let install = packages::change_packages(run.events, host, &queue, change);
+    proxy::with_certificates(run.context, run.events, &[host], install).await
 }

@@ -31,6 +31,7 @@ pub(super) async fn parameters(run: &Run<'_>, host: &Host) -> Result<(), ApplyEr
         parameters: observation.plan.settings.parameters().map(|(name, _)| name.to_owned()).collect(),
         node_file: run.node_plan(host).files.iter().any(|file| file.path == patroni::CONFIGURATION),
         roles: &observation.plan.roles,
+        extensions: observation.plan.created_extensions(),
     };
     let state = &observation.cluster_state;
     let (server, leader) =

@@ -4,7 +4,9 @@ use futures_util::future::join_all;
 
 use super::update::{Method, Update};
 use super::{change, paused_restart, remove};
-use crate::apply::database::{bootstrap, pause, reinit, restart, restore, roles, settings, sql, switchover};
+use crate::apply::database::{
+    bootstrap, extensions, pause, reinit, restart, restore, roles, settings, sql, switchover,
+};
 use crate::apply::error::ApplyError;
 use crate::apply::install::upgrade;
 use crate::apply::members::{leave, maintenance, membership};
@@ -71,6 +73,9 @@ async fn run_action(run: &Run<'_>, run_id: &str, action: &Action) -> Result<(), 
             ActionKind::Stop { node, component, vip } => remove::stop_service(run, node, *component, *vip).await,
             ActionKind::Remove { node, part } => remove::remove_files(run, node, part).await,
             ActionKind::Sql => roles::apply_roles(run).await,
+            ActionKind::CreateExtensions { uses } => extensions::create(run, uses).await,
+            ActionKind::UpgradeExtensions { node, packages } => upgrade::upgrade_extensions(run, node, packages).await,
+            ActionKind::UpdateExtensions { uses } => extensions::update(run, uses).await,
             ActionKind::Reset { node } => sql::reset_parameters(run, node).await,
             ActionKind::Patch => settings::patch(run).await,
             ActionKind::RestartDatabase { node, .. } => restart::restart_database(run, action, node).await,

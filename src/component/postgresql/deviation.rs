@@ -180,6 +180,7 @@ pub(super) fn parameter_names(cluster: &Cluster) -> String {
     let given = given.chain(cluster.database_nodes().map(|node| &node.parameters)).chain([&postgresql.parameters]);
     let parameters = given.flat_map(BTreeMap::keys).map(ToString::to_string).chain(own_parameters());
     let parameters = parameters.chain(implied(cluster).map(|(name, _)| name.to_owned()));
+    let parameters = parameters.chain(super::managed::parameters(postgresql).into_keys());
     // The release: `plan/versions.rs`.
     let parameters: BTreeSet<String> = parameters.chain(["server_version_num".to_owned()]).collect();
     parameters.into_iter().collect::<Vec<_>>().join(",")

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::cluster::{NodeName, elements};
+use crate::cluster::{Cluster, Extension, NodeName, elements};
 use crate::health::{Available, Database, Finding};
 use crate::message::{Message, Phrase, ToMessage, msg, phrase};
 
@@ -62,6 +62,19 @@ pub fn lost_by_promotion(name: &NodeName, node: &Database, leader: &Database) ->
         .collect()
 }
 
+/// As [`lost_by_promotion`], for a node that first gets the packages of the inventory's extensions.
+pub fn lost_after_installation(cluster: &Cluster, name: &NodeName, node: &Database, leader: &Database) -> Vec<Message> {
+    let (managed, already) = (cluster.postgresql.all_extensions(), missing(name, leader, leader));
+    // A library can have a version after the name of its extension, as in `postgis-3`.
+    let provides = |one: &Extension, file: &str| {
+        let names = [Some(one.name.as_str()), one.library.as_deref()];
+        names.contains(&Some(file)) || file.split_once('-').is_some_and(|(stem, _)| stem == one.name)
+    };
+    let mut lost = missing(name, node, leader);
+    lost.retain(|file, _| !already.contains_key(file) && !managed.iter().any(|one| provides(one, file)));
+    lost.into_values().collect()
+}
+
 /// Returns the libraries that are loaded at the start of the server or of a session, each with its parameter.
 fn preloaded<'a>(node: &'a Database, leader: &'a Database) -> BTreeSet<(String, &'a str)> {
     const PARAMETERS: [&str; 2] = ["shared_preload_libraries", "session_preload_libraries"];
@@ -83,7 +96,7 @@ fn lacked<'a>(available: &Available, library: &'a str) -> Option<&'a str> {
 }
 
 /// Compares two numeric versions. Other version names have no order.
-fn is_older(offered: &str, installed: &str) -> bool {
+pub(super) fn is_older(offered: &str, installed: &str) -> bool {
     let numbers = |version: &str| version.split(['.', '-']).map(str::parse).collect::<Result<Vec<u64>, _>>().ok();
     numbers(offered).zip(numbers(installed)).is_some_and(|(offered, installed)| offered < installed)
 }

@@ -6,6 +6,7 @@ mod deviation;
 mod extensions;
 mod health;
 mod logins;
+mod managed;
 mod object;
 mod preflight;
 mod rehearsal;
@@ -20,8 +21,9 @@ mod sql;
 use std::collections::BTreeMap;
 
 pub use deviation::{Deviation, deviations, login_rules, roles as wrong_roles};
-pub use extensions::{INSTALL as INSTALL_EXTENSION, lost_by_promotion};
+pub use extensions::{INSTALL as INSTALL_EXTENSION, lost_after_installation, lost_by_promotion};
 pub use logins::{compare_passwords, explain_symptoms, failures as login_failures, replication_failure};
+pub use managed::{ExtensionUse, ManagedExtension, managed_extensions, retain_parameters, retained_extensions};
 pub use object::Object;
 pub use rehearsal::{Changes, rehearsal};
 pub use roles::{PROBE_TABLE, is_own_role, roles, roles_sql};
@@ -74,11 +76,13 @@ impl Render for Postgresql {
             directories.push(directory(parent, "postgres", "postgres", 0o700));
         }
         directories.push(directory(&data_dir, "postgres", "postgres", 0o700));
+        let extensions = managed::of_node(node);
+        let of_extensions = extensions.iter().flat_map(|extension| extension.packages.iter().cloned());
         Ok(DesiredNode {
-            packages: node.platform.postgresql_packages(major),
+            packages: node.platform.postgresql_packages(major).into_iter().chain(of_extensions).collect(),
             directories,
             masked: node.platform.postgresql_units(major),
-            repositories: repository(node, major),
+            repositories: repository(node, major).into_iter().chain(managed::repository(node, &extensions)).collect(),
             ..DesiredNode::default()
         })
     }
@@ -201,6 +205,9 @@ pub fn parameters(inputs: Inputs) -> Result<Vec<Parameter>, RenderError> {
     for (name, value) in &inputs.cluster.postgresql.parameters {
         let name = name.as_str().to_owned();
         let value = serde_json::Value::from(value.clone());
+        parameters.insert(name.clone(), Parameter { name, value });
+    }
+    for (name, value) in managed::parameters(postgresql) {
         parameters.insert(name.clone(), Parameter { name, value });
     }
     Ok(parameters.into_values().collect())

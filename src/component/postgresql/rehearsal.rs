@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::{Object, deviation, roles};
-use crate::cluster::{Cluster, Node, elements};
+use crate::cluster::{Cluster, Node, PRELOAD, elements};
 use crate::component::Desired;
 use crate::health::{Database, plain};
 use crate::protocol::Rehearsal;
@@ -16,6 +16,8 @@ pub struct Changes<'a> {
     pub node_file: bool,
     /// The roles and databases that are created or altered.
     pub roles: &'a BTreeSet<String>,
+    /// The extensions that are created in any database.
+    pub extensions: BTreeSet<String>,
 }
 
 /// Returns the test for a node, or `None` if the plan activates nothing that the user wrote. `server` is the node's running PostgreSQL.
@@ -27,12 +29,20 @@ pub fn rehearsal(
     server: Option<&Database>,
     leader: Option<&Database>,
 ) -> Option<Rehearsal> {
-    let mut rehearsal = Rehearsal { changed: changes.parameters, ..Rehearsal::default() };
+    let mut rehearsal =
+        Rehearsal { changed: changes.parameters, extensions: changes.extensions, ..Rehearsal::default() };
     let postgresql = &cluster.postgresql;
     let mut rules_change = false;
     if changes.node_file {
         let shared = postgresql.parameters.keys().filter(|_| server.is_none());
         rehearsal.changed.extend(node.parameters.keys().chain(shared).map(ToString::to_string));
+        if server.is_none() {
+            // A new node must be able to run the extensions that exist already.
+            let in_use = desired.extensions.iter().filter(|extension| !extension.databases.is_empty());
+            rehearsal.extensions.extend(in_use.map(|extension| extension.name.clone()));
+            let preloads = desired.extensions.iter().any(|extension| extension.library.is_some());
+            rehearsal.changed.extend(preloads.then(|| PRELOAD.to_owned()));
+        }
         let differs = |server| deviation::login_lines(&desired.hba, server).is_some();
         rules_change = !postgresql.hba.is_empty() && server.is_none_or(differs);
     }
@@ -53,7 +63,11 @@ pub fn rehearsal(
         }
         rehearsal.session_settings.insert(roles::setting(name, &value));
     }
-    if rehearsal.changed.is_empty() && rehearsal.session_settings.is_empty() && !rules_change {
+    if rehearsal.changed.is_empty()
+        && rehearsal.session_settings.is_empty()
+        && rehearsal.extensions.is_empty()
+        && !rules_change
+    {
         return None;
     }
     let wanted = deviation::wanted(cluster, Some(&node.name), &desired.dcs);

@@ -10,6 +10,7 @@ mod certificate;
 mod components;
 mod databases;
 mod entry;
+mod extensions;
 mod hba;
 mod lockout;
 mod network;
@@ -71,6 +72,7 @@ pub(super) fn check(root: &Value, cluster: &Cluster, refused: &BTreeSet<String>,
         bucket::check,
         hba::check,
         databases::check,
+        extensions::check,
         slots::check,
         secrets::check,
         artifacts::check,

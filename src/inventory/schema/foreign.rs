@@ -68,7 +68,7 @@ const KEYS: &[(&[&str], Phrase)] = &[
     ),
     (
         &["extensions", "extension"],
-        phrase!("The inventory does not manage extensions. Run `CREATE EXTENSION` in `quorate psql`."),
+        phrase!("List the extensions of a database in `postgresql.databases[].extensions`."),
     ),
     (
         &["locale", "encoding", "lc_collate", "lc_ctype", "icu_locale", "locale_provider", "template"],

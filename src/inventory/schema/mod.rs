@@ -5,6 +5,7 @@ mod artifacts;
 mod backup;
 mod components;
 mod document;
+mod extensions;
 mod fields;
 mod foreign;
 mod json;

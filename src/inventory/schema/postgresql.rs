@@ -5,7 +5,7 @@ use super::fields::{MAJOR_VERSIONS, PORT};
 use super::kind::{Kind, choice, keys, optional, required};
 use super::secrets::SOURCE;
 use super::slots::SLOT;
-use crate::cluster::{Database, PackageSource, Postgresql, Role};
+use crate::cluster::{Database, Extension, PackageSource, Postgresql, Role};
 use crate::message::phrase;
 
 keys!(Postgresql {
@@ -62,6 +62,12 @@ keys!(Postgresql {
         "[]",
         "[{name: app}]",
         "The databases that quorate creates."
+    ),
+    extensions: optional(
+        Kind::List(&Kind::Short("name", Extension::KEYS)),
+        "[]",
+        "[{name: hypopg, package: postgresql-17-hypopg}]",
+        "Extensions and modules that quorate installs on every database node, with their packages and libraries. A common extension needs no entry here. To create an extension, list it in `postgresql.databases[].extensions`. See [extensions](../guides/extensions.md).",
     ),
     slots: optional(
         Kind::List(&Kind::Short("name", SLOT)),
@@ -120,6 +126,12 @@ keys!(Database {
         "postgres",
         "app",
         "The owner of the database: `postgres` or a role from `postgresql.roles`.",
+    ),
+    extensions: optional(
+        Kind::List(&Kind::Text(Word::Extension)),
+        "[]",
+        "[vector, pg_stat_statements]",
+        "The extensions that quorate installs, preloads if necessary, and creates in the database. An extension that you remove from this list is not dropped. See [extensions](../guides/extensions.md).",
     ),
     parameters: optional(
         Kind::Parameters,

@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
+use super::extensions;
 use super::login::{host, host_key, user};
 use super::network::{self, balancer, domain};
 use super::protection::protection;
@@ -26,6 +27,10 @@ pub(in crate::inventory) enum Word {
     Identifier,
     /// A role or a database.
     Object,
+    /// An extension or its library.
+    Extension,
+    /// A package of the operating system.
+    Package,
     /// A network interface.
     Interface,
     /// The DCS prefix.
@@ -92,6 +97,8 @@ impl Word {
             Self::Node => msg!("a node name"),
             Self::Identifier => msg!("a lower-case identifier"),
             Self::Object => msg!("a role or database name"),
+            Self::Extension => msg!("an extension or library name"),
+            Self::Package => msg!("a package name"),
             Self::Interface => msg!("a network interface name"),
             Self::Namespace => msg!("an etcd key prefix"),
             Self::Address | Self::Balancer => msg!("an IP address or DNS name"),
@@ -123,6 +130,7 @@ impl Word {
             Self::Node => "^[A-Za-z0-9][A-Za-z0-9_.-]{0,62}$",
             Self::Identifier => "^[a-z_][a-z0-9_$]{0,62}$",
             Self::Object => "^.{1,63}$",
+            Self::Extension | Self::Package => "^[A-Za-z0-9_][A-Za-z0-9_.+-]{0,127}$",
             Self::Interface => "^[A-Za-z0-9][A-Za-z0-9_.@-]{0,14}$",
             Self::Address => "^([A-Za-z0-9][A-Za-z0-9.-]{0,252}|\\[?[0-9A-Fa-f:.]+\\]?)(/[0-9]{1,3})?$",
             Self::Network => "^\\[?[0-9A-Fa-f:.]+\\]?(/[0-9]{1,3})?$",
@@ -176,6 +184,7 @@ impl Word {
             Self::Namespace => {
                 name(Namespace::new(text), phrase!("Use letters, digits, `-` and `_`, without slashes."))
             }
+            Self::Extension => Ok(Rc::new(extensions::extension(text)?)),
             Self::Address => Ok(Rc::new(network::host(text)?)),
             Self::Network => Ok(Rc::new(network::network(text)?)),
             Self::Balancer => Ok(Rc::new(balancer(text)?)),
@@ -215,6 +224,7 @@ impl Word {
             Self::Host => host(text),
             Self::User => user(text),
             Self::Url => url(text),
+            Self::Package => extensions::package(text),
             Self::Domain => domain(text),
             Self::Variable => variable(text),
             Self::Region => region(text),

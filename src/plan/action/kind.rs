@@ -1,11 +1,12 @@
 //! The kinds of action, each with the data that `apply` needs to perform it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use serde::Serialize;
 
 use crate::cluster::{ComponentName, NodeName, NodeRole};
+use crate::component::postgresql::ExtensionUse;
 
 /// What an action does, and where.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -40,6 +41,12 @@ pub enum ActionKind {
     Sql,
     /// Stops managing roles and databases that the inventory no longer lists. They are not dropped.
     Unmanage,
+    /// Creates extensions on the leader.
+    CreateExtensions { uses: BTreeSet<ExtensionUse> },
+    /// Installs the latest packages of extensions. The server keeps running.
+    UpgradeExtensions { node: NodeName, packages: Vec<String> },
+    /// Updates extensions on the leader to the versions of their packages.
+    UpdateExtensions { uses: BTreeSet<ExtensionUse> },
     /// Resets the parameters that `ALTER SYSTEM` overrides.
     Reset { node: NodeName },
     /// Applies [`Plan::settings`](crate::plan::Plan::settings) to Patroni's dynamic configuration.
@@ -182,6 +189,9 @@ verbs! {
     Restore = "restore" for Restore,
     Remove = "remove" for Remove,
     Stop = "stop" for Stop,
+    CreateExtensions = "create-extensions" for CreateExtensions,
+    UpgradeExtensions = "upgrade-extensions" for UpgradeExtensions,
+    UpdateExtensions = "update-extensions" for UpdateExtensions,
 }
 
 impl ActionKind {
@@ -202,6 +212,7 @@ impl ActionKind {
             | Self::Failover { to: node }
             | Self::Reinit { node }
             | Self::Upgrade { node, .. }
+            | Self::UpgradeExtensions { node, .. }
             | Self::Restore { leader: node, .. }
             | Self::Leave { node }
             | Self::LeaveRole { node, .. }
@@ -211,6 +222,8 @@ impl ActionKind {
             | Self::PauseRestart { .. }
             | Self::Sql
             | Self::Unmanage
+            | Self::CreateExtensions { .. }
+            | Self::UpdateExtensions { .. }
             | Self::Patch
             | Self::Pause
             | Self::Resume
@@ -245,6 +258,9 @@ impl ActionKind {
             | Self::Failover { .. }
             | Self::Reinit { .. }
             | Self::Upgrade { .. }
+            | Self::CreateExtensions { .. }
+            | Self::UpgradeExtensions { .. }
+            | Self::UpdateExtensions { .. }
             | Self::Restore { .. } => ComponentName::Postgresql,
         })
     }

@@ -126,6 +126,8 @@ pub struct Applied {
     pub roles: BTreeMap<String, String>,
     /// What the marks were made with.
     pub salt: String,
+    /// The extensions that quorate managed or retained.
+    pub extensions: Vec<crate::component::postgresql::ManagedExtension>,
 }
 
 impl Applied {
@@ -342,18 +344,15 @@ fn processes<'a>(
 /// The generation that is current; `None` where there is none, or none that can be read.
 fn applied<'a>(text: &impl Fn(&str) -> &'a str, generation: Option<&str>) -> Option<Applied> {
     let record: Value = serde_json::from_str(text("record")).ok()?;
-    let roles = record.get("roles").and_then(Value::as_object);
+    let roles = record.get("roles").and_then(Value::as_object).into_iter().flatten();
     Some(Applied {
         generation: generation?.rsplit('/').next()?.parse().ok()?,
         step: record.get("step").and_then(Value::as_str).map(str::to_owned),
         build: record.get("build").and_then(Value::as_str).map(str::to_owned),
         sums: read_sha256sum(text("applied")),
         settings: serde_json::from_str(text("settings")).ok()?,
-        roles: roles
-            .into_iter()
-            .flatten()
-            .filter_map(|(name, mark)| Some((name.clone(), mark.as_str()?.to_owned())))
-            .collect(),
+        roles: roles.filter_map(|(name, mark)| Some((name.clone(), mark.as_str()?.to_owned()))).collect(),
+        extensions: serde_json::from_value(record.get("extensions").cloned().unwrap_or_default()).unwrap_or_default(),
         salt: record.get("salt").and_then(Value::as_str).unwrap_or_default().to_owned(),
     })
 }

@@ -2,6 +2,7 @@
 //! client writes through the entry address.
 
 mod cluster;
+mod extensions;
 mod files;
 mod ipv6;
 mod operations;
@@ -10,6 +11,7 @@ mod writer;
 use std::time::{Duration, SystemTime};
 
 use cluster::Cluster;
+pub(crate) use extensions::long_extensions;
 pub(crate) use ipv6::long_ipv6;
 use writer::Writer;
 

@@ -30,7 +30,12 @@ pub(super) fn refusals(cluster: &Cluster, plan: &Plan, state: &ClusterState) -> 
     });
     let switchovers = plan.actions.iter().filter_map(Action::switchover);
     let extensions = switchovers.flat_map(|switchover| candidates(cluster, switchover)).filter_map(|name| {
-        let missing = postgresql::lost_by_promotion(name, state.databases.get(name)?, leader);
+        let node = state.databases.get(name)?;
+        let missing = if plan.nodes.get(name).is_some_and(|lacks| !lacks.packages.is_empty()) {
+            postgresql::lost_after_installation(cluster, name, node, leader)
+        } else {
+            postgresql::lost_by_promotion(name, node, leader)
+        };
         let finding = || Finding::down("change.extensions", name, Message::clauses(missing.clone()));
         (!missing.is_empty()).then(|| finding().remedy(postgresql::INSTALL_EXTENSION.to_message()))
     });
