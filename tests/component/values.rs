@@ -154,6 +154,7 @@ fn rich() -> Cluster {
             encoding: None,
             locale_provider: None,
             owner: ObjectName::new("admin").unwrap(),
+            extensions: Vec::new(),
             parameters: own(&[("plpgsql.variable_conflict", "o'clock")]),
         },
         Database {
@@ -162,6 +163,7 @@ fn rich() -> Cluster {
             encoding: None,
             locale_provider: None,
             owner: ObjectName::new("postgres").unwrap(),
+            extensions: Vec::new(),
             parameters: BTreeMap::new(),
         },
     ];

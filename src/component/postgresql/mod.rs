@@ -8,6 +8,7 @@ mod health;
 mod locales;
 mod logins;
 mod memberships;
+mod managed;
 mod object;
 mod preflight;
 mod rehearsal;
@@ -22,9 +23,10 @@ mod sql;
 use std::collections::BTreeMap;
 
 pub use deviation::{Deviation, deviations, login_rules, roles as wrong_roles};
-pub use extensions::{INSTALL as INSTALL_EXTENSION, lost_by_promotion};
+pub use extensions::{INSTALL as INSTALL_EXTENSION, lost_by_promotion, lost_after_installation};
 pub use locales::{changed_cluster_locale, changed_database_locales};
 pub use logins::{compare_passwords, explain_symptoms, failures as login_failures, replication_failure};
+pub use managed::{ExtensionUse, ManagedExtension, managed_extensions, retain_parameters, retained_extensions};
 pub use object::Object;
 pub use rehearsal::{Changes, rehearsal};
 pub use roles::{PROBE_TABLE, is_own_role, roles, roles_sql};
@@ -77,11 +79,13 @@ impl Render for Postgresql {
             directories.push(directory(parent, "postgres", "postgres", 0o700));
         }
         directories.push(directory(&data_dir, "postgres", "postgres", 0o700));
+        let extensions = managed::of_node(node);
+        let of_extensions = extensions.iter().flat_map(|extension| extension.packages.iter().cloned());
         Ok(DesiredNode {
-            packages: node.platform.postgresql_packages(major).into_iter().chain(locales::packages(node)).collect(),
+            packages: node.platform.postgresql_packages(major).into_iter().chain(locales::packages(node)).chain(of_extensions).collect(),
             directories,
             masked: node.platform.postgresql_units(major),
-            repositories: repository(node, major),
+            repositories: repository(node, major).into_iter().chain(managed::repository(node, &extensions)).collect(),
             ..DesiredNode::default()
         })
     }
@@ -204,6 +208,9 @@ pub fn parameters(inputs: Inputs) -> Result<Vec<Parameter>, RenderError> {
     for (name, value) in &inputs.cluster.postgresql.parameters {
         let name = name.as_str().to_owned();
         let value = serde_json::Value::from(value.clone());
+        parameters.insert(name.clone(), Parameter { name, value });
+    }
+    for (name, value) in managed::parameters(postgresql) {
         parameters.insert(name.clone(), Parameter { name, value });
     }
     Ok(parameters.into_values().collect())

@@ -10,6 +10,7 @@ mod certificate;
 mod components;
 mod databases;
 mod entry;
+mod extensions;
 mod hba;
 mod locales;
 mod lockout;
@@ -75,6 +76,7 @@ pub(super) fn check(root: &Value, cluster: &Cluster, refused: &BTreeSet<String>,
         memberships::check,
         locales::check,
         databases::check,
+        extensions::check,
         slots::check,
         secrets::check,
         artifacts::check,

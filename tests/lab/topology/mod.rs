@@ -3,6 +3,7 @@
 
 mod cluster;
 mod databases;
+mod extensions;
 mod files;
 mod ipv6;
 mod operations;
@@ -12,6 +13,7 @@ use std::time::{Duration, SystemTime};
 
 use cluster::Cluster;
 pub(crate) use databases::long_locales_and_roles;
+pub(crate) use extensions::long_extensions;
 pub(crate) use ipv6::long_ipv6;
 use writer::Writer;
 
