@@ -24,6 +24,7 @@ mod secret;
 pub mod settings;
 mod shell;
 mod slot;
+mod storage;
 mod timings;
 mod version;
 mod vocabulary;
@@ -48,6 +49,7 @@ pub use secret::{Secret, SecretName, SecretSource, Secrets, without_private_keys
 pub use settings::{Cluster, Durability, InstallMethod, Node, ReplicaBalance, Ssh, Sudo, Tags, Watchdog};
 pub use shell::{shell_path, shell_word};
 pub use slot::{Decoding, MIRROR_PREFIX, Slot, SlotType, member_slot};
+pub use storage::Tablespace;
 pub use timings::{Preset, Timings};
 pub use version::{InvalidVersion, Version};
 pub(crate) use vocabulary::words;

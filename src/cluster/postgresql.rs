@@ -18,6 +18,10 @@ pub struct Postgresql {
     pub port: u16,
     /// The data folder; by default the family's place for it.
     pub data_dir: Option<PathBuf>,
+    /// The directory that contains `pg_wal`, if that is not the data directory.
+    pub wal_dir: Option<PathBuf>,
+    /// Tablespaces to create.
+    pub tablespaces: Vec<super::Tablespace>,
     /// Parameters for the whole cluster; what is not set here is derived from the smallest node's memory.
     pub parameters: BTreeMap<Identifier, ParameterValue>,
     /// Lines of `pg_hba.conf`, between those that the cluster itself needs and those that let HAProxy's clients in.
@@ -144,6 +148,8 @@ pub struct Database {
     pub name: ObjectName,
     /// The role that owns it.
     pub owner: ObjectName,
+    /// The tablespace in which it is created. Without one, its tablespace is not checked.
+    pub tablespace: Option<ObjectName>,
     /// What sessions in it begin with in place of the server's own values; a role's win over them.
     pub parameters: BTreeMap<Identifier, ParameterValue>,
 }

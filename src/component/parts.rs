@@ -64,7 +64,12 @@ pub const MEMBER_ONLY: &str = "/quorate-member.conf";
 
 /// Returns whether quorate itself writes the systemd drop-in at this path.
 pub fn is_own_drop_in(path: &str) -> bool {
-    let others = [super::patroni::RUNTIME, super::pgbackrest::HOLD, super::haproxy::SYSCTL_DROP_IN];
+    let others = [
+        super::patroni::RUNTIME,
+        super::patroni::STORAGE_DROP_IN,
+        super::pgbackrest::HOLD,
+        super::haproxy::SYSCTL_DROP_IN,
+    ];
     path.ends_with(MEMBER_ONLY) || others.contains(&path)
 }
 

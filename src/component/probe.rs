@@ -19,6 +19,7 @@ pub fn probe_request(cluster: &Cluster, node: &Node, secrets: &Secrets, asked: A
     let login = secrets.get(&SecretName::Dcs).filter(|_| is_full && tests_etcd_login(cluster, node));
     let peers = cluster.voters().filter(|other| is_voter && other.name != node.name);
     let data = super::all().filter(|component| node.runs(component.name)).filter_map(|component| component.data);
+    let storage = if has_database { cluster.postgresql.storage_directories() } else { Vec::new() };
     let checks_certificates = is_full && asked.network && cluster.tls != Tls::Off;
     let token = asked.token.filter(|_| has_database);
     ProbeRequest {
@@ -36,7 +37,7 @@ pub fn probe_request(cluster: &Cluster, node: &Node, secrets: &Secrets, asked: A
         }),
         // A node that has lost the role keepalived in the inventory can hold the VIP until `apply` stops the service.
         vip: cluster.vip().map(|vip| vip.address),
-        data_directories: data.flat_map(|data| (data.search_paths)(cluster)).collect(),
+        data_directories: data.flat_map(|data| (data.search_paths)(cluster)).chain(storage).collect(),
         units: super::services()
             .filter(|(name, _)| asked.units && node.runs(*name))
             .map(|(name, _)| name.unit())

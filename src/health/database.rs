@@ -56,6 +56,10 @@ pub struct Database {
     pub oldest: Option<Transaction>,
     /// What it knows of its backups, if it was asked.
     pub archive: Archive,
+    /// The tablespaces by name, on the primary.
+    pub tablespaces: BTreeMap<String, super::ExistingTablespace>,
+    /// The tablespace of each database that was asked for, on the primary.
+    pub default_tablespaces: BTreeMap<String, String>,
     /// Its replication slots and the state of its WAL.
     pub replication: Replication,
 }
@@ -126,6 +130,11 @@ impl Database {
                 "contents" => database.add_contents(field(), &field()),
                 "scan_failed" => drop(database.contents.failed.insert(field(), field())),
                 "replication" => database.replication = serde_json::from_str(&field())?,
+                "tablespace" => {
+                    let (name, owner, location) = (field(), field(), field());
+                    database.tablespaces.insert(name, super::ExistingTablespace { owner, location });
+                }
+                "default_tablespace" => drop(database.default_tablespaces.insert(field(), field())),
                 "hba" => database.hba.push(field()),
                 "refused" => database.refused = Some((field(), field())),
                 "transaction" => {

@@ -12,6 +12,7 @@ mod guc;
 mod probe;
 mod replication;
 mod status;
+mod storage;
 mod survey;
 mod verifier;
 
@@ -27,6 +28,7 @@ pub use guc::{Guc, plain};
 pub use probe::{Claimants, Closed, Http, Probe, Server, Sql, Stat, Told, Unit};
 pub use replication::{Rejoin, RejoinFailure, Replication, SlotState};
 pub use status::{Clients, Doing, LossEffect, NodeStatus, Role, Route, Routes, Run, Service, Status};
+pub use storage::{ExistingTablespace, Storage, StorageContent, StorageDirectory};
 pub use survey::{AddressFault, Disk, Firewalls, Kernel, Listener, Survey};
 pub use verifier::Verifier;
 

@@ -95,6 +95,8 @@ pub struct Survey {
     pub disks: BTreeMap<String, Disk>,
     /// The one of `disks` that etcd's data folder is in, or will be.
     pub store: String,
+    /// The WAL directory and the tablespace locations. Their file systems are in `disks`.
+    pub storage: super::Storage,
     /// The one of `disks` that PostgreSQL's data folder is in, or will be.
     pub database: String,
     /// Within how many milliseconds 99 of 100 small synchronous writes to etcd's disk were done, if that was measured.
@@ -244,7 +246,12 @@ impl Survey {
             os,
             arch,
             memory_bytes: self.memory_bytes,
-            database_disk_bytes: self.disks.get(&self.database).map(|disk| disk.total),
+            database_disk_bytes: self
+                .storage
+                .wal_disk
+                .as_ref()
+                .or_else(|| self.disks.get(&self.database))
+                .map(|disk| disk.total),
             cpus: self.cpus,
             sessions: self.sessions,
             interface,

@@ -28,7 +28,15 @@ program = json.load(sys.stdin)
 exec(program["loader"])
 sys.meta_path.insert(0, Loader(dict(program["sources"])))
 from quorate_node.backup.restore import main
-sys.exit(main.main(program["request"]))"#;
+code = main.main(program["request"])
+# With postgresql.wal_dir, the WAL follows the data directories that the step has renamed or deleted.
+import os, subprocess
+script, kind = "/etc/patroni/storage", program["request"]["step"]["kind"]
+if code == 0 and kind in ("swap", "keep", "discard", "forget") and os.path.exists(script):
+    command = ["/bin/sh", script, "restored" if kind == "swap" else "clean"]
+    failed = subprocess.call(command, stdout=sys.stderr, cwd="/", user="postgres", group="postgres", extra_groups=[])
+    code = 1 if failed and kind == "swap" else 0
+sys.exit(code)"#;
 
 /// Returns the command for a step. It prints its result as JSON. Its input is a JSON object, whose field `request` has the step.
 pub fn restore_command(node: &NodeName, title: Message, step: &RestoreStep) -> Command {

@@ -205,6 +205,8 @@ codes! {
         phrase!("PostgreSQL uses the first rule that matches a connection, and quorate's rules for its own roles come first. A rule also has no effect if it needs a feature that the cluster does not use, such as TLS, the other address family or a user name map. This is a warning.");
     LOCKOUT = 630, phrase!("the parameter would block the cluster's own connections"),
         phrase!("Patroni, the replicas and quorate connect to the same server as the applications. A very short timeout for the whole server makes their logins and queries fail, and then Patroni cannot apply a corrected value either. A timeout without a unit is in milliseconds. Set a short timeout for one role in `postgresql.roles[].parameters`. A value that is short but usable causes only a warning.");
+    TABLESPACE = 650, phrase!("invalid tablespace"),
+        phrase!("A tablespace name must not begin with `pg_`. Its owner must be in `postgresql.roles`, and the tablespace of a database must be in `postgresql.tablespaces`.");
 
     SECRET_SOURCE = 701, phrase!("a secret must have exactly one source"),
         phrase!("Set exactly one of `file`, `env_file` and `command`.");

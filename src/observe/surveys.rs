@@ -30,8 +30,14 @@ pub async fn survey(context: &RunContext<'_>, host: &Host, events: &Events) -> R
 }
 
 fn first_question(cluster: &Cluster, node: &Node) -> Command {
-    let command = Command::new("survey", msg!("collecting system information"), plan::survey_script())
+    let mut command = Command::new("survey", msg!("collecting system information"), plan::survey_script())
         .args(plan::survey_args(cluster, node));
+    let storage = cluster.postgresql.storage_directories();
+    if !storage.is_empty() && node.has_role(crate::cluster::NodeRole::Database) {
+        command = command
+            .variable("storage_directories", storage.join(" "))
+            .variable("storage_wal", cluster.postgresql.wal_directory().unwrap_or_default());
+    }
     if !cluster.is_ipv6() {
         return command;
     }

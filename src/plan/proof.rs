@@ -11,7 +11,15 @@ const NAMED: usize = 4;
 
 /// Judges it.
 pub fn proof(plan: &Plan, hosts: &Hosts) -> Vec<Finding> {
-    additions(hosts).into_iter().chain([configuration(plan, hosts), room(hosts)]).collect()
+    additions(hosts).into_iter().chain(mounts(hosts)).chain([configuration(plan, hosts), room(hosts)]).collect()
+}
+
+/// Reports the missing disks of the WAL directory and the tablespaces. The other nodes can still serve clients.
+fn mounts(hosts: &Hosts) -> Vec<Finding> {
+    let directories = host::surveys(hosts)
+        .flat_map(|(name, survey)| survey.storage.directories.iter().map(move |(path, found)| (name, path, found)));
+    let missing = directories.filter_map(|(name, path, found)| super::preflight::missing_mount(name, path, found));
+    missing.map(|finding| Finding { level: crate::health::Level::Degraded, ..finding }).collect()
 }
 
 /// A unit that a file beside it changes does not run what its own file says.
@@ -68,7 +76,8 @@ fn room(hosts: &Hosts) -> Finding {
     const ID: &str = "host.room";
     let mut short = Vec::new();
     for (name, survey) in host::surveys(hosts) {
-        for folder in std::collections::BTreeSet::from([&survey.database, &survey.store]) {
+        let folders = survey.storage.directories.keys().chain([&survey.database, &survey.store]);
+        for folder in folders.collect::<std::collections::BTreeSet<_>>() {
             let Some(disk) = survey.disks.get(folder).filter(|disk| disk.is_short()) else { continue };
             let percent = disk.free * 100 / disk.total.max(1);
             short.push(msg!(

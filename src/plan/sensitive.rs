@@ -36,7 +36,7 @@ pub fn sensitive(plan: &Plan, hosts: &Hosts) -> BTreeSet<Sensitive> {
     let applied = |name: &&String| applied(hosts).is_some_and(|last| last.roles.contains_key(*name));
     let roles = plan.roles.iter().filter(applied).filter_map(|key| match postgresql::Object::from_key(key)? {
         postgresql::Object::Role(name) => Some(name),
-        postgresql::Object::Database(_) => None,
+        postgresql::Object::Database(_) | postgresql::Object::Tablespace(_) => None,
     });
     let of_clients = roles.filter(|role| !postgresql::is_own_role(role));
     found.extend(of_clients.map(|role| Sensitive::Login(role.to_owned())));

@@ -13,3 +13,6 @@ bootstrap:
     # Without these two options, initdb writes `trust` rules for all local users.
     - auth-local: 'peer'
     - auth-host: 'scram-sha-256'
+{%- if wal_dir %}
+    - waldir: {{ wal_dir }}
+{%- endif %}

@@ -65,7 +65,9 @@ pub(crate) async fn replace_data(run: &Run<'_>, leader: &NodeName, moment: &str)
         }
         // The copy has the passwords of the recovery target, but Patroni and the replicas log in with the current ones.
         let roles = &run.observation.desired.roles;
-        let roles_sql = postgresql::roles_sql(roles, &roles.keys().cloned().collect()).expose().to_owned().into();
+        let pending = postgresql::pending_tablespaces(run.context.cluster, &run.observation.cluster_state);
+        let named = roles.keys().filter(|key| !pending.contains(*key)).cloned().collect();
+        let roles_sql = postgresql::roles_sql(roles, &named).expose().to_owned().into();
         perform(run, &[leader], phrase!("promoting the restored copy"), &RestoreStep::Promote { time, roles_sql })
             .await?;
         // After this step only the leader has data, so an interrupted run cannot leave a mix of previous and restored data.

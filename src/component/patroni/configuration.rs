@@ -59,6 +59,8 @@ struct Configuration<'a> {
 #[derive(Serialize)]
 struct Bootstrap {
     dcs: serde_json::Value,
+    /// The directory that `pg_wal` links to.
+    wal_dir: Option<String>,
 }
 
 /// The file of the node that creates the cluster: [`CONFIGURATION`] with the section `bootstrap`. To be there only while the
@@ -67,7 +69,11 @@ struct Bootstrap {
 /// # Errors
 /// [`RenderError`].
 pub fn bootstrap_file(inputs: Inputs, templates: &Templates, node: &NodeName) -> Result<File, RenderError> {
-    let section = templates.render("patroni/bootstrap.yml", &Bootstrap { dcs: dcs(inputs)? })?;
+    let section = templates.render(
+        "patroni/bootstrap.yml",
+        &Bootstrap { dcs: dcs(inputs)?, wal_dir: inputs.cluster.postgresql.wal_target() },
+    )?;
+    super::storage::require_wal_dir(inputs.cluster, "patroni/bootstrap.yml", &section)?;
     configuration(&inputs.node(node)?, templates, &section)
 }
 

@@ -17,6 +17,7 @@ mod sensitive;
 mod settings;
 mod slots;
 mod state;
+mod storage;
 mod tls;
 mod unexpected_settings;
 mod view;
@@ -28,6 +29,7 @@ pub use rejoin::{LAG, REJOIN, lagging};
 pub use scripts::{RUNTIME, SENDER_TIMEOUT, has_short_replication_timeout, restore_command};
 pub use settings::{dcs, same, shows_what_it_demands};
 pub use slots::ignored_slots;
+pub use storage::STORAGE_DROP_IN;
 pub use unexpected_settings::unexpected;
 
 use serde::Serialize;
@@ -77,6 +79,8 @@ pub(super) static COMPONENT: Component = Component {
         "patroni/quorate-slots.service",
         "patroni/runtime.conf",
         "patroni/slots.py",
+        "patroni/storage",
+        "patroni/storage.conf",
         "patroni/sysctl.conf",
         "patroni/handover",
         "patroni/copy",
@@ -131,6 +135,7 @@ impl Render for Patroni {
             parts::unit(node, ComponentName::Patroni, templates.render("patroni/patroni.service", &unit)?),
         ];
         files.extend(scripts::files(node, templates)?);
+        files.extend(storage::files(node, templates)?);
         tls::add(node, &mut directories, &mut files)?;
         host_files::add(node, templates, &mut directories, &mut files)?;
         Ok(DesiredNode {

@@ -87,6 +87,8 @@ pub(super) const RULES: &[Rule] = &[
     rule("patroni.handover", File(HANDOVER), &[], Write, NOTHING),
     rule("patroni.copy", File(COPY), &[], Write, NOTHING),
     rule("patroni.fetch_wal", File(FETCH_WAL), &[], Write, NOTHING),
+    rule("patroni.storage", File(super::storage::SCRIPT), &[], Write, NOTHING),
+    rule("patroni.mounts", File(super::STORAGE_DROP_IN), &[], Write, NOTHING),
     rule(
         "patroni.threads",
         File(CONFIGURATION),

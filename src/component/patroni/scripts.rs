@@ -61,6 +61,7 @@ struct Context<'a> {
     port: u16,
     bin_dir: String,
     data_dir: String,
+    wal_dir: Option<String>,
     patronictl: String,
     home: &'static str,
     major: u16,
@@ -114,6 +115,7 @@ pub(super) fn files(node: &NodeInputs, templates: &Templates) -> Result<Vec<File
         port: cluster.postgresql.port,
         bin_dir: node.postgresql_bin_dir(),
         data_dir: node.postgresql_data_dir(),
+        wal_dir: cluster.postgresql.wal_directory(),
         patronictl: format!("{}ctl", node.program(Daemon::Patroni)),
         home: node.platform.postgres_home(),
         major: node.postgresql,
@@ -131,6 +133,9 @@ pub(super) fn files(node: &NodeInputs, templates: &Templates) -> Result<Vec<File
     };
     let render = |(path, template): (&str, &str), mode, activation| {
         let text = templates.render(template, &context)?;
+        if path == COPY {
+            super::storage::require_wal_dir(cluster, "patroni/copy", &text)?;
+        }
         Ok(File { mode, ..parts::file(ComponentName::Patroni, path, text, None, activation) })
     };
     let scripts = [(HANDOVER, "patroni/handover"), (COPY, "patroni/copy"), (CONTROL, "patroni/patronictl")];

@@ -46,6 +46,8 @@ SELECT json_build_array('lacks_privileges', rolname) FROM pg_authid WHERE rolnam
 SELECT json_build_array(CASE WHEN datconnlimit = -2 THEN 'invalid' WHEN datconnlimit = 0 OR NOT datallowconn THEN 'closed' ELSE 'closed_to_owner' END, datname)
     FROM pg_database WHERE datconnlimit IN (-2, 0) OR NOT datallowconn OR NOT has_database_privilege(datdba, oid, 'CONNECT');
 SELECT json_build_array('prepared', count(*), date_part('epoch', now() - min(prepared))::bigint) FROM pg_prepared_xact() HAVING count(*) > 0;
+SELECT json_build_array('tablespace', spcname, pg_get_userbyid(spcowner), pg_tablespace_location(oid)) FROM pg_tablespace;
+SELECT json_build_array('default_tablespace', datname, spcname) FROM pg_database JOIN pg_tablespace t ON t.oid = dattablespace WHERE datname = ANY (:'databases');
 -- The databases that the node program scans, the busiest first. A session in a template would make CREATE DATABASE wait.
 \if :scan
 SELECT json_build_array('connectable', string_agg(encode(textsend(datname), 'hex'), ' ' ORDER BY pg_stat_get_db_numbackends(oid) DESC, oid))

@@ -12,7 +12,7 @@ const GB: u64 = 1 << 30;
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Sizing {
     pub(super) memory: u64,
-    /// The file system of the data directory, if it is known.
+    /// The file system of the WAL, if it is known.
     pub(super) disk: Option<u64>,
     pub(super) max_connections: i64,
     /// `max_wal_size`, if the inventory sets it.

@@ -139,6 +139,7 @@ pub fn roles(cluster: &Cluster, database: &Database) -> BTreeMap<String, Message
         };
         wrong.insert(Object::Database(name).key(), text);
     }
+    wrong.extend(super::tablespaces::deviations(cluster, database));
     for (name, text) in logins::failures(cluster, database).into_iter().chain(sessions::deviations(cluster, database)) {
         wrong.entry(name).or_insert(text);
     }

@@ -16,6 +16,7 @@ mod sessions;
 mod shown;
 mod slots;
 mod sql;
+mod tablespaces;
 
 use std::collections::BTreeMap;
 
@@ -28,6 +29,7 @@ pub use roles::{PROBE_TABLE, is_own_role, roles, roles_sql};
 pub use rules::ORDERED;
 pub use shown::{certificates, foreign_certificate};
 pub use slots::{local_slots, unprotected_slots};
+pub use tablespaces::pending_tablespaces;
 
 use defaults::{Sizing, derived};
 
@@ -74,6 +76,8 @@ impl Render for Postgresql {
             directories.push(directory(parent, "postgres", "postgres", 0o700));
         }
         directories.push(directory(&data_dir, "postgres", "postgres", 0o700));
+        let storage = node.inputs.cluster.postgresql.storage_directories();
+        directories.extend(storage.iter().map(|path| directory(path, "postgres", "postgres", 0o700)));
         Ok(DesiredNode {
             packages: node.platform.postgresql_packages(major),
             directories,

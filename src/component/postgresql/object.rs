@@ -9,6 +9,8 @@ pub enum Object<'a> {
     Role(&'a str),
     /// A database.
     Database(&'a str),
+    /// A tablespace.
+    Tablespace(&'a str),
 }
 
 impl<'a> Object<'a> {
@@ -17,6 +19,7 @@ impl<'a> Object<'a> {
         match self {
             Self::Role(name) => format!("role {name}"),
             Self::Database(name) => format!("database {name}"),
+            Self::Tablespace(name) => format!("tablespace {name}"),
         }
     }
 
@@ -25,14 +28,15 @@ impl<'a> Object<'a> {
         match key.split_once(' ')? {
             ("role", name) => Some(Self::Role(name)),
             ("database", name) => Some(Self::Database(name)),
+            ("tablespace", name) => Some(Self::Tablespace(name)),
             _ => None,
         }
     }
 
-    /// Returns the name of a database, and `None` for a role.
+    /// Returns the name of a database, and `None` for any other object.
     pub(super) const fn database(self) -> Option<&'a str> {
         match self {
-            Self::Role(_) => None,
+            Self::Role(_) | Self::Tablespace(_) => None,
             Self::Database(name) => Some(name),
         }
     }
@@ -43,6 +47,7 @@ impl ToMessage for Object<'_> {
         match self {
             Self::Role(name) => msg!("role {name}"),
             Self::Database(name) => msg!("database {name}"),
+            Self::Tablespace(name) => msg!("tablespace {name}"),
         }
     }
 }

@@ -65,12 +65,13 @@ pub fn roles(inputs: Inputs) -> Result<BTreeMap<String, Content>, RenderError> {
         let sql = format!(
             "SELECT {} WHERE NOT EXISTS (SELECT FROM pg_database WHERE datname = {})\n\\gexec\n\
              ALTER DATABASE {quoted} OWNER TO {owner};\n{}",
-            literal(&format!("CREATE DATABASE {quoted} OWNER {owner}")),
+            literal(&format!("CREATE DATABASE {quoted} OWNER {owner}{}", super::tablespaces::clause(database))),
             literal(name),
             own("DATABASE", name, &database.parameters)
         );
         roles.insert(Object::Database(name).key(), Content::new(sql));
     }
+    roles.extend(super::tablespaces::statements(inputs.cluster));
     Ok(roles)
 }
 

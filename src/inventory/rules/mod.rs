@@ -21,6 +21,7 @@ mod ports;
 mod roles;
 mod secrets;
 mod slots;
+mod storage;
 mod versions;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -72,6 +73,7 @@ pub(super) fn check(root: &Value, cluster: &Cluster, refused: &BTreeSet<String>,
         hba::check,
         databases::check,
         slots::check,
+        storage::check,
         secrets::check,
         artifacts::check,
         certificate::check,

@@ -19,6 +19,7 @@ mod repository;
 mod secrets;
 mod shape;
 mod slots;
+mod storage;
 mod words;
 
 pub(super) use advice::closest;

@@ -39,6 +39,18 @@ keys!(Postgresql {
         "/srv/pgsql/data",
         "The PostgreSQL data directory.",
     ),
+    wal_dir: optional(
+        Kind::Text(Word::DataDir),
+        "(the data directory)",
+        "/srv/wal",
+        "The directory that contains `pg_wal` on every database node. It must not be on the root file system, and can be a mount point. See [storage](../guides/storage.md).",
+    ),
+    tablespaces: optional(
+        Kind::List(&Kind::Section(crate::cluster::Tablespace::KEYS)),
+        "[]",
+        "[{name: fast, location: /srv/fast/pg}]",
+        "The tablespaces that quorate creates. Removing an entry does not drop the tablespace.",
+    ),
     parameters: optional(
         Kind::Parameters,
         "(derived from the memory of the smallest node)",
@@ -120,6 +132,12 @@ keys!(Database {
         "postgres",
         "app",
         "The owner of the database: `postgres` or a role from `postgresql.roles`.",
+    ),
+    tablespace: optional(
+        Kind::Text(Word::Object),
+        "(not managed)",
+        "pg_default",
+        "The tablespace in which the database is created: `pg_default` or one from `postgresql.tablespaces`. quorate does not move an existing database.",
     ),
     parameters: optional(
         Kind::Parameters,

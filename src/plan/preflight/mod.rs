@@ -8,10 +8,12 @@ mod packages;
 mod ports;
 mod shape;
 mod slots;
+mod storage;
 mod system;
 
 pub(super) use changes::no_leader;
 pub(super) use data::names;
+pub(super) use storage::missing_mount;
 
 use std::collections::BTreeMap;
 
@@ -42,11 +44,12 @@ const NEEDED: [(&str, u64); 4] =
 const DATABASE_NEEDED: u64 = 2 << 30;
 const STORE_NEEDED: u64 = 512 << 20;
 /// The order in which the checks of one host are told: from what it is to what it is set to.
-const ORDER: [&str; 19] = [
+const ORDER: [&str; 20] = [
     "os.supported",
     "os.release",
     "net.interface",
     "net.address",
+    "disk.mount",
     "disk.space",
     "disk.sync",
     "net.ports",
@@ -104,6 +107,7 @@ impl Preflight<'_> {
             of_host.extend(system::sessions(node, survey));
             of_host.extend(self.hosts.get(&node.name).and_then(|host| system::release(node, host)));
             of_host.extend(self.fapolicyd(node));
+            of_host.extend(self.storage(&host));
             of_host.extend(self.packages_of(node));
             of_host.extend(
                 component::all()
@@ -126,6 +130,7 @@ impl Preflight<'_> {
         findings.extend(self.shape());
         findings.extend(self.moved());
         findings.extend(self.slots());
+        findings.extend(self.tablespace_changes());
         if let Some(desired) = self.desired {
             findings.extend(super::bad_versions_planned(self.cluster, desired, self.hosts, self.cluster_state));
         }
@@ -243,6 +248,7 @@ impl Preflight<'_> {
             let most = needed.entry(folder).or_default();
             *most = bytes.max(*most);
         }
+        needed.extend(survey.storage.directories.keys().map(|path| (path.as_str(), storage::NEEDED)));
         let short: Vec<Message> = needed
             .into_iter()
             .filter_map(|(folder, needed)| {

@@ -3,6 +3,7 @@
 mod live;
 pub(super) mod sections;
 mod state;
+mod storage;
 mod survey;
 
 pub use live::{LiveFiles, parse as live_files, script as live_script};

@@ -15,7 +15,7 @@ const SCRIPT: &str = include_str!("survey.sh");
 
 /// Returns the script with its shell functions.
 pub fn script() -> String {
-    [sections::PRELUDE, SCRIPT].concat()
+    [sections::PRELUDE, SCRIPT, super::storage::SCRIPT].concat()
 }
 
 /// Returns the script's arguments: the VIP, the firewall mode, whether a watchdog is wanted, the packages of the daemons with
@@ -62,7 +62,8 @@ impl Survey {
                 .into_iter()
                 .filter_map(|(program, name)| Some((program, sections.get(name)?.code)).filter(|(_, code)| *code != 0))
                 .collect(),
-            disks: text("disks").lines().filter_map(disk).collect(),
+            disks: text("disks").lines().filter_map(disk).chain(super::storage::disks(text("storage"))).collect(),
+            storage: super::storage::parse(&text),
             store: text("store").to_owned(),
             database: text("database").to_owned(),
             sync_write_ms: slowest(text("sync_write")),
@@ -229,7 +230,7 @@ fn listener(line: &str) -> Option<Listener> {
 
 /// Parses the available blocks, the free blocks including the reserved ones, the total blocks, the block size and the path.
 /// Reserved blocks do not count towards the total, as in `df`.
-fn disk(line: &str) -> Option<(String, Disk)> {
+pub(super) fn disk(line: &str) -> Option<(String, Disk)> {
     let mut words = line.splitn(5, ' ');
     let mut number = || words.next()?.parse::<u64>().ok();
     let (available, free, blocks, size) = (number()?, number()?, number()?, number()?);

@@ -1,6 +1,6 @@
 # Arguments: kind, value, kind, value …: the files and units that a node may hold of ours, its two data folders, files that scripts of ours
 # or daemons of ours make, and the ports that clients come to. Reads only.
-files= units= scripts= traces= alone= ports= postgresql= etcd=
+files= units= scripts= traces= alone= ports= postgresql= etcd= wal=
 while [ $# -gt 1 ]; do
     case $2 in *\'*) word=$(printf "%s" "$2" | sed "s/'/'\\\\''/g") ;; *) word=$2 ;; esac
     case $1 in
@@ -12,6 +12,7 @@ while [ $# -gt 1 ]; do
     port) ports="$ports $2" ;;
     postgresql) postgresql=$2 ;;
     etcd) etcd=$2 ;;
+    wal) wal=$2 ;;
     esac
     shift 2
 done
@@ -79,6 +80,10 @@ line() {
         awk '$1 == "end" {all = $2 == 124 ? "no" : "yes"; next} {blocks += $2; if ($1 > last) last = $1} END {printf "%.0f\t%.0f\t%s", blocks * 512, last, all}')
     printf '%s\t%s\t%s\t%s\t%s\t%s\n' "$1" "$mark" "$(stat -c %U "$real")" "$size" "$real" "$3"
 }
+# An interrupted destroy has removed the script already.
+has_wal_dir() {
+    if [ -e /etc/patroni/storage ]; then grep -qxF "wal_dir=${wal%/*}" /etc/patroni/storage; else remembered | grep -qx /etc/patroni/storage; fi
+}
 data() {
     if [ -d "$etcd" ]; then
         if [ -d "$etcd/member" ]; then line etcd yes "$etcd"; else line etcd no "$etcd"; fi
@@ -92,6 +97,12 @@ data() {
     done
     # The WAL that a former leader has kept for the archive.
     for kept_wal in "$postgresql".unarchived-wal /var/lib/pgbackrest/unarchived-wal; do [ ! -d "$kept_wal" ] || line wal yes "$kept_wal"; done
+    # The contents of postgresql.wal_dir, on a host on which it was applied. The WAL of a complete data directory follows below.
+    if [ -n "$wal" ] && has_wal_dir; then
+        for kept_wal in "$wal" "$wal".kept-* "$wal".orphaned "$wal".failed; do
+            [ -f "$postgresql/PG_VERSION" ] && [ "$(readlink -- "$postgresql/pg_wal")" = "$kept_wal" ] || line wal yes "$kept_wal"
+        done
+    fi
     [ -d "$postgresql" ] || return 0
     # A file and nothing else: root would wait for ever for a pipe that somebody put there.
     if [ ! -f "$postgresql/PG_VERSION" ]; then
