@@ -221,6 +221,8 @@ fn backup(id: &str) -> Option<(Look, Promise)> {
         "backup.key" => ("/etc/pgbackrest/sftp.key", "-----END"),
         "backup.ca" => ("/etc/pgbackrest/s3-ca.crt", "-----END"),
         "patroni.fetch_wal" => ("/etc/patroni/fetch-wal", "set -u\n"),
+        "patroni.storage" => ("/etc/patroni/storage", "umask 077\n"),
+        "patroni.mounts" => ("/etc/systemd/system/patroni.service.d/quorate-storage.conf", "[Unit]\n"),
         "backup.program" => ("/usr/local/sbin/quorate-backup", "SOURCES = {}\n"),
         "backup.service" => ("/etc/systemd/system/quorate-backup.service", "[Service]\n"),
         "backup.timer" => ("/etc/systemd/system/quorate-backup.timer", "[Timer]\n"),
@@ -233,6 +235,7 @@ fn backup(id: &str) -> Option<(Look, Promise)> {
     let server = Server::read("sftp://pg@nas.example/backup").unwrap();
     let (repository, host_key) = (Repository::Server(server), Some("ssh-ed25519 AAAA".to_owned()));
     cluster.backup = Some(Backup { host_key, rehearse_every: Some(86_400), ..common::backup(repository) });
+    cluster.postgresql.wal_dir = matches!(id, "patroni.storage" | "patroni.mounts").then(|| "/srv/wal".into());
     if id == "backup.ca" {
         cluster = common::with_backup("repository: 's3://s3.example/pg', s3: {ca_file: ca.crt, credentials: instance}");
         let file = cluster.backup.as_mut()?.s3.ca_file.as_mut()?;

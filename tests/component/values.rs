@@ -146,11 +146,13 @@ fn rich() -> Cluster {
     }];
     cluster.postgresql.databases = vec![
         Database {
+            tablespace: None,
             name: ObjectName::new("app").unwrap(),
             owner: ObjectName::new("admin").unwrap(),
             parameters: own(&[("plpgsql.variable_conflict", "o'clock")]),
         },
         Database {
+            tablespace: None,
             name: ObjectName::new("spare").unwrap(),
             owner: ObjectName::new("postgres").unwrap(),
             parameters: BTreeMap::new(),

@@ -7,3 +7,6 @@ nodes:
 vip: 192.168.13.48
 patroni: {copy_rate: 100MB}
 backup: {repository: /mnt/backup}
+postgresql:
+  wal_dir: /srv/wal
+  tablespaces: [{name: fast, location: /srv/fast/pg}]

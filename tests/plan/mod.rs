@@ -12,3 +12,4 @@ mod removal;
 mod replicas;
 mod saved;
 mod shapes;
+mod storage;

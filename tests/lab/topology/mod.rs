@@ -5,12 +5,14 @@ mod cluster;
 mod files;
 mod ipv6;
 mod operations;
+mod storage;
 mod writer;
 
 use std::time::{Duration, SystemTime};
 
 use cluster::Cluster;
 pub(crate) use ipv6::long_ipv6;
+pub(crate) use storage::long_storage;
 use writer::Writer;
 
 use crate::cores;
