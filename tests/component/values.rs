@@ -149,6 +149,7 @@ fn rich() -> Cluster {
     }];
     cluster.postgresql.databases = vec![
         Database {
+            tablespace: None,
             name: ObjectName::new("app").unwrap(),
             locale: None,
             encoding: None,
@@ -158,6 +159,7 @@ fn rich() -> Cluster {
             parameters: own(&[("plpgsql.variable_conflict", "o'clock")]),
         },
         Database {
+            tablespace: None,
             name: ObjectName::new("spare").unwrap(),
             locale: None,
             encoding: None,

@@ -15,3 +15,4 @@ mod removal;
 mod replicas;
 mod saved;
 mod shapes;
+mod storage;

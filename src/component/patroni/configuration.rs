@@ -62,6 +62,8 @@ struct Bootstrap {
     encoding: &'static str,
     libc_locale: Option<String>,
     icu_locale: Option<String>,
+    /// The directory that `pg_wal` links to.
+    wal_dir: Option<String>,
 }
 
 /// The file of the node that creates the cluster: [`CONFIGURATION`] with the section `bootstrap`. To be there only while the
@@ -73,8 +75,10 @@ pub fn bootstrap_file(inputs: Inputs, templates: &Templates, node: &NodeName) ->
     let encoding = inputs.cluster.postgresql.cluster_encoding().as_str();
     let locale = inputs.cluster.postgresql.cluster_locale();
     let (libc_locale, icu_locale) = locale.map_or((None, None), |locale| (Some(locale.libc), locale.icu));
-    let bootstrap = Bootstrap { dcs: dcs(inputs)?, encoding, libc_locale, icu_locale };
+    let wal_dir = inputs.cluster.postgresql.wal_target();
+    let bootstrap = Bootstrap { dcs: dcs(inputs)?, encoding, libc_locale, icu_locale, wal_dir };
     let section = templates.render("patroni/bootstrap.yml", &bootstrap)?;
+    super::storage::require_wal_dir(inputs.cluster, "patroni/bootstrap.yml", &section)?;
     configuration(&inputs.node(node)?, templates, &section)
 }
 

@@ -53,6 +53,8 @@ SELECT json_build_array('locale', datname, pg_encoding_to_char(encoding), datcol
         CASE j ->> 'datlocprovider' WHEN 'i' THEN 'icu' WHEN 'b' THEN 'builtin' ELSE 'libc' END, coalesce(j ->> 'datlocale', j ->> 'daticulocale'))
     FROM pg_database d, to_jsonb(d) j WHERE datconnlimit <> -2;
 SELECT json_build_array('prepared', count(*), date_part('epoch', now() - min(prepared))::bigint) FROM pg_prepared_xact() HAVING count(*) > 0;
+SELECT json_build_array('tablespace', spcname, pg_get_userbyid(spcowner), pg_tablespace_location(oid)) FROM pg_tablespace;
+SELECT json_build_array('default_tablespace', datname, spcname) FROM pg_database JOIN pg_tablespace t ON t.oid = dattablespace WHERE datname = ANY (:'databases');
 -- The databases that the node program scans, the busiest first. A session in a template would make CREATE DATABASE wait.
 \if :scan
 SELECT json_build_array('connectable', string_agg(encode(textsend(datname), 'hex'), ' ' ORDER BY pg_stat_get_db_numbackends(oid) DESC, oid))

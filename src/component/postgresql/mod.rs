@@ -19,6 +19,7 @@ mod sessions;
 mod shown;
 mod slots;
 mod sql;
+mod tablespaces;
 
 use std::collections::BTreeMap;
 
@@ -33,6 +34,7 @@ pub use roles::{PROBE_TABLE, is_own_role, roles, roles_sql};
 pub use rules::ORDERED;
 pub use shown::{certificates, foreign_certificate};
 pub use slots::{local_slots, unprotected_slots};
+pub use tablespaces::pending_tablespaces;
 
 use defaults::{Sizing, derived};
 
@@ -81,6 +83,8 @@ impl Render for Postgresql {
         directories.push(directory(&data_dir, "postgres", "postgres", 0o700));
         let extensions = managed::of_node(node);
         let of_extensions = extensions.iter().flat_map(|extension| extension.packages.iter().cloned());
+        let storage = node.inputs.cluster.postgresql.storage_directories();
+        directories.extend(storage.iter().map(|path| directory(path, "postgres", "postgres", 0o700)));
         Ok(DesiredNode {
             packages: node.platform.postgresql_packages(major).into_iter().chain(locales::packages(node)).chain(of_extensions).collect(),
             directories,

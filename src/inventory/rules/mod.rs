@@ -24,6 +24,7 @@ mod ports;
 mod roles;
 mod secrets;
 mod slots;
+mod storage;
 mod versions;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -78,6 +79,7 @@ pub(super) fn check(root: &Value, cluster: &Cluster, refused: &BTreeSet<String>,
         databases::check,
         extensions::check,
         slots::check,
+        storage::check,
         secrets::check,
         artifacts::check,
         certificate::check,

@@ -7,6 +7,7 @@ mod extensions;
 mod files;
 mod ipv6;
 mod operations;
+mod storage;
 mod writer;
 
 use std::time::{Duration, SystemTime};
@@ -15,6 +16,7 @@ use cluster::Cluster;
 pub(crate) use databases::long_locales_and_roles;
 pub(crate) use extensions::long_extensions;
 pub(crate) use ipv6::long_ipv6;
+pub(crate) use storage::long_storage;
 use writer::Writer;
 
 use crate::cores;
