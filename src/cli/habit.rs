@@ -7,7 +7,7 @@ use clap::error::{ContextKind, ContextValue, Error, ErrorKind};
 use quorate::message::{Message, Phrase, ToMessage, msg, phrase};
 
 /// Verbs that change nothing on hosts. A misspelling leads to no other: what is new is not guessed until it stands here.
-const CHANGE_NOTHING: [&str; 16] = [
+const CHANGE_NOTHING: [&str; 17] = [
     "bundle",
     "certs",
     "check",
@@ -18,6 +18,7 @@ const CHANGE_NOTHING: [&str; 16] = [
     "init",
     "list",
     "logs",
+    "monitoring",
     "plan",
     "render",
     "schema",

@@ -95,7 +95,7 @@ impl Endpoint {
 /// A port that the inventory sets, and the service that listens on it.
 #[derive(Debug, Clone, Copy)]
 pub struct ServicePort {
-    /// The endpoint, or `None` for HAProxy's optional health endpoint.
+    /// The endpoint, or `None` for HAProxy's optional health endpoint and the metrics ports.
     pub endpoint: Option<Endpoint>,
     /// The inventory key that sets the port.
     pub key: &'static str,
@@ -106,7 +106,7 @@ pub struct ServicePort {
 }
 
 impl Cluster {
-    /// Returns the ports of all services: those of [`Endpoint::ALL`], and then the health endpoint if there is one.
+    /// Returns the ports of all services: those of [`Endpoint::ALL`], and then the health endpoint and the metrics ports if they are enabled.
     pub fn service_ports(&self) -> Vec<ServicePort> {
         let endpoints = Endpoint::ALL.map(|endpoint| ServicePort {
             endpoint: Some(endpoint),
@@ -120,7 +120,7 @@ impl Cluster {
             number,
             component: ComponentName::Haproxy,
         });
-        endpoints.into_iter().chain(health).collect()
+        endpoints.into_iter().chain(health).chain(self.dedicated_metrics_ports()).collect()
     }
 
     /// Returns the port of a service.

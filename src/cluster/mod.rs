@@ -15,6 +15,7 @@ mod entry;
 pub mod exit;
 mod facts;
 pub mod hba;
+mod monitoring;
 mod name;
 mod network;
 mod postgresql;
@@ -38,6 +39,7 @@ pub use endpoint::{Endpoint, OwnRoles, POSTGRESQL_SOCKET_FOLDER, ServicePort};
 pub use entry::{ClientNetwork, EntryAddress};
 pub use facts::{Arch, Facts, Os, OsFamily};
 pub use hba::HbaRule;
+pub use monitoring::Monitoring;
 pub use name::{ClusterName, Identifier, Interface, InvalidName, Namespace, NodeName, ObjectName};
 pub use network::{Firewall, FirewallMode, Renewal, SERVER_CERTIFICATE, Tls, TlsOrigin, Vip};
 pub use postgresql::{

@@ -42,6 +42,8 @@ pub struct Cluster {
     pub renewal: Renewal,
     /// Who reaches the nodes' own ports, and what quorate does about that.
     pub firewall: Firewall,
+    /// The metrics endpoints, and the addresses that may scrape them.
+    pub monitoring: super::Monitoring,
     /// How fast failures are noticed.
     pub timings: Timings,
     /// etcd.

@@ -4,7 +4,8 @@ use std::net::IpAddr;
 
 use serde::Serialize;
 
-use crate::cluster::{Cluster, ComponentName, Endpoint, Node};
+use crate::cluster::{Cluster, ComponentName, Endpoint, Monitoring, Node};
+use crate::component::templates::TemplateError;
 
 /// The ports and protocols of one node, and the addresses that may use them.
 #[derive(Serialize)]
@@ -21,6 +22,12 @@ pub(super) struct Openings<'a> {
     pub(super) client_ports: Vec<u16>,
     /// Whether this node receives VRRP advertisements.
     pub(super) vrrp: bool,
+    /// `monitoring.allow_from`.
+    pub(super) monitors: &'a [String],
+    /// The ports of this node's metrics, in ascending order.
+    pub(super) metrics_ports: Vec<u16>,
+    /// The port of etcd's metrics on this node. etcd cannot restrict it by address.
+    pub(super) etcd_metrics_port: Option<u16>,
 }
 
 impl<'a> Openings<'a> {
@@ -29,6 +36,9 @@ impl<'a> Openings<'a> {
         let internal = Endpoint::BETWEEN_NODES.into_iter().filter(|endpoint| node.runs(endpoint.component()));
         let haproxy = &cluster.haproxy;
         let client_ports = [haproxy.primary_port, haproxy.replica_port].into_iter().chain(haproxy.health_port);
+        let metrics_port = |component| cluster.metrics_address(component, node).map(|address| address.port());
+        let mut metrics_ports: Vec<u16> = Cluster::WITH_METRICS.into_iter().filter_map(metrics_port).collect();
+        metrics_ports.sort_unstable();
         Self {
             nodes: cluster.nodes.iter().map(|node| node.address).collect(),
             ipv6: cluster.is_ipv6(),
@@ -36,7 +46,19 @@ impl<'a> Openings<'a> {
             ports: internal.map(|endpoint| cluster.port(endpoint)).collect(),
             client_ports: client_ports.filter(|_| node.runs(ComponentName::Haproxy)).collect(),
             vrrp: node.runs(ComponentName::Keepalived),
+            monitors: &cluster.monitoring.allow_from,
+            metrics_ports,
+            etcd_metrics_port: metrics_port(ComponentName::Etcd),
         }
+    }
+
+    /// Checks that the rules rendered from the template `name` admit the monitoring servers. An outdated custom template does not.
+    pub(super) fn check_monitors(&self, name: &'static str, rules: &str) -> Result<(), TemplateError> {
+        let ports = self.metrics_ports.iter().map(ToString::to_string);
+        if self.monitors.iter().cloned().chain(ports).all(|word| rules.contains(&word)) {
+            return Ok(());
+        }
+        Err(TemplateError::Ignores { name, key: Monitoring::KEY, variable: "monitors" })
     }
 
     /// Returns whether the node accepts traffic that only other nodes may send.

@@ -56,6 +56,7 @@ pub(super) fn cluster(root: &Value, file: &Path) -> Option<Cluster> {
         renewal: Renewal::Done,
         default_archive_mode: DefaultArchiveMode::On,
         firewall: read(root, "firewall").or_else(|| Firewall::take(None))?,
+        monitoring: read(root, "monitoring")?,
         timings: timings(get(root, "timings"))?,
         etcd: read(root, "etcd")?,
         postgresql: read(root, "postgresql")?,

@@ -12,8 +12,8 @@ nodes:
 {entry}
 # The SSH login. A user other than root needs sudo. If sudo asks for a password, add `sudo: password`.
 {login}
-# Only the nodes can connect to the ports of etcd, Patroni and PostgreSQL. To allow a monitoring host:
-# firewall: {mode: close, allow_from: [192.168.13.10]}
+# Only the nodes can connect to the ports of etcd, Patroni and PostgreSQL. To open the metrics to Prometheus:
+# monitoring: {allow_from: [192.168.13.10]}
 firewall: close
 
 # The replication mode: sync (the default), sync-strict, quorum or async. With async, a failover can lose commits.

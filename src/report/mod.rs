@@ -2,6 +2,7 @@
 //!
 //! stdout is the data asked for; stderr is progress and diagnostics. No escape byte leaves unless the stream is a terminal.
 
+mod alerts;
 mod backups;
 mod certificates;
 mod change;
@@ -18,10 +19,12 @@ mod pages;
 mod plan;
 mod progress;
 mod removal;
+mod scrape;
 mod status;
 mod style;
 mod topology;
 
+pub use alerts::alert_rules;
 pub use backups::backups;
 pub use certificates::certificates;
 pub use change::KeyChanges;
@@ -32,11 +35,12 @@ pub use help::{CommandGroup, grouped_help, help_texts, translate_help};
 pub use history::history;
 pub use json::JsonLines;
 pub use logs::logs;
-pub use monitoring::{nagios, prometheus};
+pub use monitoring::{conventional_metrics, nagios, prometheus};
 pub use page::page;
 pub use pages::{exit_codes, explained};
 pub use plan::plan;
 pub use progress::{Progress, moved};
 pub use removal::removal;
+pub use scrape::scrape_config;
 pub use status::{changes, status};
 pub use style::{ColorChoice, Style, columns, plain};

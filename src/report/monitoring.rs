@@ -83,6 +83,58 @@ pub fn prometheus(status: &Status) -> String {
     text
 }
 
+/// Returns the metrics whose names and units follow Prometheus's conventions. Most of them have an older name in [`prometheus`].
+/// `now` is the Unix time of the status.
+pub fn conventional_metrics(status: &Status, now: i64) -> String {
+    let mut text = String::new();
+    // A sample is its labels other than `cluster`, and its value.
+    let mut gauge = |name: &str, help: &str, samples: Vec<(String, String)>| {
+        let _ = writeln!(text, "# HELP quorate_{name} {help}\n# TYPE quorate_{name} gauge");
+        for (labels, value) in samples {
+            let _ = writeln!(text, "quorate_{name}{{cluster=\"{}\"{labels}}} {value}", status.cluster);
+        }
+    };
+    let whole = |value: Option<i64>| value.iter().map(|value| (String::new(), value.to_string())).collect::<Vec<_>>();
+    gauge("status_timestamp_seconds", "Unix time at which quorate collected these metrics.", whole(Some(now)));
+    let help = "Cluster health: 0 = healthy, 1 = serving but degraded, 2 = down or about to fail.";
+    gauge("cluster_status", help, whole(Some(level(status.level).into())));
+    let help = "Number of additional host failures that the cluster can tolerate.";
+    gauge("failure_tolerance_nodes", help, whole(status.can_lose.map(|hosts| hosts.max(0))));
+    let backup = status.backup_seconds.map(|age| now.saturating_sub_unsigned(age));
+    gauge("last_backup_timestamp_seconds", "Unix time of the last backup.", whole(backup));
+    let count = |level| status.findings.iter().filter(|finding| finding.level == level).count();
+    let failures = count(Level::Down).max(usize::from(status.level == Level::Down));
+    let findings = [("warn", count(Level::Degraded)), ("fail", failures)];
+    let findings = findings.map(|(severity, number)| (format!(",severity=\"{severity}\""), number.to_string()));
+    gauge("findings", "Number of findings; at least 1 with severity fail while the cluster is down.", findings.into());
+
+    let each = |value: &dyn Fn(&NodeStatus) -> Option<f64>| {
+        let sample = |node: &NodeStatus| Some((format!(",node=\"{}\"", node.node), value(node)?.to_string()));
+        status.nodes.iter().filter_map(sample).collect::<Vec<_>>()
+    };
+    let flag = |value: &dyn Fn(&NodeStatus) -> Option<bool>| each(&|node| Some(u8::from(value(node)?).into()));
+    gauge("node_up", "Whether the host responded to quorate over SSH.", flag(&|node| Some(node.answers)));
+    gauge("node_is_leader", "Whether the node is the Patroni leader.", flag(&|node| Some(node.role? == Role::Leader)));
+    let help = "Whether PostgreSQL on the node is running as the leader or streaming from it.";
+    gauge(
+        "postgresql_up",
+        help,
+        flag(&|node| (node.answers && node.has_role(NodeRole::Database)).then_some(node.works)),
+    );
+    let help = "Whether HAProxy routes clients to the node.";
+    gauge("haproxy_backend_up", help, flag(&|node| Some(node.clients? != Clients::Nobody)));
+    let help = "Usage of the node's fullest data disk, from 0 to 1.";
+    gauge("node_disk_used_ratio", help, each(&|node| Some(f64::from(node.disk_percent?) / 100.0)));
+    let services = status.nodes.iter().flat_map(|node| {
+        node.services.iter().filter_map(move |service| {
+            let healthy = u8::from(service.does.as_ref()?.level == Level::Ok);
+            Some((format!(",node=\"{}\",service=\"{}\"", node.node, service.component), healthy.to_string()))
+        })
+    });
+    gauge("service_up", "Whether a service on a node is healthy.", services.collect());
+    text
+}
+
 /// Appends a sample for each role of each node.
 fn roles(status: &Status, text: &mut String) {
     let cluster = &status.cluster;

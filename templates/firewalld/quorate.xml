@@ -37,6 +37,16 @@
 {%- endfor %}
 {%- endfor %}
 {%- endif %}
+{%- for network in monitors %}
+  <!-- From `monitoring.allow_from` in the inventory. -->
+{%- for port in metrics_ports %}
+  <rule family="{% if ":" in network %}ipv6{% else %}ipv4{% endif %}">
+    <source address="{{ network }}"/>
+    <port port="{{ port }}" protocol="tcp"/>
+    <accept/>
+  </rule>
+{%- endfor %}
+{%- endfor %}
 {%- if client_ports %}
   <!-- From any address: HAProxy's primary and replica ports. pg_hba.conf decides which clients can log in. -->
   <port port="{{ primary_port }}" protocol="tcp"/>

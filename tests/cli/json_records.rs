@@ -30,13 +30,14 @@ const ARGUMENTS: [(&str, &str); 15] = [
 ];
 
 /// The commands that need no host, and therefore succeed here.
-const OFFLINE: [&str; 13] = [
+const OFFLINE: [&str; 14] = [
     "init",
     "secrets add",
     "secrets rotate",
     "secrets edit",
     "certs ca",
     "certs request",
+    "monitoring rules",
     "sudoers",
     "render",
     "backup key",

@@ -312,6 +312,10 @@ fn case(id: &str) -> Option<(Look, Promise)> {
         "etcd.initial" => (live(ETCD_ENV, "CLUSTER_TOKEN=ha", "CLUSTER_TOKEN=other"), Nothing),
         "etcd.identity" => (wants(|look| look.cluster.etcd.data_dir = "/srv/etcd".into()), Refuses),
         "etcd.urls" => (wants(|look| look.cluster.etcd.peer_port = 12380), Refuses),
+        "etcd.metrics" => (
+            live(ETCD_ENV, "ETCD_PRE_VOTE=", "ETCD_LISTEN_METRICS_URLS=http://192.168.13.45:2381\nETCD_PRE_VOTE="),
+            Does(etcd(), RestartReplica),
+        ),
         "etcd.runtime" => (wants(|look| look.cluster.etcd.heartbeat_ms += 50), Does(etcd(), RestartReplica)),
         "etcd.unit" => (unit("etcd"), Does(etcd(), RestartReplica)),
         "etcd.program" => (

@@ -168,6 +168,7 @@ const NOT_MESSAGES: &[(&str, &str)] = &[
     ("component/changes_table.rs", "a generated page of the manual"),
     ("component/releases.rs", "a generated page of the manual"),
     ("report/monitoring.rs", "Prometheus metrics are English"),
+    ("report/alerts.rs", "Prometheus alerts are English"),
     ("component/format.rs", "these errors become part of the template engine's English report"),
     ("inventory/syntax.rs", "recognizes errors of the YAML parser"),
     ("host/error.rs", "recognizes errors of ssh and sudo"),

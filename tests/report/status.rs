@@ -5,7 +5,7 @@
 use quorate::cluster::{Durability, NodeName, Repository};
 use quorate::health::{Level, Probes, Silence, Status};
 use quorate::message::{Language, Message, msg};
-use quorate::report::{Style, changes, nagios, page, prometheus, status};
+use quorate::report::{Style, changes, conventional_metrics, nagios, page, prometheus, status};
 use serde_json::json;
 
 use crate::verify::findings::{ASYNC, ETCD, LEADER, Lab, PATRONI, SYNC};
@@ -378,6 +378,25 @@ fn monitoring_systems_read_the_same() {
         let (name, value) = line.rsplit_once(' ').unwrap();
         assert!(name.starts_with("quorate_") && name.ends_with("\"}") && value.parse::<u64>().is_ok(), "{line}");
     }
+}
+
+#[test]
+fn conventional_metrics_use_ratios_and_timestamps() {
+    let status = Status { backup_seconds: Some(600), ..look(&healthy(), &[ASYNC]) };
+    let metrics = conventional_metrics(&status, 1_000_000);
+    let used = f64::from(status.nodes[0].disk_percent.unwrap()) / 100.0;
+    for sample in [
+        "quorate_status_timestamp_seconds{cluster=\"ha\"} 1000000",
+        "quorate_last_backup_timestamp_seconds{cluster=\"ha\"} 999400",
+        "quorate_node_up{cluster=\"ha\",node=\"db03\"} 0",
+        "quorate_service_up{cluster=\"ha\",node=\"db01\",service=\"etcd\"} 1",
+        &format!("quorate_node_disk_used_ratio{{cluster=\"ha\",node=\"db01\"}} {used}"),
+    ] {
+        assert!(metrics.lines().any(|line| line == sample), "{sample} is missing in:\n{metrics}");
+    }
+    assert!(!metrics.contains("quorate_postgresql_up{cluster=\"ha\",node=\"db03\"}"), "{metrics}");
+    let older = prometheus(&status);
+    assert!(metrics.lines().all(|line| !older.lines().any(|old| old == line)), "a metric is printed twice");
 }
 
 #[test]

@@ -14,6 +14,7 @@ mod history;
 mod init;
 mod lab;
 mod logs;
+mod monitoring;
 mod node;
 mod pause;
 mod plan;
@@ -73,6 +74,9 @@ pub(super) enum Command {
     Status(status::Status),
     /// Run all health checks, including a test write through the entry address
     Verify(verify::Verify),
+    /// Print the scrape configuration and the alert rules for Prometheus
+    #[command(subcommand)]
+    Monitoring(monitoring::Monitoring),
     /// Switch over to a standby (writes stop for a few seconds)
     Switchover(switchover::Switchover),
     /// Promote a replica when the cluster has no leader (may lose commits)
@@ -148,6 +152,7 @@ impl Command {
             Self::Bundle(verb) => bundle::run(context, &verb),
             Self::Status(verb) => status::run(context, &verb),
             Self::Verify(verb) => verify::run(context, &verb),
+            Self::Monitoring(verb) => monitoring::run(context, &verb),
             Self::Switchover(verb) => switchover::run(context, &verb),
             Self::Failover(verb) => failover::run(context, &verb),
             Self::Restart(verb) => restart::run(context, &verb),

@@ -11,7 +11,7 @@ use quorate::cluster::{Cluster, exit};
 use quorate::health::Status as Look;
 use quorate::message::msg;
 use quorate::observe::Watch;
-use quorate::report::{Style, changes, columns, nagios, page, prometheus, status};
+use quorate::report::{Style, changes, columns, conventional_metrics, nagios, page, prometheus, status};
 use quorate::verify;
 
 use crate::cli::context::Context;
@@ -74,7 +74,9 @@ pub(crate) fn run(context: &Context, verb: &Status) -> Result<ExitCode, Failure>
             Ok(ExitCode::from(code))
         }
         Some(Format::Prometheus) => {
-            output::print(&prometheus(&look?));
+            let look = look?;
+            output::print(&prometheus(&look));
+            output::print(&conventional_metrics(&look, Timestamp::now().as_second()));
             Ok(ExitCode::SUCCESS)
         }
         Some(Format::Html) => {

@@ -18,13 +18,13 @@ pub(super) use releases::upgrade_hint;
 pub use version_change::{before_version_change, intermediate_release, version_change_refusal};
 
 use crate::cluster::{
-    Arch, Cluster, ComponentName, Daemon, Endpoint, InstallMethod, Node, NodeName, NodeRole, Tls, Version,
+    Arch, Cluster, ComponentName, Daemon, Endpoint, InstallMethod, Monitoring, Node, NodeName, NodeRole, Tls, Version,
 };
 use crate::component::certificates::{self, Purpose};
 use crate::component::desired::{Account, Activation, DesiredNode, File, Service};
 use crate::component::inputs::{NodeInputs, RenderError};
 use crate::component::parts::{self, directory};
-use crate::component::templates::{Templates, embedded};
+use crate::component::templates::{TemplateError, Templates, embedded};
 use crate::component::traits::{Health, HostChecks, Render, Rollout, ServiceStatus};
 use crate::component::{Build, Candidate, Component, DataDirectory, Gate, Moment, Source};
 use crate::health::{Answers, ClusterState, Doing, Evidence, Finding, Probe, Scope, with_role};
@@ -92,6 +92,7 @@ impl Render for Etcd {
             peer_url: cluster.url(Endpoint::EtcdPeer, node.node),
             listen_client_urls: listen_client_urls(cluster, &client_url, version),
             client_url,
+            metrics_url: cluster.metrics_address(ComponentName::Etcd, node.node).map(|at| format!("http://{at}")),
             certificates,
             tokens,
             etcdctl: format!("{}ctl", node.program(Daemon::Etcd)),
@@ -150,7 +151,7 @@ impl Render for Etcd {
             directories.push(directory(CERTIFICATES, "root", "etcd", 0o750));
             files.extend(keys(node, tokens)?);
         }
-        let environment = templates.render("etcd/etcd.env", &environment)?;
+        let environment = environment.render(templates)?;
         files.push(File {
             group: "etcd".to_owned(),
             mode: 0o640,
@@ -262,6 +263,7 @@ struct Environment<'a> {
     peer_url: String,
     client_url: String,
     listen_client_urls: String,
+    metrics_url: Option<String>,
     certificates: bool,
     tokens: bool,
     etcdctl: String,
@@ -271,6 +273,18 @@ struct Environment<'a> {
     quota_bytes: u64,
     feature_gates: bool,
     unsupported_arch: bool,
+}
+
+impl Environment<'_> {
+    /// Renders `etcd.env`, and checks that a custom template has not dropped the metrics endpoint.
+    fn render(&self, templates: &Templates) -> Result<String, TemplateError> {
+        const TEMPLATE: &str = "etcd/etcd.env";
+        let text = templates.render(TEMPLATE, self)?;
+        if self.metrics_url.as_ref().is_some_and(|url| !text.contains(url)) {
+            return Err(TemplateError::Ignores { name: TEMPLATE, key: Monitoring::KEY, variable: "metrics_url" });
+        }
+        Ok(text)
+    }
 }
 
 #[derive(Serialize)]

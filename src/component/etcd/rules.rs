@@ -34,6 +34,7 @@ pub(super) const RULES: &[Rule] = &[
     ),
     // By which root of the host asks it.
     rule("etcd.socket", File(CONFIGURATION), &["ETCD_LISTEN_CLIENT_URLS socket"], Restart, KEEPS_QUORUM),
+    rule("etcd.metrics", File(CONFIGURATION), &["ETCD_LISTEN_METRICS_URLS"], Restart, KEEPS_QUORUM),
     rule("etcd.trusted", File("/etc/etcd/tls/ca.pem"), &["second certificate"], Restart, KEEPS_QUORUM),
     rule(
         OTHER_AUTHORITY,

@@ -61,6 +61,8 @@ impl Render for Firewalld {
             replica_port: cluster.haproxy.replica_port,
             health_port: cluster.haproxy.health_port,
         };
+        let text = templates.render("firewalld/quorate.xml", &policy)?;
+        policy.openings.check_monitors("firewalld/quorate.xml", &text)?;
         let check = Check {
             argv: ["/bin/sh", "-c", CHECK, "quorate", "{}"].map(str::to_owned).to_vec(),
             user: None,
@@ -69,13 +71,7 @@ impl Render for Firewalld {
         Ok(DesiredNode {
             files: vec![File {
                 mode: 0o644,
-                ..parts::file(
-                    ComponentName::Firewalld,
-                    POLICY,
-                    templates.render("firewalld/quorate.xml", &policy)?,
-                    Some(check),
-                    Activation::Reload,
-                )
+                ..parts::file(ComponentName::Firewalld, POLICY, text, Some(check), Activation::Reload)
             }],
             reload_only_services: vec![Service::of(ComponentName::Firewalld)],
             ..DesiredNode::default()

@@ -44,6 +44,12 @@ pub(super) fn firewall(host: &Candidate<'_>) -> Finding {
             );
             Finding::ok(ID, &node.name, text)
         }
+        None if cluster.firewall.mode == FirewallMode::Manage && openings.etcd_metrics_port.is_some() => {
+            let text = msg!("no firewall is active, so any machine can read the metrics of etcd");
+            Finding::degraded(ID, &node.name, text).remedy(msg!(
+                "Set `firewall: close` to restrict the metrics to `monitoring.allow_from`, or `firewall: leave` if another firewall protects the host."
+            ))
+        }
         None => Finding::ok(ID, &node.name, msg!("neither firewalld nor ufw is active")),
     }
 }
@@ -58,11 +64,15 @@ fn describe(openings: &Openings<'_>) -> Message {
         (true, false) => None,
     };
     let from_clients = msg!("TCP {ports} from clients", ports = listed(&openings.client_ports));
-    match from_nodes {
+    let needed = match from_nodes {
         Some(from_nodes) if openings.client_ports.is_empty() => from_nodes,
         Some(from_nodes) => msg!("{from_nodes}, and {from_clients}"),
         None => from_clients,
+    };
+    if openings.monitors.is_empty() {
+        return needed;
     }
+    msg!("{needed}, and TCP {ports} from `monitoring.allow_from`", ports = listed(&openings.metrics_ports))
 }
 
 fn listed(ports: &[u16]) -> Message {

@@ -51,8 +51,9 @@ pub fn connections(node: &NodeInputs) -> Connections {
     let share = u64::from(total) * u64::from(to_primary) / u64::from(both);
     let primary = u32::try_from(share).unwrap_or(total).clamp(1, total - 1);
     let health = if haproxy.health_port.is_some() { HEALTH_CONNECTIONS } else { 0 };
+    let metrics = if cluster.monitoring.is_enabled() { super::metrics::CONNECTIONS } else { 0 };
     Connections {
-        global: global.saturating_add(health),
+        global: global.saturating_add(health).saturating_add(metrics),
         primary: Port { clients: primary, server: writes },
         replicas: Port { clients: total - primary, server: reads },
         health,

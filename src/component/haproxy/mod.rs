@@ -3,6 +3,7 @@
 mod allowlist;
 mod health;
 mod limits;
+mod metrics;
 mod releases;
 mod routes;
 mod rules;
@@ -18,7 +19,8 @@ pub use routes::{routes, server_addresses};
 pub use sysctl::{SYSCTL, SYSCTL_DROP_IN};
 
 use crate::cluster::{
-    Cluster, ComponentName, Daemon, InstallMethod, Node, NodeName, NodeRole, ReplicaBalance, SecretName, Tls,
+    Cluster, ComponentName, Daemon, InstallMethod, Monitoring, Node, NodeName, NodeRole, ReplicaBalance, SecretName,
+    Tls,
 };
 use crate::component::certificates;
 use crate::component::desired::{Account, Activation, Desired, DesiredNode, File, Service};
@@ -65,6 +67,7 @@ impl Render for Haproxy {
         let version = node.version(Daemon::Haproxy);
         let connections = connections(node);
         let ports = [haproxy.primary_port, haproxy.replica_port, haproxy.stats_port];
+        let optional_ports = [haproxy.health_port, cluster.metrics_port(ComponentName::Haproxy)];
         let unit = Unit {
             cluster: cluster.name.as_str(),
             node: &node.node.name,
@@ -74,7 +77,7 @@ impl Render for Haproxy {
             // These versions also accept the options of master-worker mode during a configuration check.
             master_check: version.at_least(2, 6),
             open_files: connections.global.saturating_mul(2).saturating_add(1000).max(65536),
-            low_port: ports.into_iter().chain(haproxy.health_port).any(|port| port < 1024),
+            low_port: ports.into_iter().chain(optional_ports.into_iter().flatten()).any(|port| port < 1024),
             protection: parts::protection(node, ComponentName::Haproxy, &haproxy.unit),
         };
         let authority = if cluster.tls == Tls::Off {
@@ -127,7 +130,7 @@ impl Render for Haproxy {
     }
 }
 
-/// Renders `haproxy.cfg`, and checks that a custom template has not dropped the allowlist, the health endpoint or IPv6.
+/// Renders `haproxy.cfg`, and checks that a custom template has not dropped the allowlist, an endpoint or IPv6.
 fn configuration(node: &NodeInputs<'_>, templates: &Templates) -> Result<String, RenderError> {
     const TEMPLATE: &str = "haproxy/haproxy.cfg";
     let cluster = node.inputs.cluster;
@@ -158,6 +161,7 @@ fn configuration(node: &NodeInputs<'_>, templates: &Templates) -> Result<String,
         replica_port: haproxy.replica_port,
         stats_port: haproxy.stats_port,
         health_port: haproxy.health_port,
+        metrics: metrics::Metrics::of(cluster),
         postgresql_port: cluster.postgresql.port,
         patroni_port: cluster.patroni.port,
         patroni_certified: cluster.patroni_is_certified(),
@@ -174,6 +178,9 @@ fn configuration(node: &NodeInputs<'_>, templates: &Templates) -> Result<String,
     if haproxy.health_port.is_some_and(|port| !text.contains(&format!(":{port}"))) {
         let (key, variable) = ("haproxy.health_port", "health_port");
         return Err(TemplateError::Ignores { name: TEMPLATE, key, variable }.into());
+    }
+    if configuration.metrics.is_some_and(|metrics| !text.contains(&format!(":{}", metrics.port))) {
+        return Err(TemplateError::Ignores { name: TEMPLATE, key: Monitoring::KEY, variable: "metrics" }.into());
     }
     let binds = |address: &str| text.contains(&format!("{address}:{}", haproxy.primary_port));
     if cluster.is_ipv6() && binds("bind *") && !binds("]") && !binds("::") {
@@ -284,6 +291,7 @@ struct Configuration<'a> {
     replica_port: u16,
     stats_port: u16,
     health_port: Option<u16>,
+    metrics: Option<metrics::Metrics<'a>>,
     postgresql_port: u16,
     patroni_port: u16,
     patroni_certified: bool,

@@ -67,6 +67,8 @@ impl Render for Nftables {
             })
         };
         let check = Check { argv: ["nft", "-c", "-f", "{}"].map(str::to_owned).to_vec(), user: None, keep_name: false };
+        let table = file(TABLE, "firewall.nft", Some(check))?;
+        context.openings.check_monitors("nftables/firewall.nft", table.content.expose())?;
         Ok(DesiredNode {
             packages: vec!["nftables".to_owned()],
             directories: vec![
@@ -79,7 +81,7 @@ impl Render for Nftables {
                 file(UNIT, "quorate-firewall.service", None)?,
                 file(WANTED, "wanted.conf", None)?,
                 file(RELOADED, "reloaded.conf", None)?,
-                file(TABLE, "firewall.nft", Some(check))?,
+                table,
             ],
             reload_only_services: vec![Service::of(ComponentName::Nftables)],
             ..DesiredNode::default()

@@ -58,15 +58,13 @@ impl Render for Ufw {
                 ..parts::file(ComponentName::Ufw, path, text, None, Activation::Reload)
             })
         };
+        let script = file(SCRIPT, "ufw/ufw")?;
+        context.openings.check_monitors("ufw/ufw", script.content.expose())?;
         Ok(DesiredNode {
             directories: ["/etc/quorate", "/etc/systemd/system/multi-user.target.d"]
                 .map(|path| directory(path, "root", "root", 0o755))
                 .into(),
-            files: vec![
-                file(UNIT, "ufw/quorate-ufw.service")?,
-                file(WANTED, "ufw/wanted.conf")?,
-                file(SCRIPT, "ufw/ufw")?,
-            ],
+            files: vec![file(UNIT, "ufw/quorate-ufw.service")?, file(WANTED, "ufw/wanted.conf")?, script],
             reload_only_services: vec![Service::of(ComponentName::Ufw)],
             ..DesiredNode::default()
         })

@@ -12,6 +12,7 @@ mod databases;
 mod entry;
 mod hba;
 mod lockout;
+mod monitoring;
 mod network;
 mod nodes;
 mod parameter_table;
@@ -64,6 +65,7 @@ pub(super) fn check(root: &Value, cluster: &Cluster, refused: &BTreeSet<String>,
         entry::check,
         network::check,
         ports::check,
+        monitoring::check,
         components::check,
         versions::check,
         parameters::check,

@@ -1,13 +1,18 @@
 //! Ports: services that run on the same node need different ports.
 
 use super::Context;
-use crate::cluster::{Endpoint, ServicePort};
+use crate::cluster::ServicePort;
 use crate::inventory::diagnostic::Code;
 use crate::message::{Message, Phrase, msg, phrase};
 
 /// Returns the name of a port in messages.
 fn port_name(port: &ServicePort) -> Phrase {
-    port.endpoint.map_or(phrase!("the HAProxy health check port"), Endpoint::title)
+    match (port.endpoint, port.key) {
+        (Some(endpoint), _) => endpoint.title(),
+        (None, "monitoring.etcd_port") => phrase!("the etcd metrics port"),
+        (None, "monitoring.haproxy_port") => phrase!("the HAProxy metrics port"),
+        (None, _) => phrase!("the HAProxy health check port"),
+    }
 }
 
 pub(super) fn check(context: &mut Context<'_>) {

@@ -8,8 +8,8 @@ use super::kind::{Doc, Field, Kind, choice, keys, optional, required, section};
 use super::secrets::SECRETS;
 use crate::cluster::settings::{Etcd, Haproxy, Keepalived, Patroni};
 use crate::cluster::{
-    Artifacts, Backup, Durability, Firewall, FirewallMode, Node, NodeRole, Postgresql, Preset, Ssh, Sudo, Tags,
-    Timings, Tls, Vip,
+    Artifacts, Backup, Durability, Firewall, FirewallMode, Monitoring, Node, NodeRole, Postgresql, Preset, Ssh, Sudo,
+    Tags, Timings, Tls, Vip,
 };
 use crate::message::phrase;
 
@@ -91,6 +91,11 @@ pub(in crate::inventory) const INVENTORY: &[Field] = &[
             "Controls access to the etcd, Patroni and PostgreSQL ports of the nodes. Write a firewall mode, or a mapping with `mode` and `allow_from`.",
         ),
     },
+    section(
+        "monitoring",
+        Monitoring::KEYS,
+        "Opens the metrics of Patroni, etcd and HAProxy to your monitoring servers. `quorate monitoring config` prints the matching Prometheus configuration.",
+    ),
     section(
         "timings",
         Timings::KEYS,
@@ -207,7 +212,7 @@ keys!(Firewall {
         Kind::List(&Kind::Text(Word::Network)),
         "[]",
         "[192.168.13.10, 10.1.0.0/16]",
-        "Other addresses that may connect to the etcd, Patroni and PostgreSQL ports of the nodes, such as a monitoring host. Clients of HAProxy need no entry in `firewall.allow_from`.",
+        "Other addresses that may connect to the etcd, Patroni and PostgreSQL ports of the nodes, such as a host that connects to PostgreSQL directly. Clients of HAProxy and the addresses in `monitoring.allow_from` need no entry in `firewall.allow_from`.",
     ),
 });
 

@@ -10,6 +10,7 @@ mod foreign;
 mod json;
 mod kind;
 mod login;
+mod monitoring;
 mod network;
 mod normalize;
 mod postgresql;

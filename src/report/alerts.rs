@@ -1,0 +1,178 @@
+//! The alert rules for Prometheus.
+
+use std::fmt::Write as _;
+
+use super::scrape::{job, quoted};
+use crate::cluster::{Cluster, ComponentName, Durability};
+
+/// One alert rule.
+#[derive(Clone, Copy)]
+struct Alert {
+    name: &'static str,
+    /// The `PromQL` expression. `CLUSTER` and `PATRONI` stand for the matchers of the cluster and of its Patroni job.
+    expression: &'static str,
+    /// How long the expression must hold.
+    minutes: u8,
+    severity: &'static str,
+    summary: &'static str,
+}
+
+const fn warning(name: &'static str, minutes: u8, expression: &'static str, summary: &'static str) -> Alert {
+    Alert { name, expression, minutes, severity: "warning", summary }
+}
+
+const fn critical(name: &'static str, minutes: u8, expression: &'static str, summary: &'static str) -> Alert {
+    Alert { severity: "critical", ..warning(name, minutes, expression, summary) }
+}
+
+/// The rules for the metrics of `quorate status --format prometheus`.
+const STATUS: &[Alert] = &[
+    critical("QuorateNoWrites", 1, "quorate_takes_writes{CLUSTER} == 0", "The cluster does not accept writes."),
+    warning("QuorateUnhealthy", 15, "quorate_cluster_status{CLUSTER} > 0", "`quorate status` reports a problem."),
+    warning(
+        "QuorateDiskAlmostFull",
+        5,
+        "quorate_node_disk_used_ratio{CLUSTER} > 0.9",
+        "A data disk of {{ $labels.node }} is more than 90% full.",
+    ),
+    warning(
+        "QuorateStatusStale",
+        5,
+        "time() - quorate_status_timestamp_seconds{CLUSTER} > 300",
+        "The metrics of `quorate status` are no longer updated.",
+    ),
+];
+
+/// The same for a cluster with backups.
+const BACKUP: &[Alert] = &[
+    warning("QuorateBackupFailing", 5, "quorate_backup_failing{CLUSTER} == 1", "A backup has failed or is overdue."),
+    warning("QuorateArchiveFailing", 15, "quorate_archive_failing{CLUSTER} == 1", "The leader cannot archive WAL."),
+    critical(
+        "QuorateCorruptPages",
+        1,
+        "quorate_backup_checksum_errors{CLUSTER} == 1",
+        "A backup has found corrupt pages.",
+    ),
+];
+
+/// The rules for the metrics that Prometheus scrapes from the nodes.
+const SCRAPED: &[Alert] = &[
+    warning(
+        "QuorateTargetDown",
+        1,
+        "up{CLUSTER,job=~\"quorate-.+\"} == 0",
+        "Prometheus cannot scrape {{ $labels.job }} on {{ $labels.node }}.",
+    ),
+    // `up` exists even if no Patroni responds.
+    critical(
+        "QuorateNoLeader",
+        1,
+        "count by (cluster) (up{CLUSTER,PATRONI}) unless on (cluster) (patroni_primary{CLUSTER} == 1 and patroni_postgres_running{CLUSTER} == 1)",
+        "No Patroni reports a running primary.",
+    ),
+    critical(
+        "QuorateMultipleLeaders",
+        1,
+        "count by (cluster) (patroni_primary{CLUSTER} == 1 and patroni_postgres_running{CLUSTER} == 1) > 1",
+        "More than one node is running as a primary.",
+    ),
+    warning(
+        "QuorateReplicaNotStreaming",
+        5,
+        "patroni_postgres_streaming{CLUSTER} == 0 and patroni_primary{CLUSTER} == 0",
+        "{{ $labels.node }} is not streaming from the leader.",
+    ),
+    // The nodes are scraped at different times, so the difference of their current positions would grow with the write rate.
+    warning(
+        "QuorateReplicaLag",
+        5,
+        "(patroni_xlog_replayed_location{CLUSTER} and patroni_postgres_streaming{CLUSTER} == 1) < on (cluster) group_left () (max by (cluster) (patroni_xlog_location{CLUSTER} offset 1m) - 1048576)",
+        "{{ $labels.node }} is more than a minute behind the leader.",
+    ),
+    warning(
+        "QuorateFailoverPaused",
+        60,
+        "max by (cluster) (patroni_is_paused{CLUSTER}) == 1",
+        "Automatic failover is disabled. `quorate resume` enables it.",
+    ),
+    warning(
+        "QuorateRestartPending",
+        60,
+        "patroni_pending_restart{CLUSTER} == 1",
+        "PostgreSQL on {{ $labels.node }} needs a restart to apply a parameter.",
+    ),
+    critical(
+        "QuorateEtcdNoLeader",
+        1,
+        "etcd_server_has_leader{CLUSTER} == 0",
+        "The etcd member on {{ $labels.node }} has no leader.",
+    ),
+    warning(
+        "QuorateEtcdAlmostFull",
+        5,
+        "etcd_mvcc_db_total_size_in_bytes{CLUSTER} / etcd_server_quota_backend_bytes{CLUSTER} > 0.8",
+        "etcd on {{ $labels.node }} uses more than 80% of its quota.",
+    ),
+    warning(
+        "QuorateEtcdSlowDisk",
+        10,
+        "histogram_quantile(0.99, rate(etcd_disk_wal_fsync_duration_seconds_bucket{CLUSTER}[5m])) > 0.5",
+        "More than 1% of etcd's disk writes on {{ $labels.node }} take over 0.5 s.",
+    ),
+    critical(
+        "QuorateProxyNoLeader",
+        1,
+        "haproxy_backend_active_servers{CLUSTER,proxy=\"primary\"} == 0",
+        "HAProxy on {{ $labels.node }} has no route to a leader.",
+    ),
+    warning(
+        "QuorateProxyNoReplica",
+        5,
+        "haproxy_backend_active_servers{CLUSTER,proxy=\"replicas\"} == 0",
+        "HAProxy on {{ $labels.node }} has no route to a replica.",
+    ),
+    warning(
+        "QuorateClientsQueued",
+        5,
+        "haproxy_backend_current_queue{CLUSTER} > 0",
+        "Clients of {{ $labels.proxy }} on {{ $labels.node }} wait for a free connection.",
+    ),
+];
+
+/// Returns the rule about the synchronous standby, unless replication is asynchronous.
+const fn standby(durability: Durability) -> Option<Alert> {
+    const NAME: &str = "QuorateNoSynchronousStandby";
+    const SYNC: &str = "sum by (cluster) (patroni_sync_standby{CLUSTER}) == 0";
+    const QUORUM: &str = "sum by (cluster) (patroni_quorum_standby{CLUSTER}) == 0";
+    const NO_FAILOVER: &str = "The cluster has no synchronous standby, so it cannot fail over.";
+    match durability {
+        Durability::Async => None,
+        Durability::Sync => Some(warning(NAME, 5, SYNC, NO_FAILOVER)),
+        Durability::Quorum => Some(warning(NAME, 5, QUORUM, NO_FAILOVER)),
+        Durability::SyncStrict => {
+            Some(critical(NAME, 1, SYNC, "The cluster has no synchronous standby, so commits wait."))
+        }
+    }
+}
+
+/// Returns a rule file. Each rule selects only this cluster, because the rules depend on its inventory.
+pub fn alert_rules(cluster: &Cluster) -> String {
+    let group = quoted(&format!("quorate-{}", cluster.name));
+    let mut text = format!("# Generated by `quorate monitoring rules`.\ngroups:\n  - name: {group}\n    rules:\n");
+    let of_cluster = format!("{{cluster={}", quoted(cluster.name.as_str()));
+    let of_patroni = format!(",job={}}}", quoted(&job(cluster, ComponentName::Patroni)));
+    let backup = BACKUP.iter().filter(|_| cluster.backup.is_some());
+    for alert in STATUS.iter().chain(backup).chain(SCRAPED).copied().chain(standby(cluster.durability)) {
+        let Alert { name, minutes, severity, .. } = alert;
+        // The patterns include punctuation, so that they cannot match inside a cluster's name.
+        let expression = alert.expression.replace("{CLUSTER", &of_cluster).replace(",PATRONI}", &of_patroni);
+        let _ =
+            writeln!(text, "      - alert: {name}\n        expr: |-\n          {expression}\n        for: {minutes}m");
+        let summary = quoted(&format!("{}: {}", cluster.name, alert.summary));
+        let _ = writeln!(
+            text,
+            "        labels: {{severity: {severity}}}\n        annotations:\n          summary: {summary}"
+        );
+    }
+    text
+}
