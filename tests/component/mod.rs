@@ -5,6 +5,7 @@ mod certificates;
 mod hba_rules;
 mod host_files;
 mod ipv6;
+mod monitoring;
 mod redeploy;
 mod render;
 mod roles;

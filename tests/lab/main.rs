@@ -85,6 +85,7 @@ const FULL: &[Test] = &[
     test!(Beside topology::long_separate_proxies),
     test!(Beside topology::long_two_subnets),
     test!(Beside topology::long_ipv6),
+    test!(Beside topology::long_monitoring),
     test!(Beside topology::long_replace_host),
     test!(Beside topology::long_lab_hosts),
     test!(Beside change::long_replicas),

@@ -78,6 +78,12 @@ impl Cluster {
         self.save();
     }
 
+    /// Removes a top-level key from the inventory.
+    pub(super) fn unset(&mut self, key: &str) {
+        self.inventory.as_object_mut().expect("a mapping").remove(key);
+        self.save();
+    }
+
     fn entry(&self, node: &str) -> usize {
         self.nodes().iter().position(|name| name == node).expect("a node of the inventory")
     }

@@ -4,6 +4,7 @@
 mod cluster;
 mod files;
 mod ipv6;
+mod monitoring;
 mod operations;
 mod writer;
 
@@ -11,6 +12,7 @@ use std::time::{Duration, SystemTime};
 
 use cluster::Cluster;
 pub(crate) use ipv6::long_ipv6;
+pub(crate) use monitoring::long_monitoring;
 use writer::Writer;
 
 use crate::cores;
