@@ -17,6 +17,7 @@ mod extension;
 mod facts;
 pub mod hba;
 mod locale;
+mod monitoring;
 mod name;
 mod network;
 mod postgresql;
@@ -44,6 +45,7 @@ pub use extension::{CRON, CRON_DATABASE, Extension, PRELOAD};
 pub use facts::{Arch, Facts, Os, OsFamily};
 pub use hba::HbaRule;
 pub use locale::{Encoding, Locale, LocaleName, LocaleProvider};
+pub use monitoring::Monitoring;
 pub use name::{ClusterName, Identifier, Interface, InvalidName, Namespace, NodeName, ObjectName};
 pub use network::{Firewall, FirewallMode, Renewal, SERVER_CERTIFICATE, Tls, TlsOrigin, Vip};
 pub use postgresql::{

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use super::{Encoding, HbaRule, Identifier, LocaleProvider, ObjectName, SecretSource, Slot, words, Extension};
+use super::{Encoding, Extension, HbaRule, Identifier, LocaleProvider, ObjectName, SecretSource, Slot, words};
 
 /// PostgreSQL's settings; all of them reach it through Patroni.
 #[derive(Debug, Clone, PartialEq)]

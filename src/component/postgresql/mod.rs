@@ -7,8 +7,8 @@ mod extensions;
 mod health;
 mod locales;
 mod logins;
-mod memberships;
 mod managed;
+mod memberships;
 mod object;
 mod preflight;
 mod rehearsal;
@@ -24,7 +24,7 @@ mod tablespaces;
 use std::collections::BTreeMap;
 
 pub use deviation::{Deviation, deviations, login_rules, roles as wrong_roles};
-pub use extensions::{INSTALL as INSTALL_EXTENSION, lost_by_promotion, lost_after_installation};
+pub use extensions::{INSTALL as INSTALL_EXTENSION, lost_after_installation, lost_by_promotion};
 pub use locales::{changed_cluster_locale, changed_database_locales};
 pub use logins::{compare_passwords, explain_symptoms, failures as login_failures, replication_failure};
 pub use managed::{ExtensionUse, ManagedExtension, managed_extensions, retain_parameters, retained_extensions};
@@ -86,7 +86,13 @@ impl Render for Postgresql {
         let storage = node.inputs.cluster.postgresql.storage_directories();
         directories.extend(storage.iter().map(|path| directory(path, "postgres", "postgres", 0o700)));
         Ok(DesiredNode {
-            packages: node.platform.postgresql_packages(major).into_iter().chain(locales::packages(node)).chain(of_extensions).collect(),
+            packages: node
+                .platform
+                .postgresql_packages(major)
+                .into_iter()
+                .chain(locales::packages(node))
+                .chain(of_extensions)
+                .collect(),
             directories,
             masked: node.platform.postgresql_units(major),
             repositories: repository(node, major).into_iter().chain(managed::repository(node, &extensions)).collect(),

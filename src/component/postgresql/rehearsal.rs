@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::{Object, deviation, locales, roles};
-use crate::cluster::{Cluster, Node, elements, PRELOAD};
+use crate::cluster::{Cluster, Node, PRELOAD, elements};
 use crate::component::Desired;
 use crate::health::{Database, plain};
 use crate::protocol::Rehearsal;

@@ -15,6 +15,7 @@ mod hba;
 mod locales;
 mod lockout;
 mod memberships;
+mod monitoring;
 mod network;
 mod nodes;
 mod parameter_table;
@@ -68,6 +69,7 @@ pub(super) fn check(root: &Value, cluster: &Cluster, refused: &BTreeSet<String>,
         entry::check,
         network::check,
         ports::check,
+        monitoring::check,
         components::check,
         versions::check,
         parameters::check,

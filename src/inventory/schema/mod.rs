@@ -12,6 +12,7 @@ mod json;
 mod kind;
 mod locale;
 mod login;
+mod monitoring;
 mod network;
 mod normalize;
 mod postgresql;

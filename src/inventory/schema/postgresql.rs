@@ -5,7 +5,7 @@ use super::fields::{MAJOR_VERSIONS, PORT};
 use super::kind::{Kind, choice, keys, optional, required};
 use super::secrets::SOURCE;
 use super::slots::SLOT;
-use crate::cluster::{Database, LocaleProvider, PackageSource, Postgresql, Role, Extension};
+use crate::cluster::{Database, Extension, LocaleProvider, PackageSource, Postgresql, Role};
 use crate::message::phrase;
 
 keys!(Postgresql {

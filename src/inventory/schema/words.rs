@@ -3,8 +3,8 @@
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
-use super::locale::{encoding, locale};
 use super::extensions;
+use super::locale::{encoding, locale};
 use super::login::{host, host_key, user};
 use super::network::{self, balancer, domain};
 use super::protection::protection;

@@ -6,6 +6,7 @@ mod databases;
 mod extensions;
 mod files;
 mod ipv6;
+mod monitoring;
 mod operations;
 mod storage;
 mod writer;
@@ -16,6 +17,7 @@ use cluster::Cluster;
 pub(crate) use databases::long_locales_and_roles;
 pub(crate) use extensions::long_extensions;
 pub(crate) use ipv6::long_ipv6;
+pub(crate) use monitoring::long_monitoring;
 pub(crate) use storage::long_storage;
 use writer::Writer;
 
