@@ -213,6 +213,15 @@ pub struct Tags {
     pub clonefrom: bool,
     /// Never chosen as synchronous standby.
     pub nosync: bool,
+    /// The preference among the candidates for promotion; the highest wins.
+    pub failover_priority: Option<u32>,
+}
+
+impl Tags {
+    /// Returns `failover_priority`, or Patroni's default.
+    pub fn priority(self) -> u32 {
+        self.failover_priority.unwrap_or(1)
+    }
 }
 
 words! {

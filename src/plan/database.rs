@@ -213,12 +213,13 @@ fn texts<'a>(texts: impl IntoIterator<Item = &'a String>) -> Vec<Reason> {
 }
 
 /// Who may take over from the leader: a synchronous standby if there is one, else any that streams; never one that may not lead. Of several it is
-/// the one that has the least to replay, by steps of 16 MiB, and else the first of the inventory.
+/// the one that has the least to replay, by steps of 16 MiB, then the one with the highest `failover_priority`, and else the first of the inventory.
 pub fn candidate<'a>(cluster: &'a Cluster, cluster_state: &ClusterState, leader: &NodeName) -> Option<&'a NodeName> {
     let fit = |set: &BTreeSet<NodeName>| {
         let fits = |node: &&Node| node.name != *leader && !node.tags.nofailover && set.contains(&node.name);
-        let behind = |name: &&NodeName| cluster_state.lag.get(*name).copied().unwrap_or(u64::MAX) >> 24;
-        cluster.database_nodes().filter(fits).map(|node| &node.name).min_by_key(behind)
+        let behind = |node: &Node| cluster_state.lag.get(&node.name).copied().unwrap_or(u64::MAX) >> 24;
+        let rank = |node: &&Node| (behind(node), std::cmp::Reverse(node.tags.priority()));
+        cluster.database_nodes().filter(fits).min_by_key(rank).map(|node| &node.name)
     };
     if cluster_state.synchronous.is_empty() { fit(&cluster_state.streaming) } else { fit(&cluster_state.synchronous) }
 }

@@ -222,8 +222,9 @@ fn complete_candidate(cluster: &Cluster, state: &ClusterState, leader: &NodeName
         return None;
     }
     let complete = state.streaming.iter().filter(|name| !lacks(name));
-    let mut complete = complete.filter(|name| candidate(cluster, state, leader, name).is_none());
-    complete.next().or_else(|| super::candidate(cluster, state, leader)).cloned()
+    let complete = complete.filter(|name| candidate(cluster, state, leader, name).is_none());
+    let preferred = complete.min_by_key(|name| std::cmp::Reverse(cluster.node(name).map(|node| node.tags.priority())));
+    preferred.or_else(|| super::candidate(cluster, state, leader)).cloned()
 }
 
 /// Returns the findings for which a member may not be taken away from the others now.

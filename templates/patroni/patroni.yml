@@ -132,7 +132,12 @@ watchdog:
   safety_margin: 5
 
 tags:
+{%- if failover_priority %}
+  # Patroni accepts only one of nofailover and failover_priority.
+  failover_priority: {{ failover_priority }}
+{%- else %}
   nofailover: {{ nofailover }}
+{%- endif %}
   noloadbalance: {{ noloadbalance }}
   clonefrom: {{ clonefrom }}
   nosync: {{ nosync }}

@@ -10,6 +10,7 @@ mod ipv6;
 mod locales;
 mod memberships;
 mod preflight;
+mod priority;
 mod removal;
 mod replicas;
 mod saved;

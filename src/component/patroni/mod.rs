@@ -9,6 +9,7 @@ mod health;
 mod host_files;
 mod own;
 mod preflight;
+mod priority;
 mod rejoin;
 mod releases;
 mod rules;

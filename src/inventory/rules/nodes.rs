@@ -27,6 +27,22 @@ pub(super) fn check(context: &mut Context<'_>) {
     hosts(context);
     order(context, &names);
     candidates(context);
+    priorities(context);
+}
+
+/// Refuses a `failover_priority` that contradicts `nofailover`.
+fn priorities(context: &mut Context<'_>) {
+    for node in list(Some(context.root), "nodes") {
+        let tags = get(Some(node), "tags");
+        let Some(priority) = get(tags, "failover_priority") else { continue };
+        if read::<bool>(tags, "nofailover") == Some(true) {
+            let title = msg!("`failover_priority` cannot be combined with `nofailover: yes`");
+            let problem = Diagnostic::new(Code::CHOICE, priority.span, title)
+                .why(msg!("Patroni never promotes a node with `nofailover`, so it would ignore the priority."))
+                .help(msg!("Remove one of the two tags."));
+            context.report(problem);
+        }
+    }
 }
 
 /// Patroni and PostgreSQL ignore case in member names, and Patroni derives a slot name from each.
