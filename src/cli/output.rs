@@ -15,6 +15,8 @@ use super::failure::Failure;
 static STREAMS: OnceLock<(Style, Style)> = OnceLock::new();
 /// The first error of a write to standard output, other than a closed pipe.
 static WRITE_ERROR: OnceLock<std::io::Error> = OnceLock::new();
+/// Set when the reader of standard output has closed the pipe.
+static PIPE_CLOSED: OnceLock<()> = OnceLock::new();
 
 /// A line on standard error is cut after this many characters.
 const LONGEST_LINE: usize = 4000;
@@ -36,6 +38,11 @@ pub(crate) fn print(text: &str) {
     if let Err(error) = out.write_all(style.harmless(text).as_bytes()).and_then(|()| out.flush()) {
         let _ = WRITE_ERROR.set(error);
     }
+}
+
+/// Returns whether a write has shown that further output would be lost.
+pub(crate) fn is_closed() -> bool {
+    PIPE_CLOSED.get().is_some() || WRITE_ERROR.get().is_some()
 }
 
 /// Returns the failure if output was lost, for example on a full disk.
@@ -108,14 +115,20 @@ impl Stdout {
 impl std::io::Write for Stdout {
     fn write(&mut self, bytes: &[u8]) -> std::io::Result<usize> {
         match self.0.write(bytes) {
-            Err(error) if error.kind() == std::io::ErrorKind::BrokenPipe => Ok(bytes.len()),
+            Err(error) if error.kind() == std::io::ErrorKind::BrokenPipe => {
+                let _ = PIPE_CLOSED.set(());
+                Ok(bytes.len())
+            }
             other => other,
         }
     }
 
     fn flush(&mut self) -> std::io::Result<()> {
         match self.0.flush() {
-            Err(error) if error.kind() == std::io::ErrorKind::BrokenPipe => Ok(()),
+            Err(error) if error.kind() == std::io::ErrorKind::BrokenPipe => {
+                let _ = PIPE_CLOSED.set(());
+                Ok(())
+            }
             other => other,
         }
     }

@@ -1,5 +1,7 @@
 //! Runs asynchronous work until it ends or a signal interrupts it.
 
+use std::process::ExitCode;
+
 use anyhow::Context as _;
 use quorate::cluster::exit;
 use quorate::message::msg;
@@ -16,6 +18,17 @@ pub(crate) fn block_on<T>(work: impl Future<Output = Result<T, Failure>>) -> Res
         tokio::select! {
             result = work => result,
             code = signals.next() => Err(interrupted(code)),
+        }
+    })
+}
+
+/// Like [`block_on`], for work that normally ends with a signal. The signal sets the exit code, but is not reported as an error.
+pub(crate) fn until_signal(work: impl Future<Output = Result<ExitCode, Failure>>) -> Result<ExitCode, Failure> {
+    run(async {
+        let mut signals = Signals::new()?;
+        tokio::select! {
+            result = work => result,
+            code = signals.next() => Ok(ExitCode::from(code)),
         }
     })
 }

@@ -1,11 +1,20 @@
 //! Reads the service logs of the nodes from the systemd journal.
 
+mod follow;
+mod level;
+mod reader;
+
+use std::collections::BTreeMap;
+
 use serde::Serialize;
 use serde_json::Value;
 
-use crate::cluster::{Cluster, NodeName, Secrets};
-use crate::host::{Command, Fleet, HostError, split_answers};
-use crate::message::{Phrase, ToMessage, phrase};
+use crate::cluster::{Cluster, ComponentName, NodeName, Secrets};
+use crate::host::{Fleet, HostError, split_answers};
+use crate::message::{Phrase, phrase};
+pub use follow::{Follower, LogUpdate};
+pub use level::LogLevel;
+pub use reader::Reader;
 
 /// The title of [`read`].
 pub const READING: Phrase = phrase!("reading the service logs");
@@ -13,20 +22,56 @@ pub const READING: Phrase = phrase!("reading the service logs");
 /// The maximum number of messages from one node. The newest are kept.
 pub const LIMIT: usize = 10_000;
 
-/// Arguments: the start time, the maximum number of messages, then the units.
-const JOURNAL: &str = r#"
-since=$1 most=$2; shift 2; for unit; do set -- "$@" -u "$unit"; shift; done
-exec env TZ=UTC journalctl -q --no-pager -o json --output-fields=MESSAGE,UNIT,_SYSTEMD_UNIT -n "$most" --since="$since" "$@""#;
+/// The maximum number of messages from one node that a filter searches.
+const SEARCH_LIMIT: usize = 100_000;
+
+/// Selects messages.
+#[derive(Debug, Clone)]
+pub struct LogQuery {
+    /// The services. Patroni's messages include PostgreSQL's.
+    pub sources: Vec<ComponentName>,
+    /// The start: a duration before now, or a time in a format of journalctl.
+    pub since: Option<String>,
+    /// The number of the newest messages to return from all nodes together.
+    pub lines: Option<usize>,
+    /// The lowest level.
+    pub level: Option<LogLevel>,
+}
+
+impl LogQuery {
+    /// Returns the services whose journals are read. PostgreSQL's messages are in Patroni's journal.
+    pub fn services(&self) -> Vec<ComponentName> {
+        let service = |source| if source == ComponentName::Postgresql { ComponentName::Patroni } else { source };
+        self.sources.iter().copied().map(service).collect()
+    }
+
+    /// Returns whether Patroni's own messages are removed from its journal.
+    fn is_postgresql_only(&self) -> bool {
+        self.sources.contains(&ComponentName::Postgresql) && !self.sources.contains(&ComponentName::Patroni)
+    }
+
+    /// Returns how many of its newest messages are read from each node.
+    pub fn window(&self) -> usize {
+        if self.level.is_some() || self.is_postgresql_only() {
+            SEARCH_LIMIT
+        } else {
+            // At least one entry is needed for its cursor.
+            self.lines.unwrap_or(LIMIT).max(1)
+        }
+    }
+}
 
 /// The merged logs of the nodes.
 #[derive(Debug, Default)]
 pub struct Logs {
     /// The messages, sorted by time, without secrets.
     pub lines: Vec<LogLine>,
-    /// The nodes whose messages reached [`LIMIT`].
+    /// The nodes that may have selected messages before their [`LogQuery::window`].
     pub truncated: Vec<NodeName>,
     /// The errors of the selected nodes that did not respond.
     pub unreachable: Vec<HostError>,
+    /// The position of each selected node, for a [`Follower`].
+    pub readers: Vec<Reader>,
 }
 
 /// Why the logs could not be read.
@@ -38,36 +83,38 @@ pub enum LogsError {
     Journal(NodeName, String),
 }
 
-/// Reads the messages of `units` from `nodes`, or from all nodes if that list is empty. `since` is a duration before now, or a time
-/// in a format of journalctl.
+/// Reads the messages that `query` selects from `nodes`.
 pub async fn read(
     cluster: &Cluster,
     secrets: &Secrets,
     nodes: &[NodeName],
-    units: &[String],
-    since: &str,
+    query: &LogQuery,
 ) -> Result<Logs, LogsError> {
-    let since =
-        humantime::parse_duration(since).map_or_else(|_| since.to_owned(), |age| format!("-{}s", age.as_secs()));
-    let command = Command::new("journal-of", READING.to_message(), JOURNAL).args([since, LIMIT.to_string()]);
-    let command = command.args(units).with_files();
-    let is_selected = |name: &NodeName| nodes.is_empty() || nodes.contains(name);
+    let mut readers: BTreeMap<NodeName, Reader> =
+        nodes.iter().map(|node| (node.clone(), Reader::new(node.clone(), query))).collect();
     let (fleet, mut unreachable) = Fleet::connect(cluster).await.map_err(LogsError::Hosts)?;
-    let (outputs, lost) = split_answers(fleet.ask_some(|host| is_selected(&host.name).then(|| command.clone())).await);
+    let (outputs, lost) = split_answers(fleet.ask_some(|host| readers.get(&host.name).map(Reader::command)).await);
     fleet.close().await;
-    unreachable.retain(|name, _| is_selected(name));
+    unreachable.retain(|name, _| nodes.contains(name));
     unreachable.extend(lost);
     let mut logs = Logs { unreachable: unreachable.into_values().collect(), ..Logs::default() };
     for (node, output) in outputs {
-        if !output.success() {
-            return Err(LogsError::Journal(node, output.errors().trim().to_owned()));
-        }
-        let lines = parse(node.as_str(), &output.text());
-        logs.truncated.extend((lines.len() == LIMIT).then_some(node));
-        logs.lines.extend(lines.into_iter().map(|line| LogLine { text: secrets.redact(&line.text), ..line }));
+        let Some(reader) = readers.get_mut(&node) else { continue };
+        let page = reader.accept(&output)?;
+        let wants_more = query.lines.is_none_or(|wanted| page.lines.len() < wanted);
+        logs.truncated.extend((page.is_full && wants_more).then_some(node));
+        logs.lines.extend(page.lines);
     }
-    logs.lines.sort();
+    // The sort is stable, because the lines of one message can have the same time.
+    logs.lines.sort_by_key(|line| line.at_us);
+    let skipped = query.lines.map_or(0, |wanted| logs.lines.len().saturating_sub(wanted));
+    logs.lines = redacted(logs.lines.split_off(skipped), secrets);
+    logs.readers = readers.into_values().collect();
     Ok(logs)
+}
+
+fn redacted(lines: Vec<LogLine>, secrets: &Secrets) -> Vec<LogLine> {
+    lines.into_iter().map(|line| LogLine { text: secrets.redact(&line.text), ..line }).collect()
 }
 
 /// One message of a service.
@@ -81,9 +128,12 @@ pub struct LogLine {
     pub component: String,
     /// The message, which may have several lines.
     pub text: String,
+    /// The severity.
+    pub level: LogLevel,
 }
 
 /// Parses the output of `journalctl -o json`.
+#[cfg(test)]
 pub(crate) fn parse(node: &str, journal: &str) -> Vec<LogLine> {
     journal.lines().filter_map(|line| log_line(node, &serde_json::from_str(line).ok()?)).collect()
 }
@@ -106,5 +156,6 @@ fn log_line(node: &str, entry: &Value) -> Option<LogLine> {
         node: node.to_owned(),
         component: unit.trim_end_matches(".service").to_owned(),
         text: message,
+        level: level::of_priority(text("PRIORITY")),
     })
 }
