@@ -7,11 +7,12 @@ use clap::error::{ContextKind, ContextValue, Error, ErrorKind};
 use quorate::message::{Message, Phrase, ToMessage, msg, phrase};
 
 /// Verbs that change nothing on hosts. A misspelling leads to no other: what is new is not guessed until it stands here.
-const CHANGE_NOTHING: [&str; 16] = [
+const CHANGE_NOTHING: [&str; 17] = [
     "bundle",
     "certs",
     "check",
     "completions",
+    "connection",
     "diff",
     "explain",
     "history",
@@ -85,7 +86,7 @@ const VERBS: &[(&[&str], Phrase)] = &[
     (
         &["connect", "sql"],
         phrase!(
-            "Run `quorate psql` for a superuser session. Applications connect to the entry address, such as the VIP: `psql -h ADDRESS -p 5000 -U ROLE DATABASE`."
+            "Run `quorate psql` for a superuser session. Run `quorate connection ROLE` to print the connection strings for an application."
         ),
     ),
     (&["exec", "shell", "login"], phrase!("See `quorate ssh --help` to log in to a node or run a command on it.")),
@@ -200,18 +201,9 @@ const SCOPES: &[(&str, &[&str])] = &[
 
 /// Words with a tip for one command: the command, the words, the tip. These tips take precedence.
 const OF_COMMAND: &[(&str, &[&str], Phrase)] = &[
-    (
-        "logs",
-        &["-f", "--follow", "--watch", "-w"],
-        phrase!(
-            "This command cannot follow logs. Run `quorate logs --since 1m` to print the last minute, or `quorate ssh NODE -- sudo timeout 3600 journalctl -f -u patroni` to follow one node."
-        ),
-    ),
-    (
-        "logs",
-        &["-n", "--lines", "--tail", "--limit"],
-        phrase!("Select logs by time, not by the number of lines: `quorate logs --since 2m`."),
-    ),
+    ("logs", &["--watch", "-w"], phrase!("Run `quorate logs --follow` to print new messages continuously.")),
+    ("logs", &["--tail", "--limit"], phrase!("Use `--lines` to limit the output: `quorate logs --lines 20`.")),
+    ("connection", &["--password", "--show-password"], phrase!("Add `--with-password` to include the password.")),
     (
         "logs",
         &["-u", "--unit", "--node", "--nodes", "--host", "--hosts"],
@@ -220,7 +212,9 @@ const OF_COMMAND: &[(&str, &[&str], Phrase)] = &[
     (
         "secrets",
         &["show", "list", "ls", "get", "cat", "view", "print"],
-        phrase!("No command prints passwords. Run `quorate secrets edit` to open the secrets file."),
+        phrase!(
+            "Run `quorate secrets edit` to open the secrets file, or `quorate connection ROLE --with-password` to print the password of a role."
+        ),
     ),
     (
         "certs",

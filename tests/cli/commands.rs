@@ -162,7 +162,7 @@ fn a_japanese_terminal_shows_help_and_errors_in_japanese() {
         "status --help",
         "node remove --help",
         "statu",
-        "logs -f",
+        "logs -w",
         "render",
         "rollback 0",
         "plan --max-impact huge",
@@ -761,8 +761,8 @@ fn a_tip_fits_the_command() {
     let folder = tempfile::tempdir().unwrap();
     for (args, right, wrong) in [
         (&["secrets", "show"][..], "`quorate secrets edit`", "quorate status"),
-        (&["logs", "-f"], "cannot follow logs", "skips"),
-        (&["logs", "-n", "20"], "`quorate logs --since 2m`", "dry run"),
+        (&["logs", "-w"], "`quorate logs --follow`", "quorate status"),
+        (&["logs", "--limit", "20"], "`quorate logs --lines 20`", "cannot select nodes"),
         (&["logs", "--node", "db01"], "`quorate logs NODE patroni`", "cannot select nodes"),
         (&["logs", "-x"], "unexpected argument", "after `--`"),
         (&["backup", "delete"], "unrecognized subcommand", "destroy"),

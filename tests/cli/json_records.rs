@@ -11,12 +11,13 @@ use serde_json::{Value, json};
 const PAGE: &str = include_str!("../../docs/reference/json.md");
 
 /// Arguments for the commands that require some. The other commands are run without arguments.
-const ARGUMENTS: [(&str, &str); 15] = [
+const ARGUMENTS: [(&str, &str); 16] = [
     ("init", "-i new.yml --vip 192.0.2.9 192.0.2.1 192.0.2.2 192.0.2.3"),
     ("secrets rotate", "superuser"),
     ("render", "-o out"),
     ("bundle create", "-o pg.bundle"),
     ("bundle verify", "pg.bundle"),
+    ("connection", "app -d postgres"),
     ("failover", "db02"),
     ("reinit", "db02"),
     ("node remove", "db02"),
@@ -30,13 +31,14 @@ const ARGUMENTS: [(&str, &str); 15] = [
 ];
 
 /// The commands that need no host, and therefore succeed here.
-const OFFLINE: [&str; 13] = [
+const OFFLINE: [&str; 14] = [
     "init",
     "secrets add",
     "secrets rotate",
     "secrets edit",
     "certs ca",
     "certs request",
+    "connection",
     "sudoers",
     "render",
     "backup key",
@@ -78,6 +80,7 @@ fn directory() -> tempfile::TempDir {
     assert!(run(path, "init --user ops --vip 192.0.2.9 192.0.2.1 192.0.2.2 192.0.2.3").status.success());
     let backup = "backup: {repository: 'sftp://pg@192.0.2.8/backups', host_key: 'ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIOMqqnkVzrm0SdG6UOoqKLsabgH5C9okWi0dh2l9GKJl'}\n";
     append(&path.join("quorate.yml"), backup);
+    append(&path.join("quorate.yml"), "postgresql: {roles: [app]}\n");
     let added = run(path, "secrets add");
     assert!(added.status.success(), "{added:?}");
     directory

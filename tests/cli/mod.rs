@@ -1,6 +1,7 @@
 //! The two binaries, run without hosts.
 
 mod commands;
+mod connection;
 mod json_records;
 mod lab_program;
 mod remedies;

@@ -83,6 +83,7 @@ const FULL: &[Test] = &[
     test!(Beside topology::long_dedicated),
     test!(Beside topology::long_move_proxies),
     test!(Beside topology::long_separate_proxies),
+    test!(Beside topology::long_connection_and_logs),
     test!(Beside topology::long_two_subnets),
     test!(Beside topology::long_ipv6),
     test!(Beside topology::long_replace_host),

@@ -2,7 +2,7 @@
 
 use std::process::ExitCode;
 
-use quorate::cluster::{Cluster, Renewal, SecretName, Tls};
+use quorate::cluster::{Cluster, Renewal, SecretName, Secrets, Tls};
 use quorate::component::certificates;
 use quorate::health::{Certificate, Level};
 use quorate::host::Fleet;
@@ -34,19 +34,23 @@ pub(crate) fn run(context: &Context, verb: &Certs) -> Result<ExitCode, Failure> 
         ));
     }
     match verb {
-        Certs::Ca => authority(context, cluster),
+        Certs::Ca => authority(context, &cluster),
         Certs::Request => request(context, &cluster),
         Certs::Status => status(context, &cluster),
     }
 }
 
-/// Prints what clients need.
-fn authority(context: &Context, cluster: Cluster) -> Result<ExitCode, Failure> {
-    let secrets = inventory::read_secrets(&cluster)?;
+/// Returns the CA certificates that clients need, in PEM.
+pub(super) fn client_ca(cluster: &Cluster, secrets: &Secrets) -> Result<String, Failure> {
     // Clients get both before the nodes show certificates of the new one.
     let former = secrets.get(&SecretName::FormerCertificates).is_some();
-    let cluster = Cluster { renewal: if former { Renewal::Shown } else { Renewal::Done }, ..cluster };
-    let text = certificates::authority(&cluster, &secrets).map_err(|error| Failure::bug(msg!("{error}")))?;
+    let cluster = Cluster { renewal: if former { Renewal::Shown } else { Renewal::Done }, ..cluster.clone() };
+    certificates::authority(&cluster, secrets).map_err(|error| Failure::bug(msg!("{error}")))
+}
+
+/// Prints what clients need.
+fn authority(context: &Context, cluster: &Cluster) -> Result<ExitCode, Failure> {
+    let text = client_ca(cluster, &inventory::read_secrets(cluster)?)?;
     if cluster.gives("ssl_cert_file") {
         context.warning(msg!("the inventory sets `ssl_cert_file`, so clients need the CA that issued that certificate instead of this one"));
     }

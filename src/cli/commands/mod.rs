@@ -5,6 +5,7 @@ mod backup;
 mod bundle;
 mod certs;
 mod check;
+mod connection;
 mod destroy;
 mod diff;
 mod explain;
@@ -97,6 +98,8 @@ pub(super) enum Command {
     Restore(restore::Restore),
     #[command(flatten)]
     Store(store::Store),
+    /// Print the connection strings for a role: URI, JDBC URL and libpq settings
+    Connection(connection::Connection),
     /// Run psql on the leader, a replica or a named node
     Psql(psql::Psql),
     /// Log in to a node, or run a command on it
@@ -159,6 +162,7 @@ impl Command {
             Self::Backup(verb) => backup::run(context, &verb),
             Self::Restore(verb) => restore::run(context, &verb),
             Self::Store(verb) => store::run(context, &verb),
+            Self::Connection(verb) => connection::run(context, &verb),
             Self::Psql(verb) => psql::run(context, &verb),
             Self::Ssh(verb) => ssh::run(context, &verb),
             Self::Logs(verb) => logs::run(context, &verb),

@@ -22,8 +22,11 @@ key=$({
     python3 --version
 } | sha256sum | cut -c 1-16)
 built=$cache/$key
+mkdir -p "$cache"
+# Two tests may need the programs at the same time.
+exec 9<"$cache"
+flock 9
 if [ ! -d "$built" ]; then
-    mkdir -p "$cache"
     # Older ones too: no test asks for them again.
     rm -rf "${cache:?}"/*
     part=$cache/part.$$

@@ -2,6 +2,7 @@
 //! client writes through the entry address.
 
 mod cluster;
+mod connection;
 mod databases;
 mod files;
 mod ipv6;
@@ -11,6 +12,7 @@ mod writer;
 use std::time::{Duration, SystemTime};
 
 use cluster::Cluster;
+pub(crate) use connection::long_connection_and_logs;
 pub(crate) use databases::long_locales_and_roles;
 pub(crate) use ipv6::long_ipv6;
 use writer::Writer;

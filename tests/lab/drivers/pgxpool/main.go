@@ -24,6 +24,10 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
+	if os.Args[1] == "once" {
+		once(strings.TrimSpace(line), os.Args[2])
+		return
+	}
 	url := fmt.Sprintf("%s?pool_max_conns=%d", strings.TrimSpace(line), workers)
 	if os.Args[1] == "advised" {
 		url += "&connect_timeout=5&pool_max_conn_lifetime=30m"
@@ -36,6 +40,20 @@ func main() {
 		go work(pool, worker)
 	}
 	_, _ = io.Copy(io.Discard, input)
+}
+
+// once connects with an unchanged connection string, and prints the result of a query.
+func once(url string, query string) {
+	pool, err := pgxpool.New(context.Background(), url)
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer pool.Close()
+	var result string
+	if err := pool.QueryRow(context.Background(), query).Scan(&result); err != nil {
+		log.Fatal(err)
+	}
+	fmt.Println(result)
 }
 
 // work writes a row every half second, and tries again at once when that failed.
