@@ -59,10 +59,10 @@ fn tools(event: &(dyn Fn(Message) + Sync)) -> Result<PathBuf, Error> {
 pub(super) fn write_netplan(lab: &Lab, node: &LabNode, etc: &Path) -> Result<(), Error> {
     let gateway = node.subnet().gateway();
     let mut addresses = vec![format!("{}/24", node.address)];
-    let mut routes = vec![format!("{{to: default, via: {gateway}}}")];
+    let mut routes = vec![serde_json::json!({"to": "default", "via": gateway}).to_string()];
     if lab.ipv6 {
         addresses.push(format!("\"{}/64\"", lab.address(node)));
-        routes.push(format!("{{to: \"{}\", via: \"{}\"}}", ipv6::SUBNETS, ipv6::of(gateway)));
+        routes.push(serde_json::json!({"to": ipv6::SUBNETS, "via": ipv6::of(gateway)}).to_string());
     }
     let text = format!(
         "network:\n  version: 2\n  ethernets:\n    eth0:\n      addresses: [{}]\n      \
