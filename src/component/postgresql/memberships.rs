@@ -54,7 +54,7 @@ pub(super) fn ordered<'a>(roles: impl Iterator<Item = &'a str>, named: &BTreeSet
     }
     let names = array(named.iter().filter_map(|key| match Object::from_key(key)? {
         Object::Role(name) => Some(name),
-        Object::Database(_) => None,
+        Object::Database(_) | Object::Tablespace(_) => None,
     }));
     let former = format!(
         "FROM quorate.given WHERE at < :'began' AND kind IN ('member_of', 'connection_limit') AND name = ANY ({names})"

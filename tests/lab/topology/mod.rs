@@ -1,6 +1,7 @@
 //! Clusters whose hosts have different roles, or no VIP. Each test installs one shape and then loses one host of each kind while a
 //! client writes through the entry address.
 
+mod application;
 mod cluster;
 mod connection;
 mod databases;
@@ -14,6 +15,7 @@ mod writer;
 
 use std::time::{Duration, SystemTime};
 
+pub(crate) use application::long_application;
 use cluster::Cluster;
 pub(crate) use connection::long_connection_and_logs;
 pub(crate) use databases::long_locales_and_roles;

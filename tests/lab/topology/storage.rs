@@ -6,7 +6,7 @@ use super::cluster::{Cluster, RECOVERY};
 use super::{DEFAULT, ETCD};
 use crate::harness::until;
 
-const MOUNT: &str = "for disk in wal fast; do mkdir -p /srv/$disk /srv/disks/$disk && \
+pub(super) const MOUNT: &str = "for disk in wal fast; do mkdir -p /srv/$disk /srv/disks/$disk && \
     echo \"/srv/disks/$disk /srv/$disk none bind,nofail 0 0\" >>/etc/fstab && mount /srv/$disk || exit 1; done; systemctl daemon-reload";
 const ROWS: &str = "SELECT count(*) FROM stored WHERE pg_relation_filepath('stored') LIKE 'pg_tblspc/%'";
 
