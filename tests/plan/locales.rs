@@ -102,7 +102,8 @@ fn a_joining_node_tests_a_locale_that_the_inventory_does_not_declare() {
     let leader = Database::parse(r#"["locale", "a", "UTF8", "de_DE.utf8", "de_DE.utf8", "libc", null]"#).unwrap();
     let (look, roles) = (Look::settled(), BTreeSet::new());
     let tested = |server| {
-        let changes = Changes { parameters: BTreeSet::new(), node_file: true, roles: &roles };
+        let changes =
+            Changes { parameters: BTreeSet::new(), node_file: true, roles: &roles, extensions: BTreeSet::new() };
         postgresql::rehearsal(&look.cluster, &look.cluster.nodes[0], &look.desired, changes, server, Some(&leader))
             .is_some_and(|rehearsal| rehearsal.locales.iter().any(|options| options.contains("de_DE.utf8")))
     };

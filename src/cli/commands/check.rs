@@ -25,7 +25,7 @@ pub(crate) fn run(context: &Context, _: &Check) -> Result<ExitCode, Failure> {
     let look = async {
         let fleet = quorate::host::connect_all(&input.cluster).await?;
         let (events, _received) = Events::channel();
-        let findings = apply::check(&run, &fleet, &events).await;
+        let findings = Box::pin(apply::check(&run, &fleet, &events)).await;
         fleet.close().await;
         findings.map_err(Failure::from)
     };

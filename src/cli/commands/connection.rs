@@ -171,8 +171,8 @@ fn database(
         [only] => return Ok(only.name.clone()),
         [] => msg!("Add a database to `postgresql.databases` in the inventory, or pass `--database NAME`."),
         several => {
-            let names: Vec<&str> = several.iter().map(|database| database.name.as_str()).collect();
-            msg!("Pass one of these databases to `--database`: {databases}.", databases = names.join(", "))
+            let listed: Vec<&str> = several.iter().map(|database| database.name.as_str()).collect();
+            msg!("Pass one of these databases to `--database`: {databases}.", databases = listed.join(", "))
         }
     };
     Err(Failure::usage(msg!("role `{name}` does not own exactly one database", name = role.as_str()), hint))

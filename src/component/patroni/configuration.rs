@@ -9,7 +9,7 @@ use crate::cluster::{
 };
 use crate::component::desired::{Activation, Desired, File};
 use crate::component::inputs::{Inputs, NodeInputs, RenderError};
-use crate::component::templates::Templates;
+use crate::component::templates::{TemplateError, Templates};
 use crate::component::{etcd, parts, postgresql};
 
 #[derive(Serialize)]
@@ -155,6 +155,10 @@ pub(super) fn configuration(node: &NodeInputs, templates: &Templates, section: &
         nosync: tags.nosync,
     };
     let text = templates.render("patroni/patroni.yml", &context)? + section;
+    if tags.failover_priority.is_some() && !text.contains("failover_priority") {
+        let (key, variable) = ("nodes[].tags.failover_priority", "failover_priority");
+        return Err(TemplateError::Ignores { name: "patroni/patroni.yml", key, variable }.into());
+    }
     Ok(File {
         owner: "postgres".to_owned(),
         group: "postgres".to_owned(),

@@ -52,12 +52,12 @@ pub(super) fn ordered<'a>(roles: impl Iterator<Item = &'a str>, named: &BTreeSet
             None => sql.push_str(role),
         }
     }
-    let names = array(named.iter().filter_map(|key| match Object::from_key(key)? {
+    let listed = array(named.iter().filter_map(|key| match Object::from_key(key)? {
         Object::Role(name) => Some(name),
         Object::Database(_) | Object::Tablespace(_) => None,
     }));
     let former = format!(
-        "FROM quorate.given WHERE at < :'began' AND kind IN ('member_of', 'connection_limit') AND name = ANY ({names})"
+        "FROM quorate.given WHERE at < :'began' AND kind IN ('member_of', 'connection_limit') AND name = ANY ({listed})"
     );
     format!(
         "{sql}SELECT CASE kind WHEN 'member_of' THEN format('REVOKE %I FROM %I', parameter, name)\n\
@@ -74,13 +74,11 @@ pub(super) fn deviations(cluster: &Cluster, database: &Database) -> Vec<(String,
         let granted = database.memberships.get(role);
         let missing =
             wanted.member_of.iter().find(|group| granted.is_none_or(|granted| !granted.contains(group.as_str())));
-        let text = match missing {
-            Some(group) => msg!("role {role} is not a member of {group}", group = group.as_str()),
-            None => {
-                let limit =
-                    wanted.connection_limit.filter(|limit| database.connection_limits.get(role) != Some(limit))?;
-                msg!("role {role} does not have the connection limit {limit}")
-            }
+        let text = if let Some(group) = missing {
+            msg!("role {role} is not a member of {group}", group = group.as_str())
+        } else {
+            let limit = wanted.connection_limit.filter(|limit| database.connection_limits.get(role) != Some(limit))?;
+            msg!("role {role} does not have the connection limit {limit}")
         };
         Some((Object::Role(role).key(), text))
     };
