@@ -14,11 +14,16 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from . import locales
-
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from .messages import Rehearsal, RehearsalRequest
+
+# ICU falls back to its root collation for an unknown language. initdb creates a collation for each language that ICU knows.
+UNKNOWN_LANGUAGE = """
+SELECT language FROM pg_database d,
+    split_part(coalesce(to_jsonb(d) ->> 'datlocale', to_jsonb(d) ->> 'daticulocale'), '-', 1) language
+WHERE datname = :'name' AND language <> '' AND NOT EXISTS (SELECT FROM pg_collation WHERE collname = language || '-x-icu');
+"""
 
 # These values keep the instance small, and away from the files of the real server. `postgres -C` validates the real values.
 ISOLATION = {
@@ -131,6 +136,22 @@ def check_extension_parameters(instance: Instance, rehearsal: Rehearsal) -> None
             raise OSError("PostgreSQL rejects a parameter of a role or database:\n" + result.stderr.rpartition("--\n")[2])
 
 
+def check_locales(instance: Instance, locales: list[str]) -> None:
+    """Creates a database with each list of options. Raises OSError if this host cannot provide one of them."""
+    for number, options in enumerate(locales):
+        result = instance.psql(
+            f"\\set ON_ERROR_STOP on\n\\set name locale_{number}\nSET standard_conforming_strings = on;\n"
+            f'CREATE DATABASE :"name" {options};\n{UNKNOWN_LANGUAGE}'
+        )
+        if result.returncode != 0:
+            raise OSError(
+                f"this host cannot provide a database with {options.removeprefix('TEMPLATE template0 ')}:\n{result.stderr}"
+                "Check the name with `locale -a`. If an existing database uses this locale, set its `locale` in the inventory."
+            )
+        if result.stdout.strip():
+            raise OSError(f"ICU does not know the language {result.stdout.strip()!r}. Correct `locale` in the inventory.")
+
+
 def check_extensions(instance: Instance, names: list[str]) -> None:
     """Creates each extension and rolls it back. Each has its own session, because some can be loaded only once."""
     for name in names:
@@ -164,7 +185,7 @@ def check_configuration(instance: Instance, rehearsal: Rehearsal, data: Path) ->
         login = instance.psql("\\set ON_ERROR_STOP on\n" + loads)
         if login.returncode != 0:
             raise OSError(f"a session cannot start with the new configuration:\n{login.stderr}")
-        locales.check(instance.psql, rehearsal["locales"])
+        check_locales(instance, rehearsal["locales"])
         check_extension_parameters(instance, rehearsal)
         check_extensions(instance, rehearsal["extensions"])
 

@@ -7,7 +7,7 @@ import tempfile
 import unittest
 from pathlib import Path
 
-from quorate_node import locales, rehearsal
+from quorate_node import rehearsal
 from quorate_node.backup.restore.privileges import as_postgres
 
 BIN_DIR = os.path.dirname(max(glob.glob("/usr/lib/postgresql/1[5-9]/bin/initdb"), default=""))
@@ -23,12 +23,20 @@ def errors() -> list[str]:
         with instance.running():
             for options in (ICU + "'ja-JP'", ICU + "'und-u-kn'", ICU + "'jp-JP'", "TEMPLATE template0 LC_COLLATE 'jp_JP.UTF-8'"):
                 try:
-                    locales.check(instance.psql, [options])
+                    rehearsal.check_locales(instance, [options])
                     found.append("")
                 except OSError as error:
                     found.append(str(error))
                 instance.psql("DROP DATABASE IF EXISTS locale_0")
     return found
+
+
+class SourceTest(unittest.TestCase):
+    def test_the_module_runs_outside_its_package(self) -> None:
+        # `unprivileged.run` executes the source in this way.
+        names = {"__name__": "__main__"}
+        exec(Path(rehearsal.__file__).read_text(encoding="utf-8"), names)
+        self.assertIn("rehearse", names)
 
 
 @unittest.skipUnless(BIN_DIR and HAS_ACCOUNT, "needs root and PostgreSQL 15 or later")

@@ -11,7 +11,7 @@ use super::Command;
 use crate::cluster::NodeName;
 use crate::message::Message;
 use crate::protocol::RestoreStep;
-use crate::protocol::sources::{BACKUP_MODULES, LOADER, RESTORE_MODULES};
+use crate::protocol::sources::{BACKUP_MODULES, LOADER, RESTORE_ENTRY, RESTORE_MODULES};
 
 /// The time limit of a step. Checkpoints and deletions take longer in a larger database.
 const STEP_LIMIT: Duration = Duration::from_secs(86_400);
@@ -27,20 +27,13 @@ except (AssertionError, ImportError):
 program = json.load(sys.stdin)
 exec(program["loader"])
 sys.meta_path.insert(0, Loader(dict(program["sources"])))
-from quorate_node.backup.restore import main
-code = main.main(program["request"])
-# With postgresql.wal_dir, the WAL follows the data directories that the step has renamed or deleted.
-import os, subprocess
-script, kind = "/etc/patroni/storage", program["request"]["step"]["kind"]
-if code == 0 and kind in ("swap", "keep", "discard", "forget") and os.path.exists(script):
-    command = ["/bin/sh", script, "restored" if kind == "swap" else "clean"]
-    failed = subprocess.call(command, stdout=sys.stderr, cwd="/", user="postgres", group="postgres", extra_groups=[])
-    code = 1 if failed and kind == "swap" else 0
-sys.exit(code)"#;
+from quorate_node import restore_step
+sys.exit(restore_step.main(program["request"]))"#;
 
 /// Returns the command for a step. It prints its result as JSON. Its input is a JSON object, whose field `request` has the step.
 pub fn restore_command(node: &NodeName, title: Message, step: &RestoreStep) -> Command {
-    let sources: Vec<_> = [("quorate_node", "")].iter().chain(BACKUP_MODULES).chain(RESTORE_MODULES).collect();
+    let sources: Vec<_> =
+        [("quorate_node", "")].iter().chain(BACKUP_MODULES).chain(RESTORE_MODULES).chain(RESTORE_ENTRY).collect();
     let program = json!({"loader": LOADER, "sources": sources, "request": {"node": node, "step": step}});
     let command = Command::new("restore", title, include_str!("start-node.sh")).args([START_UP, "restore", "step"]);
     command.stdin(program.to_string()).timeout(STEP_LIMIT)

@@ -16,7 +16,6 @@ pub const MODULES: &[(&str, &str)] = modules![
     "haproxy_control",
     "job_runner",
     "jobs",
-    "locales",
     "network",
     "patroni",
     "patroni_child",
@@ -81,6 +80,10 @@ pub const RESTORE_MODULES: &[(&str, &str)] = package!("quorate_node.backup.resto
     "target",
 );
 
+/// The entry point of a restore step that quorate requests. It needs [`RESTORE_MODULES`].
+pub const RESTORE_ENTRY: &[(&str, &str)] =
+    &[("quorate_node.restore_step", include_str!("../../node/quorate_node/restore_step.py"))];
+
 /// The code that imports these modules from memory.
 pub const LOADER: &str = include_str!("../../node/quorate_node/loader.py");
 
@@ -97,7 +100,7 @@ mod tests {
                 continue;
             };
             assert!(
-                MODULES.iter().any(|(module, _)| *module == format!("quorate_node.{name}")),
+                MODULES.iter().chain(RESTORE_ENTRY).any(|(module, _)| *module == format!("quorate_node.{name}")),
                 "add {name} to MODULES"
             );
         }

@@ -85,7 +85,7 @@ fn other_values_name_their_cause() {
         ("postgresql: {port: ５４３２}", "Q0203", "Write `5432`"),
         ("backup: {repository: /mnt/backup, at: 1:30, keep: 14}", "Q0204", "in seconds. If you mean days, write `14d`"),
         ("haproxy: {timeout_connect: 5000}", "Q0204", "write `5s`"),
-        ("postgresql: {databases: [{name: app, extensions: [pg_trgm]}]}", "Q0201", "CREATE EXTENSION"),
+        ("extensions: [pg_trgm]", "Q0201", "extensions"),
         ("postgresql: {databases: [{name: app, template: base}]}", "Q0201", "CREATE DATABASE"),
         ("postgresql: {roles: [{name: report, grants: [pg_read_all_data]}]}", "Q0201", "GRANT"),
         ("postgresql: {roles: [public]}", "Q0611", "PostgreSQL reserves this name"),

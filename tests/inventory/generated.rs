@@ -88,6 +88,13 @@ fn with(path: &str, value: &str) -> String {
         ["postgresql", "extensions[]", key] => {
             with("postgresql.extensions", &format!("[{{name: hypopg, {key}: {value}}}]"))
         }
+        ["postgresql", "tablespaces[]", key] => {
+            let required = [("name", "old"), ("location", "/srv/old/pg")].into_iter().filter(|(name, _)| name != key);
+            let keys: Vec<String> =
+                required.chain([(*key, value)]).map(|(name, text)| format!("{name}: {text}")).collect();
+            let tablespace = keys.join(", ");
+            format!("{head}{}{vip}postgresql: {{roles: [app], tablespaces: [{{{tablespace}}}]}}\n", nodes(""))
+        }
         ["postgresql", "slots[]", key] => {
             let other = if matches!(*key, "plugin" | "type") { "database: app, " } else { "" };
             let level = "parameters: {wal_level: logical}";
@@ -148,6 +155,9 @@ fn without(path: &str) -> String {
     }
     if path.starts_with("postgresql.extensions[]") {
         return with("postgresql.extensions", "[hypopg]");
+    }
+    if path.starts_with("postgresql.tablespaces[]") {
+        return with("postgresql.tablespaces[].name", "old");
     }
     if path == "postgresql.slots[].plugin" {
         return with("postgresql.slots[].database", "app");

@@ -272,7 +272,7 @@ keys!(Tags {
     nosync: optional(Kind::Bool, "no", "yes", "The node is never chosen as a synchronous standby."),
     failover_priority: optional(
         Kind::Integer(1, 1_000_000),
-        "(1)",
+        "(not set, which Patroni treats as 1)",
         "2",
         "Of the replicas that can be promoted and are equally up to date, the one with the highest priority becomes the leader. It does not affect the choice of the synchronous standby. It requires Patroni 3.2, and cannot be combined with `nofailover: yes`. See [failover](../concepts/failover.md#which-replica-is-promoted).",
     ),

@@ -1,0 +1,10 @@
+cluster: pg-prod
+nodes:
+  - {name: db01, address: 192.168.13.45}
+  - {name: db02, address: 192.168.13.46}
+  - {name: db03, address: 192.168.13.47}
+vip: 192.168.13.48
+postgresql:
+  roles:
+    - {name: report, member_of: [pg_read_all_date]}
+    - {name: viewers, login: no, connection_limit: 5}
