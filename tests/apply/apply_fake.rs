@@ -140,6 +140,7 @@ fn a_command_that_fails_anywhere() {
 }
 
 #[test]
+#[ignore = "takes minutes: `make test-full`"]
 fn a_line_that_breaks_before_a_command() {
     fails_everywhere(Fault::LostBefore);
 }

@@ -235,6 +235,7 @@ fn a_command_that_fails_anywhere() {
 }
 
 #[test]
+#[ignore = "takes minutes: `make test-full`"]
 fn a_line_that_breaks_before_a_command() {
     breaks_everywhere(&changed(), Fault::LostBefore, 1.0);
 }
@@ -252,6 +253,7 @@ fn a_run_that_is_killed_and_repeated_soon() {
 
 /// The hosts have taken back what nobody confirmed.
 #[test]
+#[ignore = "takes minutes: `make test-full`"]
 fn a_run_that_is_killed_and_repeated_late() {
     breaks_everywhere(&changed(), Fault::Dead, 600.0);
 }
@@ -262,6 +264,7 @@ fn an_upgrade_that_is_killed_and_repeated_soon() {
 }
 
 #[test]
+#[ignore = "takes minutes: `make test-full`"]
 fn an_upgrade_that_is_killed_and_repeated_late() {
     breaks_everywhere(&upgraded(), Fault::Dead, 600.0);
 }
