@@ -197,7 +197,11 @@ fn a_failed_run_writes_a_report_without_secrets(lab: &Lab) {
     let run = Run::of(session.command(lab, &["--yes", "--json", "--keep"]).args(repository));
     let report = session.report();
     assert_eq!(outcomes(&run.out), "passed passed passed passed passed passed failed not-run skipped", "{report}");
-    assert!(matches!(run.code, 9 | 11), "{}", run.err);
+    assert_eq!(
+        run.code, 10,
+        "`apply` rolls the archive settings back, and the self-test returns its code: {}",
+        run.err
+    );
     let logs = report.split_once("## Health checks and service logs after the failure").expect("the logs").1;
     assert!(logs.contains("(secret) (secret) (secret) LOG:"), "{logs}");
 
