@@ -24,6 +24,8 @@ pub const ROLLED_BACK: u8 = 10;
 pub const DEGRADED: u8 = 11;
 /// It does not serve.
 pub const DOWN: u8 = 12;
+/// A drill exceeded its outage budget, lost a row, or saw two writable nodes.
+pub const DRILL_FAILED: u8 = 13;
 /// The first of those that stand for a signal.
 pub const SIGNALS: u8 = 128;
 /// The signal that the terminal went away.

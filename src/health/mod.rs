@@ -7,6 +7,7 @@ mod certificate;
 mod cluster_state;
 mod contents;
 mod database;
+pub mod drill;
 mod finding;
 mod guc;
 mod probe;

@@ -1,0 +1,187 @@
+//! The results of failure drills. All times in a result are milliseconds after the fault, so earlier times are negative.
+
+use std::collections::BTreeSet;
+
+use serde::Serialize;
+
+use super::Finding;
+use crate::cluster::{Durability, NodeName, NodeRole, words};
+use crate::message::Message;
+
+words! {
+    /// A fault that `quorate drill` can cause.
+    #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+    pub enum Drill {
+        /// Stops the HAProxy that serves the entry address.
+        StopHaproxy = "stop-haproxy",
+        /// Stops keepalived on the node that holds the VIP.
+        StopKeepalived = "stop-keepalived",
+        /// Stops Patroni on the leader.
+        StopPatroni = "stop-patroni",
+        /// Kills PostgreSQL on the leader.
+        KillPostgresql = "kill-postgresql",
+        /// Drops the network traffic of the leader.
+        IsolateLeader = "isolate-leader",
+        /// Drops the network traffic of a standby, preferably a synchronous one.
+        IsolateStandby = "isolate-standby",
+        /// Stops the etcd member that is the Raft leader.
+        StopEtcdLeader = "stop-etcd-leader",
+        /// Performs a planned switchover.
+        Switchover = "switchover",
+    }
+}
+
+/// A period of time.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+pub struct Span {
+    /// The start.
+    pub from_ms: i64,
+    /// The end.
+    pub to_ms: i64,
+}
+
+impl Span {
+    /// Returns the length in milliseconds.
+    pub const fn length_ms(self) -> u64 {
+        self.to_ms.abs_diff(self.from_ms)
+    }
+}
+
+/// A period in which a node had a property, such as holding the VIP.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct NodeSpan {
+    /// The node.
+    pub node: NodeName,
+    /// The period.
+    #[serde(flatten)]
+    pub span: Span,
+}
+
+/// The parts of a write outage. They add up to the outage.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize)]
+pub struct OutagePhases {
+    /// Until the cluster reacted to the fault: Patroni began a promotion or a restart, or the VIP was released.
+    pub detection_ms: u64,
+    /// From then until a primary could commit.
+    pub promotion_ms: u64,
+    /// From then until the entry address led to that primary.
+    pub routing_ms: u64,
+    /// From then until the client's next write was acknowledged.
+    pub reconnection_ms: u64,
+}
+
+/// The observations during one drill, in the order of time.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct Timeline {
+    /// The whole period of the measurement.
+    pub span: Span,
+    /// The periods in which the client's writes were acknowledged. The gaps between them are outages.
+    pub writes: Vec<Span>,
+    /// The periods in which the client's reads through the replica port succeeded.
+    pub reads: Vec<Span>,
+    /// The periods in which a node ran as a primary.
+    pub primaries: Vec<NodeSpan>,
+    /// The periods in which a node ran as a standby.
+    pub standbys: Vec<NodeSpan>,
+    /// The periods in which a node held the VIP.
+    pub vip_holders: Vec<NodeSpan>,
+}
+
+/// The effect of one fault on a client.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct Measurement {
+    /// The node on which the client ran.
+    pub client: NodeName,
+    /// The longest time between two acknowledged writes.
+    pub write_outage_ms: u64,
+    /// The longest time between two successful reads, or `None` if the replica port was not measured.
+    pub read_outage_ms: Option<u64>,
+    /// The number of acknowledged rows.
+    pub acknowledged_rows: u64,
+    /// The number of acknowledged rows that the leader does not have after the drill.
+    pub lost_rows: u64,
+    /// The periods in which two nodes acknowledged commits.
+    pub two_writable: Vec<Span>,
+    /// The parts of the write outage, or `None` if there was no outage to divide.
+    pub phases: Option<OutagePhases>,
+    /// The observations.
+    pub timeline: Timeline,
+}
+
+/// The result of one drill.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct DrillResult {
+    /// The drill.
+    pub drill: Drill,
+    /// The node on which the fault was caused.
+    pub node: NodeName,
+    /// The time of the fault, as RFC 3339 in UTC.
+    pub started: String,
+    /// When the fault was undone, or `None` if there was nothing to undo.
+    pub undone_ms: Option<u64>,
+    /// When all health checks passed again, or `None` if they did not.
+    pub redundancy_ms: Option<u64>,
+    /// The findings that remained if the cluster did not become healthy.
+    pub findings: Vec<Finding>,
+    /// The effect on the client.
+    #[serde(flatten)]
+    pub measurement: Measurement,
+}
+
+impl DrillResult {
+    /// Returns whether the write outage was longer than the budget.
+    pub fn exceeds(&self, max_outage_ms: Option<u64>) -> bool {
+        max_outage_ms.is_some_and(|budget| self.measurement.write_outage_ms > budget)
+    }
+
+    /// Returns whether the drill kept the budget, lost no row, never had two writable nodes, and ended with a healthy cluster.
+    pub fn passed(&self, max_outage_ms: Option<u64>) -> bool {
+        let kept_data = self.measurement.lost_rows == 0 && self.measurement.two_writable.is_empty();
+        kept_data && !self.exceeds(max_outage_ms) && self.redundancy_ms.is_some()
+    }
+}
+
+/// A drill that did not run.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct UntestedDrill {
+    /// The drill.
+    pub drill: Drill,
+    /// Why it did not run: it was not requested, the cluster cannot tolerate it, or an earlier drill stopped the run.
+    pub reason: Message,
+}
+
+/// A node in the topology of a report.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct DrillNode {
+    /// The name.
+    pub name: NodeName,
+    /// The IP address.
+    pub address: String,
+    /// The services that the node runs.
+    pub roles: BTreeSet<NodeRole>,
+}
+
+/// The results of one `quorate drill run`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct DrillReport {
+    /// The name of the cluster.
+    pub cluster: String,
+    /// The start of the run, as RFC 3339 in UTC.
+    pub started: String,
+    /// The addresses or DNS names that clients connect to.
+    pub entry: Vec<String>,
+    /// The nodes.
+    pub nodes: Vec<DrillNode>,
+    /// The leader before the first drill.
+    pub leader: Option<NodeName>,
+    /// The durability mode.
+    pub durability: Durability,
+    /// Patroni's `ttl` in seconds.
+    pub ttl: u32,
+    /// The budget for each write outage.
+    pub max_outage_ms: Option<u64>,
+    /// The drills that ran, in their order.
+    pub results: Vec<DrillResult>,
+    /// The drills that did not run.
+    pub untested: Vec<UntestedDrill>,
+}
