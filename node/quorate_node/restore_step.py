@@ -14,13 +14,16 @@ if TYPE_CHECKING:
 
 STORAGE_SCRIPT = "/etc/patroni/storage"
 
+# The script's arguments after each step. Without one, it sets the WAL of a renamed data directory aside, so that `forget` deletes it.
+ARGUMENTS: dict[str, list[str]] = {"empty": [], "swap": ["restored"], "keep": ["clean"], "discard": ["clean"], "forget": ["clean"]}
+
 
 def main(request: Request) -> int:
     """Performs the step. The WAL then follows the data directories that the step has renamed or deleted."""
     code, kind = restore.main(request), request["step"]["kind"]
-    if code != 0 or kind not in ("swap", "keep", "discard", "forget") or not os.path.exists(STORAGE_SCRIPT):
+    if code != 0 or kind not in ARGUMENTS or not os.path.exists(STORAGE_SCRIPT):
         return code
-    command = ["/bin/sh", STORAGE_SCRIPT, "restored" if kind == "swap" else "clean"]
+    command = ["/bin/sh", STORAGE_SCRIPT, *ARGUMENTS[kind]]
     failed = subprocess.call(command, stdout=sys.stderr, cwd="/", user="postgres", group="postgres", extra_groups=[])
     # The next start of Patroni repeats a failed cleanup.
     return 1 if failed and kind == "swap" else 0

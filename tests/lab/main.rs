@@ -61,6 +61,7 @@ const TESTS: &[Test] = &[
     test!(Beside change::production),
     test!(Beside rhel::rhel9),
     test!(Beside topology::witness),
+    test!(Beside topology::application),
     test!(Beside change::truth),
     test!(Beside change::backups),
     test!(Beside change::client_rules::run),

@@ -40,8 +40,9 @@ fn assert_works(cluster: &Cluster, nodes: &[String]) {
     }
 }
 
-pub(crate) fn long_application() {
-    let mut cluster = Cluster::boot("application", &[DEFAULT; 3], &[]);
+/// Installs the cluster, and powers its leader off under a writer. Returns the lost node too.
+fn install_and_fail_over(name: &str) -> (Cluster, Writer, String) {
+    let mut cluster = Cluster::boot(name, &[DEFAULT; 3], &[]);
     cluster.part("install", |cluster| {
         for node in cluster.nodes() {
             cluster.lab.root(&node, MOUNT).exits(0);
@@ -63,6 +64,17 @@ pub(crate) fn long_application() {
         assert_works(cluster, &[standby]);
         writer.assert_no_row_lost(cluster);
     });
+    (cluster, writer, lost)
+}
+
+pub(crate) fn application() {
+    let (cluster, writer, _) = install_and_fail_over("application");
+    drop(writer);
+    cluster.down();
+}
+
+pub(crate) fn long_application() {
+    let (mut cluster, writer, lost) = install_and_fail_over("app-long");
     cluster.part("replace the lost node", |cluster| {
         cluster.run_until(&["node", "remove", &lost, "--skip-unreachable", &lost, "--yes"], 0);
         let new = cluster.replace_node(&lost);

@@ -15,7 +15,7 @@ mod writer;
 
 use std::time::{Duration, SystemTime};
 
-pub(crate) use application::long_application;
+pub(crate) use application::{application, long_application};
 use cluster::Cluster;
 pub(crate) use connection::long_connection_and_logs;
 pub(crate) use databases::long_locales_and_roles;

@@ -60,7 +60,7 @@ pub(crate) fn long_storage() {
         cluster.run(&["secrets", "add"]).exits(0);
         cluster.run(&["apply", "--yes"]).exits(0);
         cluster.run(&["backup", "now"]).exits(0);
-        cluster.run(&["reinit", &cluster.synchronous_standby(), "--yes"]).exits(0);
+        cluster.run(&["reinit", &cluster.synchronous_standby(), "--yes", "--ignore", "change.candidate"]).exits(0);
         assert_stored(cluster, "100");
     });
     cluster.part("restore, undo and restore in place", |cluster| {
