@@ -421,6 +421,67 @@ class JobStatus(TypedDict):
     log: str
 
 
+# The recording of a failure drill.
+
+
+class MeasureClient(TypedDict):
+    hosts: list[str]
+    primary_port: int
+    replica_port: Optional[int]
+    user: str
+    password: str
+    certificate: Optional[str]
+    first_id: int
+
+
+class MeasureDatabase(TypedDict):
+    socket_directory: str
+    port: int
+    row_id: int
+
+
+class MeasureSources(TypedDict):
+    python: str
+    client: Optional[MeasureClient]
+    database: Optional[MeasureDatabase]
+    patroni_url: Optional[str]
+    haproxy_socket: Optional[str]
+    vip: Optional[str]
+
+
+class StartMeasurement(TypedDict):
+    kind: Literal["start"]
+    sources: MeasureSources
+
+
+class MeasureAction(TypedDict):
+    kind: Literal["status", "stop"]
+
+
+MeasureOperation = Union[StartMeasurement, MeasureAction]
+
+
+class MeasureStatus(TypedDict):
+    now_ms: int
+    serving: Optional[tuple[int, int]]
+    problem: Optional[str]
+
+
+SampledServer = Literal["primary", "standby", "down"]
+SampledMember = Literal["leader", "restarting", "follower", "unknown"]
+
+
+class Samples(TypedDict):
+    ended_ms: int
+    writes: list[tuple[int, int]]
+    reads: list[int]
+    commits: list[tuple[int, int]]
+    server: list[tuple[int, SampledServer]]
+    member: list[tuple[int, SampledMember]]
+    routes: list[tuple[int, list[str]]]
+    vip: list[tuple[int, bool]]
+
+
 # The enums.
 
 
@@ -430,6 +491,7 @@ class Request(TypedDict, total=False):
     validate_certificates: CertificateValidation
     rehearse: RehearsalRequest
     job: JobOperation
+    measure: MeasureOperation
     probe: ProbeRequest
     patroni: PatroniRequest
     etcd: EtcdRequest
@@ -447,6 +509,8 @@ class ResponseWithData(TypedDict, total=False):
     shell: ShellResult
     certificates: list[CertificateDetails]
     jobs: list[JobStatus]
+    measuring: MeasureStatus
+    samples: Samples
     probe: ProbeResult
     http: HttpResponse
     rows: str

@@ -53,6 +53,10 @@ def dispatch(request: Request, seconds: int) -> Response:
         from . import jobs
 
         return jobs.perform(request["job"])
+    if "measure" in request:
+        from . import measure
+
+        return measure.perform(request["measure"])
     if "patroni" in request:
         from . import patroni_control
 

@@ -14,6 +14,7 @@ mod failure;
 mod install;
 pub(crate) mod job;
 mod lock;
+mod measure;
 mod members;
 mod operate;
 mod other_runs;

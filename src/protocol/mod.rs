@@ -2,6 +2,7 @@
 //! both sides read the examples in `node/tests/examples/`.
 
 mod jobs;
+mod measure;
 mod probe;
 mod restore;
 mod services;
@@ -9,6 +10,10 @@ pub mod sources;
 mod validation;
 
 pub use jobs::{JobDefinition, JobOperation, JobProgram, JobProgress, JobState, JobStatus};
+pub use measure::{
+    MeasureClient, MeasureDatabase, MeasureOperation, MeasureSources, MeasureStatus, SampledMember, SampledServer,
+    Samples,
+};
 pub use probe::{
     BackupQuery, DatabaseQuery, EtcdQuery, HaproxyQuery, Login, NetworkTests, PresentedCertificate, ProbeRequest,
     WriteTest,
@@ -42,6 +47,8 @@ pub enum Request {
     Rehearse(Box<RehearsalRequest>),
     /// Starts, observes or removes a job.
     Job(JobOperation),
+    /// Starts, polls or stops the recording of a failure drill.
+    Measure(MeasureOperation),
     /// Runs the health queries.
     Probe(Box<ProbeRequest>),
     /// Calls Patroni's REST API.
@@ -99,6 +106,10 @@ pub enum Response {
     Certificates(Vec<CertificateDetails>),
     /// The status of some jobs.
     Jobs(Vec<JobStatus>),
+    /// The state of the recording of a drill.
+    Measuring(MeasureStatus),
+    /// The finished recording of a drill.
+    Samples(Box<Samples>),
     /// The results of the health queries. Secrets are masked in them before they are parsed into a `health::Probe`.
     Probe(serde_json::Value),
     /// Patroni or etcd has responded, possibly with an error status.

@@ -16,6 +16,8 @@ pub const MODULES: &[(&str, &str)] = modules![
     "haproxy_control",
     "job_runner",
     "jobs",
+    "measure",
+    "measure_child",
     "network",
     "patroni",
     "patroni_child",
