@@ -21,11 +21,11 @@ pub(super) fn split(outage: Span, recordings: &[Recording]) -> OutagePhases {
         None => (recordings.iter().filter_map(|one| reaction(one, start)).min().unwrap_or(end), end),
     };
     let routed = primary.and_then(|(one, _)| routed_since(recordings, &one.node, end)).unwrap_or(end);
-    let mut reached = start;
+    let mut position = start;
     let mut until = |boundary: i64| {
-        let from_ms = reached;
-        reached = boundary.min(end).max(from_ms);
-        reached.abs_diff(from_ms)
+        let from_ms = position;
+        position = boundary.min(end).max(from_ms);
+        position.abs_diff(from_ms)
     };
     OutagePhases {
         detection_ms: until(reacted),

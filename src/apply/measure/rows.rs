@@ -11,7 +11,7 @@ use crate::apply::poll::{Attempt, Pace, poll};
 use crate::apply::run::Run;
 use crate::cluster::NodeRole;
 use crate::component::postgresql::PROBE_TABLE;
-use crate::host::{Call, Host};
+use crate::host::Call;
 use crate::message::{Message, msg};
 use crate::protocol::{Password, PostgresqlOperation, PostgresqlRequest, Request, Response};
 
@@ -29,7 +29,7 @@ pub(super) fn first_id() -> i64 {
 
 /// Runs a script on each node that is a primary, and returns the outputs of those on which it succeeded.
 async fn on_primaries(run: &Run<'_>, title: &Message, script: &str) -> Vec<String> {
-    let execute = async |host: &Host| {
+    let outputs = run.hosts_with(NodeRole::Database).map(|host| async move {
         let request = PostgresqlRequest {
             programs: run.observation.hosts.get(&host.name)?.programs.clone(),
             port: run.context.cluster.postgresql.port,
@@ -39,8 +39,8 @@ async fn on_primaries(run: &Run<'_>, title: &Message, script: &str) -> Vec<Strin
             Ok(Response::Rows(rows)) => Some(rows),
             _ => None,
         }
-    };
-    join_all(run.hosts_with(NodeRole::Database).map(|host| execute(host))).await.into_iter().flatten().collect()
+    });
+    join_all(outputs).await.into_iter().flatten().collect()
 }
 
 /// Returns the numbers of the client's rows on the leader. Of two primaries, the one with the later timeline is the leader.

@@ -180,7 +180,7 @@ fn any_samples() -> impl Strategy<Value = Samples> {
     let lists = (ordered_times(), ordered_times(), ordered_times(), ordered_times(), ordered_times());
     lists.prop_map(|(writes, acknowledged, member, routed, vip)| Samples {
         ended_ms: END,
-        writes: writes.into_iter().zip(0..).collect(),
+        writes: [START - 1].into_iter().chain(writes).zip(0..).collect(),
         commits: acknowledged.into_iter().map(|time| (time - 1, time)).collect(),
         member: member.into_iter().zip([Follower, Leader, Unknown, Restarting].into_iter().cycle()).collect(),
         routes: routed.into_iter().map(|time| (time, vec![format!("db0{}", time.rem_euclid(4))])).collect(),
