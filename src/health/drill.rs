@@ -6,7 +6,7 @@ use serde::Serialize;
 
 use super::Finding;
 use crate::cluster::{Durability, NodeName, NodeRole, words};
-use crate::message::Message;
+use crate::message::{Message, msg};
 
 words! {
     /// A fault that `quorate drill` can cause.
@@ -28,6 +28,22 @@ words! {
         StopEtcdLeader = "stop-etcd-leader",
         /// Performs a planned switchover.
         Switchover = "switchover",
+    }
+}
+
+impl Drill {
+    /// Describes the drill in one line.
+    pub fn title(self) -> Message {
+        match self {
+            Self::StopHaproxy => msg!("stop HAProxy"),
+            Self::StopKeepalived => msg!("stop keepalived"),
+            Self::StopPatroni => msg!("stop Patroni on the leader"),
+            Self::KillPostgresql => msg!("kill PostgreSQL on the leader"),
+            Self::IsolateLeader => msg!("isolate the leader"),
+            Self::IsolateStandby => msg!("isolate a standby"),
+            Self::StopEtcdLeader => msg!("stop the etcd leader"),
+            Self::Switchover => msg!("planned switchover"),
+        }
     }
 }
 

@@ -9,7 +9,7 @@ use crate::health::{Level, Status};
 use crate::message::msg;
 
 /// How the page looks, light or dark as its reader's system is.
-const STYLE: &str = include_str!("page.css");
+pub(super) const STYLE: &str = include_str!("page.css");
 
 /// Returns the page. `at` is when the hosts were asked; a browser that shows it from a server asks for it anew every 30 seconds. Of the
 /// style, only the invocation is used, to complete commands.
@@ -46,7 +46,7 @@ pub fn page(status: &Status, at: &str, style: Style) -> String {
     text
 }
 
-const fn class(level: Level) -> &'static str {
+pub(super) const fn class(level: Level) -> &'static str {
     match level {
         Level::Ok => "ok",
         Level::Degraded => "warn",
@@ -55,7 +55,7 @@ const fn class(level: Level) -> &'static str {
 }
 
 /// A level in a word, so that its colour is not needed.
-const fn word(level: Level) -> &'static str {
+pub(super) const fn word(level: Level) -> &'static str {
     match level {
         Level::Ok => "OK",
         Level::Degraded => "WARN",
@@ -64,6 +64,6 @@ const fn word(level: Level) -> &'static str {
 }
 
 /// Text from hosts as text of the page.
-fn escaped(text: &str) -> String {
+pub(super) fn escaped(text: &str) -> String {
     plain(text).replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
 }

@@ -1,0 +1,124 @@
+//! The results of drills as a table for the terminal.
+
+use std::fmt::Write as _;
+
+use unicode_width::UnicodeWidthStr as _;
+
+use super::text;
+use crate::health::Level;
+use crate::health::drill::{DrillReport, DrillResult};
+use crate::message::{Message, Phrase, ToMessage, msg, phrase};
+use crate::report::findings::to_do;
+use crate::report::style::NO_BREAK;
+use crate::report::{Style, plain};
+
+/// The headings of the columns. The node is below its row, because its name can have 63 characters.
+const HEAD: [Phrase; 6] = [
+    phrase!("DRILL"),
+    phrase!("RESULT"),
+    phrase!("WRITE OUTAGE"),
+    phrase!("READ OUTAGE"),
+    phrase!("ROWS LOST"),
+    phrase!("REDUNDANCY"),
+];
+
+/// Returns a table of the drills with the reasons of each failure, the cases that were not tested, and the verdict.
+pub fn drill_summary(report: &DrillReport, style: Style) -> String {
+    let mut out = String::new();
+    if !report.results.is_empty() {
+        out.push_str(&table(report, style));
+        out.push('\n');
+    }
+    let _ = writeln!(out, "{}", style.strong(style.translate(msg!("Not tested:"))));
+    let skipped = text::untested(report).into_iter().map(|(drills, reason)| {
+        msg!("{drills}: {reason}", drills = Message::list(drills.into_iter().map(Message::verbatim)))
+    });
+    for item in skipped.chain([Message::list(text::LIMITS.iter().map(ToMessage::to_message))]) {
+        let _ = writeln!(out, "{}", style.hanging(4, &format!("  - {}", plain(&style.translate(item)))));
+    }
+    out.push('\n');
+    if !report.results.is_empty() {
+        out.push_str(&paragraph(0, &text::budget(report), style, |line| line));
+    }
+    let (level, headline) = text::verdict(report);
+    out.push_str(&paragraph(0, &headline, style, |line| painted(level, line, style)));
+    out
+}
+
+fn table(report: &DrillReport, style: Style) -> String {
+    let head = HEAD.map(|title| style.translate(title));
+    let rows: Vec<[String; 6]> = report.results.iter().map(|result| row(report, result, style)).collect();
+    let mut widths = [0; 6];
+    for cells in rows.iter().chain([&head]) {
+        for (width, cell) in widths.iter_mut().zip(cells) {
+            *width = cell.width().max(*width);
+        }
+    }
+    let mut out = format!("{}\n", style.strong(aligned(&head, &widths, str::to_owned)));
+    for (result, cells) in report.results.iter().zip(&rows) {
+        let level = text::outcome(report, result).0;
+        let _ = writeln!(out, "{}", aligned(cells, &widths, |word| painted(level, word.to_owned(), style)));
+        out.push_str(&paragraph(2, &details(result, style), style, |line| style.faint(line)));
+        for reason in text::failures(report, result) {
+            out.push_str(&paragraph(2, &reason, style, |line| style.bad(line)));
+        }
+        for (finding, description) in text::remaining(result) {
+            out.push_str(&paragraph(4, &description, style, |line| line));
+            if !finding.remedy.is_empty() {
+                out.push_str(&to_do(&finding.remedy, style));
+            }
+        }
+    }
+    out
+}
+
+fn row(report: &DrillReport, result: &DrillResult, style: Style) -> [String; 6] {
+    [
+        Message::verbatim(result.drill),
+        text::outcome(report, result).1,
+        text::seconds(result.measurement.write_outage_ms),
+        text::read_outage(result),
+        Message::verbatim(result.measurement.lost_rows),
+        text::redundancy(result),
+    ]
+    .map(|cell| style.translate(cell))
+}
+
+/// Aligns the name and the outcome to the left, and the figures to the right. `paint` colors the outcome.
+fn aligned(cells: &[String; 6], widths: &[usize; 6], paint: impl Fn(&str) -> String) -> String {
+    let cells = cells.iter().zip(widths).enumerate().map(|(index, (cell, width))| {
+        let padding = " ".repeat(width.saturating_sub(cell.width()));
+        match index {
+            0 => format!("{cell}{padding}"),
+            1 => format!("{}{padding}", paint(cell)),
+            _ => format!("{padding}{cell}"),
+        }
+    });
+    cells.collect::<Vec<_>>().join("  ")
+}
+
+/// Returns the node of the fault, and the parts of the outage that took time.
+fn details(result: &DrillResult, style: Style) -> Message {
+    let parts = result.measurement.phases.into_iter().flat_map(text::parts).filter(|part| part.ms > 0).map(|part| {
+        let figure = format!("{} {}", style.translate(&part.name), style.translate(text::seconds(part.ms)));
+        Message::verbatim(figure.replace(' ', &NO_BREAK.to_string()))
+    });
+    Message::clauses([msg!("target {node}", node = result.node), Message::list(parts)])
+}
+
+/// Wraps a message, and colors each of its lines.
+fn paragraph(indent: usize, message: &Message, style: Style, paint: impl Fn(String) -> String) -> String {
+    let mut out = String::new();
+    for line in style.lines(indent, &plain(&style.translate(message))) {
+        let _ = writeln!(out, "{}", paint(line));
+    }
+    out
+}
+
+fn painted(level: Level, words: String, style: Style) -> String {
+    match level {
+        Level::Ok => style.good(words),
+        Level::Degraded => style.warning(words),
+        Level::Down => style.bad(words),
+    }
+}

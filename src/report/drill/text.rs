@@ -1,0 +1,144 @@
+//! The statements that the terminal summary and the HTML page have in common.
+
+use crate::cluster::Durability;
+use crate::health::drill::{Drill, DrillReport, DrillResult, OutagePhases};
+use crate::health::{Finding, Level};
+use crate::message::{Message, Phrase, msg, phrase, plural};
+use crate::report::findings::rows;
+
+/// The cases that no drill covers.
+pub(super) const LIMITS: [Phrase; 5] = [
+    phrase!("the application's own drivers and connection pools"),
+    phrase!("power loss"),
+    phrase!("disk faults"),
+    phrase!("several faults at once"),
+    phrase!("restores from backups"),
+];
+
+/// Formats a measured time to the millisecond, so that the phases add up and a missed budget is never rounded away.
+pub(super) fn seconds(ms: u64) -> Message {
+    msg!("{number} s", number = format!("{}.{:03}", ms / 1000, ms % 1000))
+}
+
+/// Formats a time without trailing zeros, such as a budget or a mark on an axis.
+pub(super) fn short_seconds(ms: i128) -> Message {
+    let sign = if ms < 0 { "-" } else { "" };
+    let exact = format!("{sign}{}.{:03}", ms.unsigned_abs() / 1000, ms.unsigned_abs() % 1000);
+    msg!("{number} s", number = exact.trim_end_matches('0').trim_end_matches('.'))
+}
+
+/// Formats a time that was found by polling, to a tenth of a second.
+pub(super) fn rough_seconds(ms: u64) -> Message {
+    let tenths = ms.saturating_add(50) / 100;
+    msg!("{number} s", number = format!("{}.{}", tenths / 10, tenths % 10))
+}
+
+/// Returns the level and the headline of a whole run.
+pub(super) fn verdict(report: &DrillReport) -> (Level, Message) {
+    let (cluster, total) = (&report.cluster, report.results.len());
+    let failed = report.results.iter().filter(|result| !result.passed(report.max_outage_ms)).count();
+    if total == 0 {
+        (Level::Degraded, msg!("No drill was run on {cluster}"))
+    } else if failed == 0 {
+        (Level::Ok, plural!(total, "{cluster} passed {count} drill", "{cluster} passed {count} drills"))
+    } else {
+        let headline =
+            plural!(total, "{cluster} failed {failed} of {count} drill", "{cluster} failed {failed} of {count} drills");
+        (Level::Down, headline)
+    }
+}
+
+/// Returns the level of one drill, and the word for it.
+pub(super) fn outcome(report: &DrillReport, result: &DrillResult) -> (Level, Message) {
+    if result.passed(report.max_outage_ms) { (Level::Ok, msg!("passed")) } else { (Level::Down, msg!("FAILED")) }
+}
+
+/// States the budget.
+pub(super) fn budget(report: &DrillReport) -> Message {
+    report.max_outage_ms.map_or_else(
+        || msg!("No budget was set for the write outage."),
+        |ms| msg!("The budget for each write outage was {budget}.", budget = short_seconds(ms.into())),
+    )
+}
+
+pub(super) fn read_outage(result: &DrillResult) -> Message {
+    result.measurement.read_outage_ms.map_or_else(|| msg!("not measured"), seconds)
+}
+
+pub(super) fn redundancy(result: &DrillResult) -> Message {
+    result.redundancy_ms.map_or_else(|| msg!("not restored"), rough_seconds)
+}
+
+/// Returns the total time with two writable nodes, or `None` if there never were two.
+pub(super) fn two_writable(result: &DrillResult) -> Option<Message> {
+    result.measurement.two_writable.iter().map(|span| span.length_ms()).reduce(u64::saturating_add).map(seconds)
+}
+
+/// Returns the reasons why a drill failed, the most serious one first. A drill that passed has none.
+pub(super) fn failures(report: &DrillReport, result: &DrillResult) -> Vec<Message> {
+    let (mut reasons, measurement) = (Vec::new(), &result.measurement);
+    if measurement.lost_rows > 0 {
+        let lost = plural!(
+            measurement.lost_rows,
+            "{count} of {total} acknowledged rows was lost.",
+            "{count} of {total} acknowledged rows were lost.",
+            total = measurement.acknowledged_rows
+        );
+        let cause = (report.durability == Durability::Async)
+            .then(|| msg!("With `durability: async`, a commit does not wait for a standby."));
+        reasons.push(Message::sentences([lost].into_iter().chain(cause)));
+    }
+    if let Some(time) = two_writable(result) {
+        reasons.push(msg!("Two nodes acknowledged commits at the same time, for {time}."));
+    }
+    if let Some(ms) = report.max_outage_ms.filter(|_| result.exceeds(report.max_outage_ms)) {
+        reasons.push(msg!(
+            "The write outage of {outage} exceeded the budget of {budget}.",
+            outage = seconds(measurement.write_outage_ms),
+            budget = short_seconds(ms.into())
+        ));
+    }
+    if result.redundancy_ms.is_none() {
+        reasons.push(msg!("The cluster did not become healthy again."));
+    }
+    reasons
+}
+
+/// Returns the findings that remained after a drill, each with a line that describes it.
+pub(super) fn remaining(result: &DrillResult) -> Vec<(&Finding, Message)> {
+    let mut found = rows(result.findings.iter().filter(|finding| finding.level != Level::Ok));
+    for (finding, line) in &mut found {
+        *line = msg!("{id} ({subjects}): {text}", id = finding.id, subjects = line, text = finding.text);
+    }
+    found
+}
+
+/// One of the four parts of a write outage.
+pub(super) struct Part {
+    pub(super) name: Message,
+    pub(super) meaning: Message,
+    pub(super) ms: u64,
+}
+
+/// Returns the parts of a write outage in the order of time.
+pub(super) fn parts(phases: OutagePhases) -> [Part; 4] {
+    [
+        (msg!("detection"), msg!("until the cluster reacted to the fault"), phases.detection_ms),
+        (msg!("promotion"), msg!("until a primary could commit"), phases.promotion_ms),
+        (msg!("routing"), msg!("until the entry address routed to that primary"), phases.routing_ms),
+        (msg!("reconnection"), msg!("until the client's next write was acknowledged"), phases.reconnection_ms),
+    ]
+    .map(|(name, meaning, ms)| Part { name, meaning, ms })
+}
+
+/// Returns the drills that did not run. Drills with the same reason are grouped.
+pub(super) fn untested(report: &DrillReport) -> Vec<(Vec<Drill>, &Message)> {
+    let mut groups: Vec<(Vec<Drill>, &Message)> = Vec::new();
+    for skipped in &report.untested {
+        match groups.iter_mut().find(|(_, reason)| **reason == skipped.reason) {
+            Some((drills, _)) => drills.push(skipped.drill),
+            None => groups.push((vec![skipped.drill], &skipped.reason)),
+        }
+    }
+    groups
+}
