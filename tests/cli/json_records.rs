@@ -50,7 +50,7 @@ const OFFLINE: [&str; 15] = [
 ];
 
 /// The types that are serialized as a record or as a part of one. The types of their fields are found from the sources.
-const TYPES: [(&str, &str); 17] = [
+const TYPES: [(&str, &str); 18] = [
     ("warning", "FileProblem"),
     ("finding", "Finding"),
     ("node", "NodeStatus"),
@@ -66,6 +66,7 @@ const TYPES: [(&str, &str); 17] = [
     ("message", "LogLine"),
     ("step", "RemovalStep"),
     ("backup", "BackupSet"),
+    ("drill", "DrillResult"),
     ("test_step", "StepResult"),
     ("result", "Manifest"),
 ];

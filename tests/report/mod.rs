@@ -1,5 +1,6 @@
-//! The text output of `quorate plan` and `quorate status`.
+//! The output of `quorate plan`, `quorate status` and `quorate drill run`.
 
+mod drill;
 mod plan;
 mod status;
 mod topologies;

@@ -108,7 +108,7 @@ pub(super) fn failures(report: &DrillReport, result: &DrillResult) -> Vec<Messag
 pub(super) fn remaining(result: &DrillResult) -> Vec<(&Finding, Message)> {
     let mut found = rows(result.findings.iter().filter(|finding| finding.level != Level::Ok));
     for (finding, line) in &mut found {
-        *line = msg!("{id} ({subjects}): {text}", id = finding.id, subjects = line, text = finding.text);
+        *line = msg!("{id} ({subjects}): {text}", id = finding.id, subjects = *line, text = finding.text);
     }
     found
 }
