@@ -6,7 +6,7 @@ use unicode_width::UnicodeWidthStr as _;
 
 use super::text;
 use crate::health::Level;
-use crate::health::drill::{DrillReport, DrillResult};
+use crate::health::drill::{Drill, DrillReport, DrillResult};
 use crate::message::{Message, Phrase, ToMessage, msg, phrase};
 use crate::report::findings::to_do;
 use crate::report::style::NO_BREAK;
@@ -31,7 +31,9 @@ pub fn drill_summary(report: &DrillReport, style: Style) -> String {
     }
     let _ = writeln!(out, "{}", style.strong(style.translate(msg!("Not tested:"))));
     let skipped = text::untested(report).into_iter().map(|(drills, reason)| {
-        msg!("{drills}: {reason}", drills = Message::list(drills.into_iter().map(Message::verbatim)))
+        // The Japanese comma has no space after it, so a list of ASCII names could not be wrapped.
+        let names: Vec<&str> = drills.into_iter().map(Drill::as_str).collect();
+        msg!("{drills}: {reason}", drills = names.join(", "))
     });
     for item in skipped.chain([Message::list(text::LIMITS.iter().map(ToMessage::to_message))]) {
         let _ = writeln!(out, "{}", style.hanging(4, &format!("  - {}", plain(&style.translate(item)))));
