@@ -1,8 +1,11 @@
 //! All hosts of a cluster at once.
 
+mod reconnect;
+
+use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use tokio::task::JoinSet;
@@ -34,6 +37,8 @@ pub struct Host {
     /// How many of the last answers were lost, in a row.
     lost: Arc<AtomicU32>,
     format: FormatGuard,
+    /// The connection that has replaced this one after a reboot.
+    successor: Arc<OnceLock<Self>>,
     /// The node and the directory of its control socket; `None` if the transport is not SSH.
     // Last, so that ssh's socket outlives the connection: a run that is stopped in the middle still ends it by that.
     ssh: Option<Arc<(Node, Arc<Folder>)>>,
@@ -50,6 +55,7 @@ impl Host {
             fenced: Arc::default(),
             lost: Arc::default(),
             format: FormatGuard::default(),
+            successor: Arc::default(),
             ssh: None,
         }
     }
@@ -109,9 +115,9 @@ impl Host {
     pub async fn run(&self, command: &Command) -> Result<Output, HostError> {
         self.format.check()?;
         let losses = self.lost.load(Ordering::Relaxed);
-        let Some(token) = &self.fence else { return self.noted(losses, self.transport.run(command).await) };
+        let Some(token) = &self.fence else { return self.noted(losses, self.transport().run(command).await) };
         let fenced = Command { fence: Some(Arc::clone(token)), ..command.clone() };
-        let output = self.noted(losses, self.transport.run(&fenced).await)?;
+        let output = self.noted(losses, self.transport().run(&fenced).await)?;
         if output.code == FENCED {
             self.fenced.store(true, Ordering::Relaxed);
             return Err(HostError::Fenced { host: self.name.to_string(), step: command.step.clone() });
@@ -126,7 +132,7 @@ impl Host {
     pub async fn call(&self, call: &Call) -> Result<Response, HostError> {
         self.format.check()?;
         let losses = self.lost.load(Ordering::Relaxed);
-        let response = self.transport.call(&Call { fence: self.fence.clone(), ..call.clone() }).await;
+        let response = self.transport().call(&Call { fence: self.fence.clone(), ..call.clone() }).await;
         if matches!(response, Err(HostError::NodeProgram { .. })) {
             // If the login, sudo or the format of the state is the cause, an empty script reports it precisely.
             self.run(&Command::new("diagnose", call.step.clone(), "true")).await?;
@@ -176,7 +182,7 @@ impl Host {
     /// [`HostError`] when there is no whole answer; nothing is held then.
     pub async fn hold(&self, command: &Command) -> Result<(Output, Option<Box<dyn Held>>), HostError> {
         self.format.check()?;
-        let (output, held) = self.transport.hold(command).await?;
+        let (output, held) = self.transport().hold(command).await?;
         self.format.inspect(&self.name, &output).map(|()| (output, held))
     }
 
@@ -196,7 +202,9 @@ impl Host {
 pub struct Fleet {
     hosts: BTreeMap<NodeName, Host>,
     left_out: BTreeMap<NodeName, HostError>,
-    locks: Vec<Box<dyn Held>>,
+    locks: RefCell<Vec<Box<dyn Held>>>,
+    /// The run that holds the locks.
+    holder: Option<Holder>,
     // Holds ssh's sockets; removed with the fleet.
     _folder: Option<Arc<Folder>>,
 }
@@ -208,7 +216,8 @@ impl Fleet {
         Self {
             hosts: hosts.into_iter().map(|host| (host.name.clone(), Host { format: format.clone(), ..host })).collect(),
             left_out: BTreeMap::new(),
-            locks: Vec::new(),
+            locks: RefCell::default(),
+            holder: None,
             _folder: None,
         }
     }
@@ -316,7 +325,7 @@ impl Fleet {
     pub async fn lock(&mut self, holder: &Holder) -> Result<(), HostError> {
         let mut hosts = self.hosts.values().cloned();
         let Some(first) = hosts.next() else { return Ok(()) };
-        self.locks.push(first.lock(holder, Duration::ZERO).await?);
+        self.locks.get_mut().push(first.lock(holder, Duration::ZERO).await?);
         let mut tries = JoinSet::new();
         for host in hosts {
             let holder = holder.clone();
@@ -325,7 +334,7 @@ impl Fleet {
         let mut failures = BTreeMap::new();
         while let Some(Ok((name, tried))) = tries.join_next().await {
             match tried {
-                Ok(held) => self.locks.push(held),
+                Ok(held) => self.locks.get_mut().push(held),
                 Err(error) => drop(failures.insert(name, error)),
             }
         }
@@ -333,6 +342,7 @@ impl Fleet {
             self.unlock().await;
             return Err(error);
         }
+        self.holder = Some(holder.clone());
         let token: Arc<str> = holder.token.as_str().into();
         self.hosts.values_mut().for_each(|host| host.fence = Some(Arc::clone(&token)));
         Ok(())
@@ -340,8 +350,9 @@ impl Fleet {
 
     /// Gives the locks back, and waits until the next run can have them. Nothing happens if there are none.
     pub async fn unlock(&mut self) {
+        self.holder = None;
         let mut releases = JoinSet::new();
-        self.locks.drain(..).for_each(|held| drop(releases.spawn(held.release())));
+        self.locks.get_mut().drain(..).for_each(|held| drop(releases.spawn(held.release())));
         while releases.join_next().await.is_some() {}
         self.hosts.values_mut().for_each(|host| host.fence = None);
     }
