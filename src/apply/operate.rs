@@ -8,7 +8,7 @@ use super::rollout::activate;
 use super::run::{Outcome, Run};
 use super::step::stop_if_requested;
 use super::wait::health;
-use super::{lock, other_runs, record};
+use super::{lock, other_runs, reboot, record};
 use crate::cluster::ComponentName;
 use crate::component::Gate;
 use crate::health::{Finding, Level, Scope};
@@ -37,6 +37,9 @@ pub async fn operate(
         Operation::Upgrade(asked) => {
             Operation::Upgrade(upgrade::offers(context, fleet, events, &observation, asked).await?)
         }
+        Operation::Reboot(asked) => Operation::Reboot(
+            Box::pin(reboot::resume::complete(context, fleet, events, &mut observation, &asked.request)).await?,
+        ),
         // A restart of all nodes excludes the skipped hosts.
         Operation::Restart(named) if named.is_empty() && !fleet.left_out().is_empty() => {
             let connected = context.cluster.database_nodes().filter(|node| fleet.host(&node.name).is_some());

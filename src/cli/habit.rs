@@ -196,7 +196,7 @@ const SCOPES: &[(&str, &[&str])] = &[
     ("--diff", &["apply", "plan", "check", "verify"]),
     ("--limit", &["apply", "plan", "rollback"]),
     ("--tags", &["apply", "plan", "rollback"]),
-    ("--force", &["apply", "plan", "rollback", "switchover", "restart", "upgrade", "reinit"]),
+    ("--force", &["apply", "plan", "rollback", "switchover", "restart", "upgrade", "reboot", "reinit"]),
     ("--auto-approve", &["apply"]),
 ];
 

@@ -92,6 +92,9 @@ pub(crate) fn run(context: &Context, request: &Request<'_>) -> Result<ExitCode, 
     let input = RunInput::read(context, request.words, request.ignored.clone())?;
     let run = input.run_context();
     let (outcome, progress) = progress::follow(context, request.verb(), async |events| {
+        if let Operation::Reboot(reboot) = &request.operation {
+            apply::wait_for_rebooting_host(&input.cluster, events, &reboot.request).await;
+        }
         let mut fleet = request.skip.fleet(&input.cluster).await?;
         let approve = async |observation: &Observation| ask(context, request, &run, observation).await;
         let outcome = apply::operate(&run, &mut fleet, events, &request.operation, approve).await;
@@ -107,7 +110,7 @@ pub(crate) fn run(context: &Context, request: &Request<'_>) -> Result<ExitCode, 
     if !outcome.findings.is_empty() {
         output::print(&table(&outcome.findings, true, context.out));
     }
-    context.say(match progress.moved() {
+    context.say(match progress.moved().filter(|_| !matches!(request.operation, Operation::Reboot(_))) {
         Some(moved) => report::moved(moved),
         None if outcome.changed => msg!("{command}: done", command = request.words),
         None => msg!("nothing to do: the cluster is already in the requested state"),

@@ -35,6 +35,11 @@ impl Action {
             Verb::Pause => msg!("enter maintenance mode"),
             Verb::Reinit => msg!("reinitialize the replica"),
             Verb::Upgrade => msg!("install PostgreSQL packages"),
+            Verb::Reboot if matches!(&self.kind, ActionKind::Reboot { request, .. } if request.update) => {
+                msg!("update and reboot the host")
+            }
+            Verb::Reboot => msg!("reboot the host"),
+            Verb::ResumeReboot => msg!("continue an interrupted reboot"),
             Verb::Switchover => msg!("switch over to a standby"),
             Verb::Failover => msg!("promote the replica"),
             Verb::Leave if self.component().is_some() => msg!("remove {component} from the node"),

@@ -20,6 +20,7 @@ mod preflight;
 mod proof;
 mod questions;
 mod reason;
+mod reboot;
 mod recovery;
 mod refusal;
 mod removal;
@@ -57,6 +58,7 @@ pub use questions::{
     state_script, survey_args, survey_script,
 };
 pub use reason::Reason;
+pub use reboot::{OUTAGE, Reboot, RebootRequest, lagging_replicas};
 pub use refusal::{Detour, Refusal};
 pub use removal::{
     DataFate, DataKind, DataMark, DataThing, FoundData, FoundFile, FoundUnit, KEPT, Leftovers, Removal, RemovalInput,

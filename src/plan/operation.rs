@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::{Action, ActionKind, Impact, Origin, Upgrade, database, shape, upgrade};
+use super::{Action, ActionKind, Impact, Origin, Reboot, Upgrade, database, reboot, shape, upgrade};
 use crate::cluster::{Cluster, Durability, NodeName, NodeRole};
 use crate::component::{patroni, postgresql};
 use crate::health::{ClusterState, Finding, Level};
@@ -24,6 +24,8 @@ pub enum Operation {
     Restart(BTreeSet<NodeName>),
     /// PostgreSQL's packages get another release. `apply::operate` asks what each node is offered.
     Upgrade(Upgrade),
+    /// Reboots hosts one at a time.
+    Reboot(Reboot),
     /// No failover happens until that is ended.
     Pause,
     /// That is ended.
@@ -57,7 +59,7 @@ impl Operation {
             Self::Failover(node) | Self::Reinit(node) | Self::RestoreInPlace(node, _) => vec![node],
             Self::Restart(nodes) => nodes.iter().collect(),
             Self::Upgrade(upgrade) => upgrade.offers.keys().collect(),
-            Self::Pause | Self::Resume | Self::Remove(_) | Self::Restore(_) => Vec::new(),
+            Self::Pause | Self::Resume | Self::Remove(_) | Self::Restore(_) | Self::Reboot(_) => Vec::new(),
         };
         (nodes, NodeRole::Database)
     }
@@ -110,6 +112,7 @@ impl Operation {
                 replicas.chain(names().find(|name| *name == leader).map(switchover)).collect()
             }
             Self::Upgrade(upgrade) => upgrade::actions(cluster, cluster_state, upgrade),
+            Self::Reboot(asked) => reboot::actions(cluster, cluster_state, leader, asked),
             Self::Pause if cluster_state.paused => Vec::new(),
             Self::Pause => vec![
                 requested(ActionKind::Pause, Impact::None)
@@ -192,7 +195,12 @@ impl Operation {
             Self::Reinit(_) | Self::Restore(_) => return ill(health, patroni::LEADS),
             Self::Remove(nodes) => return needed(cluster, cluster_state, leader, nodes),
             Self::RemoveRole(node, role) => return needed_role(cluster, cluster_state, leader, node, *role),
-            Self::Switchover(_) | Self::Restart(_) | Self::Upgrade(_) | Self::Recover(_) | Self::Failover(_) => {}
+            Self::Switchover(_)
+            | Self::Restart(_)
+            | Self::Upgrade(_)
+            | Self::Reboot(_)
+            | Self::Recover(_)
+            | Self::Failover(_) => {}
         }
         let actions = self.actions(cluster, cluster_state);
         let unfit = if let Self::Upgrade(upgrade) = self { upgrade::refusals(upgrade) } else { Vec::new() };
@@ -209,6 +217,9 @@ impl Operation {
                 Some((to, None)) => refusals.extend(not_ready(cluster, cluster_state, leader, to)),
             }
             refusals.extend(transaction(cluster_state, leader));
+        }
+        if let Self::Reboot(asked) = self {
+            refusals.extend(reboot::refusals(cluster, cluster_state, health, asked, &refusals));
         }
         refusals
     }

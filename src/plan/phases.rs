@@ -140,6 +140,8 @@ impl Run<'_> {
             ActionKind::Failover { .. }
             | ActionKind::Pause
             | ActionKind::Reinit { .. }
+            | ActionKind::Reboot { .. }
+            | ActionKind::ResumeReboot
             | ActionKind::Upgrade { .. }
             | ActionKind::UpgradeExtensions { .. }
             | ActionKind::UpdateExtensions { .. }

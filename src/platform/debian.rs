@@ -209,6 +209,16 @@ impl Platform for Release {
         )
     }
 
+    fn os_update_script(&self) -> &'static str {
+        concat!(
+            include_str!("os-update.sh"),
+            include_str!("debian-apt.sh"),
+            include_str!("debian-siblings.sh"),
+            include_str!("debian-os-update.sh"),
+            include_str!("debian-install.sh")
+        )
+    }
+
     fn upgrade_script(&self) -> &'static str {
         concat!(
             include_str!("debian-apt.sh"),

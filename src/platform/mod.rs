@@ -181,6 +181,9 @@ pub trait Platform: std::fmt::Debug + Sync {
     /// A script that brings the newest release, or a named one, of a package and of those that belong to it.
     fn upgrade_script(&self) -> &'static str;
 
+    /// A job's script that installs all updates, except for the packages in its arguments and the others from the same sources.
+    fn os_update_script(&self) -> &'static str;
+
     /// The Python that Patroni's virtual environment is made with.
     fn python(&self) -> &'static str;
 

@@ -246,6 +246,15 @@ impl Platform for Release {
         concat!(include_str!("matching.sh"), include_str!("rhel-repositories.sh"), include_str!("rhel-offer.sh"))
     }
 
+    fn os_update_script(&self) -> &'static str {
+        concat!(
+            include_str!("os-update.sh"),
+            include_str!("rhel-transaction.sh"),
+            include_str!("rhel-repositories.sh"),
+            include_str!("rhel-os-update.sh")
+        )
+    }
+
     fn upgrade_script(&self) -> &'static str {
         concat!(
             include_str!("rhel-transaction.sh"),

@@ -79,6 +79,8 @@ const FULL: &[Test] = &[
     test!(Beside topology::long_extensions),
     test!(Beside topology::long_move_proxies),
     test!(Beside topology::long_separate_proxies),
+    test!(Beside topology::long_reboot),
+    test!(Beside topology::long_reboot_with_updates),
     test!(Beside topology::long_connection_and_logs),
     test!(Beside topology::long_two_subnets),
     test!(Beside topology::long_ipv6),

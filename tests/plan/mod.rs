@@ -12,6 +12,7 @@ mod locales;
 mod memberships;
 mod preflight;
 mod priority;
+mod reboot;
 mod removal;
 mod replicas;
 mod saved;

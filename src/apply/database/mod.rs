@@ -9,7 +9,7 @@ pub(super) mod reinit;
 pub(super) mod restart;
 pub(super) mod restore;
 pub(super) mod roles;
-mod server;
+pub(super) mod server;
 pub(super) mod settings;
 pub(super) mod sql;
 pub(super) mod switchover;

@@ -53,7 +53,7 @@ pub(super) async fn restart(run: &Run<'_>, node: &NodeName) -> Result<(), ApplyE
 
 /// Keeps triggering the HA loop of the leader's Patroni, or of every Patroni if the leader is unknown. It never
 /// returns.
-async fn keep_waking_patroni(run: &Run<'_>, leader: Option<&NodeName>) {
+pub(crate) async fn keep_waking_patroni(run: &Run<'_>, leader: Option<&NodeName>) {
     loop {
         tokio::time::sleep(Duration::from_millis(150)).await;
         state::wake_patroni(run, leader).await;

@@ -115,7 +115,7 @@ pub(super) async fn change_packages(
 }
 
 /// Upgrades OpenSSH if sshd does not start, and restarts sshd if it does not answer. Returns the problem that remains.
-async fn repair_ssh(
+pub(super) async fn repair_ssh(
     events: &Events,
     host: &Host,
     sshd_worked: bool,
@@ -150,7 +150,7 @@ async fn repair_ssh(
 }
 
 /// Returns the output of a failed `sshd -t`.
-async fn sshd_complaint(host: &Host) -> Result<Option<Message>, ApplyError> {
+pub(super) async fn sshd_complaint(host: &Host) -> Result<Option<Message>, ApplyError> {
     let command = Command::new("test-sshd", msg!("running `sshd -t`"), include_str!("test-sshd.sh"));
     let output = host.run(&command).await.map_err(ApplyError::Lost)?;
     result(host, &command, &output)?;
@@ -160,7 +160,7 @@ async fn sshd_complaint(host: &Host) -> Result<Option<Message>, ApplyError> {
 
 /// Returns why a user cannot log in now, or after the next restart of sshd. `sshd -t` counts only if it passed before the change:
 /// the host may use another SSH server.
-async fn ssh_problem(host: &Host, sshd_worked: bool) -> Result<Option<Message>, ApplyError> {
+pub(super) async fn ssh_problem(host: &Host, sshd_worked: bool) -> Result<Option<Message>, ApplyError> {
     if sshd_worked && let Some(complaint) = sshd_complaint(host).await? {
         return Ok(Some(complaint));
     }
@@ -169,15 +169,25 @@ async fn ssh_problem(host: &Host, sshd_worked: bool) -> Result<Option<Message>, 
 
 /// Converts the exit code of a package script; `rhel-transaction.sh` lists the codes.
 fn result(host: &Host, command: &Command, output: &Output) -> Result<(), ApplyError> {
-    let problem = match output.code {
-        0 => return Ok(()),
-        81 => PackageProblem::NoOpenssh,
-        82 => PackageProblem::RolledBack,
-        83 => PackageProblem::LibraryTooOld,
-        84 => PackageProblem::Expat,
-        _ => return Err(ApplyError::Step(Box::new(failure(host, command, output)))),
-    };
-    Err(PackageFailure::new(failure(host, command, output), problem).into())
+    if output.success() {
+        return Ok(());
+    }
+    let failure = failure(host, command, output);
+    Err(match known_problem(output.code) {
+        Some(problem) => PackageFailure::new(failure, problem).into(),
+        None => ApplyError::Step(Box::new(failure)),
+    })
+}
+
+/// Returns the problem that a package script reports with an exit code.
+pub(super) const fn known_problem(code: i32) -> Option<PackageProblem> {
+    match code {
+        81 => Some(PackageProblem::NoOpenssh),
+        82 => Some(PackageProblem::RolledBack),
+        83 => Some(PackageProblem::LibraryTooOld),
+        84 => Some(PackageProblem::Expat),
+        _ => None,
+    }
 }
 
 /// Sets up an archive on a host, if the host has another one or none.

@@ -95,7 +95,10 @@ async fn query(
 }
 
 /// Returns a host's platform and the name of its PostgreSQL server package.
-fn server_package(observation: &Observation, host: &Host) -> Result<(&'static dyn Platform, String), ApplyError> {
+pub(super) fn server_package(
+    observation: &Observation,
+    host: &Host,
+) -> Result<(&'static dyn Platform, String), ApplyError> {
     let facts = observation.facts_of(&host.name);
     let facts = facts
         .ok_or_else(|| ApplyError::Bug(msg!("no system information was collected from {host}", host = host.name)))?;

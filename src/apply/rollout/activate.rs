@@ -10,6 +10,7 @@ use crate::apply::database::{
 use crate::apply::error::ApplyError;
 use crate::apply::install::upgrade;
 use crate::apply::members::{leave, maintenance, membership};
+use crate::apply::reboot;
 use crate::apply::run::Run;
 use crate::apply::service;
 use crate::apply::step::{label, step, stop_if_requested};
@@ -89,6 +90,8 @@ async fn run_action(run: &Run<'_>, run_id: &str, action: &Action) -> Result<(), 
             ActionKind::Resume => pause::resume(run).await,
             ActionKind::Reinit { node } => reinit::reinit(run, node).await,
             ActionKind::Upgrade { node, release } => upgrade::upgrade(run, node, release.as_deref()).await,
+            ActionKind::Reboot { node, request } => Box::pin(reboot::host::reboot(run, action, node, request)).await,
+            ActionKind::ResumeReboot => Box::pin(reboot::host::verify(run, action)).await,
             ActionKind::Restore { leader, moment } => restore::replace_data(run, leader, moment).await,
             ActionKind::Leave { node } => leave::leave(run, node, None).await,
             ActionKind::LeaveRole { node, role } => leave::leave(run, node, Some(*role)).await,

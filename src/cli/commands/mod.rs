@@ -20,6 +20,7 @@ mod node;
 mod pause;
 mod plan;
 mod psql;
+mod reboot;
 mod reinit;
 mod render;
 mod restart;
@@ -86,6 +87,8 @@ pub(super) enum Command {
     Restart(restart::Restart),
     /// Upgrade PostgreSQL to the latest minor version, one node at a time
     Upgrade(upgrade::Upgrade),
+    /// Reboot the hosts one at a time, optionally with operating system updates
+    Reboot(reboot::Reboot),
     /// Disable automatic failover (maintenance mode)
     Pause(pause::Pause),
     /// Leave maintenance mode and enable automatic failover
@@ -160,6 +163,7 @@ impl Command {
             Self::Failover(verb) => failover::run(context, &verb),
             Self::Restart(verb) => restart::run(context, &verb),
             Self::Upgrade(verb) => upgrade::run(context, &verb),
+            Self::Reboot(verb) => reboot::run(context, &verb),
             Self::Pause(verb) => pause::pause(context, &verb),
             Self::Resume(verb) => pause::resume(context, &verb),
             Self::Reinit(verb) => reinit::run(context, &verb),

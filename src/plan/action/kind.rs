@@ -7,6 +7,7 @@ use serde::Serialize;
 
 use crate::cluster::{ComponentName, NodeName, NodeRole};
 use crate::component::postgresql::ExtensionUse;
+use crate::plan::RebootRequest;
 
 /// What an action does, and where.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -65,6 +66,10 @@ pub enum ActionKind {
     Reinit { node: NodeName },
     /// Installs a release of the PostgreSQL packages, or the latest if `release` is `None`. The server keeps running.
     Upgrade { node: NodeName, release: Option<String> },
+    /// Moves the leaders and the VIP away from a host, installs updates if requested, reboots it, and verifies the cluster.
+    Reboot { node: NodeName, request: RebootRequest },
+    /// Verifies the cluster after the reboots of an interrupted run.
+    ResumeReboot,
     /// Replaces the data of all nodes with the copy that was restored on the leader. `moment` is its recovery target.
     Restore { leader: NodeName, moment: String },
     /// Stops and disables the services of a node, and removes its etcd member if it has one.
@@ -192,6 +197,8 @@ verbs! {
     CreateExtensions = "create-extensions" for CreateExtensions,
     UpgradeExtensions = "upgrade-extensions" for UpgradeExtensions,
     UpdateExtensions = "update-extensions" for UpdateExtensions,
+    Reboot = "reboot" for Reboot,
+    ResumeReboot = "resume-reboot" for ResumeReboot,
 }
 
 impl ActionKind {
@@ -212,6 +219,7 @@ impl ActionKind {
             | Self::Failover { to: node }
             | Self::Reinit { node }
             | Self::Upgrade { node, .. }
+            | Self::Reboot { node, .. }
             | Self::UpgradeExtensions { node, .. }
             | Self::Restore { leader: node, .. }
             | Self::Leave { node }
@@ -227,6 +235,7 @@ impl ActionKind {
             | Self::Patch
             | Self::Pause
             | Self::Resume
+            | Self::ResumeReboot
             | Self::Compact
             | Self::EnableAuth
             | Self::DisableAuth => None,
@@ -236,7 +245,11 @@ impl ActionKind {
     /// Returns the component, or `None` for an action on the host as a whole.
     pub const fn component(&self) -> Option<ComponentName> {
         Some(match self {
-            Self::Prepare { .. } | Self::Remove { .. } | Self::Leave { .. } => return None,
+            Self::Prepare { .. }
+            | Self::Remove { .. }
+            | Self::Leave { .. }
+            | Self::Reboot { .. }
+            | Self::ResumeReboot => return None,
             Self::Start(change) | Self::Write(change) | Self::Reload(change) | Self::Restart(change) => {
                 change.component
             }

@@ -10,6 +10,7 @@ mod files;
 mod ipv6;
 mod monitoring;
 mod operations;
+mod reboot;
 mod storage;
 mod writer;
 
@@ -22,6 +23,7 @@ pub(crate) use databases::long_locales_and_roles;
 pub(crate) use extensions::long_extensions;
 pub(crate) use ipv6::long_ipv6;
 pub(crate) use monitoring::long_monitoring;
+pub(crate) use reboot::{long_reboot, long_reboot_with_updates};
 pub(crate) use storage::long_storage;
 use writer::Writer;
 

@@ -15,7 +15,7 @@ pub(super) fn refusals(cluster: &Cluster, plan: &Plan, state: &ClusterState) -> 
         Vec::new()
     } else if has(Verb::Switchover) {
         postgresql::login_failures(cluster, leader).into_values().take(10).collect()
-    } else if has(Verb::RestartDatabase) || has(Verb::Reinit) {
+    } else if has(Verb::RestartDatabase) || has(Verb::Reinit) || has(Verb::Reboot) {
         postgresql::replication_failure(cluster, leader).into_iter().collect()
     } else {
         Vec::new()

@@ -1,0 +1,153 @@
+//! A rolling reboot: the order of the hosts, the effect of each one's absence on clients, and the refusals. Pure.
+
+use std::collections::BTreeSet;
+
+use super::operation::not_ready;
+use super::{Action, ActionKind, Impact, Origin, database};
+use crate::cluster::{Cluster, Durability, NodeName, NodeRole};
+use crate::component::{self, Ends, parts};
+use crate::health::{ClusterState, Finding, Level};
+use crate::message::{Message, ToMessage, msg};
+
+/// The check that refuses a reboot during which clients cannot write.
+pub const OUTAGE: &str = "change.outage";
+
+/// The options of `quorate reboot`.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct RebootRequest {
+    /// The hosts to reboot.
+    pub nodes: BTreeSet<NodeName>,
+    /// Whether each host installs the updates of its operating system first.
+    pub update: bool,
+    /// How long a host may take from the reboot command until it accepts SSH logins again.
+    pub timeout_seconds: u64,
+}
+
+/// A request, with the facts that `apply::operate` collects from the hosts.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Reboot {
+    /// The options.
+    pub request: RebootRequest,
+    /// The hosts that an interrupted run of the same request has already rebooted.
+    pub finished: BTreeSet<NodeName>,
+    /// The node on which quorate itself runs.
+    pub control_machine: Option<NodeName>,
+}
+
+impl Reboot {
+    fn remaining(&self) -> impl Iterator<Item = &NodeName> {
+        self.request.nodes.difference(&self.finished)
+    }
+}
+
+/// Returns the actions. Hosts that hold no leadership come first and the PostgreSQL leader comes last, so there is one switchover.
+pub(super) fn actions(cluster: &Cluster, state: &ClusterState, leader: &NodeName, reboot: &Reboot) -> Vec<Action> {
+    let mut actions = Vec::new();
+    if !reboot.finished.is_empty() {
+        let nodes = parts::listed(reboot.finished.iter());
+        let reason = msg!("an interrupted run has already rebooted these hosts, so they are skipped: {nodes}");
+        actions.push(Action::new(ActionKind::ResumeReboot, Origin::Operator, Impact::None).because(reason));
+    }
+    let holds_vip = |name: &NodeName| state.vip_holder.as_ref() == Some(name);
+    let mut order: Vec<&NodeName> = reboot.remaining().collect();
+    order.sort_by_key(|name| (*name == leader, holds_vip(name), state.voters.leader.as_ref() == Some(*name)));
+    let mut vip_has_moved = false;
+    for name in order {
+        if name == leader {
+            // The candidate is chosen later, because the reboots change which standby is synchronous.
+            actions.push(database::switchover(cluster, state, leader, None, None, Origin::Operator));
+        }
+        let may_hold_vip = holds_vip(name) || (vip_has_moved && cluster.has_role(name, NodeRole::VipCandidate));
+        vip_has_moved |= holds_vip(name);
+        let effects = effects(cluster, state, name, may_hold_vip);
+        let kind = ActionKind::Reboot { node: name.clone(), request: reboot.request.clone() };
+        let action = Action::new(kind, Origin::Operator, Impact::None);
+        actions.push(match effects.iter().map(|(impact, _)| *impact).max() {
+            Some(impact) => {
+                Action { impact, ..action }.effect(Message::clauses(effects.into_iter().map(|(_, effect)| effect)))
+            }
+            None => action,
+        });
+    }
+    actions
+}
+
+/// Returns what clients notice while a host is down.
+fn effects(cluster: &Cluster, state: &ClusterState, name: &NodeName, may_hold_vip: bool) -> Vec<(Impact, Message)> {
+    let outages = outages(cluster, state, name);
+    if !outages.is_empty() {
+        return outages.into_iter().map(|effect| (Impact::Outage, effect)).collect();
+    }
+    let mut effects = Vec::new();
+    if may_hold_vip {
+        let text = msg!("if this host holds the VIP, the VIP moves and all sessions through it are terminated");
+        effects.push((Impact::Switchover, text));
+    } else if cluster.vip().is_none() && cluster.has_role(name, NodeRole::Proxy) {
+        let text = msg!("sessions through this proxy are terminated, and clients reconnect through another one");
+        effects.push((Impact::Switchover, text));
+    }
+    if cluster.has_role(name, NodeRole::Database) {
+        effects.push((Impact::RestartReplica, database::REPLICA_STOPS.to_message()));
+        if state.streaming.len() == 1 && !cluster.reads_fall_back_to_leader() {
+            effects.push((Impact::RestartReplica, msg!("the replica port has no server until this host is back")));
+        }
+    }
+    effects
+}
+
+/// Returns the reasons why clients cannot write while a host is down.
+fn outages(cluster: &Cluster, state: &ClusterState, name: &NodeName) -> Vec<Message> {
+    let entry = if cluster.vip().is_some() { NodeRole::VipCandidate } else { NodeRole::Proxy };
+    let is_only_entry = cluster.with_role(entry).all(|node| node.name == *name);
+    let can_sync = |other: &&NodeName| *other != name && cluster.node(other).is_some_and(|node| !node.tags.nosync);
+    // The switchover promotes one of the standbys.
+    let promoted = usize::from(state.leader.as_ref() == Some(name));
+    let is_only_standby = cluster.durability == Durability::SyncStrict
+        && cluster.has_role(name, NodeRole::Database)
+        && state.streaming.iter().filter(can_sync).count() <= promoted;
+    let no_entry = is_only_entry
+        .then(|| msg!("clients cannot connect while {name} is down, because no other proxy can take over"));
+    let no_standby = is_only_standby.then(|| {
+        msg!("writes block while {name} is down, because `durability: sync-strict` has no other synchronous standby")
+    });
+    no_entry.into_iter().chain(no_standby).collect()
+}
+
+/// Returns a finding for each replica that is too far behind to replace a synchronous standby or the leader.
+pub fn lagging_replicas(cluster: &Cluster, state: &ClusterState) -> Vec<Finding> {
+    let Some(leader) = &state.leader else { return Vec::new() };
+    let findings = state.streaming.iter().flat_map(|name| not_ready(cluster, state, leader, name));
+    findings.filter(|finding| finding.id == "change.lag").collect()
+}
+
+/// Returns the refusals, except those that are among the `known` ones.
+pub(super) fn refusals(
+    cluster: &Cluster,
+    state: &ClusterState,
+    health: &[Finding],
+    reboot: &Reboot,
+    known: &[Finding],
+) -> Vec<Finding> {
+    // A warning such as an overdue backup does not make a reboot less safe, and must not hold back security updates.
+    let blocks = |finding: &&Finding| {
+        let kind = component::finding_kind(finding.id);
+        finding.level == Level::Down || (finding.level != Level::Ok && kind.ends != Ends::Never && !kind.external)
+    };
+    let mut refusals: Vec<Finding> =
+        health.iter().filter(blocks).map(|finding| Finding { level: Level::Down, ..finding.clone() }).collect();
+    refusals.extend(lagging_replicas(cluster, state));
+    refusals.retain(|new| !known.iter().any(|old| old.id == new.id && old.subject == new.subject));
+    for name in reboot.remaining() {
+        if reboot.control_machine.as_ref() == Some(name) {
+            let text = msg!("cannot reboot {name}: quorate is running on this host");
+            let remedy = msg!("Run the command on another machine, or name only the other nodes.");
+            refusals.push(Finding::down("change.control_machine", name, text).remedy(remedy));
+        }
+        let outages = outages(cluster, state, name);
+        if !outages.is_empty() {
+            let remedy = msg!("Name only the other nodes, or add `--ignore change.outage` to accept the outage.");
+            refusals.push(Finding::down(OUTAGE, name, Message::clauses(outages)).remedy(remedy));
+        }
+    }
+    refusals
+}
