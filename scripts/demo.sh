@@ -1,5 +1,6 @@
 #!/bin/sh
-# From nothing to a verified cluster of three hosts on this machine, and how to connect to it. Run again, it changes nothing.
+# From nothing to a verified cluster of three hosts on this machine, how to connect to it, and two failure drills.
+# A second run reuses the cluster and repeats the drills.
 set -eu
 cd "$(dirname "$0")/.."
 lab=demo
@@ -49,3 +50,6 @@ The password of app is role_app in $secrets
 To remove the lab:
   target/release/quorate lab down --name $lab
 END
+
+echo "== running two failure drills: stopping HAProxy, then Patroni on the leader"
+"$quorate" drill run stop-haproxy stop-patroni --yes --html "$PWD/target/demo-drills.html" -i "$inventory"
