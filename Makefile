@@ -7,12 +7,12 @@ help:
 	@echo 'make build      build the release binaries quorate and quorate-lab in target/release'
 	@echo 'make dist       build tar.gz, .deb and .rpm packages in target/dist'
 	@echo 'make docs       build the manual as a web site in target/book'
-	@echo 'make demo       install a three-node cluster in a lab on this machine (root on Debian)'
+	@echo 'make demo       install a three-node cluster in a lab on this machine and run two drills (root on Debian)'
 	@echo 'make lint       check formatting, Rust, shell, Python and dependencies'
 	@echo 'make unit       run the tests that need neither root nor hosts'
 	@echo 'make quick      run lint, the fast unit tests and one lab installation (root on Debian)'
 	@echo 'make test       run lint, the unit tests and the lab tests (root on Debian)'
-	@echo 'make test-full  also run the long lab tests and other OS releases (root on Debian)'
+	@echo 'make test-full  also run the long lab tests and other OS releases; resumes the last run (root on Debian)'
 	@echo 'make bench      run the benchmarks (root on Debian)'
 	@echo 'make setup      install the packages needed for building and testing (Debian)'
 	@echo 'make clean-lab  remove the labs of the tests, the demo and the benchmarks (root)'
@@ -53,10 +53,10 @@ quick: root setup lint unit
 test: root setup lint unit
 	@scripts/lab-and-fakes.sh $(FAKES)
 
-test-full: root setup lint unit
+# Skips what has passed on the same sources. `rm -r target/test-full` starts from the beginning.
+test-full: root setup
 	@scripts/setup.sh full
-	@scripts/stage.sh unit-full cargo test --locked --test offline -- --ignored
-	@scripts/stage.sh lab scripts/lab.sh --include-ignored
+	@scripts/test-full.sh
 
 demo:
 	@scripts/demo.sh
@@ -67,6 +67,7 @@ bench: root
 	benches/noop.sh
 	benches/redeploy.sh
 	benches/rolling.sh
+	benches/failover.sh
 	benches/clients.sh
 	benches/scale.sh
 	benches/size.sh

@@ -1,7 +1,7 @@
 //! Clusters that this run of the suite installs once and shuts down; other tests start from copies of them.
 //!
 //! They are made by the program under test in this very run, never taken from an earlier one, and removed at its end unless a test
-//! failed whose lab is left for looking at.
+//! failed whose lab is left for looking at. The first test that needs one installs it, so a run may skip [`current`].
 
 use std::fs;
 use std::panic::catch_unwind;

@@ -26,6 +26,7 @@ mod host;
 mod install;
 mod packages;
 mod pgdg;
+mod records;
 mod rhel;
 mod rhel_outdated;
 mod runner;

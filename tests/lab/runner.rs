@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use libtest_mimic::{Arguments, Trial};
 use quorate::cluster::sha256;
 
-use crate::{cores, stalls};
+use crate::{cores, records, stalls};
 
 /// The machine's room: three labs, since more stall a machine of two cores.
 const ROOM: usize = 3;
@@ -114,7 +114,11 @@ pub(crate) fn run(tests: &[Test], full: &[Test]) -> ExitCode {
     let runs = |trial: &&Trial| !asked.is_filtered_out(trial) && !asked.is_ignored(trial);
     let chosen: Vec<bool> = trials.iter().map(|trial| runs(&trial)).collect();
     let waiting = all.iter().zip(chosen).filter(|(_, runs)| *runs).map(|((test, _), _)| *test);
-    QUEUE.lock().expect("no panic before").waiting = waiting.collect();
+    let waiting: Vec<Test> = waiting.collect();
+    for test in &waiting {
+        records::queued(test.name);
+    }
+    QUEUE.lock().expect("no panic before").waiting = waiting;
     // A thread each: they wait for room, not for a thread.
     let conclusion = libtest_mimic::run(&Arguments { test_threads: Some(trials.len()), ..asked }, trials);
     crate::base::remove();
@@ -135,6 +139,7 @@ fn trial(test: Test, full: bool) -> Trial {
                 outcome = std::panic::catch_unwind(test.run);
             }
         }
+        records::ended(test.name, outcome.is_ok());
         drop(room);
         let took = began.elapsed();
         TIMES.lock().expect("no panic before").push((took, test.name));

@@ -5,5 +5,6 @@ mod interface;
 pub(crate) mod modules;
 mod packaging;
 mod protocol;
+mod resume;
 mod shell;
 mod translations;
