@@ -9,6 +9,7 @@
 pub(crate) mod call;
 mod database;
 mod destroy;
+mod drill;
 mod error;
 mod failure;
 mod install;
@@ -28,6 +29,7 @@ mod step;
 mod wait;
 
 pub use destroy::{Destroyed, destroy};
+pub use drill::{DrillOrder, DrillOutcome, drill};
 pub use error::ApplyError;
 pub use failure::{FailureKind, StepFailure};
 pub use install::bundle::{BundleOrder, create_bundle};

@@ -67,6 +67,20 @@ pub(crate) async fn locked_and_recorded<E: From<ApplyError> + ToString>(
     .await?
 }
 
+/// Records the start of an operator's request whose actions are not in the plan.
+pub(super) async fn begin_request(run: &Run<'_>, run_id: &str, actions: Vec<String>) -> Result<(), ApplyError> {
+    append(run.fleet, run.events, &[start_record(run.context.operator, run_id, None, actions, Vec::new())], true).await
+}
+
+/// Records the state of each action of such a request, and its result.
+pub(super) async fn end_request(run: &Run<'_>, run_id: &str, exit: u8, result: &str) -> Result<(), ApplyError> {
+    let action = |(id, state)| Record::Action { run: run_id.to_owned(), at: run::now(), id, state };
+    let mut records: Vec<Record> = run.events.actions().into_iter().map(action).collect();
+    let result = run.context.secrets.redact(result);
+    records.push(Record::End { run: run_id.to_owned(), at: run::now(), exit: exit.into(), result });
+    append(run.fleet, run.events, &records, true).await
+}
+
 /// Records the planned actions, and the generation that the run will create, if any.
 async fn write_start(run: &Run<'_>, run_id: &str, generation: Option<u32>) -> Result<(), ApplyError> {
     let (operator, plan) = (run.context.operator, &run.observation.plan);

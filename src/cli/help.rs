@@ -12,7 +12,7 @@ const GROUPS: &[CommandGroup] = &[
     (phrase!("Prepare an inventory"), &["init", "secrets", "certs", "sudoers", "render", "bundle"]),
     (phrase!("Install and change a cluster"), &["check", "diff", "plan", "apply", "rollback", "destroy"]),
     (phrase!("Inspect a cluster"), &["status", "verify", "monitoring", "logs", "history", "connection", "psql", "ssh"]),
-    (phrase!("Maintain a cluster"), &["switchover", "restart", "upgrade", "pause", "resume", "node"]),
+    (phrase!("Maintain a cluster"), &["switchover", "restart", "upgrade", "pause", "resume", "node", "drill"]),
     (phrase!("Back up and recover"), &["backup", "restore", "failover", "reinit", VERB, "unlock"]),
     (phrase!("Help and tools"), &["explain", "schema", "completions", "man", "self-test", "lab", "help"]),
 ];

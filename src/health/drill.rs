@@ -137,7 +137,7 @@ pub struct DrillResult {
     pub undone_ms: Option<u64>,
     /// When all health checks passed again, or `None` if they did not.
     pub redundancy_ms: Option<u64>,
-    /// The findings that remained if the cluster did not become healthy.
+    /// The findings that remained if the cluster did not become healthy, and [`DrillResult::NO_REACTION`] if it did not react.
     pub findings: Vec<Finding>,
     /// The effect on the client.
     #[serde(flatten)]
@@ -145,6 +145,14 @@ pub struct DrillResult {
 }
 
 impl DrillResult {
+    /// The id of the finding that the cluster did not recover while the fault was in place.
+    pub const NO_REACTION: &str = "drill.reaction";
+
+    /// Returns whether the cluster recovered while the fault was in place.
+    pub fn has_reacted(&self) -> bool {
+        self.findings.iter().all(|finding| finding.id != Self::NO_REACTION)
+    }
+
     /// Returns whether the write outage was longer than the budget.
     pub fn exceeds(&self, max_outage_ms: Option<u64>) -> bool {
         max_outage_ms.is_some_and(|budget| self.measurement.write_outage_ms > budget)
@@ -153,7 +161,7 @@ impl DrillResult {
     /// Returns whether the drill kept the budget, lost no row, never had two writable nodes, and ended with a healthy cluster.
     pub fn passed(&self, max_outage_ms: Option<u64>) -> bool {
         let kept_data = self.measurement.lost_rows == 0 && self.measurement.two_writable.is_empty();
-        kept_data && !self.exceeds(max_outage_ms) && self.redundancy_ms.is_some()
+        kept_data && self.has_reacted() && !self.exceeds(max_outage_ms) && self.redundancy_ms.is_some()
     }
 }
 

@@ -8,6 +8,7 @@ mod auth;
 mod database;
 mod description;
 mod difference;
+mod drill;
 mod extensions;
 mod forecast;
 mod host;
@@ -46,6 +47,7 @@ pub use action::{
 pub use database::candidate;
 pub use description::object_label;
 pub use difference::{Cause, Difference, FileDifference, ObjectDifference, RunningDifference, SettingDifference};
+pub use drill::PlannedDrill;
 pub use forecast::{Forecast, Forecasts, PackageUpgrade, PackageVersions, Transaction};
 pub use host::{HostView, Hosts, applied, left_out};
 pub use missing::{NodePlan, unclear};

@@ -11,7 +11,8 @@ use serde_json::{Value, json};
 const PAGE: &str = include_str!("../../docs/reference/json.md");
 
 /// Arguments for the commands that require some. The other commands are run without arguments.
-const ARGUMENTS: [(&str, &str); 16] = [
+const ARGUMENTS: [(&str, &str); 17] = [
+    ("drill run", "all"),
     ("init", "-i new.yml --vip 192.0.2.9 192.0.2.1 192.0.2.2 192.0.2.3"),
     ("secrets rotate", "superuser"),
     ("render", "-o out"),
@@ -31,7 +32,8 @@ const ARGUMENTS: [(&str, &str); 16] = [
 ];
 
 /// The commands that need no host, and therefore succeed here.
-const OFFLINE: [&str; 15] = [
+const OFFLINE: [&str; 16] = [
+    "drill list",
     "init",
     "secrets add",
     "secrets rotate",

@@ -2,6 +2,7 @@
 
 mod commands;
 mod connection;
+mod drill;
 mod json_records;
 mod lab_program;
 mod remedies;

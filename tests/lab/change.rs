@@ -13,6 +13,7 @@ mod canaries;
 pub(crate) mod client_rules;
 mod company;
 mod cuts;
+pub(crate) mod drills;
 mod drivers;
 mod encryption;
 mod events;

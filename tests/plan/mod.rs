@@ -3,6 +3,7 @@
 mod actions;
 mod costs;
 mod difference;
+mod drills;
 mod extensions;
 mod firewall;
 mod host_answers;

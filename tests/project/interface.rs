@@ -42,6 +42,7 @@ fn exit_codes() -> Vec<String> {
         ("rolled-back", exit::ROLLED_BACK),
         ("degraded", exit::DEGRADED),
         ("down", exit::DOWN),
+        ("drill-failed", exit::DRILL_FAILED),
         ("signals", exit::SIGNALS),
     ];
     codes.iter().map(|(name, code)| format!("exit {name} {code}")).collect()

@@ -357,6 +357,8 @@ fn few_files_name_a_component() {
         ["component/", "platform/", "protocol/", "inventory/schema/", "artifact/catalogue.rs", "plan/saved/labels.rs"];
     // These name the ports and the metrics of the components.
     let metrics = ["cluster/monitoring.rs", "inventory/rules/ports.rs", "report/alerts.rs"];
+    // Each drill is a fault of one named service.
+    let drills = ["apply/drill/", "cli/commands/drill.rs", "health/drill.rs", "plan/drill.rs"];
     let keepalived = [
         "apply/rollout/activate.rs",
         "apply/rollout/change.rs",
@@ -398,7 +400,9 @@ fn few_files_name_a_component() {
         let named: Vec<&str> = sources
             .iter()
             .filter(|one| one.module != "lab" && !one.is_test)
-            .filter(|one| !own.iter().chain(&metrics).chain(callers).any(|path| one.path.starts_with(path)))
+            .filter(|one| {
+                !own.iter().chain(&metrics).chain(&drills).chain(callers).any(|path| one.path.starts_with(path))
+            })
             .filter(|source| without_messages(&source.code).to_lowercase().contains(name))
             .map(|source| source.path.as_str())
             .collect();

@@ -8,6 +8,7 @@ mod check;
 mod connection;
 mod destroy;
 mod diff;
+mod drill;
 mod explain;
 mod failover;
 mod generate;
@@ -95,6 +96,9 @@ pub(super) enum Command {
     /// Remove nodes from a running cluster
     #[command(subcommand)]
     Node(node::Node),
+    /// Test the cluster with real faults, and measure the outages
+    #[command(subcommand)]
+    Drill(drill::Drill),
     /// Take, list and check backups
     #[command(subcommand)]
     Backup(backup::Backup),
@@ -164,6 +168,7 @@ impl Command {
             Self::Resume(verb) => pause::resume(context, &verb),
             Self::Reinit(verb) => reinit::run(context, &verb),
             Self::Node(verb) => node::run(context, &verb),
+            Self::Drill(verb) => drill::run(context, &verb),
             Self::Backup(verb) => backup::run(context, &verb),
             Self::Restore(verb) => restore::run(context, &verb),
             Self::Store(verb) => store::run(context, &verb),

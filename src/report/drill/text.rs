@@ -98,6 +98,9 @@ pub(super) fn failures(report: &DrillReport, result: &DrillResult) -> Vec<Messag
             budget = short_seconds(ms.into())
         ));
     }
+    if !result.has_reacted() {
+        reasons.push(msg!("The cluster did not recover in time while the fault was in place."));
+    }
     if result.redundancy_ms.is_none() {
         reasons.push(msg!("The cluster did not become healthy again."));
     }

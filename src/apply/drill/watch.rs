@@ -1,0 +1,144 @@
+//! The waits of a drill. Unlike the health checks of `apply`, they never trigger Patroni's HA loop, which would shorten the outage.
+
+use std::time::Duration;
+
+use futures_util::future::join_all;
+
+use crate::apply::error::ApplyError;
+use crate::apply::measure::Recorder;
+use crate::apply::poll::{Attempt, Pace, ensure_hosts_held, poll};
+use crate::apply::run::Run;
+use crate::apply::step::{stop_if_requested, waiting_for};
+use crate::apply::wait::progress::Progress;
+use crate::apply::wait::state;
+use crate::component::patroni;
+use crate::health::{Finding, Level, Probes, Scope};
+use crate::message::{Message, msg};
+use crate::observe::{self, probe};
+use crate::plan::PlannedDrill;
+use crate::verify;
+
+/// How long the cluster may stay unhealthy after a fault without any progress, in addition to `ttl`.
+const STALLED: Duration = Duration::from_secs(120);
+/// How long the client may take to reconnect to a healthy cluster.
+const RECONNECTION: Duration = Duration::from_secs(30);
+/// The interval between progress messages.
+const REPORT: Duration = Duration::from_secs(5);
+
+/// Runs a wait as one step. A signal ends it at once.
+async fn interruptible<T>(
+    run: &Run<'_>,
+    until: &Message,
+    wait: impl Future<Output = Result<T, ApplyError>>,
+) -> Result<T, ApplyError> {
+    let signal = async {
+        loop {
+            if let Err(stopped) = stop_if_requested(run.events) {
+                return stopped;
+            }
+            tokio::time::sleep(Duration::from_millis(100)).await;
+        }
+    };
+    let first = async {
+        tokio::select! {
+            result = Box::pin(wait) => result,
+            stopped = signal => Err(stopped),
+        }
+    };
+    run.events.step("", waiting_for(until), first).await
+}
+
+/// Runs `work`, and polls the recorder meanwhile: an idle node program would be replaced, and its recording lost.
+pub(super) async fn while_recording<T>(run: &Run<'_>, recorder: &Recorder, work: impl Future<Output = T>) -> T {
+    let mut work = Box::pin(work);
+    loop {
+        let poll_later = async {
+            tokio::time::sleep(REPORT).await;
+            // The next wait reports a failure of the recorder.
+            let _ = recorder.is_serving(run, 0).await;
+        };
+        tokio::select! {
+            result = &mut work => return result,
+            () = poll_later => {}
+        }
+    }
+}
+
+/// Waits until the other nodes have taken over and the client is served again. Returns false on timeout.
+pub(super) async fn reaction(run: &Run<'_>, planned: &PlannedDrill, recorder: &Recorder) -> Result<bool, ApplyError> {
+    let (cluster, until) = (run.context.cluster, msg!("the cluster to react to the fault"));
+    let caused_ms = recorder.elapsed_ms();
+    let shortest = Duration::from_secs(planned.shortest_hold(cluster).into());
+    let wait = poll(Duration::from_secs(planned.longest_hold(cluster).into()), Pace::Millis(500), async |timer| {
+        ensure_hosts_held(run.fleet, &until)?;
+        let is_serving = recorder.is_serving(run, caused_ms).await?;
+        if timer.elapsed() < shortest || !(is_serving || planned.stops_reads) {
+            return Ok(Attempt::Pending(false));
+        }
+        let mut probes = ask_others(run, planned).await;
+        let mut reacted = planned.has_reacted(cluster, &verify::cluster_state(cluster, &probes));
+        // The client's reads cannot succeed before the fault is undone, so a test write decides.
+        if reacted && planned.stops_reads {
+            probe::write_elsewhere(run.context, run.fleet, &mut probes).await;
+            let findings = run.observation.judge(run.context, &probes, Scope::Everything);
+            reacted = findings.iter().any(|finding| finding.id == "sql.write" && finding.level == Level::Ok);
+        }
+        Ok(Attempt::done_if(reacted, reacted))
+    });
+    interruptible(run, &until, wait).await
+}
+
+/// Queries all nodes except the faulty one, whose answers would be slow and out of date.
+async fn ask_others(run: &Run<'_>, planned: &PlannedDrill) -> Probes {
+    let others = run.fleet.hosts().filter(|host| host.name != planned.node);
+    let answers = join_all(others.map(|host| probe::ask_one(run.context, run.fleet, &host.name, false))).await;
+    let mut probes: Probes = answers.into_iter().flatten().collect();
+    probes.insert(planned.node.clone(), Err(msg!("the node is not a member of the cluster at this step").into()));
+    probes
+}
+
+/// Runs the checks of `quorate verify`, and returns those that do not pass.
+pub(super) async fn problems(run: &Run<'_>) -> Result<Vec<Finding>, ApplyError> {
+    let mut findings = Box::pin(observe::verify(run.context, run.fleet)).await?;
+    findings.retain(|finding| finding.level != Level::Ok);
+    Ok(findings)
+}
+
+/// Waits until all checks of `quorate verify` pass, and returns those that still fail on timeout. The time in which a node recovers
+/// from a crash, is rewound or catches up does not count toward the limit.
+pub(super) async fn recovery(run: &Run<'_>) -> Result<Vec<Finding>, ApplyError> {
+    let until = msg!("the cluster to pass all health checks");
+    let limit = STALLED + Duration::from_secs(run.context.cluster.timings.ttl.into());
+    let (mut progress, mut least_lag) = (Progress::new(), 0);
+    let wait = poll(limit, Pace::Adaptive, async |timer| {
+        ensure_hosts_held(run.fleet, &until)?;
+        let problems = problems(run).await?;
+        if problems.is_empty() {
+            return Ok(Attempt::Done(problems));
+        }
+        let state = state::query(run).await;
+        if progress.update(&state, |_| true) {
+            timer.extend();
+        }
+        // A returning standby reports its backlog only when it is running again.
+        let lag = state.lag.values().copied().max().unwrap_or(0);
+        if lag > patroni::NEAR && (least_lag == 0 || lag < least_lag) {
+            least_lag = lag;
+            timer.reset();
+        }
+        if timer.report_due(REPORT) {
+            timer.report(run.events, &until, &problems);
+        }
+        Ok(Attempt::Pending(problems))
+    });
+    interruptible(run, &until, wait).await
+}
+
+/// Gives the client time to end its outage in a healthy cluster. On timeout, the measurement shows that it did not.
+pub(super) async fn client_served(run: &Run<'_>, recorder: &Recorder) -> Result<(), ApplyError> {
+    poll(RECONNECTION, Pace::Millis(200), async |_| {
+        let is_done = run.events.wished_end().is_some() || recorder.is_serving(run, 0).await?;
+        Ok(Attempt::done_if(is_done, ()))
+    })
+    .await
+}
