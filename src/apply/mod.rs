@@ -15,6 +15,7 @@ mod failure;
 mod install;
 pub(crate) mod job;
 mod lock;
+mod measure;
 mod members;
 mod operate;
 mod other_runs;
