@@ -1,6 +1,7 @@
 //! Causes the fault of a drill on its host, and undoes it.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use crate::apply::database::switchover;
 use crate::apply::error::ApplyError;
@@ -37,7 +38,8 @@ pub(super) async fn refusal(run: &Run<'_>, planned: &PlannedDrill) -> Result<Opt
 }
 
 /// Causes the fault. A switchover is the only action of the observation's plan, and is complete when this returns.
-pub(super) async fn cause(run: &Run<'_>, planned: &PlannedDrill) -> Result<(), ApplyError> {
+/// Returns how long the host needed to start its timer, before the fault.
+pub(super) async fn cause(run: &Run<'_>, planned: &PlannedDrill) -> Result<Duration, ApplyError> {
     let (cluster, name) = (run.context.cluster, &planned.node);
     let seconds = planned.longest_hold(cluster).saturating_add(TIMER_MARGIN).to_string();
     let command = Command::new("drill-fault", msg!("causing the fault"), SCRIPT);
@@ -61,10 +63,11 @@ pub(super) async fn cause(run: &Run<'_>, planned: &PlannedDrill) -> Result<(), A
             let mut actions = run.observation.plan.actions.iter();
             let found = actions.find_map(|action| Some((action, action.switchover()?)));
             let (action, order) = found.ok_or_else(ApplyError::changed_since_planning)?;
-            return switchover::switchover(run, action, &order.from, order.to.as_ref()).await;
+            return switchover::switchover(run, action, &order.from, order.to.as_ref()).await.map(|()| Duration::ZERO);
         }
     };
-    step(run.events, run.host(name)?, command).await.map(drop)
+    let output = step(run.events, run.host(name)?, command).await?;
+    Ok(output.text().trim().parse().map_or(Duration::ZERO, Duration::from_millis))
 }
 
 /// Returns the ports of the cluster's services, separated by commas.

@@ -3,7 +3,8 @@
 #   kill DATA_DIRECTORY                 Patroni restarts PostgreSQL, so there is nothing to undo
 #   stop SECONDS UNIT [OPTION]          OPTION goes to `systemctl stop`
 #   isolate SECONDS UNIT ADDRESS PORTS  UNIT is keepalived's, or empty; PORTS are separated by commas
-# The host undoes `stop` and `isolate` as soon as the cluster lock is released, and after SECONDS at the latest.
+# The host undoes `stop` and `isolate` as soon as the cluster lock is released, and after SECONDS at the latest. These two print the
+# milliseconds that passed before the fault.
 undo=/run/quorate/drill-undo
 timer=quorate-drill
 
@@ -14,8 +15,11 @@ fail() {
 
 has_nft() { nft list tables >/dev/null 2>&1; }
 
+centiseconds() { read -r up _ </proc/uptime && echo "${up%.*}${up#*.}"; }
+
 # Starts the units that run the commands in $1. The script of a failed undo stays, and so does its timer.
 arm() {
+    began=$(centiseconds)
     # An undo waits until this script has ended. It could otherwise remove the timer just before the fault.
     exec 8>>/run/quorate/drill.lock
     flock -w 20 8 || fail "could not lock /run/quorate/drill.lock"
@@ -31,6 +35,7 @@ arm() {
         rm -f $undo
         fail "could not start the timer that undoes the fault, so the fault was not caused"
     fi
+    echo "$((($(centiseconds) - began) * 10))"
 }
 
 # Prints the rules of one nftables chain.

@@ -224,7 +224,10 @@ async fn disturb(
     outcome.began = true;
     recorder.mark_fault();
     let reaction = match watch::while_recording(run, recorder, fault::cause(run, planned)).await {
-        Ok(()) => watch::reaction(run, planned, recorder).await,
+        Ok(preparation) => {
+            recorder.postpone_fault(preparation);
+            watch::reaction(run, planned, recorder).await
+        }
         Err(error) => Err(error),
     };
     let undone = fault::undo(run, planned).await;

@@ -16,8 +16,11 @@ pub(super) fn split(outage: Span, recordings: &[Recording]) -> OutagePhases {
             let moved = first_vip_change(recordings, outage).unwrap_or(start);
             (moved, moved)
         }
-        // Without a promotion or a restart, commits waited until Patroni replaced the synchronous standby.
-        Some((node, since)) => (reaction(node, start).unwrap_or(since).min(since), since),
+        Some((node, since)) => {
+            // Without a promotion or a restart, commits waited for a synchronous standby, or stalled briefly before the VIP moved.
+            let resumed = first_vip_change(recordings, outage).map_or(since, |moved| moved.max(since));
+            reaction(node, start).map_or((resumed, resumed), |reacted| (reacted.min(since), since))
+        }
         None => (recordings.iter().filter_map(|one| reaction(one, start)).min().unwrap_or(end), end),
     };
     let routed = primary.and_then(|(one, _)| routed_since(recordings, &one.node, end)).unwrap_or(end);

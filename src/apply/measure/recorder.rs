@@ -65,6 +65,11 @@ impl Recorder {
         self.fault = Instant::now();
     }
 
+    /// Moves time zero by the time that the command spent before it caused the fault.
+    pub(crate) fn postpone_fault(&mut self, preparation: Duration) {
+        self.fault += preparation.min(self.fault.elapsed());
+    }
+
     /// Returns the milliseconds since time zero.
     pub(crate) fn elapsed_ms(&self) -> u64 {
         millis(self.fault.elapsed())

@@ -116,6 +116,15 @@ fn a_move_of_the_vip_needs_no_promotion() {
 }
 
 #[test]
+fn a_brief_stall_of_the_primary_does_not_end_the_detection_of_a_lost_proxy() {
+    let mut nodes = cluster(&[(START, 0), (4000, END)]);
+    nodes[0].commits = commits(&[(START, 500), (1000, END)]);
+    nodes[0].vip.push((3000, false));
+    nodes[1].vip.push((3600, true));
+    assert_eq!(phases(&measure(nodes)), [3000, 0, 600, 400]);
+}
+
+#[test]
 fn without_a_vip_the_loss_of_a_proxy_is_only_a_reconnection() {
     let mut nodes = cluster(&[(START, 0), (2000, END)]);
     for node in &mut nodes {

@@ -1,5 +1,7 @@
 //! Settings of two components that must fit each other: data folders, times and connection limits.
 
+use std::path::Path;
+
 use super::Context;
 use crate::inventory::diagnostic::{Code, Diagnostic};
 use crate::inventory::value::{get, parameters};
@@ -10,6 +12,13 @@ pub(super) const CLIENT_ALLOWLIST: &str = "haproxy.allow_from";
 /// The reason why `pg_hba.conf` cannot do that.
 pub(super) const PROXY_HIDES_CLIENTS: Phrase =
     phrase!("For connections through HAProxy, PostgreSQL sees the address of a node, not the address of the client.");
+
+/// Returns the data directories that the inventory determines, or `None` if the value of one was rejected.
+pub(super) fn data_directories<'a>(context: &Context<'a>) -> Option<Vec<&'a Path>> {
+    let cluster = context.cluster;
+    let directories = [Some(cluster.etcd.data_dir.as_path()), cluster.postgresql.data_dir.as_deref()];
+    context.known(&["postgresql.data_dir", "etcd.data_dir"]).then(|| directories.into_iter().flatten().collect())
+}
 
 /// Returns the YAML that sets [`CLIENT_ALLOWLIST`] to a list.
 pub(super) fn allowlist_setting(list: &str) -> String {

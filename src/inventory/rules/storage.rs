@@ -28,9 +28,9 @@ fn directories(context: &mut Context<'_>) {
     let (cluster, postgresql) = (context.cluster, get(Some(context.root), "postgresql"));
     let wal = text(postgresql, "wal_dir").map(str::to_owned).zip(get(postgresql, "wal_dir").map(|value| value.span));
     let written: Vec<(String, Span)> = wal.into_iter().chain(column(context, "tablespaces", "location")).collect();
-    let mut taken: Vec<&Path> = vec![&cluster.etcd.data_dir];
-    taken.extend(cluster.postgresql.data_dir.as_deref());
-    let are_known = context.known(&["postgresql.data_dir", "etcd.data_dir"]);
+    let data_directories = super::components::data_directories(context);
+    let are_known = data_directories.is_some();
+    let mut taken = data_directories.unwrap_or_default();
     for (directory, span) in &written {
         let path = Path::new(directory);
         let overlapping = taken.iter().copied().find(|other| path.starts_with(other) || other.starts_with(path));

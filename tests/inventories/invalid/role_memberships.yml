@@ -7,4 +7,3 @@ vip: 192.168.13.48
 postgresql:
   roles:
     - {name: report, member_of: [pg_read_all_date]}
-    - {name: viewers, login: no, connection_limit: 5}
