@@ -92,6 +92,7 @@ const FULL: &[Test] = &[
     test!(Beside topology::long_replace_host),
     test!(Beside topology::long_locales_and_roles),
     test!(Beside topology::long_storage),
+    test!(Timed topology::long_vip_check),
     test!(Beside topology::long_application),
     test!(Beside topology::long_lab_hosts),
     test!(Beside change::long_replicas),

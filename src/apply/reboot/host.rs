@@ -67,15 +67,15 @@ pub(crate) async fn verify(run: &Run<'_>, action: &Action) -> Result<(), ApplyEr
 /// Waits for as long as the lag of the replicas shrinks. A replica counts as healthy as soon as it streams.
 pub(super) async fn wait_for_replay(run: &Run<'_>) -> Result<(), ApplyError> {
     let until = msg!("the replicas to catch up");
-    let mut least = u64::MAX;
+    let mut smallest_lag = u64::MAX;
     let last = poll(PATIENCE, Pace::Millis(1000), async |timer| {
         let current = state::query(run).await;
         let mut missing = plan::lagging_replicas(run.context.cluster, &current);
         missing.retain(|finding| !run.context.ignored.contains(finding.id));
         ensure_hosts_held(run.fleet, &until)?;
         let lag = current.lag.values().copied().fold(0, u64::saturating_add);
-        if lag < least {
-            least = lag;
+        if lag < smallest_lag {
+            smallest_lag = lag;
             timer.reset();
         }
         if timer.report_due(boot::REPORT) {

@@ -13,7 +13,9 @@ use serde::Serialize;
 
 pub use peers::{dedicated_peers, unicast_peers};
 
-use crate::cluster::{Cluster, ComponentName, Daemon, InstallMethod, Interface, Node, NodeName, NodeRole, Version};
+use crate::cluster::{
+    Cluster, ComponentName, Daemon, InstallMethod, Interface, Node, NodeName, NodeRole, Preset, Version,
+};
 use crate::component::desired::{Account, Activation, Check, DesiredNode, File, Service, Trace};
 use crate::component::haproxy::MONITOR_URI;
 use crate::component::inputs::{NodeInputs, RenderError};
@@ -62,6 +64,7 @@ impl Render for Keepalived {
         let candidates = cluster.vip_candidates().count();
         let rank = cluster.vip_candidates().take_while(|other| other.name != node.node.name).count();
         let version = node.version(Daemon::Keepalived);
+        let fast_check = cluster.timings.preset == Preset::Fast;
         let configuration = Configuration {
             cluster: cluster.name.as_str(),
             node: &node.node.name,
@@ -69,6 +72,7 @@ impl Render for Keepalived {
             router_id: keepalived.router_id,
             priority: priority(rank, candidates),
             advert_interval: cluster.timings.advert_interval,
+            fast_check,
             address: node.node.address,
             peers: peers::addresses(cluster, node.node),
             dedicated_peers: peers::dedicated(cluster),
@@ -86,6 +90,7 @@ impl Render for Keepalived {
             replica_port: haproxy.replica_port,
             stats_port: haproxy.stats_port,
             monitor_uri: MONITOR_URI,
+            fast_check,
         };
         let unit = Unit {
             cluster: cluster.name.as_str(),
@@ -247,6 +252,8 @@ struct Configuration<'a> {
     router_id: u8,
     priority: u8,
     advert_interval: u32,
+    /// Whether the VIP is released within a second after HAProxy has stopped.
+    fast_check: bool,
     address: IpAddr,
     peers: Vec<IpAddr>,
     dedicated_peers: Vec<IpAddr>,
@@ -278,6 +285,7 @@ struct Script {
     replica_port: u16,
     stats_port: u16,
     monitor_uri: &'static str,
+    fast_check: bool,
 }
 
 #[derive(Serialize)]

@@ -41,7 +41,7 @@ pub(crate) fn short() {
     nothing_left(&stage);
 
     // A pause is refused at once. quorate would first wait for a stopped service to come back.
-    stage.run(&["pause", "--yes"]).exits(0);
+    stage.run(&["pause"]).exits(0);
     let refused = stage.run(&["drill", "run", "all", "--yes", "--json"]).exits(5);
     assert!(refused.records("drill").is_empty() && !refused.out.contains("causing the fault"), "{}", refused.out);
     drop(writer);

@@ -12,6 +12,7 @@ mod monitoring;
 mod operations;
 mod reboot;
 mod storage;
+mod vip_check;
 mod writer;
 
 use std::time::{Duration, SystemTime};
@@ -25,6 +26,7 @@ pub(crate) use ipv6::long_ipv6;
 pub(crate) use monitoring::long_monitoring;
 pub(crate) use reboot::{long_reboot, long_reboot_with_updates};
 pub(crate) use storage::long_storage;
+pub(crate) use vip_check::long_vip_check;
 use writer::Writer;
 
 use crate::cores;
