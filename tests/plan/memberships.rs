@@ -31,7 +31,9 @@ pub(super) fn assert_refused(section: &str, expected: &str) {
 /// Returns the preflight findings with an id, on hosts that have this major version.
 pub(super) fn findings(look: &Look, version: u16, id: &str) -> Vec<Finding> {
     let mut hosts = look.hosts();
-    hosts.values_mut().for_each(|host| host.postgresql = version);
+    for host in hosts.values_mut() {
+        host.postgresql = version;
+    }
     let cluster_state = Some(&look.cluster_state);
     let preflight = Preflight { cluster: &look.cluster, hosts: &hosts, desired: None, plan: None, cluster_state };
     preflight.judge().into_iter().filter(|finding| finding.id == id).collect()

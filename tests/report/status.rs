@@ -240,7 +240,7 @@ fn the_first_line_and_the_first_step_hold() {
     let no_etcd = cases().into_iter().find(|(name, ..)| *name == "no-quorum").unwrap().1;
     let not_at_boot = healthy().set(SYNC, "/units/ok/haproxy.service/enabled", json!("disabled"));
     let two_holders = not_at_boot.set(ASYNC, "/vip/ok", json!(true));
-    let nights: [Night<'_>; 11] = [
+    let nights: Vec<Night<'_>> = vec![
         ("nobody confirms", lists(no_standby, &[LEADER]), &[ASYNC], Level::Down, &["is DOWN; commits are blocked"]),
         (
             "one confirms",
