@@ -21,7 +21,7 @@ pub enum MeasureOperation {
     Stop,
 }
 
-/// What a host records. A service that the host does not run is `None`.
+/// The sources of a host's samples. A service that the host does not run is `None`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MeasureSources {
     /// Patroni's interpreter, which has psycopg.

@@ -177,7 +177,7 @@ impl Page<'_> {
             msg!("An outage is the longest time between two successful requests."),
             msg!("Redundancy is restored when all health checks pass again."),
             msg!(
-                "A drill fails if it loses an acknowledged row, has two writable nodes, exceeds the budget, or does not restore redundancy."
+                "A drill fails if it loses an acknowledged row, has two writable nodes, exceeds the budget, does not recover while the fault is in place, or does not restore redundancy."
             ),
         ]);
         self.push(&format!("<p class=\"note\">{}</p>", self.html(&method)));
