@@ -53,7 +53,7 @@ quick: root setup lint unit
 test: root setup lint unit
 	@scripts/lab-and-fakes.sh $(FAKES)
 
-# Skips what has passed on the same sources. `rm -r target/test-full` starts from the beginning.
+# Skips what has passed on the same sources. `rm -r ~/.cache/quorate/test-full` starts from the beginning.
 test-full: root setup
 	@scripts/setup.sh full
 	@scripts/test-full.sh

@@ -1,12 +1,13 @@
 #!/usr/bin/env bash
 # Runs the stages of `make test-full`, except for the stages and lab tests that have already passed on the same sources.
 #
-# Each has a file below target/test-full/HASH that contains `passed`, `failed` or `remaining`. HASH comes from scripts/sources.sh.
-# tests/lab/records.rs writes the files of the lab tests. Remove target/test-full to start from the beginning.
+# Each has a file below $records/HASH that contains `passed`, `failed` or `remaining`. HASH comes from scripts/sources.sh.
+# tests/lab/records.rs writes the files of the lab tests. Remove $records to start from the beginning.
 set -euo pipefail
 shopt -s nullglob
 cd "$(dirname "$0")/.."
-records=$PWD/target/test-full
+# Outside the working tree, so that the run continues after `cargo clean` or in another clone.
+records=${XDG_CACHE_HOME:-$HOME/.cache}/quorate/test-full
 
 # locate all|lab: prints the directory for the current sources.
 locate() {

@@ -23,6 +23,7 @@ for test in $tests; do
     echo passed >"$QUORATE_LAB_RECORDS/$test"
 done'
 PATH=$PWD/target/bin:$PATH
+export XDG_CACHE_HOME="$PWD/target/cache"
 echo /target >.gitignore
 touch src/main.rs docs/page.md tests/offline.rs tests/lab/main.rs
 commit() { git add . && git -c user.name=test -c user.email=test@example.com -c commit.gpgsign=false commit -qm commit; }
@@ -59,7 +60,7 @@ rm src/main.rs
 expect 0 "$stages $tests"
 expect 0 "$tests" QUORATE_LAB_PART=one
 
-rm -r target/test-full
+rm -r target/cache/quorate/test-full
 # A stage does not count if the sources change while it runs.
 expect 1 "$stages $tests" EDIT=yes
 expect 0 "$stages"
