@@ -119,12 +119,16 @@ class Restore(unittest.TestCase):
 
         # Recovery seems not to reach the end of the archive. The minute only keeps a failing test from hanging.
         at_the_end = "SELECT now() > pg_postmaster_start_time() + interval '1 minute'"
+        # PostgreSQL 15 and later read ahead. The two delays make them fetch the next segment 2 s before they replay the last commit.
+        self.sql("SELECT pg_sleep(2)")
         self.step("mark", target="latest")
-        with mock.patch.object(files, "restore", restore_while_the_leader_writes):
+        slow_replay = mock.patch.dict(server.SETTINGS, recovery_min_apply_delay="8s")
+        with mock.patch.object(files, "restore", restore_while_the_leader_writes), slow_replay:
             with mock.patch.object(server, "HAS_REACHED_TARGET", at_the_end):
                 self.step("prepare", target="latest", purpose="rehearsal")
         self.assertEqual(self.sql(at_the_end, f"{self.site.data}.restored"), "f")
         self.assertEqual(self.sql("TABLE public.late", f"{self.site.data}.restored"), "1")
+        self.assertEqual(self.sql("SELECT said FROM quorate.backup WHERE kind = 'restore'", f"{self.site.data}.restored"), "latest")
 
     def test_a_restore_its_undo_and_a_restore_in_place(self):
         target = datetime.now(timezone.utc).strftime("%Y-%m-%d %H:%M:%S.%f+00")

@@ -49,6 +49,8 @@ SELECT pg_is_wal_replay_paused() OR EXISTS (
     SELECT FROM pg_stat_activity WHERE backend_type = 'startup' AND wait_event = 'RecoveryRetrieveRetryInterval')
 """
 
+REPLAY_POSITION = "SELECT pg_last_wal_replay_lsn(), bytes_per_wal_segment FROM pg_control_init()"
+
 # How often recovery starts again after it could not read the archive.
 ATTEMPTS = 3
 
@@ -128,12 +130,19 @@ class TemporaryServer(Server):
         with contextlib.suppress(OSError):  # pgBackRest may be writing to it.
             remove_tree(f"{self.directories.state}/spool")
 
+    def has_replayed_last_segment(self) -> bool:
+        """A later segment in the log is not enough, because PostgreSQL 15 and later read ahead of the replay."""
+        if not self.last_segment or (self.last_fetched() or "") <= self.last_segment:
+            return False
+        replayed, segment_bytes = self.execute(REPLAY_POSITION).split("|")
+        return wal.parse_lsn(replayed) // int(segment_bytes) > wal.segment_number(self.last_segment, int(segment_bytes))
+
     def wait_for_target(self, poll: Callable[[], None]) -> bool:
         """Waits until recovery has reached the target or the end of the archive. Returns False if the server exits."""
         started = time.monotonic()
         while self.is_running():
             try:
-                if self.execute(HAS_REACHED_TARGET) == "t" or (self.last_segment and (self.last_fetched() or "") > self.last_segment):
+                if self.execute(HAS_REACHED_TARGET) == "t" or self.has_replayed_last_segment():
                     return True
             except SqlError:
                 if self.is_running() and self.accepts_connections() and self.is_in_recovery() is None:
