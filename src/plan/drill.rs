@@ -66,6 +66,12 @@ impl PlannedDrill {
         }
     }
 
+    /// Returns whether another node has the leader lock and is still replaying WAL. That can take longer than [`Self::longest_hold`].
+    pub fn is_promoting(&self, state: &ClusterState) -> bool {
+        let successor = state.leader.as_ref().filter(|leader| **leader != self.node);
+        self.may_promote() && successor.is_some_and(|leader| state.replaying.contains_key(leader))
+    }
+
     /// Returns the least time for which the fault stays, in seconds. A shorter fault could end before Patroni notices it.
     pub const fn shortest_hold(&self, cluster: &Cluster) -> u32 {
         let timings = &cluster.timings;

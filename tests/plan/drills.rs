@@ -98,3 +98,15 @@ fn an_isolation_outlasts_the_leader_lock_and_ends_with_another_leader() {
         assert_eq!(drill.has_reacted(&look.cluster, &look.cluster_state), reacted);
     }
 }
+
+#[test]
+fn only_a_new_leader_that_replays_wal_is_being_promoted() {
+    let mut look = Look::settled();
+    let (failover, standby) = (planned(&look, Drill::StopPatroni), planned(&look, Drill::IsolateStandby));
+    for (leader, replaying, promoting) in [("db01", "db01", false), ("db02", "db03", false), ("db02", "db02", true)] {
+        look.cluster_state.leader = Some(name(leader));
+        look.cluster_state.replaying = [(name(replaying), 1)].into();
+        assert_eq!(failover.is_promoting(&look.cluster_state), promoting);
+        assert!(!standby.is_promoting(&look.cluster_state));
+    }
+}

@@ -64,7 +64,8 @@ pub(super) async fn while_recording<T>(run: &Run<'_>, recorder: &Recorder, work:
     }
 }
 
-/// Waits until the other nodes have taken over and the client is served again. Returns false on timeout.
+/// Waits until the other nodes have taken over and the client is served again. On timeout, returns whether a promotion is in
+/// progress. [`recovery`] then waits for as long as the new leader replays WAL.
 pub(super) async fn reaction(run: &Run<'_>, planned: &PlannedDrill, recorder: &Recorder) -> Result<bool, ApplyError> {
     let (cluster, until) = (run.context.cluster, msg!("the cluster to react to the fault"));
     let caused_ms = recorder.elapsed_ms();
@@ -85,7 +86,8 @@ pub(super) async fn reaction(run: &Run<'_>, planned: &PlannedDrill, recorder: &R
         }
         Ok(Attempt::done_if(reacted, reacted))
     });
-    interruptible(run, &until, wait).await
+    Ok(interruptible(run, &until, wait).await?
+        || planned.is_promoting(&verify::cluster_state(cluster, &ask_others(run, planned).await)))
 }
 
 /// Queries all nodes except the faulty one, whose answers would be slow and out of date.

@@ -62,6 +62,7 @@ pub(crate) fn long() {
     // An isolated leader stays a primary until it demotes itself, which must precede the promotion.
     assert_eq!(two_writable(&probe.lines(probe.begun())), 0);
     drop((load, probe));
+    slow_promotion(&stage, &writer);
 
     let from = writer.good();
     for drill in Drill::WORDS {
@@ -100,6 +101,22 @@ fn compared(stage: &Stage, writer: &Client, drill: &str, options: &[&str], code:
     assert_eq!(figures.lost(stage), Vec::<u64>::new());
     assert_timely(outage.abs_diff(figures.gap_ms) <= TOLERANCE_MS, (drill, outage, &figures));
     run
+}
+
+/// A promotion that outlasts the fault is a long outage, not a failure to react. Stopped startup processes stand for a WAL backlog.
+fn slow_promotion(stage: &Stage, writer: &Client) {
+    let (from, leader) = (writer.good(), stage.leader());
+    let delay_replay = |_: &mut Child| {
+        for node in NODES.into_iter().filter(|node| *node != leader) {
+            let startup = "$(pgrep -u postgres -f '^postgres: .*startup')";
+            stage.root(node, &format!("kill -STOP {startup} && systemd-run -q --on-active=115 --timer-property=AccuracySec=1s kill -CONT {startup}"));
+        }
+    };
+    let (_, passed) =
+        broken_when(stage, &["drill", "run", "isolate-leader", "--yes"], |line| line.contains(HOLDING), delay_replay);
+    let figures = Figures::of(&writer.since(from));
+    assert!(passed && figures.gap_ms > 110_000, "{figures:?}");
+    assert_eq!(figures.lost(stage), Vec::<u64>::new());
 }
 
 /// Sends a signal to a drill when a step has begun, and waits until the cluster is healthy without help.
