@@ -19,8 +19,8 @@ pub use routes::{routes, server_addresses};
 pub use sysctl::{SYSCTL, SYSCTL_DROP_IN};
 
 use crate::cluster::{
-    Cluster, ComponentName, Daemon, InstallMethod, Monitoring, Node, NodeName, NodeRole, ReplicaBalance, SecretName,
-    Tls,
+    Cluster, ComponentName, Daemon, InstallMethod, Monitoring, Node, NodeName, NodeRole, Preset, ReplicaBalance,
+    SecretName, Tls,
 };
 use crate::component::certificates;
 use crate::component::desired::{Account, Activation, Desired, DesiredNode, File, Service};
@@ -153,6 +153,7 @@ fn configuration(node: &NodeInputs<'_>, templates: &Templates) -> Result<String,
         check_interval: cluster.timings.check_interval,
         check_fall: cluster.timings.check_fall,
         check_rise: cluster.timings.check_rise,
+        fast_check: cluster.timings.preset == Preset::Fast,
         init_state: version.at_least(3, 1),
         // If the leader is marked down during a connection attempt, HAProxy 2.6 closes the session, but 3.0 leaves it open.
         connecting_filter: version.at_least(2, 7),
@@ -284,6 +285,7 @@ struct Configuration<'a> {
     check_interval: u32,
     check_fall: u32,
     check_rise: u32,
+    fast_check: bool,
     init_state: bool,
     connecting_filter: bool,
     keepalive_times: bool,
