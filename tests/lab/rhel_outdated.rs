@@ -68,6 +68,7 @@ pub(crate) fn packages_on_outdated_hosts() {
     one_host_at_most_is_locked_out(&lab);
     installs(&lab);
     upgrades_and_downgrades(&lab);
+    reboots_with_updates(&lab);
     installs_from_a_bundle(&lab);
     lab.down();
 }
@@ -233,6 +234,18 @@ fn upgrades_and_downgrades(lab: &Lab) {
     assert!(accepts_logins(lab, "db03"));
     lab.verb(&["upgrade", "db03", "--to", &former, "--yes"]).exits(0);
     assert_eq!(postgresql(lab, "db03"), former);
+}
+
+/// The repositories offer newer releases of expat and of PostgreSQL for db03, and only expat may be updated.
+fn reboots_with_updates(lab: &Lab) {
+    let boot_id = || output(lab, "db03", "cat /proc/sys/kernel/random/boot_id");
+    let (former_boot, former_postgresql) = (boot_id(), postgresql(lab, "db03"));
+    assert_ne!(former_postgresql, postgresql(lab, "db01"));
+    output(lab, "db03", "dnf -qy downgrade expat && ! python3 -c 'import pyexpat'");
+    lab.verb(&["reboot", "db03", "--update", "--yes"]).exits(0);
+    assert_ne!(boot_id(), former_boot);
+    output(lab, "db03", "python3 -c 'import pyexpat'");
+    assert_eq!(postgresql(lab, "db03"), former_postgresql);
 }
 
 fn installs_from_a_bundle(lab: &Lab) {
