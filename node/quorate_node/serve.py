@@ -6,6 +6,7 @@ own, and its response repeats its `id`. src/protocol/ defines the same messages 
 
 from __future__ import annotations
 
+import fcntl
 import json
 import os
 import sys
@@ -108,10 +109,25 @@ def holds_lock(token: str) -> bool:
 
 def respond(envelope: Envelope, payload: bytes) -> tuple[Response, bytes]:
     """Returns the response to a request, and the raw bytes that follow it."""
-    request, token = envelope["request"], envelope["fence"]
+    token = envelope["fence"]
+    if token is None:
+        return perform(envelope, payload)
     try:
-        if token is not None and not holds_lock(token):
-            return "fenced", b""
+        directory = os.open(os.path.dirname(LOCK_HOLDER), os.O_RDONLY)
+    except OSError:
+        return "fenced", b""
+    try:
+        # If quorate is killed, a request can outlast the cluster lock. A cleanup waits for it with an exclusive lock on the directory.
+        fcntl.flock(directory, fcntl.LOCK_SH)
+        return perform(envelope, payload) if holds_lock(token) else ("fenced", b"")
+    finally:
+        os.close(directory)
+
+
+def perform(envelope: Envelope, payload: bytes) -> tuple[Response, bytes]:
+    """Runs a script or dispatches a request, and turns any error into a response."""
+    request = envelope["request"]
+    try:
         if "shell" in request:
             from . import shell
 

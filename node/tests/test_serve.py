@@ -94,6 +94,13 @@ class ServeTest(TestCase):
         self.assertEqual(channel.call(request, fence="abcdef")[0]["shell"]["code"], 0)
         self.assertTrue(os.path.exists(self.path("performed")))
 
+    def test_a_cleanup_can_wait_for_a_fenced_request(self):
+        self.patch(serve, "LOCK_HOLDER", self.path("holder"))
+        self.write("holder", '{"token": "abc"}\n')
+        channel, cleanup = Channel(self), f"flock --nonblock {os.path.dirname(self.path('holder'))} true"
+        self.assertEqual(channel.call(shell(cleanup), fence="abc")[0]["shell"]["code"], 1)
+        self.assertEqual(channel.call(shell(cleanup))[0]["shell"]["code"], 0)
+
     def test_a_failed_request_leaves_the_channel_usable(self):
         channel = Channel(self)
         self.assertEqual(channel.call({"other": {}}), ({"failed": {"message": "ValueError: unknown request: other"}}, b""))

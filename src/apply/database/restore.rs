@@ -27,10 +27,12 @@ const STALE_KEYS: [&str; 6] = ["status", "sync", "failover", "leader", "history"
 /// The time limit for starting or stopping Patroni. Stopping PostgreSQL includes a checkpoint.
 const UNIT_LIMIT: Duration = Duration::from_secs(600);
 
-/// Starts Patroni once the cluster lock is released and no step of the restore is running, in case quorate is killed. It has no effect
-/// if Patroni is already running, or if a restore in place holds it. Arguments: Patroni's unit, pgBackRest's configuration file.
+/// Starts Patroni in case quorate is killed. It waits for the cluster lock, for the requests that are still running, which may stop
+/// Patroni, and for the steps of the restore. It has no effect if Patroni is already running, or if a restore in place holds it.
+/// Arguments: Patroni's unit, pgBackRest's configuration file.
 const START_AFTERWARDS: &str = r#"data=$(sed -n 's/^pg1-path=//p' "$2")
-systemd-run --quiet --collect /bin/sh -c 'flock /run/quorate/lock true; flock "$2" true; systemctl start "$1"' sh "$1" "${data%/*}""#;
+systemd-run --quiet --collect /bin/sh -c \
+    'flock /run/quorate/lock true; flock /run/quorate true; flock "$2" true; systemctl start "$1"' sh "$1" "${data%/*}""#;
 
 const CHECKING: Phrase = phrase!("checking that the data directory can be replaced");
 
