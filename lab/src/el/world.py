@@ -330,7 +330,7 @@ def main():
     # The archive keeps the releases before the newest.
     before = [package.released_as(newest, former) for package in server]
     old = outdated.split(EL, packages, STAGE)
-    build(old, "/lab/outdated", WWW)
+    build(old, "/lab/outdated", WWW, "outdated-lab")
     build(before, "/lab/former", WWW, "postgresql-lab")
     if EL == 9:
         # The newest release is built on the newest minor release of the system.
