@@ -94,7 +94,7 @@ pub(super) fn leader_crash(stage: &mut Stage) {
         NODES.into_iter().filter(|node| *node != crashed).find(is_leader)
     });
     until("the backlog is archived", Duration::from_secs(120), || {
-        stage.root(leader, "systemctl start quorate-backup");
+        stage.run_services(leader, "quorate-backup");
         backlog.missing(stage, leader).is_empty().then_some(())
     });
     assert_eq!(kept_segments(stage, leader), "");
@@ -102,7 +102,7 @@ pub(super) fn leader_crash(stage: &mut Stage) {
     stage.boot();
     backlog.restore(stage, backups_before);
     until("the former leader keeps no WAL", Duration::from_secs(120), || {
-        stage.root(crashed, "systemctl start quorate-backup");
+        stage.run_services(crashed, "quorate-backup");
         kept_segments(stage, crashed).is_empty().then_some(())
     });
 }

@@ -160,7 +160,7 @@ pub(super) fn forced(stage: &mut Stage) {
     for node in NODES {
         stage.root(node, UNHIDE);
     }
-    stage.root(backlog.leader, "systemctl start quorate-backup");
+    stage.run_services(backlog.leader, "quorate-backup");
     until("all WAL to be archived", Duration::from_secs(300), || {
         let shown = archive(stage);
         (shown["former_leader_segments"] == 0 && shown["segments"] == 0).then_some(())

@@ -280,7 +280,7 @@ pub(super) fn due(stage: &mut Stage) {
         let older =
             format!("UPDATE quorate.backup SET at = at - interval '{days} days' WHERE kind IN ('full', 'incr')");
         stage.sql(leader, &older).expect("a leader");
-        stage.root(leader, "systemctl start quorate-backup");
+        stage.run_services(leader, "quorate-backup");
         assert_eq!(backups(stage), [before[0] + full, before[1] + incr], "after {days} days");
     }
     let trapped =

@@ -51,6 +51,8 @@ pub(super) fn given_up(stage: &mut Stage) {
         assert_eq!(status, 200);
     };
     let leader = stage.leader();
+    let configured =
+        stage.patroni("db01", "GET", "/config", None).1["maximum_lag_on_failover"].as_i64().expect("a limit");
     lag(-1_000_000_000);
     let refused = stage.run(&["switchover", "--yes"]).exits(9);
     assert!(refused.err.contains("exceeds maximum replication lag"), "{}", refused.err);
@@ -62,7 +64,7 @@ pub(super) fn given_up(stage: &mut Stage) {
         until("one more is given up", Duration::from_secs(20), || {
             (!stage.root(leader, &given_up).is_empty()).then_some(())
         });
-        lag(1 << 20);
+        lag(configured);
         run.join().expect("a run").exits(0);
     });
     assert_ne!(stage.leader(), leader);

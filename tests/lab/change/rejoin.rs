@@ -10,12 +10,14 @@ use super::table::APPLY;
 use super::workload::until_true;
 use crate::harness::until;
 
-/// Fills this many WAL segments of 16 MB.
+/// Fills this many WAL segments of 16 MB, and waits until the running replicas have received them. Otherwise the next
+/// checkpoint could invalidate their slots too.
 fn fill_segments(stage: &Stage, leader: &str, count: u32) {
     let statement = format!(
         "DO 'BEGIN FOR i IN 1..{count} LOOP PERFORM pg_logical_emit_message(false, ''lab'', ''''); PERFORM pg_switch_wal(); END LOOP; END'"
     );
     stage.sql(leader, &statement).expect("the leader writes");
+    until_true(stage, leader, 60, "SELECT bool_and(pg_current_wal_lsn() - flush_lsn < 1e5) FROM pg_stat_replication");
 }
 
 /// Returns a replica that commits do not wait for.
@@ -45,7 +47,6 @@ fn lose_busy_leader(stage: &Stage) -> &'static str {
     stage.sql(leader, "CHECKPOINT").expect("a checkpoint");
     let checkpoint = stage.sql(leader, "SELECT checkpoint_lsn FROM pg_control_checkpoint()");
     fill_segments(stage, leader, 45);
-    until_true(stage, leader, 60, "SELECT bool_and(pg_current_wal_lsn() - flush_lsn < 1e5) FROM pg_stat_replication");
     assert_eq!(stage.sql(leader, "SELECT checkpoint_lsn FROM pg_control_checkpoint()"), checkpoint);
     stage.line(leader, false);
     until_true(stage, leader, 60, "SELECT pg_is_in_recovery()");

@@ -120,7 +120,7 @@ fn results(stage: &Stage) -> Vec<(&'static str, bool)> {
 /// One replica rehearses and `verify` reports the result. Another replica takes over, and removing the key removes the units.
 pub(super) fn rehearsals(stage: &mut Stage) {
     backups_with(stage, "rehearse_every", "1d");
-    let start = |node| stage.root(node, "systemctl start quorate-backup quorate-rehearsal");
+    let start = |node| stage.run_services(node, "quorate-backup quorate-rehearsal");
     let first = until("a rehearsal", Duration::from_secs(180), || {
         for node in NODES {
             start(node);

@@ -58,7 +58,7 @@ pub(super) fn two_restores(stage: &mut Stage) {
 
 /// Waits for the backup that a restore has started, because the next restore would be refused.
 pub(super) fn finish_backup(stage: &Stage) {
-    stage.root(stage.leader(), "systemctl start quorate-backup");
+    stage.run_services(stage.leader(), "quorate-backup");
 }
 
 /// A cluster is lost. The new one gets its state of one moment, and then that of a later one, which the first restore has left behind.

@@ -398,6 +398,13 @@ impl Stage {
         (told[0].as_u64().and_then(|status| u16::try_from(status).ok()).expect("a status"), told[1].clone())
     }
 
+    /// Runs services that a timer normally starts, and waits until they have ended. A test that polls with this would
+    /// exceed systemd's limit of five starts in ten seconds, so the count is reset first.
+    #[track_caller]
+    pub(super) fn run_services(&self, node: &str, units: &str) {
+        self.root(node, &format!("systemctl reset-failed {units}; systemctl start {units}"));
+    }
+
     /// Removes the lab.
     pub(super) fn down(self) {
         if !kept() {

@@ -45,7 +45,7 @@ pub(super) fn failed_backups(stage: &mut Stage) {
 
     let failures = || sql(stage, "postgres", "SELECT said FROM quorate.backup WHERE kind = 'failures'");
     for _ in 0..2 {
-        stage.root(leader, "systemctl start quorate-backup");
+        stage.run_services(leader, "quorate-backup");
         assert_eq!(failures(), "2", "the killed attempt is counted once, and the timer waits");
     }
     switch_over(stage);
@@ -58,7 +58,7 @@ pub(super) fn failed_backups(stage: &mut Stage) {
     let full_backups = || stage.run(&["backup", "list"]).out.matches(" full ").count();
     let before = full_backups();
     sql(stage, "postgres", "UPDATE quorate.backup SET at = at - interval '5 minutes'");
-    stage.root(stage.leader(), "systemctl start quorate-backup");
+    stage.run_services(stage.leader(), "quorate-backup");
     assert_eq!(full_backups(), before + 1, "the timer retries the kind of backup that failed");
     stage.run(&["verify", "--wait", "60"]).exits(0);
 }

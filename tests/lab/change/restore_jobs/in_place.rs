@@ -19,7 +19,7 @@ fn leader_on_a_small_disk(stage: &Stage) -> &'static str {
     stage.run(APPLY).exits(0);
     stage.switch_over_to(node);
     // With an SFTP repository, only the former leader can archive its last segment, and its timer may wait for two minutes.
-    stage.root(leader, "systemctl start quorate-backup");
+    stage.run_services(leader, "quorate-backup");
     node
 }
 
