@@ -54,7 +54,6 @@ const TESTS: &[Test] = &[
     // Most others wait for this cluster.
     test!(Timed base::current),
     test!(Timed change::encryption),
-    test!(Timed change::operations),
     test!(Timed change::the_table),
     test!(Timed status::a_colleague_without_secrets_sees_what_is_wrong),
     test!(Timed change::a_restart_of_the_leader_is_seen),
@@ -71,6 +70,8 @@ const TESTS: &[Test] = &[
     test!(Beside install::bare_hosts_become_a_verified_cluster_that_survives),
     test!(Beside host::a_lock_a_fence_and_a_change_that_undoes_itself),
     test!(Beside change::writer::silences_are_measured_between_acknowledged_writes),
+    // A busy lab beside it can double the duration of a switchover, which exceeds the limit of this test.
+    test!(Alone change::operations),
 ];
 
 /// What `make test-full` runs besides.

@@ -12,7 +12,7 @@ use super::table::APPLY;
 use super::writer::{Client, Figures, Mark, two_writable};
 use crate::harness::until;
 
-/// How long nobody may be able to write at a planned switchover, on a machine that has other labs.
+/// The longest write outage that a planned switchover may cause.
 const GAP_MS: u64 = 2000;
 
 /// The lead moves again and again, to whoever is named or not; the client sees one short gap each time, and what the verb says of it is true.
