@@ -49,7 +49,8 @@ pub(super) const ROWS: &[Row] = &[
         plan: "patroni/patch@cluster",
         proof: |stage| {
             assert_eq!(dcs(stage, "/loop_wait"), 9);
-            assert_eq!(dcs(stage, "/maximum_lag_on_failover"), 2 << 20);
+            // The limit applies only with `durability: async`. A synchronous standby is promoted with any lag.
+            assert_eq!(dcs(stage, "/maximum_lag_on_failover"), 1_i64 << 50);
         },
         ..QUIET
     },
@@ -137,13 +138,14 @@ pub(super) const ROWS: &[Row] = &[
             stage.set("postgresql.roles", given);
             stage.run(APPLY).exits(0);
             stage.set("postgresql.roles", roles);
-            // What somebody else has set is not ours to take back.
+            // quorate keeps a parameter that it did not set. The inventory does not set this one for the server either,
+            // because `verify` would then report the role's value as an override.
             let role = stage.get("postgresql.roles")[0]["name"].as_str().expect("a name").to_owned();
-            stage.sql(stage.leader(), &format!("ALTER ROLE {role} SET work_mem = '3MB'"));
+            stage.sql(stage.leader(), &format!("ALTER ROLE {role} SET cursor_tuple_fraction = 0.2"));
         },
         plan: "postgresql/sql@cluster",
         proof: |stage| {
-            let own = "SELECT count(*) FILTER (WHERE one IN ('statement_timeout=32s', 'lock_timeout=4s')), count(*) FILTER (WHERE one = 'work_mem=3MB')
+            let own = "SELECT count(*) FILTER (WHERE one IN ('statement_timeout=32s', 'lock_timeout=4s')), count(*) FILTER (WHERE one = 'cursor_tuple_fraction=0.2')
                 FROM pg_db_role_setting, unnest(setconfig) one";
             assert_eq!(stage.sql(stage.leader(), own).as_deref(), Some("0|1"));
         },
