@@ -338,12 +338,8 @@ pub(super) fn repository_away(stage: &mut Stage) {
     });
     assert!(told.contains(&format!("WAL archiving is failing at segment {segment}")), "{told}");
 
-    let switchover = ["switchover", "--yes", "--json", "--ignore", "change.archive"];
-    let moved = moved(&cores::timed(stage.name(), || stage.run(&switchover)));
-    eprintln!("a switchover without the repository: {moved}");
+    switch_over_without_the_repository(stage);
     assert_ne!(stage.leader(), leader);
-    // PostgreSQL itself would try three times before it ends.
-    assert!(moved["gap_ms"].as_u64().is_some_and(|gap| gap < 3000), "{moved}");
     stage.run(&["backup", "now"]).exits(0);
     let sent = || stage.root(stage.leader(), &format!("ls {REPOSITORY}/archive/lab/*/* | grep {segment} || true"));
     assert!(sent().starts_with(&segment), "the new leader archives its own copy before the backup");
@@ -351,4 +347,14 @@ pub(super) fn repository_away(stage: &mut Stage) {
     stage.root(leader, &format!("umount {REPOSITORY}; systemctl start quorate-backup"));
     assert!(sent().starts_with(&segment));
     stage.run(&["verify", "--wait", "90"]).exits(0);
+}
+
+/// Switches over while WAL archiving fails or hangs, and checks that the leader's shutdown does not wait for it.
+/// PostgreSQL itself would try to archive three times before it exits.
+#[track_caller]
+pub(super) fn switch_over_without_the_repository(stage: &Stage) {
+    let switchover = ["switchover", "--yes", "--json", "--ignore", "change.archive"];
+    let moved = moved(&cores::timed(stage.name(), || stage.run(&switchover)));
+    eprintln!("a switchover without the repository: {moved}");
+    assert!(moved["gap_ms"].as_u64().is_some_and(|gap| gap < 3000), "{moved}");
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde_json::json;
 
-use super::backups::moved;
+use super::backups::switch_over_without_the_repository;
 use super::stage::Stage;
 use super::table::APPLY;
 use super::writer::{Client, Figures};
@@ -50,9 +50,7 @@ pub(super) fn bucket(stage: &mut Stage) {
 
     stage.root("db03", "systemctl kill -s STOP s3");
     stage.sql(stage.leader(), "SELECT pg_create_restore_point('sent'), pg_switch_wal()").expect("a leader");
-    let moved = moved(&stage.run(&["switchover", "--yes", "--json", "--ignore", "change.archive"]));
-    eprintln!("a switchover while the bucket hangs: {moved}");
-    assert!(moved["gap_ms"].as_u64().is_some_and(|gap| gap < 3000), "{moved}");
+    switch_over_without_the_repository(stage);
     stage.root("db03", "systemctl kill -s CONT s3");
     stage.run(&["backup", "now"]).exits(0);
     stage.run(&["verify", "--wait", "90"]).exits(0);
@@ -91,9 +89,7 @@ pub(super) fn sftp_server(stage: &mut Stage) {
 
     stage.root("db03", "systemctl kill -s STOP kept");
     stage.sql(stage.leader(), "SELECT pg_create_restore_point('sent'), pg_switch_wal()").expect("a leader");
-    let moved = moved(&stage.run(&["switchover", "--yes", "--json", "--ignore", "change.archive"]));
-    eprintln!("a switchover while the server hangs: {moved}");
-    assert!(moved["gap_ms"].as_u64().is_some_and(|gap| gap < 3000), "{moved}");
+    switch_over_without_the_repository(stage);
     // Nobody who reboots a host waits for the archive for long.
     let took = stage.root(stage.leader(), "date +%s; systemctl restart patroni; date +%s");
     let times: Vec<u64> = took.lines().filter_map(|time| time.parse().ok()).collect();
