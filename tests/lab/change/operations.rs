@@ -242,6 +242,8 @@ pub(super) fn packages(stage: &mut Stage) {
 
 /// A host is away for long: the others take a change and a switchover without it, and it gets what it missed once it is back.
 pub(super) fn a_host_away(stage: &mut Stage) {
+    // db01 has the highest VRRP priority. Otherwise, the isolated host could take the VIP when it returns (docs/limits.md).
+    stage.move_vip_to("db01");
     let writer = Client::start(stage, "write", 5000, 1);
     let (leader, holder) = (stage.leader(), stage.holder());
     let away = NODES.into_iter().find(|node| ![leader, holder].contains(node)).expect("a third host");

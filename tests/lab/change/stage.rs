@@ -367,12 +367,18 @@ impl Stage {
     #[track_caller]
     pub(super) fn leader_with_vip(&self) -> &'static str {
         let leader = self.leader();
-        let others = || NODES.into_iter().filter(|node| *node != leader);
-        others().for_each(|node| drop(self.root(node, "systemctl stop keepalived")));
-        until("the VIP on the leader's host", Duration::from_secs(15), || (self.holder() == leader).then_some(()));
-        others().for_each(|node| drop(self.root(node, "systemctl start keepalived")));
-        assert_eq!(self.holder(), leader);
+        self.move_vip_to(leader);
         leader
+    }
+
+    /// Moves the VIP to a node by stopping keepalived on the other nodes for a moment.
+    #[track_caller]
+    pub(super) fn move_vip_to(&self, target: &str) {
+        let others = || NODES.into_iter().filter(|node| *node != target);
+        others().for_each(|node| drop(self.root(node, "systemctl stop keepalived")));
+        until(&format!("the VIP on {target}"), Duration::from_secs(15), || (self.holder() == target).then_some(()));
+        others().for_each(|node| drop(self.root(node, "systemctl start keepalived")));
+        assert_eq!(self.holder(), target);
     }
 
     /// The node whose etcd leads.
