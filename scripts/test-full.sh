@@ -9,7 +9,7 @@ cd "$(dirname "$0")/.."
 # Outside the working tree, so that the run continues after `cargo clean` or in another clone.
 records=${XDG_CACHE_HOME:-$HOME/.cache}/quorate/test-full
 
-# locate all|lab: prints the directory for the current sources.
+# locate all|lab|shared: prints the directory for the current sources.
 locate() {
     local hash
     hash=$(scripts/sources.sh "$1") && mkdir -p "$records/$hash" && echo "$records/$hash"
@@ -76,12 +76,15 @@ stage all "$all" unit-full cargo test --locked --test offline -- --ignored
 
 lab=$(locate lab)
 mkdir -p "$lab/tests"
+# The record of a lab test is a link to a file that is named after the test's fingerprint. So it survives edits of other tests.
+shared=$(locate shared)
+fingerprints=$(scripts/lab.sh --fingerprints)
 # dist::cargo_install installs the last commit instead of the working tree, so it also depends on what is committed.
-committed=$(git ls-tree HEAD Cargo.toml Cargo.lock build.rs lab locales macros node src templates)
-if [[ $committed != "$(cat "$lab/committed" 2>/dev/null)" ]]; then
-    [[ ! -e $lab/tests/dist::cargo_install ]] || echo remaining >"$lab/tests/dist::cargo_install"
-    echo "$committed" >"$lab/committed"
-fi
+committed=$(git ls-tree HEAD Cargo.toml Cargo.lock build.rs lab locales macros node src templates | sha256sum | cut -c 1-16)
+while read -r test fingerprint; do
+    [[ $test != dist::cargo_install ]] || fingerprint+=.$committed
+    ln -sfn "$shared/$test.$fingerprint" "$lab/tests/$test"
+done <<<"$fingerprints"
 skipped=()
 for test in "$lab"/tests/*; do
     if [[ $(state "$test") == passed ]]; then skipped+=(--skip "${test##*/}"); else echo remaining >"$lab/lab"; fi

@@ -20,6 +20,7 @@ mod cores;
 mod destroy;
 mod dist;
 mod faults;
+mod fingerprint;
 mod forecast;
 mod harness;
 mod host;

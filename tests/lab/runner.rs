@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use libtest_mimic::{Arguments, Trial};
 use quorate::cluster::sha256;
 
-use crate::{cores, records, stalls};
+use crate::{cores, fingerprint, records, stalls};
 
 /// The machine's room: three labs, since more stall a machine of two cores.
 const ROOM: usize = 3;
@@ -99,6 +99,10 @@ static TIMES: Mutex<Vec<(Duration, &'static str)>> = Mutex::new(Vec::new());
 
 /// Runs what the command line asks for, as `cargo test` understands it; those of `full` count as ignored tests.
 pub(crate) fn run(tests: &[Test], full: &[Test]) -> ExitCode {
+    if std::env::args().any(|argument| argument == "--fingerprints") {
+        print_fingerprints(tests.iter().chain(full));
+        return ExitCode::SUCCESS;
+    }
     let asked = Arguments::from_args();
     let mut all: Vec<(Test, bool)> =
         tests.iter().map(|test| (*test, false)).chain(full.iter().map(|test| (*test, true))).collect();
@@ -124,6 +128,15 @@ pub(crate) fn run(tests: &[Test], full: &[Test]) -> ExitCode {
     crate::base::remove();
     show_times();
     conclusion.exit_code()
+}
+
+/// Prints the name of each test and a hash of its code, for `scripts/test-full.sh`.
+#[allow(clippy::print_stdout, reason = "the script reads the lines")]
+fn print_fingerprints<'a>(tests: impl Iterator<Item = &'a Test>) {
+    let index = fingerprint::Index::read(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/lab").as_ref());
+    for Test { name, how, .. } in tests {
+        println!("{name} {}", index.fingerprint(&format!("{how:?} {name}")));
+    }
 }
 
 fn trial(test: Test, full: bool) -> Trial {

@@ -12,12 +12,16 @@ stub scripts/compiled.sh :
 stub target/bin/cargo 'echo unit-full >>target/ran'
 stub target/bin/rustc :
 stub scripts/lab.sh '
+if [ "$1" = --fingerprints ]; then
+    printf "%s\n" "a $(cat tests/lab/a.rs)" "dist::cargo_install 0" "z 0"
+    exit
+fi
 for test in a dist::cargo_install z; do
     case "$* " in *"--skip $test "*) continue ;; esac
     tests="${tests:-} $test"
     echo remaining >"$QUORATE_LAB_RECORDS/$test"
 done
-for test in $tests; do
+for test in ${tests:-}; do
     echo "$test" >>target/ran
     [ "${FAIL:-}" != "$test" ] || { echo failed >"$QUORATE_LAB_RECORDS/$test"; exit 1; }
     echo passed >"$QUORATE_LAB_RECORDS/$test"
@@ -25,7 +29,7 @@ done'
 PATH=$PWD/target/bin:$PATH
 export XDG_CACHE_HOME="$PWD/target/cache"
 echo /target >.gitignore
-touch src/main.rs docs/page.md tests/offline.rs tests/lab/main.rs
+touch src/main.rs docs/page.md tests/offline.rs tests/lab/a.rs
 commit() { git add . && git -c user.name=test -c user.email=test@example.com -c commit.gpgsign=false commit -qm commit; }
 git init -q
 commit
@@ -50,12 +54,17 @@ expect 0 ''
 # The lab tests depend on neither the documentation nor the offline tests.
 echo changed | tee docs/page.md README.md >tests/offline.rs
 expect 0 "$stages"
-for file in src/main.rs src/untracked.rs tests/lab/main.rs; do
+for file in src/main.rs src/untracked.rs tests/lab/client.py; do
     echo changed >"$file"
     expect 0 "$stages $tests"
 done
+# An edit of one lab test does not repeat the others.
+echo changed >tests/lab/a.rs
+expect 0 "$stages a"
 commit
 expect 0 dist::cargo_install
+echo again >tests/lab/client.py
+expect 0 "$stages $tests"
 rm src/main.rs
 expect 0 "$stages $tests"
 expect 0 "$tests" QUORATE_LAB_PART=one
