@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 use super::rows::{QUIET, Row};
-use super::stage::{NODES, Stage};
+use super::stage::{NODES, Stage, VIP};
 use super::table::APPLY;
 use crate::harness::{fed, until};
 
@@ -122,7 +122,7 @@ pub(super) const ROWS: &[Row] = &[
         },
         plan: "postgresql/sql@cluster",
         proof: |stage| {
-            assert!(logs_in(stage, "shop", "shop", "shop-password-1"));
+            assert!(logs_in(stage, "dbname=shop", "shop", "shop-password-1"));
             let own = "SELECT string_agg(one, '; ' ORDER BY one) FROM pg_db_role_setting, unnest(setconfig) one";
             let own = stage.sql(stage.leader(), own).expect("an answer");
             assert_eq!(own, "search_path=shop, public; statement_timeout=31s; work_mem=5MB");
@@ -155,12 +155,12 @@ pub(super) const ROWS: &[Row] = &[
         name: "an application's password",
         change: |stage| {
             stage.secret("role_app", "an-app's:second");
-            assert!(!logs_in(stage, "app", "app", "an-app's:second"));
+            assert!(!logs_in(stage, "dbname=app", "app", "an-app's:second"));
         },
         plan: "postgresql/sql@cluster",
         proof: |stage| {
-            assert!(logs_in(stage, "app", "app", "an-app's:second"));
-            assert!(!logs_in(stage, "app", "app", r#"an-app's:"first"pass\word"#));
+            assert!(logs_in(stage, "dbname=app", "app", "an-app's:second"));
+            assert!(!logs_in(stage, "dbname=app", "app", r#"an-app's:"first"pass\word"#));
         },
         ..QUIET
     },
@@ -177,8 +177,10 @@ pub(super) const ROWS: &[Row] = &[
         plan: "postgresql/sql@cluster patroni/reload@all",
         order: &[("postgresql/sql@cluster", "patroni/reload@all")],
         proof: |stage| {
-            assert!(logs_in(stage, "postgres", "rewind_user", "another:rewind's"));
-            assert!(logs_in(stage, "replication", "replicator", "another:replication's"));
+            // These roles also need the node's client certificate.
+            let node = "dbname=postgres sslcert='/etc/patroni/tls/etcd.pem' sslkey='/etc/patroni/tls/etcd.pem'";
+            assert!(logs_in(stage, node, "rewind_user", "another:rewind's"));
+            assert!(logs_in(stage, &format!("{node} replication=true"), "replicator", "another:replication's"));
             // The superuser does not come by the network: what is stored is asked.
             assert!(stored(stage, "postgres", "another:superuser's"));
             // A replica that connects anew does so with the new password.
@@ -253,17 +255,12 @@ pub(super) const ROWS: &[Row] = &[
     },
 ];
 
-/// Whether a role gets in through the VIP with a password.
-fn logs_in(stage: &Stage, database: &str, role: &str, password: &str) -> bool {
-    let (database, options) = if database == "replication" { ("postgres", "replication=true") } else { (database, "") };
-    let program = "import os, sys, psycopg\n\
-                   psycopg.connect(host=\"192.168.13.48\", port=5000, dbname=sys.argv[1].split()[0], user=sys.argv[1].split()[1],\
-                   password=sys.stdin.read(), connect_timeout=5, **({\"replication\": \"true\"} if len(sys.argv[1].split()) > 2 else {}))";
-    let words = Stage::python(program, "");
-    let argument = format!("{database} {role} {options}");
-    let mut words = words.each_ref().map(String::as_str);
-    words[5] = argument.trim_end();
-    let run = fed(&mut stage.inside("db01", &words), password);
+/// Returns whether a role can log in through the VIP with a password and further connection parameters.
+fn logs_in(stage: &Stage, parameters: &str, role: &str, password: &str) -> bool {
+    let program = "import sys, psycopg\npsycopg.connect(sys.argv[1], password=sys.stdin.read())";
+    let target = format!("host={VIP} port=5000 connect_timeout=5 user={role} {parameters}");
+    let words = Stage::python(program, &target);
+    let run = fed(&mut stage.inside("db01", &words.each_ref().map(String::as_str)), password);
     assert!(run.code == 0 || run.err.contains("authentication failed"), "{}", run.err);
     run.code == 0
 }
