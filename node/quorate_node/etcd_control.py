@@ -22,6 +22,9 @@ if TYPE_CHECKING:
 AUTH_RETRY_SECONDS = 15
 VERSION_CHANGE_SECONDS = 240
 
+# The gRPC status with which etcd rejects a downgrade while another one is in progress.
+FAILED_PRECONDITION = 9
+
 # The key that is written until etcd takes a snapshot.
 SNAPSHOT_KEY = "quorate/snapshot"
 
@@ -151,11 +154,24 @@ def force_snapshot(etcd: Etcd) -> None:
     call(etcd, "/v3/kv/deleterange", key=encode(SNAPSHOT_KEY))
 
 
+def start_downgrade(etcd: Etcd, version: str) -> bool:
+    """Returns False if another downgrade is in progress. etcd ends it some seconds after the last member has restarted."""
+    if cluster_versions(etcd)[0] <= minor_version(version):
+        return True
+    reply = etcd.request("/v3/maintenance/downgrade", {"action": "ENABLE", "version": version})
+    if reply["status"] == 200:
+        return True
+    error = json.loads(reply["text"])
+    if error.get("code") != FAILED_PRECONDITION:
+        raise OSError(error.get("message") or reply["text"])
+    return False
+
+
 def downgrade(etcd: Etcd, version: str) -> None:
     """Converts the storage of all members to an earlier minor version, unless that is already done."""
     deadline, target = time.monotonic() + VERSION_CHANGE_SECONDS, minor_version(version)
     if cluster_versions(etcd)[0] > target:
-        call(etcd, "/v3/maintenance/downgrade", action="ENABLE", version=version)
+        wait_for("etcd to finish its previous downgrade", deadline, lambda: start_downgrade(etcd, version))
         wait_for(f"etcd to downgrade its storage format to {version}", deadline, lambda: cluster_versions(etcd) == (target, target))
 
 
