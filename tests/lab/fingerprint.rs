@@ -92,6 +92,8 @@ impl Index {
     fn used_by(&self, module: &str, code: &str) -> Vec<usize> {
         let imports_all = self.with_name("*").any(|(_, item)| item.module == module);
         let is_separator = |letter: char| !letter.is_alphanumeric() && letter != '_' && letter != ':';
+        // A single colon, as in `{text:WIDTH$}`, does not qualify the next name.
+        let code = code.split("::").map(|part| part.replace(':', " ")).collect::<Vec<_>>().join("::");
         let lines = code.lines().filter(|line| !line.trim_start().starts_with("///"));
         let mut used = Vec::new();
         for path in lines.flat_map(|line| line.split(is_separator)).collect::<BTreeSet<_>>() {

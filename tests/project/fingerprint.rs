@@ -10,7 +10,7 @@ const SUITE: [(&str, &str); 6] = [
     ("runner.rs", "fn start() { other_crate::run(); 11 } thread_local! { static SEED: u8 = 12 }"),
     (
         "first.rs",
-        r#"use crate::shared::{Lab, PORT as NUMBER}; fn run() { Lab::new().boot(); println!("{NUMBER}"); 13 } fn unused() { 14 }"#,
+        r#"use crate::shared::{Lab, PORT as NUMBER}; fn run() { Lab::new().boot(); println!("{text:NUMBER$}"); 13 } fn unused() { 14 }"#,
     ),
     ("second/mod.rs", "pub use parts::check; use crate::shared as common; fn in_parent() { common::by_alias(); 15 }"),
     ("second/parts.rs", "use crate::shared::*; fn check() { super::in_parent(); by_glob(); 16 }"),

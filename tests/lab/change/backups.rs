@@ -312,7 +312,7 @@ pub(super) fn ten_moments(stage: &mut Stage) {
 }
 
 /// How a switchover went, as it says itself.
-pub(super) fn moved(run: &Run) -> Value {
+fn moved(run: &Run) -> Value {
     let records = run.out.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
     records.into_iter().find(|record| record["type"] == "moved").expect("how it went")
 }
