@@ -14,6 +14,7 @@ use crate::component::Gate;
 use crate::health::{Finding, Level, Scope};
 use crate::host::Fleet;
 use crate::message::phrase;
+use crate::observe::probe::{self, Depth};
 use crate::observe::{Event, Events, Observation, RunContext, VipWrite, observe};
 use crate::plan::{Action, ActionKind, Operation, Verb, not_well};
 use crate::verify;
@@ -120,7 +121,8 @@ async fn remaining_findings(run: &Run<'_>) -> Result<Vec<Finding>, ApplyError> {
     run.events.send(Event::Phase { name: "verify" });
     let does = |verbs: &[Verb]| run.observation.plan.actions.iter().any(|action| verbs.contains(&action.verb()));
     // After a recovery or a failover, the lost members are still missing, so only the leader is checked.
-    let settled = if does(&[Verb::Recover, Verb::Failover]) {
+    let members_lost = does(&[Verb::Recover, Verb::Failover]);
+    let settled = if members_lost {
         // The recovered data contains the lease of the lost leader, which must expire first.
         let until = phrase!("a leader to accept writes");
         let writable = Gate::new(until, Scope::Everything, &["patroni.leader", "sql.write"], 120);
@@ -134,13 +136,17 @@ async fn remaining_findings(run: &Run<'_>) -> Result<Vec<Finding>, ApplyError> {
         "backup.last" => does(&[Verb::Restore]),
         _ => does(&[Verb::Leave]),
     };
-    match settled {
-        Ok(findings) => {
-            let findings = verify::fold(run.context.cluster, findings);
-            Ok(findings.into_iter().filter(|finding| finding.level != Level::Ok && !expected(finding)).collect())
+    // The operation itself succeeded, so a timeout only adds findings to the outcome.
+    let findings = match settled {
+        Ok(findings) => findings,
+        Err(ApplyError::Gate { missing, .. }) if members_lost || does(&[Verb::Leave]) => return Ok(missing),
+        // The error contains only the faults that were awaited.
+        Err(ApplyError::Gate { .. }) => {
+            let probes = probe::ask(run.context, run.fleet, Depth::Everything).await;
+            run.observation.judge(run.context, &probes, Scope::Everything)
         }
-        // The operation itself succeeded, so a timeout only adds findings to the outcome.
-        Err(ApplyError::Gate { missing, .. }) => Ok(missing),
-        Err(error) => Err(error),
-    }
+        Err(error) => return Err(error),
+    };
+    let findings = verify::fold(run.context.cluster, findings);
+    Ok(findings.into_iter().filter(|finding| finding.level != Level::Ok && !expected(finding)).collect())
 }

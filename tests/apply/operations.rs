@@ -291,6 +291,30 @@ fn a_paused_cluster_is_left_alone_until_it_is_resumed() {
 }
 
 #[test]
+fn a_timeout_after_an_operation_reports_why_a_replica_cannot_rejoin() {
+    let (bench, world) = (Bench::new(), Bench::installed());
+    world.with(|world| {
+        world.upset = Some(("/pause", true.into(), name("db03")));
+        world.rewind_error = Some("could not find previous WAL record");
+    });
+    let findings = bench.operate(&world, &Operation::Pause).outcome.unwrap().findings;
+    let count = |id: &str| findings.iter().filter(|finding| finding.id == id).count();
+    assert_eq!((count("patroni.replicas"), count("patroni.rejoin"), count("patroni.flags")), (1, 1, 0), "{findings:?}");
+}
+
+#[test]
+fn a_timeout_during_a_change_reports_why_a_replica_cannot_rejoin() {
+    let world = Bench::installed();
+    world.with(|world| {
+        world.upset = Some(("/ttl", 45.into(), name("db03")));
+        world.rewind_error = Some("could not find previous WAL record");
+    });
+    let error = changed(|cluster| cluster.timings.ttl = 45).run(&world).outcome.unwrap_err();
+    let causes: Vec<&Finding> = error.findings().iter().filter(|finding| finding.id == "patroni.rejoin").collect();
+    assert!(matches!(causes[..], [cause] if cause.subject == "db03"), "{:?}", error.findings());
+}
+
+#[test]
 fn a_replica_gets_the_leaders_data_anew() {
     let (bench, world) = (Bench::new(), Bench::installed());
     well(&bench.operate(&world, &Operation::Reinit(name("db03"))));

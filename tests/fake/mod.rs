@@ -111,6 +111,8 @@ pub(crate) struct World {
     pub(crate) unstartable: Option<(String, String, NodeName)>,
     /// A setting with the value with which a member does not stream.
     pub(crate) upset: Option<(&'static str, Value, NodeName)>,
+    /// The error of `pg_rewind` that a member reports while it does not stream.
+    pub(crate) rewind_error: Option<&'static str>,
     /// The number of the command before which somebody takes the locks away.
     pub(crate) unlock_at: Option<usize>,
     /// How long somebody thinks about what is asked, before saying yes.
@@ -228,6 +230,7 @@ impl Shared {
             refused: BTreeSet::new(),
             unstartable: None,
             upset: None,
+            rewind_error: None,
             unlock_at: None,
             at_once: BTreeMap::new(),
             thought: Duration::ZERO,

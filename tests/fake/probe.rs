@@ -80,6 +80,12 @@ impl World {
             let wanted = query.parameters.split(',').collect::<Vec<_>>();
             told["postgresql"] = self.database(name, &wanted).unwrap_or_else(|| refused.clone());
         }
+        if let Some(error) = self.rewind_error
+            && request.database.is_some()
+            && self.state(name) == "stopped"
+        {
+            told["rejoin"] = json!({"ok": {"rewinding": false, "failure": {"rewind": error}}});
+        }
         if request.backups.is_some() {
             told["backups"] = self.database(name, &[]).unwrap_or_else(|| refused.clone());
         }

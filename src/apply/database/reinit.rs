@@ -9,13 +9,12 @@ use crate::apply::run::Run;
 use crate::apply::service::STOP_LIMIT;
 use crate::apply::step::{step, waiting_for};
 use crate::apply::wait::progress::Progress;
-use crate::apply::wait::{health, logs, state};
+use crate::apply::wait::{health, logs, rejoin, state};
 use crate::cluster::{ComponentName, NodeName};
-use crate::component::patroni;
-use crate::health::{Finding, Scope};
+use crate::health::Finding;
 use crate::host::Command;
 use crate::message::msg;
-use crate::observe::probe::{self, Depth};
+use crate::observe::probe;
 use crate::protocol::PatroniOperation;
 
 /// How long the replica may go without copying, starting or replaying.
@@ -74,6 +73,7 @@ pub(crate) async fn reinit(run: &Run<'_>, node: &NodeName) -> Result<(), ApplyEr
 /// Waits until the replica streams from a server with another start time than `previous_start`. It fails when the copy stalls.
 async fn wait_for_copy(run: &Run<'_>, node: &NodeName, previous_start: Option<&str>) -> Result<(), ApplyError> {
     let until = msg!("{node} to copy the data and start streaming");
+    let is_this_node = |name: &str| name == node.as_str();
     let mut progress = Progress::new();
     let wait = async {
         let streams = poll(STALL_LIMIT, Pace::Millis(500), async |timer| {
@@ -88,7 +88,7 @@ async fn wait_for_copy(run: &Run<'_>, node: &NodeName, previous_start: Option<&s
                 timer.extend();
             }
             if timer.report_due(Duration::from_secs(15)) {
-                timer.report(run.events, &until, &rejoin_failures(run, node).await);
+                timer.report(run.events, &until, &rejoin::failures(run, is_this_node).await);
             }
             state::wake_patroni(run, None).await;
             Ok(Attempt::Pending(false))
@@ -96,20 +96,12 @@ async fn wait_for_copy(run: &Run<'_>, node: &NodeName, previous_start: Option<&s
         if streams.await? {
             return Ok(());
         }
-        let mut missing = rejoin_failures(run, node).await;
+        let mut missing = rejoin::failures(run, is_this_node).await;
         missing.push(Finding::degraded("patroni.replicas", node, msg!("the copy from the leader has not finished")));
         let journal = logs::of_host(run.host(node)?, ComponentName::Patroni.as_str()).await;
         Err(ApplyError::Gate { until: until.clone(), seconds: STALL_LIMIT.as_secs(), missing, journal })
     };
     run.events.step(node.as_str(), waiting_for(&until), Box::pin(wait)).await
-}
-
-/// Returns why a node's last attempt to rejoin failed, if it did.
-async fn rejoin_failures(run: &Run<'_>, node: &NodeName) -> Vec<Finding> {
-    let probes = probe::ask_all(run.context, run.fleet, Depth::Database, true).await;
-    let mut findings = run.observation.judge(run.context, &probes, Scope::Everything);
-    findings.retain(|finding| finding.id == patroni::REJOIN && finding.subject == node.as_str());
-    findings
 }
 
 /// Returns the start time of a node's PostgreSQL, as its Patroni reports it.

@@ -5,7 +5,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::progress::Progress;
-use super::{logs, state};
+use super::{logs, rejoin, state};
 use crate::apply::error::ApplyError;
 use crate::apply::poll::{Attempt, Pace, ensure_hosts_held, poll};
 use crate::apply::run::Run;
@@ -84,6 +84,7 @@ impl Check<'_> {
         match last.await? {
             Ok(findings) => Ok(findings),
             Err(missing) => {
+                let missing = rejoin::with_reasons(run, missing).await;
                 let journal = logs::of_all_hosts(run, self.unit).await;
                 Err(ApplyError::Gate { until: until.clone(), seconds: self.gate.seconds, missing, journal })
             }

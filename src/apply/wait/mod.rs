@@ -4,4 +4,5 @@ pub(super) mod gate;
 pub(super) mod health;
 pub(super) mod logs;
 pub(super) mod progress;
+pub(super) mod rejoin;
 pub(super) mod state;
