@@ -5,7 +5,7 @@ use super::Observation;
 use crate::cluster::{Cluster, OwnRoles};
 use crate::component::{postgresql, rules};
 use crate::health::Database;
-use crate::plan::{Detour, Plan};
+use crate::plan::Detour;
 
 /// Returns the cluster as the next step makes it, if the change takes more than one. `done` are those that are behind it.
 pub(super) fn first(cluster: &Cluster, observation: &Observation, done: &[Detour]) -> Option<(Cluster, Detour)> {
@@ -20,11 +20,13 @@ pub(super) fn first(cluster: &Cluster, observation: &Observation, done: &[Detour
     turns.then(|| (Cluster { servers_turn: true, ..cluster.clone() }, Detour::Servers))
 }
 
-/// Returns whether a step has nothing left to do, by its plan.
-pub(super) fn is_behind(detour: Detour, step: &Plan) -> bool {
+/// Returns whether an intermediate stage is complete. `stage` is the observation with the plan of that stage.
+pub(super) fn is_behind(detour: Detour, stage: &Observation) -> bool {
     match detour {
-        Detour::Logins => !step.touches(rules::SHOWN) && !step.touches(rules::CLIENTS),
-        Detour::Servers => step.serving().next().is_none(),
+        Detour::Logins => {
+            !stage.plan.touches(rules::SHOWN) && (!stage.plan.touches(rules::CLIENTS) || last_stage_started(stage))
+        }
+        Detour::Servers => stage.plan.serving().next().is_none(),
         _ => false,
     }
 }
@@ -36,15 +38,25 @@ fn own_roles(cluster: &Cluster, observation: &Observation) -> Option<OwnRoles> {
     if !settled || !observation.plan.touches(rules::CLIENTS) {
         return None;
     }
-    let state = &observation.cluster_state;
-    let leader = state.leader.as_ref().and_then(|leader| state.databases.get(leader));
-    let authority = leader.map_or("", |leader| running(leader, postgresql::CLIENTS_AUTHORITY));
-    match (cluster.own_roles_are_certified(), authority) {
+    match (cluster.own_roles_are_certified(), leaders_client_ca(observation)) {
         (true, "") | (false, postgresql::OWN_AUTHORITY) => Some(OwnRoles::Shown),
         (true, postgresql::OWN_AUTHORITY) => None,
         (true, _) | (false, "") => Some(OwnRoles::Unasked),
         (false, _) => None,
     }
+}
+
+/// Returns whether an interrupted run has set the client CA on a replica, but not yet on the leader.
+fn last_stage_started(observation: &Observation) -> bool {
+    let has_client_ca = |server: &Database| !running(server, postgresql::CLIENTS_AUTHORITY).is_empty();
+    leaders_client_ca(observation).is_empty() && observation.cluster_state.databases.values().any(has_client_ca)
+}
+
+/// Returns the leader's `ssl_ca_file`, or an empty string if it is not set or not known.
+fn leaders_client_ca(observation: &Observation) -> &str {
+    let state = &observation.cluster_state;
+    let leader = state.leader.as_ref().and_then(|leader| state.databases.get(leader));
+    leader.map_or("", |leader| running(leader, postgresql::CLIENTS_AUTHORITY))
 }
 
 /// Returns what a server runs with; nothing where it did not say.

@@ -91,7 +91,7 @@ pub(crate) async fn observe_with(
         }
         // Who is away can't be asked for a certificate that it may not show.
         let all_can = fleet.left_out().is_empty() || !so_far.own_roles_are_certified();
-        if all_can && logins::is_behind(detour, &first.0.plan) {
+        if all_can && logins::is_behind(detour, &first.0) {
             done.push(detour);
             continue;
         }

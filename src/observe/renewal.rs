@@ -31,6 +31,8 @@ pub(super) fn next(
     let unconfirmed = first.nodes.keys().filter_map(|name| observation.state(name)).any(|node| !node.undo.is_empty());
     // Which certificates any node shows, and who is trusted, by the files that lie there.
     let (mut former, mut new, mut both) = (false, false, Vec::new());
+    // Whether a node already trusts only the new CA.
+    let mut last_stage_started = false;
     for (name, node) in &first.nodes {
         let Some(state) = observation.state(name) else {
             both.push(None);
@@ -44,14 +46,15 @@ pub(super) fn next(
                 new |= wanted.is_some_and(lies_there);
             } else {
                 both.push(Some(lies_there(file)));
+                last_stage_started |= !lies_there(file) && wanted.is_some_and(lies_there);
             }
         }
     }
     Ok(if former {
         // A new certificate is shown only once all nodes trust both authorities.
         if new || both.iter().all(|trusts| *trusts == Some(true)) { Renewal::Shown } else { Renewal::Trusted }
-    } else if both.contains(&Some(true)) && (both.contains(&None) || unconfirmed) {
-        // Whoever is away may still show a former one, or may go back to it.
+    } else if both.contains(&Some(true)) && (both.contains(&None) || (unconfirmed && !last_stage_started)) {
+        // An unreachable host may still present a former certificate. Before the last stage, a rollback may restore one.
         Renewal::Shown
     } else {
         Renewal::Done

@@ -18,4 +18,5 @@ mod operations;
 mod restore;
 mod rollback;
 mod secrets;
+mod stages;
 mod topologies;
