@@ -67,6 +67,12 @@ pub(super) fn awaited_answer(stage: &mut Stage) {
         stage.root(holder, "systemctl start keepalived");
         assert_ne!(told.status.code(), Some(124), "the client hangs: {then}");
         assert_eq!(told.status.code(), Some(2), "psql must report a lost connection: {then}");
+        let version: u32 =
+            stage.sql(leader, "SHOW server_version_num").and_then(|text| text.parse().ok()).expect("a version");
+        if version < 140_000 {
+            // Without client_connection_check_interval, the query outlives its connection. See docs/limits.md.
+            stage.sql(leader, &asked.replace("count(*)", "pg_terminate_backend(pid)"));
+        }
         until("the end of the query", Duration::from_secs(10), || (stage.sql(leader, asked)? == "0").then_some(()));
     }
 }
