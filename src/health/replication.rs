@@ -11,7 +11,8 @@ pub struct Replication {
     pub slots: BTreeMap<String, SlotState>,
     /// The start of the oldest segment in `pg_wal`. Only a primary with an inactive physical slot reports it.
     pub oldest_wal: Option<u64>,
-    /// Whether the WAL receiver passes `wal_sender_timeout` to the primary. `None` if the server does not stream.
+    /// Whether the WAL receiver passes `wal_sender_timeout` to the primary. `None` if the server does not stream, or does not
+    /// report the options of its connection.
     pub sets_sender_timeout: Option<bool>,
     /// Whether recovery has replayed all local WAL and waits for more.
     pub waits_for_wal: bool,

@@ -81,7 +81,10 @@ SELECT pg_catalog.json_build_array('replication', pg_catalog.json_build_object(
         SELECT (('x' || pg_catalog.left(segment, 8))::bit(32)::bigint << 32)
                 + ('x' || pg_catalog.right(segment, 8))::bit(32)::bigint * pg_catalog.pg_size_bytes(pg_catalog.current_setting('wal_segment_size'))
             FROM (SELECT pg_catalog.min(pg_catalog.substr(name, 9) COLLATE "C") FROM pg_catalog.pg_ls_dir('pg_wal') name WHERE name ~ '^[0-9A-F]{24}$') oldest (segment)) END,
-    'sets_sender_timeout', (SELECT conninfo LIKE '%wal_sender_timeout%' FROM pg_catalog.pg_stat_get_wal_receiver() WHERE status = 'streaming' AND conninfo <> ''),
+    -- After a timeline switch, some minor releases show primary_conninfo instead of the options of the actual connection.
+    -- Only the latter include fallback_application_name and the value of PGOPTIONS.
+    'sets_sender_timeout', (SELECT conninfo LIKE '%wal_sender_timeout%' FROM pg_catalog.pg_stat_get_wal_receiver()
+        WHERE status = 'streaming' AND conninfo LIKE '%fallback_application_name=%'),
     'waits_for_wal', EXISTS (SELECT FROM pg_catalog.pg_stat_get_activity(NULL)
         WHERE backend_type = 'startup' AND wait_event IN ('RecoveryRetrieveRetryInterval', 'RecoveryWalStream')),
     'archive_lacks_wal', (pg_catalog.pg_stat_file('/var/run/postgresql/quorate-wal-missing', true)).size IS NOT NULL));
