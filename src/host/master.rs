@@ -4,6 +4,7 @@
 //! `ProxyCommand` among them would die by it, and with it the line to a host that is just being changed.
 
 use std::os::unix::fs::PermissionsExt as _;
+use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 
@@ -15,6 +16,8 @@ use crate::cluster::Ssh;
 /// ssh's process, until this is dropped.
 pub(super) struct Master {
     socket: PathBuf,
+    /// An idle client of the control socket. While it is open, `ControlPersist` does not end the connection.
+    _client: Option<UnixStream>,
 }
 
 /// Why there is no connection.
@@ -35,7 +38,8 @@ impl Master {
         // It goes to the background once it is connected.
         let ended = command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).status().await;
         if ended.map_err(Refused::Start)?.success() {
-            return Ok(Self { socket });
+            // If ssh has exited already, the first command reports the lost connection.
+            return Ok(Self { _client: UnixStream::connect(&socket).ok(), socket });
         }
         let said = std::fs::read_to_string(log).unwrap_or_default();
         Err(Refused::Said(said.strip_prefix("ssh: ").unwrap_or(&said).to_owned()))

@@ -36,8 +36,7 @@ fn ssh_config(ssh: &Ssh, folder: &Path, host: &str, limit: Duration) -> String {
          PermitLocalCommand no\n  ClearAllForwardings yes\n  RequestTTY no\n  RemoteCommand none\n  ServerAliveInterval 5\n  ServerAliveCountMax 3\n  \
          VerifyHostKeyDNS no\n  NoHostAuthenticationForLocalhost no\n  GSSAPIDelegateCredentials no\n  AddKeysToAgent no\n",
     );
-    // A killed run leaves no connection behind for longer than a minute. While a run changes something, the lock's own process keeps the
-    // connection in use, also through a long build on another host.
+    // A killed run leaves no connection behind for longer than a minute. `Master` keeps it open while quorate runs.
     let _ = writeln!(text, "  ControlPersist 60s\n  ConnectTimeout {}", limit.as_secs());
     // A host needs to see no keys but its own, and sshd ends a login after six wrong ones.
     let _ = writeln!(text, "  IdentitiesOnly {}", if ssh.agent && ssh.key.is_none() { "no" } else { "yes" });

@@ -102,6 +102,21 @@ pub(crate) fn a_lock_a_fence_and_a_change_that_undoes_itself() {
     lab.down();
 }
 
+/// A command without the lock can leave a connection idle for longer than `ControlPersist`, for example during a build.
+pub(crate) fn long_idle_connection() {
+    let lab = Lab::fresh("idle", &[]);
+    wait_for(async {
+        let fleet = connect(&lab.inventory()).await;
+        tokio::time::sleep(Duration::from_secs(70)).await;
+        for node in lab.nodes() {
+            let command = host::Command::new("test", Message::verbatim("running a command"), "true");
+            run(&fleet, &node, command).await.expect("the connection is still open");
+        }
+        fleet.close().await;
+    });
+    lab.down();
+}
+
 /// Processes on a host that have the lock's file open or feed its loop.
 fn holders(lab: &Lab, node: &str) -> usize {
     let script = "ls -l /proc/[0-9]*/fd/9 2>/dev/null | grep -c /run/quorate/lock; pgrep -fc '^timeout 25 head -c 1$'";

@@ -173,6 +173,7 @@ const FULL: &[Test] = &[
     test!(Alone change::long_older_haproxies),
     test!(Alone change::long_durability),
     test!(Beside change::updates::long),
+    test!(Beside host::long_idle_connection),
     test!(Beside self_test::long),
     test!(Beside dist::deb),
     test!(Beside dist::rpm),
