@@ -9,7 +9,7 @@ import os
 import threading
 import time
 
-from . import process
+from . import process, rest
 from .etcd import Etcd
 
 TYPE_CHECKING = False
@@ -212,6 +212,9 @@ def perform(request: EtcdRequest) -> Response:
         force_snapshot(etcd)
     elif operation["kind"] == "downgrade":
         downgrade(etcd, operation["version"])
+    elif operation["kind"] == "status_without_tls":
+        reply = rest.request_once("POST", f"{etcd.url}/v3/maintenance/status", "{}", etcd.seconds, {})
+        return {"http": {"status": reply["status"], "body": reply["text"], "gap_ms": None}}
     else:
         path, body = gateway_request(operation)
         try:

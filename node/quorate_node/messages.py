@@ -244,7 +244,7 @@ class PatroniRequest(TypedDict):
 
 
 class EtcdAction(TypedDict):
-    kind: Literal["list_members", "status", "list_alarms", "defragment", "disable_auth", "force_snapshot"]
+    kind: Literal["list_members", "status", "status_without_tls", "list_alarms", "defragment", "disable_auth", "force_snapshot"]
 
 
 class MemberAction(TypedDict):
@@ -348,7 +348,7 @@ class PostgresqlRequest(TypedDict):
 
 class SystemdRequest(TypedDict):
     unit: str
-    action: Literal["enable", "start", "start_in_background", "stop", "suspend", "resume", "reload"]
+    action: Literal["enable", "start", "start_in_background", "restart", "stop", "suspend", "resume", "reload"]
 
 
 class HttpResponse(TypedDict):

@@ -55,6 +55,13 @@ pub enum ApplyError {
         /// The last lines of the journals concerned.
         journal: String,
     },
+    /// A known defect of a service prevents a change.
+    ServiceDefect {
+        /// The symptom, with the name of the host.
+        problem: Message,
+        /// How to avoid the defect.
+        hint: Message,
+    },
     /// Another run has the lock; nothing was changed.
     Locked(HostError),
     /// The plan is out of date; nothing was changed.
@@ -114,6 +121,7 @@ impl ToMessage for ApplyError {
             Self::Packages(failure) => failure.to_message(),
             Self::Lost(error) | Self::Locked(error) => error.to_message(),
             Self::Gate { until, seconds, .. } => msg!("timed out after {seconds} s waiting for {until}"),
+            Self::ServiceDefect { problem, .. } => problem.clone(),
             Self::Stale(reason) => unchanged(msg!("the plan is out of date: {reason}")),
             Self::Moved(reason) => msg!("{reason}; the actions completed so far remain in effect"),
             Self::NotApproved(reason) => unchanged(msg!("not approved: {reason}")),
@@ -174,7 +182,9 @@ impl ApplyError {
             Self::Locked(_) | Self::Stale(_) => exit::LOCKED,
             Self::Artifact(_) => exit::ARTIFACT,
             Self::Build { .. } | Self::Unfit(_) | Self::Archive { .. } | Self::Check(_) => exit::BUILD,
-            Self::Step(_) | Self::Lost(_) | Self::Gate { .. } | Self::Moved(_) => exit::HALF_WAY,
+            Self::Step(_) | Self::Lost(_) | Self::Gate { .. } | Self::ServiceDefect { .. } | Self::Moved(_) => {
+                exit::HALF_WAY
+            }
             Self::Packages(failure) => failure.exit,
             Self::Stopped(code) => *code,
             Self::RolledBack { .. } => exit::ROLLED_BACK,
@@ -210,6 +220,8 @@ impl ApplyError {
             Self::Step(_) | Self::Lost(_) | Self::Gate { .. } => msg!(
                 "Fix the cause, then run `quorate apply` again. It checks the hosts and performs the remaining actions."
             ),
+            Self::ServiceDefect { hint, .. } => hint.clone(),
+            Self::RolledBack { cause, .. } if matches!(**cause, Self::ServiceDefect { .. }) => return cause.hints(),
             Self::Locked(error) => error.hint(),
             Self::Stale(_) => msg!("Run `quorate plan` to review the current plan, then apply that plan."),
             Self::NotApproved(_) => {

@@ -21,6 +21,7 @@ pub(super) const STOP_LIMIT: Duration = Duration::from_secs(1500);
 pub(super) fn control(service: ComponentName, action: UnitAction) -> Call {
     let title = match action {
         UnitAction::Reload => msg!("reloading {service}"),
+        UnitAction::Restart => msg!("restarting {service}"),
         UnitAction::Stop | UnitAction::Suspend => msg!("stopping {service}"),
         UnitAction::Enable | UnitAction::Start | UnitAction::StartInBackground | UnitAction::Resume => {
             msg!("starting {service}")

@@ -117,6 +117,8 @@ pub enum EtcdOperation {
     },
     /// Reads the member's revision and database size.
     Status,
+    /// Like [`Self::Status`], but through the client URL with plain HTTP instead of the socket.
+    StatusWithoutTls,
     /// Lists the active alarms.
     ListAlarms,
     /// Clears a NOSPACE alarm.
@@ -258,6 +260,8 @@ pub enum UnitAction {
     Start,
     /// Starts the unit without waiting.
     StartInBackground,
+    /// Restarts the unit, and waits for it.
+    Restart,
     /// Stops the unit.
     Stop,
     /// Stops the unit, with a timer that starts it again if the run is interrupted.

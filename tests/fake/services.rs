@@ -66,7 +66,7 @@ impl World {
             }
             Request::Systemd { unit, action } => {
                 let code = match action {
-                    UnitAction::Enable | UnitAction::Resume => self.start(host, &unit),
+                    UnitAction::Enable | UnitAction::Resume | UnitAction::Restart => self.start(host, &unit),
                     UnitAction::Suspend => self.stop(host, &unit),
                     UnitAction::Reload => self.reload_by_hand(host, &unit),
                     // Only a restore uses these. The answers to probes do not change.
@@ -137,7 +137,10 @@ impl World {
                 self.awaited.insert(node);
             }
             EtcdOperation::TransferLeadership { id } => self.etcd_leader = Some(member_with_id(id)),
-            EtcdOperation::UpdateMember { .. } | EtcdOperation::ListAlarms | EtcdOperation::DeleteKey { .. } => {}
+            EtcdOperation::UpdateMember { .. }
+            | EtcdOperation::StatusWithoutTls
+            | EtcdOperation::ListAlarms
+            | EtcdOperation::DeleteKey { .. } => {}
             other => panic!("the fake does not know {other:?}"),
         }
         http((200, "{}".to_owned(), 0.0))

@@ -16,6 +16,7 @@ mod cuts;
 pub(crate) mod drills;
 mod drivers;
 mod encryption;
+pub(crate) mod etcd_gateway;
 mod events;
 mod guarded;
 mod held;

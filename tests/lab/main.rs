@@ -154,6 +154,7 @@ const FULL: &[Test] = &[
     test!(Beside change::long_company),
     test!(Beside change::long_ufw),
     test!(Beside change::long_pinned_etcd),
+    test!(Beside change::etcd_gateway::long),
     test!(Beside change::long_backlog),
     test!(Beside change::long_unarchived_wal),
     test!(Beside change::long_backups),

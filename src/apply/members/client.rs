@@ -120,7 +120,13 @@ pub(crate) fn loopback_request(operation: EtcdOperation) -> Request {
     request("http://127.0.0.1:2379".to_owned(), 5, operation)
 }
 
-fn to_etcd(run: &Run<'_>, node: &NodeName, title: Message, operation: EtcdOperation) -> Result<Call, ApplyError> {
+/// Returns the call for one request to a node's etcd.
+pub(super) fn to_etcd(
+    run: &Run<'_>,
+    node: &NodeName,
+    title: Message,
+    operation: EtcdOperation,
+) -> Result<Call, ApplyError> {
     let url = run.url(Endpoint::EtcdClient, node)?;
     Ok(Call::new(title, request(url, ETCD_LIMIT.as_secs(), operation)).timeout(ETCD_LIMIT + call::MARGIN))
 }

@@ -9,7 +9,7 @@ use crate::apply::database::{
 };
 use crate::apply::error::ApplyError;
 use crate::apply::install::upgrade;
-use crate::apply::members::{leave, maintenance, membership};
+use crate::apply::members::{gateway, leave, maintenance, membership};
 use crate::apply::reboot;
 use crate::apply::run::Run;
 use crate::apply::service;
@@ -114,6 +114,11 @@ async fn verify_started(run: &Run<'_>, done: &Action, next: Option<&Action>) -> 
         && run.observation.states().any(|state| state.sums.contains_key(component::pgbackrest::PROGRAM));
     if let Some(gate) = component::of(name).rollout.gate_after_start().filter(|_| !had_backups) {
         health::wait_for(run, gate, name.as_str()).await?;
+    }
+    if gateway::needs_check(run, name) {
+        for node in run.observation.plan.actions.iter().filter(|action| action.starts(name)).filter_map(Action::node) {
+            gateway::ensure_answers(run, node).await?;
+        }
     }
     confirm_started(run, name).await
 }

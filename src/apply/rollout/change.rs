@@ -9,7 +9,7 @@ use super::rollback;
 use super::update::{Method, Update};
 use crate::apply::database::{settings, sql};
 use crate::apply::error::ApplyError;
-use crate::apply::members::{client, membership};
+use crate::apply::members::{client, gateway, membership};
 use crate::apply::run::Run;
 use crate::apply::step::{on_hosts, step};
 use crate::apply::wait::{health, state};
@@ -45,11 +45,18 @@ pub(super) async fn change_node(
         call::perform(run.events, host, call.timeout(PREPARATION_LIMIT)).await?;
     }
     let stopped = transfer_duty(run, update, node).await?;
-    let change = UnitChange { stays: is_irreversible(run, update, node), ..update.unit_change(run, node, part) };
+    let mut change = UnitChange { stays: is_irreversible(run, update, node), ..update.unit_change(run, node, part) };
+    let checks_gateway = update.method == Method::Restart && gateway::needs_check(run, update.component);
+    if checks_gateway {
+        change.undo_after += gateway::RESTART_LIMIT;
+    }
     let mut result = apply_change(run.events, update, host, &change).await;
     let irreversible = result.is_ok() && change.stays;
     if result.is_ok() {
         result = verify_node(run, update, host).await;
+    }
+    if result.is_ok() && checks_gateway {
+        result = gateway::ensure_answers(run, node).await;
     }
     let result = match result {
         Err(error) if !irreversible => Err(rollback::roll_back(run, &[host], &change.unit, update, error).await),
