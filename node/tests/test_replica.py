@@ -72,9 +72,15 @@ class Supervision(unittest.TestCase):
         with self.assertRaises(ProcessLookupError):
             os.kill(pids[0], 0)
 
-    def test_writes_are_progress(self):
+    def transferred_by(self, script):
         seen = []
         with tempfile.TemporaryDirectory() as directory:
-            command = ["sh", "-c", 'head -c 3M /dev/zero >"$1"; sleep 0.5', "sh", str(Path(directory, "file"))]
-            replica.supervise(command, lambda pid: seen.append(replica.written_mebibytes(pid)) or len(seen), 0.2)
-        self.assertEqual(max(seen), 3)
+            command = ["sh", "-c", f"{script}; sleep 0.5", "sh", str(Path(directory, "file"))]
+            replica.supervise(command, lambda pid: seen.append(replica.transferred_mebibytes(pid)) or len(seen), 0.2)
+        return max(seen)
+
+    def test_writes_are_progress(self):
+        self.assertEqual(self.transferred_by('printf %3145728s x >"$1"'), 3)
+
+    def test_reads_are_progress(self):
+        self.assertEqual(self.transferred_by('truncate -s 3M "$1"; sha1sum "$1" >/dev/null'), 3)

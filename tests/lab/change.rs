@@ -260,9 +260,29 @@ pub(crate) fn long_backups() {
             ("interrupted", restores::interrupted),
             ("two restores", restores::two_restores),
             ("due", backups::due),
+        ],
+    );
+}
+
+/// The cluster moves its backups to a bucket, to an SFTP server and back to the directory, and each repository fails.
+pub(crate) fn long_repositories() {
+    on_a_copy(
+        "repositories",
+        &[
+            ("directory", repositories::directory),
             ("bucket", repositories::bucket),
             ("sftp server", repositories::sftp_server),
             ("repository faults", repositories::repository_faults),
+            ("directory again", repositories::directory),
+        ],
+    );
+}
+
+/// Restores under a writer, with synchronous replication, and into another cluster.
+pub(crate) fn long_recovery_points() {
+    on_a_copy(
+        "recovery-points",
+        &[
             ("ten moments", backups::ten_moments),
             ("waiting commits", restores::waiting_commits),
             ("another cluster", restores::another_cluster),
@@ -327,6 +347,14 @@ pub(crate) fn long_restores() {
             ("tablespaces", restore_jobs::tablespaces::run),
             ("in place", restore_jobs::in_place::run),
         ],
+    );
+}
+
+/// A backup with thousands of files in an SFTP repository.
+pub(crate) fn long_many_files() {
+    on_a_copy(
+        "many-files",
+        &[("replica", restore_jobs::many_files::replica), ("restore", restore_jobs::many_files::restore)],
     );
 }
 

@@ -11,12 +11,14 @@ from . import wal
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from typing import Any
+    from typing import Any, Callable
 
     from .site import Site
 
 # A file with another suffix is a partial segment, a backup label or an unfinished upload.
 ARCHIVED_SEGMENT = re.compile(r"[0-9A-F]{24}-[0-9a-f]{40}(\.(gz|bz2|lz4|zst))?")
+# An SFTP server reports too many open files only as a general failure. Early versions of pgBackRest leave out that code.
+SFTP_OPEN_FAILED = re.compile(r"unable to open file '(.+?)' for read(?:: libssh2 error \[-31\]: sftp error \[4\]|$)", re.MULTILINE)
 
 
 class PgbackrestError(OSError):
@@ -71,6 +73,23 @@ def run(site: Site, *arguments: str, seconds: float | None = None) -> str:
     if result.returncode != 0:
         raise PgbackrestError(result.returncode, result.stdout + result.stderr)
     return result.stdout
+
+
+def complete_restore(attempt: Callable[[], None]) -> None:
+    """Repeats a restore that has reached an SFTP server's limit of open files. `attempt` must keep the files that are restored.
+
+    pgBackRest does not close a file on the server after it has restored it, so one connection can download only about 1,000 files.
+    A file that also fails on a new connection has another problem, and its error is raised.
+    """
+    failed_files: set[str] = set()
+    while True:
+        try:
+            return attempt()
+        except PgbackrestError as error:
+            match = SFTP_OPEN_FAILED.search(error.output)
+            if not match or match[1] in failed_files:
+                raise
+            failed_files.add(match[1])
 
 
 def info(site: Site, label: str | None = None, seconds: float | None = None) -> Info:

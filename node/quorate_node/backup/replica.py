@@ -16,6 +16,7 @@ import shutil
 import signal
 import subprocess
 import sys
+import tempfile
 import time
 from pathlib import Path
 
@@ -125,9 +126,7 @@ class Copy:
     def restore(self, backup: Backup) -> None:
         log(f"Restoring backup {backup.label} ({backup.size >> 20} MiB) from the backup repository")
         self.directory.mkdir(0o700)
-        options = [f"--pg1-path={self.directory}", f"--set={backup.label}", "--type=standby", "--target-timeline=current"]
-        if supervise(pgbackrest.command(self.site, *options, "restore"), written_mebibytes, STALL_SECONDS, self.lock) != 0:
-            raise OSError("pgbackrest restore failed")
+        pgbackrest.complete_restore(lambda: self.restore_files(backup))
         # These settings would override the ones that Patroni writes.
         settings = self.directory / "postgresql.auto.conf"
         with open(settings, "r+b") as file:
@@ -141,6 +140,21 @@ class Copy:
             shutil.copytree(self.directory / "pg_wal", self.wal_directory, dirs_exist_ok=True)
             shutil.rmtree(self.directory / "pg_wal")
             (self.directory / "pg_wal").symlink_to(self.wal_directory)
+
+    def restore_files(self, backup: Backup) -> None:
+        """Runs pgBackRest once. It keeps the files of an earlier attempt that have the right checksum."""
+        options = [f"--pg1-path={self.directory}", f"--set={backup.label}", "--type=standby", "--target-timeline=current"]
+        if any(self.directory.iterdir()):
+            log("Continuing the restore with new SFTP connections. The server may have reached its limit of open files")
+            options.append("--delta")
+        command = pgbackrest.command(self.site, *options, "restore")
+        with tempfile.TemporaryFile(dir=self.site.state) as output:
+            code = supervise(command, transferred_mebibytes, STALL_SECONDS, self.lock, output=output.fileno())
+            output.seek(0)
+            text = output.read().decode(errors="replace")
+        print(text, end="", file=sys.stderr, flush=True)
+        if code != 0:
+            raise pgbackrest.PgbackrestError(code, text)
 
     def recover(self, backup: Backup) -> None:
         """Replays WAL up to the source's latest checkpoint. A failure here can still fall back to pg_basebackup."""
@@ -250,19 +264,21 @@ def newest_position(directory: Path) -> str:
     return max((name[8:] for name in os.listdir(directory) if wal.SEGMENT.fullmatch(name)), default="")
 
 
-def written_mebibytes(group: int) -> int:
-    """Returns how much the processes of a process group have written."""
+def transferred_mebibytes(group: int) -> int:
+    """Returns how much the processes of a process group have read and written. Verifying restored files only reads."""
     total = 0
     for pid in filter(str.isdigit, os.listdir("/proc")):
-        with contextlib.suppress(OSError, IndexError):  # The process has exited.
+        with contextlib.suppress(OSError):  # The process has exited.
             if os.getpgid(int(pid)) == group:
-                total += int(Path("/proc", pid, "io").read_text().partition("wchar:")[2].split()[0])
+                total += sum(map(int, re.findall(r"[rw]char: ([0-9]+)", Path("/proc", pid, "io").read_text())))
     return total >> 20
 
 
-def supervise(command: list[str], progress: Callable[[int], object], stall_seconds: float, *lock: int) -> int:
+def supervise(command: list[str], progress: Callable[[int], object], stall_seconds: float, *lock: int, output: int | None = None) -> int:
     """Runs a command and returns its exit code. Stops it if the value of `progress` for its PID does not change in time."""
-    process = subprocess.Popen(command, stdin=subprocess.DEVNULL, start_new_session=True, pass_fds=lock, cwd="/")
+    process = subprocess.Popen(
+        command, stdin=subprocess.DEVNULL, stdout=output, stderr=output, start_new_session=True, pass_fds=lock, cwd="/"
+    )
     try:
         last, changed = None, time.monotonic()
         while True:

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde_json::json;
 
-use super::backups::switch_over_without_the_repository;
+use super::backups::{switch_over_without_the_repository, with_backups};
 use super::stage::Stage;
 use super::table::APPLY;
 use super::writer::{Client, Figures};
@@ -21,6 +21,13 @@ if ! rclone=$(command -v rclone); then
 fi
 cp "$rclone" "$1/rclone"
 rm -rf "$1/mamba" "$1/tools""#;
+
+/// The shared directory becomes the repository. It may contain earlier backups of the cluster.
+pub(super) fn directory(stage: &mut Stage) {
+    with_backups(stage);
+    stage.run(&["backup", "now"]).exits(0);
+    stage.run(&["restore", "--latest", "--rehearse"]).exits(0);
+}
 
 /// A bucket does what a folder does, and a service that hangs makes no switchover longer.
 pub(super) fn bucket(stage: &mut Stage) {

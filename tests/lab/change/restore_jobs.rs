@@ -1,6 +1,7 @@
 //! A restore is a job on the host: it survives the loss of quorate and of SSH, and only `--cancel` discards it.
 
 pub(super) mod in_place;
+pub(super) mod many_files;
 mod repository;
 pub(super) mod tablespaces;
 

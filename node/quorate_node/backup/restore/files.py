@@ -14,6 +14,8 @@ from .directories import Directories, remove_file
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
+    from typing import Callable
+
     from ..site import Site
     from .progress import Progress
     from .records import ChosenBackup
@@ -34,6 +36,19 @@ def written_by_workers(parent: int) -> int:
 
 def restore(site: Site, backup: ChosenBackup, progress: Progress) -> None:
     """Restores the files of a backup into the copy. Files that are already there and have the right checksum are kept."""
+    done = 0
+
+    def report(restored: int) -> None:
+        # Each attempt counts from zero.
+        nonlocal done
+        done = min(backup["size"], max(done, restored))
+        progress.report("restore", done, backup["size"])
+
+    pgbackrest.complete_restore(lambda: restore_once(site, backup, report))
+
+
+def restore_once(site: Site, backup: ChosenBackup, report: Callable[[int], None]) -> None:
+    """Runs pgBackRest, and reports the restored bytes every second."""
     directories = Directories(site.data)
     os.makedirs(directories.copy, 0o700, exist_ok=True)
     remove_file(f"{directories.copy}/postmaster.pid")
@@ -44,7 +59,7 @@ def restore(site: Site, backup: ChosenBackup, progress: Progress) -> None:
     environment = {**os.environ, "PGBACKREST_SPOOL_PATH": f"{directories.state}/spool"}
     command = pgbackrest.command(site, *options, "restore", log_level="detail")
     last_lines: collections.deque[str] = collections.deque(maxlen=50)
-    percent, done, total = 0.0, 0, backup["size"]
+    percent = 0.0
     with subprocess.Popen(
         command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, env=environment, errors="replace"
     ) as child:
@@ -60,8 +75,7 @@ def restore(site: Site, backup: ChosenBackup, progress: Progress) -> None:
         reader = threading.Thread(target=read, daemon=True)
         reader.start()
         while reader.is_alive():
-            done = min(total, max(done, int(total * percent / 100), written_by_workers(child.pid)))
-            progress.report("restore", done, total)
+            report(max(int(backup["size"] * percent / 100), written_by_workers(child.pid)))
             reader.join(1)
     if child.returncode != 0:
         raise pgbackrest.PgbackrestError(child.returncode, "".join(last_lines))
