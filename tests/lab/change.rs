@@ -281,7 +281,7 @@ pub(crate) fn long_repositories() {
 /// Restores under a writer, with synchronous replication, and into another cluster.
 pub(crate) fn long_recovery_points() {
     on_a_copy(
-        "recovery-points",
+        "points",
         &[
             ("ten moments", backups::ten_moments),
             ("waiting commits", restores::waiting_commits),
