@@ -197,6 +197,12 @@ def gateway_request(operation: EtcdOperation) -> tuple[str, dict[str, object]]:
         return "/v3/kv/compaction", {"revision": operation["revision"], "physical": True}
     if operation["kind"] == "defragment":
         return "/v3/maintenance/defragment", {}
+    if operation["kind"] == "read_keys":
+        # "0" is the character after "/".
+        keys = {"key": encode(operation["prefix"]), "range_end": encode(operation["prefix"][:-1] + "0")}
+        # etcd rejects the revision of `Etcd.root_token` in a read-only request. So the transaction has a write in its failure branch,
+        # which never runs because there is no condition.
+        return "/v3/kv/txn", {"success": [{"request_range": keys}], "failure": [{"request_delete_range": {"key": keys["key"]}}]}
     if operation["kind"] == "delete_key":
         return "/v3/kv/deleterange", {"key": encode(operation["key"])}
     raise ValueError(f"unknown operation: {operation['kind']}")

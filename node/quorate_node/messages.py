@@ -268,6 +268,11 @@ class Compact(TypedDict):
     revision: str
 
 
+class ReadKeys(TypedDict):
+    kind: Literal["read_keys"]
+    prefix: str
+
+
 class DeleteKey(TypedDict):
     kind: Literal["delete_key"]
     key: str
@@ -289,7 +294,7 @@ class Downgrade(TypedDict):
     version: str
 
 
-EtcdOperation = Union[EtcdAction, MemberAction, AddMember, UpdateMember, Compact, DeleteKey, EnableAuth, Downgrade]
+EtcdOperation = Union[EtcdAction, MemberAction, AddMember, UpdateMember, Compact, ReadKeys, DeleteKey, EnableAuth, Downgrade]
 
 
 class EtcdRequest(TypedDict):
@@ -334,6 +339,10 @@ class Execute(TypedDict):
     primary_only: bool
 
 
+class FindPendingReload(TypedDict):
+    kind: Literal["find_pending_reload"]
+
+
 class UnlockLogins(TypedDict):
     kind: Literal["unlock_logins"]
     data_directory: str
@@ -343,7 +352,7 @@ class UnlockLogins(TypedDict):
 class PostgresqlRequest(TypedDict):
     programs: str
     port: int
-    operation: Union[Execute, UnlockLogins]
+    operation: Union[Execute, FindPendingReload, UnlockLogins]
 
 
 class SystemdRequest(TypedDict):

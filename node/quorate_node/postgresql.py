@@ -7,7 +7,7 @@ import json
 import os
 import time
 
-from . import process
+from . import process, systemd
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -24,6 +24,15 @@ DATABASES_PER_PSQL = 20
 AS_POSTGRES = ["setpriv", "--reuid=postgres", "--regid=postgres", "--init-groups"]
 
 IDENTIFY = "SELECT pg_is_in_recovery(), host(inet_server_addr()), current_setting('server_version');\n"
+
+# On a reload, Patroni writes its files, signals the server, and queries it a second later. A server with an error in its configuration
+# files may keep its previous load time. Patroni before 3.2 has no separate heartbeat connection.
+PENDING_RELOAD = """
+SELECT 'pending' FROM to_timestamp({requested}) AS requested
+WHERE (pg_conf_load_time() < requested AND NOT EXISTS (SELECT FROM pg_file_settings WHERE error IS NOT NULL))
+    OR (SELECT max(query_start) FROM pg_stat_activity WHERE application_name = 'Patroni heartbeat')
+        < greatest(pg_conf_load_time(), requested);
+"""
 
 
 def psql_path() -> str:
@@ -112,10 +121,21 @@ def unlock_logins(request: PostgresqlRequest, operation: UnlockLogins, seconds: 
     return "done"
 
 
+def find_pending_reload(server: Postgresql) -> str:
+    """Returns a row if Patroni has not finished the last reload of its unit. Its REST API does not report that."""
+    try:
+        requested = os.stat(f"{systemd.RELOAD_MARKERS}/patroni.service").st_mtime
+    except FileNotFoundError:
+        return ""
+    return server.query(PENDING_RELOAD.format(requested=requested)) or ""
+
+
 def perform(request: PostgresqlRequest, seconds: int) -> Response:
     operation = request["operation"]
     if operation["kind"] == "unlock_logins":
         return unlock_logins(request, operation, seconds)
+    if operation["kind"] == "find_pending_reload":
+        return {"rows": find_pending_reload(Postgresql(request["port"], 10, 5, f"{request['programs']}/psql"))}
     server = Postgresql(request["port"], seconds, seconds, f"{request['programs']}/psql")
     if operation["primary_only"] and server.query("SELECT pg_is_in_recovery()") != "f":
         return "skipped"

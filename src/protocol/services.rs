@@ -133,6 +133,11 @@ pub enum EtcdOperation {
     },
     /// Defragments the member's database.
     Defragment,
+    /// Reads keys with their values, in a transaction.
+    ReadKeys {
+        /// Their common prefix, which ends with a slash.
+        prefix: String,
+    },
     /// Deletes one key.
     DeleteKey {
         /// Its full name.
@@ -241,6 +246,9 @@ pub enum PostgresqlOperation {
         /// Whether it is skipped on a server that is in recovery or does not respond.
         primary_only: bool,
     },
+    /// Checks that Patroni has finished the last reload of its unit. The response has a row if it has not, and no row if it has or if
+    /// the server cannot be queried.
+    FindPendingReload,
     /// Removes parameters from `postgresql.conf` and reloads the server. It is skipped unless a running server rejects new sessions.
     UnlockLogins {
         /// The data directory.

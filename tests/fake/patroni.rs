@@ -43,8 +43,6 @@ pub(crate) struct Member {
     pub(super) login: Option<String>,
     known: Value,
     looks_at: f64,
-    /// When it saw the DCS last.
-    pub(super) seen_at: f64,
     /// Its file was read since it looked last.
     stale: bool,
     pub(super) away_until: f64,
@@ -187,7 +185,7 @@ impl World {
     fn look_at(&mut self, name: &NodeName) {
         let clock = self.clock;
         let member = self.members.get_mut(name).unwrap();
-        (member.seen_at, member.looks_at) = (clock, clock + self.dcs["loop_wait"].as_f64().unwrap_or(10.0));
+        member.looks_at = clock + self.dcs["loop_wait"].as_f64().unwrap_or(10.0);
         let news = member.known != self.dcs || member.stale || member.failed;
         if !news || !member.joined() {
             if news {

@@ -138,13 +138,12 @@ impl World {
             "role": if leads { "primary" } else { "replica" },
             "database_system_identifier": "7711128231223579477",
             "postmaster_start_time": format!("start {}", self.members[name].restarts),
-            // In whole seconds.
-            "dcs_last_seen": format!("{:.0}", self.members[name].seen_at.floor()).parse::<i64>().unwrap(),
         });
         if state == "streaming" {
             own["replication_state"] = json!(state);
         }
-        if self.members[name].paused() {
+        // The REST API reports this before the HA loop has read it.
+        if self.dcs["pause"] == true {
             own["pause"] = json!(true);
         }
         let members: Vec<Value> = self

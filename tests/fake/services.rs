@@ -2,16 +2,18 @@
 
 use std::time::Duration;
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use quorate::cluster::NodeName;
 use quorate::host::Command;
 use quorate::protocol::{
     EtcdOperation, HaproxyOperation, HttpResponse, JobOperation, PatroniOperation, PatroniRequest, PostgresqlOperation,
     Request, Response, UnitAction,
 };
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::World;
-use super::patroni::{IDS, UNSTARTED};
+use super::patroni::{IDS, Member, UNSTARTED};
 
 /// The exit code, the response as JSON, and the duration.
 type Outcome = (i32, String, Duration);
@@ -59,7 +61,9 @@ impl World {
             Request::Postgresql(request) => {
                 let response = match request.operation {
                     PostgresqlOperation::Execute { script, primary_only: true } => self.sql(host, &script.0),
-                    PostgresqlOperation::Execute { .. } => Response::Rows(String::new()),
+                    PostgresqlOperation::Execute { .. } | PostgresqlOperation::FindPendingReload => {
+                        Response::Rows(String::new())
+                    }
                     PostgresqlOperation::UnlockLogins { .. } => Response::Skipped,
                 };
                 (0, json!(response).to_string(), Duration::ZERO)
@@ -128,6 +132,7 @@ impl World {
             }
             _ if !self.etcd_healthy(host) => return done(false, 0.0),
             EtcdOperation::ListMembers => return http((200, json!({"members": self.etcd_members()}).to_string(), 0.0)),
+            EtcdOperation::ReadKeys { prefix } => return http((200, self.member_keys(prefix).to_string(), 0.0)),
             EtcdOperation::RemoveMember { id } if id == UNSTARTED => self.unstarted = false,
             EtcdOperation::RemoveMember { id } => _ = self.taken_out.insert(member_with_id(id)),
             EtcdOperation::AddMember { peer_url } => {
@@ -144,6 +149,16 @@ impl World {
             other => panic!("the fake does not know {other:?}"),
         }
         http((200, "{}".to_owned(), 0.0))
+    }
+
+    /// Returns the keys of Patroni's members, which show the mode of their HA loops.
+    fn member_keys(&self, prefix: &str) -> Value {
+        let key = |(name, member): (&NodeName, &Member)| {
+            let state = if member.paused() { json!({"pause": true}) } else { json!({}) };
+            json!({"key": STANDARD.encode(format!("{prefix}{name}")), "value": STANDARD.encode(state.to_string())})
+        };
+        let keys: Vec<Value> = self.members.iter().filter(|(_, member)| member.joined()).map(key).collect();
+        json!({"responses": [{"response_range": {"kvs": keys}}]})
     }
 
     /// Returns whether it succeeded. The node program retries for longer than a member takes to start.

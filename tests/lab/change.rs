@@ -43,6 +43,7 @@ mod sessions;
 mod settings;
 mod slots;
 mod stage;
+pub(crate) mod stalled_loop;
 mod store;
 mod strangers;
 mod table;

@@ -155,6 +155,8 @@ const FULL: &[Test] = &[
     test!(Beside change::long_ufw),
     test!(Beside change::long_pinned_etcd),
     test!(Beside change::etcd_gateway::long),
+    test!(Beside change::stalled_loop::long_restart),
+    test!(Beside change::stalled_loop::long_reload),
     test!(Beside change::long_backlog),
     test!(Beside change::long_unarchived_wal),
     test!(Beside change::long_backups),

@@ -3,17 +3,18 @@
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::apply::call;
 use crate::apply::error::ApplyError;
+use crate::apply::members::client;
 use crate::apply::poll::{Attempt, Pace, poll};
 use crate::apply::run::Run;
 use crate::apply::step::{on_hosts, step};
 use crate::apply::wait::{gate, health, state};
 use crate::cluster::{ComponentName, Endpoint, NodeName, NodeRole};
 use crate::component::patroni;
-use crate::health::{Level, Scope};
+use crate::health::{Finding, Level, Probe, Scope};
 use crate::host::{self, Call, Host};
 use crate::message::{Message, msg};
 use crate::observe::probe::{self, Depth};
@@ -105,24 +106,36 @@ async fn control_timers(run: &Run<'_>, title: Message, operation: PatroniOperati
     .await
 }
 
-/// Waits until every member reports the expected mode.
+/// Waits until the HA loop of every member is in the expected mode.
+///
+/// The REST API reports the mode as soon as it is in etcd, but a Patroni that stops before its loop has read it also stops PostgreSQL.
+/// So this checks the member's key too, which the loop writes, as `patronictl pause --wait` does.
 async fn wait_for_pause_state(run: &Run<'_>, until: Message, paused: bool, silent: Silent) -> Result<(), ApplyError> {
-    let says = |probe: &Result<crate::health::Probe, _>| {
-        let http = probe.as_ref().ok().and_then(|probe| probe.patroni.ok());
-        http.map_or(silent == Silent::Passes, |http| {
-            http.body.get("pause").is_some_and(|pause| pause == true) == paused
-        })
-    };
+    let has_mode = |state: &Value| state.get("pause").is_some_and(|pause| pause == true) == paused;
     state::wait_until_clear(run, until, Duration::from_secs(30), None, async || {
-        let mut probes = probe::ask(run.context, run.fleet, Depth::Health).await;
+        let (mut probes, keys) =
+            tokio::join!(probe::ask(run.context, run.fleet, Depth::Health), client::patroni_members(run));
         let outside = gate::non_members(run.context, run.observation, run.events);
         probes.retain(|name, _| !run.fleet.left_out().contains_key(name) && !outside.contains(&name));
-        let mut members = probes.iter().filter(|(name, _)| run.context.cluster.has_role(name, NodeRole::Database));
-        if members.all(|(_, probe)| says(probe)) {
+        // There are no keys at all if a custom template puts them elsewhere.
+        let has_applied = |name: &NodeName| {
+            keys.as_ref()
+                .is_some_and(|keys| keys.is_empty() || has_mode(keys.get(name.as_str()).unwrap_or(&Value::Null)))
+        };
+        let is_late = |(name, probe): (&NodeName, &Result<Probe, _>)| {
+            let response = probe.as_ref().ok().and_then(|probe| probe.patroni.ok());
+            response.map_or(silent == Silent::Waits, |response| !(has_mode(&response.body) && has_applied(name)))
+        };
+        let members = probes.iter().filter(|(name, _)| run.context.cluster.has_role(name, NodeRole::Database));
+        let late: Vec<&NodeName> = members.filter(|member| is_late(*member)).map(|(name, _)| name).collect();
+        if late.is_empty() {
             return Ok(());
         }
-        let findings = run.observation.judge(run.context, &probes, Scope::Members);
-        Err(findings.into_iter().filter(|finding| finding.level != Level::Ok).collect())
+        let mut findings = run.observation.judge(run.context, &probes, Scope::Members);
+        findings.retain(|finding| finding.level != Level::Ok);
+        let text = msg!("Patroni has not confirmed the change of maintenance mode");
+        findings.extend(late.into_iter().map(|name| Finding::degraded("patroni.flags", name, text.clone())));
+        Err(findings)
     })
     .await
 }

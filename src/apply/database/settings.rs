@@ -211,24 +211,23 @@ async fn restore_node_parameters(run: &Run<'_>, node: &NodeName) -> Result<(), A
     step(run.events, run.host(node)?, command).await.map(drop)
 }
 
-/// Waits until Patroni has completed a cycle of its HA loop after a reload. Only then has it read its file and updated
-/// the replication password. Each cycle updates `dcs_last_seen`, which has a resolution of one second.
+/// Waits until Patroni has loaded its file after a reload. It does that between two cycles of its HA loop.
+///
+/// The REST API cannot tell: `dcs_last_seen` also advances with requests to the API. If PostgreSQL cannot be queried, the wait ends, and
+/// the health check that follows decides.
 pub(crate) async fn wait_for_reload(run: &Run<'_>, node: &NodeName) -> Result<(), ApplyError> {
     let until = msg!("Patroni to reload its configuration");
-    let mut first = None;
-    let wait = state::wait_until_clear(run, until.clone(), Duration::from_secs(30), Some(node), async || {
-        let probes = probe::ask_one(run.context, run.fleet, node, false).await;
-        let body = probes.get(node).and_then(|probe| probe.as_ref().ok()?.patroni.ok());
-        let seen = body.and_then(|http| http.body.get("dcs_last_seen")).and_then(serde_json::Value::as_i64);
-        let has_cycled = seen.is_some_and(|seen| seen > *first.get_or_insert(seen));
-        let missing = || {
-            Finding::degraded(
-                "patroni.reload",
-                node,
-                msg!("Patroni has not completed a cycle of its HA loop since the reload"),
-            )
-        };
-        if has_cycled { Ok(()) } else { Err(vec![missing()]) }
+    let (host, query) =
+        (run.host(node)?, sql::request(run, node, until.clone(), PostgresqlOperation::FindPendingReload)?);
+    // The loop cannot be triggered while Patroni still has the previous password of the REST API.
+    let limit = Duration::from_secs(30 + u64::from(run.context.cluster.timings.loop_wait));
+    state::wake_patroni(run, Some(node)).await;
+    let wait = state::wait_until_clear(run, until.clone(), limit, Some(node), async || {
+        if matches!(host.call(&query).await, Ok(Response::Rows(pending)) if pending.is_empty()) {
+            return Ok(());
+        }
+        let text = msg!("Patroni has not completed a cycle of its HA loop since the reload");
+        Err(vec![Finding::degraded("patroni.reload", node, text)])
     });
     run.events.step(node.as_str(), waiting_for(&until), wait).await
 }

@@ -1,9 +1,14 @@
 //! Requests to etcd.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use futures_util::future::join_all;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
+use serde_json::Value;
 
 use crate::apply::call;
 use crate::apply::error::ApplyError;
@@ -12,7 +17,7 @@ use crate::apply::run::Run;
 use crate::cluster::{Endpoint, NodeName, NodeRole};
 use crate::host::{Call, Host};
 use crate::message::{Message, msg};
-use crate::protocol::{EtcdOperation, EtcdRequest, Request};
+use crate::protocol::{EtcdOperation, EtcdRequest, Request, Response};
 
 /// How long etcd may refuse a membership change. It requires that all members have been connected for five seconds.
 pub(super) const RETRY_LIMIT: Duration = Duration::from_secs(20);
@@ -87,11 +92,42 @@ pub(super) async fn change_membership(
 pub(crate) async fn delete_keys(run: &Run<'_>, on: &NodeName, keys: &[&str]) -> Result<(), ApplyError> {
     for key in keys {
         let title = msg!("deleting Patroni's key `{key}` from etcd");
-        let cluster = run.context.cluster;
-        let key = format!("/{}/{}/{key}", cluster.patroni.namespace, cluster.name);
-        perform(run, on, title, EtcdOperation::DeleteKey { key }).await?;
+        perform(run, on, title, EtcdOperation::DeleteKey { key: patroni_key(run, key) }).await?;
     }
     Ok(())
+}
+
+/// Returns the full name of one of Patroni's keys.
+fn patroni_key(run: &Run<'_>, key: &str) -> String {
+    format!("/{}/{}/{key}", run.context.cluster.patroni.namespace, run.context.cluster.name)
+}
+
+/// Returns what each Patroni member has written to its key, by member name. Returns `None` if no etcd member responds.
+pub(crate) async fn patroni_members<'a>(run: &Run<'a>) -> Option<BTreeMap<String, Value>> {
+    let prefix = &patroni_key(run, "members/");
+    let read = |host: &'a Host| async move {
+        let url = run.url(Endpoint::EtcdClient, &host.name).ok()?;
+        let request = request(url, 2, EtcdOperation::ReadKeys { prefix: prefix.clone() });
+        match call::send(host, &Call::new(msg!("reading Patroni's keys from etcd"), request)).await {
+            Ok(Response::Http(response)) => parse_keys(&response.body, prefix),
+            _ => None,
+        }
+    };
+    // A read needs a quorum, so every response is current.
+    join_all(run.hosts_with(NodeRole::Voter).map(read)).await.into_iter().flatten().next()
+}
+
+/// Parses the response to [`EtcdOperation::ReadKeys`]. Returns the JSON values by the rest of their keys after `prefix`.
+fn parse_keys(body: &str, prefix: &str) -> Option<BTreeMap<String, Value>> {
+    let response: Value = serde_json::from_str(body).ok()?;
+    let decode = |text: &Value| String::from_utf8(STANDARD.decode(text.as_str()?).ok()?).ok();
+    let parse = |entry: &Value| {
+        let name = decode(entry.get("key")?)?.strip_prefix(prefix)?.to_owned();
+        Some((name, serde_json::from_str(&decode(entry.get("value")?)?).ok()?))
+    };
+    let range = response.pointer("/responses/0/response_range")?;
+    // The gateway omits an empty list.
+    Some(range.get("kvs").and_then(Value::as_array).into_iter().flatten().filter_map(parse).collect())
 }
 
 /// Sends one request to a node's etcd, as a step.

@@ -1,0 +1,69 @@
+//! Changes while Patroni's HA loop is blocked. Its REST API keeps responding then, with values that the loop has not applied yet.
+
+use serde_json::json;
+
+use super::stage::{NODES, Stage};
+use super::table::APPLY;
+use super::writer::{Client, Figures};
+
+const RELOAD_MARKER: &str = "/run/quorate/reloaded/patroni.service";
+
+/// Blocks the HA loop on every node until 10 seconds after `file` has been written there, by suspending the backend that it queries.
+fn block_loops_until(stage: &Stage, file: &str) {
+    for node in NODES {
+        let heartbeat = "SELECT pid FROM pg_stat_activity WHERE application_name = 'Patroni heartbeat'";
+        let pid: u32 = stage.sql(node, heartbeat).and_then(|pid| pid.parse().ok()).expect("Patroni is connected");
+        let wait = format!("for i in {{1..900}}; do [ {file} -nt /run/blocked ] && break; sleep 0.1; done");
+        let release = format!("{wait}; sleep 10; kill -CONT {pid}");
+        stage.root(node, &format!("touch /run/blocked && systemd-run --quiet bash -c '{release}' && kill -STOP {pid}"));
+        // This request starts a cycle.
+        assert_eq!(stage.patroni(node, "PATCH", "/config", Some(&json!({"unknown": null}))).0, 200);
+    }
+}
+
+/// PostgreSQL keeps running during a restart of Patroni, although the loop enters maintenance mode late.
+fn restart(stage: &mut Stage) {
+    let started = stage.everywhere("SELECT pg_postmaster_start_time()");
+    stage.template("patroni/patroni.service", "[Install]\n", "[Service]\nEnvironment=LAB=1\n[Install]\n");
+    block_loops_until(stage, "/var/lib/quorate/undo/pause");
+    stage.run(APPLY).exits(0);
+    assert_eq!(stage.everywhere("SELECT pg_postmaster_start_time()"), started);
+}
+
+/// A change reaches the next node only after the previous one has loaded it, although the loop handles the reload late.
+fn reload(stage: &mut Stage) {
+    let mut rules = stage.get("/postgresql/hba").as_array().cloned().unwrap_or_default();
+    rules.push(json!("host late late samenet scram-sha-256"));
+    stage.set("postgresql.hba", json!(rules));
+    block_loops_until(stage, RELOAD_MARKER);
+    stage.run(APPLY).exits(0);
+    assert_eq!(stage.everywhere("SELECT count(*) FROM pg_hba_file_rules WHERE 'late' = ANY (database)"), ["1"; 3]);
+    let mut times = NODES.map(|node| {
+        let modified = |file: &str| stage.root(node, &format!("date -r {file} +%s%3N")).parse::<u64>().expect("a time");
+        (modified(RELOAD_MARKER), modified(&stage.sql(node, "SHOW hba_file").expect("the path")))
+    });
+    times.sort_unstable();
+    assert!(times.windows(2).all(|pair| pair[0].1 < pair[1].0), "reloads requested and handled at {times:?}");
+}
+
+fn with_writer(name: &str, change: fn(&mut Stage)) {
+    let mut stage = Stage::copy(name);
+    // The leader lock and the members' keys must outlast the blocked loop.
+    stage.set("timings.ttl", json!("180s"));
+    stage.run(APPLY).exits(0);
+    let writer = Client::start(&stage, "write", 5000, 1);
+    let mark = writer.good();
+    change(&mut stage);
+    let figures = Figures::of(&writer.since(mark));
+    figures.paused_at_most(0, u64::MAX);
+    assert_eq!(figures.lost(&stage), Vec::<u64>::new());
+    stage.down();
+}
+
+pub(crate) fn long_restart() {
+    with_writer("late-pause", restart);
+}
+
+pub(crate) fn long_reload() {
+    with_writer("late-reload", reload);
+}
