@@ -526,7 +526,7 @@ class ResponseWithData(TypedDict, total=False):
     unsupported_state: str
 
 
-Response = Union[Literal["done", "fenced", "skipped", "timed_out", "no_patroni"], ResponseWithData]
+Response = Union[Literal["done", "fenced", "pending", "skipped", "timed_out", "no_patroni"], ResponseWithData]
 
 
 class Envelope(TypedDict):

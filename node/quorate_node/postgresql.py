@@ -21,6 +21,9 @@ PROGRAMS_RECORD = "/var/lib/quorate/probing"
 # A database that fails is searched for among this many.
 DATABASES_PER_PSQL = 20
 
+# The exit status of psql if the server is not running or rejects the connection.
+PSQL_CONNECTION_FAILED = 2
+
 AS_POSTGRES = ["setpriv", "--reuid=postgres", "--regid=postgres", "--init-groups"]
 
 IDENTIFY = "SELECT pg_is_in_recovery(), host(inet_server_addr()), current_setting('server_version');\n"
@@ -28,6 +31,7 @@ IDENTIFY = "SELECT pg_is_in_recovery(), host(inet_server_addr()), current_settin
 # On a reload, Patroni writes its files, signals the server, and queries it a second later. A server with an error in its configuration
 # files may keep its previous load time. Patroni before 3.2 has no separate heartbeat connection.
 PENDING_RELOAD = """
+SET statement_timeout = 0;
 SELECT 'pending' FROM to_timestamp({requested}) AS requested
 WHERE (pg_conf_load_time() < requested AND NOT EXISTS (SELECT FROM pg_file_settings WHERE error IS NOT NULL))
     OR (SELECT max(query_start) FROM pg_stat_activity WHERE application_name = 'Patroni heartbeat')
@@ -121,13 +125,20 @@ def unlock_logins(request: PostgresqlRequest, operation: UnlockLogins, seconds: 
     return "done"
 
 
-def find_pending_reload(server: Postgresql) -> str:
-    """Returns a row if Patroni has not finished the last reload of its unit. Its REST API does not report that."""
+def find_pending_reload(request: PostgresqlRequest, seconds: int) -> Response:
+    """Checks whether Patroni has finished the last reload of its unit. Its REST API does not report that."""
     try:
         requested = os.stat(f"{systemd.RELOAD_MARKERS}/patroni.service").st_mtime
     except FileNotFoundError:
-        return ""
-    return server.query(PENDING_RELOAD.format(requested=requested)) or ""
+        return "done"
+    # psql exits with the same status after a rejected connection and after its own timeout, so the request must time out first.
+    server = Postgresql(request["port"], seconds, seconds + 10, f"{request['programs']}/psql")
+    try:
+        return "pending" if server.execute(PENDING_RELOAD.format(requested=requested)).strip() else "done"
+    except process.ExitError as error:
+        if error.status == PSQL_CONNECTION_FAILED:
+            return "skipped"
+        raise
 
 
 def perform(request: PostgresqlRequest, seconds: int) -> Response:
@@ -135,7 +146,7 @@ def perform(request: PostgresqlRequest, seconds: int) -> Response:
     if operation["kind"] == "unlock_logins":
         return unlock_logins(request, operation, seconds)
     if operation["kind"] == "find_pending_reload":
-        return {"rows": find_pending_reload(Postgresql(request["port"], 10, 5, f"{request['programs']}/psql"))}
+        return find_pending_reload(request, seconds)
     server = Postgresql(request["port"], seconds, seconds, f"{request['programs']}/psql")
     if operation["primary_only"] and server.query("SELECT pg_is_in_recovery()") != "f":
         return "skipped"

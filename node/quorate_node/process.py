@@ -6,6 +6,14 @@ import os
 import subprocess
 
 
+class ExitError(OSError):
+    """A program has exited with a status other than 0."""
+
+    def __init__(self, message: str, status: int) -> None:
+        super().__init__(message)
+        self.status = status
+
+
 def run(command: list[str], seconds: float, stdin: str = "", environment: dict[str, str] | None = None, keep: tuple[int, ...] = ()) -> str:
     """Returns the standard output. Raises OSError with the standard error if the program fails or times out.
 
@@ -23,5 +31,5 @@ def run(command: list[str], seconds: float, stdin: str = "", environment: dict[s
     except subprocess.TimeoutExpired:
         raise TimeoutError(f"no response within {seconds:.0f} s") from None
     if result.returncode != 0:
-        raise OSError(result.stderr.decode("utf-8", "replace").strip() or f"{command[0]} failed")
+        raise ExitError(result.stderr.decode("utf-8", "replace").strip() or f"{command[0]} failed", result.returncode)
     return result.stdout.decode("utf-8", "replace")

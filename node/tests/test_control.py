@@ -69,6 +69,22 @@ class ControlTest(TestCase):
             self.assertEqual(response, expected)
             self.assertTrue(all("ON_ERROR_STOP=1" in call and "secret" not in call for call in calls))
 
+    def test_a_reload_is_not_finished_if_its_query_fails_or_times_out(self):
+        request = {"postgresql": {"programs": self.directory, "port": 1, "operation": {"kind": "find_pending_reload"}}}
+        self.assertEqual(self.call(request), ("done", []))
+        self.call({"systemd": {"unit": "patroni.service", "action": "reload"}})
+        for psql, expected in (
+            ("", "done"),
+            ("echo pending", "pending"),
+            ("exit 2", "skipped"),
+            ("echo canceled >&2; exit 3", {"failed": {"message": "canceled"}}),
+        ):
+            self.record("psql", psql)
+            self.assertEqual(self.call(request)[0], expected)
+        # A server that is too busy to accept the connection.
+        self.record("psql", 'sleep "$PGCONNECT_TIMEOUT" >/dev/null 2>&1; exit 2')
+        self.assertEqual(self.call(request, 1)[0], "timed_out")
+
     def test_parameters_are_removed_only_if_a_running_server_rejects_sessions(self):
         before = "a = 1\nab = 2\nB.c = 3\n"
         file = pathlib.Path(self.write("postgresql.conf", before))

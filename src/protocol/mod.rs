@@ -85,6 +85,8 @@ pub enum Response {
     UnsupportedState(String),
     /// The condition of a PostgreSQL operation does not hold, so nothing was changed.
     Skipped,
+    /// Patroni has not finished its reload yet.
+    Pending,
     /// psql or systemctl exceeded the time limit of the request, and was killed.
     TimedOut,
     /// The health queries were not run, because Patroni is not installed.

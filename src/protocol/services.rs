@@ -246,8 +246,8 @@ pub enum PostgresqlOperation {
         /// Whether it is skipped on a server that is in recovery or does not respond.
         primary_only: bool,
     },
-    /// Checks that Patroni has finished the last reload of its unit. The response has a row if it has not, and no row if it has or if
-    /// the server cannot be queried.
+    /// Checks that Patroni has finished the last reload of its unit. The response is `Done` or `Pending`, or `Skipped` if the server
+    /// is not running or rejects the connection.
     FindPendingReload,
     /// Removes parameters from `postgresql.conf` and reloads the server. It is skipped unless a running server rejects new sessions.
     UnlockLogins {

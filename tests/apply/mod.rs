@@ -19,4 +19,5 @@ mod restore;
 mod rollback;
 mod secrets;
 mod stages;
+mod stalled_loop;
 mod topologies;

@@ -93,6 +93,10 @@ pub(crate) struct World {
     pub(crate) unstarted: bool,
     /// The password that etcd demands of Patroni.
     pub(crate) login: Option<String>,
+    /// How many seconds etcd needs to return Patroni's keys.
+    pub(crate) etcd_delay: u32,
+    /// Whether a custom template has moved Patroni's keys to another prefix.
+    pub(crate) has_custom_prefix: bool,
     pub(crate) vip: Option<NodeName>,
     vip_free_since: f64,
     timeline: u32,
@@ -219,6 +223,8 @@ impl Shared {
             awaited: BTreeSet::new(),
             unstarted: false,
             login: None,
+            etcd_delay: 0,
+            has_custom_prefix: false,
             vip: None,
             vip_free_since: 0.0,
             timeline: 1,

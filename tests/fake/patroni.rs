@@ -44,7 +44,10 @@ pub(crate) struct Member {
     known: Value,
     looks_at: f64,
     /// Its file was read since it looked last.
-    stale: bool,
+    pub(super) stale: bool,
+    /// For how many seconds the HA loop blocks before it handles the next reload or change of the dynamic configuration.
+    pub(crate) stall: Option<f64>,
+    stalled_until: f64,
     pub(super) away_until: f64,
     /// PostgreSQL does not start with what it was given.
     pub(super) failed: bool,
@@ -187,6 +190,12 @@ impl World {
         let member = self.members.get_mut(name).unwrap();
         member.looks_at = clock + self.dcs["loop_wait"].as_f64().unwrap_or(10.0);
         let news = member.known != self.dcs || member.stale || member.failed;
+        if let Some(seconds) = member.stall.take_if(|_| news) {
+            member.stalled_until = clock + seconds;
+        }
+        if clock < member.stalled_until {
+            return;
+        }
         if !news || !member.joined() {
             if news {
                 member.known = self.dcs.clone();

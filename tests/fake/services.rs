@@ -7,8 +7,8 @@ use base64::engine::general_purpose::STANDARD;
 use quorate::cluster::NodeName;
 use quorate::host::Command;
 use quorate::protocol::{
-    EtcdOperation, HaproxyOperation, HttpResponse, JobOperation, PatroniOperation, PatroniRequest, PostgresqlOperation,
-    Request, Response, UnitAction,
+    EtcdOperation, EtcdRequest, HaproxyOperation, HttpResponse, JobOperation, PatroniOperation, PatroniRequest,
+    PostgresqlOperation, Request, Response, UnitAction,
 };
 use serde_json::{Value, json};
 
@@ -56,14 +56,14 @@ impl World {
                 (0, serde_json::to_string(&self.serve_job(host, operation)).unwrap(), Duration::ZERO)
             }
             Request::Patroni(request) => self.serve_patroni(host, &request),
-            Request::Etcd(request) => self.serve_etcd(host, &request.operation),
+            Request::Etcd(request) => self.serve_etcd(host, &request),
             Request::Haproxy(operation) => self.serve_haproxy(host, &operation),
             Request::Postgresql(request) => {
                 let response = match request.operation {
                     PostgresqlOperation::Execute { script, primary_only: true } => self.sql(host, &script.0),
-                    PostgresqlOperation::Execute { .. } | PostgresqlOperation::FindPendingReload => {
-                        Response::Rows(String::new())
-                    }
+                    PostgresqlOperation::FindPendingReload if self.members[host].stale => Response::Pending,
+                    PostgresqlOperation::FindPendingReload => Response::Done,
+                    PostgresqlOperation::Execute { .. } => Response::Rows(String::new()),
                     PostgresqlOperation::UnlockLogins { .. } => Response::Skipped,
                 };
                 (0, json!(response).to_string(), Duration::ZERO)
@@ -119,8 +119,8 @@ impl World {
         }
     }
 
-    fn serve_etcd(&mut self, host: &NodeName, operation: &EtcdOperation) -> Outcome {
-        match operation {
+    fn serve_etcd(&mut self, host: &NodeName, request: &EtcdRequest) -> Outcome {
+        match &request.operation {
             EtcdOperation::EnableAuth { access, .. } => {
                 let given = access.as_ref().map(|access| access.login.password.0.clone());
                 let login = given.or_else(|| self.members[host].login.clone());
@@ -132,7 +132,12 @@ impl World {
             }
             _ if !self.etcd_healthy(host) => return done(false, 0.0),
             EtcdOperation::ListMembers => return http((200, json!({"members": self.etcd_members()}).to_string(), 0.0)),
-            EtcdOperation::ReadKeys { prefix } => return http((200, self.member_keys(prefix).to_string(), 0.0)),
+            EtcdOperation::ReadKeys { .. } if request.seconds < self.etcd_delay.into() => {
+                return (1, String::new(), Duration::from_secs(request.seconds));
+            }
+            EtcdOperation::ReadKeys { prefix } => {
+                return http((200, self.member_keys(prefix).to_string(), self.etcd_delay.into()));
+            }
             EtcdOperation::RemoveMember { id } if id == UNSTARTED => self.unstarted = false,
             EtcdOperation::RemoveMember { id } => _ = self.taken_out.insert(member_with_id(id)),
             EtcdOperation::AddMember { peer_url } => {
@@ -157,7 +162,8 @@ impl World {
             let state = if member.paused() { json!({"pause": true}) } else { json!({}) };
             json!({"key": STANDARD.encode(format!("{prefix}{name}")), "value": STANDARD.encode(state.to_string())})
         };
-        let keys: Vec<Value> = self.members.iter().filter(|(_, member)| member.joined()).map(key).collect();
+        let keys: Vec<Value> =
+            self.members.iter().filter(|(_, member)| member.joined() && !self.has_custom_prefix).map(key).collect();
         json!({"responses": [{"response_range": {"kvs": keys}}]})
     }
 

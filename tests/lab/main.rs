@@ -156,6 +156,7 @@ const FULL: &[Test] = &[
     test!(Beside change::long_pinned_etcd),
     test!(Beside change::etcd_gateway::long),
     test!(Beside change::stalled_loop::long_restart),
+    test!(Beside change::stalled_loop::long_failed_pause),
     test!(Beside change::stalled_loop::long_reload),
     test!(Beside change::long_backlog),
     test!(Beside change::long_unarchived_wal),

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use serde_json::{Value, json};
+use tokio::time::Instant;
 
 use crate::apply::call;
 use crate::apply::error::ApplyError;
@@ -20,6 +21,12 @@ use crate::message::{Message, msg};
 use crate::observe::probe::{self, Depth};
 use crate::protocol::PatroniOperation;
 
+/// How long maintenance mode must last once all members have entered it: for the restarts of Patroni and for their rollback timers.
+const RESTART_WINDOW: Duration = Duration::from_secs(270);
+
+/// How long the members may take to enter maintenance mode before its timers must be set again.
+const USUAL_WAIT: Duration = Duration::from_secs(30);
+
 /// How a wait treats a member that does not respond.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Silent {
@@ -31,10 +38,26 @@ enum Silent {
 
 /// Enables maintenance mode, with a timer on each host that ends it if this run is interrupted.
 pub(crate) async fn pause_with_timer(run: &Run<'_>, leader: &NodeName) -> Result<(), ApplyError> {
-    let operation = PatroniOperation::ScheduleResume { after_seconds: 300 };
-    control_timers(run, msg!("setting a timer that ends maintenance mode"), operation).await?;
+    let timer = USUAL_WAIT + RESTART_WINDOW.max(state::loop_limit(run));
+    let started = Instant::now();
+    schedule_resume(run, timer).await?;
     set_pause(run, leader).await?;
-    wait_for_pause_state(run, msg!("all members to enter maintenance mode"), true, Silent::Waits).await
+    let until = msg!("all members to enter maintenance mode");
+    if let Err(error) = wait_for_pause_state(run, until, true, Silent::Waits).await {
+        // No member has been restarted, and the unresponsive one may need a failover. If this fails too, the timers end the mode.
+        let _ = end_pause(run).await;
+        return Err(error);
+    }
+    if started.elapsed() + RESTART_WINDOW > timer {
+        schedule_resume(run, RESTART_WINDOW).await?;
+    }
+    Ok(())
+}
+
+/// Sets the timers that end maintenance mode, and replaces earlier ones.
+async fn schedule_resume(run: &Run<'_>, after: Duration) -> Result<(), ApplyError> {
+    let operation = PatroniOperation::ScheduleResume { after_seconds: after.as_secs() };
+    control_timers(run, msg!("setting a timer that ends maintenance mode"), operation).await
 }
 
 /// Enables maintenance mode.
@@ -112,15 +135,17 @@ async fn control_timers(run: &Run<'_>, title: Message, operation: PatroniOperati
 /// So this checks the member's key too, which the loop writes, as `patronictl pause --wait` does.
 async fn wait_for_pause_state(run: &Run<'_>, until: Message, paused: bool, silent: Silent) -> Result<(), ApplyError> {
     let has_mode = |state: &Value| state.get("pause").is_some_and(|pause| pause == true) == paused;
-    state::wait_until_clear(run, until, Duration::from_secs(30), None, async || {
+    let started = Instant::now();
+    state::wait_until_clear(run, until, None, async || {
         let (mut probes, keys) =
             tokio::join!(probe::ask(run.context, run.fleet, Depth::Health), client::patroni_members(run));
         let outside = gate::non_members(run.context, run.observation, run.events);
         probes.retain(|name, _| !run.fleet.left_out().contains_key(name) && !outside.contains(&name));
-        // There are no keys at all if a custom template puts them elsewhere.
-        let has_applied = |name: &NodeName| {
-            keys.as_ref()
-                .is_some_and(|keys| keys.is_empty() || has_mode(keys.get(name.as_str()).unwrap_or(&Value::Null)))
+        let has_applied = |name: &NodeName| match &keys {
+            // A custom template has put the keys elsewhere, so only the elapsed time shows that the loop has run.
+            Some(keys) if keys.is_empty() => started.elapsed() > state::longest_cycle(run),
+            Some(keys) => has_mode(keys.get(name.as_str()).unwrap_or(&Value::Null)),
+            None => false,
         };
         let is_late = |(name, probe): (&NodeName, &Result<Probe, _>)| {
             let response = probe.as_ref().ok().and_then(|probe| probe.patroni.ok());

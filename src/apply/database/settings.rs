@@ -7,7 +7,7 @@ use futures_util::future::join_all;
 use super::{server, sql};
 use crate::apply::error::ApplyError;
 use crate::apply::run::Run;
-use crate::apply::step::{step, waiting_for};
+use crate::apply::step::{last_lines, step, waiting_for};
 use crate::apply::wait::{health, state};
 use crate::apply::{call, record, service};
 use crate::cluster::{ComponentName, NodeName, NodeRole};
@@ -75,7 +75,7 @@ fn had_entry(run: &Run<'_>) -> bool {
 /// Waits until every member runs with the new parameters that need no restart.
 async fn wait_for_parameters(run: &Run<'_>) -> Result<(), ApplyError> {
     let until = msg!("all members to apply the new PostgreSQL parameters");
-    let live = state::wait_until_clear(run, until.clone(), Duration::from_secs(30), None, async || {
+    let live = state::wait_until_clear(run, until.clone(), None, async || {
         let missing = unapplied_parameters(run).await;
         if missing.is_empty() { Ok(()) } else { Err(missing) }
     });
@@ -213,20 +213,22 @@ async fn restore_node_parameters(run: &Run<'_>, node: &NodeName) -> Result<(), A
 
 /// Waits until Patroni has loaded its file after a reload. It does that between two cycles of its HA loop.
 ///
-/// The REST API cannot tell: `dcs_last_seen` also advances with requests to the API. If PostgreSQL cannot be queried, the wait ends, and
-/// the health check that follows decides.
+/// The REST API cannot tell: `dcs_last_seen` also advances with requests to the API. If PostgreSQL is not running or rejects the
+/// connection, the wait ends, and the health check that follows decides. A query that fails or times out is repeated.
 pub(crate) async fn wait_for_reload(run: &Run<'_>, node: &NodeName) -> Result<(), ApplyError> {
     let until = msg!("Patroni to reload its configuration");
     let (host, query) =
         (run.host(node)?, sql::request(run, node, until.clone(), PostgresqlOperation::FindPendingReload)?);
-    // The loop cannot be triggered while Patroni still has the previous password of the REST API.
-    let limit = Duration::from_secs(30 + u64::from(run.context.cluster.timings.loop_wait));
     state::wake_patroni(run, Some(node)).await;
-    let wait = state::wait_until_clear(run, until.clone(), limit, Some(node), async || {
-        if matches!(host.call(&query).await, Ok(Response::Rows(pending)) if pending.is_empty()) {
-            return Ok(());
-        }
-        let text = msg!("Patroni has not completed a cycle of its HA loop since the reload");
+    let wait = state::wait_until_clear(run, until.clone(), Some(node), async || {
+        let text = match host.call(&query).await {
+            Ok(Response::Done | Response::Skipped) => return Ok(()),
+            Ok(Response::Failed { message }) => {
+                msg!("could not query PostgreSQL after the reload: {error}", error = last_lines(&message))
+            }
+            Ok(_) => msg!("Patroni has not completed a cycle of its HA loop since the reload"),
+            Err(_) => msg!("PostgreSQL did not respond after the reload"),
+        };
         Err(vec![Finding::degraded("patroni.reload", node, text)])
     });
     run.events.step(node.as_str(), waiting_for(&until), wait).await

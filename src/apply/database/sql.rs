@@ -46,7 +46,7 @@ fn execute(run: &Run<'_>, node: &NodeName, title: Message, script: &str) -> Resu
 /// Fails if a node's PostgreSQL rejects its `pg_hba.conf`. The server keeps the previous rules then, but would not
 /// start again.
 pub(crate) async fn check_hba_rules(run: &Run<'_>, node: &NodeName) -> Result<(), ApplyError> {
-    let question = "SELECT 'pg_hba.conf, line ' || line_number || ': ' || coalesce(error, 'invalid authentication option or value') FROM pg_hba_file_rules WHERE type IS NULL;\n";
+    let question = "SET statement_timeout = 0;\nSELECT 'pg_hba.conf, line ' || line_number || ': ' || coalesce(error, 'invalid authentication option or value') FROM pg_hba_file_rules WHERE type IS NULL;\n";
     let query = execute(run, node, msg!("checking pg_hba.conf for errors"), question)?;
     match run.host(node)?.call(&query).await.map_err(ApplyError::Lost)? {
         Response::Rows(errors) if !errors.trim().is_empty() => {

@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use futures_util::future::join_all;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -14,6 +13,7 @@ use crate::apply::call;
 use crate::apply::error::ApplyError;
 use crate::apply::poll::{Attempt, Pace, poll};
 use crate::apply::run::Run;
+use crate::apply::wait::state;
 use crate::cluster::{Endpoint, NodeName, NodeRole};
 use crate::host::{Call, Host};
 use crate::message::{Message, msg};
@@ -103,18 +103,22 @@ fn patroni_key(run: &Run<'_>, key: &str) -> String {
 }
 
 /// Returns what each Patroni member has written to its key, by member name. Returns `None` if no etcd member responds.
-pub(crate) async fn patroni_members<'a>(run: &Run<'a>) -> Option<BTreeMap<String, Value>> {
-    let prefix = &patroni_key(run, "members/");
-    let read = |host: &'a Host| async move {
+pub(crate) async fn patroni_members(run: &Run<'_>) -> Option<BTreeMap<String, Value>> {
+    let prefix = patroni_key(run, "members/");
+    // The request waits for etcd's disks, so it gets as much time as Patroni's own requests.
+    let limit = state::retry_timeout(run);
+    let mut voters: Vec<&Host> = run.hosts_with(NodeRole::Voter).collect();
+    voters.sort_by_key(|host| !run.observation.cluster_state.voters.serving.contains(&host.name));
+    for host in voters {
         let url = run.url(Endpoint::EtcdClient, &host.name).ok()?;
-        let request = request(url, 2, EtcdOperation::ReadKeys { prefix: prefix.clone() });
-        match call::send(host, &Call::new(msg!("reading Patroni's keys from etcd"), request)).await {
-            Ok(Response::Http(response)) => parse_keys(&response.body, prefix),
-            _ => None,
+        let request = request(url, limit.as_secs(), EtcdOperation::ReadKeys { prefix: prefix.clone() });
+        let read = Call::new(msg!("reading Patroni's keys from etcd"), request).timeout(limit + call::MARGIN);
+        // A read needs a quorum, so the first response is current.
+        if let Ok(Response::Http(response)) = call::send(host, &read).await {
+            return parse_keys(&response.body, &prefix);
         }
-    };
-    // A read needs a quorum, so every response is current.
-    join_all(run.hosts_with(NodeRole::Voter).map(read)).await.into_iter().flatten().next()
+    }
+    None
 }
 
 /// Parses the response to [`EtcdOperation::ReadKeys`]. Returns the JSON values by the rest of their keys after `prefix`.

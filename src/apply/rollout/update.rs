@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use crate::apply::error::ApplyError;
 use crate::apply::run::Run;
+use crate::apply::wait::state;
 use crate::cluster::{ComponentName, NodeName};
 use crate::component::{self, Gate, Moment};
 use crate::host::{FileDate, Host, Mode, UnitChange};
@@ -55,6 +56,9 @@ impl Update<'_> {
             // All nodes are confirmed at the end, and a rollback must finish before the timer ends maintenance mode.
             let nodes = u32::try_from(self.parts.len()).unwrap_or(u32::MAX);
             limit = limit.saturating_mul(nodes).min(Duration::from_secs(225));
+        } else if self.component == ComponentName::Patroni && self.method == Method::Reload {
+            // The health check starts when the HA loop has handled the reload.
+            limit += state::loop_limit(run);
         }
         let unit = self.component.unit();
         let is_stale =

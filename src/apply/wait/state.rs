@@ -33,15 +33,38 @@ pub(crate) async fn wake_patroni(run: &Run<'_>, only: Option<&NodeName>) {
     .await;
 }
 
-/// Repeats `check` until it returns no findings, and fails with the last ones after `limit`. Between two attempts it triggers the HA
-/// loop of every Patroni, or of `only` one.
+/// Returns one of Patroni's timings. The run may change it, so this is the larger of the current value and the inventory's.
+fn timing(run: &Run<'_>, name: &str, wanted: u32) -> Duration {
+    let settings = run.observation.cluster_state.settings.as_ref();
+    let current = settings.and_then(|settings| u32::try_from(settings.get(name)?.as_u64()?).ok());
+    Duration::from_secs(wanted.max(current.unwrap_or_default()).into())
+}
+
+/// Returns how long Patroni waits for etcd or PostgreSQL.
+pub(crate) fn retry_timeout(run: &Run<'_>) -> Duration {
+    timing(run, "retry_timeout", run.context.cluster.timings.retry_timeout)
+}
+
+/// Returns the longest cycle of the HA loop that Patroni allows for: `loop_wait` + 2 × `retry_timeout`.
+pub(crate) fn longest_cycle(run: &Run<'_>) -> Duration {
+    timing(run, "loop_wait", run.context.cluster.timings.loop_wait) + 2 * retry_timeout(run)
+}
+
+/// Returns how long the HA loop may take to apply a change. A request cannot trigger a loop that is blocked, or a Patroni that still has
+/// the previous password of the REST API.
+pub(crate) fn loop_limit(run: &Run<'_>) -> Duration {
+    longest_cycle(run) + Duration::from_secs(30)
+}
+
+/// Repeats `check` until it returns no findings, and fails with the last ones after [`loop_limit`]. Between two attempts it triggers the
+/// HA loop of every Patroni, or of `only` one.
 pub(crate) async fn wait_until_clear(
     run: &Run<'_>,
     until: Message,
-    limit: Duration,
     only: Option<&NodeName>,
     mut check: impl AsyncFnMut() -> Result<(), Vec<Finding>>,
 ) -> Result<(), ApplyError> {
+    let limit = loop_limit(run);
     let last = poll(limit, Pace::Adaptive, async |_| {
         let result = check().await;
         if result.is_err() {

@@ -7,15 +7,21 @@ use super::table::APPLY;
 use super::writer::{Client, Figures};
 
 const RELOAD_MARKER: &str = "/run/quorate/reloaded/patroni.service";
+const PAUSE_MARKER: &str = "/var/lib/quorate/undo/pause";
 
-/// Blocks the HA loop on every node until 10 seconds after `file` has been written there, by suspending the backend that it queries.
-fn block_loops_until(stage: &Stage, file: &str) {
-    for node in NODES {
+/// Runs `script` in the background as soon as `file` has been written on the node.
+fn when_written(stage: &Stage, node: &str, file: &str, script: &str) {
+    let wait = format!("for i in {{1..1500}}; do [ {file} -nt /run/blocked ] && break; sleep 0.1; done");
+    stage.root(node, &format!("touch /run/blocked && systemd-run --quiet bash -c '{wait}; {script}'"));
+}
+
+/// Blocks the HA loop on each node until `seconds` after `file` has been written there, by suspending the backend that it queries.
+fn block_loops_until(stage: &Stage, nodes: &[&str], file: &str, seconds: u32) {
+    for node in nodes {
         let heartbeat = "SELECT pid FROM pg_stat_activity WHERE application_name = 'Patroni heartbeat'";
         let pid: u32 = stage.sql(node, heartbeat).and_then(|pid| pid.parse().ok()).expect("Patroni is connected");
-        let wait = format!("for i in {{1..900}}; do [ {file} -nt /run/blocked ] && break; sleep 0.1; done");
-        let release = format!("{wait}; sleep 10; kill -CONT {pid}");
-        stage.root(node, &format!("touch /run/blocked && systemd-run --quiet bash -c '{release}' && kill -STOP {pid}"));
+        when_written(stage, node, file, &format!("sleep {seconds}; kill -CONT {pid}"));
+        stage.root(node, &format!("kill -STOP {pid}"));
         // This request starts a cycle.
         assert_eq!(stage.patroni(node, "PATCH", "/config", Some(&json!({"unknown": null}))).0, 200);
     }
@@ -25,17 +31,36 @@ fn block_loops_until(stage: &Stage, file: &str) {
 fn restart(stage: &mut Stage) {
     let started = stage.everywhere("SELECT pg_postmaster_start_time()");
     stage.template("patroni/patroni.service", "[Install]\n", "[Service]\nEnvironment=LAB=1\n[Install]\n");
-    block_loops_until(stage, "/var/lib/quorate/undo/pause");
+    block_loops_until(stage, &NODES, PAUSE_MARKER, 40);
     stage.run(APPLY).exits(0);
     assert_eq!(stage.everywhere("SELECT pg_postmaster_start_time()"), started);
 }
 
-/// A change reaches the next node only after the previous one has loaded it, although the loop handles the reload late.
+/// Automatic failover is enabled again if a loop does not enter maintenance mode in time.
+fn failed_pause(stage: &mut Stage) {
+    stage.template("patroni/patroni.service", "[Install]\n", "[Service]\nEnvironment=LAB=1\n[Install]\n");
+    block_loops_until(stage, &["db03"], PAUSE_MARKER, 90);
+    let failed = stage.run(APPLY).exits(9);
+    assert!(failed.err.contains("has not confirmed the change of maintenance mode"), "{}", failed.err);
+    let (status, configuration) = stage.patroni("db01", "GET", "/config", None);
+    assert!(status == 200 && configuration.get("pause").is_none(), "{configuration}");
+    stage.run(APPLY).exits(0);
+}
+
+/// A change reaches the next node only after the previous one has loaded it, although the loop handles the reload late and the replicas
+/// are slow to accept a connection.
 fn reload(stage: &mut Stage) {
     let mut rules = stage.get("/postgresql/hba").as_array().cloned().unwrap_or_default();
     rules.push(json!("host late late samenet scram-sha-256"));
     stage.set("postgresql.hba", json!(rules));
-    block_loops_until(stage, RELOAD_MARKER);
+    for node in
+        NODES.into_iter().filter(|node| stage.sql(node, "SELECT pg_is_in_recovery()").is_some_and(|row| row == "t"))
+    {
+        let pid =
+            stage.sql(node, "SELECT split_part(pg_read_file('postmaster.pid'), chr(10), 1)").expect("the postmaster");
+        when_written(stage, node, RELOAD_MARKER, &format!("kill -STOP {pid}; sleep 8; kill -CONT {pid}"));
+    }
+    block_loops_until(stage, &NODES, RELOAD_MARKER, 20);
     stage.run(APPLY).exits(0);
     assert_eq!(stage.everywhere("SELECT count(*) FROM pg_hba_file_rules WHERE 'late' = ANY (database)"), ["1"; 3]);
     let mut times = NODES.map(|node| {
@@ -62,6 +87,10 @@ fn with_writer(name: &str, change: fn(&mut Stage)) {
 
 pub(crate) fn long_restart() {
     with_writer("late-pause", restart);
+}
+
+pub(crate) fn long_failed_pause() {
+    with_writer("failed-pause", failed_pause);
 }
 
 pub(crate) fn long_reload() {
