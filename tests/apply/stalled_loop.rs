@@ -6,7 +6,7 @@ use quorate::apply::ApplyError;
 use quorate::cluster::{Cluster, NodeName, Version};
 
 use crate::fake::bench::{Bench, changed};
-use crate::fake::{Shared, Sick};
+use crate::fake::{Fault, Shared, Sick};
 
 /// Returns the node that is changed first.
 fn first_node() -> NodeName {
@@ -92,4 +92,22 @@ fn automatic_failover_is_enabled_again_if_a_member_does_not_enter_maintenance_mo
         assert!(world.machines.values().all(|host| host.pause.is_none()));
         assert_eq!(world.violations, [""; 0]);
     });
+}
+
+#[test]
+fn expired_member_keys_do_not_confirm_maintenance_mode() {
+    let world = Bench::installed();
+    world.with(|world| world.members.values_mut().for_each(|member| member.stall = Some(45.0)));
+    assert_applies(change_version, &world);
+}
+
+#[test]
+fn automatic_failover_is_enabled_again_if_the_timers_cannot_be_renewed() {
+    let [complete, failing] = [(); 2].map(|()| stall(Bench::installed(), 40.0));
+    assert_applies(change_version, &complete);
+    let renewal = complete.ids(0).iter().rposition(|id| *id == "mark-pause").unwrap();
+    failing.with(|world| world.fault = Some((renewal, Fault::Code(1))));
+    assert_eq!(changed(change_version).run(&failing).code(), 9);
+    assert_eq!(failing.ids(renewal)[0], "mark-pause");
+    failing.with(|world| assert_eq!(world.dcs.get("pause"), None));
 }

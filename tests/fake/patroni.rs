@@ -1,6 +1,7 @@
 //! Patroni's REST API and PostgreSQL behind it: settings that members learn when they look, restarts, the switchover.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 use quorate::cluster::NodeName;
 use quorate::component::postgresql::ORDERED;
@@ -47,7 +48,7 @@ pub(crate) struct Member {
     pub(super) stale: bool,
     /// For how many seconds the HA loop blocks before it handles the next reload or change of the dynamic configuration.
     pub(crate) stall: Option<f64>,
-    stalled_until: f64,
+    stalled: Range<f64>,
     pub(super) away_until: f64,
     /// PostgreSQL does not start with what it was given.
     pub(super) failed: bool,
@@ -57,6 +58,12 @@ pub(crate) struct Member {
 impl Member {
     pub(super) fn joined(&self) -> bool {
         !self.running.is_empty()
+    }
+
+    /// Returns whether the member has a key in etcd. The key expires while the HA loop is blocked.
+    pub(super) fn has_key(&self, clock: f64) -> bool {
+        let expiry = self.stalled.start + self.known["ttl"].as_f64().unwrap_or(30.0);
+        self.joined() && !(expiry..self.stalled.end).contains(&clock)
     }
 
     pub(super) fn is_away(&self, clock: f64) -> bool {
@@ -191,9 +198,9 @@ impl World {
         member.looks_at = clock + self.dcs["loop_wait"].as_f64().unwrap_or(10.0);
         let news = member.known != self.dcs || member.stale || member.failed;
         if let Some(seconds) = member.stall.take_if(|_| news) {
-            member.stalled_until = clock + seconds;
+            member.stalled = clock..clock + seconds;
         }
-        if clock < member.stalled_until {
+        if member.stalled.contains(&clock) {
             return;
         }
         if !news || !member.joined() {

@@ -162,8 +162,12 @@ impl World {
             let state = if member.paused() { json!({"pause": true}) } else { json!({}) };
             json!({"key": STANDARD.encode(format!("{prefix}{name}")), "value": STANDARD.encode(state.to_string())})
         };
-        let keys: Vec<Value> =
-            self.members.iter().filter(|(_, member)| member.joined() && !self.has_custom_prefix).map(key).collect();
+        let keys: Vec<Value> = self
+            .members
+            .iter()
+            .filter(|(_, member)| member.has_key(self.clock) && !self.has_custom_prefix)
+            .map(key)
+            .collect();
         json!({"responses": [{"response_range": {"kvs": keys}}]})
     }
 

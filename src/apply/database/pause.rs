@@ -41,17 +41,20 @@ pub(crate) async fn pause_with_timer(run: &Run<'_>, leader: &NodeName) -> Result
     let timer = USUAL_WAIT + RESTART_WINDOW.max(state::loop_limit(run));
     let started = Instant::now();
     schedule_resume(run, timer).await?;
-    set_pause(run, leader).await?;
-    let until = msg!("all members to enter maintenance mode");
-    if let Err(error) = wait_for_pause_state(run, until, true, Silent::Waits).await {
-        // No member has been restarted, and the unresponsive one may need a failover. If this fails too, the timers end the mode.
+    let result = async {
+        set_pause(run, leader).await?;
+        wait_for_pause_state(run, msg!("all members to enter maintenance mode"), true, Silent::Waits).await?;
+        if started.elapsed() + RESTART_WINDOW > timer {
+            schedule_resume(run, RESTART_WINDOW).await?;
+        }
+        Ok(())
+    }
+    .await;
+    if result.is_err() {
+        // No member has been restarted, and the cluster may need a failover. If this fails too, the timers end the mode.
         let _ = end_pause(run).await;
-        return Err(error);
     }
-    if started.elapsed() + RESTART_WINDOW > timer {
-        schedule_resume(run, RESTART_WINDOW).await?;
-    }
-    Ok(())
+    result
 }
 
 /// Sets the timers that end maintenance mode, and replaces earlier ones.
@@ -136,14 +139,17 @@ async fn control_timers(run: &Run<'_>, title: Message, operation: PatroniOperati
 async fn wait_for_pause_state(run: &Run<'_>, until: Message, paused: bool, silent: Silent) -> Result<(), ApplyError> {
     let has_mode = |state: &Value| state.get("pause").is_some_and(|pause| pause == true) == paused;
     let started = Instant::now();
+    let mut has_seen_keys = false;
     state::wait_until_clear(run, until, None, async || {
         let (mut probes, keys) =
             tokio::join!(probe::ask(run.context, run.fleet, Depth::Health), client::patroni_members(run));
         let outside = gate::non_members(run.context, run.observation, run.events);
         probes.retain(|name, _| !run.fleet.left_out().contains_key(name) && !outside.contains(&name));
+        // The keys of blocked loops can expire during the wait.
+        has_seen_keys |= keys.as_ref().is_some_and(|keys| !keys.is_empty());
         let has_applied = |name: &NodeName| match &keys {
             // A custom template has put the keys elsewhere, so only the elapsed time shows that the loop has run.
-            Some(keys) if keys.is_empty() => started.elapsed() > state::longest_cycle(run),
+            Some(_) if !has_seen_keys => started.elapsed() > state::longest_cycle(run),
             Some(keys) => has_mode(keys.get(name.as_str()).unwrap_or(&Value::Null)),
             None => false,
         };

@@ -14,8 +14,8 @@ use crate::cluster::{ComponentName, NodeName, NodeRole};
 use crate::component::{Gate, patroni, postgresql, rules};
 use crate::health::{Finding, Scope};
 use crate::host::journal::ActionState;
-use crate::host::{Command, Host};
-use crate::message::{Message, msg, phrase};
+use crate::host::{Command, Host, HostError};
+use crate::message::{Message, ToMessage, msg, phrase};
 use crate::observe::probe::{self, Depth};
 use crate::plan::{Action, Begun, Verb};
 use crate::protocol::{PatroniOperation, PostgresqlOperation, Response, UnitAction};
@@ -227,7 +227,8 @@ pub(crate) async fn wait_for_reload(run: &Run<'_>, node: &NodeName) -> Result<()
                 msg!("could not query PostgreSQL after the reload: {error}", error = last_lines(&message))
             }
             Ok(_) => msg!("Patroni has not completed a cycle of its HA loop since the reload"),
-            Err(_) => msg!("PostgreSQL did not respond after the reload"),
+            Err(HostError::Timeout { .. }) => msg!("PostgreSQL did not respond after the reload"),
+            Err(error) => error.to_message(),
         };
         Err(vec![Finding::degraded("patroni.reload", node, text)])
     });
