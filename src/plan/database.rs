@@ -11,7 +11,7 @@ use super::{Action, ActionKind, Impact, Origin, Reason, SettingsChange, Situatio
 use crate::cluster::{Cluster, ComponentName, Durability, Node, NodeName};
 use crate::component::patroni;
 use crate::component::postgresql::{self, ORDERED};
-use crate::health::{ClusterState, Database};
+use crate::health::{ClusterState, Database, Guc};
 use crate::message::{Message, Phrase, ToMessage, msg, phrase};
 
 /// What one member waits for.
@@ -26,6 +26,15 @@ struct Waits {
 }
 
 impl Waits {
+    /// Adds a parameter whose running value differs from the `wanted` one.
+    fn add(&mut self, name: &str, running: &Guc, wanted: &Value) {
+        if ORDERED.contains(&name) && running.shrinks_to(wanted) == Some(true) {
+            self.shrinking.insert(name.to_owned());
+        } else {
+            self.now.insert(name.to_owned());
+        }
+    }
+
     /// Returns whether a restart is useful before the leader has restarted.
     fn is_due_now(&self) -> bool {
         self.unexplained || !self.now.is_empty()
@@ -47,7 +56,6 @@ fn pending_restarts<'a>(
 ) -> BTreeMap<&'a NodeName, Waits> {
     let cluster_state = situation.cluster_state;
     let wanted = merged(cluster_state.settings.as_ref(), &change.patch);
-    // Otherwise every member has taken over what it was asked to.
     let changes = !change.changes.is_empty() || !cluster_state.pending.is_empty();
     let mut waits: BTreeMap<&NodeName, Waits> = BTreeMap::new();
     for node in situation.cluster.database_nodes() {
@@ -58,6 +66,17 @@ fn pending_restarts<'a>(
         let server = cluster_state.databases.get(&node.name);
         let is_running = |name: &str| server.is_some_and(|server| runs_wanted_value(node, server, &wanted, name));
         one.now.extend(local.clone().filter(|name| !is_running(name)).cloned());
+        // Patroni sets `pending_restart` in its next cycle at the earliest, and never for a value that a server was started with.
+        if let Some(server) = server {
+            for deviation in running.get(&node.name).into_iter().flatten().filter(|one| one.needs_restart) {
+                let name = &deviation.name;
+                if let Some((guc, value)) = server.parameters.get(name).zip(wanted_value(node, &wanted, name)) {
+                    one.add(name, guc, &value);
+                }
+            }
+            let removed = unfinished_removals(situation).filter(|name| wanted_value(node, &wanted, name).is_none());
+            one.now.extend(removed.filter(|name| removal_needs_restart(server, name)).cloned());
+        }
         // The WAL receiver reads this option from the server's environment.
         let streams_with = cluster_state.databases.get(&node.name).and_then(|one| one.replication.sets_sender_timeout);
         if streams_with.is_some_and(|short| short != patroni::has_short_replication_timeout(situation.cluster)) {
@@ -191,10 +210,27 @@ pub(super) fn switchover(
     Action::new(ActionKind::Switchover(switchover), origin, Impact::Switchover).effect(effect)
 }
 
+/// Returns the parameters that an interrupted or failed run began to remove from the dynamic configuration.
+fn unfinished_removals(situation: Situation<'_>) -> impl Iterator<Item = &String> {
+    let patches = situation.states().flat_map(|node| &node.begun);
+    let parameters = patches.filter_map(|begun| begun.patch.pointer("/postgresql/parameters")?.as_object()).flatten();
+    parameters.filter(|(name, value)| value.is_null() && !postgresql::is_in_nodes_files(name)).map(|(name, _)| name)
+}
+
+/// Returns whether PostgreSQL requires a restart when a parameter is removed from its files, whatever the value was.
+fn removal_needs_restart(database: &Database, name: &str) -> bool {
+    database.parameters.get(name).is_some_and(|guc| guc.postmaster && guc.is_of_file())
+}
+
+/// Returns the node's own value of a parameter, or else the one in the `wanted` dynamic configuration.
+fn wanted_value(node: &Node, wanted: &Value, name: &str) -> Option<Value> {
+    let own = node.parameters.iter().find(|(key, _)| key.as_str() == name).map(|(_, value)| value.clone().into());
+    own.or_else(|| wanted.pointer("/postgresql/parameters")?.get(name).cloned())
+}
+
 /// Returns whether a parameter requires a restart to change, and the server already runs with the value that it will be given.
 fn runs_wanted_value(node: &Node, database: &Database, wanted: &Value, name: &str) -> bool {
-    let own = node.parameters.iter().find(|(key, _)| key.as_str() == name).map(|(_, value)| value.clone().into());
-    let value = own.or_else(|| wanted.pointer("/postgresql/parameters")?.get(name).cloned());
+    let value = wanted_value(node, wanted, name);
     database.parameters.get(name).zip(value).is_some_and(|(guc, value)| guc.postmaster && guc.runs_with(&value))
 }
 
@@ -234,21 +270,13 @@ fn waiting(node: &Node, database: &Database, wanted: &Value, change: &SettingsCh
         let boot = database.parameters.get(name)?.boot.clone()?;
         Some((name.to_owned(), Value::from(boot)))
     }));
-    // PostgreSQL asks for a start wherever one of them leaves its file, whatever its value was.
-    let leaves = |name: &&str| {
-        let guc = database.parameters.get(*name);
-        !node.has_own(name) && guc.is_some_and(|guc| guc.postmaster && guc.is_of_file())
-    };
+    let leaves = |name: &&str| !node.has_own(name) && removal_needs_restart(database, name);
     waits.now.extend(change.parameters_that_go().filter(leaves).map(str::to_owned));
     for (name, value) in parameters.iter().filter(|(name, _)| !node.has_own(name)) {
         let Some(guc) = database.parameters.get(name).filter(|guc| guc.postmaster && !guc.runs_with(value)) else {
             continue;
         };
-        if ORDERED.contains(&name.as_str()) && guc.shrinks_to(value) == Some(true) {
-            waits.shrinking.insert(name.clone());
-        } else {
-            waits.now.insert(name.clone());
-        }
+        waits.add(name, guc, value);
     }
     waits
 }

@@ -48,6 +48,10 @@ pub(super) fn of(situation: Situation<'_>, parts: &mut BTreeMap<NodeName, Needs>
         if waits && found.iter().any(|one| one.by_system && database.needs_start(&one.name)) {
             need.takes(Cost::Reload, None, msg!("Patroni reports a pending restart"));
         }
+        // The restart that follows a reset waits for that flag.
+        for one in found.iter().filter(|one| one.by_system && one.needs_restart) {
+            need.takes(Cost::Reload, None, Reason::setting(&one.name));
+        }
         if !found.is_empty() {
             all.insert(name.clone(), found);
         }

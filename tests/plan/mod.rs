@@ -19,3 +19,4 @@ mod replicas;
 mod saved;
 mod shapes;
 mod storage;
+mod unreported_restarts;

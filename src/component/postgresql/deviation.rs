@@ -26,13 +26,15 @@ pub struct Deviation {
     pub wanted: Message,
     /// Whether `ALTER SYSTEM` set it; otherwise a file on the host did, or a hand on the command line.
     pub by_system: bool,
+    /// Whether the wrong value is in effect, and only a restart of the server replaces it.
+    pub needs_restart: bool,
 }
 
 impl Deviation {
     /// Makes one that can be shown: commands and login rules may hold a password that nobody here knows.
     fn new(name: &str, running: &str, wanted: &str, by_system: bool) -> Self {
         let shown = |text: &str| Message::verbatim(masking::text(name, text));
-        Self { name: name.to_owned(), running: shown(running), wanted: shown(wanted), by_system }
+        Self { name: name.to_owned(), running: shown(running), wanted: shown(wanted), by_system, needs_restart: false }
     }
 }
 
@@ -107,7 +109,8 @@ pub fn deviations(
         if system.is_some() || !runs {
             let running = system.cloned().unwrap_or_else(|| guc.shown());
             let by_system = system.is_some();
-            found.push(Deviation::new(&name, &running, &text, by_system));
+            let needs_restart = guc.postmaster && !guc.is_as(&text);
+            found.push(Deviation { needs_restart, ..Deviation::new(&name, &running, &text, by_system) });
         }
     }
     found
@@ -217,5 +220,5 @@ pub fn login_rules(wanted: &[String], database: &Database) -> Option<Deviation> 
         (None, None) => (msg!("(the rules in a different order)"), msg!("(the rules in the inventory's order)")),
         (more, less) => (shown(more), shown(less)),
     };
-    Some(Deviation { name: NAME.to_owned(), running, wanted, by_system: false })
+    Some(Deviation { name: NAME.to_owned(), running, wanted, by_system: false, needs_restart: false })
 }

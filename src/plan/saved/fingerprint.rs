@@ -219,7 +219,8 @@ fn changes(plan: &Plan) -> Value {
     let Plan { nodes, bootstrap, settings, roles, running, hba, actions, derived: _, without_vip: _, refused: _ } =
         plan;
     let SettingsChange { patch, undo, changes: _ } = settings;
-    let deviation = |Deviation { name, by_system, running: _, wanted: _ }: &Deviation| json!([name, by_system]);
+    let deviation =
+        |Deviation { name, by_system, running: _, wanted: _, needs_restart: _ }: &Deviation| json!([name, by_system]);
     let running: Vec<_> = running.iter().map(|(node, found)| (node, list(found, deviation))).collect();
     let nodes: Vec<_> = nodes.iter().map(|(node, missing)| (node, preparation(missing))).collect();
     let part = |Part { files, links }: &Part| {

@@ -1,10 +1,15 @@
 //! Changes while Patroni's HA loop is blocked. Its REST API keeps responding then, with values that the loop has not applied yet.
 
+use std::time::Duration;
+
 use serde_json::json;
 
+use super::actions::Plan;
+use super::kills::killed_when;
 use super::stage::{NODES, Stage};
 use super::table::APPLY;
 use super::writer::{Client, Figures};
+use crate::harness::until;
 
 const RELOAD_MARKER: &str = "/run/quorate/reloaded/patroni.service";
 const PAUSE_MARKER: &str = "/var/lib/quorate/undo/pause";
@@ -71,7 +76,51 @@ fn reload(stage: &mut Stage) {
     assert!(times.windows(2).all(|pair| pair[0].1 < pair[1].0), "reloads requested and handled at {times:?}");
 }
 
-fn with_writer(name: &str, change: fn(&mut Stage)) {
+/// Kills `apply` after it has changed the dynamic configuration, and repeats it before any Patroni reports a pending restart.
+fn interrupt_after_patch(stage: &Stage) {
+    const RELEASE: &str = "/run/release-loop";
+    let configuration = || stage.patroni("db01", "GET", "/config", None).1;
+    let before = configuration();
+    block_loops_until(stage, &NODES, RELEASE, 15);
+    killed_when(stage, APPLY, |line| {
+        line.contains("action_started")
+            && line.contains("cluster/patroni/patch")
+            && until("the patch", Duration::from_secs(30), || (configuration() != before).then_some(true))
+    });
+    let plan = Plan::of(stage);
+    assert!(plan.ids.iter().any(|id| id.ends_with("postgresql/switchover")), "{plan:?}");
+    for node in NODES {
+        assert_ne!(stage.patroni(node, "GET", "/patroni", None).1["pending_restart"], true, "{node}");
+        stage.root(node, &format!("touch {RELEASE}"));
+    }
+    until("the lock to be free", Duration::from_secs(45), || Some(stage.run(APPLY)).filter(|run| run.code != 6))
+        .exits(0);
+}
+
+/// One `apply` restarts the servers that run with an outdated value, although Patroni reports no pending restart.
+fn unreported_restarts(stage: &mut Stage) {
+    const SHOW: &str = "SHOW max_files_per_process";
+    let without = stage.remembered();
+    stage.set("postgresql.parameters.max_files_per_process", json!(900));
+    interrupt_after_patch(stage);
+    assert_eq!(stage.everywhere(SHOW), ["900"; 3]);
+
+    let leader = stage.leader();
+    let replica = NODES.into_iter().find(|node| *node != leader).expect("a replica");
+    stage.sql(replica, "ALTER SYSTEM SET max_files_per_process = 800").expect("the setting");
+    assert_eq!(stage.patroni(replica, "POST", "/restart", Some(&json!({}))).0, 200);
+    assert_eq!(stage.sql(replica, SHOW).as_deref(), Some("800"));
+    stage.run(&["verify", "--wait", "20"]);
+    stage.run(APPLY).exits(0);
+    assert_eq!((stage.everywhere(SHOW).join(" ").as_str(), stage.leader()), ("900 900 900", leader));
+
+    stage.restore(without);
+    interrupt_after_patch(stage);
+    assert_eq!(stage.everywhere(SHOW), ["1000"; 3]);
+    assert_eq!(Plan::of(stage).ids, Vec::<String>::new());
+}
+
+fn with_writer(name: &str, outages: usize, change: fn(&mut Stage)) {
     let mut stage = Stage::copy(name);
     // The leader lock and the members' keys must outlast the blocked loop.
     stage.set("timings.ttl", json!("180s"));
@@ -80,19 +129,23 @@ fn with_writer(name: &str, change: fn(&mut Stage)) {
     let mark = writer.good();
     change(&mut stage);
     let figures = Figures::of(&writer.since(mark));
-    figures.paused_at_most(0, u64::MAX);
+    figures.paused_at_most(outages, u64::MAX);
     assert_eq!(figures.lost(&stage), Vec::<u64>::new());
     stage.down();
 }
 
 pub(crate) fn long_restart() {
-    with_writer("late-pause", restart);
+    with_writer("late-pause", 0, restart);
 }
 
 pub(crate) fn long_failed_pause() {
-    with_writer("failed-pause", failed_pause);
+    with_writer("failed-pause", 0, failed_pause);
 }
 
 pub(crate) fn long_reload() {
-    with_writer("late-reload", reload);
+    with_writer("late-reload", 0, reload);
+}
+
+pub(crate) fn long_unreported_restarts() {
+    with_writer("late-flag", 2, unreported_restarts);
 }
