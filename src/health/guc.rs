@@ -19,17 +19,21 @@ pub struct Guc {
     pub source: String,
     /// What it has where nothing sets it; `None` from a server that was not asked for that.
     pub boot: Option<String>,
+    /// Whether the running value comes from `postgresql.conf`, which Patroni writes, and not from another configuration file.
+    pub from_main_file: bool,
 }
 
 impl Guc {
-    /// Reads the fields name, setting, unit, vartype, context, source and the value that it has by itself.
+    /// Reads the fields name, setting, unit, vartype, context, source, `boot_val` and sourcefile of `pg_settings`.
     pub fn of(mut fields: impl Iterator<Item = String>) -> Option<(String, Self)> {
         let mut field = || fields.next();
         let (name, setting, unit, kind, context, source) = (field()?, field()?, field()?, field()?, field()?, field()?);
+        let boot = field();
+        let from_main_file = field().is_some_and(|file| file.ends_with("/postgresql.conf"));
         // PostgreSQL spells a few with capitals (`TimeZone`), and an inventory none.
         Some((
             name.to_lowercase(),
-            Self { setting, unit, kind, postmaster: context == "postmaster", source, boot: field() },
+            Self { setting, unit, kind, postmaster: context == "postmaster", source, boot, from_main_file },
         ))
     }
 
@@ -134,6 +138,7 @@ mod tests {
             postmaster: true,
             source: String::new(),
             boot: None,
+            from_main_file: false,
         };
         for (setting, unit, kind, wanted, same) in [
             ("16384", "8kB", "integer", Value::from("128MB"), true),

@@ -56,6 +56,7 @@ fn pending_restarts<'a>(
 ) -> BTreeMap<&'a NodeName, Waits> {
     let cluster_state = situation.cluster_state;
     let wanted = merged(cluster_state.settings.as_ref(), &change.patch);
+    // Parameters that the inventory does not manage are compared only during a change.
     let changes = !change.changes.is_empty() || !cluster_state.pending.is_empty();
     let mut waits: BTreeMap<&NodeName, Waits> = BTreeMap::new();
     for node in situation.cluster.database_nodes() {
@@ -66,7 +67,7 @@ fn pending_restarts<'a>(
         let server = cluster_state.databases.get(&node.name);
         let is_running = |name: &str| server.is_some_and(|server| runs_wanted_value(node, server, &wanted, name));
         one.now.extend(local.clone().filter(|name| !is_running(name)).cloned());
-        // Patroni sets `pending_restart` in its next cycle at the earliest, and never for a value that a server was started with.
+        // Patroni sets `pending_restart` in its next cycle at the earliest, and not if the running value comes from `ALTER SYSTEM`.
         if let Some(server) = server {
             for deviation in running.get(&node.name).into_iter().flatten().filter(|one| one.needs_restart) {
                 let name = &deviation.name;
@@ -75,7 +76,9 @@ fn pending_restarts<'a>(
                 }
             }
             let removed = unfinished_removals(situation).filter(|name| wanted_value(node, &wanted, name).is_none());
-            one.now.extend(removed.filter(|name| removal_needs_restart(server, name)).cloned());
+            let is_in_effect =
+                |name: &&String| server.parameters.get(*name).is_some_and(|guc| guc.postmaster && guc.from_main_file);
+            one.now.extend(removed.filter(is_in_effect).cloned());
         }
         // The WAL receiver reads this option from the server's environment.
         let streams_with = cluster_state.databases.get(&node.name).and_then(|one| one.replication.sets_sender_timeout);

@@ -48,9 +48,9 @@ pub(super) fn of(situation: Situation<'_>, parts: &mut BTreeMap<NodeName, Needs>
         if waits && found.iter().any(|one| one.by_system && database.needs_start(&one.name)) {
             need.takes(Cost::Reload, None, msg!("Patroni reports a pending restart"));
         }
-        // The restart that follows a reset waits for that flag.
+        // Reload Patroni after the reset so that it sets `pending_restart`, which the restart waits for.
         for one in found.iter().filter(|one| one.by_system && one.needs_restart) {
-            need.takes(Cost::Reload, None, Reason::setting(&one.name));
+            need.takes(Cost::Reload, None, reset_reason(one));
         }
         if !found.is_empty() {
             all.insert(name.clone(), found);
@@ -86,11 +86,12 @@ pub(super) fn resets(running: &Running) -> impl Iterator<Item = Action> {
     running.iter().filter_map(|(name, found)| {
         let mut action = Action::new(ActionKind::Reset { node: name.clone() }, Origin::Repair, Impact::None);
         let by_system = found.iter().filter(|one| one.by_system);
-        let reason = |one: &Deviation| {
-            let text = msg!("{name} = {value} was set with ALTER SYSTEM", name = one.name, value = one.running);
-            Reason::about(&one.name, text)
-        };
-        action.why = by_system.map(reason).collect();
+        action.why = by_system.map(reset_reason).collect();
         (!action.why.is_empty()).then_some(action)
     })
+}
+
+fn reset_reason(one: &Deviation) -> Reason {
+    let text = msg!("{name} = {value} was set with ALTER SYSTEM", name = one.name, value = one.running);
+    Reason::about(&one.name, text)
 }

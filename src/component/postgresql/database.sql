@@ -10,7 +10,7 @@ SELECT pg_catalog.json_build_array('server', pg_catalog.pg_is_in_recovery());
 -- reset_val: what the server has, not what this session has set. What nobody set and nobody asks about is most of the rows.
 -- The superuser is exempt from session timeouts, so their values are read from the configuration file.
 SELECT pg_catalog.json_build_array('parameter', name, coalesce(in_file, reset_val), unit, vartype, context,
-        CASE WHEN in_file IS NULL THEN source ELSE 'configuration file' END, boot_val)
+        CASE WHEN in_file IS NULL THEN source ELSE 'configuration file' END, boot_val, sourcefile)
     FROM pg_catalog.pg_show_all_settings() s LEFT JOIN LATERAL (SELECT f.setting FROM pg_catalog.pg_show_all_file_settings() f
         WHERE s.source = 'user' AND s.name LIKE '%timeout' AND f.name = s.name ORDER BY f.seqno DESC LIMIT 1) f (in_file) ON true
     WHERE name <> 'primary_conninfo'

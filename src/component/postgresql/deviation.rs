@@ -97,14 +97,14 @@ pub fn deviations(
         if name == "restore_command" && !database.in_recovery && !database.system.contains_key(&name) {
             continue;
         }
-        // A value that is on its way from the inventory to the members is no deviation.
-        let asked = dcs.pointer("/postgresql/parameters").is_some_and(|all| all.get(&name).is_some());
-        let there = shared(&name).map_or(!asked, |live| patroni::same(&value, live));
-        if !own(&name) && !there {
-            continue;
-        }
         let text = plain(&value);
         let system = database.system.get(&name).filter(|set| !fits(guc, &name, set, &text));
+        // A value that is not yet in the dynamic configuration is no deviation, unless `ALTER SYSTEM` would override it.
+        let asked = dcs.pointer("/postgresql/parameters").is_some_and(|all| all.get(&name).is_some());
+        let there = shared(&name).map_or(!asked, |live| patroni::same(&value, live));
+        if !own(&name) && !there && system.is_none() {
+            continue;
+        }
         let runs = guc.is_of_session() || fits(guc, &name, &guc.setting, &text) || (waits && guc.postmaster);
         if system.is_some() || !runs {
             let running = system.cloned().unwrap_or_else(|| guc.shown());

@@ -110,8 +110,15 @@ fn unreported_restarts(stage: &mut Stage) {
     stage.sql(replica, "ALTER SYSTEM SET max_files_per_process = 800").expect("the setting");
     assert_eq!(stage.patroni(replica, "POST", "/restart", Some(&json!({}))).0, 200);
     assert_eq!(stage.sql(replica, SHOW).as_deref(), Some("800"));
-    stage.run(&["verify", "--wait", "20"]);
+    let streams =
+        || stage.sql(replica, "SELECT status FROM pg_stat_wal_receiver").filter(|status| status == "streaming");
+    until("the replica to stream", Duration::from_secs(60), streams);
+    stage.run(&["verify", "--wait", "20"]).exits(11);
+    // The same run changes another parameter that ALTER SYSTEM overrides.
+    stage.sql(leader, "ALTER SYSTEM SET work_mem = '3MB'").expect("the setting");
+    stage.set("postgresql.parameters.work_mem", json!("9MB"));
     stage.run(APPLY).exits(0);
+    assert_eq!(stage.everywhere("SHOW work_mem"), ["9MB"; 3]);
     assert_eq!((stage.everywhere(SHOW).join(" ").as_str(), stage.leader()), ("900 900 900", leader));
 
     stage.restore(without);
