@@ -2,11 +2,14 @@
 
 use serde_json::Value;
 
+use super::normalized;
 use crate::cluster::quantity;
 
 /// A row of `pg_settings`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Guc {
+    /// The name in lower case.
+    pub name: String,
     /// The value it runs with, in units of `unit`.
     pub setting: String,
     /// The unit of a bare number: `8kB`, `ms` …; empty if it has none.
@@ -31,9 +34,10 @@ impl Guc {
         let boot = field();
         let from_main_file = field().is_some_and(|file| file.ends_with("/postgresql.conf"));
         // PostgreSQL spells a few with capitals (`TimeZone`), and an inventory none.
+        let name = name.to_lowercase();
         Some((
-            name.to_lowercase(),
-            Self { setting, unit, kind, postmaster: context == "postmaster", source, boot, from_main_file },
+            name.clone(),
+            Self { name, setting, unit, kind, postmaster: context == "postmaster", source, boot, from_main_file },
         ))
     }
 
@@ -59,10 +63,11 @@ impl Guc {
         self.is_as(&plain(wanted))
     }
 
-    /// The same for a text. Where the server chooses a value by itself, as for `wal_buffers: -1`, it tells its choice.
+    /// Returns whether the running value matches `wanted`, allowing for normalized values and computed ones (`wal_buffers: -1`).
     pub fn is_as(&self, wanted: &str) -> bool {
         let chooses = matches!(self.source.as_str(), "override" | "default");
         self.same(&self.setting, wanted)
+            || normalized::matches(self, wanted)
             || (chooses && self.boot.as_ref().is_some_and(|boot| !boot.is_empty() && self.same(boot, wanted)))
     }
 
@@ -85,6 +90,7 @@ impl Guc {
                 _ => one == other,
             },
             "enum" => choice(one) == choice(other),
+            _ if self.name == "client_encoding" => encoding(one) == encoding(other),
             _ => one == other,
         }
     }
@@ -96,14 +102,20 @@ impl Guc {
     }
 
     /// A value in this parameter's own unit.
-    fn number(&self, text: &str) -> Option<f64> {
+    pub(super) fn number(&self, text: &str) -> Option<f64> {
         quantity::number(text, self.kind == "integer", &self.unit)
     }
+}
+
+/// PostgreSQL ignores case and punctuation in the name of an encoding: `utf8` is `UTF-8`.
+fn encoding(name: &str) -> String {
+    name.replace(|letter: char| !letter.is_alphanumeric(), "").to_lowercase()
 }
 
 /// One of several words for the same choice. `on` is also what `wal_compression` takes for its first method.
 fn choice(text: &str) -> String {
     match text.to_ascii_lowercase().as_str() {
+        "debug" => "debug2".to_owned(),
         "pglz" => "on".to_owned(),
         word => truth(word).map_or_else(|| word.to_owned(), |on| if on { "on" } else { "off" }.to_owned()),
     }
@@ -111,8 +123,8 @@ fn choice(text: &str) -> String {
 
 fn truth(text: &str) -> Option<bool> {
     match text.to_ascii_lowercase().as_str() {
-        "on" | "true" | "yes" | "1" => Some(true),
-        "off" | "false" | "no" | "0" => Some(false),
+        "on" | "t" | "tr" | "tru" | "true" | "y" | "ye" | "yes" | "1" => Some(true),
+        "of" | "off" | "f" | "fa" | "fal" | "fals" | "false" | "n" | "no" | "0" => Some(false),
         _ => None,
     }
 }
@@ -132,6 +144,7 @@ mod tests {
     #[test]
     fn values_are_compared_as_postgresql_means_them() {
         let guc = |setting: &str, unit: &str, kind: &str| Guc {
+            name: String::new(),
             setting: setting.to_owned(),
             unit: unit.to_owned(),
             kind: kind.to_owned(),

@@ -10,6 +10,7 @@ mod database;
 pub mod drill;
 mod finding;
 mod guc;
+mod normalized;
 mod probe;
 mod replication;
 mod status;

@@ -23,6 +23,7 @@ mod held;
 mod kills;
 mod logins;
 mod nodes;
+pub(crate) mod normalized;
 mod operations;
 mod pools;
 pub(crate) mod previous;

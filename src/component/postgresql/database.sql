@@ -8,11 +8,14 @@ SET statement_timeout = 3000;
 SET search_path = pg_catalog;
 SELECT pg_catalog.json_build_array('server', pg_catalog.pg_is_in_recovery());
 -- reset_val: what the server has, not what this session has set. What nobody set and nobody asks about is most of the rows.
--- The superuser is exempt from session timeouts, so their values are read from the configuration file.
+-- quorate disables session timeouts for the superuser, and its connection sets client_encoding and application_name. Their
+-- server-wide values are read from pg_file_settings.
 SELECT pg_catalog.json_build_array('parameter', name, coalesce(in_file, reset_val), unit, vartype, context,
         CASE WHEN in_file IS NULL THEN source ELSE 'configuration file' END, boot_val, sourcefile)
     FROM pg_catalog.pg_show_all_settings() s LEFT JOIN LATERAL (SELECT f.setting FROM pg_catalog.pg_show_all_file_settings() f
-        WHERE s.source = 'user' AND s.name LIKE '%timeout' AND f.name = s.name ORDER BY f.seqno DESC LIMIT 1) f (in_file) ON true
+        WHERE (s.source = 'client' OR s.source = 'user' AND s.name LIKE '%timeout')
+            AND pg_catalog.lower(f.name) = s.name AND f.error IS NULL
+        ORDER BY f.seqno DESC LIMIT 1) f (in_file) ON true
     WHERE name <> 'primary_conninfo'
         AND (source <> 'default' OR pending_restart OR pg_catalog.lower(name) = ANY (pg_catalog.string_to_array(:'parameters', ',')));
 SELECT pg_catalog.json_build_array('system', name, setting) FROM pg_catalog.pg_show_all_file_settings()

@@ -71,11 +71,8 @@ pub(super) fn wanted(cluster: &Cluster, node: Option<&NodeName>, dcs: &Value) ->
 /// standby's memory.
 pub(super) fn fits(guc: &Guc, name: &str, value: &str, wanted: &str) -> bool {
     let waits = name == "synchronous_commit" && wanted == "on" && value == "remote_apply";
-    // An encoding has more than one name: `utf8`, `UTF-8`.
-    let encoding = |text: &str| text.replace(|letter: char| !letter.is_alphanumeric(), "").to_lowercase();
-    let encodes = name == "client_encoding" && encoding(value) == encoding(wanted);
     let runs = *value == guc.setting && guc.is_as(wanted);
-    waits || encodes || runs || guc.same(value, wanted)
+    waits || runs || guc.same(value, wanted)
 }
 
 /// With what a node's server runs otherwise than wanted, though the settings that the members share are right. `waits`: a restart is due
