@@ -54,6 +54,9 @@ pub struct Finding {
     /// A key for each fault that the finding reports, such as a parameter's name, if the other fields do not identify them.
     #[serde(skip)]
     pub faults: BTreeSet<String>,
+    /// The replicas that explain the whole finding if all of them are unhealthy. Empty if it has another cause.
+    #[serde(skip)]
+    pub explaining_replicas: BTreeSet<String>,
 }
 
 impl Finding {
@@ -69,6 +72,7 @@ impl Finding {
             nodes: BTreeSet::new(),
             unit: None,
             faults: BTreeSet::new(),
+            explaining_replicas: BTreeSet::new(),
         }
     }
 
@@ -93,6 +97,13 @@ impl Finding {
     #[must_use]
     pub fn with_faults<T: Display>(mut self, keys: impl IntoIterator<Item = T>) -> Self {
         self.faults.extend(keys.into_iter().map(|key| key.to_string()));
+        self
+    }
+
+    /// Adds the replicas that explain the finding if all of them are unhealthy.
+    #[must_use]
+    pub fn explained_by<T: Display>(mut self, replicas: impl IntoIterator<Item = T>) -> Self {
+        self.explaining_replicas.extend(replicas.into_iter().map(|replica| replica.to_string()));
         self
     }
 

@@ -19,5 +19,6 @@ mod restore;
 mod rollback;
 mod secrets;
 mod stages;
+mod stale_replica;
 mod stalled_loop;
 mod topologies;

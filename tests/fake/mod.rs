@@ -115,6 +115,8 @@ pub(crate) struct World {
     pub(crate) unstartable: Option<(String, String, NodeName)>,
     /// A setting with the value with which a member does not stream.
     pub(crate) upset: Option<(&'static str, Value, NodeName)>,
+    /// A replica that is running but not streaming.
+    pub(crate) stale: Option<StaleReplica>,
     /// The error of `pg_rewind` that a member reports while it does not stream.
     pub(crate) rewind_error: Option<&'static str>,
     /// The number of the command before which somebody takes the locks away.
@@ -148,6 +150,27 @@ pub(crate) struct World {
     pub(crate) archive: Option<(f64, ArchiveRows)>,
     /// What a host's first answer says instead of something else.
     pub(crate) altered: BTreeMap<NodeName, (String, String)>,
+}
+
+/// A replica that is running but not streaming. HAProxy uses it for as long as its lag is within the limit.
+#[derive(Debug, Clone)]
+pub(crate) struct StaleReplica {
+    pub(crate) node: NodeName,
+    /// How HAProxy treats it until a run uploads its first file.
+    pub(crate) before: Reads,
+    /// How HAProxy treats it from then on.
+    pub(crate) after: Reads,
+}
+
+/// Whether HAProxy routes reads to a replica.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Reads {
+    /// The replica fails HAProxy's health check.
+    Excluded,
+    /// It passes the health check, but the test read goes to another replica.
+    OtherClients,
+    /// The test read goes to this replica.
+    TestRead,
 }
 
 pub(crate) type ArchiveRows = fn(u64) -> String;
@@ -236,6 +259,7 @@ impl Shared {
             refused: BTreeSet::new(),
             unstartable: None,
             upset: None,
+            stale: None,
             rewind_error: None,
             unlock_at: None,
             at_once: BTreeMap::new(),

@@ -8,8 +8,8 @@ use quorate::host::Command;
 use quorate::protocol::{ProbeRequest, Request, Response};
 use serde_json::{Value, json};
 
-use super::World;
 use super::patroni::{IDS, UNSTARTED};
+use super::{Reads, World};
 use crate::common::postgres::{gucs, may, owner};
 
 fn http(body: &Value) -> Value {
@@ -176,8 +176,15 @@ impl World {
             (_, true, _) => "starting",
             (_, _, true) => "running",
             _ if self.streams(name) => "streaming",
+            _ if self.stale_reads(name).is_some() => "running",
             _ => "stopped",
         }
+    }
+
+    /// Returns how HAProxy currently treats a node, if it is the stale replica.
+    pub(super) fn stale_reads(&self, name: &NodeName) -> Option<Reads> {
+        let stale = self.stale.as_ref().filter(|stale| stale.node == *name)?;
+        Some(if self.seen.iter().any(|(_, command)| command.id == "stage") { stale.after } else { stale.before })
     }
 
     /// HAProxy's servers, as one host's checks see them.
@@ -188,7 +195,8 @@ impl World {
         for (section, primary) in [("primary", true), ("replicas", false)] {
             for node in self.database_nodes() {
                 let leads = self.leader.as_ref() == Some(node) && !self.members[node].is_away(self.clock);
-                let up = !blind && if primary { leads } else { self.streams(node) };
+                let serves_reads = self.stale_reads(node).map_or(self.streams(node), |reads| reads != Reads::Excluded);
+                let up = !blind && if primary { leads } else { serves_reads };
                 rows.push(json!({
                     "pxname": section, "svname": node, "status": if up { "UP" } else { "DOWN" },
                     "check_status": "L7OK", "check_code": "200", "addr": "",
@@ -205,10 +213,11 @@ impl World {
             self.machines.keys().find(|name| self.runs(name, "haproxy.service"))?;
         }
         let leader = self.leader.as_ref().filter(|name| !self.members[*name].is_away(self.clock))?;
-        let replica = self.members.keys().find(|name| self.streams(name))?;
+        let stale = self.members.keys().find(|name| self.stale_reads(name) == Some(Reads::TestRead));
+        let replica = stale.or_else(|| self.members.keys().find(|name| self.streams(name)))?;
         let server = |name: &NodeName, recovery| json!({"in_recovery": recovery, "address": self.addresses[name], "version": "17"});
         Some(json!({"ok": {
-            "primary": server(leader, false), "write_ms": 5, "replica": server(replica, true), "seen": true, "read_ms": 5,
+            "primary": server(leader, false), "write_ms": 5, "replica": server(replica, true), "seen": stale.is_none(), "read_ms": 5,
         }}))
     }
 

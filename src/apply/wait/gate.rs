@@ -145,6 +145,18 @@ impl Check<'_> {
         let fewer_replicas =
             |old: &Finding| old.id == finding.id && old.level == finding.level && old.nodes.is_superset(&finding.nodes);
         self.preexisting.iter().any(|old| old.has_same_faults(finding) || (about_replicas && fewer_replicas(old)))
+            || self.is_caused_by_unhealthy_replicas(finding)
+    }
+
+    /// Returns whether replicas that were unhealthy before the run explain a finding. Such a finding can appear at any time:
+    /// HAProxy excludes a replica when its lag exceeds the limit, and the test read can go to any replica until then.
+    fn is_caused_by_unhealthy_replicas(&self, finding: &Finding) -> bool {
+        let was_unhealthy = |name: &String| {
+            let reports_it =
+                |old: &Finding| ["patroni.replicas", patroni::LAG].contains(&old.id) && old.nodes.contains(name);
+            self.preexisting.iter().any(reports_it)
+        };
+        !finding.explaining_replicas.is_empty() && finding.explaining_replicas.iter().all(was_unhealthy)
     }
 }
 
@@ -196,6 +208,17 @@ mod tests {
             Finding { id: "postgresql.hba", ..old() },
         ] {
             assert!(!check.is_preexisting(&new), "{new:?}");
+        }
+    }
+
+    #[test]
+    fn an_unhealthy_replica_does_not_explain_a_fault_of_another_replica() {
+        let finding = |id| Finding::degraded(id, "cluster", Message::default());
+        let preexisting = &[finding("patroni.replicas").naming(["db03"]), finding("host.room").naming(["db02"])];
+        let check = Check { gate: patroni::all_well(1), ignored: &[], preexisting, unit: "", wake: false, node: None };
+        assert!(check.is_preexisting(&finding("haproxy.routes").explained_by(["db03"])));
+        for replicas in [&[][..], &["db02"], &["db02", "db03"]] {
+            assert!(!check.is_preexisting(&finding("haproxy.routes").explained_by(replicas)), "{replicas:?}");
         }
     }
 }

@@ -75,7 +75,11 @@ fn routes(evidence: &Evidence<'_>) -> Vec<Finding> {
             } else {
                 msg!("the Patroni members report no common leader")
             };
+            // An unhealthy replica explains only its own absence from the routes.
+            let only_excludes = right && replicas.iter().all(|name| wanted_replicas.contains(name));
+            let excluded = wanted_replicas.iter().filter(|name| is_known(name) && !replicas.contains(name));
             Finding::degraded("haproxy.routes", name, Message::clauses([text, expected]))
+                .explained_by(excluded.filter(|_| only_excludes))
                 .naming(named).with_faults([format!("{PRIMARY}/{primary:?}"), format!("{REPLICAS}/{replicas:?}")])
                 .remedy(msg!("HAProxy checks each Patroni every few seconds. To see the results of these health checks, run `journalctl -u haproxy -n 20 --no-pager` on {name}."))
         });

@@ -85,7 +85,9 @@ fn read(cluster: &Cluster, sql: &Sql, leader: Option<&NodeName>) -> Finding {
     let degraded =
         |fault: &str, text| Finding::degraded(ID, "cluster", text).with_faults([fault]).remedy(routes_hint(cluster));
     let is_offered = |node: &Node| Some(&node.name) != leader && !node.tags.noloadbalance;
-    if !cluster.database_nodes().any(is_offered) {
+    let replicas: Vec<&NodeName> =
+        cluster.database_nodes().filter(|node| is_offered(node)).map(|node| &node.name).collect();
+    if replicas.is_empty() {
         return Finding::ok(
             ID,
             "cluster",
@@ -93,7 +95,7 @@ fn read(cluster: &Cluster, sql: &Sql, leader: Option<&NodeName>) -> Finding {
         );
     }
     if let Some(error) = &sql.read_error {
-        return degraded("error", msg!("could not read through {address}: {error}"));
+        return degraded("error", msg!("could not read through {address}: {error}")).explained_by(replicas);
     }
     let Some(server) = &sql.replica else {
         let text = if cluster.vip().is_some() {
@@ -113,9 +115,11 @@ fn read(cluster: &Cluster, sql: &Sql, leader: Option<&NodeName>) -> Finding {
         )
     } else if server.in_recovery {
         degraded("stale", msg!("the test row that was written on the leader is not visible on the replica {node}"))
+            .explained_by([&node])
             .remedy(msg!("Check the replica's lag with `quorate status`. WAL replay may be slow or paused."))
     } else if cluster.haproxy.replica_fallback && server.address == sql.primary.address {
         degraded("fallback", msg!("{address} routes to the leader {node}, because no replica is available"))
+            .explained_by(replicas)
             .remedy(msg!("Resolve the reported problems of the replicas first."))
     } else {
         degraded("misrouted", msg!("{address} routes to {node}, which is not a replica"))
