@@ -14,7 +14,7 @@ pub struct Gate {
     pub findings: &'static [&'static str],
     /// How long it may take, in seconds.
     pub seconds: u64,
-    /// Whether the answer of the changed node is enough.
+    /// Whether only the findings about the changed node count. The first attempt then queries only that node.
     pub own_answer: bool,
     /// Whether time counts in which a member copies the data, or replays what it has of the WAL: that takes as long as the database is large.
     pub hurries: bool,

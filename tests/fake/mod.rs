@@ -115,8 +115,8 @@ pub(crate) struct World {
     pub(crate) unstartable: Option<(String, String, NodeName)>,
     /// A setting with the value with which a member does not stream.
     pub(crate) upset: Option<(&'static str, Value, NodeName)>,
-    /// A replica that is running but not streaming.
-    pub(crate) stale: Option<StaleReplica>,
+    /// The replicas that are running, but whose data may be stale.
+    pub(crate) stale: Vec<StaleReplica>,
     /// The error of `pg_rewind` that a member reports while it does not stream.
     pub(crate) rewind_error: Option<&'static str>,
     /// The number of the command before which somebody takes the locks away.
@@ -152,14 +152,23 @@ pub(crate) struct World {
     pub(crate) altered: BTreeMap<NodeName, (String, String)>,
 }
 
-/// A replica that is running but not streaming. HAProxy uses it for as long as its lag is within the limit.
+/// A running replica whose replication and routing can change during a run.
 #[derive(Debug, Clone)]
 pub(crate) struct StaleReplica {
     pub(crate) node: NodeName,
-    /// How HAProxy treats it until a run uploads its first file.
-    pub(crate) before: Reads,
-    /// How HAProxy treats it from then on.
-    pub(crate) after: Reads,
+    /// Its state until a run uploads its first file.
+    pub(crate) before: (Replication, Reads),
+    /// Its state from then on.
+    pub(crate) after: (Replication, Reads),
+}
+
+/// How a replica follows the leader.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Replication {
+    Current,
+    /// It is streaming, but its lag exceeds `haproxy.replica_max_lag`.
+    Lagging,
+    NotStreaming,
 }
 
 /// Whether HAProxy routes reads to a replica.
@@ -259,7 +268,7 @@ impl Shared {
             refused: BTreeSet::new(),
             unstartable: None,
             upset: None,
-            stale: None,
+            stale: Vec::new(),
             rewind_error: None,
             unlock_at: None,
             at_once: BTreeMap::new(),

@@ -134,7 +134,8 @@ impl World {
             .as_ref()
             .is_some_and(|(path, value, node)| node == name && member.known.pointer(path) == Some(value));
         let away = member.is_away(self.clock) || self.off.contains(name);
-        self.leader.as_ref() != Some(name) && member.joined() && !away && !upset && self.stale_reads(name).is_none()
+        let disconnected = self.replication(name) == Some(super::Replication::NotStreaming);
+        self.leader.as_ref() != Some(name) && member.joined() && !away && !upset && !disconnected
     }
 
     /// The process began: it reads its file, and may create the database, or join it.

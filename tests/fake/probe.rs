@@ -9,7 +9,7 @@ use quorate::protocol::{ProbeRequest, Request, Response};
 use serde_json::{Value, json};
 
 use super::patroni::{IDS, UNSTARTED};
-use super::{Reads, World};
+use super::{Reads, Replication, World};
 use crate::common::postgres::{gucs, may, owner};
 
 fn http(body: &Value) -> Value {
@@ -142,6 +142,10 @@ impl World {
         if state == "streaming" {
             own["replication_state"] = json!(state);
         }
+        if !self.stale.is_empty() {
+            let position: u64 = if self.replication(name) == Some(Replication::Lagging) { 1 << 24 } else { 1 << 34 };
+            own["xlog"] = json!({if leads { "location" } else { "replayed_location" }: position});
+        }
         // The REST API reports this before the HA loop has read it.
         if self.dcs["pause"] == true {
             own["pause"] = json!(true);
@@ -181,10 +185,18 @@ impl World {
         }
     }
 
-    /// Returns how HAProxy currently treats a node, if it is the stale replica.
-    pub(super) fn stale_reads(&self, name: &NodeName) -> Option<Reads> {
-        let stale = self.stale.as_ref().filter(|stale| stale.node == *name)?;
+    /// Returns the current state of a node, if it is one of the stale replicas.
+    fn stale_state(&self, name: &NodeName) -> Option<(Replication, Reads)> {
+        let stale = self.stale.iter().find(|stale| stale.node == *name)?;
         Some(if self.seen.iter().any(|(_, command)| command.id == "stage") { stale.after } else { stale.before })
+    }
+
+    pub(super) fn replication(&self, name: &NodeName) -> Option<Replication> {
+        self.stale_state(name).map(|(replication, _)| replication)
+    }
+
+    fn stale_reads(&self, name: &NodeName) -> Option<Reads> {
+        self.stale_state(name).map(|(_, reads)| reads)
     }
 
     /// HAProxy's servers, as one host's checks see them.
@@ -214,10 +226,13 @@ impl World {
         }
         let leader = self.leader.as_ref().filter(|name| !self.members[*name].is_away(self.clock))?;
         let stale = self.members.keys().find(|name| self.stale_reads(name) == Some(Reads::TestRead));
-        let replica = stale.or_else(|| self.members.keys().find(|name| self.streams(name)))?;
+        let is_routed = |name: &&NodeName| self.streams(name) && self.stale_reads(name) != Some(Reads::Excluded);
+        // HAProxy falls back to the leader if it excludes all replicas.
+        let fallback = (!self.stale.is_empty()).then_some(leader);
+        let reader = stale.or_else(|| self.members.keys().find(is_routed)).or(fallback)?;
         let server = |name: &NodeName, recovery| json!({"in_recovery": recovery, "address": self.addresses[name], "version": "17"});
         Some(json!({"ok": {
-            "primary": server(leader, false), "write_ms": 5, "replica": server(replica, true), "seen": stale.is_none(), "read_ms": 5,
+            "primary": server(leader, false), "write_ms": 5, "replica": server(reader, reader != leader), "seen": stale.is_none(), "read_ms": 5,
         }}))
     }
 

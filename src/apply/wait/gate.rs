@@ -38,7 +38,7 @@ pub(super) struct Check<'a> {
     pub(super) unit: &'a str,
     /// Whether to trigger Patroni's HA loop, which otherwise runs every `loop_wait` seconds.
     pub(super) wake: bool,
-    /// The changed node, for a gate that needs only that node's response.
+    /// The changed node, for a gate that concerns only that node.
     pub(super) node: Option<&'a NodeName>,
 }
 
@@ -52,13 +52,19 @@ impl Check<'_> {
     async fn poll_until_passed(&self, run: &Run<'_>, until: &Message) -> Result<Vec<Finding>, ApplyError> {
         let mut progress = Progress::new();
         let mut woken = None;
+        // Only the first attempt queries a single node. Its response cannot show that HAProxy is right to exclude a lagging
+        // replica, because the lag is calculated from the responses of the leader and the replica.
+        let mut single_node = self.only_node(run);
         // A full check is the last chance to see a repair take effect.
         let grace = if self.is_full() { REPAIR_GRACE * 3 } else { REPAIR_GRACE };
         let last = poll(Duration::from_secs(self.gate.seconds), Pace::Adaptive, async |timer| {
-            let (probes, non_members) = self.probe(run).await;
+            let (probes, non_members) = self.probe(run, single_node.take()).await;
             let findings = run.observation.judge(run.context, &probes, self.gate.scope);
             let missing = self.failing(run, &findings, &non_members);
-            let new: Vec<&Finding> = missing.iter().filter(|finding| !self.is_preexisting(finding)).collect();
+            let is_new = |finding: &&Finding| {
+                !self.is_preexisting(finding) && !self.is_caused_by_unhealthy_replicas(finding, &findings)
+            };
+            let new: Vec<&Finding> = missing.iter().filter(is_new).collect();
             if missing.is_empty() || (new.is_empty() && timer.elapsed() > grace) {
                 return Ok(Attempt::Done(Ok(findings)));
             }
@@ -98,14 +104,18 @@ impl Check<'_> {
         self.gate.scope == Scope::Everything && needs_sql
     }
 
-    /// Probes the hosts. Also returns the nodes that are not members at this step, whose responses are discarded.
-    async fn probe<'r>(&self, run: &Run<'r>) -> (Probes, Vec<&'r NodeName>) {
+    /// Returns the changed node if the check concerns no other node.
+    fn only_node(&self, run: &Run<'_>) -> Option<&NodeName> {
+        // A node without Patroni cannot tell which member is the leader.
+        self.node.filter(|node| self.gate.own_answer && run.context.cluster.has_role(node, NodeRole::Database))
+    }
+
+    /// Probes one node or all. Also returns the nodes that are not members at this step, whose responses are discarded.
+    async fn probe<'r>(&self, run: &Run<'r>, node: Option<&NodeName>) -> (Probes, Vec<&'r NodeName>) {
         let Run { context, fleet, events, observation } = *run;
         let depth = if self.is_full() { Depth::Everything } else { Depth::Health };
         let units = self.gate.scope == Scope::Everything;
-        // A node without Patroni cannot tell which member is the leader.
-        let suffices = |node: &&NodeName| self.gate.own_answer && context.cluster.has_role(node, NodeRole::Database);
-        let mut probes = match self.node.filter(suffices) {
+        let mut probes = match node {
             Some(node) => probe::ask_one(context, fleet, node, units).await,
             None => probe::ask_all(context, fleet, depth, units).await,
         };
@@ -127,6 +137,9 @@ impl Check<'_> {
         failing.retain(|finding| {
             finding.level != Level::Ok && self.requires(finding) && !(lags && finding.id == "sql.read")
         });
+        if let Some(node) = self.only_node(run) {
+            failing.retain(|finding| finding.subject == node.as_str());
+        }
         failing
     }
 
@@ -145,18 +158,15 @@ impl Check<'_> {
         let fewer_replicas =
             |old: &Finding| old.id == finding.id && old.level == finding.level && old.nodes.is_superset(&finding.nodes);
         self.preexisting.iter().any(|old| old.has_same_faults(finding) || (about_replicas && fewer_replicas(old)))
-            || self.is_caused_by_unhealthy_replicas(finding)
     }
 
-    /// Returns whether replicas that were unhealthy before the run explain a finding. Such a finding can appear at any time:
-    /// HAProxy excludes a replica when its lag exceeds the limit, and the test read can go to any replica until then.
-    fn is_caused_by_unhealthy_replicas(&self, finding: &Finding) -> bool {
-        let was_unhealthy = |name: &String| {
-            let reports_it =
-                |old: &Finding| ["patroni.replicas", patroni::LAG].contains(&old.id) && old.nodes.contains(name);
-            self.preexisting.iter().any(reports_it)
-        };
-        !finding.explaining_replicas.is_empty() && finding.explaining_replicas.iter().all(was_unhealthy)
+    /// Returns whether a finding is explained by replicas that were not streaming before the run and still are not. Such a
+    /// finding can appear at any time: HAProxy excludes a replica when its lag exceeds the limit, and the test read can go to
+    /// any replica until then.
+    fn is_caused_by_unhealthy_replicas(&self, finding: &Finding, current: &[Finding]) -> bool {
+        let replicas = &finding.explaining_replicas;
+        let reports_them = |other: &Finding| other.id == patroni::REPLICAS && other.nodes.is_superset(replicas);
+        !replicas.is_empty() && self.preexisting.iter().any(reports_them) && current.iter().any(reports_them)
     }
 }
 
@@ -214,11 +224,15 @@ mod tests {
     #[test]
     fn an_unhealthy_replica_does_not_explain_a_fault_of_another_replica() {
         let finding = |id| Finding::degraded(id, "cluster", Message::default());
-        let preexisting = &[finding("patroni.replicas").naming(["db03"]), finding("host.room").naming(["db02"])];
+        let preexisting = &[finding(patroni::REPLICAS).naming(["db03"]), finding("host.room").naming(["db02"])];
         let check = Check { gate: patroni::all_well(1), ignored: &[], preexisting, unit: "", wake: false, node: None };
-        assert!(check.is_preexisting(&finding("haproxy.routes").explained_by(["db03"])));
+        let current = [finding(patroni::REPLICAS).naming(["db02", "db03"])];
+        let is_explained = |replicas: &[&str]| {
+            check.is_caused_by_unhealthy_replicas(&finding("haproxy.routes").explained_by(replicas), &current)
+        };
+        assert!(is_explained(&["db03"]));
         for replicas in [&[][..], &["db02"], &["db02", "db03"]] {
-            assert!(!check.is_preexisting(&finding("haproxy.routes").explained_by(replicas)), "{replicas:?}");
+            assert!(!is_explained(replicas), "{replicas:?}");
         }
     }
 }

@@ -11,9 +11,12 @@ use crate::component::{Ends, FindingKind, Names, hints, parts};
 use crate::health::{Answers, Evidence, Finding, Probe, Role, Scope};
 use crate::message::{Message, msg, plural};
 
+/// The id of the finding about replicas that are not streaming.
+pub const REPLICAS: &str = "patroni.replicas";
+
 pub(super) const KINDS: &[FindingKind] = &[
     FindingKind::new("patroni.api").shows_silence().names(Names::Nobody),
-    FindingKind::new("patroni.replicas").shows_silence().ends(Ends::ByItself),
+    FindingKind::new(REPLICAS).shows_silence().ends(Ends::ByItself),
     FindingKind::new("patroni.sync").shows_silence().names(Names::Nobody).ends(Ends::ByItself),
     FindingKind::new("patroni.timeline").shows_silence().ends(Ends::ByItself),
     // The lag depends on the workload, so no run waits for it.
@@ -190,7 +193,7 @@ fn replicas(cluster: &Cluster, answers: &Answers<'_>, members: &[Member]) -> Fin
     if wrong.is_empty() {
         let lag = super::own::lag(answers, |own| own.replayed).into_values().max().unwrap_or(0);
         Finding::ok(
-            "patroni.replicas",
+            REPLICAS,
             "cluster",
             plural!(
                 members.len().saturating_sub(1),
@@ -199,7 +202,7 @@ fn replicas(cluster: &Cluster, answers: &Answers<'_>, members: &[Member]) -> Fin
             ),
         )
     } else {
-        Finding::degraded("patroni.replicas", "cluster", Message::clauses(wrong)).naming(named).remedy(remedy)
+        Finding::degraded(REPLICAS, "cluster", Message::clauses(wrong)).naming(named).remedy(remedy)
     }
 }
 

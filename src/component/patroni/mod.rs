@@ -25,6 +25,7 @@ mod view;
 
 pub use configuration::{bootstrap_file, reconfigure};
 pub use gates::{HAS_SETTINGS, LEADS, OF_REPLICAS, all_well};
+pub use health::REPLICAS;
 pub use own::{NEAR, Own, own};
 pub use rejoin::{LAG, REJOIN, lagging};
 pub use scripts::{RUNTIME, SENDER_TIMEOUT, has_short_replication_timeout, restore_command};

@@ -312,8 +312,9 @@ pub(super) fn after_a_cut(stage: &mut Stage) {
 
 /// A replica that has been unwell for longer does not keep the others from a change that only reloads, and is named at its end.
 pub(super) fn an_ill_replica(stage: &mut Stage) {
-    let leader = stage.leader();
-    let ill = NODES.into_iter().rfind(|node| *node != leader).expect("a replica");
+    // The firewall rule also blocks the node's HAProxy, so the node must not hold the VIP.
+    let (leader, holder) = (stage.leader(), stage.holder());
+    let ill = NODES.into_iter().rfind(|node| ![leader, holder].contains(node)).expect("a replica");
     let refuse = "nft add rule inet ill out tcp dport 5432 fib daddr type != local reject with tcp reset";
     let chain = "nft 'add chain inet ill out { type filter hook output priority 0; }'";
     stage.root(ill, &format!("nft add table inet ill && {chain} && {refuse}"));

@@ -114,6 +114,7 @@ pub(super) fn failover_with_lag(stage: &mut Stage) {
 }
 
 /// With `durability: async`, `status` reports that no replica can be promoted while they exceed `maximum_lag_on_failover`.
+/// A reload of HAProxy succeeds although HAProxy excludes these replicas.
 pub(super) fn status_with_lag(stage: &mut Stage) {
     stage.set("durability", json!("async"));
     stage.run(APPLY).exits(0);
@@ -124,10 +125,13 @@ pub(super) fn status_with_lag(stage: &mut Stage) {
     };
     assert_eq!(can_lose(), 1);
     let throttle = Throttle::start(stage, 1);
-    let load = bulk_load(stage, 60);
+    let load = bulk_load(stage, 100);
     assert_eq!(can_lose(), 0);
     let verified = stage.run(&["verify"]).out;
     assert!(verified.contains("exceeds `haproxy.replica_max_lag`"), "{verified}");
+    stage.set("haproxy.timeout_client", json!("61min"));
+    let reloaded = stage.run(APPLY).exits(11).out;
+    assert!(reloaded.contains("patroni.lag"), "{reloaded}");
     drop((load, throttle));
     stage.set("durability", serde_json::Value::Null);
     accepts_only_lag(&stage.run(APPLY));
