@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use serde_json::json;
 
-use super::stage::Stage;
+use super::stage::{NODES, Stage};
 use super::table::APPLY;
 use super::workload::{Subscriber, Throttle, Workload, bulk_load, until_true};
 use super::writer::{Client, Figures, two_writable};
@@ -23,6 +23,10 @@ const EVENTS: [Event; 5] = [
 
 /// Runs every event once. No acknowledged row may be lost on the leader or on the subscriber, and every node must rejoin automatically.
 pub(super) fn scenario(stage: &mut Stage, durability: &str, bulk_megabytes: u32) {
+    // The suite lowers the priority of sshd. With this workload, a login could then exceed the SSH connection timeout.
+    for node in NODES {
+        stage.root(node, "renice --priority 0 --pid $(cat /run/sshd.pid)");
+    }
     stage.set("durability", json!(durability));
     stage.set("timings.preset", json!("fast"));
     let workload = Workload::start(stage);
@@ -58,7 +62,7 @@ fn vanish(stage: &mut Stage) {
     stage.line(leader, false);
     let is_promoted =
         |node: &&str| *node != leader && stage.sql(node, "SELECT pg_is_in_recovery()").as_deref() == Some("f");
-    until("a promotion", Duration::from_secs(60), || super::stage::NODES.into_iter().find(is_promoted));
+    until("a promotion", Duration::from_secs(60), || NODES.into_iter().find(is_promoted));
     stage.line(leader, true);
     until_true(stage, leader, 120, "SELECT pg_is_in_recovery()");
 }
