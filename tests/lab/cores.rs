@@ -70,11 +70,21 @@ pub(crate) fn share(lab: &Lab) {
     if HOW.get() == How::Alone {
         return;
     }
-    for node in lab.pids().keys() {
-        lab.root(node, "renice --priority 10 --pid $(cat /run/sshd.pid)").exits(0);
-    }
+    renice_sshd(lab, 10);
     if HOW.get() == How::Timed {
         fs::write(weight_of(lab.name()), TIMED_WEIGHT).expect("the lab's control group");
+    }
+}
+
+/// Gives sshd the priority of the other daemons again. If a workload saturates the hosts, a login could otherwise exceed the SSH
+/// connection timeout.
+pub(crate) fn restore_ssh_priority(lab: &Lab) {
+    renice_sshd(lab, 0);
+}
+
+fn renice_sshd(lab: &Lab, priority: u8) {
+    for node in lab.pids().keys() {
+        lab.root(node, &format!("renice --priority {priority} --pid $(cat /run/sshd.pid)")).exits(0);
     }
 }
 

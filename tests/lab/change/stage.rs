@@ -56,6 +56,11 @@ impl Stage {
         stage
     }
 
+    /// See [`crate::cores::restore_ssh_priority`].
+    pub(super) fn restore_ssh_priority(&self) {
+        crate::cores::restore_ssh_priority(&self.lab);
+    }
+
     /// Applies to a lab's hosts the lab's inventory, with what clients need and what `change` makes of it.
     pub(super) fn on(lab: Lab, change: impl FnOnce(&mut Self)) -> Self {
         let mut stage = Self::for_clients(lab);
