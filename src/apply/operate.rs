@@ -16,7 +16,7 @@ use crate::host::Fleet;
 use crate::message::phrase;
 use crate::observe::probe::{self, Depth};
 use crate::observe::{Event, Events, Observation, RunContext, VipWrite, observe};
-use crate::plan::{Action, ActionKind, Operation, Verb, not_well};
+use crate::plan::{Action, ActionKind, Operation, Verb, named_candidate, not_well};
 use crate::verify;
 
 /// Performs an operation, if the cluster's state permits it and it is approved. The outcome's findings are the problems
@@ -108,6 +108,11 @@ async fn replan(
     approved: &mut Observation,
 ) -> Result<(), ApplyError> {
     let mut now = observe_settled(context, fleet, events, operation).await?;
+    let named = |action| named_candidate(context.cluster, &now.cluster_state, action).cloned();
+    let operation = match operation {
+        Operation::Switchover(None) => &Operation::Switchover(approved.plan.actions.iter().find_map(named)),
+        other => other,
+    };
     now.turn_to(context, operation)?;
     if now.plan.is_empty() || !now.plan.is_within(&approved.plan) {
         return Err(ApplyError::changed_since_planning());

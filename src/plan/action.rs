@@ -192,13 +192,16 @@ impl Action {
                 .any(|why| !matches!(why.key.as_deref(), Some(patroni::SENDER_TIMEOUT | "restore_command")))
     }
 
-    /// Returns whether an approved action covers this one. The approved action is either the same, or it changes the same files of a
-    /// service that has started since, so that only the confirmation of the change remains.
+    /// Returns whether an approved action covers this one. The approved action does at least as much, or it changes the same files
+    /// of a service that has started since, so that only the confirmation of the change remains.
     pub(super) fn is_covered_by(&self, approved: &Self) -> bool {
         let parts = self.parts();
         // The reasons of a service change can include transient states. For other actions, they define the scope.
         let same_scope = !parts.is_empty() || self.why.iter().all(|why| approved.why.contains(why));
-        let same = (&self.kind, self.impact, &self.effect) == (&approved.kind, approved.impact, &approved.effect);
+        let same = match (self.switchover(), approved.switchover()) {
+            (Some(switchover), Some(approved)) => switchover.is_covered_by(approved),
+            _ => (&self.kind, self.impact, &self.effect) == (&approved.kind, approved.impact, &approved.effect),
+        };
         let confirms = matches!(&self.kind, ActionKind::Write(change)
             if approved.component() == Some(change.component) && approved.parts().get(&change.node) == Some(&&change.part));
         (same && same_scope) || confirms

@@ -186,7 +186,13 @@ pub(super) fn switchover(
     expected: Option<&NodeName>,
     origin: Origin,
 ) -> Action {
-    let mut switchover = Switchover { from: leader.clone(), to: to.cloned(), local_slots: Vec::new(), unlogged: None };
+    let mut switchover = Switchover {
+        from: leader.clone(),
+        to: to.cloned(),
+        expected: expected.cloned(),
+        local_slots: Vec::new(),
+        unlogged: None,
+    };
     let mut effect = switchover_effect(expected);
     let slots = state.databases.get(leader).map(|database| postgresql::local_slots(cluster, database));
     if let Some(slots) = slots.filter(|slots| !slots.is_empty()) {
@@ -206,7 +212,7 @@ pub(super) fn switchover(
         effect = Message::clauses([effect, note]);
         switchover.unlogged = Some(UnloggedTables { count, tables });
     }
-    // An approved plan is out of date when an effect changes, so this one does not depend on whether a backup is running.
+    // A backup can start after the approval, so this effect does not depend on whether one is running now.
     if cluster.backup.is_some() {
         effect = Message::clauses([effect, msg!("a backup that is running then restarts on the new leader")]);
     }

@@ -5,6 +5,7 @@ mod archiving;
 mod artifacts_fake;
 mod backlog;
 mod bundle;
+mod busy_approval;
 mod change_fake;
 mod change_gates;
 mod change_moments;

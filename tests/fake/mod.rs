@@ -100,7 +100,7 @@ pub(crate) struct World {
     pub(crate) vip: Option<NodeName>,
     vip_free_since: f64,
     timeline: u32,
-    sync: Option<NodeName>,
+    pub(crate) sync: Option<NodeName>,
     /// Every command that arrived, in order.
     pub(crate) seen: Vec<(NodeName, Command)>,
     /// How many commands a host runs now, and the most that it ever ran at once.
@@ -148,6 +148,8 @@ pub(crate) struct World {
     pub(crate) switchovers: u32,
     /// The leader's rows of `backup.sql`, as `kind|field|field` lines, by the seconds since they were set.
     pub(crate) archive: Option<(f64, ArchiveRows)>,
+    /// Further rows of the leader's `database.sql`, before and after a run acquires the cluster lock.
+    pub(crate) leader_rows: [Vec<Value>; 2],
     /// What a host's first answer says instead of something else.
     pub(crate) altered: BTreeMap<NodeName, (String, String)>,
 }
@@ -156,7 +158,7 @@ pub(crate) struct World {
 #[derive(Debug, Clone)]
 pub(crate) struct StaleReplica {
     pub(crate) node: NodeName,
-    /// Its state until a run uploads its first file.
+    /// Its state until a run acquires the cluster lock.
     pub(crate) before: (Replication, Reads),
     /// Its state from then on.
     pub(crate) after: (Replication, Reads),
@@ -275,6 +277,7 @@ impl Shared {
             thought: Duration::ZERO,
             lead_moves: None,
             stuck: BTreeSet::new(),
+            leader_rows: Default::default(),
             altered: BTreeMap::new(),
             newest: "17.6-1",
             versions: BTreeMap::new(),

@@ -188,7 +188,9 @@ impl World {
                 self.look_at(&name);
             }
         }
-        if !self.sync.as_ref().is_some_and(|name| self.streams(name)) {
+        if self.dcs["synchronous_mode"] == false {
+            self.sync = None;
+        } else if !self.sync.as_ref().is_some_and(|name| self.streams(name)) {
             self.sync = self.members.keys().find(|name| self.streams(name)).cloned();
         }
     }

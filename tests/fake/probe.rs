@@ -188,7 +188,11 @@ impl World {
     /// Returns the current state of a node, if it is one of the stale replicas.
     fn stale_state(&self, name: &NodeName) -> Option<(Replication, Reads)> {
         let stale = self.stale.iter().find(|stale| stale.node == *name)?;
-        Some(if self.seen.iter().any(|(_, command)| command.id == "stage") { stale.after } else { stale.before })
+        Some(if self.was_locked() { stale.after } else { stale.before })
+    }
+
+    fn was_locked(&self) -> bool {
+        self.seen.iter().any(|(_, command)| command.id == "lock")
     }
 
     pub(super) fn replication(&self, name: &NodeName) -> Option<Replication> {
@@ -264,6 +268,11 @@ impl World {
         }
         self.databases.iter().for_each(|(name, statement)| row(&["database", name, owner(statement)]));
         member.hba.iter().for_each(|line| row(&["hba", line]));
+        if self.leader.as_ref() == Some(name) {
+            for row in &self.leader_rows[usize::from(self.was_locked())] {
+                writeln!(text, "{row}").unwrap();
+            }
+        }
         Some(json!({"ok": text}))
     }
 

@@ -10,7 +10,8 @@ use crate::cluster::NodeName;
 use crate::health::{ClusterState, Finding};
 use crate::message::msg;
 use crate::observe::probe::{self, Depth};
-use crate::{plan, verify};
+use crate::plan::{self, Action};
+use crate::verify;
 
 /// How long the candidate may stay unready without reducing its lag.
 const STALLED: Duration = Duration::from_secs(120);
@@ -22,6 +23,7 @@ const REPORT: Duration = Duration::from_secs(5);
 /// any lag, but clients cannot write until the new leader has replayed its backlog.
 pub(super) async fn wait_until_ready(
     run: &Run<'_>,
+    action: &Action,
     leader: &NodeName,
     requested: Option<&NodeName>,
     state: ClusterState,
@@ -39,7 +41,9 @@ pub(super) async fn wait_until_ready(
         if state.leader.as_ref().is_some_and(|now| now != leader) {
             return Err(ApplyError::Moved(msg!("{leader} is no longer the leader")));
         }
-        let candidate = requested.or_else(|| plan::candidate(cluster, &state, leader));
+        let candidate = requested
+            .or_else(|| plan::named_candidate(cluster, &state, action))
+            .or_else(|| plan::candidate(cluster, &state, leader));
         let mut missing: Vec<Finding> = match candidate {
             Some(candidate) => plan::not_ready(cluster, &state, leader, candidate),
             None => vec![plan::no_candidate(leader)],

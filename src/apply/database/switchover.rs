@@ -118,7 +118,7 @@ async fn try_switchover(
     if !requested {
         server::wait_for_pending_restart(run, leader).await?;
     }
-    let candidate = candidate::wait_until_ready(run, leader, to, cluster_state.clone()).await?;
+    let candidate = candidate::wait_until_ready(run, action, leader, to, cluster_state.clone()).await?;
     let gap_ms = switch_leader(run, leader, &candidate, &cluster_state).await?;
     let began = Instant::now();
     match health::all_members_recovered(run, 120).await {

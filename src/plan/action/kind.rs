@@ -102,12 +102,27 @@ pub struct ServiceChange {
 pub struct Switchover {
     /// The leader when the plan was made.
     pub from: NodeName,
-    /// The standby to promote. If `None`, the candidate is chosen when the switchover starts.
+    /// The standby to promote. If `None`, the candidate is chosen when the switchover starts, with a preference for `expected`.
     pub to: Option<NodeName>,
+    /// The standby that the plan names: `to`, or the best candidate when the plan was made. `None` if the plan names none.
+    pub expected: Option<NodeName>,
     /// The replication slots that stay on the old leader.
     pub local_slots: Vec<String>,
     /// The unlogged tables that lose their rows.
     pub unlogged: Option<UnloggedTables>,
+}
+
+impl Switchover {
+    /// Returns whether an approved switchover covers this one: it has the same nodes, and this one loses nothing else.
+    /// Applications can drop a slot or truncate an unlogged table while the plan waits for approval.
+    pub(super) fn is_covered_by(&self, approved: &Self) -> bool {
+        let slots = self.local_slots.iter().all(|slot| approved.local_slots.contains(slot));
+        let tables = self.unlogged.as_ref().is_none_or(|now| {
+            let then = approved.unlogged.as_ref();
+            then.is_some_and(|then| now.count <= then.count && now.tables.iter().all(|name| then.tables.contains(name)))
+        });
+        self.from == approved.from && self.expected == approved.expected && slots && tables
+    }
 }
 
 /// Unlogged tables that contain data.

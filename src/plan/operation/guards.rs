@@ -6,6 +6,7 @@ use crate::cluster::{Cluster, NodeName, NodeRole};
 use crate::component::{parts, patroni, postgresql};
 use crate::health::{ClusterState, Database, Finding};
 use crate::message::{Message, Phrase, ToMessage, msg, phrase};
+use crate::plan::Action;
 
 /// The largest lag of a candidate, in bytes. Writes stop while it replays this much.
 const LAG: u64 = patroni::NEAR;
@@ -208,6 +209,13 @@ pub(super) fn candidate(cluster: &Cluster, state: &ClusterState, leader: &NodeNa
             fits.map(|node| msg!("Run `quorate restart {node}` to make Patroni choose another synchronous standby."));
         refuse(msg!("{to} is not a synchronous standby and may be missing commits")).remedy(restart.unwrap_or_default())
     })
+}
+
+/// Returns the standby that a planned switchover names, if it can still be promoted. It takes precedence over a new choice,
+/// because under load the standby with the least lag changes from one second to the next.
+pub fn named_candidate<'a>(cluster: &Cluster, state: &ClusterState, action: &'a Action) -> Option<&'a NodeName> {
+    let switchover = action.switchover()?;
+    switchover.expected.as_ref().filter(|to| candidate(cluster, state, &switchover.from, to).is_none())
 }
 
 /// Returns what a replica must still catch up on before a switchover: WAL, and permanent slots.
