@@ -23,7 +23,6 @@ const EVENTS: [Event; 5] = [
 
 /// Runs every event once. No acknowledged row may be lost on the leader or on the subscriber, and every node must rejoin automatically.
 pub(super) fn scenario(stage: &mut Stage, durability: &str, bulk_megabytes: u32) {
-    stage.restore_ssh_priority();
     stage.set("durability", json!(durability));
     stage.set("timings.preset", json!("fast"));
     let workload = Workload::start(stage);

@@ -12,6 +12,7 @@ use serde_json::json;
 
 use super::stage::{NODES, Stage, VIP};
 use super::writer::Client;
+use crate::cores;
 use crate::harness::{Run, fed, until};
 
 /// The permanent slot of the subscriber.
@@ -102,13 +103,15 @@ impl Drop for Throttle {
 /// Inserts about this many megabytes in a transaction that stays open. Returns when every standby is at least 20 MB behind.
 #[track_caller]
 pub(super) fn bulk_load(stage: &Stage, megabytes: u32) -> Background {
+    stage.restore_ssh_priority();
     let leader = stage.leader();
     let table = "SET ROLE lab; CREATE TABLE IF NOT EXISTS bulk (payload text)";
     stage.sql_in("lab", leader, table).expect("a table for the bulk load");
     let insert = format!("INSERT INTO bulk SELECT repeat('x', 1000) FROM generate_series(1, {megabytes} * 1000)");
     let load = background(stage, &format!("psql -Xq -c BEGIN -c \"{insert}\" -c 'SELECT pg_sleep(3600)'"));
     let behind = "SELECT min(pg_current_wal_flush_lsn() - flush_lsn) > 20e6 FROM pg_stat_replication WHERE usename = 'replicator'";
-    until_true(stage, leader, 60, behind);
+    // The standbys fall behind only if the leader has enough CPU time to write WAL faster than the throttle lets it through.
+    cores::timed(stage.name(), || until_true(stage, leader, 60, behind));
     load
 }
 
@@ -183,6 +186,7 @@ pub(super) struct Workload {
 impl Workload {
     #[track_caller]
     pub(super) fn start(stage: &Stage) -> Self {
+        stage.restore_ssh_priority();
         let writer = Client::start(stage, "write", 5000, 1);
         let setup = "pgbench -iq -s 1 && psql -Xq -c 'DROP PUBLICATION IF EXISTS written' -c 'CREATE PUBLICATION written FOR TABLE written'";
         Run::of(&mut client(stage, setup)).exits(0);
