@@ -55,6 +55,8 @@ pub enum ApplyError {
         /// The last lines of the journals concerned.
         journal: String,
     },
+    /// Maintenance mode was not disabled, because of these findings.
+    StillPaused(Vec<Finding>),
     /// A known defect of a service prevents a change.
     ServiceDefect {
         /// The symptom, with the name of the host.
@@ -121,6 +123,7 @@ impl ToMessage for ApplyError {
             Self::Packages(failure) => failure.to_message(),
             Self::Lost(error) | Self::Locked(error) => error.to_message(),
             Self::Gate { until, seconds, .. } => msg!("timed out after {seconds} s waiting for {until}"),
+            Self::StillPaused(_) => msg!("could not disable maintenance mode safely"),
             Self::ServiceDefect { problem, .. } => problem.clone(),
             Self::Stale(reason) => unchanged(msg!("the plan is out of date: {reason}")),
             Self::Moved(reason) => msg!("{reason}; the actions completed so far remain in effect"),
@@ -182,9 +185,12 @@ impl ApplyError {
             Self::Locked(_) | Self::Stale(_) => exit::LOCKED,
             Self::Artifact(_) => exit::ARTIFACT,
             Self::Build { .. } | Self::Unfit(_) | Self::Archive { .. } | Self::Check(_) => exit::BUILD,
-            Self::Step(_) | Self::Lost(_) | Self::Gate { .. } | Self::ServiceDefect { .. } | Self::Moved(_) => {
-                exit::HALF_WAY
-            }
+            Self::Step(_)
+            | Self::Lost(_)
+            | Self::Gate { .. }
+            | Self::StillPaused(_)
+            | Self::ServiceDefect { .. }
+            | Self::Moved(_) => exit::HALF_WAY,
             Self::Packages(failure) => failure.exit,
             Self::Stopped(code) => *code,
             Self::RolledBack { .. } => exit::ROLLED_BACK,
@@ -220,6 +226,7 @@ impl ApplyError {
             Self::Step(_) | Self::Lost(_) | Self::Gate { .. } => msg!(
                 "Fix the cause, then run `quorate apply` again. It checks the hosts and performs the remaining actions."
             ),
+            Self::StillPaused(_) => msg!("Fix the cause, then run `quorate resume`."),
             Self::ServiceDefect { hint, .. } => hint.clone(),
             Self::RolledBack { cause, .. } if matches!(**cause, Self::ServiceDefect { .. }) => return cause.hints(),
             Self::Locked(error) => error.hint(),
@@ -245,7 +252,7 @@ impl ApplyError {
     pub fn findings(&self) -> &[Finding] {
         match self {
             Self::Observe(error) => error.findings(),
-            Self::Gate { missing, .. } => missing,
+            Self::Gate { missing: findings, .. } | Self::StillPaused(findings) => findings,
             Self::RolledBack { cause, .. } => cause.findings(),
             Self::RollbackFailed { again, .. } => again.findings(),
             _ => &[],

@@ -62,6 +62,16 @@ impl ClusterState {
         self.leader.as_ref() == Some(name) || self.streaming.contains(name)
     }
 
+    /// Returns the nodes whose PostgreSQL is known to run as a primary, with or without the leader lock.
+    pub fn primaries(&self) -> impl Iterator<Item = &NodeName> {
+        self.databases.iter().filter(|(_, database)| !database.in_recovery).map(|(name, _)| name)
+    }
+
+    /// Returns a primary whose Patroni does not respond. It would not be demoted if a replica were promoted.
+    pub fn unmanaged_primary(&self) -> Option<&NodeName> {
+        self.primaries().find(|name| self.mute.contains(*name))
+    }
+
     /// Returns whether a node is a member neither of the store nor of Patroni: what lies on its host is left of a former one.
     pub fn is_stranger(&self, name: &NodeName) -> bool {
         self.voters.removed.contains(name) && self.is_unlisted(name)

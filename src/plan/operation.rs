@@ -11,7 +11,7 @@ use crate::message::{Message, ToMessage, msg};
 mod guards;
 
 use guards::{candidate, is_last, needed, needed_role, no_failover, transaction, wrong_role};
-pub use guards::{named_candidate, no_candidate, not_ready};
+pub use guards::{named_candidate, no_candidate, not_ready, split_brain_risk};
 
 /// What is asked.
 #[derive(Debug, Clone, PartialEq, Eq)]

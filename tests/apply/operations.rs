@@ -290,6 +290,43 @@ fn a_paused_cluster_is_left_alone_until_it_is_resumed() {
     well(&bench.operate(&world, &to("db02")));
 }
 
+/// Returns a cluster in maintenance mode, in which Patroni does not respond on one node for some time. PostgreSQL keeps running.
+fn paused_without_patroni(node: &str, seconds: f64) -> Shared {
+    let world = Bench::installed();
+    well(&Bench::new().operate(&world, &Operation::Pause));
+    world.with(|world| world.suspend_patroni(&name(node), seconds));
+    world
+}
+
+#[test]
+fn maintenance_mode_stays_enabled_while_the_primary_runs_without_patroni() {
+    let world = paused_without_patroni("db01", 3600.0);
+    let ran = Bench::new().operate(&world, &Operation::Resume);
+    assert_eq!(world.with(|world| world.dcs["pause"].clone()), true);
+    assert_eq!(ran.code(), 9);
+    let error = ran.outcome.unwrap_err();
+    assert_eq!((error.findings()[0].id, error.findings()[0].subject.as_str()), ("change.leader", "db01"));
+}
+
+#[test]
+fn resume_succeeds_if_the_leader_s_patroni_starts_late_or_a_replica_s_patroni_is_stopped() {
+    for (node, seconds) in [("db01", 40.0), ("db03", 3600.0)] {
+        let world = paused_without_patroni(node, seconds);
+        Bench::new().operate(&world, &Operation::Resume).outcome.unwrap();
+        assert!(world.with(|world| world.dcs["pause"].is_null()), "{node}");
+    }
+}
+
+#[test]
+fn a_failover_is_refused_while_a_primary_runs_without_patroni() {
+    for (in_recovery, ids) in [(false, vec!["change.leader"]), (true, vec![])] {
+        let mut state = ClusterState { mute: [name("db01")].into(), ..ClusterState::default() };
+        state.voters.serving.insert(name("db02"));
+        state.databases.insert(name("db01"), Database { in_recovery, ..Database::default() });
+        assert_eq!(refused(&Operation::Failover(name("db02")), &state, &[]).0, ids);
+    }
+}
+
 #[test]
 fn a_timeout_after_an_operation_reports_why_a_replica_cannot_rejoin() {
     let (bench, world) = (Bench::new(), Bench::installed());

@@ -127,6 +127,12 @@ impl World {
             && self.members[name].joined()
     }
 
+    /// Keeps a node's Patroni from responding for some time.
+    pub(crate) fn suspend_patroni(&mut self, name: &NodeName, seconds: f64) {
+        self.machines.get_mut(name).unwrap().units.get_mut("patroni.service").unwrap().busy_until =
+            self.clock + seconds;
+    }
+
     pub(super) fn streams(&self, name: &NodeName) -> bool {
         let member = &self.members[name];
         let upset = self

@@ -50,6 +50,7 @@ mod strangers;
 mod table;
 mod truth;
 mod ufw;
+pub(crate) mod unmanaged_primary;
 pub(crate) mod updates;
 mod values;
 mod vanished;

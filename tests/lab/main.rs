@@ -159,6 +159,7 @@ const FULL: &[Test] = &[
     test!(Beside change::stalled_loop::long_failed_pause),
     test!(Beside change::stalled_loop::long_reload),
     test!(Beside change::stalled_loop::long_unreported_restarts),
+    test!(Beside change::unmanaged_primary::long),
     test!(Beside change::normalized::long),
     test!(Beside change::long_backlog),
     test!(Beside change::long_unarchived_wal),

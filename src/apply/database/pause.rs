@@ -20,6 +20,7 @@ use crate::host::{self, Call, Host};
 use crate::message::{Message, msg};
 use crate::observe::probe::{self, Depth};
 use crate::protocol::PatroniOperation;
+use crate::{plan, verify};
 
 /// How long maintenance mode must last once all members have entered it: for the restarts of Patroni and for their rollback timers.
 const RESTART_WINDOW: Duration = Duration::from_secs(270);
@@ -73,8 +74,26 @@ async fn set_pause(run: &Run<'_>, leader: &NodeName) -> Result<(), ApplyError> {
 
 /// Ends the maintenance mode that a run enabled, and waits until all members are healthy.
 pub(crate) async fn resume(run: &Run<'_>) -> Result<(), ApplyError> {
+    wait_for_leader_lock(run).await?;
     end_pause(run).await?;
     health::all_members_healthy(run, 60).await
+}
+
+/// Waits until the Patroni of a running primary holds the leader lock. In maintenance mode, PostgreSQL keeps running when Patroni
+/// stops, but the lock expires. Disabling the mode then would promote a replica while the primary still accepts writes.
+async fn wait_for_leader_lock(run: &Run<'_>) -> Result<(), ApplyError> {
+    let wait = poll(state::loop_limit(run), Pace::Adaptive, async |_| {
+        let probes = probe::ask(run.context, run.fleet, Depth::Database).await;
+        let state = verify::cluster_state(run.context.cluster, &probes);
+        let has_lock = |name: &NodeName| state.leader.as_ref() == Some(name) && !state.mute.contains(name);
+        if state.primaries().next().is_none() || state.primaries().any(has_lock) {
+            return Ok(Attempt::Done(Ok(())));
+        }
+        // On timeout, a Patroni that responds but has no lock is not an error: it demotes its primary if another member gets the lock.
+        let risk = state.unmanaged_primary().map(plan::split_brain_risk);
+        Ok(Attempt::Pending(risk.map_or(Ok(()), |finding| Err(ApplyError::StillPaused(vec![finding])))))
+    });
+    run.events.step("", msg!("checking that no primary runs without Patroni"), Box::pin(async { wait.await? })).await
 }
 
 /// Disables maintenance mode through any member. The leader may be lost, and no failover starts until the mode ends.
@@ -103,6 +122,7 @@ pub(crate) async fn resume_on_request(run: &Run<'_>) -> Result<(), ApplyError> {
     let undone =
         run.hosts_with(NodeRole::Database).filter(open).map(|host| step(run.events, host, host::undo_now(unit)));
     join_all(undone).await.into_iter().try_for_each(|one| one.map(drop))?;
+    wait_for_leader_lock(run).await?;
     end_pause(run).await
 }
 

@@ -37,6 +37,9 @@ pub(super) fn no_failover(cluster: &Cluster, state: &ClusterState, node: &NodeNa
         let remedy = msg!("Run `quorate switchover --to {node}` to change the leader without losing data.");
         return refuse("change.leader", msg!("no failover is needed: {leader} is the leader"), remedy);
     }
+    if let Some(primary) = state.unmanaged_primary().filter(|_| state.leader.is_none()) {
+        return Some(split_brain_risk(primary));
+    }
     if cluster.node(node).is_some_and(|node| node.tags.nofailover) {
         let remedy = msg!("Choose another replica, or remove the tag `nofailover` from the inventory.");
         return refuse("change.candidate", has_nofailover(node), remedy);
@@ -46,6 +49,15 @@ pub(super) fn no_failover(cluster: &Cluster, state: &ClusterState, node: &NodeNa
     let (name, _) = ahead.max_by_key(|(_, position)| **position)?;
     let remedy = msg!("Run `quorate failover {name}` to lose fewer commits.");
     refuse("change.candidate", msg!("{name} has received more WAL than {node}"), remedy)
+}
+
+/// Reports a primary that would keep accepting writes after a failover.
+pub fn split_brain_risk(node: &NodeName) -> Finding {
+    let text = msg!(
+        "PostgreSQL is running as a primary on {node}, but its Patroni does not respond; a failover would create a second primary"
+    );
+    Finding::down("change.leader", node, text)
+        .remedy(msg!("Run `systemctl start patroni` on {node}. To fail over instead, stop PostgreSQL on {node} first."))
 }
 
 /// Refuses an operation on a node of the inventory that lacks the role which it needs.

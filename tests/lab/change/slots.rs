@@ -25,11 +25,6 @@ pub(super) fn manual_slots_survive(stage: &mut Stage) {
     let before = slots(stage, leader);
     stage.run(&["pause"]).exits(0);
     stage.root(leader, "systemctl restart patroni");
-    // The leader lock can expire during a slow start. Resuming before Patroni holds it again would cause a failover.
-    until("the leader lock", Duration::from_secs(60), || {
-        let listens = !stage.root(leader, "ss -Hltn sport = :8008").is_empty();
-        (listens && stage.patroni(leader, "GET", "/leader", None).0 == 200).then_some(())
-    });
     until("Patroni", Duration::from_secs(30), || (stage.run(&["resume"]).code == 0).then_some(()));
     // Patroni has checked the slots once it has recreated this one, which a member needs.
     let replica = NODES.into_iter().find(|node| *node != leader).expect("a replica");
