@@ -13,6 +13,10 @@ pub(crate) const ATTEMPTS: u32 = 3;
 const PAUSE: Duration = Duration::from_millis(100);
 /// A pause and a probe that together take longer than this count as a stall.
 const STALL: Duration = Duration::from_millis(300);
+/// The interval over which the steal time is measured: the CPU time that the hypervisor gave to other virtual machines.
+const STEAL_INTERVAL: Duration = Duration::from_secs(2);
+/// An interval with more steal time than this counts as a stall. It slows every step, without one long pause.
+const STEAL_PERCENT: u64 = 20;
 /// A stall explains a failed check for this long.
 const RECENT: Duration = Duration::from_secs(90);
 
@@ -21,8 +25,27 @@ static LAST_STALL: Mutex<Option<Instant>> = Mutex::new(None);
 /// The payload of the panic of a timing check that failed after a stall.
 pub(crate) struct Disturbed;
 
-/// Starts the thread that watches the disk and the scheduler until the suite exits.
+/// Returns the steal time and the total time of all processors since boot, in ticks.
+fn cpu_times() -> (u64, u64) {
+    let stat = std::fs::read_to_string("/proc/stat").expect("/proc/stat");
+    let times: Vec<u64> = stat.split_whitespace().skip(1).take(8).map(|ticks| ticks.parse().expect("ticks")).collect();
+    (times[7], times.iter().sum())
+}
+
+fn watch_steal_time() {
+    loop {
+        let (stolen_before, total_before) = cpu_times();
+        std::thread::sleep(STEAL_INTERVAL);
+        let (stolen, total) = cpu_times();
+        if 100 * stolen.saturating_sub(stolen_before) > STEAL_PERCENT * total.saturating_sub(total_before) {
+            *LAST_STALL.lock().expect("no panic before") = Some(Instant::now());
+        }
+    }
+}
+
+/// Starts the threads that watch the hypervisor, the disk and the scheduler until the suite exits.
 pub(crate) fn watch() {
+    std::thread::spawn(watch_steal_time);
     let file = tempfile::tempfile_in("/var/tmp").expect("a temporary file");
     std::thread::spawn(move || {
         loop {
