@@ -12,10 +12,22 @@ use super::table::APPLY;
 use super::writer::{Client, Figures, Mark, two_writable};
 use crate::harness::until;
 
-/// The longest write outage that a planned switchover may cause.
-const GAP_MS: u64 = 2000;
+/// The longest write outage that a plan announces for one switchover (`write_pause_s`). The speed target is in `benches/failover.sh`.
+const ANNOUNCED_OUTAGE_MS: u64 = 6000;
 
-/// The lead moves again and again, to whoever is named or not; the client sees one short gap each time, and what the verb says of it is true.
+/// Checks in the journals that a switchover waited neither for Patroni's poll of the shutdown nor for HAProxy's health checks.
+fn assert_no_polling_delay(stage: &Stage, old_leader: &str, since: &str) {
+    let journal =
+        |node, unit| stage.root(node, &format!("journalctl -u {unit} --since @{since} -o cat | grep -v NOSRV"));
+    let patroni = journal(old_leader, "patroni");
+    let (during_script, _) = patroni.split_once("before_stop script").expect("the exit of the script");
+    assert!(during_script.contains("received fast shutdown request"), "the script did not stop PostgreSQL: {patroni}");
+    let haproxy = journal(stage.holder(), "haproxy");
+    let rerouted = format!("primary/{old_leader} is DOWN, changed from CLI");
+    assert!(haproxy.contains(&rerouted), "quorate did not change the route: {haproxy}");
+}
+
+/// Switches over with and without `--to`. Each time, the client sees one outage and loses no row, and quorate reports that outage.
 pub(super) fn switchovers(stage: &mut Stage) {
     // Two of them, as the verb has: one alone may wait for a second longer, where HAProxy has met a server just before that listened.
     let (writer, probe) = (Client::start(stage, "write", 5000, 2), Client::start(stage, "probe", 5000, 1));
@@ -25,6 +37,7 @@ pub(super) fn switchovers(stage: &mut Stage) {
         let standby = stage.sql(leader, "SELECT application_name FROM pg_stat_replication WHERE sync_state <> 'async'");
         let standby = standby.expect("a leader");
         let named: &[&str] = if turn % 2 == 0 { &[] } else { &["--to", &standby] };
+        let started = stage.root(leader, "date +%s.%6N");
         let run = stage.run(&[&["switchover", "--yes", "--json"], named].concat()).exits(0);
         let moved = run.out.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
         let moved = moved.into_iter().find(|record| record["type"] == "moved").expect("how it went");
@@ -34,8 +47,9 @@ pub(super) fn switchovers(stage: &mut Stage) {
         );
         let figures = Figures::of(&writer.since(mark));
         eprintln!("switchover {turn}: {figures:?}; {moved}");
-        figures.paused_at_most(1, GAP_MS);
         assert_eq!(figures.lost(stage), Vec::<u64>::new());
+        assert_no_polling_delay(stage, leader, &started);
+        figures.paused_at_most(1, ANNOUNCED_OUTAGE_MS);
         // Its own clients and these do not write at the same instants.
         let told = moved["gap_ms"].as_u64().expect("a gap that was measured");
         let seen = figures.gap_ms.saturating_sub(400)..figures.gap_ms + 400;
