@@ -234,6 +234,8 @@ class Switchover(TypedDict):
 class ScheduleResume(TypedDict):
     kind: Literal["schedule_resume"]
     after_seconds: int
+    leader_url: str
+    postgresql_port: int
 
 
 class PatroniRequest(TypedDict):

@@ -12,19 +12,22 @@ import subprocess
 import sys
 import time
 
-from . import process, rest, systemd
+from . import network, process, rest, systemd
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from .messages import HttpResponse, PatroniLogins, PatroniRequest, Response, Switchover
+    from .messages import HttpResponse, PatroniLogins, PatroniRequest, Response, ScheduleResume, Switchover
 
 CONFIGURATION = "/etc/patroni/patroni.yml"
 
 # This directory marks maintenance mode as enabled by a run, and holds the program of the timer that ends it.
 PAUSE_DIRECTORY = "/var/lib/quorate/undo/pause"
 PAUSE_UNIT = "quorate-undo-pause"
+
+# The timer repeats its check at this interval while a primary runs without Patroni.
+RECHECK_SECONDS = 10
 
 
 def source(module: str) -> str:
@@ -83,25 +86,57 @@ def switch_over(request: PatroniRequest, operation: Switchover) -> HttpResponse:
             child.kill()
 
 
-def schedule_resume(request: PatroniRequest, after_seconds: int) -> None:
+def stop_resume_timer() -> None:
+    """Also stops a check that is in progress, which could otherwise end a later maintenance mode."""
+    with contextlib.suppress(OSError):  # Usually there are no such units.
+        process.run(["systemctl", "stop", f"{PAUSE_UNIT}.timer", f"{PAUSE_UNIT}.service"], 30)
+
+
+def schedule_resume(request: PatroniRequest, operation: ScheduleResume) -> None:
     """Starts a systemd timer that calls `resume`. The timer outlives this process, so the modules that it needs are saved."""
     import zipfile
 
+    stop_resume_timer()
     os.makedirs(PAUSE_DIRECTORY, 0o700, exist_ok=True)
     program = f"{PAUSE_DIRECTORY}/resume.zip"
     with zipfile.ZipFile(f"{program}.new", "w") as archive:
-        archive.writestr("__main__.py", f"from quorate_node.patroni_control import resume\nresume({request!r})\n")
+        archive.writestr("__main__.py", f"from quorate_node.patroni_control import resume\nresume({request!r}, {operation!r})\n")
         archive.writestr("quorate_node/__init__.py", "")
         for module in ("network", "patroni_child", "patroni_control", "process", "rest", "systemd"):
             archive.writestr(f"quorate_node/{module}.py", source(module))
     os.rename(f"{program}.new", program)
-    systemd.start_timer(PAUSE_UNIT, after_seconds, ["--timer-property=AccuracySec=500ms", sys.executable, "-I", "-S", "-B", program])
+    options = ["--timer-property=AccuracySec=500ms", f"--on-unit-inactive={RECHECK_SECONDS}"]
+    systemd.start_timer(PAUSE_UNIT, operation["after_seconds"], [*options, sys.executable, "-I", "-S", "-B", program])
 
 
-def resume(request: PatroniRequest) -> None:
+def has_unmanaged_primary(operation: ScheduleResume, seconds: int) -> bool:
+    """Returns whether the leader's PostgreSQL is listening while its Patroni is down or has yet to acquire the leader lock."""
+    with contextlib.suppress(OSError, ValueError):
+        status = json.loads(rest.request("GET", operation["leader_url"] + "/patroni", None, seconds)["text"])
+        if status.get("role") == "replica" or not status.get("cluster_unlocked"):
+            return False
+    host, _ = network.split_address(operation["leader_url"].split("/")[2])
+    try:
+        network.connect((host, operation["postgresql_port"]), seconds).close()
+    except OSError:  # The server or its host is down, so the cluster needs a failover.
+        return False
+    return True
+
+
+def resume(request: PatroniRequest, operation: ScheduleResume) -> None:
     """Ends maintenance mode and removes its marker. This is the entry point of the timer."""
     import shutil
 
+    must_wait = has_unmanaged_primary(operation, request["seconds"])
+    # Only the replicas check again. A leader that returns from a long isolation must not end a later maintenance mode.
+    if not must_wait or request["url"] == operation["leader_url"]:
+        systemd.stop_timer(PAUSE_UNIT)
+    if must_wait:
+        print(
+            f"Maintenance mode stays enabled: the primary is running, but its Patroni ({operation['leader_url']}) does not respond or "
+            "does not hold the leader lock. Start Patroni on that host. To fail over instead, stop PostgreSQL there."
+        )
+        return
     for remaining in reversed(range(10)):
         try:
             response = send(request, "PATCH", "/config", {"pause": None})
@@ -118,10 +153,10 @@ def resume(request: PatroniRequest) -> None:
 def perform(request: PatroniRequest) -> Response:
     operation = request["operation"]
     if operation["kind"] == "schedule_resume":
-        schedule_resume(request, operation["after_seconds"])
+        schedule_resume(request, operation)
         return "done"
     if operation["kind"] == "cancel_resume":
-        systemd.stop_timer(PAUSE_UNIT)
+        stop_resume_timer()
         process.run(["rm", "-rf", PAUSE_DIRECTORY], 30)
         return "done"
     if operation["kind"] == "patch_config":

@@ -18,6 +18,8 @@ if TYPE_CHECKING:
 # `apply` records the interpreter of Patroni and the directory of PostgreSQL's programs here.
 PROGRAMS_RECORD = "/var/lib/quorate/probing"
 
+SOCKET_DIRECTORY = "/var/run/postgresql"
+
 # A database that fails is searched for among this many.
 DATABASES_PER_PSQL = 20
 
@@ -54,6 +56,22 @@ def psql_path() -> str:
     return max(installed)
 
 
+def runs_as_primary(port: int) -> bool:
+    """Returns whether a primary is running, without connecting to it. An overloaded server may accept no new connection."""
+    try:
+        with open(f"{SOCKET_DIRECTORY}/.s.PGSQL.{port}.lock", "rb") as lock:
+            pid, data_directory, *_ = lock.read(8192).split(b"\n")
+        # The lock file remains after a crash, and another process can get its PID.
+        with open(f"/proc/{int(pid)}/comm", "rb") as name:
+            if name.read().strip() not in (b"postgres", b"postmaster"):
+                return False
+    except (FileNotFoundError, ProcessLookupError):
+        return False
+    except ValueError:  # The postmaster has not written the file, so it does not serve clients.
+        return False
+    return not any(os.path.exists(data_directory + signal) for signal in (b"/standby.signal", b"/recovery.signal"))
+
+
 class Postgresql:
     """This host's server, reached through its Unix socket as the superuser."""
 
@@ -63,7 +81,7 @@ class Postgresql:
     def run(self, script: str, variables: dict[str, str] | None = None, database: str = "postgresql:///postgres", options: str = "") -> str:
         """Runs a psql script, and returns its unaligned output."""
         environment = {
-            "PGHOST": "/var/run/postgresql",
+            "PGHOST": SOCKET_DIRECTORY,
             "PGPORT": str(self.port),
             "PGUSER": "postgres",
             "PGCONNECT_TIMEOUT": str(max(2, self.connect_seconds)),

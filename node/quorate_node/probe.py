@@ -162,7 +162,10 @@ class Probe:
 
             queries["sql"] = lambda: test_write(test, seconds)
         if database := request["database"]:
+            from .postgresql import runs_as_primary
+
             queries["postgresql"] = lambda: self.database(database)
+            queries["runs_as_primary"] = lambda: runs_as_primary(database["port"])
             queries["stopped_helpers"] = lambda: systemd.stopped(PATRONI_HELPERS)
         if request["tcp_retries"]:
             queries["tcp_retries"] = tcp_retries

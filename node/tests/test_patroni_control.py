@@ -1,5 +1,7 @@
 """The timer that ends maintenance mode, and the errors of requests that need Patroni's interpreter."""
 
+import contextlib
+import io
 import os
 import types
 
@@ -20,18 +22,50 @@ class Resume(TestCase):
         self.patch(patroni_control, "PAUSE_DIRECTORY", self.marker)
         self.patch(patroni_control, "logins", lambda _: {"rest_api": {"name": "patroni", "password": "secret"}})
         self.patch(patroni_control, "time", types.SimpleNamespace(sleep=lambda _: None))
+        self.program("systemctl", f'echo "$*" >>{self.path("systemctl.log")}')
+
+    def resume(self, server, leader_status=None, postgresql_listens=False):
+        """Runs the timer on the node of `server`, or on the leader if that is None."""
+        leader = self.server(http_response(leader_status)).address if leader_status else self.closed_port()
+        postgresql = self.server(b"").address if postgresql_listens else self.closed_port()
+        operation = {"leader_url": f"http://{leader}", "postgresql_port": int(postgresql.partition(":")[2])}
+        with contextlib.redirect_stdout(io.StringIO()):
+            patroni_control.resume(request(f"http://{server.address if server else leader}"), operation)
+
+    def test_the_timer_keeps_running_while_the_primary_is_unmanaged(self):
+        server = self.server(http_response("{}"))
+        for status in (None, "not JSON", '{"role": "primary", "cluster_unlocked": true}'):
+            self.resume(server, status, postgresql_listens=True)
+        self.assertEqual((server.requests, os.path.exists(self.marker), os.path.exists(self.path("systemctl.log"))), ([], True, False))
+
+    def test_the_timer_of_an_isolated_leader_stops(self):
+        self.resume(None, '{"role": "primary", "cluster_unlocked": true}', postgresql_listens=True)
+        self.assertEqual((os.path.exists(self.marker), os.path.exists(self.path("systemctl.log"))), (True, True))
+
+    def test_a_managed_or_stopped_primary_ends_maintenance_mode(self):
+        for status, listens in [
+            ('{"role": "primary"}', True),
+            ('{"role": "replica", "cluster_unlocked": true}', True),
+            ('{"role": "primary", "cluster_unlocked": true}', False),
+            (None, False),
+        ]:
+            server = self.server(http_response("{}"))
+            self.resume(server, status, listens)
+            self.assertIn(b'{"pause": null}', server.received(1)[0])
+        with open(self.path("systemctl.log"), encoding="utf-8") as log:
+            self.assertEqual(log.read(), 4 * "stop quorate-undo-pause.timer\n")
 
     def test_an_error_status_is_retried(self):
         statuses = [503, 200]
         server = self.server(lambda _: http_response("{}", statuses.pop(0)))
-        patroni_control.resume(request(f"http://{server.address}"))
+        self.resume(server)
         self.assertEqual(statuses, [])
         self.assertFalse(os.path.exists(self.marker))
 
     def test_the_marker_stays_if_patroni_never_accepts(self):
         server = self.server(http_response("access denied", 401))
         with self.assertRaisesRegex(OSError, "HTTP status 401"):
-            patroni_control.resume(request(f"http://{server.address}"))
+            self.resume(server)
         self.assertTrue(os.path.exists(self.marker))
 
 

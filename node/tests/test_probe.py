@@ -6,6 +6,7 @@ import hmac
 import json
 import os
 import re
+import subprocess
 from unittest import mock
 
 from quorate_node import etcd, etcd_control, messages, patroni, postgresql, probe, serve
@@ -90,6 +91,28 @@ class HaproxyTest(TestCase):
         for query in (client.stat, client.processes):
             with self.assertRaisesRegex(OSError, "without a response"):
                 query()
+
+
+class PostmasterTest(TestCase):
+    def setUp(self):
+        super().setUp()
+        self.patch(postgresql, "SOCKET_DIRECTORY", self.directory)
+
+    def test_only_a_running_server_without_a_signal_file_is_a_primary(self):
+        with subprocess.Popen([self.program("postgres", "echo; read -r line")], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as server:
+            server.stdout.readline()
+            self.write(".s.PGSQL.5433.lock", f"{server.pid}\n{self.directory}\n1700000000\n5433\n")
+            self.assertEqual((postgresql.runs_as_primary(5433), postgresql.runs_as_primary(5432)), (True, False))
+            for name in ("standby.signal", "recovery.signal"):
+                self.write(name, "")
+                self.assertFalse(postgresql.runs_as_primary(5433))
+                os.unlink(self.path(name))
+        self.assertFalse(postgresql.runs_as_primary(5433))
+
+    def test_a_stale_or_empty_lock_file_is_not_a_primary(self):
+        for content in (f"{os.getpid()}\n{self.directory}\n", ""):
+            self.write(".s.PGSQL.5432.lock", content)
+            self.assertFalse(postgresql.runs_as_primary(5432))
 
 
 class ProbeTest(TestCase):

@@ -52,6 +52,8 @@ pub struct ClusterState {
     pub timeline: Option<i64>,
     /// What each PostgreSQL says of itself, where it was asked.
     pub databases: BTreeMap<NodeName, Database>,
+    /// The nodes where that query failed, unless the host confirmed that no primary is running.
+    pub unresponsive_primaries: BTreeSet<NodeName>,
     /// The nodes without the role `postgresql`. Patroni never lists them.
     pub without_database: BTreeSet<NodeName>,
 }
@@ -62,9 +64,10 @@ impl ClusterState {
         self.leader.as_ref() == Some(name) || self.streaming.contains(name)
     }
 
-    /// Returns the nodes whose PostgreSQL is known to run as a primary, with or without the leader lock.
+    /// Returns the nodes whose PostgreSQL runs or may run as a primary, with or without the leader lock.
     pub fn primaries(&self) -> impl Iterator<Item = &NodeName> {
-        self.databases.iter().filter(|(_, database)| !database.in_recovery).map(|(name, _)| name)
+        let confirmed = self.databases.iter().filter(|(_, database)| !database.in_recovery).map(|(name, _)| name);
+        confirmed.chain(&self.unresponsive_primaries)
     }
 
     /// Returns a primary whose Patroni does not respond. It would not be demoted if a replica were promoted.

@@ -106,6 +106,9 @@ pub struct Probe {
     /// What its PostgreSQL says of itself, if it was asked.
     #[serde(default, deserialize_with = "database")]
     pub postgresql: Option<Told<Database>>,
+    /// Whether a postmaster is running outside standby mode. It is queried together with `postgresql`, but needs no connection.
+    #[serde(default = "not_asked")]
+    pub runs_as_primary: Told<bool>,
     /// What it says of its backups, if it was asked that alone.
     #[serde(default, deserialize_with = "database")]
     pub backups: Option<Told<Database>>,

@@ -47,10 +47,14 @@ pub enum PatroniOperation {
         /// The client that measures the outage.
         writer: OutageWriter,
     },
-    /// Starts a timer on the host that ends maintenance mode.
+    /// Starts a timer on the host that ends maintenance mode. It waits while the leader's PostgreSQL runs without Patroni.
     ScheduleResume {
         /// The delay.
         after_seconds: u64,
+        /// The base URL of the leader's REST API.
+        leader_url: String,
+        /// The port of PostgreSQL on that host.
+        postgresql_port: u16,
     },
     /// Removes that timer.
     CancelResume,

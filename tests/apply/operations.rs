@@ -309,6 +309,36 @@ fn maintenance_mode_stays_enabled_while_the_primary_runs_without_patroni() {
 }
 
 #[test]
+fn a_query_that_times_out_does_not_show_that_the_primary_has_stopped() {
+    for queries in [&["postgresql"][..], &["postgresql", "runs_as_primary"]] {
+        for delay in [0.0, 30.0] {
+            let world = paused_without_patroni("db01", 3600.0);
+            world.with(|world| world.timeouts = queries.iter().map(|query| (*query, world.clock + delay)).collect());
+            let ran = Bench::new().operate(&world, &Operation::Resume);
+            assert_eq!(world.with(|world| world.dcs["pause"].clone()), true, "{queries:?} after {delay} s");
+            assert_eq!(ran.code(), 9);
+        }
+    }
+}
+
+#[test]
+fn maintenance_mode_stays_enabled_if_the_unmanaged_primary_s_host_stops_responding() {
+    let world = paused_without_patroni("db01", 3600.0);
+    world.with(|world| world.overloaded = Some((name("db01"), world.clock + 30.0)));
+    let ran = Bench::new().operate(&world, &Operation::Resume);
+    assert_eq!(world.with(|world| world.dcs["pause"].clone()), true);
+    assert_eq!(ran.code(), 9);
+}
+
+#[test]
+fn a_replica_without_patroni_that_cannot_be_queried_does_not_prevent_resume() {
+    let world = paused_without_patroni("db03", 3600.0);
+    world.with(|world| world.timeouts = vec![("postgresql", 0.0)]);
+    Bench::new().operate(&world, &Operation::Resume).outcome.unwrap();
+    assert!(world.with(|world| world.dcs["pause"].is_null()));
+}
+
+#[test]
 fn resume_succeeds_if_the_leader_s_patroni_starts_late_or_a_replica_s_patroni_is_stopped() {
     for (node, seconds) in [("db01", 40.0), ("db03", 3600.0)] {
         let world = paused_without_patroni(node, seconds);

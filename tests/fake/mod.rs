@@ -119,6 +119,10 @@ pub(crate) struct World {
     pub(crate) stale: Vec<StaleReplica>,
     /// The error of `pg_rewind` that a member reports while it does not stream.
     pub(crate) rewind_error: Option<&'static str>,
+    /// The health queries that time out on every host, each with the time from which it does.
+    pub(crate) timeouts: Vec<(&'static str, f64)>,
+    /// A host that cannot run any health query, and the time from which it cannot.
+    pub(crate) overloaded: Option<(NodeName, f64)>,
     /// The number of the command before which somebody takes the locks away.
     pub(crate) unlock_at: Option<usize>,
     /// How long somebody thinks about what is asked, before saying yes.
@@ -272,6 +276,8 @@ impl Shared {
             upset: None,
             stale: Vec::new(),
             rewind_error: None,
+            overloaded: None,
+            timeouts: Vec::new(),
             unlock_at: None,
             at_once: BTreeMap::new(),
             thought: Duration::ZERO,

@@ -24,6 +24,9 @@ impl World {
     /// Returns the response as JSON.
     pub(super) fn probe(&self, name: &NodeName, command: &Command) -> String {
         let Ok(Request::Probe(request)) = serde_json::from_slice(&command.stdin) else { panic!("not a probe") };
+        if self.overloaded.as_ref().is_some_and(|(host, from)| host == name && self.clock >= *from) {
+            return json!(Response::Failed { message: "can't start new thread".to_owned() }).to_string();
+        }
         json!(self.told(name, &request).map_or(Response::NoPatroni, Response::Probe)).to_string()
     }
 
@@ -79,6 +82,8 @@ impl World {
         if let Some(query) = &request.database {
             let wanted = query.parameters.split(',').collect::<Vec<_>>();
             told["postgresql"] = self.database(name, &wanted).unwrap_or_else(|| refused.clone());
+            let is_running = told["postgresql"] != refused;
+            told["runs_as_primary"] = json!({"ok": is_running && self.leader.as_ref() == Some(name)});
         }
         if let Some(error) = self.rewind_error
             && request.database.is_some()
@@ -91,6 +96,11 @@ impl World {
         }
         if request.write_test.is_some() {
             told["sql"] = self.through_entry().unwrap_or(refused);
+        }
+        for (query, _) in self.timeouts.iter().filter(|(_, from)| self.clock >= *from) {
+            if let Some(result) = told.get_mut(query) {
+                *result = json!({"error": "no response within 4 s"});
+            }
         }
         Some(told)
     }

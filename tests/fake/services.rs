@@ -95,7 +95,7 @@ impl World {
         let node = self.node_of_url(&request.url);
         assert!(self.machines[host].programs.keys().any(|root| request.python.starts_with(root.as_str())));
         match &request.operation {
-            PatroniOperation::ScheduleResume { after_seconds } => {
+            PatroniOperation::ScheduleResume { after_seconds, .. } => {
                 let seconds = u32::try_from(*after_seconds).unwrap().into();
                 self.machines.get_mut(host).unwrap().mark_pause(self.clock, seconds);
                 done(true, 0.0)

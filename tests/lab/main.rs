@@ -71,7 +71,7 @@ const TESTS: &[Test] = &[
     test!(Beside install::bare_hosts_become_a_verified_cluster_that_survives),
     test!(Beside host::a_lock_a_fence_and_a_change_that_undoes_itself),
     test!(Beside change::writer::silences_are_measured_between_acknowledged_writes),
-    // A busy lab beside it can double the duration of a switchover, which exceeds the limit of this test.
+    // It compares the outages of two clients with little margin.
     test!(Alone change::operations),
 ];
 
@@ -160,6 +160,8 @@ const FULL: &[Test] = &[
     test!(Beside change::stalled_loop::long_reload),
     test!(Beside change::stalled_loop::long_unreported_restarts),
     test!(Beside change::unmanaged_primary::long),
+    test!(Beside change::unmanaged_primary::long_unresponsive),
+    test!(Beside change::unmanaged_primary::long_timer),
     test!(Beside change::normalized::long),
     test!(Beside change::long_backlog),
     test!(Beside change::long_unarchived_wal),

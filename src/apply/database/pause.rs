@@ -41,12 +41,12 @@ enum Silent {
 pub(crate) async fn pause_with_timer(run: &Run<'_>, leader: &NodeName) -> Result<(), ApplyError> {
     let timer = USUAL_WAIT + RESTART_WINDOW.max(state::loop_limit(run));
     let started = Instant::now();
-    schedule_resume(run, timer).await?;
+    schedule_resume(run, leader, timer).await?;
     let result = async {
         set_pause(run, leader).await?;
         wait_for_pause_state(run, msg!("all members to enter maintenance mode"), true, Silent::Waits).await?;
         if started.elapsed() + RESTART_WINDOW > timer {
-            schedule_resume(run, RESTART_WINDOW).await?;
+            schedule_resume(run, leader, RESTART_WINDOW).await?;
         }
         Ok(())
     }
@@ -59,8 +59,12 @@ pub(crate) async fn pause_with_timer(run: &Run<'_>, leader: &NodeName) -> Result
 }
 
 /// Sets the timers that end maintenance mode, and replaces earlier ones.
-async fn schedule_resume(run: &Run<'_>, after: Duration) -> Result<(), ApplyError> {
-    let operation = PatroniOperation::ScheduleResume { after_seconds: after.as_secs() };
+async fn schedule_resume(run: &Run<'_>, leader: &NodeName, after: Duration) -> Result<(), ApplyError> {
+    let operation = PatroniOperation::ScheduleResume {
+        after_seconds: after.as_secs(),
+        leader_url: run.url(Endpoint::Patroni, leader)?,
+        postgresql_port: run.context.cluster.port(Endpoint::Postgresql),
+    };
     control_timers(run, msg!("setting a timer that ends maintenance mode"), operation).await
 }
 
@@ -82,15 +86,19 @@ pub(crate) async fn resume(run: &Run<'_>) -> Result<(), ApplyError> {
 /// Waits until the Patroni of a running primary holds the leader lock. In maintenance mode, PostgreSQL keeps running when Patroni
 /// stops, but the lock expires. Disabling the mode then would promote a replica while the primary still accepts writes.
 async fn wait_for_leader_lock(run: &Run<'_>) -> Result<(), ApplyError> {
+    let mut unmanaged: Option<NodeName> = None;
     let wait = poll(state::loop_limit(run), Pace::Adaptive, async |_| {
         let probes = probe::ask(run.context, run.fleet, Depth::Database).await;
         let state = verify::cluster_state(run.context.cluster, &probes);
         let has_lock = |name: &NodeName| state.leader.as_ref() == Some(name) && !state.mute.contains(name);
-        if state.primaries().next().is_none() || state.primaries().any(has_lock) {
+        // A host that stops responding during the wait can still be running its primary.
+        let unreachable = unmanaged.take().filter(|name| probes.get(name).is_some_and(Result::is_err));
+        unmanaged = state.unmanaged_primary().cloned().or(unreachable);
+        if (unmanaged.is_none() && state.primaries().next().is_none()) || state.primaries().any(has_lock) {
             return Ok(Attempt::Done(Ok(())));
         }
         // On timeout, a Patroni that responds but has no lock is not an error: it demotes its primary if another member gets the lock.
-        let risk = state.unmanaged_primary().map(plan::split_brain_risk);
+        let risk = unmanaged.as_ref().map(plan::split_brain_risk);
         Ok(Attempt::Pending(risk.map_or(Ok(()), |finding| Err(ApplyError::StillPaused(vec![finding])))))
     });
     run.events.step("", msg!("checking that no primary runs without Patroni"), Box::pin(async { wait.await? })).await

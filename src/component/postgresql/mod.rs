@@ -47,7 +47,7 @@ use crate::component::parts::directory;
 use crate::component::templates::Templates;
 use crate::component::traits::{Health, HostChecks, Render, Rollout};
 use crate::component::{Candidate, Component, DataDirectory, Gate, KernelFault, Moment, patroni, pgbackrest};
-use crate::health::{Answers, ClusterState, Evidence, Finding, Probe, with_role};
+use crate::health::{Answers, ClusterState, Evidence, Finding, Told, with_role};
 use crate::platform::POSTGRES_HOMES;
 
 /// The database server, which runs in Patroni's unit.
@@ -124,9 +124,15 @@ pub(super) fn probe_query(cluster: &Cluster, contents: bool) -> crate::protocol:
 
 impl Health for Postgresql {
     fn fill_state(&self, cluster: &Cluster, answers: &Answers<'_>, cluster_state: &mut ClusterState) {
-        let told =
-            |(name, probe): (&&NodeName, &&Probe)| Some(((*name).clone(), probe.postgresql.as_ref()?.ok()?.clone()));
-        cluster_state.databases = with_role(cluster, answers, NodeRole::Database).iter().filter_map(told).collect();
+        for (name, probe) in with_role(cluster, answers, NodeRole::Database) {
+            match &probe.postgresql {
+                Some(Told::Ok(database)) => _ = cluster_state.databases.insert(name.clone(), database.clone()),
+                Some(Told::Error(_)) if probe.runs_as_primary.ok() != Some(&false) => {
+                    cluster_state.unresponsive_primaries.insert(name.clone());
+                }
+                Some(Told::Error(_)) | None => {}
+            }
+        }
     }
 
     fn findings(&self, evidence: &Evidence<'_>) -> Vec<Finding> {

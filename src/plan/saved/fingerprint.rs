@@ -190,6 +190,7 @@ fn members(state: &ClusterState) -> Value {
         api_in_the_clear: _,
         failsafe: _,
         databases: _,
+        unresponsive_primaries: _,
         // This follows from the inventory.
         without_database: _,
     } = state;

@@ -2,7 +2,12 @@
 
 use std::time::Duration;
 
+use serde_json::json;
+
+use super::kills::killed_when;
 use super::stage::{NODES, Stage};
+use super::table::APPLY;
+use super::workload::{Throttle, bulk_load, until_true};
 use super::writer::{Client, Figures};
 use crate::harness::until;
 
@@ -11,20 +16,34 @@ fn primaries(stage: &Stage) -> Vec<&'static str> {
     NODES.into_iter().filter(|node| stage.sql(node, "SELECT pg_is_in_recovery()").as_deref() == Some("f")).collect()
 }
 
+fn synchronous_standby(stage: &Stage, leader: &str) -> String {
+    let query = "SELECT application_name FROM pg_stat_replication WHERE sync_state = 'sync'";
+    stage.sql(leader, query).expect("a synchronous standby")
+}
+
+/// Stops the leader's Patroni, and waits until the standby sees no leader lock.
+fn stop_patroni(stage: &Stage, leader: &str, standby: &str) {
+    stage.root(leader, "systemctl stop patroni");
+    until("the leader lock to expire", Duration::from_secs(90), || {
+        (stage.patroni(standby, "GET", "/patroni", None).1["cluster_unlocked"] == true).then_some(())
+    });
+}
+
+fn stop_postgresql(stage: &Stage, node: &str) {
+    let data = stage.sql(node, "SHOW data_directory").expect("the data directory");
+    stage.root(node, &format!("runuser -u postgres -- /usr/lib/postgresql/*/bin/pg_ctl stop -D {data}"));
+}
+
 /// Neither `resume` nor `failover` promotes a replica until the primary has stopped.
 pub(crate) fn long() {
     let stage = Stage::copy("unmanaged");
     stage.run(&["verify", "--wait"]).exits(0);
     let writer = Client::start(&stage, "write", 5000, 1);
     let (from, leader) = (writer.good(), stage.leader());
-    let standby = "SELECT application_name FROM pg_stat_replication WHERE sync_state = 'sync'";
-    let standby = stage.sql(leader, standby).expect("a synchronous standby");
+    let standby = synchronous_standby(&stage, leader);
 
     stage.run(&["pause"]).exits(0);
-    stage.root(leader, "systemctl stop patroni");
-    until("the leader lock to expire", Duration::from_secs(90), || {
-        (stage.patroni(&standby, "GET", "/patroni", None).1["cluster_unlocked"] == true).then_some(())
-    });
+    stop_patroni(&stage, leader, &standby);
     for (command, code) in [(&["resume"][..], 9), (&["failover", &standby, "--yes"], 5)] {
         let run = stage.run(command);
         assert_eq!(primaries(&stage), [leader], "{command:?}: {}", run.err);
@@ -39,14 +58,103 @@ pub(crate) fn long() {
     assert_eq!(primaries(&stage), [leader]);
 
     // Once PostgreSQL has stopped too, a failover is safe. The stopped node leaves the cluster degraded.
-    let data = stage.sql(leader, "SHOW data_directory").expect("the data directory");
     stage.run(&["pause"]).exits(0);
-    let stop = format!("runuser -u postgres -- /usr/lib/postgresql/*/bin/pg_ctl stop -D {data}");
-    stage.root(leader, &format!("systemctl stop patroni && {stop}"));
+    stage.root(leader, "systemctl stop patroni");
+    stop_postgresql(&stage, leader);
     stage.run(&["resume"]).exits(11);
     assert_ne!(stage.leader(), leader);
     stage.root(leader, "systemctl start patroni");
     stage.run(&["verify", "--wait", "120"]).exits(0);
+    assert_eq!(Figures::of(&writer.since(from)).lost(&stage), Vec::<u64>::new());
+    drop(writer);
+    stage.down();
+}
+
+/// A primary that accepts no new connection still writes for its open sessions, so its lagging standby must not be promoted.
+pub(crate) fn long_unresponsive() {
+    let stage = Stage::copy("unresponsive");
+    stage.run(&["verify", "--wait"]).exits(0);
+    let writer = Client::start(&stage, "write", 5000, 2);
+    let (from, leader) = (writer.good(), stage.leader());
+    let standby = synchronous_standby(&stage, leader);
+    stage.run(&["pause"]).exits(0);
+    let (throttle, load) = (Throttle::start(&stage, 1), bulk_load(&stage, 200));
+    stop_patroni(&stage, leader, &standby);
+
+    let pid =
+        stage.sql(leader, "SELECT split_part(pg_read_file('postmaster.pid'), chr(10), 1)").expect("the postmaster");
+    for (command, code) in [(&["failover", &standby, "--yes"][..], 5), (&["resume"], 9)] {
+        stage.root(leader, &format!("kill -STOP {pid}"));
+        let run = stage.run(command);
+        stage.root(leader, &format!("kill -CONT {pid}"));
+        assert_eq!(primaries(&stage), [leader], "{command:?}: {}", run.err);
+        let error = run.exits(code).err;
+        assert!(error.contains(&format!("running as a primary on {leader}")), "{error}");
+    }
+
+    drop((throttle, load));
+    stage.root(leader, "systemctl start patroni");
+    until_true(&stage, leader, 120, "SELECT max(pg_current_wal_lsn() - replay_lsn) < 1e6 FROM pg_stat_replication");
+    stage.run(&["resume"]).exits(0);
+    assert_eq!(primaries(&stage), [leader]);
+    assert_eq!(Figures::of(&writer.since(from)).lost(&stage), Vec::<u64>::new());
+    drop(writer);
+    stage.down();
+}
+
+/// The timers of an interrupted `apply` end maintenance mode only after the primary has its Patroni again, or has stopped.
+pub(crate) fn long_timer() {
+    const UNIT: &str = "quorate-undo-pause";
+    let mut stage = Stage::copy("pause-timer");
+    stage.run(&["verify", "--wait"]).exits(0);
+    let writer = Client::start(&stage, "write", 5000, 2);
+    let (from, leader) = (writer.good(), stage.leader());
+    for stops_postgresql in [false, true] {
+        let change = format!("[Service]\nEnvironment=LAB={stops_postgresql}\n[Install]\n");
+        stage.template("patroni/patroni.service", "[Install]\n", &change);
+        let has_timer = |node| stage.root(node, "systemctl list-units --state=active 'quorate-*'").contains(UNIT);
+        killed_when(&stage, APPLY, |line| {
+            line.contains("action_started")
+                && line.contains("/patroni/")
+                && until("the timers", Duration::from_secs(60), || NODES.into_iter().all(has_timer).then_some(true))
+        });
+        // This is the next step of `apply`, which may have been killed just before it.
+        assert_eq!(stage.patroni(leader, "PATCH", "/config", Some(&json!({"pause": true}))).0, 200);
+        let standby = synchronous_standby(&stage, leader);
+        let is_paused = || stage.patroni(&standby, "GET", "/config", None).1["pause"] == true;
+        let since = stage.root(leader, "date +%s");
+        until("the leader's HA loop to pause", Duration::from_secs(60), || {
+            stage
+                .root(leader, &format!("journalctl -u patroni --since @{since} -o cat"))
+                .contains("PAUSE:")
+                .then_some(())
+        });
+        stop_patroni(&stage, leader, &standby);
+
+        // The timers would start these services after five minutes. They must repeat them without help.
+        for node in NODES {
+            stage.root(node, &format!("systemctl start {UNIT}.service"));
+        }
+        until("a second check by the timer, or a promotion", Duration::from_secs(90), || {
+            assert_eq!(primaries(&stage), [leader]);
+            let journal = stage.root(&standby, &format!("journalctl -u {UNIT} --since @{since} -o cat"));
+            (journal.matches("Maintenance mode stays enabled").count() >= 2).then_some(())
+        });
+        assert!(is_paused());
+
+        if stops_postgresql {
+            stop_postgresql(&stage, leader);
+            until("the failover", Duration::from_secs(90), || (primaries(&stage) == [&standby]).then_some(()));
+        }
+        stage.root(leader, "systemctl start patroni");
+        until("maintenance mode and its timers to end", Duration::from_secs(90), || {
+            (!is_paused() && !NODES.into_iter().any(has_timer)).then_some(())
+        });
+        until("a healthy cluster", Duration::from_secs(120), || (stage.run(&["status"]).code == 0).then_some(()));
+        stage.run(APPLY).exits(0);
+        stage.run(&["verify", "--wait"]).exits(0);
+        assert_eq!(primaries(&stage), [if stops_postgresql { &standby } else { leader }]);
+    }
     assert_eq!(Figures::of(&writer.since(from)).lost(&stage), Vec::<u64>::new());
     drop(writer);
     stage.down();
