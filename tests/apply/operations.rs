@@ -62,7 +62,7 @@ fn a_moment_at_which_it_would_harm_is_refused() {
     let (mut long, mut short) = (state(), state());
     open(&mut long, 16);
     open(&mut short, 15);
-    for (operation, state, (ids, said)) in [
+    for (operation, state, (ids, said)) in vec![
         (&anyone, state(), none.clone()),
         (&to("db02"), state(), none.clone()),
         (&to("db01"), state(), none.clone()),
