@@ -60,7 +60,8 @@ class ControlTest(TestCase):
         self.patch(patroni_control, "PAUSE_DIRECTORY", self.path("pause"))
         os.mkdir(self.path("pause"))
         result = self.call({"patroni": {"operation": {"kind": "cancel_resume"}}})
-        self.assertEqual((result, os.path.exists(self.path("pause"))), (("done", ["systemctl stop quorate-undo-pause.timer"]), False))
+        stop = "systemctl stop quorate-undo-pause.timer quorate-undo-pause.service"
+        self.assertEqual((result, os.path.exists(self.path("pause"))), (("done", [stop]), False))
 
     def test_a_script_for_the_primary_runs_nowhere_else(self):
         for state, expected in (("echo f", {"rows": "secret\n"}), ("echo t", "skipped"), ("exit 2", "skipped")):
