@@ -3,6 +3,7 @@
 //! Whenever there is room, the first test of the list that fits into it begins. libtest-mimic reads the command line, runs and
 //! reports; what it has no word for is how much room a test takes.
 
+use std::num::NonZeroUsize;
 use std::process::ExitCode;
 use std::sync::{Condvar, Mutex};
 use std::time::{Duration, Instant};
@@ -18,6 +19,8 @@ const ROOM: usize = 3;
 const SLOWEST: usize = 10;
 /// Gives the tests another order, the same for the same text: `QUORATE_LAB_ORDER=a`.
 const ORDER: &str = "QUORATE_LAB_ORDER";
+/// Limits the number of tests that run at the same time: `QUORATE_LAB_JOBS=2`.
+const JOBS: &str = "QUORATE_LAB_JOBS";
 
 /// How much of the machine a test takes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -58,17 +61,22 @@ impl Test {
 /// Who waits for room, in the order in which they may begin, and how much is taken.
 struct Queue {
     taken: usize,
+    /// How many more tests may start.
+    free_jobs: usize,
     waiting: Vec<Test>,
 }
 
 impl Queue {
     /// Returns the test that may begin now.
     fn next(&self) -> Option<&'static str> {
-        self.waiting.iter().find(|test| self.taken + test.how.room() <= ROOM).map(|test| test.name)
+        self.waiting
+            .iter()
+            .find(|test| self.free_jobs > 0 && self.taken + test.how.room() <= ROOM)
+            .map(|test| test.name)
     }
 }
 
-static QUEUE: Mutex<Queue> = Mutex::new(Queue { taken: 0, waiting: Vec::new() });
+static QUEUE: Mutex<Queue> = Mutex::new(Queue { taken: 0, free_jobs: ROOM, waiting: Vec::new() });
 static CHANGED: Condvar = Condvar::new();
 
 /// A test's room, until it is dropped.
@@ -81,6 +89,7 @@ impl Room {
         let queue = QUEUE.lock().expect("no panic before");
         let mut queue = CHANGED.wait_while(queue, |queue| queue.next() != Some(test.name)).expect("no panic before");
         queue.taken += room;
+        queue.free_jobs -= 1;
         queue.waiting.retain(|other| other.name != test.name);
         CHANGED.notify_all();
         Self(room)
@@ -89,7 +98,9 @@ impl Room {
 
 impl Drop for Room {
     fn drop(&mut self) {
-        QUEUE.lock().expect("no panic before").taken -= self.0;
+        let mut queue = QUEUE.lock().expect("no panic before");
+        queue.taken -= self.0;
+        queue.free_jobs += 1;
         CHANGED.notify_all();
     }
 }
@@ -122,7 +133,9 @@ pub(crate) fn run(tests: &[Test], full: &[Test]) -> ExitCode {
     for test in &waiting {
         records::queued(test.name);
     }
-    QUEUE.lock().expect("no panic before").waiting = waiting;
+    let parse = |jobs: String| jobs.parse::<NonZeroUsize>().expect("a positive number in QUORATE_LAB_JOBS").get();
+    *QUEUE.lock().expect("no panic before") =
+        Queue { taken: 0, free_jobs: std::env::var(JOBS).map_or(ROOM, parse), waiting };
     // A thread each: they wait for room, not for a thread.
     let conclusion = libtest_mimic::run(&Arguments { test_threads: Some(trials.len()), ..asked }, trials);
     crate::base::remove();
