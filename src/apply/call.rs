@@ -14,7 +14,7 @@ use crate::protocol::{
     FormerLeader, HaproxyOperation, HttpResponse, PatroniOperation, PatroniRequest, Request, Response,
 };
 
-/// How long a switchover or failover may take.
+/// The time limit of one request for a switchover or failover, and of one wait for the new leader.
 pub(super) const SWITCHOVER_LIMIT: Duration = Duration::from_secs(60);
 
 /// Added to a service's time limit, so that the node program reports the timeout first.

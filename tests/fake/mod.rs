@@ -123,6 +123,8 @@ pub(crate) struct World {
     pub(crate) timeouts: Vec<(&'static str, f64)>,
     /// A host that cannot run any health query, and the time from which it cannot.
     pub(crate) overloaded: Option<(NodeName, f64)>,
+    /// The time until which HAProxy waits in vain for a new leader to accept writes.
+    pub(crate) promoting_until: f64,
     /// The number of the command before which somebody takes the locks away.
     pub(crate) unlock_at: Option<usize>,
     /// How long somebody thinks about what is asked, before saying yes.
@@ -276,6 +278,7 @@ impl Shared {
             upset: None,
             stale: Vec::new(),
             rewind_error: None,
+            promoting_until: 0.0,
             overloaded: None,
             timeouts: Vec::new(),
             unlock_at: None,

@@ -194,6 +194,9 @@ impl World {
             HaproxyOperation::FollowLeader { leader, .. } if serving.is_none_or(|node| node.as_str() != leader) => {
                 return done(false, 40.0);
             }
+            HaproxyOperation::FollowLeader { seconds, .. } if self.clock < self.promoting_until => {
+                return done(false, u32::try_from(*seconds).unwrap().into());
+            }
             HaproxyOperation::FollowLeader { .. } => haproxy.blind_until = 0.0,
         }
         done(true, 0.0)

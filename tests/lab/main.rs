@@ -164,6 +164,7 @@ const FULL: &[Test] = &[
     test!(Beside change::unmanaged_primary::long_timer),
     test!(Beside change::normalized::long),
     test!(Beside change::long_backlog),
+    test!(Beside change::long_slow_switchover),
     test!(Beside change::long_unarchived_wal),
     test!(Beside change::long_backups),
     test!(Timed change::long_repositories),

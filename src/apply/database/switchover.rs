@@ -28,6 +28,9 @@ use crate::protocol::{HttpResponse, OutageWriter, Password, PatroniOperation};
 /// How many times the switchover is requested.
 const TRIES: u32 = 3;
 
+/// How often the wait of [`SWITCHOVER_LIMIT`] is repeated for a switchover that is still in progress.
+const EXTENSIONS: u32 = 14;
+
 /// Writes the time until which `templates/patroni/handover` may stop PostgreSQL, so that the leader does not wait for
 /// Patroni's next check. The marker expires after 60 s, in case this run is interrupted.
 const ALLOW_FAST_STOP: &str = r#"
@@ -150,12 +153,28 @@ async fn switch_leader(
             answer => answer.map(|answer| answer.gap_ms),
         }
     };
-    let moved = tokio::try_join!(request, call::follow(run, candidate, Some(leader)));
+    let mut started = Instant::now();
+    let mut moved = tokio::try_join!(request, call::follow(run, candidate, Some(leader)));
+    // On a busy database, the shutdown and the promotion can take minutes. Patroni continues after the request has timed out.
+    for _ in 0..EXTENSIONS {
+        let timed_out = matches!(moved, Err(ApplyError::Step(_))) && started.elapsed() >= SWITCHOVER_LIMIT;
+        if !timed_out || !is_in_progress(&Box::pin(state::query(run)).await, leader, candidate) {
+            break;
+        }
+        started = Instant::now();
+        moved = call::follow(run, candidate, Some(leader)).await.map(|()| (None, ()));
+    }
     // A failure is harmless, because the marker expires.
     let _ = host
         .run(&Command::new("unmark-handover", msg!("cleaning up after the switchover"), "rm -f /run/quorate-handover"))
         .await;
     moved.map(|(gap_ms, ())| gap_ms)
+}
+
+/// Returns whether the old leader is shutting down, the leader lock is free, or the candidate has acquired it.
+fn is_in_progress(state: &ClusterState, leader: &NodeName, candidate: &NodeName) -> bool {
+    let is_stopping = state.starting.contains(leader);
+    state.leader.as_ref().is_none_or(|holder| holder == candidate || (holder == leader && is_stopping))
 }
 
 /// Sends the request to the leader's Patroni. Only database nodes have Patroni's login and a PostgreSQL driver. One that
