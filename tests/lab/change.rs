@@ -391,7 +391,7 @@ pub(crate) fn operations() {
 
 /// A switchover that outlasts its request to Patroni.
 pub(crate) fn long_slow_switchover() {
-    on_a_copy("slow-switchover", &[("slow shutdown", operations::slow_shutdown)]);
+    on_a_copy("slow-stop", &[("slow shutdown", operations::slow_shutdown)]);
 }
 
 /// Those that restart or copy members, and those that meet a member that is not well.
