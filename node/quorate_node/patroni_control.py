@@ -17,6 +17,7 @@ from . import network, process, rest, systemd
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Mapping
+    from typing import Literal
 
     from .messages import HttpResponse, PatroniLogins, PatroniRequest, Response, ScheduleResume, Switchover
 
@@ -96,7 +97,6 @@ def schedule_resume(request: PatroniRequest, operation: ScheduleResume) -> None:
     """Starts a systemd timer that calls `resume`. The timer outlives this process, so the modules that it needs are saved."""
     import zipfile
 
-    stop_resume_timer()
     os.makedirs(PAUSE_DIRECTORY, 0o700, exist_ok=True)
     program = f"{PAUSE_DIRECTORY}/resume.zip"
     with zipfile.ZipFile(f"{program}.new", "w") as archive:
@@ -104,30 +104,56 @@ def schedule_resume(request: PatroniRequest, operation: ScheduleResume) -> None:
         archive.writestr("quorate_node/__init__.py", "")
         for module in ("network", "patroni_child", "patroni_control", "process", "rest", "systemd"):
             archive.writestr(f"quorate_node/{module}.py", source(module))
+    # An earlier timer keeps running if the new program cannot be written, for example on a full disk.
+    stop_resume_timer()
     os.rename(f"{program}.new", program)
     options = ["--timer-property=AccuracySec=500ms", f"--on-unit-inactive={RECHECK_SECONDS}"]
     systemd.start_timer(PAUSE_UNIT, operation["after_seconds"], [*options, sys.executable, "-I", "-S", "-B", program])
 
 
-def has_unmanaged_primary(operation: ScheduleResume, seconds: int) -> bool:
-    """Returns whether the leader's PostgreSQL is listening while its Patroni is down or has yet to acquire the leader lock."""
-    with contextlib.suppress(OSError, ValueError):
-        status = json.loads(rest.request("GET", operation["leader_url"] + "/patroni", None, seconds)["text"])
-        if status.get("role") == "replica" or not status.get("cluster_unlocked"):
-            return False
-    host, _ = network.split_address(operation["leader_url"].split("/")[2])
+def member_status(url: str, seconds: int) -> dict[str, object] | None:
+    """Returns the status of a Patroni member, or None if it does not respond."""
     try:
-        network.connect((host, operation["postgresql_port"]), seconds).close()
-    except OSError:  # The server or its host is down, so the cluster needs a failover.
+        status = json.loads(rest.request("GET", f"{url}/patroni", None, seconds)["text"])
+    except (OSError, ValueError):
+        return None
+    return status if isinstance(status, dict) else None
+
+
+def port_state(host: str, port: int, seconds: int) -> Literal["open", "closed", "unknown"]:
+    """A connection times out if the host is down, but also if the listen queue of an overloaded server is full."""
+    try:
+        network.connect((host, port), seconds).close()
+    except ConnectionRefusedError:
+        return "closed"
+    except OSError:
+        return "unknown"
+    return "open"
+
+
+def has_unmanaged_primary(request: PatroniRequest, operation: ScheduleResume) -> bool:
+    """Returns whether the leader's PostgreSQL is running while its Patroni is down or has yet to acquire the leader lock."""
+    seconds = request["seconds"]
+    leader = member_status(operation["leader_url"], seconds)
+    if leader is not None and (leader.get("role") == "replica" or not leader.get("cluster_unlocked")):
         return False
-    return True
+    host, api_port = network.split_address(operation["leader_url"].split("/")[2])
+    postgresql = port_state(host, operation["postgresql_port"], seconds)
+    if postgresql != "unknown":
+        return postgresql == "open"
+    # A host that is up would refuse the connection if PostgreSQL had stopped.
+    if port_state(host, api_port, seconds) != "unknown":
+        return True
+    # Outside maintenance mode, this replica may be streaming from a new leader.
+    own = member_status(request["url"], seconds) or {}
+    return own.get("pause") is True and own.get("replication_state") == "streaming"
 
 
 def resume(request: PatroniRequest, operation: ScheduleResume) -> None:
     """Ends maintenance mode and removes its marker. This is the entry point of the timer."""
     import shutil
 
-    must_wait = has_unmanaged_primary(operation, request["seconds"])
+    must_wait = has_unmanaged_primary(request, operation)
     # Only the replicas check again. A leader that returns from a long isolation must not end a later maintenance mode.
     if not must_wait or request["url"] == operation["leader_url"]:
         systemd.stop_timer(PAUSE_UNIT)

@@ -3,6 +3,7 @@
 import contextlib
 import io
 import os
+import socket
 import types
 
 from quorate_node import patroni_control, serve
@@ -54,6 +55,38 @@ class Resume(TestCase):
             self.assertIn(b'{"pause": null}', server.received(1)[0])
         with open(self.path("systemctl.log"), encoding="utf-8") as log:
             self.assertEqual(log.read(), 4 * "stop quorate-undo-pause.timer\n")
+
+    def full_listen_queue(self):
+        """Returns an address at which a connection times out."""
+        listener = socket.create_server(("127.0.0.1", 0), backlog=0)
+        self.addCleanup(listener.close)
+        self.addCleanup(socket.create_connection(listener.getsockname()).close)
+        return f"127.0.0.1:{listener.getsockname()[1]}"
+
+    def resumes_after_timeout(self, leader_api, own_status):
+        """Returns whether the timer ends maintenance mode if the connection to the leader's PostgreSQL times out."""
+        server = self.server(http_response(own_status))
+        operation = {"leader_url": f"http://{leader_api}", "postgresql_port": int(self.full_listen_queue().partition(":")[2])}
+        with contextlib.redirect_stdout(io.StringIO()):
+            patroni_control.resume({**request(f"http://{server.address}"), "seconds": 1}, operation)
+        return any(sent.startswith(b"PATCH ") for sent in server.requests)
+
+    def test_a_full_listen_queue_on_a_host_that_responds_is_a_running_primary(self):
+        self.assertFalse(self.resumes_after_timeout(self.closed_port(), '{"pause": true}'))
+
+    def test_the_primary_of_a_silent_host_is_running_while_this_replica_streams_from_it(self):
+        for status, resumes in [
+            ('{"pause": true, "replication_state": "streaming"}', False),
+            ('{"pause": true}', True),
+            ('{"replication_state": "streaming"}', True),
+        ]:
+            self.assertEqual(self.resumes_after_timeout(self.full_listen_queue(), status), resumes, status)
+
+    def test_the_earlier_timer_stays_if_the_new_program_cannot_be_written(self):
+        os.mkdir(f"{self.marker}/resume.zip.new")
+        with self.assertRaises(OSError):
+            patroni_control.schedule_resume(request("http://127.0.0.1:1"), {"after_seconds": 300})
+        self.assertFalse(os.path.exists(self.path("systemctl.log")))
 
     def test_an_error_status_is_retried(self):
         statuses = [503, 200]

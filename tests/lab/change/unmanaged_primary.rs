@@ -9,7 +9,7 @@ use super::stage::{NODES, Stage};
 use super::table::APPLY;
 use super::workload::{Throttle, bulk_load, until_true};
 use super::writer::{Client, Figures};
-use crate::harness::until;
+use crate::harness::{fed, until};
 
 /// Returns the nodes whose PostgreSQL is not in recovery.
 fn primaries(stage: &Stage) -> Vec<&'static str> {
@@ -131,11 +131,19 @@ pub(crate) fn long_timer() {
         });
         stop_patroni(&stage, leader, &standby);
 
+        // In the first round, no new connection to the primary succeeds, as with a full listen queue. Replication continues.
+        let firewall = |rules: &str| fed(&mut stage.in_network_of(leader, &["nft", "-f", "-"]), rules).exits(0);
+        if !stops_postgresql {
+            firewall(
+                "table inet busy { chain input { type filter hook input priority 0; \
+                 iifname != lo tcp dport { 5432, 8008 } tcp flags syn drop; }; }",
+            );
+        }
         // The timers would start these services after five minutes. They must repeat them without help.
         for node in NODES {
             stage.root(node, &format!("systemctl start {UNIT}.service"));
         }
-        until("a second check by the timer, or a promotion", Duration::from_secs(90), || {
+        until("a second check by the timer, or a promotion", Duration::from_secs(150), || {
             assert_eq!(primaries(&stage), [leader]);
             let journal = stage.root(&standby, &format!("journalctl -u {UNIT} --since @{since} -o cat"));
             (journal.matches("Maintenance mode stays enabled").count() >= 2).then_some(())
@@ -145,6 +153,8 @@ pub(crate) fn long_timer() {
         if stops_postgresql {
             stop_postgresql(&stage, leader);
             until("the failover", Duration::from_secs(90), || (primaries(&stage) == [&standby]).then_some(()));
+        } else {
+            firewall("delete table inet busy");
         }
         stage.root(leader, "systemctl start patroni");
         until("maintenance mode and its timers to end", Duration::from_secs(90), || {
