@@ -11,7 +11,7 @@ from .haproxy import Haproxy
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from .messages import FollowLeader, HaproxyOperation, HoldLeader
+    from .messages import FollowLeader, HaproxyOperation, HoldLeader, Response
 
 SOCKET = "/run/haproxy/admin.sock"
 STATE_FILE = "/run/haproxy/servers.state"
@@ -82,7 +82,7 @@ def returns_status(url: str, status: int) -> bool:
     return reply["status"] == status and (status != 200 or '"role": "replica"' not in reply["text"])
 
 
-def follow_leader(operation: FollowLeader) -> None:
+def follow_leader(operation: FollowLeader) -> Response:
     """Marks the previous leader as down when its PostgreSQL stops, and the new leader as up when it accepts writes."""
     former, deadline, turn = operation["former"], time.monotonic() + operation["seconds"], 0
     stopped = former is None
@@ -97,12 +97,13 @@ def follow_leader(operation: FollowLeader) -> None:
         if (query_both or stopped) and returns_status(operation["primary_url"], 200):
             break
         if time.monotonic() > deadline:
-            raise TimeoutError(f"timed out after {operation['seconds']} s waiting for {operation['primary_url']} to return HTTP 200")
+            return "pending"
         turn += 1
         time.sleep(0.05)
     for name in operation["others"]:
         set_health(name, "down")
     set_health(operation["leader"], "up")
+    return "done"
 
 
 def hold_leader(operation: HoldLeader) -> None:
@@ -119,14 +120,15 @@ def hold_leader(operation: HoldLeader) -> None:
         time.sleep(0.2)
 
 
-def perform(operation: HaproxyOperation) -> None:
+def perform(operation: HaproxyOperation) -> Response:
     if operation["kind"] == "save_state":
         save_state()
     elif operation["kind"] == "wait_for_reload":
         wait_for_reload()
     elif operation["kind"] == "follow_leader":
-        follow_leader(operation)
+        return follow_leader(operation)
     elif operation["kind"] == "hold_leader":
         hold_leader(operation)
     else:
         raise ValueError(f"unknown operation: {operation['kind']}")
+    return "done"

@@ -211,7 +211,12 @@ class OutageWriter(TypedDict):
 
 
 class PatroniAction(TypedDict):
-    kind: Literal["wake", "restart", "reinitialize", "cancel_resume"]
+    kind: Literal["wake", "reinitialize", "cancel_resume"]
+
+
+class Restart(TypedDict):
+    kind: Literal["restart"]
+    start_seconds: int
 
 
 class PatchConfig(TypedDict):
@@ -242,7 +247,7 @@ class PatroniRequest(TypedDict):
     url: str
     python: str
     seconds: int
-    operation: Union[PatroniAction, PatchConfig, Failover, Switchover, ScheduleResume]
+    operation: Union[PatroniAction, Restart, PatchConfig, Failover, Switchover, ScheduleResume]
 
 
 class EtcdAction(TypedDict):

@@ -191,7 +191,7 @@ def perform(request: PatroniRequest) -> Response:
         # Deleting a setting that does not exist writes nothing, but starts a cycle at once (api.py, `do_PATCH_config`).
         response = send(request, "PATCH", "/config", {"quorate-wake": None})
     elif operation["kind"] == "restart":
-        response = send(request, "POST", "/restart", {"timeout": request["seconds"]})
+        response = send(request, "POST", "/restart", {"timeout": operation["start_seconds"]})
     elif operation["kind"] == "reinitialize":
         response = send(request, "POST", "/reinitialize", {"force": True})
     elif operation["kind"] == "failover":

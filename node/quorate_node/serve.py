@@ -69,8 +69,7 @@ def dispatch(request: Request, seconds: int) -> Response:
     if "haproxy" in request:
         from . import haproxy_control
 
-        haproxy_control.perform(request["haproxy"])
-        return "done"
+        return haproxy_control.perform(request["haproxy"])
     try:
         if "postgresql" in request:
             from . import postgresql

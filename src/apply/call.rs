@@ -14,8 +14,11 @@ use crate::protocol::{
     FormerLeader, HaproxyOperation, HttpResponse, PatroniOperation, PatroniRequest, Request, Response,
 };
 
-/// The time limit of one request for a switchover or failover, and of one wait for the new leader.
+/// How long a switchover or failover may take, apart from the time in which PostgreSQL is busy.
 pub(super) const SWITCHOVER_LIMIT: Duration = Duration::from_secs(60);
+
+/// How long a host waits for the new leader in one request. The request continues on the host if the switchover is abandoned.
+const FOLLOW_SECONDS: u64 = 20;
 
 /// Added to a service's time limit, so that the node program reports the timeout first.
 pub(super) const MARGIN: Duration = Duration::from_secs(5);
@@ -91,7 +94,7 @@ pub(super) fn patroni_request(
 }
 
 /// Makes every HAProxy route to `leader` as soon as its Patroni reports the role, and no longer to `former` as soon as
-/// that server stops.
+/// that server stops. It has no time limit: the caller watches the progress of the promotion.
 pub(super) async fn follow(run: &Run<'_>, leader: &NodeName, former: Option<&NodeName>) -> Result<(), ApplyError> {
     let names = run.context.cluster.database_nodes().map(|node| &node.name);
     let former = match former {
@@ -105,7 +108,7 @@ pub(super) async fn follow(run: &Run<'_>, leader: &NodeName, former: Option<&Nod
         primary_url: primary_url(run, leader)?,
         others: names.filter(|name| *name != leader).map(ToString::to_string).collect(),
         former,
-        seconds: SWITCHOVER_LIMIT.as_secs(),
+        seconds: FOLLOW_SECONDS,
     };
     control_haproxy(run, msg!("updating HAProxy backends"), operation).await
 }
@@ -123,14 +126,19 @@ fn primary_url(run: &Run<'_>, node: &NodeName) -> Result<String, ApplyError> {
     Ok(run.url(Endpoint::Patroni, node)? + "/primary")
 }
 
-/// Performs an HAProxy operation on all proxies at once, except those that the plan starts later.
+/// Performs an HAProxy operation on all proxies at once, except those that the plan starts later. It is repeated while it is pending.
 async fn control_haproxy(run: &Run<'_>, title: Message, operation: HaproxyOperation) -> Result<(), ApplyError> {
-    let call = Call::new(title, Request::Haproxy(operation)).timeout(SWITCHOVER_LIMIT + MARGIN);
+    let call = &Call::new(title, Request::Haproxy(operation)).timeout(SWITCHOVER_LIMIT + MARGIN);
     let begun = run.events.actions();
     let starts_later = |host: &Host| {
         let mut actions = run.observation.plan.actions.iter().filter(|action| action.node() == Some(&host.name));
         actions.any(|action| action.starts(ComponentName::Haproxy) && !begun.iter().any(|(id, _)| *id == action.id))
     };
     let proxies = run.hosts_with(NodeRole::Proxy).filter(|host| !starts_later(host));
-    on_hosts(proxies, |host| perform(run.events, host, call.clone())).await
+    let repeat = async |host| {
+        // The host responds only after its own wait, so no pause is needed.
+        while send(host, call).await? == Response::Pending {}
+        Ok(())
+    };
+    on_hosts(proxies, |host| run.events.step(host.name.as_str(), call.step.clone(), Box::pin(repeat(host)))).await
 }

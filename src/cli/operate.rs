@@ -203,6 +203,14 @@ fn failed(context: &Context, request: &Request<'_>, error: ApplyError) -> Failur
                 "Run `quorate verify` to check the state of the cluster, and `quorate apply` to complete the remaining steps. Then check which data the cluster has before you do anything else."
             )
         }
+        ApplyError::Step(_) | ApplyError::Lost(_) | ApplyError::Gate { .. }
+            if matches!(request.operation, Operation::Switchover(_)) =>
+        {
+            // Repeating a switchover that Patroni has completed would interrupt the clients again.
+            msg!(
+                "Patroni may still complete the switchover. Run `quorate status` to see the current leader. If it has not changed, run `{command}` again."
+            )
+        }
         ApplyError::Step(_) | ApplyError::Lost(_) | ApplyError::Gate { .. } | ApplyError::Moved(_) => {
             msg!("Run `quorate verify` to check the state of the cluster, then run `{command}` again.")
         }

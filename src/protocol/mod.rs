@@ -85,7 +85,7 @@ pub enum Response {
     UnsupportedState(String),
     /// The condition of a PostgreSQL operation does not hold, so nothing was changed.
     Skipped,
-    /// Patroni has not finished its reload yet.
+    /// Patroni has not finished its reload or promotion yet.
     Pending,
     /// psql or systemctl exceeded the time limit of the request, and was killed.
     TimedOut,

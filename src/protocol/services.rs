@@ -30,7 +30,10 @@ pub enum PatroniOperation {
     /// Starts a cycle of the HA loop, and changes nothing.
     Wake,
     /// Restarts PostgreSQL.
-    Restart,
+    Restart {
+        /// How long Patroni waits for the start, after the shutdown.
+        start_seconds: u64,
+    },
     /// Replaces a replica's data with a new copy.
     Reinitialize,
     /// Promotes a replica when the cluster has no leader.
@@ -192,7 +195,7 @@ pub enum HaproxyOperation {
         others: Vec<String>,
         /// The previous leader, which is marked as down as soon as its PostgreSQL stops.
         former: Option<FormerLeader>,
-        /// The time limit.
+        /// The time after which the response is `Pending`.
         seconds: u64,
     },
     /// Keeps routing to the leader while its Patroni restarts.

@@ -16,6 +16,7 @@ pub(crate) mod forecast;
 mod host_away;
 mod leave;
 mod operations;
+mod promotion;
 mod restore;
 mod rollback;
 mod secrets;

@@ -290,16 +290,6 @@ fn a_paused_cluster_is_left_alone_until_it_is_resumed() {
     well(&bench.operate(&world, &to("db02")));
 }
 
-#[test]
-fn a_slow_switchover_is_awaited_for_a_limited_time() {
-    for (seconds, code) in [(200.0, 0), (86_400.0, 9)] {
-        let world = Bench::installed();
-        world.with(|world| world.promoting_until = world.clock + seconds);
-        let ran = Bench::new().operate(&world, &to("db02"));
-        assert_eq!((ran.code(), world.with(|world| world.switchovers)), (code, 1), "{:?}", ran.outcome);
-    }
-}
-
 /// Returns a cluster in maintenance mode, in which Patroni does not respond on one node for some time. PostgreSQL keeps running.
 fn paused_without_patroni(node: &str, seconds: f64) -> Shared {
     let world = Bench::installed();

@@ -12,6 +12,7 @@ mod lock;
 mod machine;
 mod patroni;
 mod probe;
+mod promotion;
 mod removal_view;
 mod restore;
 mod roles;
@@ -26,6 +27,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 pub(crate) use machine::{Live, Machine, Unit};
 pub(crate) use patroni::Member;
+pub(crate) use promotion::Slow;
 use quorate::cluster::{Cluster, NodeName, NodeRole};
 use quorate::host::{Answer, Call, Command, Fleet, Hold, Host, HostError, Output, Transport};
 use quorate::protocol::{JobState, Response};
@@ -123,8 +125,13 @@ pub(crate) struct World {
     pub(crate) timeouts: Vec<(&'static str, f64)>,
     /// A host that cannot run any health query, and the time from which it cannot.
     pub(crate) overloaded: Option<(NodeName, f64)>,
-    /// The time until which HAProxy waits in vain for a new leader to accept writes.
-    pub(crate) promoting_until: f64,
+    /// The stage of the next change of leader or restart that takes long, and its duration.
+    pub(crate) slow: Option<(Slow, f64)>,
+    /// The member that is promoted instead of the requested one.
+    pub(crate) wins_election: Option<&'static str>,
+    promotion: Option<promotion::Promotion>,
+    /// The time in which no member holds the leader lock, although the leader's PostgreSQL may be running.
+    pub(crate) lock_expired: std::ops::Range<f64>,
     /// The number of the command before which somebody takes the locks away.
     pub(crate) unlock_at: Option<usize>,
     /// How long somebody thinks about what is asked, before saying yes.
@@ -278,7 +285,10 @@ impl Shared {
             upset: None,
             stale: Vec::new(),
             rewind_error: None,
-            promoting_until: 0.0,
+            slow: None,
+            wins_election: None,
+            promotion: None,
+            lock_expired: 0.0..0.0,
             overloaded: None,
             timeouts: Vec::new(),
             unlock_at: None,
@@ -422,6 +432,7 @@ impl World {
     fn tick(&mut self) {
         self.fire();
         self.expire();
+        self.finish_promotion();
         self.look();
         self.elect();
         self.watch();

@@ -131,6 +131,14 @@ impl World {
     pub(crate) fn suspend_patroni(&mut self, name: &NodeName, seconds: f64) {
         self.machines.get_mut(name).unwrap().units.get_mut("patroni.service").unwrap().busy_until =
             self.clock + seconds;
+        if self.leader.as_ref() == Some(name) {
+            self.lock_expired = self.clock + self.dcs["ttl"].as_f64().unwrap()..self.clock + seconds;
+        }
+    }
+
+    /// Stops a node's PostgreSQL for good.
+    pub(crate) fn stop_postgresql(&mut self, name: &NodeName) {
+        self.members.get_mut(name).unwrap().away_until = f64::INFINITY;
     }
 
     pub(super) fn streams(&self, name: &NodeName) -> bool {

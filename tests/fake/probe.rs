@@ -156,6 +156,9 @@ impl World {
             let position: u64 = if self.replication(name) == Some(Replication::Lagging) { 1 << 24 } else { 1 << 34 };
             own["xlog"] = json!({if leads { "location" } else { "replayed_location" }: position});
         }
+        if leads {
+            self.show_stage(&mut own);
+        }
         // The REST API reports this before the HA loop has read it.
         if self.dcs["pause"] == true {
             own["pause"] = json!(true);
@@ -165,7 +168,7 @@ impl World {
             .iter()
             .filter(|(_, member)| member.joined())
             .map(|(node, member)| {
-                let leads = self.leader.as_ref() == Some(node);
+                let leads = self.leader.as_ref() == Some(node) && self.is_locked();
                 let state = self.state(node);
                 let role = match (leads, self.sync.as_ref() == Some(node)) {
                     (true, _) => "leader",
@@ -238,7 +241,10 @@ impl World {
         } else {
             self.machines.keys().find(|name| self.runs(name, "haproxy.service"))?;
         }
-        let leader = self.leader.as_ref().filter(|name| !self.members[*name].is_away(self.clock))?;
+        let leader = self
+            .leader
+            .as_ref()
+            .filter(|name| !self.members[*name].is_away(self.clock) && !self.is_between_leaders())?;
         let stale = self.members.keys().find(|name| self.stale_reads(name) == Some(Reads::TestRead));
         let is_routed = |name: &&NodeName| self.streams(name) && self.stale_reads(name) != Some(Reads::Excluded);
         // HAProxy falls back to the leader if it excludes all replicas.
@@ -278,6 +284,12 @@ impl World {
         }
         self.databases.iter().for_each(|(name, statement)| row(&["database", name, owner(statement)]));
         member.hba.iter().for_each(|line| row(&["hba", line]));
+        if let Some(leader) =
+            self.leader.as_ref().filter(|leader| self.streams(name) && !self.members[*leader].is_away(self.clock))
+        {
+            let replication = json!({"slots": {}, "waits_for_wal": false, "archive_lacks_wal": false, "sender_host": self.addresses[leader]});
+            writeln!(text, "{}", json!(["replication", replication])).unwrap();
+        }
         if self.leader.as_ref() == Some(name) {
             for row in &self.leader_rows[usize::from(self.was_locked())] {
                 writeln!(text, "{row}").unwrap();

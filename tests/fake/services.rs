@@ -40,7 +40,7 @@ pub(super) const fn command_id(request: &Request) -> &'static str {
         Request::Rehearse(_) => "rehearse",
         Request::ValidateCertificates(_) => "validate-certificates",
         Request::Patroni(PatroniRequest { operation: PatroniOperation::Wake, .. }) => "wake",
-        Request::Patroni(PatroniRequest { operation: PatroniOperation::Restart, .. }) => "restart-postgresql",
+        Request::Patroni(PatroniRequest { operation: PatroniOperation::Restart { .. }, .. }) => "restart-postgresql",
         Request::Patroni(PatroniRequest { operation: PatroniOperation::ScheduleResume { .. }, .. }) => "mark-pause",
         Request::Patroni(PatroniRequest { operation: PatroniOperation::CancelResume, .. }) => "unmark-pause",
         Request::Systemd { action: UnitAction::Enable | UnitAction::Resume, .. } => "start",
@@ -107,15 +107,21 @@ impl World {
             _ if !self.patroni_answers(&node) => done(false, 0.0),
             PatroniOperation::PatchConfig { patch } => http(self.patch(&node, patch)),
             PatroniOperation::Wake => http(self.patch(&node, &json!({}))),
-            PatroniOperation::Restart => http(self.restart_postgresql(&node)),
+            PatroniOperation::Restart { .. } => {
+                let shutdown = self.slow.take_if(|_| self.leader.as_ref() == Some(&node)).map_or(0.0, |slow| slow.1);
+                let limit = Duration::from_secs(request.seconds).as_secs_f64();
+                let (status, body, seconds) = self.restart_postgresql(&node);
+                if shutdown > limit { done(false, limit) } else { http((status, body, shutdown + seconds)) }
+            }
             PatroniOperation::Reinitialize => {
                 assert!(self.leader.as_ref() != Some(&node), "the leader's data is deleted");
                 http(self.restart_postgresql(&node))
             }
-            PatroniOperation::Switchover { leader, candidate, .. } => {
-                http(self.switch(&json!({"leader": leader, "candidate": candidate})))
+            PatroniOperation::Switchover { leader, candidate, .. } => http(self.change_leader(leader, candidate)),
+            PatroniOperation::Failover { candidate } => {
+                self.lock_expired = 0.0..0.0;
+                http(self.change_leader(&self.leader.as_ref().unwrap().to_string(), candidate))
             }
-            PatroniOperation::Failover { .. } => panic!("the fake does not know a manual failover"),
         }
     }
 
@@ -134,6 +140,11 @@ impl World {
             EtcdOperation::ListMembers => return http((200, json!({"members": self.etcd_members()}).to_string(), 0.0)),
             EtcdOperation::ReadKeys { .. } if request.seconds < self.etcd_delay.into() => {
                 return (1, String::new(), Duration::from_secs(request.seconds));
+            }
+            EtcdOperation::ReadKeys { prefix } if !prefix.ends_with("/members/") => {
+                let (key, value) = (format!("{prefix}failover"), self.failover_key().to_string());
+                let keys = json!([{"key": STANDARD.encode(key), "value": STANDARD.encode(value)}]);
+                return http((200, json!({"responses": [{"response_range": {"kvs": keys}}]}).to_string(), 0.0));
             }
             EtcdOperation::ReadKeys { prefix } => {
                 return http((200, self.member_keys(prefix).to_string(), self.etcd_delay.into()));
@@ -184,7 +195,8 @@ impl World {
         if !self.runs(host, "haproxy.service") {
             return done(false, 0.0);
         }
-        let serving = self.leader.as_ref().filter(|node| !self.members[*node].is_away(self.clock));
+        let serving =
+            self.leader.as_ref().filter(|node| !self.members[*node].is_away(self.clock) && !self.is_between_leaders());
         let haproxy = &mut self.machines.get_mut(host).unwrap().haproxy;
         match operation {
             HaproxyOperation::SaveState => haproxy.kept = Some(haproxy.worker),
@@ -192,10 +204,7 @@ impl World {
             HaproxyOperation::WaitForReload => haproxy.kept = None,
             HaproxyOperation::HoldLeader { .. } => return done(true, 2.0),
             HaproxyOperation::FollowLeader { leader, .. } if serving.is_none_or(|node| node.as_str() != leader) => {
-                return done(false, 40.0);
-            }
-            HaproxyOperation::FollowLeader { seconds, .. } if self.clock < self.promoting_until => {
-                return done(false, u32::try_from(*seconds).unwrap().into());
+                return (0, json!(Response::Pending).to_string(), Duration::from_secs(10));
             }
             HaproxyOperation::FollowLeader { .. } => haproxy.blind_until = 0.0,
         }

@@ -43,6 +43,7 @@ mod rows;
 mod sessions;
 mod settings;
 mod slots;
+pub(crate) mod slow_promotion;
 mod stage;
 pub(crate) mod stalled_loop;
 mod store;
@@ -387,11 +388,6 @@ pub(crate) fn operations() {
         "operations",
         &[("looks", operations::looks), ("switchovers", operations::switchovers), ("adverts", operations::adverts)],
     );
-}
-
-/// A switchover that outlasts its request to Patroni.
-pub(crate) fn long_slow_switchover() {
-    on_a_copy("slow-stop", &[("slow shutdown", operations::slow_shutdown)]);
 }
 
 /// Those that restart or copy members, and those that meet a member that is not well.

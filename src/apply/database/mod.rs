@@ -5,6 +5,7 @@ pub(super) mod bootstrap;
 mod candidate;
 pub(super) mod extensions;
 pub(super) mod pause;
+mod promotion;
 pub(super) mod reinit;
 pub(super) mod restart;
 pub(super) mod restore;

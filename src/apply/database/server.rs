@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::sql;
+use super::{promotion, sql};
 use crate::apply::call;
 use crate::apply::error::ApplyError;
 use crate::apply::run::Run;
@@ -13,8 +13,8 @@ use crate::host::{Command, Fleet};
 use crate::message::msg;
 use crate::protocol::PatroniOperation;
 
-/// How long the leader's PostgreSQL may take to stop and start again.
-const RESTART_LIMIT: Duration = Duration::from_secs(300);
+/// How long the leader's PostgreSQL may take to start again before Patroni fails over.
+const LEADER_START_LIMIT: Duration = Duration::from_secs(300);
 
 /// Adds PostgreSQL's recent errors to a failed step, because Patroni does not report the cause.
 pub(super) async fn with_server_log(fleet: &Fleet, node: &NodeName, error: ApplyError) -> ApplyError {
@@ -33,13 +33,16 @@ pub(super) async fn restart(run: &Run<'_>, node: &NodeName) -> Result<(), ApplyE
     let leader = state::query(run).await.leader;
     let is_leader = leader.as_ref() == Some(node);
     // A replica may take long to replay its WAL, and no client depends on it. The checkpoint shortens the shutdown.
-    let limit = if is_leader { RESTART_LIMIT } else { LONGEST_START };
+    let start_limit = if is_leader { LEADER_START_LIMIT } else { LONGEST_START };
     let _ = sql::checkpoint(run, node).await;
-    let restart = call::patroni(run, node, msg!("restarting PostgreSQL"), PatroniOperation::Restart, limit);
+    let operation = PatroniOperation::Restart { start_seconds: start_limit.as_secs() };
+    // Patroni runs another checkpoint and the shutdown before its start timeout begins.
+    let restart =
+        call::patroni(run, node, msg!("restarting PostgreSQL"), operation, sql::CHECKPOINT_LIMIT + start_limit);
     if is_leader {
         restart.await?;
         // HAProxy's own health checks would need seconds to route to the leader again.
-        return call::follow(run, node, None).await;
+        return Box::pin(promotion::route_when_writable(run, node, None)).await;
     }
     // While a synchronous standby is down, commits wait until the leader's Patroni has chosen another one.
     let restarted = async {

@@ -9,27 +9,27 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::{backlog, candidate, server, settings, sql};
+use super::{backlog, candidate, promotion, server, settings, sql};
 use crate::apply::call::{self, MARGIN, SWITCHOVER_LIMIT};
 use crate::apply::error::ApplyError;
 use crate::apply::failure::{FailureKind, StepFailure};
 use crate::apply::run::Run;
-use crate::apply::step::step;
+use crate::apply::step::{step, waiting_for};
 use crate::apply::wait::{health, logs, state};
 use crate::cluster::{ComponentName, Durability, Endpoint, NodeName, NodeRole, PROBE_ROLE, SecretName};
 use crate::component::{patroni, postgresql};
 use crate::health::ClusterState;
-use crate::host::{Call, Command};
-use crate::message::msg;
+use crate::host::{Call, Command, Host};
+use crate::message::{Message, msg};
 use crate::observe::{Event, Moved, RunContext, millis};
 use crate::plan::{Action, Origin, Verb};
-use crate::protocol::{HttpResponse, OutageWriter, Password, PatroniOperation};
+use crate::protocol::{OutageWriter, Password, PatroniOperation, Response};
 
 /// How many times the switchover is requested.
 const TRIES: u32 = 3;
 
-/// How often the wait of [`SWITCHOVER_LIMIT`] is repeated for a switchover that is still in progress.
-const EXTENSIONS: u32 = 14;
+/// The HTTP status with which Patroni reports that it has given up a change of leader, or has stopped waiting for it.
+const UNAVAILABLE: i32 = 503;
 
 /// Writes the time until which `templates/patroni/handover` may stop PostgreSQL, so that the leader does not wait for
 /// Patroni's next check. The marker expires after 60 s, in case this run is interrupted.
@@ -69,12 +69,14 @@ pub(crate) async fn switchover(
 /// commits.
 pub(crate) async fn failover(run: &Run<'_>, node: &NodeName) -> Result<(), ApplyError> {
     let operation = PatroniOperation::Failover { candidate: node.to_string() };
-    match call::patroni(run, node, msg!("promoting the replica to leader"), operation, SWITCHOVER_LIMIT).await {
-        // Patroni timed out waiting for the result, so the health check decides.
-        Err(ApplyError::Step(failure)) if failure.code == 503 => {}
-        result => result?,
+    let url = run.url(Endpoint::Patroni, node)?;
+    match request_leader_change(run, run.host(node)?, url, msg!("promoting the replica to leader"), operation).await {
+        // Patroni has dropped the request, but a member can still win the election.
+        Err(ApplyError::Step(failure)) if failure.code == UNAVAILABLE => health::leader_elected(run).await?,
+        result => _ = result?,
     }
-    health::leader_elected(run).await
+    let wait = Box::pin(promotion::wait_for_primary(run, node, None));
+    run.events.step("", waiting_for(&msg!("{node} to accept writes")), wait).await.map(drop)
 }
 
 /// In a synchronous mode, waits until Patroni has chosen a synchronous standby: it accepts no other candidate.
@@ -110,10 +112,7 @@ async fn try_switchover(
         health::all_members_healthy(run, 90).await?;
         // An operator who named a candidate wants exactly that node as the leader.
         return match to {
-            Some(to) if requested && *to != current => Err(ApplyError::Moved(msg!(
-                "{leads} became the leader in the meantime, instead of {to}",
-                leads = current
-            ))),
+            Some(to) if requested && *to != current => Err(promotion::other_leader(&current, to)),
             _ => Ok(()),
         };
     }
@@ -146,35 +145,18 @@ async fn switch_leader(
     let host = run.host(leader)?;
     sql::checkpoint(run, leader).await?;
     step(run.events, host, Command::new("mark-handover", msg!("preparing the switchover"), ALLOW_FAST_STOP)).await?;
-    let request = async {
-        match request_switchover(run, leader, candidate, cluster_state).await {
-            // Patroni timed out waiting for the result, so the health check decides.
-            Err(ApplyError::Step(failure)) if failure.code == 503 && !patroni_declined(&failure) => Ok(None),
-            answer => answer.map(|answer| answer.gap_ms),
-        }
-    };
-    let mut started = Instant::now();
-    let mut moved = tokio::try_join!(request, call::follow(run, candidate, Some(leader)));
-    // On a busy database, the shutdown and the promotion can take minutes. Patroni continues after the request has timed out.
-    for _ in 0..EXTENSIONS {
-        let timed_out = matches!(moved, Err(ApplyError::Step(_))) && started.elapsed() >= SWITCHOVER_LIMIT;
-        if !timed_out || !is_in_progress(&Box::pin(state::query(run)).await, leader, candidate) {
-            break;
-        }
-        started = Instant::now();
-        moved = call::follow(run, candidate, Some(leader)).await.map(|()| (None, ()));
-    }
+    let moved = tokio::try_join!(
+        request_switchover(run, leader, candidate, cluster_state),
+        Box::pin(promotion::route_when_writable(run, candidate, Some(leader)))
+    );
     // A failure is harmless, because the marker expires.
     let _ = host
         .run(&Command::new("unmark-handover", msg!("cleaning up after the switchover"), "rm -f /run/quorate-handover"))
         .await;
-    moved.map(|(gap_ms, ())| gap_ms)
-}
-
-/// Returns whether the old leader is shutting down, the leader lock is free, or the candidate has acquired it.
-fn is_in_progress(state: &ClusterState, leader: &NodeName, candidate: &NodeName) -> bool {
-    let is_stopping = state.starting.contains(leader);
-    state.leader.as_ref().is_none_or(|holder| holder == candidate || (holder == leader && is_stopping))
+    let (gap_ms, ()) = moved?;
+    // If the run controls no HAProxy, nothing has confirmed the promotion yet.
+    Box::pin(promotion::wait_for_primary(run, candidate, Some(leader))).await?;
+    Ok(gap_ms)
 }
 
 /// Sends the request to the leader's Patroni. Only database nodes have Patroni's login and a PostgreSQL driver. One that
@@ -184,7 +166,7 @@ async fn request_switchover(
     leader: &NodeName,
     candidate: &NodeName,
     cluster_state: &ClusterState,
-) -> Result<HttpResponse, ApplyError> {
+) -> Result<Option<u64>, ApplyError> {
     let third = run.hosts_with(NodeRole::Database).find(|host| host.name != *leader && host.name != *candidate);
     let host = third.map_or_else(|| run.host(candidate), Ok)?;
     // The running Patroni may still use the previous TLS setting.
@@ -194,10 +176,32 @@ async fn request_switchover(
     let writer = outage_writer(run.context);
     let operation =
         PatroniOperation::Switchover { leader: leader.to_string(), candidate: candidate.to_string(), writer };
-    let request =
-        call::patroni_request(run.observation, host, format!("{scheme}:{place}"), operation, SWITCHOVER_LIMIT);
     let title = msg!("requesting the switchover from {leader} to {candidate}");
-    call::http(run.events, host, Call::new(title, request).timeout(SWITCHOVER_LIMIT + MARGIN)).await
+    request_leader_change(run, host, format!("{scheme}:{place}"), title, operation).await
+}
+
+/// Requests a switchover or failover, as a step. Returns the write outage in milliseconds, if it was measured.
+///
+/// Patroni responds after at most 2 × `loop_wait` (at least 20 s), even if the change is still in progress. That is not a failure.
+async fn request_leader_change(
+    run: &Run<'_>,
+    host: &Host,
+    url: String,
+    title: Message,
+    operation: PatroniOperation,
+) -> Result<Option<u64>, ApplyError> {
+    let limit = SWITCHOVER_LIMIT + 2 * state::loop_wait(run);
+    let request = call::patroni_request(run.observation, host, url, operation, limit);
+    let request = Call::new(title.clone(), request).timeout(limit + MARGIN);
+    let sent = async {
+        match call::send(host, &request).await {
+            Ok(Response::Http(response)) => Ok(response.gap_ms),
+            Ok(other) => Err(call::unreadable(&request.step, &format!("{other:?}"))),
+            Err(ApplyError::Step(failure)) if failure.code == UNAVAILABLE && !patroni_declined(&failure) => Ok(None),
+            Err(error) => Err(error),
+        }
+    };
+    run.events.step(host.name.as_str(), title, Box::pin(sent)).await
 }
 
 /// Returns the client that measures the outage.
@@ -220,6 +224,6 @@ fn outage_writer(context: &RunContext<'_>) -> OutageWriter {
 /// `poll_failover_result`).
 fn patroni_declined(failure: &StepFailure) -> bool {
     /// Patroni sends status 503 both for this result and for "status unknown", so only its response body tells them apart.
-    const PATRONI_GAVE_UP: &str = "Switchover failed";
-    failure.kind == FailureKind::Http && (failure.code == 412 || failure.said.trim() == PATRONI_GAVE_UP)
+    const PATRONI_GAVE_UP: [&str; 2] = ["Switchover failed", "Failover failed"];
+    failure.kind == FailureKind::Http && (failure.code == 412 || PATRONI_GAVE_UP.contains(&failure.said.trim()))
 }

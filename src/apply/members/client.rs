@@ -104,7 +104,17 @@ fn patroni_key(run: &Run<'_>, key: &str) -> String {
 
 /// Returns what each Patroni member has written to its key, by member name. Returns `None` if no etcd member responds.
 pub(crate) async fn patroni_members(run: &Run<'_>) -> Option<BTreeMap<String, Value>> {
-    let prefix = patroni_key(run, "members/");
+    read_keys(run, patroni_key(run, "members/")).await
+}
+
+/// Returns whether etcd holds a request for a switchover. Patroni clears it when it gives up, or when the new leader has the lock.
+pub(crate) async fn is_switchover_pending(run: &Run<'_>) -> bool {
+    let keys = read_keys(run, patroni_key(run, "")).await.unwrap_or_default();
+    keys.get("failover").is_some_and(|request| request.get("member").is_some())
+}
+
+/// Returns the JSON values below a prefix that ends in a slash. Returns `None` if no etcd member responds.
+async fn read_keys(run: &Run<'_>, prefix: String) -> Option<BTreeMap<String, Value>> {
     // The request waits for etcd's disks, so it gets as much time as Patroni's own requests.
     let limit = state::retry_timeout(run);
     let mut voters: Vec<&Host> = run.hosts_with(NodeRole::Voter).collect();

@@ -6,7 +6,7 @@ use crate::host::{Command, Host};
 use crate::message::msg;
 
 /// Returns the last lines of a unit's journal on every host that runs it.
-pub(super) async fn of_all_hosts(run: &Run<'_>, unit: &str) -> String {
+pub(crate) async fn of_all_hosts(run: &Run<'_>, unit: &str) -> String {
     if unit.is_empty() {
         return String::new();
     }

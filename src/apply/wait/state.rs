@@ -45,9 +45,19 @@ pub(crate) fn retry_timeout(run: &Run<'_>) -> Duration {
     timing(run, "retry_timeout", run.context.cluster.timings.retry_timeout)
 }
 
+/// Returns the pause between two cycles of the HA loop.
+pub(crate) fn loop_wait(run: &Run<'_>) -> Duration {
+    timing(run, "loop_wait", run.context.cluster.timings.loop_wait)
+}
+
+/// Returns how long the leader lock lasts unless Patroni renews it.
+pub(crate) fn ttl(run: &Run<'_>) -> Duration {
+    timing(run, "ttl", run.context.cluster.timings.ttl)
+}
+
 /// Returns the longest cycle of the HA loop that Patroni allows for: `loop_wait` + 2 × `retry_timeout`.
 pub(crate) fn longest_cycle(run: &Run<'_>) -> Duration {
-    timing(run, "loop_wait", run.context.cluster.timings.loop_wait) + 2 * retry_timeout(run)
+    loop_wait(run) + 2 * retry_timeout(run)
 }
 
 /// Returns how long the HA loop may take to apply a change. A request cannot trigger a loop that is blocked, or a Patroni that still has

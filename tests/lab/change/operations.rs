@@ -58,23 +58,6 @@ pub(super) fn switchovers(stage: &mut Stage) {
     assert_eq!(two_writable(&probe.lines(rounds)), 0);
 }
 
-/// A switchover succeeds although the old leader needs more than a minute to shut down.
-pub(super) fn slow_shutdown(stage: &mut Stage) {
-    stage.run(&["verify", "--wait"]).exits(0);
-    let writer = Client::start(stage, "write", 5000, 1);
-    let (leader, mark) = (stage.leader(), writer.good());
-    // The postmaster waits for this process to exit.
-    let launcher = "SELECT pid FROM pg_stat_activity WHERE backend_type = 'autovacuum launcher'";
-    let pid = stage.sql(leader, launcher).expect("the autovacuum launcher");
-    let wait = "for i in {1..120}; do [ -e /run/quorate-handover ] && break; sleep 1; done; sleep 90";
-    stage.root(leader, &format!("kill -STOP {pid} && systemd-run --quiet bash -c '{wait}; kill -CONT {pid}'"));
-    stage.run(&["switchover", "--yes"]).exits(0);
-    assert_ne!(stage.leader(), leader);
-    let figures = Figures::of(&writer.since(mark));
-    assert!(figures.gap_ms > 60_000, "the shutdown was not delayed: {figures:?}");
-    assert_eq!(figures.lost(stage), Vec::<u64>::new());
-}
-
 /// Patroni gives a switchover up where the standby is behind or silent at that moment. It is asked again, and says why if that does not help.
 pub(super) fn given_up(stage: &mut Stage) {
     let lag = |bytes: i64| {

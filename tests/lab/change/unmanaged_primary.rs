@@ -16,20 +16,20 @@ fn primaries(stage: &Stage) -> Vec<&'static str> {
     NODES.into_iter().filter(|node| stage.sql(node, "SELECT pg_is_in_recovery()").as_deref() == Some("f")).collect()
 }
 
-fn synchronous_standby(stage: &Stage, leader: &str) -> String {
+pub(super) fn synchronous_standby(stage: &Stage, leader: &str) -> String {
     let query = "SELECT application_name FROM pg_stat_replication WHERE sync_state = 'sync'";
     stage.sql(leader, query).expect("a synchronous standby")
 }
 
 /// Stops the leader's Patroni, and waits until the standby sees no leader lock.
-fn stop_patroni(stage: &Stage, leader: &str, standby: &str) {
+pub(super) fn stop_patroni(stage: &Stage, leader: &str, standby: &str) {
     stage.root(leader, "systemctl stop patroni");
     until("the leader lock to expire", Duration::from_secs(90), || {
         (stage.patroni(standby, "GET", "/patroni", None).1["cluster_unlocked"] == true).then_some(())
     });
 }
 
-fn stop_postgresql(stage: &Stage, node: &str) {
+pub(super) fn stop_postgresql(stage: &Stage, node: &str) {
     let data = stage.sql(node, "SHOW data_directory").expect("the data directory");
     stage.root(node, &format!("runuser -u postgres -- /usr/lib/postgresql/*/bin/pg_ctl stop -D {data}"));
 }
