@@ -54,6 +54,8 @@ pub struct ClusterState {
     pub databases: BTreeMap<NodeName, Database>,
     /// The nodes where that query failed, unless the host confirmed that no primary is running.
     pub unresponsive_primaries: BTreeSet<NodeName>,
+    /// The nodes whose host did not respond, but from which a replica is streaming.
+    pub unreachable_primaries: BTreeSet<NodeName>,
     /// The nodes without the role `postgresql`. Patroni never lists them.
     pub without_database: BTreeSet<NodeName>,
 }
@@ -67,12 +69,15 @@ impl ClusterState {
     /// Returns the nodes whose PostgreSQL runs or may run as a primary, with or without the leader lock.
     pub fn primaries(&self) -> impl Iterator<Item = &NodeName> {
         let confirmed = self.databases.iter().filter(|(_, database)| !database.in_recovery).map(|(name, _)| name);
-        confirmed.chain(&self.unresponsive_primaries)
+        confirmed.chain(&self.unresponsive_primaries).chain(&self.unreachable_primaries)
     }
 
     /// Returns a primary whose Patroni does not respond. It would not be demoted if a replica were promoted.
+    ///
+    /// On an unreachable host, only the expiry of the leader lock shows that Patroni has stopped.
     pub fn unmanaged_primary(&self) -> Option<&NodeName> {
-        self.primaries().find(|name| self.mute.contains(*name))
+        let has_lost_lock = |name| self.unreachable_primaries.contains(name) && self.leader.as_ref() != Some(name);
+        self.primaries().find(|name| self.mute.contains(*name) || has_lost_lock(name))
     }
 
     /// Returns whether a node is a member neither of the store nor of Patroni: what lies on its host is left of a former one.

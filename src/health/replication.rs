@@ -14,6 +14,8 @@ pub struct Replication {
     /// Whether the WAL receiver passes `wal_sender_timeout` to the primary. `None` if the server does not stream, or does not
     /// report the options of its connection.
     pub sets_sender_timeout: Option<bool>,
+    /// The host from which the WAL receiver streams, as `primary_conninfo` names it.
+    pub sender_host: Option<String>,
     /// Whether recovery has replayed all local WAL and waits for more.
     pub waits_for_wal: bool,
     /// Whether `restore_command` has failed for the segment that recovery waits for.

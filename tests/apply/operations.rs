@@ -331,6 +331,42 @@ fn maintenance_mode_stays_enabled_if_the_unmanaged_primary_s_host_stops_respondi
 }
 
 #[test]
+fn a_streaming_replica_shows_that_the_primary_of_an_unreachable_host_is_running() {
+    // The leader lock is still held at first, or it has already expired.
+    for seconds in [0.0, 60.0] {
+        let world = paused_without_patroni("db01", 3600.0);
+        world.with(|world| {
+            world.overloaded = Some((name("db01"), 0.0));
+            world.pass(seconds);
+        });
+        let ran = Bench::new().operate(&world, &Operation::Resume);
+        assert_eq!((world.with(|world| world.dcs["pause"].clone()), ran.code()), (true.into(), 9), "after {seconds} s");
+        for ran in [ran, Bench::new().operate(&world, &Operation::Failover(name("db02")))] {
+            let error = ran.outcome.unwrap_err();
+            assert!(
+                error.findings().iter().any(|finding| finding.text.english().contains("still streaming")),
+                "{error:?}"
+            );
+        }
+    }
+}
+
+#[test]
+fn resume_succeeds_if_an_unreachable_leader_renews_its_lock_or_its_primary_has_stopped() {
+    for has_stopped in [false, true] {
+        let world = paused_without_patroni("db01", if has_stopped { 3600.0 } else { 0.0 });
+        world.with(|world| {
+            world.overloaded = Some((name("db01"), 0.0));
+            if has_stopped {
+                world.stop_postgresql(&name("db01"));
+            }
+        });
+        Bench::new().operate(&world, &Operation::Resume).outcome.unwrap();
+        assert!(world.with(|world| world.dcs["pause"].is_null()), "{has_stopped}");
+    }
+}
+
+#[test]
 fn a_replica_without_patroni_that_cannot_be_queried_does_not_prevent_resume() {
     let world = paused_without_patroni("db03", 3600.0);
     world.with(|world| world.timeouts = vec![("postgresql", 0.0)]);

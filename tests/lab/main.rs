@@ -161,6 +161,7 @@ const FULL: &[Test] = &[
     test!(Beside change::stalled_loop::long_unreported_restarts),
     test!(Beside change::unmanaged_primary::long),
     test!(Beside change::unmanaged_primary::long_unresponsive),
+    test!(Beside change::unmanaged_primary::long_unreachable),
     test!(Beside change::unmanaged_primary::long_timer),
     test!(Beside change::normalized::long),
     test!(Beside change::long_backlog),

@@ -28,6 +28,9 @@ const RESTART_WINDOW: Duration = Duration::from_secs(270);
 /// How long the members may take to enter maintenance mode before its timers must be set again.
 const USUAL_WAIT: Duration = Duration::from_secs(30);
 
+/// PostgreSQL's default of `wal_receiver_timeout`. A replica reports for this long that it streams from a host that has crashed.
+const WAL_RECEIVER_TIMEOUT: Duration = Duration::from_secs(60);
+
 /// How a wait treats a member that does not respond.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Silent {
@@ -86,19 +89,29 @@ pub(crate) async fn resume(run: &Run<'_>) -> Result<(), ApplyError> {
 /// Waits until the Patroni of a running primary holds the leader lock. In maintenance mode, PostgreSQL keeps running when Patroni
 /// stops, but the lock expires. Disabling the mode then would promote a replica while the primary still accepts writes.
 async fn wait_for_leader_lock(run: &Run<'_>) -> Result<(), ApplyError> {
-    let mut unmanaged: Option<NodeName> = None;
-    let wait = poll(state::loop_limit(run), Pace::Adaptive, async |_| {
+    let ttl = state::ttl(run);
+    let limit = state::loop_limit(run).max(ttl).max(WAL_RECEIVER_TIMEOUT);
+    // The primary without Patroni that was last seen on its own host, with its finding.
+    let mut seen: Option<(NodeName, Finding)> = None;
+    let wait = poll(limit, Pace::Adaptive, async |timer| {
+        // A lock that has outlasted `ttl` is being renewed. That is the only sign of a Patroni whose host is unreachable.
+        let is_renewed = timer.elapsed() > ttl;
         let probes = probe::ask(run.context, run.fleet, Depth::Database).await;
         let state = verify::cluster_state(run.context.cluster, &probes);
-        let has_lock = |name: &NodeName| state.leader.as_ref() == Some(name) && !state.mute.contains(name);
+        let has_lock = |name: &NodeName| {
+            let is_managed = !state.mute.contains(name) && (is_renewed || !state.unreachable_primaries.contains(name));
+            state.leader.as_ref() == Some(name) && is_managed
+        };
         // A host that stops responding during the wait can still be running its primary.
-        let unreachable = unmanaged.take().filter(|name| probes.get(name).is_some_and(Result::is_err));
-        unmanaged = state.unmanaged_primary().cloned().or(unreachable);
-        if (unmanaged.is_none() && state.primaries().next().is_none()) || state.primaries().any(has_lock) {
+        let earlier = seen.take().filter(|(name, _)| probes.get(name).is_some_and(Result::is_err));
+        let risk = plan::split_brain_risk(&state);
+        let on_own_host = state.unmanaged_primary().filter(|name| state.mute.contains(*name));
+        seen = on_own_host.cloned().zip(risk.clone()).or(earlier);
+        let risk = seen.as_ref().map(|(_, finding)| finding.clone()).or(risk);
+        if (risk.is_none() && state.primaries().next().is_none()) || state.primaries().any(has_lock) {
             return Ok(Attempt::Done(Ok(())));
         }
         // On timeout, a Patroni that responds but has no lock is not an error: it demotes its primary if another member gets the lock.
-        let risk = unmanaged.as_ref().map(plan::split_brain_risk);
         Ok(Attempt::Pending(risk.map_or(Ok(()), |finding| Err(ApplyError::StillPaused(vec![finding])))))
     });
     run.events.step("", msg!("checking that no primary runs without Patroni"), Box::pin(async { wait.await? })).await

@@ -88,6 +88,7 @@ SELECT pg_catalog.json_build_array('replication', pg_catalog.json_build_object(
     -- Only the latter include fallback_application_name and the value of PGOPTIONS.
     'sets_sender_timeout', (SELECT conninfo LIKE '%wal_sender_timeout%' FROM pg_catalog.pg_stat_get_wal_receiver()
         WHERE status = 'streaming' AND conninfo LIKE '%fallback_application_name=%'),
+    'sender_host', (SELECT sender_host FROM pg_catalog.pg_stat_get_wal_receiver() WHERE status = 'streaming'),
     'waits_for_wal', EXISTS (SELECT FROM pg_catalog.pg_stat_get_activity(NULL)
         WHERE backend_type = 'startup' AND wait_event IN ('RecoveryRetrieveRetryInterval', 'RecoveryWalStream')),
     'archive_lacks_wal', (pg_catalog.pg_stat_file('/var/run/postgresql/quorate-wal-missing', true)).size IS NOT NULL));

@@ -22,6 +22,7 @@ mod sql;
 mod tablespaces;
 
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 
 pub use deviation::{Deviation, deviations, login_rules, roles as wrong_roles};
 pub use extensions::{INSTALL as INSTALL_EXTENSION, lost_after_installation, lost_by_promotion};
@@ -133,6 +134,11 @@ impl Health for Postgresql {
                 Some(Told::Error(_)) | None => {}
             }
         }
+        let senders = cluster_state.databases.values().filter_map(|database| database.replication.sender_host.as_ref());
+        let senders: Vec<IpAddr> = senders.filter_map(|host| host.parse().ok()).collect();
+        let unreachable = cluster.database_nodes().filter(|node| !answers.contains_key(&node.name));
+        cluster_state.unreachable_primaries =
+            unreachable.filter(|node| senders.contains(&node.address)).map(|node| node.name.clone()).collect();
     }
 
     fn findings(&self, evidence: &Evidence<'_>) -> Vec<Finding> {

@@ -37,8 +37,8 @@ pub(super) fn no_failover(cluster: &Cluster, state: &ClusterState, node: &NodeNa
         let remedy = msg!("Run `quorate switchover --to {node}` to change the leader without losing data.");
         return refuse("change.leader", msg!("no failover is needed: {leader} is the leader"), remedy);
     }
-    if let Some(primary) = state.unmanaged_primary().filter(|_| state.leader.is_none()) {
-        return Some(split_brain_risk(primary));
+    if let Some(risk) = split_brain_risk(state).filter(|_| state.leader.is_none()) {
+        return Some(risk);
     }
     if cluster.node(node).is_some_and(|node| node.tags.nofailover) {
         let remedy = msg!("Choose another replica, or remove the tag `nofailover` from the inventory.");
@@ -52,12 +52,26 @@ pub(super) fn no_failover(cluster: &Cluster, state: &ClusterState, node: &NodeNa
 }
 
 /// Reports a primary that would keep accepting writes after a failover.
-pub fn split_brain_risk(node: &NodeName) -> Finding {
-    let text = msg!(
-        "PostgreSQL is running as a primary on {node}, but its Patroni does not respond; a failover would create a second primary"
-    );
-    Finding::down("change.leader", node, text)
-        .remedy(msg!("Run `systemctl start patroni` on {node}. To fail over instead, stop PostgreSQL on {node} first."))
+pub fn split_brain_risk(state: &ClusterState) -> Option<Finding> {
+    let node = state.unmanaged_primary()?;
+    let (text, remedy) = if state.unreachable_primaries.contains(node) {
+        (
+            msg!(
+                "{node} does not respond, but a replica is still streaming from it; a failover could create a second primary"
+            ),
+            msg!(
+                "Start Patroni on {node}. To fail over instead, stop PostgreSQL there or power off the host. A replica notices a lost host after `wal_receiver_timeout` (60 s by default)."
+            ),
+        )
+    } else {
+        (
+            msg!(
+                "PostgreSQL is running as a primary on {node}, but its Patroni does not respond; a failover would create a second primary"
+            ),
+            msg!("Run `systemctl start patroni` on {node}. To fail over instead, stop PostgreSQL on {node} first."),
+        )
+    };
+    Some(Finding::down("change.leader", node, text).remedy(remedy))
 }
 
 /// Refuses an operation on a node of the inventory that lacks the role which it needs.

@@ -191,6 +191,7 @@ fn members(state: &ClusterState) -> Value {
         failsafe: _,
         databases: _,
         unresponsive_primaries: _,
+        unreachable_primaries: _,
         // This follows from the inventory.
         without_database: _,
     } = state;

@@ -102,6 +102,35 @@ pub(crate) fn long_unresponsive() {
     stage.down();
 }
 
+/// A replica that is still streaming shows that the primary is running, although quorate cannot log in to its host.
+pub(crate) fn long_unreachable() {
+    let stage = Stage::copy("no-login");
+    let writer = Client::start(&stage, "write", 5000, 2);
+    let (from, leader) = (writer.good(), stage.leader());
+    let standby = synchronous_standby(&stage, leader);
+    stage.run(&["pause"]).exits(0);
+    stage.root(leader, "systemctl stop ssh.socket; systemctl stop ssh");
+    let run = |command: &[&str]| stage.run(&[command, &["--skip-unreachable", leader]].concat());
+
+    // The leader lock is still held when `resume` starts.
+    stage.root(leader, "systemctl stop patroni");
+    for (command, code) in [(&["resume"][..], 9), (&["failover", &standby, "--yes"], 5)] {
+        let run = run(command);
+        assert_eq!(stage.patroni(&standby, "GET", "/config", None).1["pause"], true, "{command:?}: {}", run.err);
+        assert_eq!(primaries(&stage), [leader], "{command:?}: {}", run.err);
+        let error = run.exits(code).err;
+        assert!(error.contains("a replica is still streaming"), "{error}");
+    }
+
+    // The replicas are not told that the host is lost, so they report that they stream until their timeout.
+    stage.switch_off(leader);
+    let resumed = run(&["resume"]);
+    assert!(stage.patroni(&standby, "GET", "/config", None).1["pause"].is_null(), "{}", resumed.err);
+    assert_eq!(Figures::of(&writer.since(from)).lost(&stage), Vec::<u64>::new());
+    drop(writer);
+    stage.down();
+}
+
 /// The timers of an interrupted `apply` end maintenance mode only after the primary has its Patroni again, or has stopped.
 pub(crate) fn long_timer() {
     const UNIT: &str = "quorate-undo-pause";
