@@ -1,8 +1,10 @@
 """Servers, certificates and programs that a test sets up for itself. All servers listen on loopback or on a Unix socket."""
 
 import contextlib
+import glob
 import os
 import pwd
+import shutil
 import socket
 import ssl
 import subprocess
@@ -13,10 +15,28 @@ from unittest import mock
 
 from quorate_node import rest
 
-# How long a test waits for something that must happen.
-PATIENCE = 20
+# How long a test waits for something that must happen. This limit only ends a hang.
+PATIENCE = 120
 
 USER = pwd.getpwuid(os.getuid()).pw_name
+
+
+def fast_directory():
+    """Returns a directory in memory for tests that write many files, or None for the default one if it has too little space."""
+    return "/dev/shm" if os.access("/dev/shm", os.W_OK) and shutil.disk_usage("/dev/shm").free > 1 << 30 else None
+
+
+def require(program):
+    """Fails the test if a program is not installed."""
+    assert shutil.which(program), f"{program} is not installed: run `make setup`"
+
+
+def postgresql_programs(oldest=0):
+    """Returns the directory with the programs of the newest PostgreSQL. Fails the test if it is older than this major version."""
+    versions = [int(path.split("/")[4]) for path in glob.glob("/usr/lib/postgresql/[0-9][0-9]/bin/initdb")]
+    assert versions, "PostgreSQL is not installed: run `make setup`"
+    assert max(versions) >= oldest, f"PostgreSQL {oldest} or later is not installed: run `make setup` on Debian 12 or later"
+    return f"/usr/lib/postgresql/{max(versions)}/bin"
 
 
 def read_request(connection):
@@ -144,6 +164,7 @@ class TestCase(unittest.TestCase):
 
     def certificate(self, name, days=365, address="127.0.0.1"):
         """Returns a file with a self-signed certificate for an address and its key."""
+        require("openssl")
         command = f"openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout - -addext subjectAltName=IP:{address}"
         created = subprocess.run([*command.split(), "-subj", f"/CN={name}", "-days", str(days)], capture_output=True, text=True, check=True)
         return self.write(name, created.stdout)

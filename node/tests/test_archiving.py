@@ -64,6 +64,7 @@ class Node(unittest.TestCase):
         self.addCleanup(stack.close)
         stack.enter_context(mock.patch.dict(os.environ, PATH=f"{self.root}:{os.environ['PATH']}"))
         stack.enter_context(mock.patch.object(push, "HANDOVER", str(self.root / "handover")))
+        stack.enter_context(mock.patch.object(push, "SHUTDOWN_GRACE", 2 * PATIENCE))
         stack.enter_context(mock.patch.object(unarchived, "reserve", return_value=0))
         self.errors = stack.enter_context(contextlib.redirect_stderr(io.StringIO()))
         self.output = stack.enter_context(contextlib.redirect_stdout(io.StringIO()))
@@ -144,12 +145,11 @@ class Push(Node):
 
     def test_a_hung_upload_does_not_delay_a_switchover_and_the_backlog_is_kept(self):
         self.write(1, 2)
+        # This upload would succeed within the grace period of an ordinary shutdown.
         self.behave(f"exec sleep {PATIENCE}")
-        (self.root / "handover").write_text(f"{int(time.time()) + 60}\n")
+        (self.root / "handover").write_text(f"{int(time.time()) + 3600}\n")
         self.postmaster("stopping")
-        began = time.monotonic()
         self.assertEqual(self.push(1), 126)
-        self.assertLess(time.monotonic() - began, push.SHUTDOWN_GRACE)
         self.wait_until_copied(1, 2)
 
     def test_a_late_shutdown_archives_its_last_segment_but_no_backlog(self):

@@ -47,8 +47,11 @@ class ParsingTest(unittest.TestCase):
             self.assertIsNone(network.advertised_hardware_address(packet, VIP))
 
 
-@unittest.skipUnless(network.is_local("::1"), "IPv6 is disabled")
 class LoopbackTest(TestCase):
+    def setUp(self):
+        super().setUp()
+        self.assertTrue(network.is_local("::1"), "these tests need the address ::1: run `sysctl net.ipv6.conf.lo.disable_ipv6=0`")
+
     def get(self, scheme, server):
         return rest.request("GET", f"{scheme}://{server.address}/patroni", None, PATIENCE, PASSWORD)
 

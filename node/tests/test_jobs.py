@@ -6,7 +6,7 @@ import subprocess
 import time
 from unittest import mock
 
-from quorate_node import jobs, messages
+from quorate_node import job_runner, jobs, messages
 
 from .support import PATIENCE, TestCase
 from .test_examples import validate
@@ -95,15 +95,39 @@ class JobsTest(TestCase):
         self.units["quorate-job-a.service"].kill()
         self.assertEqual(self.until()["state"], {"kind": "lost"})
 
-    def test_only_a_job_without_progress_is_stopped(self):
-        self.start('for n in 1 2 3 4 5 6 7 8 9 10 11 12; do echo copy $n >>"$QUORATE_PROGRESS"; sleep 0.25; done', stall_seconds=2)
-        self.assertEqual(self.until()["state"], {"kind": "succeeded"})
-        self.perform("forget", name="a")
-        repeats = f'while [ -e {self.path("wait")} ]; do echo copy 1 >>"$QUORATE_PROGRESS"; sleep 0.1; done'
-        self.start(f"trap 'echo cleaned up >&2; exit 1' TERM; {repeats}", stall_seconds=1)
-        status = self.until()
-        self.assertEqual(status["state"], {"kind": "stalled"})
-        self.assertIn("cleaned up", status["log"])
+    def test_a_job_without_progress_is_stalled(self):
+        self.start(self.waiting, stall_seconds=0.1)
+        self.assertEqual(self.until()["state"], {"kind": "stalled"})
+
+    def supervise(self, script, reports):
+        """Returns the state and the output of a script, and the unread reports. The runner finds one more report at each check."""
+        self.addCleanup(os.chdir, os.getcwd())
+        os.chdir(self.directory)
+        for name in ("output", "log"):
+            self.write(name, "")
+        remaining, last_progress = list(reports), job_runner.last_progress
+
+        def report_and_read(directory):
+            with open("progress", "a", encoding="utf-8") as file:
+                file.write(f"{remaining.pop(0)}\n" if remaining else "")
+            return last_progress(directory)
+
+        self.patch(job_runner, "last_progress", report_and_read)
+        self.patch(job_runner, "CLEANUP_SECONDS", PATIENCE)
+        command = ["sh", "-c", f"{script}; echo started; for _ in $(seq {10 * PATIENCE}); do sleep 0.1; done"]
+        with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, start_new_session=True) as child:
+            self.assertEqual(child.stdout.readline(), b"started\n")
+            return job_runner.wait(child, 0.04), child.stdout.read(), remaining
+
+    def test_a_job_is_stopped_only_after_its_progress_has_ended(self):
+        # The runner checks four times within the limit, so these reports take five times as long as the limit.
+        state, _, unread = self.supervise("true", [f"copy {number}" for number in range(20)])
+        self.assertEqual((state, unread), ({"kind": "stalled"}, []))
+
+    def test_a_job_that_repeats_its_report_is_stopped_and_can_clean_up(self):
+        state, output, unread = self.supervise("trap 'echo cleaned up; exit 1' TERM", ["copy 1"] * 20)
+        self.assertEqual((state, output), ({"kind": "stalled"}, b"cleaned up\n"))
+        self.assertTrue(unread)
 
     def test_a_password_reaches_the_program_but_no_file_or_command_line(self):
         proxy = "http://me:canary@proxy.example:3128"

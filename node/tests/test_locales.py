@@ -1,8 +1,5 @@
 """Tests locales on a temporary instance of the real PostgreSQL."""
 
-import glob
-import os
-import pwd
 import tempfile
 import unittest
 from pathlib import Path
@@ -10,15 +7,15 @@ from pathlib import Path
 from quorate_node import rehearsal
 from quorate_node.backup.restore.privileges import as_postgres
 
-BIN_DIR = os.path.dirname(max(glob.glob("/usr/lib/postgresql/1[5-9]/bin/initdb"), default=""))
-HAS_ACCOUNT = os.geteuid() == 0 and any(account.pw_name == "postgres" for account in pwd.getpwall())
+from .support import postgresql_programs
+
 ICU = "TEMPLATE template0 ENCODING 'UTF8' LC_COLLATE 'C.UTF-8' LC_CTYPE 'C.UTF-8' LOCALE_PROVIDER icu ICU_LOCALE "
 
 
-def errors() -> list[str]:
+def errors(programs: str) -> list[str]:
     found = []
     with tempfile.TemporaryDirectory() as directory:
-        instance = rehearsal.Instance(Path(BIN_DIR), Path(directory))
+        instance = rehearsal.Instance(Path(programs), Path(directory))
         instance.configure({**rehearsal.ISOLATION, "unix_socket_directories": directory})
         with instance.running():
             for options in (ICU + "'ja-JP'", ICU + "'und-u-kn'", ICU + "'jp-JP'", "TEMPLATE template0 LC_COLLATE 'jp_JP.UTF-8'"):
@@ -39,10 +36,10 @@ class SourceTest(unittest.TestCase):
         self.assertIn("rehearse", names)
 
 
-@unittest.skipUnless(BIN_DIR and HAS_ACCOUNT, "needs root and PostgreSQL 15 or later")
 class LocalesTest(unittest.TestCase):
     def test_unknown_locales_are_rejected(self) -> None:
-        japanese, root, icu_typo, libc_typo = as_postgres(errors)
+        programs = postgresql_programs(oldest=15)
+        japanese, root, icu_typo, libc_typo = as_postgres(lambda: errors(programs))
         self.assertEqual((japanese, root), ("", ""))
         self.assertIn("does not know the language 'jp'", icu_typo)
         self.assertIn("jp_JP.UTF-8", libc_typo)

@@ -25,8 +25,10 @@ CLIENT = {
 DATABASE = {"socket_directory": "/nonexistent", "port": 5432, "row_id": -1}
 
 # A psycopg for the child process. Every statement succeeds, except that the commits of the local sampler hang.
+# It raises the timeouts of the child, so that a slow machine does not look like an outage.
 DRIVER = """
-import socket, threading
+import __main__, socket, threading
+__main__.READ_SECONDS = __main__.WRITE_SECONDS = 3600
 class Error(Exception): pass
 class connect:
     description = True

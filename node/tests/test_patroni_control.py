@@ -6,7 +6,7 @@ import os
 import socket
 import types
 
-from quorate_node import patroni_control, serve
+from quorate_node import network, patroni_control, serve
 
 from .support import PATIENCE, TestCase, http_response
 
@@ -61,14 +61,17 @@ class Resume(TestCase):
         listener = socket.create_server(("127.0.0.1", 0), backlog=0)
         self.addCleanup(listener.close)
         self.addCleanup(socket.create_connection(listener.getsockname()).close)
-        return f"127.0.0.1:{listener.getsockname()[1]}"
+        full, connect = listener.getsockname(), network.connect
+        # Only this address gets a short timeout, so the servers that respond have enough time.
+        self.patch(network, "connect", lambda address, seconds: connect(address, 0.05 if address == full else seconds))
+        return f"127.0.0.1:{full[1]}"
 
     def resumes_after_timeout(self, leader_api, own_status):
         """Returns whether the timer ends maintenance mode if the connection to the leader's PostgreSQL times out."""
         server = self.server(http_response(own_status))
         operation = {"leader_url": f"http://{leader_api}", "postgresql_port": int(self.full_listen_queue().partition(":")[2])}
         with contextlib.redirect_stdout(io.StringIO()):
-            patroni_control.resume({**request(f"http://{server.address}"), "seconds": 1}, operation)
+            patroni_control.resume(request(f"http://{server.address}"), operation)
         return any(sent.startswith(b"PATCH ") for sent in server.requests)
 
     def test_a_full_listen_queue_on_a_host_that_responds_is_a_running_primary(self):

@@ -7,6 +7,7 @@ import json
 import os
 import re
 import subprocess
+import types
 from unittest import mock
 
 from quorate_node import etcd, etcd_control, messages, patroni, postgresql, probe, serve
@@ -182,11 +183,13 @@ class ProbeTest(TestCase):
 
     def test_a_query_that_hangs_or_has_a_bug_is_an_error(self):
         run = probe.Probe(self.request)
-        run.patience = 0.5
+        run.patience = PATIENCE
+        # The time is up as soon as the two other queries have ended.
+        self.patch(probe, "time", types.SimpleNamespace(monotonic=lambda: PATIENCE if len(run.results) == 2 else 0))
         hanging = Haproxy(self.hanging_server(self.path("hanging.sock")).path, PATIENCE)
         self.assertEqual(
-            run.run({"hangs": hanging.stat, "bug": lambda: {}["key"], "empty": list}),
-            {"hangs": {"error": "no response within 0.5 s"}, "bug": {"error": "KeyError: 'key'"}, "empty": {"ok": []}},
+            run.run({"bug": lambda: {}["key"], "empty": list, "hangs": hanging.stat}),
+            {"hangs": {"error": f"no response within {PATIENCE} s"}, "bug": {"error": "KeyError: 'key'"}, "empty": {"ok": []}},
         )
 
     def test_a_failing_disk_is_not_left_out(self):

@@ -1,6 +1,7 @@
 """The choice of a backup for a new replica, and the supervision of its restore."""
 
 import os
+import subprocess
 import tempfile
 import time
 import unittest
@@ -73,11 +74,11 @@ class Supervision(unittest.TestCase):
             os.kill(pids[0], 0)
 
     def transferred_by(self, script):
-        seen = []
         with tempfile.TemporaryDirectory() as directory:
-            command = ["sh", "-c", f"{script}; sleep 0.5", "sh", str(Path(directory, "file"))]
-            replica.supervise(command, lambda pid: seen.append(replica.transferred_mebibytes(pid)) or len(seen), 0.2)
-        return max(seen)
+            command = ["sh", "-c", f"{script}; echo finished; read -r line", "sh", str(Path(directory, "file"))]
+            with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, start_new_session=True) as shell:
+                self.assertEqual(shell.stdout.readline(), b"finished\n")
+                return replica.transferred_mebibytes(shell.pid)
 
     def test_writes_are_progress(self):
         self.assertEqual(self.transferred_by('printf %3145728s x >"$1"'), 3)

@@ -1,6 +1,5 @@
 """Restores a scratch instance with the real PostgreSQL and pgBackRest. Root runs them as postgres, and also tests tablespaces."""
 
-import glob
 import os
 import shutil
 import subprocess
@@ -17,7 +16,8 @@ from quorate_node.backup.site import Site
 from quorate_node.backup.sql import Server
 from quorate_node.backup.texts import Refusal
 
-BIN_DIR = os.path.dirname(max(glob.glob("/usr/lib/postgresql/*/bin/initdb"), default=""))
+from .support import fast_directory, postgresql_programs, require
+
 IS_ROOT = os.geteuid() == 0
 
 CONFIGURATION = """[global]
@@ -50,10 +50,10 @@ INSERT INTO quorate.backup (kind, said) VALUES ('repository', 'marker place');
 VALUES = "SELECT (TABLE public.early), (TABLE public.late)"
 
 
-@unittest.skipUnless(BIN_DIR and shutil.which("pgbackrest"), "needs PostgreSQL and pgBackRest; see scripts/setup.sh")
 class Restore(unittest.TestCase):
     def setUp(self):
-        self.root = Path(tempfile.mkdtemp())
+        require("pgbackrest")
+        self.root = Path(tempfile.mkdtemp(dir=fast_directory()))
         self.addCleanup(shutil.rmtree, self.root)
         for name in ("repository", "state", "early", "late"):
             (self.root / name).mkdir()
@@ -61,7 +61,7 @@ class Restore(unittest.TestCase):
         (self.root / "pgbackrest.conf").write_text(CONFIGURATION.format(root=self.root))
         for path in [self.root, *self.root.rglob("*")] if IS_ROOT else []:
             shutil.chown(path, "postgres")
-        self.site = Site("db01", BIN_DIR, f"{self.root}/pgbackrest.conf", f"{self.root}/state")
+        self.site = Site("db01", postgresql_programs(), f"{self.root}/pgbackrest.conf", f"{self.root}/state")
         self.execute("initdb", "--no-sync", "--wal-segsize=1", "--locale=C", self.site.data)
         with open(f"{self.site.data}/postgresql.conf", "a") as file:
             file.write(SETTINGS.format(root=self.root))
@@ -109,7 +109,8 @@ class Restore(unittest.TestCase):
         self.step("swap")
         self.start()
 
-    def test_a_rehearsal_ends_although_the_archive_keeps_growing(self):
+    def long_a_rehearsal_ends_although_the_archive_keeps_growing(self):
+        """tests/project/node_program.rs runs this test in `make test-full`."""
         restore = files.restore
 
         def restore_while_the_leader_writes(*arguments):
@@ -117,8 +118,8 @@ class Restore(unittest.TestCase):
             Server(self.site).execute("UPDATE public.early SET n = 2")
             pgbackrest.run(self.site, "check")
 
-        # Recovery seems not to reach the end of the archive. The minute only keeps a failing test from hanging.
-        at_the_end = "SELECT now() > pg_postmaster_start_time() + interval '1 minute'"
+        # Recovery seems not to reach the end of the archive. The time limit only keeps a failing test from hanging.
+        at_the_end = "SELECT now() > pg_postmaster_start_time() + interval '5 minutes'"
         # PostgreSQL 15 and later read ahead. The two delays make them fetch the next segment 2 s before they replay the last commit.
         self.sql("SELECT pg_sleep(2)")
         self.step("mark", target="latest")

@@ -11,6 +11,8 @@ from unittest import mock
 from quorate_node.backup.restore.directories import COPY_HOLDING, PREVIOUS_HOLDING, Directories
 from quorate_node.backup.texts import Refusal
 
+from .support import fast_directory
+
 VERSION_DIRECTORY = "PG_17_202406281"
 FILES = ("base/1/1259", "base/1/2619", "global/pg_control")
 
@@ -120,7 +122,7 @@ class Interruptions(unittest.TestCase):
         """Calls `check` after each possible interruption, when the next step has taken the lock."""
         for layout, spaces in LAYOUTS.items():
             for number in range(1000):
-                with tempfile.TemporaryDirectory() as root:
+                with tempfile.TemporaryDirectory(dir=fast_directory()) as root:
                     node = Node(root, *spaces)
                     prepare(node)
                     was_interrupted = is_interrupted(lambda node=node: operation(node), number)
