@@ -1,6 +1,6 @@
 //! Downloads from a server that answers as servers of the field do: well, wrongly, by halves, or not at all.
 
-use std::io::{BufRead as _, BufReader, Write as _};
+use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::TcpListener;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -11,15 +11,19 @@ use super::server::{Server, Tls, whole};
 use super::{ArtifactError, Input, Store};
 use crate::cluster::{Artifacts, sha256};
 
+/// A time limit that only ends a hang.
+const HANG: Duration = Duration::from_secs(120);
+
 /// A folder for a cache, and what fetches into it.
 struct Bench {
     folder: tempfile::TempDir,
     artifacts: Artifacts,
+    silence: Duration,
 }
 
 impl Bench {
     fn new(artifacts: Artifacts) -> Self {
-        Self { folder: tempfile::tempdir().unwrap(), artifacts }
+        Self { folder: tempfile::tempdir().unwrap(), artifacts, silence: HANG }
     }
 
     fn store(&self) -> Store {
@@ -27,12 +31,7 @@ impl Bench {
     }
 
     fn fetch(&self, input: &Input) -> Result<Vec<u8>, ArtifactError> {
-        let limits = Limits {
-            connect: Duration::from_secs(5),
-            silence: Duration::from_millis(300),
-            attempt: Duration::from_secs(20),
-            largest: 1 << 20,
-        };
+        let limits = Limits { connect: HANG, silence: self.silence, attempt: HANG, largest: 1 << 20 };
         Downloader::new(self.artifacts.clone(), None, self.store()).limited(limits).bytes(input, None)
     }
 
@@ -266,14 +265,23 @@ fn a_server_that_falls_silent_or_breaks_off_is_named_with_what_came() {
             let _ = stream.write_all(&content[..5000]);
         }
         if path == "/silent" {
-            std::thread::sleep(Duration::from_secs(1));
+            // This returns when the client closes the connection.
+            let _ = stream.read(&mut [0]);
         }
     });
+    let wanted = format!("truncated after 5000 of {} bytes", bytes.len());
     for path in ["silent", "broken"] {
-        let bench = Bench::new(Artifacts::default());
         let input = input(&bytes, &[&format!("{}/{path}", server.address)]);
-        let error = bench.fetch(&input).unwrap_err();
-        let wanted = format!("truncated after 5000 of {} bytes", bytes.len());
+        // On a loaded machine, a short limit can expire before the server responds. The limit then grows.
+        let mut silence = Duration::from_millis(200);
+        let (bench, error) = loop {
+            let bench = Bench { silence, ..Bench::new(Artifacts::default()) };
+            let error = bench.fetch(&input).unwrap_err();
+            if error.to_string().contains(&wanted) || silence > Duration::from_secs(10) {
+                break (bench, error);
+            }
+            silence *= 10;
+        };
         assert!(error.to_string().contains(&wanted), "{error}");
         assert!(matches!(error, ArtifactError::Unreachable { .. }));
         // It is gone on with in the next run.
@@ -326,7 +334,7 @@ fn a_proxy_of_the_inventory_is_asked_with_its_login_and_its_refusal_shows_none()
     let login = crate::cluster::Secret::new("me:canary-secret".to_owned());
     let input = input(b"x", &["https://upstream.invalid/x-1.0.tar.gz"]);
     let error = Downloader::new(bench.artifacts.clone(), Some(login), bench.store()).bytes(&input, None).unwrap_err();
-    let head = received.recv_timeout(Duration::from_secs(5)).unwrap();
+    let head = received.recv_timeout(HANG).unwrap();
     assert!(head.starts_with("CONNECT upstream.invalid:443 HTTP/1.1"), "{head}");
     // base64 of me:canary-secret
     assert!(head.to_ascii_lowercase().contains("proxy-authorization: basic bwu6y2fuyxj5lxnly3jlda=="), "{head}");

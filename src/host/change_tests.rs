@@ -268,8 +268,7 @@ fn killed_before(number: usize) -> String {
 
 #[test]
 fn killed_at_any_step_a_change_can_be_undone_and_made_again() {
-    let Some(bash) = shells().find(|shell| shell.ends_with("bash")) else { return };
-    let machine = machine(bash);
+    let machine = machine("/bin/bash");
     // Fewer things, so fewer steps: a file and a link are both kinds of what is kept.
     let few =
         || UnitChange { paths: vec![(CONF.to_owned(), FileDate::Now)], remove: Vec::new(), ..change(Mode::Restart) };
@@ -297,8 +296,7 @@ fn killed_at_any_step_a_change_can_be_undone_and_made_again() {
 
 #[test]
 fn killed_at_any_step_an_undo_is_finished_by_the_next() {
-    let Some(bash) = shells().find(|shell| shell.ends_with("bash")) else { return };
-    let machine = machine(bash);
+    let machine = machine("/bin/bash");
     // One file that was there and one that was not.
     let change = UnitChange { links: Vec::new(), remove: Vec::new(), ..change(Mode::Restart) };
     for number in 1.. {

@@ -75,7 +75,7 @@ mod tests {
         drop(alive);
         fs::create_dir(place.path().join("q-another")).unwrap();
         // A process that another test has just forked holds the lock until it becomes its program.
-        for _ in 0..100 {
+        for _ in 0..3000 {
             drop(Folder::within(place.path()).unwrap());
             if count() == 2 {
                 break;

@@ -53,36 +53,50 @@ mod tests {
     use super::super::real_shell::{Machine, shells};
     use super::*;
 
-    /// Holds a file that is there as long as it holds; half a second of silence ends it.
+    /// Records each wait for a heartbeat.
+    const TIMEOUT: &str = r#"#!/bin/sh
+echo wait >>"${0%/*}/../calls"
+exec /usr/bin/timeout "$@"
+"#;
+
+    /// Returns a command that creates a file and removes it when the hold ends.
     fn holding() -> Command {
         Command::new("test", crate::message::Message::default(), "touch /run/quorate; keep; rm /run/quorate")
     }
 
     #[test]
-    fn a_heart_keeps_it_and_silence_or_the_end_frees_it() {
+    fn each_heartbeat_restarts_the_timeout_until_the_input_ends() {
         for shell in shells() {
-            let mut fed = Machine::new(shell);
-            fed.patience = "0.5";
-            std::fs::create_dir_all(fed.path("/run")).unwrap();
-            let (mut child, output) = fed.hold(&holding());
+            let machine = Machine::new(shell);
+            machine.program("timeout", TIMEOUT);
+            std::fs::create_dir_all(machine.path("/run")).unwrap();
+            let (mut child, output) = machine.hold(&holding());
             assert_eq!(output.code, 0);
             let pipe = OwnedFd::from(child.stdin.take().unwrap());
-            let heart = Heart::start(pipe, Duration::from_millis(50)).unwrap();
-            for _ in 0..3 {
-                let mut silent = Machine::new(shell);
-                silent.patience = "0.5";
-                std::fs::create_dir_all(silent.path("/run")).unwrap();
-                let (mut child, _) = silent.hold(&holding());
-                let pipe = child.stdin.take();
-                assert!(silent.path("/run/quorate").exists());
-                child.wait().unwrap();
-                assert!(!silent.path("/run/quorate").exists(), "{shell}: it cleaned up");
-                drop(pipe);
-            }
-            assert!(fed.path("/run/quorate").exists(), "{shell}: three times the silence that ends one, and it beats");
+            let heart = Heart::start(pipe, Duration::from_millis(20)).unwrap();
+            let has_restarted = (0..6000).any(|_| {
+                std::thread::sleep(Duration::from_millis(20));
+                machine.read("calls").unwrap().lines().count() > 3
+            });
+            assert!(has_restarted && machine.path("/run/quorate").exists(), "{shell}");
             drop(heart);
             child.wait().unwrap();
-            assert!(!fed.path("/run/quorate").exists());
+            assert!(!machine.path("/run/quorate").exists(), "{shell}");
+        }
+    }
+
+    #[test]
+    fn the_hold_ends_without_a_heartbeat() {
+        for shell in shells() {
+            let mut machine = Machine::new(shell);
+            machine.patience = "0.1";
+            std::fs::create_dir_all(machine.path("/run")).unwrap();
+            let (mut child, output) = machine.hold(&holding());
+            assert_eq!(output.code, 0);
+            // `wait` would close the input.
+            let _open = child.stdin.take();
+            child.wait().unwrap();
+            assert!(!machine.path("/run/quorate").exists(), "{shell}");
         }
     }
 

@@ -2,7 +2,7 @@
 
 use std::io::{Read as _, Write as _};
 use std::os::unix::fs::PermissionsExt as _;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::{Child, Stdio};
 
 use super::frame::{Command, Framed, Output};
@@ -41,15 +41,15 @@ refuse= && read -r refuse <refuse
 [ "$refuse" != systemd-run ]
 "#;
 
-/// The shells that this machine has: the standard's own, and one with more of its own mind.
+/// The shells that every script must work in.
 pub(super) fn shells() -> impl Iterator<Item = &'static str> {
-    ["/bin/sh", "/bin/bash"].into_iter().filter(|shell| Path::new(shell).exists())
+    ["/bin/sh", "/bin/bash"].into_iter()
 }
 
 impl Machine {
     /// A bare one, with one unit that runs since the boot.
     pub(super) fn new(shell: &'static str) -> Self {
-        let machine = Self { folder: tempfile::tempdir().unwrap(), shell, patience: "25" };
+        let machine = Self { folder: tempfile::tempdir().unwrap(), shell, patience: "300" };
         for (path, text) in
             [("active", "active\n"), ("enabled", "enabled\n"), ("started", "1000000\n"), ("calls", ""), ("refuse", "")]
         {
@@ -60,12 +60,16 @@ impl Machine {
         for name in ["bin/dd", "bin/sync"] {
             std::os::unix::fs::symlink("/bin/true", machine.path(name)).unwrap();
         }
-        for (name, text) in [("systemctl", SYSTEMCTL), ("systemd-run", SYSTEMD_RUN)] {
-            let path = format!("bin/{name}");
-            machine.write(&path, text);
-            std::fs::set_permissions(machine.path(&path), std::fs::Permissions::from_mode(0o755)).unwrap();
-        }
+        machine.program("systemctl", SYSTEMCTL);
+        machine.program("systemd-run", SYSTEMD_RUN);
         machine
+    }
+
+    /// Puts a script first on the host's `PATH`.
+    pub(super) fn program(&self, name: &str, script: &str) {
+        let path = format!("bin/{name}");
+        self.write(&path, script);
+        std::fs::set_permissions(self.path(&path), std::fs::Permissions::from_mode(0o755)).unwrap();
     }
 
     /// What was called since the last time this was asked.

@@ -172,13 +172,9 @@ fn a_host_downloads_by_whatever_it_has_and_keeps_only_the_pinned_bytes() {
         ("/page", b"<!DOCTYPE html><title>Log in</title>".to_vec()),
         ("/cut", good[..good.len() / 2].to_vec()),
     ]);
-    let mut tried = 0;
     for without in [&["wget", "python3"][..], &["curl", "python3"], &["curl", "wget"]] {
         let has = ["curl", "wget", "python3"].iter().find(|name| !without.contains(name)).unwrap();
-        if !Path::new("/usr/bin").join(has).exists() {
-            continue;
-        }
-        tried += 1;
+        assert!(Path::new("/usr/bin").join(has).exists(), "{has} is not installed: run `make setup`");
         let (output, kept) = fetch(&format!("{sum}\nx.tar.gz\n{server}/none\n{server}/good\n"), without);
         assert!(output.status.success(), "{has}: {}", String::from_utf8_lossy(&output.stderr));
         assert_eq!(kept.as_ref(), Some(&good), "{has}");
@@ -197,7 +193,6 @@ fn a_host_downloads_by_whatever_it_has_and_keeps_only_the_pinned_bytes() {
         let (output, _) = fetch(&format!("{sum}\nx.tar.gz\n{server}/cut\n{server}/good\n"), without);
         assert_eq!(output.status.code(), Some(97), "{has}");
     }
-    assert!(tried > 0, "this machine has nothing to download with");
 }
 
 #[test]
@@ -207,9 +202,7 @@ fn a_host_trusts_the_certificates_that_it_was_given_and_no_others() {
     let order = format!("{}\nx.tar.gz\n{}\n", sha256(&good), server.url);
     for without in [&["wget", "python3"][..], &["curl", "python3"], &["curl", "wget"]] {
         let has = ["curl", "wget", "python3"].iter().find(|name| !without.contains(name)).unwrap();
-        if !Path::new("/usr/bin").join(has).exists() {
-            continue;
-        }
+        assert!(Path::new("/usr/bin").join(has).exists(), "{has} is not installed: run `make setup`");
         let (output, kept) = fetch(&order, without);
         assert_eq!((output.status.code(), kept), (Some(97), None), "{has}");
         let environment = [("SSL_CERT_FILE", server.ca.as_path()), ("CURL_CA_BUNDLE", &server.ca)];
