@@ -1,11 +1,11 @@
 //! Checks of the project itself: imports, documents, translations, stable names and packaging.
 
 mod documents;
-mod fingerprint;
 mod interface;
 pub(crate) mod modules;
+mod node_program;
 mod packaging;
+mod programs;
 mod protocol;
-mod resume;
 mod shell;
 mod translations;
