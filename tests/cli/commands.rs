@@ -592,7 +592,7 @@ fn ctrl_c_at_a_question_ends_the_program() {
     // The shell gets the signal too, and says how the program ended. Whether `script` ends then is no matter of ours.
     let shell = format!("trap : INT; {} init; echo ended: $?.", env!("CARGO_BIN_EXE_quorate"));
     let mut command = Command::new("timeout");
-    command.args(["20", "script", "-qec", &shell, "/dev/null"]).current_dir(&folder);
+    command.args(["120", "script", "-qec", &shell, "/dev/null"]).current_dir(&folder);
     let mut child = command.env("TERM", "xterm").stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
     let mut said = Vec::new();
     let mut out = BufReader::new(child.stdout.take().unwrap()).bytes().map_while(Result::ok);

@@ -7,11 +7,17 @@ pub(crate) mod postgres;
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use proptest::test_runner::{Config, RngSeed};
 use quorate::cluster::{
     Arch, Backup, Cluster, Facts, Interface, Node, NodeName, Os, OsFamily, Repository, Secret, SecretName, Secrets,
     Ssh, Version,
 };
 use quorate::inventory;
+
+/// Returns the configuration of a property test that tries the same cases in every run. `PROPTEST_CASES` overrides `cases`.
+pub(crate) fn seeded(cases: u32) -> Config {
+    Config { cases, rng_seed: RngSeed::Fixed(1), failure_persistence: None, ..Config::default() }
+}
 
 /// A node with nothing but name and address.
 pub(crate) fn node(name: &str, address: &str) -> Node {

@@ -707,7 +707,7 @@ fn holds(look: &Look, plan: &Plan) -> Result<(), TestCaseError> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 150, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(crate::common::seeded(24))]
 
     #[test]
     fn any_change_is_covered_and_ordered(

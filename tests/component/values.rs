@@ -61,7 +61,7 @@ fn a_hostile_password_arrives_as_it_is() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(64))]
+    #![proptest_config(crate::common::seeded(64))]
     #[test]
     fn any_password_arrives_as_it_is_or_is_refused(password in any::<String>()) {
         let cluster = common::cluster(3);

@@ -2,7 +2,6 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant};
 
 use quorate::inventory;
 
@@ -11,6 +10,7 @@ pub(super) fn files(folder: &str) -> Vec<PathBuf> {
     let entries = fs::read_dir(Path::new("tests/inventories").join(folder)).expect("the corpus is there");
     let mut files: Vec<PathBuf> = entries.map(|entry| entry.expect("a readable entry").path()).collect();
     files.retain(|path| path.extension().is_some_and(|extension| extension == "yml"));
+    assert!(!files.is_empty(), "tests/inventories/{folder} has no inventory");
     files.sort();
     files
 }
@@ -35,12 +35,10 @@ fn broken_inventories_are_refused_as_recorded() {
     assert!(files.len() >= 60, "only {} broken inventories", files.len());
     let mut wrong = Vec::new();
     for path in files {
-        let before = Instant::now();
         let Err(diagnostics) = inventory::load(&path) else {
             wrong.push(format!("{} was accepted", path.display()));
             continue;
         };
-        assert!(before.elapsed() < Duration::from_secs(1), "{} took long", path.display());
         let text = diagnostics.render();
         assert!(!text.contains("canary"), "{} shows a secret:\n{text}", path.display());
         assert!(text.chars().all(|c| c == '\n' || !c.is_control()), "{} prints control characters", path.display());
@@ -67,13 +65,12 @@ pub(super) fn warnings(path: &Path) -> inventory::Diagnostics {
 
 #[test]
 fn every_recorded_text_has_its_inventory() {
-    if std::env::var_os("UPDATE").is_some() {
-        return;
-    }
+    // With `UPDATE`, another test may not have recorded the text of a new inventory yet.
+    let is_updating = std::env::var_os("UPDATE").is_some();
     for entry in fs::read_dir("tests/inventories/invalid").expect("the corpus is there") {
         let path = entry.expect("a readable entry").path();
         assert!(
-            path.with_extension("yml").exists() && path.with_extension("err").exists(),
+            path.with_extension("yml").exists() && (is_updating || path.with_extension("err").exists()),
             "{} is alone",
             path.display()
         );

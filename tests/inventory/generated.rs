@@ -277,7 +277,9 @@ fn the_starter_is_a_valid_inventory_that_points_to_the_schema() {
 
 #[test]
 fn the_examples_are_valid() {
-    for entry in std::fs::read_dir("inventories").expect("examples are there") {
+    let entries: Vec<_> = std::fs::read_dir("inventories").expect("examples are there").collect();
+    assert!(!entries.is_empty(), "inventories/ has no example");
+    for entry in entries {
         let path = entry.expect("a readable entry").path();
         let warnings = super::corpus::warnings(&path);
         assert_eq!(warnings.count(), 0, "{warnings}");

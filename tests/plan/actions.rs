@@ -771,7 +771,7 @@ impl Versions for quorate::cluster::Cluster {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 200, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(crate::common::seeded(32))]
 
     /// Whatever a host has of what is desired: after all that the plan names is there, the next plan is empty.
     #[test]

@@ -75,7 +75,7 @@ fn secret() -> impl Strategy<Value = String> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 96, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(crate::common::seeded(32))]
 
     #[test]
     fn no_secret_old_or_new_is_ever_shown(

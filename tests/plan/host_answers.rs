@@ -290,7 +290,7 @@ fn read(answer: &[u8]) {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 200, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(crate::common::seeded(200))]
 
     #[test]
     fn no_answer_makes_a_parser_panic(answer in prop::collection::vec(any::<u8>(), 0..200)) {
