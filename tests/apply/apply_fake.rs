@@ -14,11 +14,12 @@ use quorate::observe::{Event, ObserveError};
 
 use crate::fake;
 use crate::fake::bench::{Bench, Ran};
+use crate::fake::sweep::{Sweep, sweep};
 use crate::fake::{Fault, Machine, Shared, asks};
 
 /// Runs again without a fault: everything well, and a third run changes nothing.
 fn converges(bench: &Bench, world: &Shared, after: &str) {
-    world.with(|world| world.fault = None);
+    world.with(|world| world.assert_fault_fired());
     let outcome =
         bench.run(world).outcome.unwrap_or_else(|error| panic!("after {after}: {error} {:?}", error.detail()));
     assert_eq!(Verdict::of(&outcome.findings).level(), Level::Ok, "after {after}: {:?}", outcome.findings);
@@ -99,13 +100,13 @@ fn the_order_is_the_safe_one() {
     assert!(bootstraps.map(|(name, _)| name.as_str()).eq(["db01"]), "the section that creates a database travels once");
 }
 
-fn fails_everywhere(fault: Fault) {
+fn fails_everywhere(sweep: Sweep, fault: Fault) {
     let bench = Bench::new();
     let whole = bench.world();
     bench.run(&whole).outcome.unwrap();
     let ids = whole.ids(0);
     assert!(ids.len() > 60, "only {} commands", ids.len());
-    for (at, id) in ids.iter().enumerate() {
+    for (at, id) in sweep.select(ids.iter().enumerate()) {
         let world = bench.world();
         world.0.lock().unwrap().fault = Some((at, fault));
         let after = format!("{fault:?} at command {at}, {id:?}");
@@ -134,21 +135,20 @@ fn fails_everywhere(fault: Fault) {
     }
 }
 
-#[test]
-fn a_command_that_fails_anywhere() {
-    fails_everywhere(Fault::Code(1));
+fn a_command_that_fails_anywhere(sweep: Sweep) {
+    fails_everywhere(sweep, Fault::Code(1));
 }
+sweep!(a_command_that_fails_anywhere);
 
-#[test]
-#[ignore = "takes minutes: `make test-full`"]
-fn a_line_that_breaks_before_a_command() {
-    fails_everywhere(Fault::LostBefore);
+fn a_line_that_breaks_before_a_command(sweep: Sweep) {
+    fails_everywhere(sweep, Fault::LostBefore);
 }
+sweep!(a_line_that_breaks_before_a_command);
 
-#[test]
-fn a_line_that_breaks_after_a_command() {
-    fails_everywhere(Fault::LostAfter);
+fn a_line_that_breaks_after_a_command(sweep: Sweep) {
+    fails_everywhere(sweep, Fault::LostAfter);
 }
+sweep!(a_line_that_breaks_after_a_command);
 
 /// A daemon that refuses its file: nothing is live, nothing runs, nothing staged is left on any host.
 #[test]
@@ -196,8 +196,7 @@ fn a_file_refused_after_etcd_was_started_is_half_way() {
 }
 
 /// A changed setting that a reload takes over, with the line breaking at every command: the reload is never forgotten.
-#[test]
-fn a_change_is_reloaded_however_often_the_run_breaks() {
+fn a_change_is_reloaded_however_often_the_run_breaks(sweep: Sweep) {
     let mut bench = Bench::new();
     let changed = |bench: &mut Bench, seconds| bench.cluster.haproxy.timeout_client = seconds;
     let usual = bench.cluster.haproxy.timeout_client;
@@ -222,7 +221,7 @@ fn a_change_is_reloaded_however_often_the_run_breaks() {
             assert!(!state.restarted_since(was), "{unit} on {name} was restarted");
         }
     }
-    for at in (from..seen.len()).filter(|at| !asks(seen[*at])) {
+    for at in sweep.select((from..seen.len()).filter(|at| !asks(seen[*at]))) {
         let (world, .., before, outcome) = reload(&mut bench, Some((at, Fault::LostBefore)));
         converges(&bench, &world, &format!("command {at}: {:?}", outcome.map_err(|error| error.to_string())));
         for (name, machine) in machines(&world) {
@@ -232,6 +231,7 @@ fn a_change_is_reloaded_however_often_the_run_breaks() {
         }
     }
 }
+sweep!(a_change_is_reloaded_however_often_the_run_breaks);
 
 /// A service that is only enabled anew runs already, so its start makes it read nothing.
 #[test]

@@ -11,6 +11,7 @@ use quorate::plan::DataFate;
 use quorate::protocol::{JobOperation, JobProgram, JobState, Request};
 
 use crate::fake::bench::{Bench, archive};
+use crate::fake::sweep::{Sweep, sweep};
 use crate::fake::{Fault, Machine, Shared};
 
 /// What every host has is what a bare one has.
@@ -52,15 +53,14 @@ fn an_archive_of_the_cache_that_must_not_be_unpacked_stops_the_run_before_any_ho
     }
 }
 
-#[test]
-fn a_program_that_does_not_run_on_a_host_ends_the_run_before_anything_is_live() {
+fn a_program_that_does_not_run_on_a_host_ends_the_run_before_anything_is_live(sweep: Sweep) {
     let bench = Bench::new();
     let whole = bench.world();
     bench.run(&whole).outcome.unwrap();
     let ids = whole.ids(0);
     let shipping: Vec<usize> = (0..ids.len()).filter(|at| ids[*at] == "ship-program").collect();
     assert_eq!(shipping.len(), 12, "four programs on three hosts");
-    for at in shipping {
+    for at in sweep.select(shipping) {
         let world = bench.world();
         world.with(|world| world.fault = Some((at, Fault::Code(93))));
         let ran = bench.run(&world);
@@ -89,6 +89,7 @@ fn a_program_that_does_not_run_on_a_host_ends_the_run_before_anything_is_live() 
         }
     }
 }
+sweep!(a_program_that_does_not_run_on_a_host_ends_the_run_before_anything_is_live);
 
 #[test]
 fn hosts_of_two_releases_or_architectures_are_refused_by_name() {
@@ -174,6 +175,7 @@ fn the_certificates_go_from_a_host_whose_packages_fail() {
     let world = bench.world();
     world.with(|world| world.fault = Some((at, Fault::Code(100))));
     bench.run(&world).outcome.unwrap_err();
+    world.with(|world| world.assert_fault_fired());
     assert_eq!(commands(&world, "bring-certificates").len(), 3);
     assert_eq!(commands(&world, "clear-certificates").len(), 3);
 }
@@ -270,7 +272,10 @@ fn disturbed_build(bench: &Bench, result: JobState, fault: Fault) -> Shared {
     assert_eq!(whole.ids(0)[at], "job");
     world.with(|world| world.fault = Some((at, fault)));
     bench.run(&world).outcome.unwrap_err();
-    world.with(|world| (world.fault, world.job_result) = (None, JobState::Succeeded));
+    world.with(|world| {
+        world.assert_fault_fired();
+        world.job_result = JobState::Succeeded;
+    });
     world
 }
 

@@ -95,6 +95,7 @@ fn a_backlog_that_does_not_shrink_refuses_before_any_change() {
 fn a_healthy_archiver_under_load_causes_no_lasting_delay() {
     let duration = |rows: ArchiveRows| {
         let world = world(rows);
+        world.with(|world| world.slowest_probe = 0.0);
         assert_eq!(bench().operate(&world, &SWITCHOVER).code(), 0);
         result(&world).1
     };

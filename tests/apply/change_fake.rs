@@ -12,6 +12,7 @@ use serde_json::Value;
 
 use crate::common;
 use crate::fake::bench::{Bench, Ran};
+use crate::fake::sweep::{Sweep, sweep};
 use crate::fake::{Fault, Shared, World, asks};
 
 /// An inventory that differs from the installed one in every component.
@@ -164,8 +165,8 @@ fn programs_and_units_are_changed_in_the_same_way() {
 }
 
 /// The ids of the unbroken run's commands, to the end of its journal.
-fn commands(bench: &Bench) -> Vec<&'static str> {
-    let mut ids = unbroken(bench).ids(0);
+fn commands(unbroken: &Shared) -> Vec<&'static str> {
+    let mut ids = unbroken.ids(0);
     let end = ids.iter().rposition(|id| *id == "journal").unwrap();
     ids.truncate(end + 1);
     ids
@@ -179,8 +180,8 @@ fn breaks(bench: &Bench, whole: &BTreeMap<String, String>, at: usize, fault: Fau
         world.machines.clone()
     });
     let ran = bench.run(&world);
-    let struck = world.with(|world| world.seen.get(at).map(|(node, command)| format!("{node}: {}", command.id)));
-    let Some(struck) = struck else { return };
+    world.with(|world| world.assert_fault_fired());
+    let struck = world.with(|world| format!("{}: {}", world.seen[at].0, world.seen[at].1.id));
     let after = format!("{fault:?} at command {at}, {struck:?}, exit code {}, and {wait} s", ran.code());
     if (2..=8).contains(&ran.code()) && fault != Fault::Dead {
         let touched = world.machines().iter().any(|(name, machine)| {
@@ -188,10 +189,7 @@ fn breaks(bench: &Bench, whole: &BTreeMap<String, String>, at: usize, fault: Fau
         });
         assert!(!touched, "{after}: the exit code says that nothing was changed: {:?}", ran.outcome);
     }
-    world.with(|world| {
-        world.fault = None;
-        world.pass(wait);
-    });
+    world.with(|world| world.pass(wait));
     never_unsafe(&world, &after);
     let again = bench.run(&world);
     let outcome = again.outcome.as_ref().unwrap_or_else(|error| {
@@ -210,12 +208,12 @@ fn breaks(bench: &Bench, whole: &BTreeMap<String, String>, at: usize, fault: Fau
     assert!(plan.is_empty(), "{after}: left to do: {:?}", common::look::ids(&plan));
 }
 
-fn breaks_everywhere(bench: &Bench, fault: Fault, wait: f64) {
-    let whole = unbroken(bench).with(|world| end_state(world));
-    let ids = commands(bench);
+fn breaks_everywhere(sweep: Sweep, bench: &Bench, fault: Fault, wait: f64) {
+    let world = unbroken(bench);
+    let (whole, ids) = (world.with(|world| end_state(world)), commands(&world));
     assert!(ids.iter().filter(|id| !asks(id)).count() > 50, "{ids:?}");
     let lock = ids.iter().position(|id| *id == "lock").unwrap();
-    for (at, id) in ids.iter().enumerate() {
+    let points = (0..ids.len()).filter(|&at| {
         // Between two commands that act nothing changes: to die at a question is to die at the next command that acts. A
         // question leaves nothing behind, so its answer is lost like its asking; to a gate, one that fails is lost, too.
         let other = match fault {
@@ -223,51 +221,49 @@ fn breaks_everywhere(bench: &Bench, fault: Fault, wait: f64) {
             Fault::Code(_) => at < lock,
             Fault::LostAfter | Fault::Dead => false,
         };
-        if other || !asks(id) {
-            breaks(bench, &whole, at, fault, wait);
-        }
+        other || !asks(ids[at])
+    });
+    for at in sweep.select(points) {
+        breaks(bench, &whole, at, fault, wait);
     }
 }
 
-#[test]
-fn a_command_that_fails_anywhere() {
-    breaks_everywhere(&changed(), Fault::Code(1), 1.0);
+fn a_command_that_fails_anywhere(sweep: Sweep) {
+    breaks_everywhere(sweep, &changed(), Fault::Code(1), 1.0);
 }
+sweep!(a_command_that_fails_anywhere);
 
-#[test]
-#[ignore = "takes minutes: `make test-full`"]
-fn a_line_that_breaks_before_a_command() {
-    breaks_everywhere(&changed(), Fault::LostBefore, 1.0);
+fn a_line_that_breaks_before_a_command(sweep: Sweep) {
+    breaks_everywhere(sweep, &changed(), Fault::LostBefore, 1.0);
 }
+sweep!(a_line_that_breaks_before_a_command);
 
-#[test]
-fn a_line_that_breaks_after_a_command() {
-    breaks_everywhere(&changed(), Fault::LostAfter, 1.0);
+fn a_line_that_breaks_after_a_command(sweep: Sweep) {
+    breaks_everywhere(sweep, &changed(), Fault::LostAfter, 1.0);
 }
+sweep!(a_line_that_breaks_after_a_command);
 
 /// The lock is free after half a minute; the timers of the hosts have not fired yet.
-#[test]
-fn a_run_that_is_killed_and_repeated_soon() {
-    breaks_everywhere(&changed(), Fault::Dead, 30.0);
+fn a_run_that_is_killed_and_repeated_soon(sweep: Sweep) {
+    breaks_everywhere(sweep, &changed(), Fault::Dead, 30.0);
 }
+sweep!(a_run_that_is_killed_and_repeated_soon);
 
 /// The hosts have taken back what nobody confirmed.
-#[test]
-#[ignore = "takes minutes: `make test-full`"]
-fn a_run_that_is_killed_and_repeated_late() {
-    breaks_everywhere(&changed(), Fault::Dead, 600.0);
+fn a_run_that_is_killed_and_repeated_late(sweep: Sweep) {
+    breaks_everywhere(sweep, &changed(), Fault::Dead, 600.0);
 }
+sweep!(a_run_that_is_killed_and_repeated_late);
 
-#[test]
-fn an_upgrade_that_is_killed_and_repeated_soon() {
-    breaks_everywhere(&upgraded(), Fault::Dead, 30.0);
+fn an_upgrade_that_is_killed_and_repeated_soon(sweep: Sweep) {
+    breaks_everywhere(sweep, &upgraded(), Fault::Dead, 30.0);
 }
+sweep!(an_upgrade_that_is_killed_and_repeated_soon);
 
-#[test]
-#[ignore = "takes minutes: `make test-full`"]
-fn an_upgrade_that_is_killed_and_repeated_late() {
-    breaks_everywhere(&upgraded(), Fault::Dead, 600.0);
+fn an_upgrade_that_is_killed_and_repeated_late(sweep: Sweep) {
+    breaks_everywhere(sweep, &upgraded(), Fault::Dead, 600.0);
 }
+sweep!(an_upgrade_that_is_killed_and_repeated_late);
 
 /// Takes a cluster to other encryption, in several steps, each with its plan. What the last run said.
 fn turned(bench: &Bench, world: &Shared) -> Ran {
@@ -299,9 +295,9 @@ fn conversions() -> [(Bench, World); 3] {
     })
 }
 
-/// Breaks each conversion at one of `every` commands that change something, and goes on with it after a while.
-fn breaks_conversions(fault: Fault, wait: f64, every: usize) {
-    for (bench, start) in conversions() {
+/// Breaks each conversion at the commands that change something, and continues it after `wait` seconds.
+fn breaks_conversions(sweep: Sweep, fault: Fault, wait: f64) {
+    for (bench, start) in sweep.select_at_most(1, conversions()) {
         let ends = |world: &Shared, after: &str| {
             let outcome = turned(&bench, world).outcome;
             let outcome =
@@ -317,12 +313,12 @@ fn breaks_conversions(fault: Fault, wait: f64, every: usize) {
         let wanted = ends(&whole, "an unbroken conversion");
         let password = bench.secrets.get(&SecretName::Dcs).filter(|_| bench.cluster.tls != Tls::Off);
         assert_eq!(whole.with(|world| world.login.clone()).as_deref(), password.map(Secret::expose));
-        for (at, id) in whole.ids(0).into_iter().enumerate().filter(|(_, id)| !asks(id)).step_by(every) {
+        for (at, id) in sweep.select_at_most(2, whole.ids(0).into_iter().enumerate().filter(|(_, id)| !asks(id))) {
             let world = Shared::of(start.clone());
             world.with(|world| world.fault = Some((at, fault)));
             turned(&bench, &world);
             world.with(|world| {
-                world.fault = None;
+                world.assert_fault_fired();
                 world.pass(wait);
             });
             let after = format!("{:?}: {fault:?} at {id}, command {at}", bench.cluster.tls);
@@ -331,28 +327,20 @@ fn breaks_conversions(fault: Fault, wait: f64, every: usize) {
     }
 }
 
-#[test]
-fn conversions_that_are_killed_here_and_there() {
-    breaks_conversions(Fault::Dead, 30.0, 23);
+fn conversions_that_are_killed_and_repeated_soon(sweep: Sweep) {
+    breaks_conversions(sweep, Fault::Dead, 30.0);
 }
+sweep!(conversions_that_are_killed_and_repeated_soon);
 
-#[test]
-#[ignore = "takes minutes: `make test-full`"]
-fn conversions_that_are_killed_and_repeated_soon() {
-    breaks_conversions(Fault::Dead, 30.0, 1);
+fn conversions_that_are_killed_and_repeated_late(sweep: Sweep) {
+    breaks_conversions(sweep, Fault::Dead, 600.0);
 }
+sweep!(conversions_that_are_killed_and_repeated_late);
 
-#[test]
-#[ignore = "takes minutes: `make test-full`"]
-fn conversions_that_are_killed_and_repeated_late() {
-    breaks_conversions(Fault::Dead, 600.0, 1);
+fn conversions_whose_line_breaks(sweep: Sweep) {
+    breaks_conversions(sweep, Fault::LostAfter, 1.0);
 }
-
-#[test]
-#[ignore = "takes minutes: `make test-full`"]
-fn conversions_whose_line_breaks() {
-    breaks_conversions(Fault::LostAfter, 1.0, 1);
-}
+sweep!(conversions_whose_line_breaks);
 
 /// A Patroni that comes back without the password would not start.
 #[test]

@@ -10,6 +10,7 @@ use quorate::host::journal::{ActionState, Record};
 use serde_json::json;
 
 use crate::fake::bench::{Bench, changed as bench, set};
+use crate::fake::sweep::{Sweep, sweep};
 use crate::fake::{Fault, Machine, Shared, Sick};
 
 fn name(node: &str) -> NodeName {
@@ -73,9 +74,8 @@ fn sick(world: &Shared, bad: &Bad, stubborn: bool) {
     world.with(|world| world.sick = bad.nodes.0.iter().map(of).collect());
 }
 
-#[test]
-fn what_a_node_does_not_bear_goes_back_there_and_nothing_after_it_is_touched() {
-    for bad in bad_changes() {
+fn what_a_node_does_not_bear_goes_back_there_and_nothing_after_it_is_touched(sweep: Sweep) {
+    for bad in sweep.select(bad_changes()) {
         let world = Bench::installed();
         let before = world.machines();
         sick(&world, &bad, false);
@@ -120,6 +120,7 @@ fn what_a_node_does_not_bear_goes_back_there_and_nothing_after_it_is_touched() {
         assert!(world.with(|world| world.violations.is_empty()), "{}", bad.action);
     }
 }
+sweep!(what_a_node_does_not_bear_goes_back_there_and_nothing_after_it_is_touched);
 
 fn told_rolled_back(machine: &Machine, action: &str) {
     let rolled =
@@ -128,9 +129,8 @@ fn told_rolled_back(machine: &Machine, action: &str) {
     let Some(Record::End { exit: 10, .. }) = machine.journal.last() else { panic!("{:?}", machine.journal.last()) };
 }
 
-#[test]
-fn what_does_not_go_back_either_is_told_apart() {
-    for bad in bad_changes() {
+fn what_does_not_go_back_either_is_told_apart(sweep: Sweep) {
+    for bad in sweep.select(bad_changes()) {
         let world = Bench::installed();
         sick(&world, &bad, true);
         let ran = bad.bench.run(&world);
@@ -146,6 +146,7 @@ fn what_does_not_go_back_either_is_told_apart() {
         );
     }
 }
+sweep!(what_does_not_go_back_either_is_told_apart);
 
 /// The new process does not come up: HAProxy goes on with the former one, and so do its files.
 #[test]

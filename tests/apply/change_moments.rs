@@ -13,14 +13,14 @@ use serde_json::json;
 
 use crate::common::look::name;
 use crate::fake::bench::{Bench, Ran, changed as bench, operator, set};
+use crate::fake::sweep::{Sweep, sweep};
 use crate::fake::{Machine, Shared};
 
-#[test]
-fn of_two_operators_at_once_one_wins_and_the_other_learns_who() {
+fn of_two_operators_at_once_one_wins_and_the_other_learns_who(sweep: Sweep) {
     let (mut aki, mut bo) =
         (bench(|cluster| cluster.haproxy.timeout_client += 60), bench(|cluster| cluster.haproxy.timeout_client += 60));
     (aki.operator, bo.operator) = (operator("aki"), operator("bo"));
-    for late in 0..50 {
+    for late in sweep.select(0..50) {
         let world = Bench::installed();
         let runs = aki.race(&bo, &world, std::time::Duration::from_millis(late));
         let changed = |ran: &Ran| ran.outcome.as_ref().is_ok_and(|outcome| outcome.changed);
@@ -38,6 +38,7 @@ fn of_two_operators_at_once_one_wins_and_the_other_learns_who() {
         assert!(aki.plan(&world).unwrap().is_empty());
     }
 }
+sweep!(of_two_operators_at_once_one_wins_and_the_other_learns_who);
 
 /// A run that comes while another works, even when that is far already.
 #[test]
@@ -53,8 +54,7 @@ fn a_run_that_comes_while_another_works_is_refused() {
 }
 
 /// Somebody takes the lock away in the middle: nothing more of that run is done, and the hosts take back what was open.
-#[test]
-fn a_run_whose_lock_is_taken_stops() {
+fn a_run_whose_lock_is_taken_stops(sweep: Sweep) {
     let bench = bench(|cluster| {
         cluster.etcd.heartbeat_ms += 50;
         cluster.haproxy.timeout_client += 60;
@@ -63,7 +63,7 @@ fn a_run_whose_lock_is_taken_stops() {
     bench.run(&whole).outcome.unwrap();
     let ids = whole.ids(0);
     let from = ids.iter().rposition(|id| *id == "lock").unwrap() + 1;
-    for (at, id) in ids.iter().enumerate().skip(from) {
+    for (at, id) in sweep.select(ids.iter().enumerate().skip(from)) {
         let world = Bench::installed();
         world.with(|world| world.unlock_at = Some(at));
         let ran = bench.run(&world);
@@ -84,6 +84,7 @@ fn a_run_whose_lock_is_taken_stops() {
         assert!(world.with(|world| world.violations.is_empty()), "{:?}", world.with(|world| world.violations.clone()));
     }
 }
+sweep!(a_run_whose_lock_is_taken_stops);
 
 #[test]
 fn restarts_that_were_left_over_are_made() {

@@ -15,6 +15,7 @@ use quorate::plan::{DataFate, RemovalStage};
 use crate::common;
 use crate::fake;
 use crate::fake::bench::Bench;
+use crate::fake::sweep::{Sweep, sweep};
 use crate::fake::{Fault, Machine, Shared};
 
 /// Nothing but packages.
@@ -66,14 +67,14 @@ fn bare_hosts_are_nothing_to_do() {
     assert!(world.machines().values().all(|machine| *machine == Machine::default()));
 }
 
-fn cut_everywhere(fault: Fault) {
+fn cut_everywhere(sweep: Sweep, fault: Fault) {
     let bench = Bench::new();
     let whole = Bench::installed();
     bench.destroy(&whole, DataFate::Goes).unwrap();
     let ids = whole.ids(0);
     assert!(ids.len() > 30, "only {} commands", ids.len());
     let untouched = Bench::installed().machines();
-    for (at, id) in ids.iter().enumerate() {
+    for (at, id) in sweep.select(ids.iter().enumerate()) {
         let world = Bench::installed();
         world.with(|world| world.fault = Some((at, fault)));
         let after = format!("{fault:?} at command {at}, {id:?}");
@@ -85,7 +86,7 @@ fn cut_everywhere(fault: Fault) {
             assert_eq!(world.machines(), untouched, "{after}: something was touched");
         }
         world.with(|world| {
-            world.fault = None;
+            world.assert_fault_fired();
             // The lock of a run that died is free by then.
             world.pass(30.0);
         });
@@ -94,44 +95,44 @@ fn cut_everywhere(fault: Fault) {
     }
 }
 
-#[test]
-fn a_command_that_fails_anywhere() {
-    cut_everywhere(Fault::Code(1));
+fn a_command_that_fails_anywhere(sweep: Sweep) {
+    cut_everywhere(sweep, Fault::Code(1));
 }
+sweep!(a_command_that_fails_anywhere);
 
-#[test]
-fn a_line_that_breaks_before_a_command() {
-    cut_everywhere(Fault::LostBefore);
+fn a_line_that_breaks_before_a_command(sweep: Sweep) {
+    cut_everywhere(sweep, Fault::LostBefore);
 }
+sweep!(a_line_that_breaks_before_a_command);
 
-#[test]
-fn a_line_that_breaks_after_a_command() {
-    cut_everywhere(Fault::LostAfter);
+fn a_line_that_breaks_after_a_command(sweep: Sweep) {
+    cut_everywhere(sweep, Fault::LostAfter);
 }
+sweep!(a_line_that_breaks_after_a_command);
 
-#[test]
-fn a_run_that_is_killed_anywhere() {
-    cut_everywhere(Fault::Dead);
+fn a_run_that_is_killed_anywhere(sweep: Sweep) {
+    cut_everywhere(sweep, Fault::Dead);
 }
+sweep!(a_run_that_is_killed_anywhere);
 
-#[test]
-fn an_install_that_was_killed_anywhere_is_taken_away_whole() {
+fn an_install_that_was_killed_anywhere_is_taken_away_whole(sweep: Sweep) {
     let bench = Bench::new();
     let whole = bench.world();
     bench.run(&whole).outcome.unwrap();
     let commands = whole.ids(0).len();
-    for at in 0..commands {
+    for at in sweep.select(0..commands) {
         let world = bench.world();
         world.with(|world| world.fault = Some((at, Fault::Dead)));
         bench.run(&world).outcome.unwrap_err();
         world.with(|world| {
-            world.fault = None;
+            world.assert_fault_fired();
             world.pass(600.0);
         });
         bench.destroy(&world, DataFate::Goes).unwrap_or_else(|error| panic!("after command {at}: {error}"));
         gone(&world, &format!("an install killed at command {at}"));
     }
 }
+sweep!(an_install_that_was_killed_anywhere_is_taken_away_whole);
 
 #[test]
 fn kept_data_stays_with_its_mark_and_is_taken_up_again() {

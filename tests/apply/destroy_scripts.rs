@@ -152,7 +152,7 @@ fn a_database_that_runs_keeps_its_folder() {
     let root = root.path().canonicalize().unwrap();
     let data = database(&root);
     let real = root.join("real/data");
-    let mut server = Command::new("sleep").arg("60").current_dir(&real).spawn().unwrap();
+    let mut server = Command::new("sleep").arg("600").current_dir(&real).spawn().unwrap();
     fs::write(real.join("postmaster.pid"), format!("{}\n{}\n", server.id(), path(&real))).unwrap();
     let serving = || {
         let output = shell(&leftovers_script(), &["postgresql", path(&data), "etcd", "/nowhere/at/all"]);

@@ -11,6 +11,7 @@ use quorate::plan::Operation;
 use crate::common;
 use crate::common::look::name;
 use crate::fake::bench::{Bench, changed};
+use crate::fake::sweep::{Sweep, sweep};
 use crate::fake::{Fault, Member, Shared, asks};
 
 fn names(names: &[&str]) -> BTreeSet<NodeName> {
@@ -157,20 +158,19 @@ fn a_member_that_never_started_is_forgotten() {
 }
 
 /// However it breaks: the same again ends where it should.
-#[test]
-fn a_node_that_leaves_half_way_leaves_with_the_next_run() {
+fn a_node_that_leaves_half_way_leaves_with_the_next_run(sweep: Sweep) {
     let bench = Bench::new();
     let operation = Operation::Remove(names(&["db03"]));
     let whole = Bench::installed();
     bench.operate(&whole, &operation).outcome.unwrap();
-    for (at, id) in whole.ids(0).into_iter().enumerate().filter(|(_, id)| !asks(id)) {
+    for (at, id) in sweep.select(whole.ids(0).into_iter().enumerate().filter(|(_, id)| !asks(id))) {
         for fault in [Fault::Dead, Fault::LostBefore, Fault::LostAfter] {
             let world = Bench::installed();
             world.with(|world| world.fault = Some((at, fault)));
             let code = bench.operate(&world, &operation).code();
             let after = format!("{fault:?} at command {at}, {id:?}, exit code {code}");
             world.with(|world| {
-                world.fault = None;
+                world.assert_fault_fired();
                 world.pass(40.0);
             });
             bench.operate(&world, &operation).outcome.unwrap_or_else(|error| panic!("{after}: {error}"));
@@ -180,11 +180,14 @@ fn a_node_that_leaves_half_way_leaves_with_the_next_run() {
         }
     }
 }
+sweep!(a_node_that_leaves_half_way_leaves_with_the_next_run);
 
 /// A cluster whose third host has its old system disk again: with the certificates and the name of before.
 fn with_an_old_disk(bench: &mut Bench) -> Shared {
     bench.secrets.insert(SecretName::Certificates, Secret::new("another-secret-0123456789".to_owned()));
     let world = bench.install();
+    // The files of the old disk must be older than the cluster's present time.
+    world.with(|world| world.pass(60.0));
     let mut machine = Bench::installed().machines().remove(&name("db03")).unwrap();
     machine.generations.clear();
     for path in ["/etc/etcd/etcd.env", "/etc/patroni/patroni.yml"] {
@@ -210,8 +213,7 @@ fn a_host_that_was_taken_out_comes_back_whatever_its_files_say() {
 }
 
 /// However it breaks: the next run goes on, whatever lies on the host's disk.
-#[test]
-fn a_node_that_joins_half_way_joins_with_the_next_run() {
+fn a_node_that_joins_half_way_joins_with_the_next_run(sweep: Sweep) {
     let new = || {
         let (bench, world) = (Bench::new(), Bench::installed());
         bench.operate(&world, &Operation::Remove(names(&["db03"]))).outcome.unwrap();
@@ -228,14 +230,15 @@ fn a_node_that_joins_half_way_joins_with_the_next_run() {
         let (bench, whole) = make();
         let before = whole.ids(0).len();
         bench.run(&whole).outcome.unwrap();
-        for (at, id) in whole.ids(0).into_iter().enumerate().skip(before).filter(|(_, id)| !asks(id)) {
+        let points = whole.ids(0).into_iter().enumerate().skip(before).filter(|(_, id)| !asks(id));
+        for (at, id) in sweep.select_at_most(1, points) {
             for fault in faults.iter().copied() {
                 let (bench, world) = make();
                 world.with(|world| world.fault = Some((at, fault)));
                 let code = bench.run(&world).code();
                 let after = format!("{fault:?} at command {at}, {id:?}, exit code {code}");
                 world.with(|world| {
-                    world.fault = None;
+                    world.assert_fault_fired();
                     world.pass(40.0);
                 });
                 bench.run(&world).outcome.unwrap_or_else(|error| panic!("{after}: {error}: {:?}", error.findings()));
@@ -246,6 +249,7 @@ fn a_node_that_joins_half_way_joins_with_the_next_run() {
         }
     }
 }
+sweep!(a_node_that_joins_half_way_joins_with_the_next_run);
 
 /// As long as it counts as a member, its store would go on with data that is older than its votes.
 #[test]

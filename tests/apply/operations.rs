@@ -14,6 +14,7 @@ use quorate::plan::{Offer, Operation, Origin, Upgrade};
 
 use crate::common;
 use crate::fake::bench::{Bench, Ran, changed};
+use crate::fake::sweep::{Sweep, sweep};
 use crate::fake::{Fault, Shared, asks};
 
 fn name(name: &str) -> NodeName {
@@ -268,7 +269,7 @@ fn an_operator_s_pause_takes_the_place_of_a_run_s() {
     world.with(|world| world.fault = Some((marked + 3, Fault::Dead)));
     bench.run(&world);
     world.with(|world| {
-        world.fault = None;
+        world.assert_fault_fired();
         world.pass(40.0);
         assert_eq!(world.dcs["pause"], true, "it died before");
     });
@@ -446,12 +447,11 @@ fn the_cluster_is_looked_at_again_after_a_long_thought() {
 }
 
 /// However a switchover breaks: the same again ends where it should, and nothing is left behind.
-#[test]
-fn a_switchover_that_breaks_anywhere_is_no_trouble_to_the_next() {
+fn a_switchover_that_breaks_anywhere_is_no_trouble_to_the_next(sweep: Sweep) {
     let bench = Bench::new();
     let whole = Bench::installed();
     well(&bench.operate(&whole, &to("db02")));
-    for (at, id) in whole.ids(0).into_iter().enumerate() {
+    for (at, id) in sweep.select(whole.ids(0).into_iter().enumerate()) {
         for fault in [Fault::Dead, Fault::LostBefore, Fault::LostAfter] {
             if asks(id) && fault != Fault::LostBefore {
                 continue;
@@ -461,7 +461,7 @@ fn a_switchover_that_breaks_anywhere_is_no_trouble_to_the_next() {
             let code = bench.operate(&world, &to("db02")).code();
             let after = format!("{fault:?} at command {at}, {id:?}, exit code {code}");
             world.with(|world| {
-                world.fault = None;
+                world.assert_fault_fired();
                 world.pass(40.0);
             });
             well(&bench.operate(&world, &to("db02")));
@@ -474,6 +474,7 @@ fn a_switchover_that_breaks_anywhere_is_no_trouble_to_the_next() {
         }
     }
 }
+sweep!(a_switchover_that_breaks_anywhere_is_no_trouble_to_the_next);
 
 #[test]
 fn only_the_actions_of_an_operation_count_as_requested() {

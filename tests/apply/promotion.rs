@@ -43,11 +43,13 @@ fn a_switchover_waits_for_the_checkpoint_and_the_shutdown() {
 }
 
 #[test]
+#[ignore = "polls for a simulated hour: `make test-full SHARD=offline`"]
 fn a_replay_is_awaited_for_as_long_as_it_advances() {
     assert_awaited(&switchover(Slow::Replay, 3800.0).0, "has not finished its recovery");
 }
 
 #[test]
+#[ignore = "polls for a simulated hour: `make test-full SHARD=offline`"]
 fn a_stalled_replay_times_out_after_an_hour() {
     let (ran, seconds) = switchover(Slow::StalledReplay, 86_400.0);
     assert_eq!(ran.code(), 9);

@@ -10,6 +10,7 @@ use quorate::plan::Operation;
 use quorate::protocol::{RestorePurpose, RestoreStep};
 
 use crate::fake::bench::{Bench, operator};
+use crate::fake::sweep::{Sweep, sweep};
 use crate::fake::{Data, Fault, RestoreNode, Shared, asks};
 
 /// Runs the stages of `quorate restore --latest --yes` until the first failure. Returns whether all of them succeeded.
@@ -39,7 +40,7 @@ fn restore(bench: &Bench, world: &Shared, purpose: RestorePurpose) -> bool {
         bench.operate(world, &operation).outcome.is_ok()
     });
     world.with(|world| {
-        world.fault = None;
+        world.assert_fault_fired();
         world.pass(60.0);
         world.start_scheduled_patronis();
     });
@@ -69,14 +70,14 @@ fn served(world: &Shared, case: &str) -> Data {
 }
 
 /// Interrupts a restore at each of its requests, and then both cancels and repeats it.
-fn interrupt_everywhere(purpose: RestorePurpose, fault: Fault) {
+fn interrupt_everywhere(sweep: Sweep, purpose: RestorePurpose, fault: Fault) {
     let (bench, whole) = (Bench::new(), Bench::installed());
     assert!(restore(&bench, &whole, purpose));
     assert_eq!(served(&whole, "uninterrupted"), Data::Restored);
     let requests = whole.with(|world| world.seen.clone());
     let points: Vec<_> = requests.iter().enumerate().filter(|(_, (_, command))| !asks(command.id)).collect();
     assert!(points.len() > 40, "{}", points.len());
-    for (number, (node, command)) in points {
+    for (number, (node, command)) in sweep.select(points) {
         let case = format!("{fault:?} at request {number} on {node}: {}", command.step.english());
         let world = Bench::installed();
         world.with(|world| world.fault = Some((number, fault)));
@@ -108,24 +109,23 @@ fn interrupt_everywhere(purpose: RestorePurpose, fault: Fault) {
     }
 }
 
-#[test]
-fn a_killed_restore_can_be_repeated_or_canceled() {
-    interrupt_everywhere(RestorePurpose::Replace, Fault::Dead);
+fn a_killed_restore_can_be_repeated_or_canceled(sweep: Sweep) {
+    interrupt_everywhere(sweep, RestorePurpose::Replace, Fault::Dead);
 }
+sweep!(a_killed_restore_can_be_repeated_or_canceled);
 
-#[test]
-fn a_killed_restore_in_place_can_be_repeated_or_canceled() {
-    interrupt_everywhere(RestorePurpose::InPlace, Fault::Dead);
+fn a_killed_restore_in_place_can_be_repeated_or_canceled(sweep: Sweep) {
+    interrupt_everywhere(sweep, RestorePurpose::InPlace, Fault::Dead);
 }
+sweep!(a_killed_restore_in_place_can_be_repeated_or_canceled);
 
-#[test]
-#[ignore = "it takes long; `make test-full` runs it"]
-fn a_restore_survives_a_failure_of_each_request() {
+fn a_restore_survives_a_failure_of_each_request(sweep: Sweep) {
     for purpose in [RestorePurpose::Replace, RestorePurpose::InPlace] {
-        interrupt_everywhere(purpose, Fault::LostAfter);
-        interrupt_everywhere(purpose, Fault::Code(1));
+        interrupt_everywhere(sweep, purpose, Fault::LostAfter);
+        interrupt_everywhere(sweep, purpose, Fault::Code(1));
     }
 }
+sweep!(a_restore_survives_a_failure_of_each_request);
 
 #[test]
 fn the_first_backup_starts_after_the_final_verification() {

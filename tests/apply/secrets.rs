@@ -11,6 +11,7 @@ use quorate::observe::Event;
 use quorate::report::{JsonLines, Style, table};
 
 use crate::fake::bench::Bench;
+use crate::fake::sweep::{Sweep, sweep};
 use crate::fake::{Fault, Shared};
 
 /// Every canary ends in this.
@@ -29,6 +30,7 @@ fn told(fault: Option<(usize, Fault)>) -> Told {
     let world = bench.world();
     world.with(|world| world.fault = fault);
     let (findings, ran) = (bench.preflight(&world), bench.run(&world));
+    world.with(|world| world.assert_fault_fired());
     let mut text = format!("{findings:?}");
     let mut lines = Vec::new();
     let mut json = JsonLines::begin(&mut lines, "apply").unwrap();
@@ -72,16 +74,16 @@ fn secrets_travel_on_standard_input_alone() {
     assert!(carried >= 6, "only {carried} commands carry a secret");
 }
 
-#[test]
-fn nothing_that_a_run_tells_holds_a_secret() {
+fn nothing_that_a_run_tells_holds_a_secret(sweep: Sweep) {
     let whole = told(None);
     assert!(!whole.text.contains(CANARY), "a whole run tells a secret");
     let count = whole.world.0.lock().unwrap().seen.len();
-    for at in (0..count).step_by(3) {
+    for at in sweep.select(0..count) {
         let told = told(Some((at, Fault::Code(1))));
         assert!(!told.text.contains(CANARY), "a run that fails at command {at} tells a secret");
     }
 }
+sweep!(nothing_that_a_run_tells_holds_a_secret);
 
 #[test]
 fn what_is_desired_shows_no_secret_in_any_form() {

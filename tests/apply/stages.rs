@@ -64,7 +64,7 @@ fn assert_no_file_reverts(from: &Bench, to: &Bench, last: usize) {
         apply_stages(to, &world, &mut versions);
         // The lock expires in this time, but the rollback timers do not.
         world.with(|world| {
-            world.fault = None;
+            world.assert_fault_fired();
             world.pass(30.0);
         });
         apply_stages(to, &world, &mut versions);
@@ -110,7 +110,7 @@ fn nodes_do_not_trust_the_former_ca_again() {
 }
 
 #[test]
-#[ignore = "takes minutes: `make test-full`"]
+#[ignore = "a complete sweep: `make test-full SHARD=offline`"]
 fn no_interruption_reverts_a_file() {
     let mut changes =
         vec![(without_tls(), Bench::new()), (Bench::new(), without_tls()), (Bench::new(), with_new_certificates())];

@@ -215,7 +215,7 @@ fn breaks(bench: &Bench, world: &Shared, at: usize, fault: Fault) {
     world.with(|world| world.fault = Some((at, fault)));
     bench.run(world).outcome.unwrap_err();
     world.with(|world| {
-        world.fault = None;
+        world.assert_fault_fired();
         world.pass(120.0);
     });
 }

@@ -18,12 +18,13 @@ mod restore;
 mod roles;
 mod services;
 mod state;
+pub(crate) mod sweep;
 mod undo;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::pin::Pin;
 use std::sync::{Arc, Mutex};
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, UNIX_EPOCH};
 
 pub(crate) use machine::{Live, Machine, Unit};
 pub(crate) use patroni::Member;
@@ -85,6 +86,10 @@ pub(crate) struct World {
     pub(crate) clock: f64,
     /// The moment of tokio's clock and of ours at which this run began.
     epoch: Option<(tokio::time::Instant, f64)>,
+    /// When this run began, or last sent a command that changes something.
+    last_change: f64,
+    /// The longest time that a probe takes, in seconds. A test that measures a wait precisely sets it to 0.
+    pub(crate) slowest_probe: f64,
     pub(crate) leader: Option<NodeName>,
     pub(crate) etcd_leader: Option<NodeName>,
     /// Whom etcd's members have taken out.
@@ -107,7 +112,7 @@ pub(crate) struct World {
     pub(crate) seen: Vec<(NodeName, Command)>,
     /// How many commands a host runs now, and the most that it ever ran at once.
     pub(crate) at_once: BTreeMap<NodeName, (u32, u32)>,
-    /// The number of the command that fails, from 0, and how.
+    /// The number of the command that fails, from 0, and how. It is `None` again once that command has arrived.
     pub(crate) fault: Option<(usize, Fault)>,
     dead: bool,
     pub(crate) sick: Vec<Sick>,
@@ -248,7 +253,6 @@ impl Shared {
     pub(crate) fn bare(cluster: &Cluster, dcs: Value) -> Self {
         let of = |node: &quorate::cluster::Node| (node.name.clone(), node.address.to_string());
         let addresses: BTreeMap<NodeName, String> = cluster.nodes.iter().map(of).collect();
-        let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap();
         Self::of(World {
             machines: addresses.keys().map(|name| (name.clone(), Machine::default())).collect(),
             members: addresses.keys().map(|name| (name.clone(), Member::default())).collect(),
@@ -262,8 +266,10 @@ impl Shared {
             dcs: Value::Null,
             roles: BTreeMap::new(),
             databases: BTreeMap::new(),
-            clock: since.as_secs_f64(),
+            clock: START,
             epoch: None,
+            last_change: START,
+            slowest_probe: 3.0,
             leader: None,
             etcd_leader: None,
             taken_out: BTreeSet::new(),
@@ -391,6 +397,8 @@ pub(crate) fn asks(id: &str) -> bool {
     .contains(&id)
 }
 
+/// The initial time of all hosts. It is fixed, so that a run has the same commands whenever a test executes it.
+const START: f64 = 1_800_000_000.0;
 /// How long a command and its answer are under way.
 const LATENCY: Duration = Duration::from_millis(5);
 /// The exit code of a command that finds the lock another's.
@@ -399,7 +407,13 @@ const FENCED: i32 = 91;
 impl World {
     /// A run begins: nothing of a former one's death is left, and time goes on from where it is.
     pub(crate) fn begin(&mut self) {
-        (self.dead, self.epoch) = (false, None);
+        (self.dead, self.epoch, self.last_change) = (false, None, self.clock);
+    }
+
+    /// Panics if the runs have ended before the command that was to fail.
+    #[track_caller]
+    pub(crate) fn assert_fault_fired(&self) {
+        assert_eq!(self.fault, None, "the fault never fired: only {} commands arrived", self.seen.len());
     }
 
     /// A host gets another name.
@@ -457,8 +471,11 @@ impl World {
         if let Some((_, candidate)) = self.lead_moves.take_if(|(before, _)| before(command)) {
             self.switch(&serde_json::json!({"leader": self.leader, "candidate": candidate}));
         }
+        if !asks(command.id) {
+            self.last_change = self.clock;
+        }
         self.seen.push((name.clone(), command.clone()));
-        let fault = self.fault.filter(|(at, _)| *at == number).map(|(_, fault)| fault);
+        let fault = self.fault.take_if(|(at, _)| *at == number).map(|(_, fault)| fault);
         self.dead = fault == Some(Fault::Dead);
         fault
     }
@@ -502,6 +519,11 @@ impl World {
         done
     }
 
+    /// Returns how long a probe takes. Probes get slower during a wait, because each one costs the test processor time.
+    fn probe_duration(&self) -> Duration {
+        Duration::from_secs_f64(((self.clock - self.last_change) / 4.0).clamp(0.0, self.slowest_probe))
+    }
+
     /// Returns the output of the survey script.
     fn survey_answer(&self, name: &NodeName) -> String {
         let mut text = survey(&self.addresses[name], self.clock);
@@ -525,7 +547,7 @@ impl World {
         let at_once = |code, text| (code, text, Duration::ZERO);
         let (clock, args) = (self.clock, &command.args);
         match command.id {
-            "probe" => at_once(0, self.probe(name, command)),
+            "probe" => (0, self.probe(name, command), self.probe_duration()),
             "survey" => at_once(0, self.survey_answer(name)),
             "state" => at_once(0, state::state(&self.machines[name], args, clock)),
             "forecast" => {
