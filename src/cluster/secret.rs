@@ -138,7 +138,12 @@ pub struct Secrets(BTreeMap<SecretName, Secret>, OnceLock<Index>);
 
 /// The written forms of all secrets by their first bytes, so that one pass over a text finds any of thousands. A shorter value would
 /// match ordinary words; such secrets are refused when they are read.
-type Index = std::collections::HashMap<[u8; 8], Vec<Secret>>;
+#[derive(Clone)]
+struct Index {
+    forms: std::collections::HashMap<[u8; 8], Vec<Secret>>,
+    /// Whether a form starts with each byte. This rules out most positions of a text without hashing.
+    starts: [bool; 256],
+}
 
 impl fmt::Debug for Secrets {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -191,25 +196,27 @@ impl Secrets {
     /// Returns the start and end offsets of every secret in a text, ordered by start. The ranges may overlap.
     pub fn find(&self, text: &str) -> Vec<(usize, usize)> {
         let index = self.1.get_or_init(|| {
-            let mut index = Index::new();
+            let mut index = Index { forms: std::collections::HashMap::new(), starts: [false; 256] };
             // Each value as it is, and as YAML and SQL write it between single quotes.
             let values = self.0.values().map(Secret::expose).filter(|value| value.len() >= 8);
             let forms: std::collections::BTreeSet<String> =
                 values.flat_map(|value| [value.to_owned(), value.replace('\'', "''")]).collect();
             for form in forms {
-                if let Some(first) = form.as_bytes().first_chunk().copied() {
-                    index.entry(first).or_default().push(Secret::new(form));
+                if let Some(first) = form.as_bytes().first_chunk::<8>().copied() {
+                    index.starts[usize::from(first[0])] = true;
+                    index.forms.entry(first).or_default().push(Secret::new(form));
                 }
             }
             index
         });
         let longest_at = |start: usize| {
             let rest = text.as_bytes().get(start..)?;
-            let forms = index.get(rest.first_chunk::<8>()?)?.iter().map(Secret::expose);
+            let forms = index.forms.get(rest.first_chunk::<8>()?)?.iter().map(Secret::expose);
             let length = forms.filter(|form| rest.starts_with(form.as_bytes())).map(str::len).max()?;
             Some((start, start + length))
         };
-        (0..text.len()).filter_map(longest_at).collect()
+        let candidates = text.bytes().enumerate().filter(|(_, byte)| index.starts[usize::from(*byte)]);
+        candidates.filter_map(|(start, _)| longest_at(start)).collect()
     }
 }
 
