@@ -267,12 +267,25 @@ fn killed_before(number: usize) -> String {
 }
 
 #[test]
-fn killed_at_any_step_a_change_can_be_undone_and_made_again() {
+fn a_change_and_its_undo_survive_a_kill_at_every_eleventh_step() {
+    kill_a_change(11);
+    kill_an_undo(11);
+}
+
+#[test]
+#[ignore = "a complete sweep: `make test-full SHARD=offline`"]
+fn a_change_and_its_undo_survive_a_kill_at_every_step() {
+    kill_a_change(1);
+    kill_an_undo(1);
+}
+
+/// A change that was killed can be undone and made again.
+fn kill_a_change(stride: usize) {
     let machine = machine("/bin/bash");
     // Fewer things, so fewer steps: a file and a link are both kinds of what is kept.
     let few =
         || UnitChange { paths: vec![(CONF.to_owned(), FileDate::Now)], remove: Vec::new(), ..change(Mode::Restart) };
-    for number in 1.. {
+    for number in (1..).step_by(stride) {
         let mut command = few().command();
         command.script = format!("{}{}", killed_before(number), command.script);
         let code = machine.run(&command).code;
@@ -294,13 +307,13 @@ fn killed_at_any_step_a_change_can_be_undone_and_made_again() {
     }
 }
 
-#[test]
-fn killed_at_any_step_an_undo_is_finished_by_the_next() {
+/// An undo that was killed is finished by the next one.
+fn kill_an_undo(stride: usize) {
     let machine = machine("/bin/bash");
     // One file that was there and one that was not.
     let change = UnitChange { links: Vec::new(), remove: Vec::new(), ..change(Mode::Restart) };
-    for number in 1.. {
-        assert_eq!(run(&machine, &change.command()), 0, "killed before {}", number - 1);
+    for number in (1..).step_by(stride) {
+        assert_eq!(run(&machine, &change.command()), 0, "the change before step {number}");
         machine.write("trap", &killed_before(number));
         let trap = machine.path("trap").to_str().unwrap().to_owned();
         let script = "BASH_ENV=$1 bash /var/lib/quorate/undo/x.service/undo.sh";

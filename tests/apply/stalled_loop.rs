@@ -49,6 +49,7 @@ fn a_reload_reaches_the_next_node_only_after_the_loop_has_handled_it() {
 }
 
 #[test]
+#[ignore = "polls through long simulated waits: `make test-full SHARD=offline`"]
 fn the_waits_and_timers_allow_for_the_timings_that_the_cluster_runs_with() {
     for change in [change_version, change_tags] {
         assert_applies(change, &stall(with_long_cycles(), 200.0));
@@ -56,6 +57,7 @@ fn the_waits_and_timers_allow_for_the_timings_that_the_cluster_runs_with() {
 }
 
 #[test]
+#[ignore = "polls through long simulated waits: `make test-full SHARD=offline`"]
 fn maintenance_mode_outlasts_a_rollback_after_a_long_wait() {
     let world = stall(with_long_cycles(), 270.0);
     let sick =

@@ -387,7 +387,7 @@ fn every_fault_has_its_line_and_the_tests_it_names() {
         include_str!("seed.rs"),
         include_str!("values.rs"),
         include_str!("../plan/preflight.rs"),
-        include_str!("../lab/main.rs"),
+        include_str!("../lab/faults.rs"),
     );
     let lines: Vec<Vec<&str>> =
         text.lines().filter(|line| line.starts_with("| ")).map(|line| line.split('|').collect::<Vec<_>>()).collect();
