@@ -10,9 +10,9 @@ help:
 	@echo 'make demo       install a three-node cluster in a lab on this machine and run two drills (root on Debian)'
 	@echo 'make lint       check formatting, Rust, shell, Python and dependencies'
 	@echo 'make unit       run the tests that need neither root nor hosts'
-	@echo 'make quick      run lint, the fast unit tests and one lab installation (root on Debian)'
-	@echo 'make test       run lint, the unit tests and the lab tests (root on Debian)'
-	@echo 'make test-full  also run the long lab tests and other OS releases; resumes the last run (root on Debian)'
+	@echo 'make quick      run lint, the unit tests and one lab installation (root on Debian)'
+	@echo 'make test       run lint, the unit tests and the basic lab tests (root on Debian)'
+	@echo 'make test-full  run all shards of the long tests, or one with SHARD=NAME (root on Debian)'
 	@echo 'make bench      run the benchmarks (root on Debian)'
 	@echo 'make setup      install the packages needed for building and testing (Debian)'
 	@echo 'make clean-lab  remove the labs of the tests, the demo and the benchmarks (root)'
@@ -35,40 +35,33 @@ docs:
 lint:
 	@scripts/stage.sh lint scripts/lint.sh
 
-unit:
-	@scripts/stage.sh unit scripts/unit.sh $(SKIP)
-	@scripts/compiled.sh keep
+unit: setup
+	@scripts/stage.sh unit scripts/unit.sh
 
 # Told at the start, not after the other tests.
 root:
 	@[ "$$(id -u)" = 0 ] || { echo 'the lab boots systemd containers: run this as root' >&2; exit 1; }
 
-# These two break whole runs at each of their commands, which takes two thirds of the offline tests' time.
-FAKES = apply::apply_fake:: apply::change_fake::
-quick test: SKIP = $(FAKES:%=--skip %)
-
 quick: root setup lint unit
-	@scripts/stage.sh install scripts/lab.sh base::current
+	@scripts/stage.sh install scripts/run-tests.sh lab shards::basic::installation
 
-test: root setup lint unit
-	@scripts/lab-and-fakes.sh $(FAKES)
+test: root setup
+	@scripts/test.sh
 
-# Skips what has passed on the same sources. `rm -r ~/.cache/quorate/test-full` starts from the beginning.
+# SHARD may name several shards. Without it, all of them run.
 test-full: root setup
-	@scripts/setup.sh full
-	@scripts/test-full.sh
+	@scripts/test.sh full $(SHARD)
 
 demo:
 	@scripts/demo.sh
 
-bench: root
-	@scripts/setup.sh build
+bench: root setup
 	benches/install.sh
 	benches/noop.sh
 	benches/redeploy.sh
 	benches/rolling.sh
 	benches/failover.sh
-	benches/clients.sh
+	benches/outages.sh
 	benches/scale.sh
 	benches/size.sh
 	benches/restore.sh

@@ -138,20 +138,21 @@ variant() {
     }
 }
 
-# client MODE: starts a client of tests/lab/change/clients.py against VIP:5000, in the lab's own network with the files of db01.
-# Waits for the first of its lines, which are in $folder/MODE.log; it ends when $folder/MODE.running is removed.
+# client write|probe: starts a client of tests/lab/safety/clients.py in the lab's network namespace, and waits for its first line.
+# It logs to $folder/MODE.log, and stops when $folder/MODE.running is removed.
 client() {
+    /usr/bin/python3 -c 'import psycopg2' || die "the client needs python3-psycopg2 and psql; run \`make setup\`"
     : >"$folder/$1.running"
-    node=$("${maker:-$quorate}" lab ps --name "$LAB" | awk '$1 == "db01" {print $4}')
     password=$(sed -n 's/^role_lab: "\(.*\)"$/\1/p' "$folder/inventory.secrets.yml")
-    # shellcheck disable=SC2016 # for the shell there
+    servers='"192.168.13.48"' port=5000
+    [ "$1" != probe ] || servers='"192.168.13.45", "192.168.13.46", "192.168.13.47"' port=5432
+    nsenter --net="/run/netns/ql-$LAB" env PGPASSWORD="$password" psql -Xq -h 192.168.13.48 -p 5000 -U lab -d lab \
+        -c 'SET client_min_messages = warning' -c 'CREATE TABLE IF NOT EXISTS ledger (id bigint PRIMARY KEY)'
     {
-        printf '{"host": "192.168.13.48", "port": 5000, "direct_port": 5432, "database": "lab", "user": "lab", "password": "%s", ' "$password"
-        printf '"nodes": {"db01": "192.168.13.45", "db02": "192.168.13.46", "db03": "192.168.13.47"}}\n'
+        printf '{"hosts": [%s], "threads": 1, "write_interval_ms": 20, ' "$servers"
+        printf '"login": {"port": %s, "dbname": "lab", "user": "lab", "password": "%s"}}\n' "$port" "$password"
         while [ -e "$folder/$1.running" ]; do sleep 0.2; done
-    } | nsenter -t "$node" -m --net="/run/netns/ql-$LAB" env -i PATH=/usr/bin:/bin LC_ALL=C \
-        sh -c 'exec $(ls -d /opt/quorate/patroni-*/bin/python3 | tail -n 1) -u -c "$1" "$2"' sh "$(cat tests/lab/change/clients.py)" "$1" \
-        >"$folder/$1.log" &
+    } | nsenter --net="/run/netns/ql-$LAB" /usr/bin/python3 -I tests/lab/safety/clients.py "$1" >"$folder/$1.log" &
     clients="${clients:-} $!"
     for _ in $(seq 600); do
         [ ! -s "$folder/$1.log" ] || return 0

@@ -3,7 +3,7 @@
 #
 #   benches/rolling.sh [RUNS]
 #
-# A writer inserts a number every 20 ms through VIP:5000, each with a limit of 1 s; the gap is the longest time between two
+# A writer inserts a number every 20 ms through VIP:5000; the gap is the longest time between two
 # acknowledged writes, an outage one of more than 0.5 s. A probe asks all three PostgreSQLs every 100 ms who takes writes.
 set -eu
 cd "$(dirname "$0")/.."
@@ -60,7 +60,7 @@ summary gap "$folder/gaps"
 # Every acknowledged row must be there, by the leader's own word.
 # shellcheck disable=SC2016 # for the hosts' shell
 rows='cd / && PG="setpriv --reuid=postgres --regid=postgres --init-groups psql -XAtq -h /var/run/postgresql"
-[ "$($PG -d postgres -c "SELECT pg_is_in_recovery()")" = t ] || $PG -d lab -c "SELECT n FROM written"'
+[ "$($PG -d postgres -c "SELECT pg_is_in_recovery()")" = t ] || $PG -d lab -c "SELECT id FROM ledger"'
 for host in db01 db02 db03; do echo "$rows" | ssh -F "$config" "$host" sudo sh -s; done | sort -u >"$folder/there"
 [ -s "$folder/there" ] || die "no leader tells its rows"
 awk '$3 == "acked" {print $2}' "$folder/write.log" | sort -u >"$folder/acked"

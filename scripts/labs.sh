@@ -18,6 +18,4 @@ for _ in 1 2 3 4; do
 done
 [ -z "$left" ] || cat "$said" >&2
 rm -f "$said"
-# What a suite that was killed leaves of tests/lab/cores.rs.
-rmdir /sys/fs/cgroup/cpu/quorate-suite 2>/dev/null
 [ -z "$left" ]

@@ -10,7 +10,7 @@ exempt="etcd/etcdctl etcd/quorate-member keepalived/quorate-check patroni/patron
 rendered=$(mktemp -d)
 trap 'rm -rf "$rendered"' EXIT
 # The tests' binary is used, because `cargo build` would compile the dependencies again with other features.
-cargo test --locked --quiet --no-run --test offline
+scripts/cargo.sh test --no-run --quiet
 for inventory in inventories/minimal.yml tests/inventories/all-scripts.yml; do
     "${CARGO_TARGET_DIR:-target}/debug/quorate" render -i "$inventory" --output "$rendered/$(basename "$inventory")" >/dev/null
 done

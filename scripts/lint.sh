@@ -1,19 +1,15 @@
 #!/bin/sh
-# Everything that can be judged without running it: format, lints, documentation, shell scripts, Python, dependencies.
+# Checks the format, the Rust code, shell scripts, Python and the dependencies.
 set -eu
 cd "$(dirname "$0")/.."
-# Links to what is private stay plain words in the library's documentation; in the source they lead somewhere.
-export RUSTDOCFLAGS="${RUSTDOCFLAGS:-} -D warnings -A rustdoc::private_intra_doc_links"
 
 scripts/setup.sh lint
 cargo fmt --all --check
-cargo clippy --locked --all-targets -- -D warnings
-# `--all-targets` leaves out what a plain `cargo test` leaves out.
-cargo clippy --locked --test lab -- -D warnings
-cargo doc --locked --no-deps --lib
+# clippy runs as the compiler of the tests.
+scripts/cargo.sh test --no-run --quiet --bench scale
 
 # Scripts that are run as they are.
-shellcheck -x .ci/run scripts/*.sh packaging/*.sh benches/*.sh templates/build/*.sh tests/lab/drivers/*.sh tests/project/*.sh
+shellcheck -x .ci/run scripts/*.sh packaging/*.sh benches/*.sh templates/build/*.sh tests/lab/drivers/*.sh
 # Scripts that are sent to a host as text and run by its /bin/sh. Functions and variables may come from a prelude.
 # Excluded: `a= b=` for empty variables (1007), and unused named arguments (2034).
 find src lab/src -name '*.sh' -print0 | xargs -0 shellcheck --shell=sh --severity=warning --exclude=SC1007,SC2034

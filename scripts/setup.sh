@@ -30,6 +30,16 @@ if [ "$for_what" != build ] && [ "$for_what" != dist ]; then
     done
 fi
 
+# conda-forge has a build of it, and compiling it takes about ten minutes.
+install_nextest() {
+    version=0.9.132
+    directory=${XDG_CACHE_HOME:-$HOME/.cache}/quorate/nextest
+    if command -v cargo-nextest >/dev/null || [ -x "$directory/bin/cargo-nextest" ]; then return; fi
+    echo "setup: installing cargo-nextest $version in $directory"
+    command -v micromamba >/dev/null && micromamba create -qy -p "$directory" -c conda-forge "cargo-nextest=$version" && return
+    cargo install cargo-nextest --version "$version" --locked --debug --root "$directory"
+}
+
 packages=
 # need PROGRAM PACKAGE…
 need() { program=$1; shift; command -v "$program" >/dev/null || packages="$packages $*"; }
@@ -56,11 +66,15 @@ if [ "$for_what" = test ] || [ "$for_what" = full ]; then
     # Servers with a certificate of their own, and a client as a host has it.
     need openssl openssl
     need curl curl
+    need wget wget
+    need readelf binutils
     # An archive of packages is signed.
     need gpg gnupg
     # The node program's tests restore a scratch instance.
     need pgbackrest pgbackrest
     ls /usr/lib/postgresql/*/bin/initdb >/dev/null 2>&1 || packages="$packages postgresql"
+    # The clients of the lab tests.
+    /usr/bin/python3 -c 'import psycopg2' 2>/dev/null || packages="$packages python3-psycopg2"
 fi
 if [ "$for_what" = full ]; then
     need go golang-go
@@ -71,12 +85,14 @@ if [ "$for_what" = full ]; then
     need python3 python3
     python3 -m pip --version >/dev/null 2>&1 || packages="$packages python3-pip"
 fi
-[ -n "$packages" ] || exit 0
-command -v apt-get >/dev/null || die "install these Debian packages, or their equivalents:$packages"
-[ "$(id -u)" = 0 ] || die "run this as root, or install the packages yourself: apt-get install$packages"
-echo "setup: installing$packages"
-export DEBIAN_FRONTEND=noninteractive
-# shellcheck disable=SC2086 # a list of names
-install() { apt-get -y -q --no-install-recommends -o Dpkg::Use-Pty=0 -o DPkg::Lock::Timeout=300 install $packages; }
-# The lists may be there and fresh enough; if not, they are fetched.
-install >/dev/null 2>&1 || { apt-get -q -o DPkg::Lock::Timeout=300 update && install; }
+if [ -n "$packages" ]; then
+    command -v apt-get >/dev/null || die "install these Debian packages, or their equivalents:$packages"
+    [ "$(id -u)" = 0 ] || die "run this as root, or install the packages yourself: apt-get install$packages"
+    echo "setup: installing$packages"
+    export DEBIAN_FRONTEND=noninteractive
+    # shellcheck disable=SC2086 # a list of names
+    install() { apt-get -y -q --no-install-recommends -o Dpkg::Use-Pty=0 -o DPkg::Lock::Timeout=300 install $packages; }
+    # The lists may be there and fresh enough; if not, they are fetched.
+    install >/dev/null 2>&1 || { apt-get -q -o DPkg::Lock::Timeout=300 update && install; }
+fi
+if [ "$for_what" = test ] || [ "$for_what" = full ]; then install_nextest; fi

@@ -1,107 +1,100 @@
-//! Clusters that this run of the suite installs once and shuts down; other tests start from copies of them.
+//! Labs that are installed once and shut down. Most tests start from a copy of one.
 //!
-//! They are made by the program under test in this very run, never taken from an earlier one, and removed at its end unless a test
-//! failed whose lab is left for looking at. The first test that needs one installs it, so a run may skip [`current`].
+//! Each test is a process of its own. The first one that needs a base creates it under a lock, and the others wait. A base is used
+//! only with the binary that installed it, and `scripts/test.sh` removes all labs before and after its run.
 
 use std::fs;
-use std::panic::catch_unwind;
-use std::sync::OnceLock;
 
-use crate::change;
-use crate::harness::{INVENTORY_FILES, Lab};
+use serde_json::json;
+
+use crate::change::stage::Stage;
+use crate::harness::{INVENTORY_FILES, Lab, binary, lock};
 use crate::install;
 
-/// Hosts to start from.
-struct Base {
-    name: &'static str,
-    /// Makes them of a lab of that name.
-    make: fn(&str) -> Lab,
-    // Whether they are there: made by the first test that asks for them, while others wait.
-    made: OnceLock<bool>,
-}
+/// The file in a base's directory that identifies the binary that completed it.
+const COMPLETED_BY: &str = "completed-by";
 
-/// The cluster that the lab's own inventory makes of bare hosts, ready for clients.
-static CURRENT: Base = Base::new("base", install);
-/// Hosts from which that cluster was taken away: the packages stay, and nothing else.
-static VACATED: Base = Base::new("vacated", vacate);
-/// A cluster to upgrade, installed there: the oldest versions that can be built on the lab's system.
-static OLDER: Base = Base::new("older", change::installed_of_older_versions);
+/// A lab to start from.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Base {
+    /// The default installation on bare hosts, with the clients' roles and a short `loop_wait`.
+    Current,
+    /// Those hosts after `destroy`. They keep only the packages, so an installation on them is faster.
+    Vacated,
+    /// A cluster with the oldest versions that can be built on those hosts.
+    Older,
+}
 
 impl Base {
-    const fn new(name: &'static str, make: fn(&str) -> Lab) -> Self {
-        Self { name, make, made: OnceLock::new() }
-    }
-
-    #[track_caller]
-    fn ensure(&self) {
-        let made = self.made.get_or_init(|| catch_unwind(|| (self.make)(self.name).stop()).is_ok());
-        assert!(made, "what this test starts from, {:?}, could not be made: see above", self.name);
-    }
-
-    #[track_caller]
-    fn copy(&self, name: &str) -> Lab {
-        self.ensure();
-        Lab::copy(self.name, name)
-    }
-}
-
-fn install(name: &str) -> Lab {
-    let lab = install::on_bare_hosts(name);
-    let folder = lab.folder();
-    for file in INVENTORY_FILES {
-        fs::copy(folder.join(file), folder.join(format!("first-{file}"))).expect("the lab's folder can be written");
-    }
-    change::ready_for_clients(lab)
-}
-
-fn vacate(name: &str) -> Lab {
-    let lab = copy(name);
-    lab.verb(&["destroy", "--confirm", "lab"]).exits(0);
-    // The inventory is that of a new lab again: tests add lines to it.
-    let folder = lab.folder();
-    for file in INVENTORY_FILES {
-        fs::rename(folder.join(format!("first-{file}")), folder.join(file)).expect("the lab's folder can be written");
-    }
-    lab
-}
-
-/// Installs the cluster of the lab's own inventory, as the first of those who need it.
-pub(crate) fn current() {
-    CURRENT.ensure();
-}
-
-/// Makes what is taken away and what is upgraded.
-pub(crate) fn vacated_and_older() {
-    OLDER.ensure();
-}
-
-/// A running copy of the cluster.
-#[track_caller]
-pub(crate) fn copy(name: &str) -> Lab {
-    let lab = CURRENT.copy(name);
-    lab.verb(&["verify", "--wait", "120"]).exits(0);
-    lab
-}
-
-/// Hosts with its packages, and without it.
-#[track_caller]
-pub(crate) fn copy_of_vacated(name: &str) -> Lab {
-    VACATED.copy(name)
-}
-
-/// A running copy of the cluster of older versions.
-#[track_caller]
-pub(crate) fn copy_of_older(name: &str) -> Lab {
-    let lab = OLDER.copy(name);
-    lab.verb(&["verify", "--wait", "120"]).exits(0);
-    lab
-}
-
-/// Removes them, the copies first. One stays if there still are copies of it.
-pub(crate) fn remove() {
-    for base in [&OLDER, &VACATED, &CURRENT] {
-        if base.made.get().is_some() {
-            Lab::remove(base.name);
+    const fn name(self) -> &'static str {
+        match self {
+            Self::Current => "base",
+            Self::Vacated => "vacated",
+            Self::Older => "older",
         }
+    }
+
+    /// Creates the base, unless this binary has already done so.
+    #[track_caller]
+    pub(crate) fn ensure(self) {
+        let _lock = lock(self.name());
+        let metadata = fs::metadata(binary()).expect("the binary exists");
+        let identity = format!("{:?} {}", metadata.modified().expect("a modification time"), metadata.len());
+        let marker = Lab::directory_of(self.name()).join(COMPLETED_BY);
+        if fs::read_to_string(&marker).is_ok_and(|recorded| recorded == identity) {
+            return;
+        }
+        self.create().stop();
+        fs::write(marker, identity).expect("the lab's directory can be written");
+    }
+
+    /// Boots a copy. If it has a cluster, waits until that is healthy, and starts the safety checks.
+    #[track_caller]
+    pub(crate) fn copy(self, name: &str) -> Lab {
+        self.ensure();
+        let lab = {
+            // The lab program refuses concurrent commands on one lab.
+            let _lock = lock(self.name());
+            Lab::copy(self.name(), name)
+        };
+        fs::remove_file(lab.folder().join(COMPLETED_BY)).expect("the lab's directory can be written");
+        lab.boot();
+        if !matches!(self, Self::Vacated) {
+            lab.wait_until_healthy();
+            lab.watch();
+        }
+        lab
+    }
+
+    fn create(self) -> Lab {
+        match self {
+            Self::Current => {
+                let lab = install::on_bare_hosts(self.name());
+                copy_inventory(&lab, "", "first-");
+                Stage::install(lab, Stage::short_loop).into_lab()
+            }
+            Self::Vacated => {
+                let lab = Self::Current.copy(self.name());
+                lab.stop_watching();
+                lab.verb(&["destroy", "--confirm", "lab"]).exits(0);
+                copy_inventory(&lab, "first-", "");
+                lab
+            }
+            Self::Older => Stage::install(Self::Vacated.copy(self.name()), |stage| {
+                for (key, version) in [("haproxy", "2.6.12"), ("keepalived", "2.2.7"), ("patroni", "4.1.4")] {
+                    stage.set(&format!("{key}.version"), json!(version));
+                }
+            })
+            .into_lab(),
+        }
+    }
+}
+
+/// Copies the inventory and its secrets from one prefix of their names to another.
+fn copy_inventory(lab: &Lab, from: &str, to: &str) {
+    let directory = lab.folder();
+    for file in INVENTORY_FILES {
+        fs::copy(directory.join(format!("{from}{file}")), directory.join(format!("{to}{file}")))
+            .expect("the lab's directory can be written");
     }
 }

@@ -5,7 +5,6 @@ use std::fs;
 use std::io::{BufRead as _, BufReader};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-use std::time::Duration;
 
 use quorate::artifact::Bundle;
 use quorate::artifact::bundle::{BundleWriter, Manifest};
@@ -103,13 +102,13 @@ fn interrupted(lab: &Lab, folder: &Path) {
     let mut child = command.stderr(Stdio::piped()).spawn().expect("the program starts");
     let mut lines = BufReader::new(child.stderr.take().expect("a pipe")).lines();
     assert!(lines.any(|line| line.unwrap() == "Writing the offline bundle"), "it never wrote");
-    until("a half bundle", Duration::from_secs(10), || (files() > before).then_some(()));
+    until("a half bundle", || (files() > before).then_some(()));
     Run::of(Command::new("kill").args(["-INT", &child.id().to_string()])).exits(0);
     drop(lines.map_while(Result::ok).last());
     assert_eq!(child.wait().expect("it ends").code(), Some(130));
     assert_eq!(files(), before, "a half bundle was left");
     let left = |node: &String| !lab.root(node, "find /var/tmp -name 'quorate*'").exits(0).out.is_empty();
-    until("empty folders", Duration::from_secs(30), || (!lab.nodes().iter().any(left)).then_some(()));
+    until("empty folders", || (!lab.nodes().iter().any(left)).then_some(()));
 }
 
 /// Installs on a fresh lab with everything cut off, after unfit bundles did nothing.

@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 use std::io::Write as _;
 use std::process::{Command, Stdio};
-use std::time::Duration;
 
 use serde_json::Value;
 
@@ -93,7 +92,7 @@ fn nothing_is_left(lab: &Lab, before: &[(String, BTreeSet<String>)]) {
 /// A statement on the leader; its answer.
 fn sql(lab: &Lab, statement: &str) -> Run {
     let leads = |node: &String| lab.root(node, "test ! -e /var/lib/postgresql/[0-9]*/*/standby.signal").code == 0;
-    let leader = until("a leader", Duration::from_secs(60), || lab.nodes().into_iter().find(leads));
+    let leader = until("a leader", || lab.nodes().into_iter().find(leads));
     lab.root(&leader, &format!("echo \"{statement}\" | runuser -u postgres -- psql -XAtq -h /var/run/postgresql"))
 }
 
@@ -110,6 +109,7 @@ pub(crate) fn a_cluster_is_gone_and_comes_again() {
 
     lab.verb(&["apply"]).exits(0);
     sql(&lab, "CREATE TABLE kept AS SELECT 42 AS answer").exits(0);
+    lab.watch();
 
     // Not without the name, and nothing is touched then.
     let nobody = lab.verb(&["destroy"]).exits(2);
@@ -154,6 +154,8 @@ pub(crate) fn a_cluster_is_gone_and_comes_again() {
     lab.root("db01", "umount /var/lib/etcd/data/other && rmdir /var/lib/etcd/data/other").exits(0);
     lab.verb(&["verify"]).exits(0);
 
+    lab.stop_watching();
+
     // While Patroni is paused, its stop leaves PostgreSQL running.
     lab.root("db01", "patronictl -c /etc/patroni/patroni.yml pause --wait").exits(0);
     // A file of somebody else's in a folder of ours stays, and so does the folder.
@@ -167,18 +169,18 @@ pub(crate) fn a_cluster_is_gone_and_comes_again() {
         .stderr(Stdio::null())
         .spawn()
         .unwrap();
-    until("etcd gone from db01", Duration::from_secs(120), || {
+    until("etcd gone from db01", || {
         (lab.root("db01", "test ! -e /etc/systemd/system/etcd.service").code == 0).then_some(())
     });
     cut.kill().unwrap();
     cut.wait().unwrap();
-    let gone = until("the lock is free", Duration::from_secs(60), || {
+    let gone = until("the lock is free", || {
         let run = lab.verb(&["destroy", "--confirm", "lab", "--json"]);
         (run.code != 6).then_some(run)
     })
     .exits(0);
     // Runs that the lock refused had begun to look at the hosts; such a look takes some seconds, and takes its folder away itself.
-    until("no look is left", Duration::from_secs(15), || {
+    until("no look is left", || {
         lab.nodes().iter().all(|node| lab.root(node, "! ls -d /run/tmp.* 2>/dev/null").code == 0).then_some(())
     });
     let result = &records(&gone, "result")[0];
@@ -191,19 +193,24 @@ pub(crate) fn a_cluster_is_gone_and_comes_again() {
     assert!(again.out.contains("nothing to do"), "{}", again.out);
     nothing_is_left(&lab, &before);
 
-    // The same hosts, a new cluster; taken away by somebody who types its name, while a host is down.
+    destroyed_while_a_host_is_down(&lab, &before);
+    lab.down();
+}
+
+/// Installs a new cluster on the same hosts. The user destroys it at a terminal while a host is down, and again when that host is back.
+fn destroyed_while_a_host_is_down(lab: &Lab, before: &[(String, BTreeSet<String>)]) {
     lab.verb(&["apply"]).exits(0);
     lab.verb(&["verify"]).exits(0);
-    assert_eq!(sql(&lab, "SELECT to_regclass('kept') IS NULL").exits(0).out.trim(), "t");
+    assert_eq!(sql(lab, "SELECT to_regclass('kept') IS NULL").exits(0).out.trim(), "t");
     lab.root("db03", "systemctl poweroff --no-block");
-    until("db03 is down", Duration::from_secs(60), || (!lab.pids().contains_key("db03")).then_some(()));
+    until("db03 is down", || (!lab.pids().contains_key("db03")).then_some(()));
     let down = lab.verb(&["destroy", "--confirm", "lab"]).exits(4);
     assert!(down.err.contains("--skip-unreachable"), "{}", down.err);
-    assert_eq!(typing(&lab, "no").code, 5);
-    let typed = typing(&lab, "lab").exits(0);
+    assert_eq!(typing(lab, "no").code, 5);
+    let typed = typing(lab, "lab").exits(0);
     assert!(typed.out.contains("left on db03: all services and data"), "{}", typed.out);
     assert!(!typed.out.contains("/0 "), "of how many steps it did one: {}", typed.out);
-    nothing_is_left(&lab, &before[..2]);
+    nothing_is_left(lab, &before[..2]);
     // It comes up with an etcd that waits for the others, who are gone; the host is not done booting before that ends.
     let mut up = Command::new(env!("CARGO_BIN_EXE_quorate"))
         .args(["lab", "up", "--name", lab.name()])
@@ -211,13 +218,12 @@ pub(crate) fn a_cluster_is_gone_and_comes_again() {
         .stderr(Stdio::null())
         .spawn()
         .unwrap();
-    until("db03 answers", Duration::from_secs(60), || (lab.root("db03", "true").code == 0).then_some(()));
+    until("db03 answers", || (lab.root("db03", "true").code == 0).then_some(()));
     let ready = "systemctl is-active haproxy && systemctl list-jobs | grep keepalived";
-    until("db03 starts its services", Duration::from_secs(60), || (lab.root("db03", ready).code == 0).then_some(()));
+    until("db03 starts its services", || (lab.root("db03", ready).code == 0).then_some(()));
     lab.verb(&["destroy", "--confirm", "lab"]).exits(0);
     assert!(up.wait().unwrap().success());
-    nothing_is_left(&lab, &before);
-    lab.down();
+    nothing_is_left(lab, before);
 }
 
 /// Runs it at a terminal, where somebody types.

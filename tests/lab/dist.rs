@@ -6,9 +6,8 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::sync::OnceLock;
 
-use crate::harness::{Lab, Run};
+use crate::harness::{Lab, Run, lock};
 
 const PROJECT: &str = env!("CARGO_MANIFEST_DIR");
 
@@ -65,7 +64,11 @@ pub(crate) fn cargo_install() {
 fn install_from_git(directory: &Path) -> PathBuf {
     let root = directory.join("root");
     let mut cargo = Command::new("cargo");
-    cargo.args(["install", "--git", &format!("file://{PROJECT}"), "--root"]).arg(&root).current_dir(directory);
+    // The other tests cover the release profile.
+    cargo
+        .args(["install", "--debug", "--git", &format!("file://{PROJECT}"), "--root"])
+        .arg(&root)
+        .current_dir(directory);
     cargo.env("CARGO_TARGET_DIR", Path::new(env!("CARGO_TARGET_TMPDIR")).join("cargo-install"));
     Run::of(cargo.env_remove("QUORATE_COMMIT")).exits(0);
     let commit = Run::of(Command::new("git").args(["rev-parse", "HEAD"]).current_dir(PROJECT)).exits(0).out;
@@ -76,16 +79,17 @@ fn install_from_git(directory: &Path) -> PathBuf {
 
 /// Copies the packages to the control machine and verifies their checksums.
 fn upload_packages(lab: &Lab) {
-    static PACKAGES: OnceLock<PathBuf> = OnceLock::new();
+    // The first test compiles the programs. The next one only packages them again.
+    let _lock = lock("dist");
     let build = || {
         let target = Path::new(env!("CARGO_TARGET_TMPDIR")).join("dist");
         let architecture = if cfg!(target_arch = "aarch64") { "arm64" } else { "amd64" };
         let mut script = Command::new(Path::new(PROJECT).join("scripts/dist.sh"));
-        Run::of(script.arg(architecture).env("CARGO_TARGET_DIR", &target)).exits(0);
+        Run::of(script.arg(architecture).env("CARGO_TARGET_DIR", &target).env_remove("QUORATE_COMMIT")).exits(0);
         target.join("dist")
     };
-    let packages = PACKAGES.get_or_init(|| std::env::var_os("QUORATE_LAB_DIST").map_or_else(build, PathBuf::from));
-    upload(lab, packages, "/var/tmp/dist");
+    let packages = std::env::var_os("QUORATE_LAB_DIST").map_or_else(build, PathBuf::from);
+    upload(lab, &packages, "/var/tmp/dist");
     lab.root(CONTROL, "cd /var/tmp/dist && sha256sum --check --strict SHA256SUMS").exits(0);
 }
 

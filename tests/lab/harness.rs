@@ -1,12 +1,23 @@
 //! Runs the real binary and looks at the hosts behind its back.
 
 use std::collections::BTreeMap;
+use std::fs::File;
 use std::io::{Seek as _, Write as _};
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::PathBuf;
 use std::process::{Command, Output, Stdio};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use crate::cores;
+use rustix::fs::{FlockOperation, flock};
+
+use crate::safety::{Safety, Target};
+
+/// The deadline of every wait. It only ends a hang, so it is far longer than any wait on a busy machine.
+pub(crate) const DEADLINE: Duration = Duration::from_secs(300);
+
+/// Waits until a cluster is healthy, for [`DEADLINE`] at most.
+pub(crate) const VERIFY: &[&str] = &["verify", "--wait", "300"];
 
 /// What a command that is run inside a host finds in its environment.
 pub(crate) const ENVIRONMENT: [&str; 2] =
@@ -26,9 +37,28 @@ pub(crate) fn binary() -> PathBuf {
     std::env::var_os("QUORATE_LAB_BINARY").map_or_else(|| env!("CARGO_BIN_EXE_quorate").into(), PathBuf::from)
 }
 
+/// Returns whether this process is a benchmark. Its hosts then wait for the disk, and its writer is faster.
+pub(crate) fn is_benchmark() -> bool {
+    std::env::var_os("NEXTEST_PROFILE").is_some_and(|profile| profile == "bench")
+}
+
+/// Waits for a lock that all test processes of this machine share. Dropping the file releases it.
+#[must_use]
+pub(crate) fn lock(name: &str) -> File {
+    let file = File::create(format!("/run/lock/quorate-{PREFIX}{name}")).expect("a lock file");
+    flock(&file, FlockOperation::LockExclusive).expect("a lock");
+    file
+}
+
+/// Returns the options for new hosts. Hosts that skip fsync do not slow down the other labs on the same disk.
+fn disk_options() -> &'static [&'static str] {
+    if is_benchmark() { &[] } else { &["--volatile"] }
+}
+
 /// A lab of its own name; it is removed when the test passed, and shut down but left for looking at when it failed.
 pub(crate) struct Lab {
     name: String,
+    safety: Mutex<Option<Arc<Safety>>>,
 }
 
 /// What a run of the binary gave.
@@ -85,18 +115,98 @@ pub(crate) fn fed(command: &mut Command, text: &str) -> Run {
     Run::with(command, file.into())
 }
 
-/// A lab that nobody looks at yet takes no time from the tests that are still to come.
+/// After a failed assertion, checks the safety invariants, and then shuts the hosts down for a later inspection.
 impl Drop for Lab {
     fn drop(&mut self) {
-        if std::thread::panicking() {
-            let _ = self.lab("stop", &[]);
+        if !std::thread::panicking() {
+            assert!(
+                self.take_safety().is_none(),
+                "the test has ended without `Lab::down`, which checks the invariants"
+            );
+            return;
         }
+        if let Some(safety) = self.take_safety() {
+            // A panic that escaped from here would abort the process.
+            match catch_unwind(AssertUnwindSafe(|| safety.finish(self))).as_deref() {
+                Ok([]) => eprintln!("safety: no row was lost, and there was one leader at a time"),
+                Ok(violations) => eprintln!("SAFETY VIOLATION: {}", violations.join("\nSAFETY VIOLATION: ")),
+                Err(_) => eprintln!("safety: the invariants could not be checked"),
+            }
+        }
+        let _ = self.lab("stop", &[]);
+    }
+}
+
+/// The safety checks. See [`crate::safety`].
+impl Lab {
+    /// Starts them on the default port of the VIP, unless they are running.
+    #[track_caller]
+    pub(crate) fn watch(&self) {
+        self.watch_through(Target::vip(5000));
+    }
+
+    /// Starts them on another entry address, unless they are running.
+    #[track_caller]
+    pub(crate) fn watch_through(&self, entry: Target) {
+        if !self.is_watched() {
+            let safety = Safety::start(self, entry);
+            *self.safety.lock().expect("no panic before") = Some(Arc::new(safety));
+        }
+    }
+
+    pub(crate) fn is_watched(&self) -> bool {
+        self.safety.lock().expect("no panic before").is_some()
+    }
+
+    #[track_caller]
+    pub(crate) fn safety(&self) -> Arc<Safety> {
+        let safety = self.safety.lock().expect("no panic before").clone();
+        safety.expect("the safety checks are running")
+    }
+
+    fn take_safety(&self) -> Option<Arc<Safety>> {
+        self.safety.lock().ok()?.take()
+    }
+
+    /// Checks the invariants up to now, except for the cluster's health.
+    #[track_caller]
+    pub(crate) fn assert_safe(&self) {
+        let violations = self.safety().violations(self);
+        assert!(violations.is_empty(), "SAFETY VIOLATION: {violations:#?}");
+    }
+
+    /// Checks all invariants, and stops the clients. A test calls this before it destroys its cluster.
+    #[track_caller]
+    pub(crate) fn stop_watching(&self) {
+        self.stop_watching_after(|| self.wait_until_healthy());
+    }
+
+    /// The same for a cluster whose inventory is not in the lab's directory.
+    #[track_caller]
+    pub(crate) fn stop_watching_after(&self, wait_until_healthy: impl FnOnce() -> Run) {
+        if !self.is_watched() {
+            return;
+        }
+        wait_until_healthy();
+        self.safety().writer().good();
+        let violations = self.take_safety().expect("the safety checks are running").finish(self);
+        assert!(violations.is_empty(), "SAFETY VIOLATION: {violations:#?}");
+    }
+
+    #[track_caller]
+    pub(crate) fn wait_until_healthy(&self) -> Run {
+        self.verb(VERIFY).exits(0)
     }
 }
 
 impl Lab {
     fn named(name: &str) -> Self {
-        Self { name: format!("{PREFIX}{name}") }
+        Self { name: format!("{PREFIX}{name}"), safety: Mutex::default() }
+    }
+
+    /// Returns the directory of a lab, which need not exist.
+    pub(crate) fn directory_of(name: &str) -> PathBuf {
+        Self::named(name).folder()
     }
 
     fn lab(&self, verb: &str, more: &[&str]) -> Run {
@@ -114,9 +224,8 @@ impl Lab {
 
     #[track_caller]
     fn up(&self, options: &[&str]) {
-        self.lab("up", &[options, cores::options()].concat()).exits(0);
+        self.lab("up", &[options, disk_options()].concat()).exits(0);
         self.log_in_quickly();
-        cores::share(self);
     }
 
     /// Removes what an earlier run left under this name, and its copies, which a failed test may have left, before it.
@@ -127,7 +236,8 @@ impl Lab {
             let record = std::fs::read_to_string(entry.path().join("lab.json")).unwrap_or_default();
             let record: serde_json::Value = serde_json::from_str(&record).unwrap_or_default();
             if record["base"] == self.name.as_str() {
-                Self { name: record["name"].as_str().expect("a lab's name").to_owned() }.discard();
+                let name = record["name"].as_str().expect("a lab's name").to_owned();
+                Self { name, safety: Mutex::default() }.discard();
             }
         }
         self.lab("down", &[]).exits(0);
@@ -140,14 +250,6 @@ impl Lab {
         let text = std::fs::read_to_string(&path).expect("the lab's ssh configuration");
         std::fs::write(&path, format!("{text}    KexAlgorithms curve25519-sha256\n"))
             .expect("the lab's folder can be written");
-    }
-
-    /// A lab that may be there already: booted if it is not, used as it is if it is.
-    #[track_caller]
-    pub(crate) fn kept(name: &str) -> Self {
-        let lab = Self::named(name);
-        lab.boot();
-        lab
     }
 
     /// Boots those of its hosts that are off.
@@ -165,9 +267,9 @@ impl Lab {
     /// Adds a host and boots it. `options` go to `lab add`. Returns the host's name.
     #[track_caller]
     pub(crate) fn add(&self, options: &[&str]) -> String {
-        let added = self.lab("add", &[options, cores::options(), &["--json"]].concat()).exits(0);
+        let added = self.lab("add", &[options, disk_options(), &["--json"]].concat()).exits(0);
         self.log_in_quickly();
-        cores::share(self);
+
         let result = added.records("result").pop().expect("a result record");
         result["node"].as_str().expect("a host's name").to_owned()
     }
@@ -181,33 +283,25 @@ impl Lab {
         host[field].as_str().expect("a string").to_owned()
     }
 
-    /// Boots a copy of a lab that is shut down.
+    /// Copies a lab that is shut down. The copy is shut down too.
     #[track_caller]
     pub(crate) fn copy(from: &str, name: &str) -> Self {
         let lab = Self::named(name);
         lab.discard();
         Self::named(from).lab("copy", &[&lab.name]).exits(0);
-        lab.boot();
         lab
     }
 
     /// Shuts its hosts down.
     #[track_caller]
     pub(crate) fn stop(self) {
+        self.stop_watching();
         self.lab("stop", &[]).exits(0);
     }
 
     /// Removes a lab, unless something stands in the way.
     pub(crate) fn remove(name: &str) {
         let _ = Self::named(name).lab("down", &[]);
-    }
-
-    /// Removes what was built for a system from the operator's cache.
-    pub(crate) fn forget(system: &str) {
-        let home = std::env::var_os("HOME").expect("a home");
-        let cache =
-            std::env::var_os("XDG_CACHE_HOME").map_or_else(|| PathBuf::from(home).join(".cache"), PathBuf::from);
-        let _ = std::fs::remove_dir_all(cache.join("quorate/built").join(system));
     }
 
     /// Its name.
@@ -217,7 +311,7 @@ impl Lab {
 
     /// The lab's folder.
     pub(crate) fn folder(&self) -> PathBuf {
-        PathBuf::from(self.lab("path", &[]).exits(0).out.trim())
+        PathBuf::from("/var/lib/quorate-lab").join(&self.name)
     }
 
     /// The lab's inventory.
@@ -252,12 +346,25 @@ impl Lab {
         Run::of(command.arg(hosts).arg(binary()).args(args))
     }
 
-    /// A shell command as root on a host: not by ssh, so that it is quick and works whatever ssh is like. Fails on a host that is down.
-    pub(crate) fn root(&self, node: &str, script: &str) -> Run {
+    /// Returns a shell command as root on a host. It does not use SSH, so it works if SSH is broken. It fails on a host that is down.
+    fn shell(&self, node: &str, script: &str) -> Command {
         let pid = self.pids().remove(node).unwrap_or_else(|| "0".to_owned());
-        Run::of(
-            Command::new("nsenter").args(["-t", &pid, "-a", "env", "-i"]).args(ENVIRONMENT).args(["sh", "-c", script]),
-        )
+        let mut command = Command::new("nsenter");
+        command.args(["-t", &pid, "-a", "env", "-i"]).args(ENVIRONMENT).args(["sh", "-c", script]);
+        command
+    }
+
+    /// Runs a shell script as root on a host.
+    pub(crate) fn root(&self, node: &str, script: &str) -> Run {
+        Run::of(&mut self.shell(node, script))
+    }
+
+    /// Runs a psql script as the superuser on a host, whichever port its server has.
+    pub(crate) fn psql(&self, node: &str, database: &str, script: &str) -> Run {
+        const PSQL: &str = r#"cd / && port=$(sed -n 4p /var/run/postgresql/.s.PGSQL.*.lock) &&
+            exec timeout 60 setpriv --reuid=postgres --regid=postgres --init-groups /usr/lib/postgresql/*/bin/psql \
+                -XAtq -v ON_ERROR_STOP=1 -h /var/run/postgresql -p "$port" -d "$0""#;
+        fed(self.shell(node, PSQL).arg(database), script)
     }
 
     /// Cuts a host's line to all others, or joins it again: no packet comes through, so nobody is told.
@@ -287,23 +394,37 @@ impl Lab {
         listed.lines().filter_map(pair).filter(|(node, pid)| node.starts_with("db") && pid != "-").collect()
     }
 
-    /// Removes the lab.
+    /// Checks all safety invariants, and removes the lab.
+    #[track_caller]
     pub(crate) fn down(self) {
+        self.stop_watching();
         self.lab("down", &[]).exits(0);
     }
 }
 
-/// Polls until `look` gives something. It pauses for as long as the last look took, up to a second: looks that keep the hosts busy delay what
-/// is waited for.
+/// Polls until `check` returns a value, and fails the test after [`DEADLINE`].
 #[track_caller]
-pub(crate) fn until<T>(what: &str, limit: Duration, mut look: impl FnMut() -> Option<T>) -> T {
+pub(crate) fn until<T>(what: &str, check: impl FnMut() -> Option<T>) -> T {
+    until_within(DEADLINE, what, check)
+}
+
+/// The same for a wait that takes minutes on an idle machine.
+#[track_caller]
+pub(crate) fn until_within<T>(deadline: Duration, what: &str, check: impl FnMut() -> Option<T>) -> T {
+    let Some(found) = poll(deadline, check) else { panic!("timed out after {deadline:?} waiting for: {what}") };
+    found
+}
+
+/// Polls until `check` returns a value or the deadline has passed. It pauses for as long as the last check took, up to two seconds,
+/// so that expensive checks leave CPU time to the hosts.
+pub(crate) fn poll<T>(deadline: Duration, mut check: impl FnMut() -> Option<T>) -> Option<T> {
     let began = Instant::now();
     loop {
-        let asked = Instant::now();
-        if let Some(found) = look() {
+        let checked = Instant::now();
+        let found = check();
+        if found.is_some() || began.elapsed() >= deadline {
             return found;
         }
-        assert!(began.elapsed() < limit, "{what} did not come true within {limit:?}");
-        std::thread::sleep(asked.elapsed().clamp(Duration::from_millis(100), Duration::from_secs(1)));
+        std::thread::sleep(checked.elapsed().clamp(Duration::from_millis(100), Duration::from_secs(2)));
     }
 }

@@ -1,11 +1,10 @@
 //! Bare hosts to a verified cluster, a second run that changes nothing, and the article's own last two checks.
 
-use std::time::Duration;
-
 use quorate::selftest::Fault;
 
+use crate::base::Base;
 use crate::harness::Lab;
-use crate::{base, self_test};
+use crate::self_test;
 
 /// `systemd-analyze security` gives each unit a figure, 10 for one that may do everything. `older` is what systemd before 247 can't close.
 #[track_caller]
@@ -45,25 +44,29 @@ const OOM_SCORES: &str = "systemctl show -P OOMScoreAdjust patroni haproxy keepa
     cd / && setpriv --reuid=postgres --regid=postgres --init-groups psql -XAtq -h /var/run/postgresql -d postgres \
         -c \"SELECT trim(pg_read_file('/proc/self/oom_score_adj'), E'\\n')\"; echo 0 >/proc/$postmaster/oom_score_adj";
 
-pub(crate) fn bare_hosts_become_a_verified_cluster_that_survives() {
-    let lab = base::copy("install");
+pub(crate) fn failover_and_vip_move() {
+    let lab = Base::Current.copy("install");
 
     // A session that eats the memory is ended, and not the way to the database.
     for node in lab.nodes() {
         assert_eq!(lab.root(&node, OOM_SCORES).exits(0).out, "-900\n-900\n-900\n0\n", "{node}");
     }
 
-    self_test::refuses(&lab, 5, &["db01 belongs to the cluster lab", "db03 belongs to the cluster lab"]);
-
     // The article: stop Patroni and see that another node is promoted, then stop HAProxy where the VIP is and see that 5000 still answers.
     self_test::scenario(&lab.inventory(), async |scenario| {
-        scenario.health_timeout = Duration::from_secs(120);
         scenario.failover(Fault::Stop).await?;
-        scenario.health_timeout = Duration::from_secs(60);
+
         scenario.move_vip().await
     });
 
-    // The self-test also refuses data without a cluster, and a host that it cannot inspect.
+    lab.down();
+}
+
+/// The self-test refuses the hosts of a cluster, data without a cluster, and a host that it cannot inspect.
+pub(crate) fn the_self_test_refuses_hosts_in_use() {
+    let lab = Base::Current.copy("in-use");
+    self_test::refuses(&lab, 5, &["db01 belongs to the cluster lab", "db03 belongs to the cluster lab"]);
+    lab.stop_watching();
     lab.verb(&["destroy", "--keep-data", "--confirm", "lab"]).exits(0);
     lab.root("db02", "rm -r /var/lib/quorate").exits(0);
     let data = ["/var/lib/etcd/data", "/var/lib/postgresql/"]

@@ -3,7 +3,6 @@
 use std::fs;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
-use std::time::Duration;
 
 use quorate::cluster::sha256;
 
@@ -178,7 +177,7 @@ fn serve(lab: &Lab, folder: &Path) -> Served {
     command.args(["netns", "exec", &space, "python3", "-m", "http.server", "8080", "--bind", "192.168.13.1"]);
     command.arg("--directory").arg(folder).stdout(Stdio::null()).stderr(Stdio::null());
     let served = Served(command.spawn().expect("a server"));
-    until("the archive is served", Duration::from_secs(20), || {
+    until("the archive is served", || {
         let ports = Run::of(Command::new("ip").args(["netns", "exec", &space, "ss", "-Hltn"])).out;
         ports.contains(":8080").then_some(())
     });

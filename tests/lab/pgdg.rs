@@ -3,7 +3,6 @@
 use std::fs;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
-use std::time::Duration;
 
 use crate::harness::{Lab, Run, until};
 
@@ -24,7 +23,7 @@ impl Server {
         Run::of(&mut inside(&["ip", "address", "add", address, "dev", "lo"])).exits(0);
         let mut command = inside(&["python3", "-m", "http.server", "80", "--bind", address, "--directory"]);
         let server = Self(command.arg(directory).stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap());
-        until("the HTTP server listens", Duration::from_secs(30), || {
+        until("the HTTP server listens", || {
             Run::of(&mut inside(&["ss", "-Hltn"])).out.contains(&format!("{address}:80")).then_some(())
         });
         server

@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 use std::fs;
 use std::process::Command;
-use std::time::Duration;
 
 use crate::harness::{Lab, Run, until};
 use crate::install::units_are_closed;
+use crate::safety::Target;
 use crate::variants::turned_off_and_on;
 
 /// What one of these systems has: the word for `lab up`, PostgreSQL's release, and the Python that Patroni runs under.
@@ -16,29 +16,19 @@ struct Like {
     python: &'static str,
     /// What its systemd can't close of a unit.
     older: f64,
-    /// Whether PostgreSQL's packages go back and forth there.
-    upgrades: bool,
+
     /// Whether encryption is turned off and on there.
     turns: bool,
 }
 
-const RHEL9: Like =
-    Like { word: "rhel9", postgresql: "15", python: "/usr/bin/python3", older: 0.0, upgrades: false, turns: false };
-const RHEL8: Like =
-    Like { word: "rhel8", postgresql: "13", python: "/usr/bin/python3.11", older: 1.0, upgrades: true, turns: true };
+const RHEL9: Like = Like { word: "rhel9", postgresql: "15", python: "/usr/bin/python3", older: 0.0, turns: false };
+const RHEL8: Like = Like { word: "rhel8", postgresql: "13", python: "/usr/bin/python3.11", older: 1.0, turns: true };
 
 pub(crate) fn rhel9() {
     whole_life("rhel9", &RHEL9);
 }
 
-pub(crate) fn long_rhel9() {
-    whole_life("rhel9-long", &Like { upgrades: true, ..RHEL9 });
-}
-
-pub(crate) fn long_rhel8() {
-    // etcd is built there too, and not taken from what a lab of Debian has left.
-    Lab::forget("linux-amd64");
-    Lab::forget("rhel-8-amd64");
+pub(crate) fn rhel8() {
     whole_life("rhel8", &RHEL8);
 }
 
@@ -59,7 +49,7 @@ fn whole_life(name: &str, like: &Like) {
     let lab = Lab::fresh(name, &["--like", like.word]);
     let nodes = lab.nodes();
     for node in &nodes {
-        until("firewalld runs", Duration::from_secs(20), || {
+        until("firewalld runs", || {
             (lab.root(node, "systemctl is-active firewalld").out.trim() == "active").then_some(())
         });
     }
@@ -71,14 +61,13 @@ fn whole_life(name: &str, like: &Like) {
     told(&lab, "db02", "echo Enforcing >/opt/lab/selinux");
 
     installed(&lab, like);
+    lab.watch();
     let again = lab.verb(&["apply"]).exits(0);
     assert!(again.err.contains("nothing to do"), "{}", again.err);
     // Nothing newer is in the archives than what came from there just now.
     let upgrade = lab.verb(&["upgrade", "--yes"]).exits(0);
     assert!(upgrade.out.contains("nothing to do"), "{}", upgrade.out);
-    if like.upgrades {
-        back_and_forth(&lab, like);
-    }
+    back_and_forth(&lab, like);
     as_the_article_has_it(&lab, like);
     if like.turns {
         turned_off_and_on(&lab);
@@ -169,6 +158,7 @@ fn changed(lab: &Lab) {
     assert!(plan.contains("firewalld") && plan.contains("haproxy"), "{plan}");
     let applied = lab.verb(&["apply", "--yes", "--max-impact", "outage"]).exits(0);
     assert!(applied.out.contains("0 warn, 0 fail"), "{}", applied.out);
+    lab.safety().follow(Target::vip(6000));
     assert!(open(lab, 6000) && open(lab, 5001) && !open(lab, 5000));
     fs::write(&path, format!("{text}\nhaproxy:\n  primary_port: 6000\n  timeout_client: 2h\n"))
         .expect("the lab's folder can be written");
@@ -180,6 +170,7 @@ fn changed(lab: &Lab) {
 }
 
 fn taken_away(lab: &Lab, nodes: &[String]) {
+    lab.stop_watching();
     lab.verb(&["destroy", "--confirm", "lab"]).exits(0);
     for node in nodes {
         let left = "ls -d /opt/quorate /var/lib/quorate /etc/patroni /etc/firewalld/policies/quorate.xml /var/lib/pgsql/*/data/PG_VERSION \

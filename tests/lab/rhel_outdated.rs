@@ -67,6 +67,7 @@ pub(crate) fn packages_on_outdated_hosts() {
     a_broken_sshd_is_rolled_back(&lab);
     one_host_at_most_is_locked_out(&lab);
     installs(&lab);
+    lab.watch();
     upgrades_and_downgrades(&lab);
     reboots_with_updates(&lab);
     installs_from_a_bundle(&lab);

@@ -5,7 +5,6 @@ use std::io::{BufRead as _, BufReader};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::process::{Command, Stdio};
-use std::time::Duration;
 
 use quorate::cluster::{Secret, SecretName};
 use quorate::inventory;
@@ -13,7 +12,7 @@ use quorate::selftest::{Error, Login, Scenario, Step};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 
-use crate::harness::{INVENTORY_FILES, Lab, Run, binary, until};
+use crate::harness::{DEADLINE, INVENTORY_FILES, Lab, Run, binary, until, until_within};
 
 /// The role and the database of the clients in a cluster that is ready for them.
 const ROLE: &str = "lab";
@@ -80,9 +79,7 @@ fn outcomes(output: &str) -> String {
 fn assert_no_cluster(lab: &Lab) {
     let script = "test ! -e /var/lib/quorate && test ! -e /etc/patroni/patroni.yml && ! ls -d /mnt/quorate-* && ! ls -d /run/quorate-self-test.*";
     for node in lab.nodes() {
-        until("the removal of the test cluster", Duration::from_secs(30), || {
-            (lab.root(&node, script).code == 0).then_some(())
-        });
+        until("the removal of the test cluster", || (lab.root(&node, script).code == 0).then_some(()));
     }
 }
 
@@ -142,7 +139,7 @@ fn edit_inventory(lab: &Lab, edit: impl FnOnce(&mut Value)) {
 }
 
 /// The whole command: a refusal, a successful run, an interrupted run and a failed run.
-pub(crate) fn long() {
+pub(crate) fn whole_command() {
     let lab = Lab::fresh("self-test", &[]);
     use_production_inventory(&lab);
     lab.root("db02", "mkdir -p '/srv/old db/global' && touch '/srv/old db/global/pg_control'").exits(0);
@@ -166,7 +163,7 @@ fn an_interrupted_run_removes_its_cluster(lab: &Lab) {
     let session = Session::new();
     let mut command = session.command(lab, &["--yes", "--json", "--no-backup"]);
     let mut child = command.stdin(Stdio::null()).stdout(Stdio::piped()).spawn().unwrap();
-    until("etcd to start", Duration::from_secs(600), || {
+    until_within(3 * DEADLINE, "etcd to start", || {
         assert!(child.try_wait().unwrap().is_none(), "{}", session.report());
         (lab.root("db01", "systemctl -q is-active etcd").code == 0).then_some(())
     });

@@ -2,7 +2,8 @@
 //!
 use std::path::Path;
 use std::process::{Command, Output};
-use std::time::{Duration, Instant};
+
+use crate::harness::until;
 
 /// Runs `quorate lab …`.
 fn lab(arguments: &[&str]) -> Output {
@@ -16,13 +17,10 @@ fn done(arguments: &[&str]) -> String {
     String::from_utf8_lossy(&output.stdout).into_owned()
 }
 
-/// Asks until the answer is yes.
-fn eventually(what: &str, mut ask: impl FnMut() -> bool) {
-    let deadline = Instant::now() + Duration::from_secs(60);
-    while !ask() {
-        assert!(Instant::now() < deadline, "{what}: not within a minute");
-        std::thread::sleep(Duration::from_millis(100));
-    }
+/// Polls until a condition holds.
+#[track_caller]
+fn eventually(what: &str, mut holds: impl FnMut() -> bool) {
+    until(what, || holds().then_some(()));
 }
 
 /// What of a lab is left on this machine.

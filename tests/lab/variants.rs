@@ -10,6 +10,7 @@ use std::time::Instant;
 
 use crate::harness::{Lab, Run};
 use crate::install::units_are_closed;
+use crate::safety::Target;
 
 /// A password with every letter that YAML, a shell, SQL or psql could take for something else.
 const PASSWORD: &str = r#"it's:a#"pass\$(id)%{}"#;
@@ -63,6 +64,7 @@ fn prove(name: &str, lab: &Lab, umask: &str) {
 
 /// Encryption is turned off, and on again, on a cluster that serves.
 pub(crate) fn turned_off_and_on(lab: &Lab) {
+    lab.watch();
     let path = lab.inventory();
     let text = fs::read_to_string(&path).expect("the lab's inventory");
     for (tls, text) in [("off", format!("{text}\ntls: off\n")), ("on", text)] {
@@ -216,6 +218,9 @@ pub(crate) fn five_nodes() {
     let run = lab.verb(&["verify", "--json"]);
     assert_eq!(run.code, 11, "{}", run.out);
     assert_eq!(level(&run.out, "sql.write").as_deref(), Some("ok"), "{}", run.out);
+    for node in ["db04", "db05"] {
+        told(&lab, node, "systemctl start etcd");
+    }
     lab.down();
 }
 
@@ -278,6 +283,7 @@ pub(crate) fn options() {
     another_host(&lab);
     a_release_that_is_not_the_pinned_one_is_refused(&lab);
     prove("options", &lab, "022");
+    lab.watch_through(Target::vip(15000));
     a_release_gives_what_a_source_build_gives(&lab);
     let app = |port, statement: &str| by_vip(&lab, "db02", port, "app", "app", statement);
     app(15000, "CREATE TABLE notes (note text); INSERT INTO notes VALUES ('kept')");
@@ -316,7 +322,7 @@ fn another_host(lab: &Lab) {
 /// Somebody logs in as `postgres` and out again, and systemd forgets the account: the database's shared memory stays.
 fn logged_in_and_out(lab: &Lab) {
     let session = "systemd-run --quiet --wait -p PAMName=login -p User=postgres true; \
-                   for _ in $(seq 40); do loginctl show-user postgres >/dev/null 2>&1 || exit 0; sleep 0.5; done; exit 1";
+                   for _ in $(seq 600); do loginctl show-user postgres >/dev/null 2>&1 || exit 0; sleep 0.5; done; exit 1";
     told(lab, "db01", session);
     assert_eq!(sql(lab, "db01", 6432, "SHOW server_encoding"), "UTF8");
 }

@@ -9,32 +9,32 @@ use crate::harness::Run;
 
 /// What a plan says.
 #[derive(Debug, Default)]
-pub(super) struct Plan {
+pub(crate) struct Plan {
     /// The ids of the actions, in their order.
-    pub(super) ids: Vec<String>,
+    pub(crate) ids: Vec<String>,
     /// The impact of the whole.
-    pub(super) impact: String,
+    pub(crate) impact: String,
     /// All of what was printed, to show when something is wrong.
-    pub(super) text: String,
+    pub(crate) text: String,
 }
 
 /// What an apply did.
 #[derive(Debug, Default)]
-pub(super) struct Applied {
+pub(crate) struct Applied {
     /// The ids of the actions that were begun, in their order.
-    pub(super) started: Vec<String>,
+    pub(crate) started: Vec<String>,
     /// Those that were done, in their order.
-    pub(super) done: Vec<String>,
+    pub(crate) done: Vec<String>,
     /// Those that failed.
-    pub(super) failed: Vec<String>,
+    pub(crate) failed: Vec<String>,
     /// "begun ID" and "done ID", in their order.
-    pub(super) order: Vec<(bool, String)>,
+    pub(crate) order: Vec<(bool, String)>,
     /// The last record.
-    pub(super) result: Value,
+    pub(crate) result: Value,
 }
 
 /// The JSON lines of a run.
-pub(super) fn records(out: &str) -> Vec<Value> {
+pub(crate) fn records(out: &str) -> Vec<Value> {
     let parsed = |line: &str| serde_json::from_str(line).unwrap_or_else(|error| panic!("{error}: {line}"));
     out.lines().filter(|line| !line.is_empty()).map(parsed).collect()
 }
@@ -46,12 +46,12 @@ fn text(value: &Value) -> String {
 impl Plan {
     /// Asks for the plan.
     #[track_caller]
-    pub(super) fn of(stage: &Stage) -> Self {
+    pub(crate) fn of(stage: &Stage) -> Self {
         Self::read(&stage.run(&["plan", "--json"]).exits(0))
     }
 
     /// Reads what a run said.
-    pub(super) fn read(run: &Run) -> Self {
+    pub(crate) fn read(run: &Run) -> Self {
         let mut plan = Self { text: run.out.clone(), ..Self::default() };
         for record in records(&run.out) {
             match record["type"].as_str() {
@@ -66,7 +66,7 @@ impl Plan {
 
 impl Applied {
     /// Reads the events of a run.
-    pub(super) fn read(out: &str) -> Self {
+    pub(crate) fn read(out: &str) -> Self {
         let mut applied = Self::default();
         for record in records(out) {
             let id = text(&record["id"]);
@@ -88,7 +88,7 @@ impl Applied {
     }
 
     /// Whether all of `first` were done before any of `second` was begun.
-    pub(super) fn before(&self, first: &BTreeSet<String>, second: &BTreeSet<String>) -> bool {
+    pub(crate) fn before(&self, first: &BTreeSet<String>, second: &BTreeSet<String>) -> bool {
         let done = self.order.iter().rposition(|(begun, id)| !begun && first.contains(id));
         let begun = self.order.iter().position(|(begun, id)| *begun && second.contains(id));
         matches!((done, begun), (Some(done), Some(begun)) if done < begun)
@@ -96,12 +96,12 @@ impl Applied {
 }
 
 /// Who is who, before a change: the words that may stand behind an `@`.
-pub(super) struct Roles(BTreeMap<&'static str, Vec<&'static str>>);
+pub(crate) struct Roles(BTreeMap<&'static str, Vec<&'static str>>);
 
 impl Roles {
     /// Asks the cluster.
     #[track_caller]
-    pub(super) fn of(stage: &Stage) -> Self {
+    pub(crate) fn of(stage: &Stage) -> Self {
         let (leader, etcd, holder) = (stage.leader(), stage.etcd_leader(), stage.holder());
         let without = |one: &str| NODES.into_iter().filter(|node| *node != one).collect();
         Self(BTreeMap::from([
@@ -122,17 +122,17 @@ impl Roles {
     }
 
     /// `etcd/restart@all patroni/patch@cluster` → the ids of actions. `-2` behind the word asks for a second pass.
-    pub(super) fn ids(&self, notation: &str) -> BTreeSet<String> {
+    pub(crate) fn ids(&self, notation: &str) -> BTreeSet<String> {
         self.expand(notation, |what, node| format!("{node}/{what}"))
     }
 
     /// `etcd@all postgres@replicas` → `etcd db01`, …
-    pub(super) fn processes(&self, notation: &str) -> BTreeSet<String> {
+    pub(crate) fn processes(&self, notation: &str) -> BTreeSet<String> {
         self.expand(notation, |what, node| format!("{what} {node}"))
     }
 
     /// `all` or `db02 db03` → the nodes.
-    pub(super) fn nodes(&self, notation: &str) -> BTreeSet<String> {
+    pub(crate) fn nodes(&self, notation: &str) -> BTreeSet<String> {
         notation.split_whitespace().flat_map(|word| self.who(word)).collect()
     }
 

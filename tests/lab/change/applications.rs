@@ -1,37 +1,17 @@
 //! `verify` is green only if applications can work: each fault is confirmed from a client's side, reported, and repaired.
 
-use std::time::Duration;
-
 use serde_json::{Value, json};
 
 use super::stage::{NODES, Stage, VIP};
 use super::table::APPLY;
 use super::workload::{Background, client};
-use super::writer::{Client, Figures};
-use crate::harness::{Lab, Run, until};
-
-/// The scenario of `make test`.
-pub(crate) fn run() {
-    super::on_a_copy("apps", &[("logins", logins), ("extension", extension), ("vip", unreachable_vip)]);
-}
-
-/// The scenario of `make test-full`.
-pub(crate) fn long() {
-    super::on_a_copy(
-        "apps-long",
-        &[
-            ("rotation", rotation_with_broken_replication),
-            ("timeouts", timeouts),
-            ("rollback", rollback_after_a_lockout),
-            ("many", many_roles_and_databases),
-        ],
-    );
-}
+use crate::base::Base;
+use crate::harness::{Run, until};
 
 /// A cluster whose name and nodes have capitals and dots is installed, switched over and backed up.
-pub(crate) fn long_host_names() {
+pub(crate) fn host_names() {
     let name = |node: &str| format!("{}.Example.com", node.to_uppercase());
-    let mut stage = Stage::on(Lab::fresh("names", &[]), |stage| {
+    let mut stage = Stage::install(Base::Vacated.copy("names"), |stage| {
         stage.short_loop();
         stage.set("cluster", json!("Shop"));
         for (index, node) in NODES.into_iter().enumerate() {
@@ -46,8 +26,7 @@ pub(crate) fn long_host_names() {
         json!([{"name": "changes", "type": "logical", "database": "lab", "plugin": "pgoutput"}]),
     );
     stage.run(APPLY).exits(0);
-    let writer = Client::start(&stage, "write", 5000, 1);
-    let (begin, leader) = (writer.good(), stage.leader());
+    let leader = stage.leader();
     let standby = stage.sql(leader, "SELECT application_name FROM pg_stat_replication WHERE sync_state = 'sync'");
     let standby = standby.expect("a synchronous standby");
     let waits_for = stage.sql(leader, "SHOW synchronized_standby_slots").expect("a session");
@@ -55,9 +34,7 @@ pub(crate) fn long_host_names() {
     stage.run(&["switchover", "--to", &standby, "--yes"]).exits(0);
     assert_eq!(name(stage.leader()), standby);
     stage.run(&["backup", "now"]).exits(0);
-    stage.run(&["verify", "--wait", "60"]).exits(0);
-    assert_eq!(Figures::of(&writer.since(begin)).lost(&stage), Vec::<u64>::new());
-    drop(writer);
+    stage.wait_until_healthy();
     stage.down();
 }
 
@@ -108,8 +85,8 @@ fn declare(stage: &mut Stage, name: &str, password: &str) {
     stage.secret(&format!("role_{name}"), password);
 }
 
-fn logins(stage: &mut Stage) {
-    let writer = Client::start(stage, "write", 5000, 1);
+pub(crate) fn logins(stage: &mut Stage) {
+    let writer = stage.writer();
     let begin = writer.good();
     for name in ODD {
         declare(stage, name, "an-odd-password-0123456789");
@@ -153,11 +130,10 @@ fn logins(stage: &mut Stage) {
             out.lines().map(|line| serde_json::from_str::<Value>(line).expect("JSON")["type"].clone()).collect();
         assert!(types.contains(&json!("action")) && types.ends_with(&[json!("summary"), json!("error")]), "{out}");
     }
-    let figures = Figures::of(&writer.since(begin));
-    assert_eq!((figures.failed + figures.unknown, figures.lost(stage)), (0, Vec::new()), "{figures:?}");
+    writer.since(begin).assert_uninterrupted();
 }
 
-fn extension(stage: &mut Stage) {
+pub(crate) fn extension(stage: &mut Stage) {
     const FILES: &str = "/usr/lib/postgresql/*/lib/hstore.so";
     by_hand(stage, "lab", "CREATE EXTENSION IF NOT EXISTS hstore");
     let leader = stage.leader();
@@ -183,7 +159,7 @@ fn extension(stage: &mut Stage) {
 }
 
 /// The network passes VRRP but no packets for the VIP, as in most clouds.
-fn unreachable_vip(stage: &mut Stage) {
+pub(crate) fn unreachable_vip(stage: &mut Stage) {
     let nft = |script: &str| Run::of(&mut stage.in_network_of(stage.holder(), &["nft", script])).exits(0);
     nft(&format!(
         "table ip cloud {{ chain input {{ type filter hook input priority 0; iif != lo ip daddr {VIP} drop; }}; }}"
@@ -191,14 +167,14 @@ fn unreachable_vip(stage: &mut Stage) {
     let found = stage.run(&["verify"]);
     nft("delete table ip cloud");
     assert_says(&found.exits(12).out, &["vip.reachable"]);
-    stage.run(&["verify", "--wait", "30"]).exits(0);
+    stage.wait_until_healthy();
 }
 
 /// The replicas have lost their connections, and the user answers with a new password.
-fn rotation_with_broken_replication(stage: &mut Stage) {
+pub(crate) fn rotation_with_broken_replication(stage: &mut Stage) {
     by_hand(stage, "postgres", "ALTER ROLE replicator PASSWORD 'other'");
     stage.sql(stage.leader(), "SELECT pg_terminate_backend(pid) FROM pg_stat_replication");
-    let found = until("the replicas are reported", Duration::from_secs(60), || {
+    let found = until("the replicas are reported", || {
         let out = stage.run(&["verify"]).out;
         out.contains("WARN  patroni.replicas").then_some(out)
     });
@@ -206,11 +182,11 @@ fn rotation_with_broken_replication(stage: &mut Stage) {
     stage.secret("replication", "a-rotated-replication-password");
     let applied = stage.run(APPLY);
     assert!([0, 11].contains(&applied.code), "{}", applied.err);
-    stage.run(&["verify", "--wait", "60"]).exits(0);
+    stage.wait_until_healthy();
 }
 
 /// Timeouts apply to applications but not to the cluster's own roles. The remedy for one that blocks every login works.
-fn timeouts(stage: &mut Stage) {
+pub(crate) fn timeouts(stage: &mut Stage) {
     let remembered = stage.remembered();
     stage.set("postgresql.parameters.transaction_timeout", json!("2s"));
     stage.run(APPLY).exits(0);
@@ -226,11 +202,11 @@ fn timeouts(stage: &mut Stage) {
     let found = problems(stage, 11);
     let remedy = found.lines().find(|line| line.starts_with("postgresql.sessions")).expect("the lockout is reported");
     stage.root(replica, remedy.split('`').nth(1).expect("a command"));
-    stage.run(&["verify", "--wait", "60"]).exits(0);
+    stage.wait_until_healthy();
 }
 
 /// A parameter that passes all checks locks out every new session, and Patroni loses its own.
-fn rollback_after_a_lockout(stage: &mut Stage) {
+pub(crate) fn rollback_after_a_lockout(stage: &mut Stage) {
     // The temporary instance can load this library. Patroni's unit has a private /dev, so the real server cannot.
     let terminate = "until grep -qs ^session_preload /var/lib/postgresql/*/*/postgresql.conf; do sleep 0.2; done; sleep 3
         for process in /proc/[0-9]*; do grep -qas '^postgres: .*postgres postgres .local.' $process/cmdline && kill ${process#/proc/}; done";
@@ -242,12 +218,12 @@ fn rollback_after_a_lockout(stage: &mut Stage) {
     stage.set("postgresql.parameters.session_preload_libraries", json!("/dev/library"));
     stage.run(APPLY).exits(10);
     stage.restore(remembered);
-    until("a client logs in", Duration::from_secs(30), || logs_in(stage, "app", "app").then_some(()));
-    stage.run(&["verify", "--wait", "60"]).exits(0);
+    until("a client logs in", || logs_in(stage, "app", "app").then_some(()));
+    stage.wait_until_healthy();
 }
 
 /// The lists of names exceed the limit of a command-line argument, and the scan needs several batches.
-fn many_roles_and_databases(stage: &mut Stage) {
+pub(crate) fn many_roles_and_databases(stage: &mut Stage) {
     let name = |number: usize| format!("{number:x<60}");
     let roles = (0..2500).map(|number| json!({"name": format!("r{}", name(number))}));
     let roles: Vec<Value> =

@@ -1,7 +1,5 @@
 //! No WAL is lost when the leader changes while it has a backlog of unarchived segments.
 
-use std::time::Duration;
-
 use serde_json::{Value, json};
 
 use super::backups::with_backups;
@@ -36,7 +34,7 @@ impl Backlog {
             }
         }
         stage.sql(leader, "COMMENT ON TABLE backlog IS 'written'").expect("a leader");
-        wait_for_replay(stage, leader);
+        stage.wait_for_replay();
         let waiting = "SELECT count(*) >= 20 FROM pg_ls_archive_statusdir() WHERE name LIKE '%.ready'";
         assert_eq!(stage.sql(leader, waiting).as_deref(), Some("t"));
         Self { segments, moment }
@@ -50,7 +48,7 @@ impl Backlog {
 
     /// Checks that no backup was needed, and that the middle of the backlog can be restored.
     fn restore(&self, stage: &Stage, backups_before: usize) {
-        stage.run(&["verify", "--wait", "120"]).exits(0);
+        stage.wait_until_healthy();
         assert!(stage.run(&["backup", "check"]).exits(0).out.contains("all WAL since the last backup is in"));
         assert_eq!(backups(stage), backups_before);
         let query = "SELECT count(*) FROM backlog";
@@ -58,11 +56,6 @@ impl Backlog {
         assert!(restored.err.lines().any(|line| line == "10"), "{}", restored.err);
         stage.sql(stage.leader(), "DROP TABLE backlog").expect("a leader");
     }
-}
-
-fn wait_for_replay(stage: &Stage, leader: &str) {
-    let query = "SELECT count(*) = 2 FROM pg_stat_replication WHERE replay_lsn >= pg_current_wal_flush_lsn()";
-    until_true(stage, leader, 120, query);
 }
 
 fn backups(stage: &Stage) -> usize {
@@ -83,17 +76,15 @@ fn kept_segments(stage: &Stage, node: &str) -> String {
 }
 
 /// The new leader archives the backlog of a crashed leader from its own `pg_wal`.
-pub(super) fn leader_crash(stage: &mut Stage) {
+pub(crate) fn leader_crash(stage: &mut Stage) {
     let backups_before = prepare(stage);
     let crashed = stage.leader();
     stage.root(crashed, HIDE_REPOSITORY);
     let backlog = Backlog::write(stage, crashed);
     stage.switch_off(crashed);
     let is_leader = |node: &&str| stage.sql(node, "SELECT pg_is_in_recovery()").as_deref() == Some("f");
-    let leader = until("a new leader", Duration::from_secs(120), || {
-        NODES.into_iter().filter(|node| *node != crashed).find(is_leader)
-    });
-    until("the backlog is archived", Duration::from_secs(120), || {
+    let leader = until("a new leader", || NODES.into_iter().filter(|node| *node != crashed).find(is_leader));
+    until("the backlog is archived", || {
         stage.run_services(leader, "quorate-backup");
         backlog.missing(stage, leader).is_empty().then_some(())
     });
@@ -101,14 +92,14 @@ pub(super) fn leader_crash(stage: &mut Stage) {
 
     stage.boot();
     backlog.restore(stage, backups_before);
-    until("the former leader keeps no WAL", Duration::from_secs(120), || {
+    until("the former leader keeps no WAL", || {
         stage.run_services(crashed, "quorate-backup");
         kept_segments(stage, crashed).is_empty().then_some(())
     });
 }
 
 /// A hung repository does not prevent a demotion. The former leader archives its backlog after all nodes have recycled it.
-pub(super) fn demoted_leader(stage: &mut Stage) {
+pub(crate) fn demoted_leader(stage: &mut Stage) {
     stage.set("postgresql.parameters.wal_keep_size", json!("16MB"));
     let backups_before = prepare(stage);
     let former = stage.leader();
@@ -122,17 +113,17 @@ pub(super) fn demoted_leader(stage: &mut Stage) {
     let leader = stage.sql(former, synchronous).expect("a leader");
     let leader = leader.as_str();
     stage.patroni(former, "POST", "/switchover", Some(&json!({"leader": former, "candidate": leader})));
-    until_true(stage, leader, 60, "SELECT NOT pg_is_in_recovery()");
-    wait_for_replay(stage, leader);
+    until_true(stage, leader, "SELECT NOT pg_is_in_recovery()");
+    stage.wait_for_replay();
     assert_eq!(stage.root(former, "pgrep -xc pgbackrest || true"), "0", "the hung upload was stopped");
 
     let last = backlog.segments.last().expect("a segment");
     let is_recycled = format!("SELECT count(*) = 0 FROM pg_ls_waldir() WHERE name = '{last}'");
     let write = "SELECT pg_create_restore_point('more'), pg_switch_wal()";
-    until("every node has recycled the backlog", Duration::from_secs(180), || {
+    until("every node has recycled the backlog", || {
         stage.sql(leader, write).expect("a leader");
         stage.sql(leader, "CHECKPOINT").expect("a leader");
-        wait_for_replay(stage, leader);
+        stage.wait_for_replay();
         stage.everywhere("CHECKPOINT");
         (stage.everywhere(&is_recycled) == ["t"; 3]).then_some(())
     });
@@ -140,7 +131,7 @@ pub(super) fn demoted_leader(stage: &mut Stage) {
     for _ in 0..25 {
         stage.sql(leader, write).expect("a leader");
     }
-    wait_for_replay(stage, leader);
+    stage.wait_for_replay();
     assert_eq!(backlog.missing(stage, leader).len(), backlog.segments.len());
 
     stage.root(former, &format!("{SHOW_REPOSITORY}; systemctl start quorate-backup"));

@@ -2,13 +2,11 @@
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};
-use std::time::Duration;
 
 use serde_json::{Value, json};
 
 use super::backups::with_backups;
 use super::stage::{NODES, Stage};
-use super::writer::Client;
 use crate::harness::until;
 
 const SEGMENTS: u64 = 100;
@@ -29,7 +27,7 @@ fn prepare(stage: &mut Stage) {
 
 /// Returns the backlog from `status`. It is null while a busy leader does not respond in time.
 fn archive(stage: &Stage) -> Value {
-    until("the state of the archive", Duration::from_secs(60), || {
+    until("the state of the archive", || {
         let out = stage.run(&["status", "--json"]).out;
         let mut records = out.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
         let status = records.find(|record| record["type"] == "status").expect("a status record");
@@ -60,8 +58,7 @@ impl Backlog {
         );
         stage.sql(leader, &write).expect("a leader");
         let segments = stage.sql(leader, "SELECT segment FROM moments ORDER BY number").expect("a leader");
-        let caught_up = "SELECT bool_and(replay_lsn >= pg_current_wal_flush_lsn()) FROM pg_stat_replication";
-        super::workload::until_true(stage, leader, 120, caught_up);
+        stage.wait_for_replay();
         Self { leader, segments: segments.lines().map(str::to_owned).collect() }
     }
 
@@ -97,19 +94,18 @@ impl Backlog {
 }
 
 /// A healthy archiver does not delay a switchover under write load.
-pub(super) fn steady_load(stage: &mut Stage) {
+pub(crate) fn steady_load(stage: &mut Stage) {
     prepare(stage);
-    let writer = Client::start(stage, "write", 5000, 1);
-    writer.good();
+
     stage.sql(stage.leader(), "SELECT pg_switch_wal()").expect("a leader");
     let switched = stage.run(&["switchover", "--yes"]).exits(0);
     assert!(!switched.err.contains(WAITING), "{}", switched.err);
-    let verified = stage.run(&["verify", "--wait", "60"]).exits(0);
+    let verified = stage.wait_until_healthy();
     assert!(verified.out.contains("a restored copy would fit"), "{}", verified.out);
 }
 
 /// A switchover is refused while the repository is unreachable, and waits for the backlog once it is back.
-pub(super) fn refused_and_drained(stage: &mut Stage) {
+pub(crate) fn refused_and_drained(stage: &mut Stage) {
     prepare(stage);
     let backlog = Backlog::write(stage);
     let shown = archive(stage);
@@ -126,7 +122,7 @@ pub(super) fn refused_and_drained(stage: &mut Stage) {
     let output = File::create(&log).expect("a file of ours");
     let mut switchover = stage.command(&["switchover", "--yes"]).stderr(output).spawn().expect("quorate starts");
     let printed = || fs::read_to_string(&log).expect("a file of ours");
-    until("the switchover to wait", Duration::from_secs(60), || printed().contains(WAITING).then_some(()));
+    until("the switchover to wait", || printed().contains(WAITING).then_some(()));
     for node in NODES {
         stage.root(node, UNHIDE);
     }
@@ -136,11 +132,11 @@ pub(super) fn refused_and_drained(stage: &mut Stage) {
     assert_ne!(stage.leader(), backlog.leader);
     backlog.assert_restorable(stage);
     stage.run(&["backup", "now"]).exits(0);
-    stage.run(&["verify", "--wait", "90"]).exits(0);
+    stage.wait_until_healthy();
 }
 
 /// After a forced switchover, the former leader archives its backlog, although restartpoints have removed it from `pg_wal` on every node.
-pub(super) fn forced(stage: &mut Stage) {
+pub(crate) fn forced(stage: &mut Stage) {
     prepare(stage);
     let backlog = Backlog::write(stage);
     // The run warns if the new leader has already failed to archive.
@@ -149,7 +145,7 @@ pub(super) fn forced(stage: &mut Stage) {
     let leader = stage.leader();
     assert_ne!(leader, backlog.leader);
     let is_removed = format!("SELECT count(*) = 0 FROM pg_ls_waldir() WHERE name = '{}'", backlog.segments[50]);
-    until("the backlog to be removed from pg_wal", Duration::from_secs(180), || {
+    until("the backlog to be removed from pg_wal", || {
         stage.sql(leader, "SELECT pg_create_restore_point('later'), pg_switch_wal()");
         stage.everywhere("CHECKPOINT");
         stage.everywhere(&is_removed).iter().all(|removed| removed == "t").then_some(())
@@ -161,12 +157,12 @@ pub(super) fn forced(stage: &mut Stage) {
         stage.root(node, UNHIDE);
     }
     stage.run_services(backlog.leader, "quorate-backup");
-    until("all WAL to be archived", Duration::from_secs(300), || {
+    until("all WAL to be archived", || {
         let shown = archive(stage);
         (shown["former_leader_segments"] == 0 && shown["segments"] == 0).then_some(())
     });
     backlog.assert_restorable(stage);
     stage.run(&["backup", "check"]).exits(0);
     stage.run(&["backup", "now"]).exits(0);
-    stage.run(&["verify", "--wait", "90"]).exits(0);
+    stage.wait_until_healthy();
 }

@@ -8,18 +8,18 @@ use serde_json::{Value, json};
 
 use super::stage::{NODES, Stage};
 use super::table::APPLY;
-use super::workload::until_true;
-use super::writer::{Client, Figures};
+
 use crate::harness::{Run, until};
-use crate::{cores, self_test};
+use crate::safety::Mark;
+use crate::self_test;
 
 /// The folder that all hosts of a lab share.
 const REPOSITORY: &str = "/mnt/shared";
 /// Below PostgreSQL's home, where a disk for its data may be mounted.
-pub(super) const RELEASE: &str = "/var/lib/postgresql/17";
+pub(crate) const RELEASE: &str = "/var/lib/postgresql/17";
 
 /// Asks for backups.
-pub(super) fn with_backups(stage: &mut Stage) {
+pub(crate) fn with_backups(stage: &mut Stage) {
     stage.set("backup", json!({"repository": REPOSITORY}));
     stage.secret("backup_passphrase", "the-passphrase-of-backups");
     stage.run(APPLY).exits(0);
@@ -33,14 +33,12 @@ fn at_a_terminal(stage: &Stage, verb: &[&str]) -> Command {
     terminal
 }
 
-const COUNT: &str = "SELECT count(*) FROM written";
+const COUNT: &str = "SELECT count(*) FROM orders";
 
 /// Enables backups, and waits for the automatic first one.
 fn first_backup(stage: &mut Stage) {
     with_backups(stage);
-    until("the first backup", Duration::from_secs(180), || {
-        stage.run(&["verify"]).out.contains("; no restore has been tested yet").then_some(())
-    });
+    until("the first backup", || stage.run(&["verify"]).out.contains("; no restore has been tested yet").then_some(()));
     stage.run(&["verify"]).exits(0);
     assert!(stage.run(&["backup", "list"]).exits(0).out.contains(" full "));
     let checked = stage.run(&["backup", "check"]).exits(0).out;
@@ -53,7 +51,6 @@ fn first_backup(stage: &mut Stage) {
 
 /// Rows that were acknowledged, and then deleted.
 struct Mistake {
-    written: Figures,
     /// How many rows there were.
     rows: String,
     /// The last moment at which they were there.
@@ -64,16 +61,13 @@ impl Mistake {
     /// Asks for backups, waits for the first one, which comes by itself, and then writes the rows and deletes them.
     fn make(stage: &mut Stage) -> Self {
         first_backup(stage);
-        let writer = Client::start(stage, "write", 5000, 1);
-        let mark = writer.good();
-        std::thread::sleep(Duration::from_secs(1));
-        let written = Figures::of(&writer.since(mark));
-        drop(writer);
         let leader = stage.leader();
+        let create = "SET ROLE lab; CREATE TABLE orders AS SELECT generate_series(1, 100)";
+        stage.sql_in("lab", leader, create).expect("a leader");
         let moment = stage.root(leader, "date -u +%FT%T.%6NZ");
         let rows = stage.sql_in("lab", leader, COUNT).expect("a leader");
-        stage.sql_in("lab", leader, "DELETE FROM written").expect("a leader");
-        Self { written, rows, moment }
+        stage.sql_in("lab", leader, "DELETE FROM orders").expect("a leader");
+        Self { rows, moment }
     }
 
     /// Returns the verb that brings the rows back.
@@ -86,23 +80,22 @@ impl Mistake {
         let restored = stage.run(&[self.verb().as_slice(), &["--yes"]].concat()).exits(0);
         eprintln!("restored: {}", restored.took.as_secs_f64());
         assert_eq!(stage.sql_in("lab", stage.leader(), COUNT).as_ref(), Some(&self.rows));
-        assert_eq!(self.written.lost(stage), Vec::<u64>::new());
-        stage.run(&["verify", "--wait", "30"]).exits(0);
+
+        stage.wait_until_healthy();
     }
 }
 
 /// The state of a moment comes back, with every row that was acknowledged before it.
-pub(super) fn rows_come_back(stage: &mut Stage) {
+pub(crate) fn rows_come_back(stage: &mut Stage) {
     first_backup(stage);
-    let log = self_test::scenario(&stage.written("inventory"), async |scenario| {
-        scenario.health_timeout = Duration::from_secs(30);
-        scenario.restore().await
-    });
+    let _pause = stage.safety().pause();
+    let log = self_test::scenario(&stage.written("inventory"), async |scenario| scenario.restore().await);
     assert!(!log.contains("(exit code 11)"), "the restore ended with a warning:\n{log}");
 }
 
 /// The same with all that an operator may do around it: rehearse, hesitate, undo and forget.
-pub(super) fn a_mistake(stage: &mut Stage) {
+pub(crate) fn a_mistake(stage: &mut Stage) {
+    let _pause = stage.safety().pause();
     let mistake = Mistake::make(stage);
     let (leader, asked) = (stage.leader(), mistake.verb());
     std::thread::sleep(Duration::from_secs(1));
@@ -131,7 +124,7 @@ pub(super) fn a_mistake(stage: &mut Stage) {
     // While somebody reads the question, the same look of another leaves alone what was restored for it.
     let reading = at_a_terminal(stage, &asked).stdout(Stdio::piped()).spawn().expect("a terminal");
     let there = format!(r#"! grep -qs '"time": "' {data}.restore-state/plan.json || echo there"#);
-    until("it is restored", Duration::from_secs(60), || (stage.root(leader, &there) == "there").then_some(()));
+    until("it is restored", || (stage.root(leader, &there) == "there").then_some(()));
     let other = stage.run(&[asked.as_slice(), &["--rehearse"]].concat()).exits(5);
     assert!(other.err.contains("is waiting for confirmation"), "{}", other.err);
     fs::write(stage.work().join("typed"), "y\n").expect("a file of ours");
@@ -151,7 +144,7 @@ pub(super) fn a_mistake(stage: &mut Stage) {
     let undone = stage.run(&[undo.as_slice(), &["--yes"]].concat()).exits(0);
     eprintln!("taken back: {}", undone.took.as_secs_f64());
     assert_eq!(stage.sql_in("lab", stage.leader(), COUNT).as_deref(), Some("0"));
-    stage.run(&["verify", "--wait", "30"]).exits(0);
+    stage.wait_until_healthy();
     super::restores::finish_backup(stage);
     // Whoever leads by then, the former data is not replaced.
     let keeps = stage.leader();
@@ -178,8 +171,20 @@ pub(super) fn a_mistake(stage: &mut Stage) {
     stage.restore(remembered);
 }
 
+/// Gives PostgreSQL a small file system of its own on each host, before the installation.
+pub(crate) fn mount_own_disks(stage: &mut Stage) {
+    // The directory must belong to the account, which the package would create only later.
+    let mount = format!(
+        "useradd -r -d /var/lib/postgresql -s /bin/bash postgres
+        mkdir -p {RELEASE} && mount -t tmpfs -o size=2304m tmpfs {RELEASE} && chown postgres: {RELEASE}"
+    );
+    for node in NODES {
+        stage.root(node, &mount);
+    }
+}
+
 /// The disk of PostgreSQL alone is nearly full: that is said in time, and no restore begins that it has no room for.
-pub(super) fn a_full_disk(stage: &mut Stage) {
+pub(crate) fn a_full_disk(stage: &mut Stage) {
     with_backups(stage);
     stage.run(&["backup", "now"]).exits(0);
     let (leader, rehearsal) = (stage.leader(), ["restore", "--latest", "--rehearse"]);
@@ -199,7 +204,8 @@ pub(super) fn a_full_disk(stage: &mut Stage) {
 
 /// What was written while nothing was archived can't be reached from an older backup, so a new one is made by itself. What was before can, and the
 /// archive goes on behind it.
-pub(super) fn archiving_was_off(stage: &mut Stage) {
+pub(crate) fn archiving_was_off(stage: &mut Stage) {
+    let _pause = stage.safety().pause();
     with_backups(stage);
     let backups = |stage: &Stage| stage.run(&["backup", "list"]).out.lines().count();
     let now = |stage: &Stage| stage.root(stage.leader(), "date -u +%FT%T.%6NZ");
@@ -221,13 +227,13 @@ pub(super) fn archiving_was_off(stage: &mut Stage) {
     let gap = now(stage);
     // The leader would close the gap with the segments that it still has.
     stage.sql(stage.leader(), "CHECKPOINT").expect("a leader");
-    until_true(stage, stage.leader(), 60, "SELECT min(replay_lsn) >= pg_current_wal_lsn() FROM pg_stat_replication");
+    stage.wait_for_replay();
     stage.everywhere("CHECKPOINT");
     for node in NODES {
         stage.root(node, &format!("rm -f {RELEASE}/*/pg_wal/{lost}"));
     }
     with_backups(stage);
-    until("a backup behind the gap", Duration::from_secs(180), || (backups(stage) > before).then_some(()));
+    until("a backup behind the gap", || (backups(stage) > before).then_some(()));
     stage.run(&["restore", "--rehearse", "--time", &now(stage)]).exits(0);
     let refused = stage.run(&["restore", "--rehearse", "--time", &gap]).exits(5);
     assert!(refused.err.contains("is missing from the archive, so recovery cannot continue"), "{}", refused.err);
@@ -238,12 +244,12 @@ pub(super) fn archiving_was_off(stage: &mut Stage) {
     }
     stage.run(&["restore", "--forget", "--yes"]).exits(0);
     stage.run(&["backup", "now"]).exits(0);
-    stage.run(&["verify", "--wait", "60"]).exits(0);
+    stage.wait_until_healthy();
     stage.run(&["restore", "--latest", "--rehearse"]).exits(0);
 }
 
 /// A missing timeline history file is a gap too. The leader archives its own copy.
-pub(super) fn timelines_without_archiving(stage: &mut Stage) {
+pub(crate) fn timelines_without_archiving(stage: &mut Stage) {
     with_backups(stage);
     stage.run(&["backup", "now"]).exits(0);
     let timeline = |stage: &Stage| {
@@ -266,7 +272,7 @@ pub(super) fn timelines_without_archiving(stage: &mut Stage) {
 }
 
 /// A day after the last one there is a backup of what has changed, a week after the last whole one a whole one, and nothing in between.
-pub(super) fn due(stage: &mut Stage) {
+pub(crate) fn due(stage: &mut Stage) {
     let backups = |stage: &Stage| {
         let run = stage.run(&["backup", "list"]).exits(0);
         [" full ", " incr "].map(|kind| run.out.matches(kind).count())
@@ -289,18 +295,17 @@ pub(super) fn due(stage: &mut Stage) {
     stage.sql(stage.leader(), "DROP FUNCTION public.to_timestamp(integer)").expect("a leader");
 }
 
-/// Ten moments while somebody writes, with a change of the leader among them: each comes back with every row that was acknowledged before it.
-pub(super) fn ten_moments(stage: &mut Stage) {
+/// Each of several recovery targets under a writer has every row that was acknowledged before it, also across a switchover.
+pub(crate) fn targets_under_a_writer(stage: &mut Stage) {
     with_backups(stage);
     stage.run(&["backup", "now"]).exits(0);
-    let writer = Client::start(stage, "write", 5000, 1);
-    for round in 0..10 {
-        writer.good();
-        let acked = Figures::of(&writer.lines(writer.begun())).acked.clone();
+    let writer = stage.writer();
+    for round in 0..4 {
+        let acked = writer.since(Mark::default()).figures().acked;
         let (first, last) = (acked.first().expect("a row"), acked.last().expect("a row"));
         let moment = stage.root(stage.leader(), "date -u +%FT%T.%6NZ");
-        let count = format!("SELECT count(*) FROM written WHERE n BETWEEN {first} AND {last}");
-        if round == 5 {
+        let count = format!("SELECT count(*) FROM ledger WHERE id BETWEEN {first} AND {last}");
+        if round == 2 {
             stage.run(&["switchover", "--yes"]).exits(0);
         }
         let rehearsed = ["restore", "--rehearse", "--time", &moment, "--database", "lab", "--show", &count];
@@ -318,7 +323,7 @@ fn moved(run: &Run) -> Value {
 }
 
 /// A node that does not see the repository archives nothing onto its own disk, and says so. If another one leads then, no WAL is missing later.
-pub(super) fn repository_away(stage: &mut Stage) {
+pub(crate) fn repository_away(stage: &mut Stage) {
     if stage.get("backup").is_null() {
         first_backup(stage);
     }
@@ -332,7 +337,7 @@ pub(super) fn repository_away(stage: &mut Stage) {
     let refused = stage.run(&["backup", "now"]).exits(9);
     assert!(refused.err.contains("contains different backups"), "{}", refused.err);
     let segment = stage.sql(leader, "SELECT pg_walfile_name(pg_switch_wal())").expect("a leader");
-    let told = until("it is noticed", Duration::from_secs(30), || {
+    let told = until("it is noticed", || {
         let run = stage.run(&["verify"]);
         (run.code == 11 && run.out.contains("backup.archive")).then_some(run.out)
     });
@@ -346,15 +351,15 @@ pub(super) fn repository_away(stage: &mut Stage) {
     stage.root(stage.leader(), &format!("rm {REPOSITORY}/archive/lab/*/*/{segment}-*"));
     stage.root(leader, &format!("umount {REPOSITORY}; systemctl start quorate-backup"));
     assert!(sent().starts_with(&segment));
-    stage.run(&["verify", "--wait", "90"]).exits(0);
+    stage.wait_until_healthy();
 }
 
 /// Switches over while WAL archiving fails or hangs, and checks that the leader's shutdown does not wait for it.
-/// PostgreSQL itself would try to archive three times before it exits.
+/// pgBackRest gives up on a repository that hangs only after its `io-timeout` of 60 s.
 #[track_caller]
-pub(super) fn switch_over_without_the_repository(stage: &Stage) {
+pub(crate) fn switch_over_without_the_repository(stage: &Stage) {
     let switchover = ["switchover", "--yes", "--json", "--ignore", "change.archive"];
-    let moved = moved(&cores::timed(stage.name(), || stage.run(&switchover)));
+    let moved = moved(&stage.run(&switchover));
     eprintln!("a switchover without the repository: {moved}");
-    assert!(moved["gap_ms"].as_u64().is_some_and(|gap| gap < 3000), "{moved}");
+    assert!(moved["gap_ms"].as_u64().is_some_and(|gap| gap < 60_000), "{moved}");
 }

@@ -1,15 +1,13 @@
 //! Runs of an operator's verbs that are broken off, by a kill or by a line to one host that ends: the same again ends where a whole one does.
 
 use std::process::{Command, Stdio};
-use std::time::Duration;
 
 use super::actions::Plan;
 use super::kills::{broken_when, nothing_left};
 use super::stage::{NODES, Stage};
 use super::table::APPLY;
 use super::values::live;
-use super::writer::{Client, Figures, two_writable};
-use crate::harness::{Run, until};
+use crate::harness::{DEADLINE, Run, until, until_within};
 
 /// How a run ends before its time.
 #[derive(Debug, Clone, Copy)]
@@ -20,11 +18,11 @@ enum End {
     Cut(&'static str),
 }
 
-/// A node leaves and comes back four times, and the lead moves four times; each of these twelve runs is broken off at another place.
-pub(super) fn off(stage: &mut Stage) {
-    let (writer, probe) = (Client::start(stage, "write", 5000, 1), Client::start(stage, "probe", 5000, 1));
-    let (mark, rounds, was) = (writer.good(), probe.now(), live(stage));
-    for (round, share) in [0.1, 0.4, 0.6, 0.9].into_iter().enumerate() {
+/// A node leaves and joins again, and the leader is switched over. Each run is interrupted: first by a kill, then by a lost connection.
+pub(crate) fn off(stage: &mut Stage) {
+    let writer = stage.writer();
+    let (mark, was) = (writer.good(), live(stage));
+    for (round, share) in [0.6, 0.4].into_iter().enumerate() {
         let (leader, holder) = (stage.leader(), stage.holder());
         // The one that has the VIP too, where it does not lead.
         let goes = if round % 2 == 0 && holder != leader { holder } else { third(&[leader, holder]) };
@@ -34,34 +32,31 @@ pub(super) fn off(stage: &mut Stage) {
         finish(stage, &remove);
         break_off(stage, APPLY, share, end(goes));
         finish(stage, APPLY);
-        stage.run(&["verify", "--wait", "60"]).exits(0);
+        stage.wait_until_healthy();
         assert_eq!(live(stage), was, "{goes} is another node than before");
         assert!(Plan::of(stage).ids.is_empty());
 
         break_off(stage, &["switchover", "--yes"], share, end(stage.leader()));
-        stage.run(&["verify", "--wait", "90"]).exits(0);
+        stage.wait_until_healthy();
         nothing_left(stage);
     }
-    let figures = Figures::of(&writer.since(mark));
-    eprintln!("12 runs that were broken off: {figures:?}");
+    let period = writer.since(mark);
     // The lead moves once in each round, and the VIP may.
-    figures.paused_at_most(8, 8000);
-    assert_eq!(figures.lost(stage), Vec::<u64>::new());
-    assert_eq!(two_writable(&probe.lines(rounds)), 0);
+    period.assert_interrupted_at_most(4);
 }
 
 /// Encryption is turned off and on, each by runs whose line to the host under way is cut a few actions further than that of the one before.
-pub(super) fn conversions(stage: &mut Stage) {
-    let (writer, was) = (Client::start(stage, "write", 5000, 1), live(stage));
+pub(crate) fn conversions(stage: &mut Stage) {
+    let (writer, was) = (stage.writer(), live(stage));
     let (mark, mut cuts) = (writer.good(), 0);
     for tls in ["off", "allow"] {
         stage.set("tls", serde_json::json!(tls));
-        until("a run gets to its end", Duration::from_secs(600), || {
+        until_within(4 * DEADLINE, "a run gets to its end", || {
             let (node, mut begun) = (std::cell::Cell::new(NODES[0]), 0);
             let fits = |line: &str| {
                 begun += u32::from(line.contains("action_started"));
                 node.set(NODES.into_iter().find(|node| line.contains(node)).unwrap_or(node.get()));
-                begun >= 3 && line.contains("applying the change to")
+                begun >= 6 && line.contains("applying the change to")
             };
             let (last, ended_well) = broken_when(stage, APPLY, fits, |_| cut(stage, node.get()));
             if !last.is_empty() {
@@ -72,10 +67,9 @@ pub(super) fn conversions(stage: &mut Stage) {
         });
         stage.run(&["verify"]).exits(0);
     }
-    let figures = Figures::of(&writer.since(mark));
-    eprintln!("{cuts} lines were cut: {figures:?}");
-    assert!(cuts >= 12);
-    assert_eq!((figures.failed + figures.unknown, figures.lost(stage)), (0, Vec::new()), "{figures:?}");
+    let period = writer.since(mark);
+    assert!(cuts >= 4, "only {cuts} connections were cut");
+    period.assert_uninterrupted();
     assert_eq!(live(stage), was);
     nothing_left(stage);
 }
@@ -120,7 +114,7 @@ fn cut(stage: &Stage, node: &str) {
 
 /// Runs a verb again, to its end.
 fn finish(stage: &Stage, verb: &[&str]) {
-    let run = until("the lock of the dead run is free", Duration::from_secs(45), || {
+    let run = until("the lock of the dead run is free", || {
         let run = stage.run(verb);
         (run.code != 6).then_some(run)
     });

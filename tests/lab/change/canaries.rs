@@ -10,7 +10,7 @@ use serde_json::json;
 
 use super::stage::{NODES, Stage};
 use super::table::APPLY;
-use crate::harness::Lab;
+use crate::base::Base;
 
 /// What takes the place of secrets later.
 const NEXT: [(&str, &str); 3] = [
@@ -30,8 +30,8 @@ fn password_in_etcd(secret: &str) -> String {
 }
 
 /// Installs a cluster, turns encryption off and on, replaces secrets and certificates, and lets a change fail, while every program is looked at that begins.
-pub(super) fn all() {
-    let lab = Lab::fresh("canaries", &[]);
+pub(crate) fn all() {
+    let lab = Base::Vacated.copy("canaries");
     let secrets = std::fs::read_to_string(lab.folder().join("inventory.secrets.yml")).expect("the lab's secrets");
     let secrets: BTreeMap<String, String> = serde_yaml::from_str(&secrets).expect("names with values");
     let mut canaries: Vec<&str> =
@@ -49,7 +49,7 @@ pub(super) fn all() {
     let mut told = BufReader::new(watch.stdout.take().expect("a pipe")).lines().map(|line| line.expect("a line"));
     assert_eq!(told.next().as_deref(), Some("ready"));
 
-    let mut stage = Stage::on(lab, |_| ());
+    let mut stage = Stage::install(lab, |_| ());
     // Without encryption, all certificates can be replaced at once.
     for (tls, (name, value)) in ["off", "require", "require"].into_iter().zip(NEXT) {
         stage.set("tls", json!(tls));
@@ -64,6 +64,7 @@ pub(super) fn all() {
     stage.run(APPLY).exits(0);
     stage.set("postgresql.parameters.shared_buffers", json!("900GB"));
     stage.run(&[APPLY, &["--ignore", "memory.shared_buffers"]].concat()).exits(10);
+    stage.set("postgresql.parameters.shared_buffers", serde_json::Value::Null);
 
     drop(input);
     let found: Vec<String> = told.collect();
@@ -88,5 +89,6 @@ pub(super) fn all() {
             "{node}: a log or a file that everybody reads has a secret"
         );
     }
+    stage.run(APPLY).exits(0);
     stage.down();
 }

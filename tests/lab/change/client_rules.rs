@@ -1,7 +1,5 @@
 //! Client rules and the costs that a plan states, seen from a client.
 
-use std::time::Duration;
-
 use serde_json::{Value, json};
 
 use super::stage::{NODES, Stage};
@@ -11,19 +9,6 @@ use crate::harness::{Run, until};
 /// The address of the test's client.
 const CLIENT: &str = "192.168.13.1";
 const STARTED: &str = "SELECT pg_postmaster_start_time()";
-
-/// The scenario of `make test`.
-pub(crate) fn run() {
-    super::on_a_copy(
-        "rules",
-        &[("allowlist", allowlist), ("unlogged tables", unlogged_tables), ("edited by hand", edited_by_hand)],
-    );
-}
-
-/// The scenario of `make test-full`.
-pub(crate) fn long() {
-    super::on_a_copy("rules-long", &[("quoted rules", quoted_rules), ("ALTER SYSTEM", altered_by_hand)]);
-}
 
 /// Returns whether the client can log in on ports 5000 and 5001.
 fn connects(stage: &Stage) -> [bool; 2] {
@@ -42,15 +27,15 @@ fn planned(stage: &Stage) -> Vec<String> {
 
 fn until_pending(stage: &Stage, node: &str) {
     let pending = || (stage.patroni(node, "GET", "/patroni", None).1["pending_restart"] == true).then_some(());
-    until("a pending restart", Duration::from_secs(60), pending);
+    until("a pending restart", pending);
 }
 
 /// HAProxy refuses a client that is not listed, keeps its open session, and accepts it again when it is listed.
-fn allowlist(stage: &mut Stage) {
+pub(crate) fn allowlist(stage: &mut Stage) {
     let leader = stage.leader();
-    let _session = background(stage, "PGAPPNAME=open psql -Xc 'SELECT pg_sleep(600)'");
+    let _session = background(stage, "PGAPPNAME=open psql -Xc 'SELECT pg_sleep(3600)'");
     let is_open = "SELECT count(*) = 1 FROM pg_stat_activity WHERE application_name = 'open'";
-    until_true(stage, leader, 30, is_open);
+    until_true(stage, leader, is_open);
     stage.set("haproxy.allow_from", json!(["192.168.13.2", "192.168.13.128/25"]));
     // It ends with `verify`, which connects to the VIP from the nodes.
     let applied = stage.run(&["apply", "--max-impact", "reload"]).exits(0);
@@ -63,7 +48,7 @@ fn allowlist(stage: &mut Stage) {
 }
 
 /// Plans with a switchover name the unlogged tables that have rows.
-fn unlogged_tables(stage: &mut Stage) {
+pub(crate) fn unlogged_tables(stage: &mut Stage) {
     let (leader, before) = (stage.leader(), stage.remembered());
     let create =
         "CREATE UNLOGGED TABLE staging AS SELECT generate_series(1, 100); CREATE UNLOGGED TABLE unused (n int)";
@@ -80,7 +65,7 @@ fn unlogged_tables(stage: &mut Stage) {
 }
 
 /// `apply` reverts an edit of the DCS without a restart, because the edited value never ran.
-fn edited_by_hand(stage: &mut Stage) {
+pub(crate) fn edited_by_hand(stage: &mut Stage) {
     let (leader, started) = (stage.leader(), stage.everywhere(STARTED));
     let edit = json!({"postgresql": {"parameters": {"max_connections": 150}, "pg_hba": ["host all all all md5"]}});
     assert_eq!(stage.patroni(leader, "PATCH", "/config", Some(&edit)).0, 200);
@@ -93,7 +78,7 @@ fn edited_by_hand(stage: &mut Stage) {
 }
 
 /// The same for a value of `ALTER SYSTEM` that Patroni has noticed.
-fn altered_by_hand(stage: &mut Stage) {
+pub(crate) fn altered_by_hand(stage: &mut Stage) {
     let (leader, started) = (stage.leader(), stage.everywhere(STARTED));
     stage.sql(leader, "ALTER SYSTEM SET shared_buffers = '77MB'").expect("the setting");
     assert_eq!(stage.patroni(leader, "POST", "/reload", Some(&json!({}))).0, 202);
@@ -106,7 +91,7 @@ fn altered_by_hand(stage: &mut Stage) {
 
 /// PostgreSQL reads quoted names and options as they are written, and `verify` notices an edit inside the quotes.
 /// No client matches the LDAP rules, so no directory server is contacted.
-fn quoted_rules(stage: &mut Stage) {
+pub(crate) fn quoted_rules(stage: &mut Stage) {
     let before = stage.remembered();
     let rules = json!([
         r#"host all +staff samenet ldap ldapserver=localhost ldapprefix="cn=" ldapsuffix=", dc=example,  dc=com" # staff"#,

@@ -1,14 +1,12 @@
 //! Clients that know the VIP by its name, and trust their company's authority alone.
 
 use std::process::Command;
-use std::time::Duration;
 
 use serde_json::{Value, json};
 
 use super::encryption::client;
 use super::stage::{Stage, VIP};
 use super::table::APPLY;
-use super::writer::{Client, Figures};
 use crate::harness::{Run, fed, until};
 
 const NAME: &str = "db.example.com";
@@ -34,15 +32,13 @@ fn by_name(stage: &Stage, port: u16, authority: &str) -> Run {
 
 fn gets_in(stage: &Stage, authority: &str) {
     for port in [5000, 5001] {
-        until("a client gets in", Duration::from_secs(10), || {
-            (by_name(stage, port, authority).code == 0).then_some(())
-        });
+        until("a client gets in", || (by_name(stage, port, authority).code == 0).then_some(()));
     }
 }
 
 /// The company's certificate comes, runs out, is renewed and goes, while a session writes.
-pub(super) fn certificate(stage: &mut Stage) {
-    let writer = Client::start(stage, "write", 5000, 1);
+pub(crate) fn certificate(stage: &mut Stage) {
+    let writer = stage.writer();
     let (mark, own) = (writer.good(), stage.run(&["certs", "ca"]).exits(0).out);
     assert!(by_name(stage, 5000, &own).err.contains("does not match host name"));
     stage.set("vip", json!({"address": VIP, "name": NAME}));
@@ -84,6 +80,5 @@ pub(super) fn certificate(stage: &mut Stage) {
     stage.set("server_certificate", Value::Null);
     stage.run(APPLY).exits(0);
     gets_in(stage, &stage.run(&["certs", "ca"]).exits(0).out);
-    let figures = Figures::of(&writer.since(mark));
-    assert_eq!((figures.failed + figures.unknown, figures.lost(stage)), (0, Vec::new()), "{figures:?}");
+    writer.since(mark).assert_uninterrupted();
 }

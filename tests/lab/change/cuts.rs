@@ -4,7 +4,6 @@ use std::io::{Read, Write};
 use std::net::{Shutdown, TcpListener, TcpStream};
 use std::process::{Command, Stdio};
 use std::sync::{Arc, Mutex};
-use std::time::Duration;
 
 use serde_json::json;
 
@@ -135,7 +134,7 @@ fn large(stage: &mut Stage, letter: char) {
     stage.template("haproxy/haproxy.cfg", "\nglobal\n", &format!("\n{text}"));
 }
 
-pub(super) fn run(stage: &mut Stage) {
+pub(crate) fn run(stage: &mut Stage) {
     let relay = Relay::to(stage, "192.168.13.46");
     let remembered = stage.remembered();
     let config = stage.work().join("ssh_config");
@@ -186,7 +185,7 @@ pub(super) fn run(stage: &mut Stage) {
         );
         assert_eq!(Processes::of(stage).restarted(&processes).len(), 0, "{cut:?}: a process is another");
         relay.arm(Cut::Never);
-        let run = until("the lock of the dead line is free", Duration::from_secs(45), || {
+        let run = until("the lock of the dead line is free", || {
             let run: Run = stage.run(APPLY);
             (run.code != 6).then_some(run)
         });

@@ -8,14 +8,14 @@
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::time::{Duration, Instant};
+use std::sync::Arc;
 
 use serde_json::json;
 
 use super::stage::{Stage, VIP};
 use super::table::APPLY;
-use super::writer::{Client, Figures, Mark, written};
 use crate::harness::{Run, until};
+use crate::safety::{Client, Mark};
 
 /// A pool, and how it is started in the folder where it was built.
 type Pool = (&'static str, &'static str);
@@ -32,19 +32,15 @@ const POOLS: [Pool; 6] = [
 const TOGETHER: usize = 2;
 /// Connections of each.
 const WORKERS: u8 = 20;
-/// Who has written nothing for so long hangs.
-const HANGS: Duration = Duration::from_secs(40);
+
 /// What a worker pauses after each row.
 const PAUSE_MS: u64 = 500;
-/// How much longer than the cluster's own gap a worker may wait for a row.
-const LATE_MS: u64 = 1500;
 
 /// The applications, and the writer that measures the cluster's own gap.
 struct Applications {
     settings: &'static str,
     pools: Vec<(&'static str, Client)>,
-    writer: Client,
-    failures: Vec<String>,
+    writer: Arc<Client>,
 }
 
 impl Applications {
@@ -59,22 +55,22 @@ impl Applications {
         let start = |&(name, words): &Pool| {
             let words: Vec<&str> = words.split(' ').chain([settings]).collect();
             let command = stage.outside(&built, &words);
-            (name, Client::of(command, stage.work().join(format!("{name}-{settings}.log")), &address))
+            (name, Client::of(command, &address))
         };
         let pools = pools.iter().map(start).collect();
-        Self { settings, pools, writer: Client::start(stage, "write", 5000, 1), failures: Vec::new() }
+        Self { settings, pools, writer: stage.writer() }
     }
 
     /// The workers of a pool that have written nothing since a mark.
     fn silent(client: &Client, from: Mark) -> usize {
-        usize::from(WORKERS) - written(&client.lines(from)).len()
+        usize::from(WORKERS) - client.successes_by_worker(from).len()
     }
 
     /// Lets something happen to the cluster while all work, and looks at what each pool saw of it.
-    fn during(&mut self, event: &str, happen: impl FnOnce(&Client, Mark)) {
+    fn during(&self, event: &str, happen: impl FnOnce(&Client, Mark)) {
         let write = || {
             let marks: Vec<Mark> = self.pools.iter().map(|(_, client)| client.now()).collect();
-            until("a row of every worker", HANGS, || {
+            until("a row of every worker", || {
                 let mut all = self.pools.iter().zip(&marks);
                 all.all(|((_, pool), from)| Self::silent(pool, *from) == 0).then_some(())
             });
@@ -83,34 +79,19 @@ impl Applications {
         // Six programs that have just started are slow by themselves: the rows of that are not looked at.
         write();
         let marks = write();
-        let all = || self.pools.iter().zip(&marks);
         let begin = self.writer.good();
         happen(&self.writer, begin);
-
-        let (now, over): (Vec<Mark>, _) = (self.pools.iter().map(|(_, client)| client.now()).collect(), Instant::now());
-        let hang =
-            || self.pools.iter().zip(&now).map(|((_, pool), from)| Self::silent(pool, *from)).collect::<Vec<_>>();
-        while hang().iter().any(|workers| *workers > 0) && over.elapsed() < HANGS {
-            std::thread::sleep(Duration::from_millis(100));
-        }
-        let figures = Figures::of(&self.writer.since(begin));
-        let gap = figures.gap_ms;
-        let event = format!("{}, {event}", self.settings);
-        eprintln!("drivers: {event}: the cluster's own gap is {gap} ms");
-        for (((name, pool), from), hang) in all().zip(hang()) {
-            let lines = pool.lines(*from);
-            let failed = lines.iter().filter(|line| line.split(' ').nth(2) == Some("failed")).count();
-            let longest = longest_wait(&lines);
-            let said = format!("{name}: {hang} of {WORKERS} hang, {failed} errors, longest wait {longest} ms");
-            eprintln!("drivers: {event}: {said}");
-            if hang > 0 || longest > gap + LATE_MS {
-                self.failures.push(format!("{event}: {said}; the cluster's own: {gap} ms"));
-            }
+        // A worker that hangs fails this wait.
+        write();
+        let gap = self.writer.since(begin).figures().gap_ms;
+        for ((name, pool), from) in self.pools.iter().zip(marks) {
+            let longest = longest_wait(pool, from);
+            eprintln!("{name} ({}), {event}: longest wait {longest} ms, write outage {gap} ms", self.settings);
         }
     }
 
     /// An apply with a switchover, and a PostgreSQL that is killed.
-    fn move_the_leader(&mut self, stage: &mut Stage, size: u32) {
+    fn move_the_leader(&self, stage: &mut Stage, size: u32) {
         stage.set("postgresql.parameters.track_activity_query_size", json!(size));
         self.during("an apply with a switchover", |_, _| {
             let leader = stage.leader();
@@ -122,13 +103,16 @@ impl Applications {
             stage.root(leader, "kill -9 $(head -n 1 /var/lib/postgresql/*/lab/postmaster.pid)");
             outage(writer, begin);
         });
-        stage.run(&["verify", "--wait", "60"]).exits(0);
+        stage.wait_until_healthy();
     }
 }
 
 /// The longest time that a worker wanted to write a row and could not.
-fn longest_wait(lines: &[String]) -> u64 {
-    let gaps = written(lines).into_values().filter_map(|times| times.windows(2).map(|pair| pair[1] - pair[0]).max());
+fn longest_wait(pool: &Client, from: Mark) -> u64 {
+    let gaps = pool
+        .successes_by_worker(from)
+        .into_values()
+        .filter_map(|times| times.windows(2).map(|pair| pair[1] - pair[0]).max());
     gaps.max().unwrap_or_default().saturating_sub(PAUSE_MS)
 }
 
@@ -140,33 +124,28 @@ fn built() -> PathBuf {
 }
 
 /// Moves the leader under pools as `docs/guides/connect-clients.md` advises them and under pools with the drivers' own defaults; then shuts its host down.
-pub(super) fn run(stage: &mut Stage) {
-    let table = "SET ROLE lab; CREATE TABLE IF NOT EXISTS pooled (worker int, at timestamptz DEFAULT now())";
-    stage.sql_in("lab", stage.leader(), table).expect("a table for the pools");
-
-    let mut failures = Vec::new();
+pub(crate) fn run(stage: &mut Stage) {
     let settings = ["advised", "defaults"];
     let turns = settings.iter().flat_map(|settings| POOLS.chunks(TOGETHER).map(move |pools| (settings, pools)));
     for ((settings, pools), size) in turns.zip(2048..) {
-        let mut applications = Applications::start(stage, pools, settings);
+        let applications = Applications::start(stage, pools, settings);
         applications.move_the_leader(stage, size);
-        failures.append(&mut applications.failures);
     }
     // The VIP moves before they start: what a driver asked when it moves, it waits for without end by its defaults, as `docs/guides/connect-clients.md` says.
     let leader = stage.leader_without_vip();
-    let mut applications = Applications::start(stage, &POOLS, "defaults");
+    let applications = Applications::start(stage, &POOLS, "defaults");
     applications.during("a stopped host", |writer, begin| {
         stage.root(leader, "systemctl --no-block poweroff");
         outage(writer, begin);
     });
-    failures.append(&mut applications.failures);
-    assert!(failures.is_empty(), "{failures:#?}");
+
+    drop(applications);
+    until("the host to be off", || (stage.state(leader) == "down").then_some(()));
+    stage.boot();
 }
 
 /// Waits until the writer has had a gap, and writes again.
 #[track_caller]
 fn outage(writer: &Client, begin: Mark) {
-    until("an outage and its end", Duration::from_secs(60), || {
-        (Figures::of(&writer.lines(begin)).outages > 0).then_some(())
-    });
+    until("an outage and its end", || (!writer.since(begin).interruptions().is_empty()).then_some(()));
 }

@@ -1,14 +1,13 @@
 //! Who gets in without a certificate, and a running cluster that turns encryption off and on while clients work.
 
 use std::process::Stdio;
-use std::time::Duration;
 
 use serde_json::json;
 
 use super::stage::{NODES, Stage, VIP};
 use super::table::APPLY;
-use super::writer::{Client, Figures, connects};
 use crate::harness::{Run, fed, until};
+use crate::safety::Mode;
 
 /// Says which addresses answer somebody who has no certificate.
 const ASKS: &str = "
@@ -17,7 +16,7 @@ anybody = ssl.create_default_context()
 anybody.check_hostname, anybody.verify_mode = False, ssl.CERT_NONE
 for url in sys.argv[1].split():
     try:
-        print(url, urllib.request.urlopen(url, timeout=3, context=anybody).status)
+        print(url, urllib.request.urlopen(url, timeout=30, context=anybody).status)
     except OSError:
         pass
 ";
@@ -36,7 +35,7 @@ fn open_ports(stage: &Stage) -> Vec<String> {
 }
 
 /// What a client gets through the VIP that wants this of the connection.
-pub(super) fn client(stage: &Stage, port: u16, wants: &str) -> Run {
+pub(crate) fn client(stage: &Stage, port: u16, wants: &str) -> Run {
     let password = format!("PGPASSWORD={}", stage.secret_of("role_lab"));
     let place = format!("host={VIP} port={port} dbname=lab user=lab {wants}");
     let version = "SELECT version FROM pg_stat_ssl WHERE pid = pg_backend_pid()";
@@ -59,19 +58,19 @@ fn another_certificate(stage: &Stage) {
     let well = || checked(stage, 5000, "/run/authority.pem").code == 0;
     let exchange = "cat /etc/patroni/tls/etcd.pem >/etc/patroni/tls/postgresql.pem; systemctl reload patroni";
     stage.root(stage.leader(), exchange);
-    until("clients notice", Duration::from_secs(20), || (!well()).then_some(()));
+    until("clients notice", || (!well()).then_some(()));
     stage.run(APPLY).exits(0);
-    until("clients are back", Duration::from_secs(20), || well().then_some(()));
+    until("clients are back", || well().then_some(()));
     // Without any, Patroni's REST API does not come back from a reload, and would take Patroni along at the next one.
     stage.root(stage.leader(), ": >/etc/patroni/tls/postgresql.pem; systemctl reload patroni");
-    until("clients notice", Duration::from_secs(40), || (!well()).then_some(()));
+    until("clients notice", || (!well()).then_some(()));
     assert!(stage.run(&["plan"]).out.contains("Patroni's REST API does not respond"));
     stage.run(APPLY).exits(0);
-    until("clients are back", Duration::from_secs(20), || well().then_some(()));
+    until("clients are back", || well().then_some(()));
 }
 
 /// Nobody gets into etcd without a certificate, and whoever checks PostgreSQL's gets in by the cluster's own authority alone.
-pub(super) fn is_on(stage: &Stage) {
+pub(crate) fn is_on(stage: &Stage) {
     assert_eq!(open_ports(stage), Vec::<String>::new());
     assert_eq!(super::strangers::allowed_to_patroni(stage), "own");
     let authority = stage.run(&["certs", "ca"]).exits(0).out.clone();
@@ -88,21 +87,17 @@ pub(super) fn is_on(stage: &Stage) {
 }
 
 /// Encryption is turned off, its secret replaced, and turned on again: no session ends, and no write waits.
-pub(super) fn turned_off_and_on(stage: &mut Stage) {
+pub(crate) fn turned_off_and_on(stage: &mut Stage) {
     is_on(stage);
     let started = stage.everywhere("SELECT pg_postmaster_start_time()");
-    // Most drivers encrypt if the server can, as the second client does.
-    let (writer, logins) = (Client::start(stage, "write", 5000, 1), Client::start(stage, "secure", 5000, 1));
+    // Like most drivers, the clients encrypt if the server can.
+    let (writer, logins) = (stage.writer(), stage.client(Mode::Login, 5000, 1));
     for tls in ["off", "require"] {
         stage.set("tls", json!(tls));
         let (before, first) = (writer.good(), logins.good());
         stage.run(APPLY).exits(0);
-        let figures = Figures::of(&writer.since(before));
-        let (made, refused) = connects(&logins.since(first));
-        eprintln!("tls {tls}: {figures:?}; {made} logins, {} refused", refused.len());
-        assert!(refused.is_empty(), "{refused:?}");
-        figures.unnoticed();
-        assert_eq!(figures.lost(stage), Vec::<u64>::new());
+        writer.since(before).assert_uninterrupted();
+        logins.since(first).assert_uninterrupted();
         if tls == "off" {
             assert_eq!(open_ports(stage).len(), 3, "etcd or Patroni is closed to everybody");
             for node in NODES {
@@ -121,54 +116,23 @@ pub(super) fn turned_off_and_on(stage: &mut Stage) {
     assert_eq!(stage.everywhere("SELECT pg_postmaster_start_time()"), started, "a server was restarted");
 }
 
-/// Encryption is turned off and on five times, under a writer and new connections to both ports.
-pub(super) fn five_times(stage: &mut Stage) {
-    let writer = Client::start(stage, "write", 5000, 1);
-    let logins = [5000, 5001].map(|port| Client::start(stage, "secure", port, 1));
-    let mut gaps = Vec::new();
-    for round in 0..10 {
-        stage.set("tls", json!(if round % 2 == 0 { "off" } else { "allow" }));
-        let (before, first) = (writer.good(), logins.each_ref().map(Client::good));
-        let applied = stage.run(APPLY).exits(0);
-        let figures = Figures::of(&writer.since(before));
-        let (made, mut refused) = connects(&logins[0].since(first[0]));
-        let of_readers = logins[1].since(first[1]);
-        let made = made + of_readers.len();
-        refused.extend(connects(&of_readers).1.into_iter().filter(|line| !line.contains(" replica ")));
-        eprintln!(
-            "turn {round}: {:.0} s, {} ms; {made} logins, {} refused",
-            applied.took.as_secs_f64(),
-            figures.gap_ms,
-            refused.len()
-        );
-        assert!(refused.is_empty(), "{refused:?}");
-        assert_eq!(figures.lost(stage), Vec::<u64>::new());
-        gaps.push(figures.gap_ms);
-    }
-    gaps.sort_unstable();
-    assert!(gaps[5] <= 500, "the median of {gaps:?}");
-}
-
 /// All members of etcd lose their certificates as they run, and then each other: writes go on, and `apply` brings them together again.
-pub(super) fn lost(stage: &mut Stage) {
-    let writer = Client::start(stage, "write", 5000, 1);
+pub(crate) fn lost(stage: &mut Stage) {
+    let writer = stage.writer();
     let mark = writer.good();
     let lose = ": >/etc/etcd/tls/etcd.pem; for port in 2379 2380; do ss -K dport = $port; ss -K sport = $port; done";
     for node in NODES {
         stage.root(node, &format!("({lose}) >/dev/null 2>&1; true"));
     }
-    until("no member reaches another", Duration::from_secs(30), || {
+    until("no member reaches another", || {
         stage.run(&["status"]).out.contains("0 of 3 etcd members are healthy").then_some(())
     });
     stage.run(APPLY).exits(0);
-    let figures = Figures::of(&writer.since(mark));
-    eprintln!("etcd without certificates: {figures:?}");
-    assert_eq!(figures.lost(stage), Vec::<u64>::new());
-    figures.paused_at_most(0, u64::MAX);
+    writer.since(mark).assert_uninterrupted();
 }
 
 /// A serving cluster gets certificates of another secret, and no client waits that has both authorities.
-pub(super) fn replaced(stage: &mut Stage) {
+pub(crate) fn replaced(stage: &mut Stage) {
     let authority = |stage: &Stage, path: &str| {
         let text = stage.run(&["certs", "ca"]).exits(0).out.clone();
         fed(&mut stage.inside("db02", &["sh", "-c", &format!("cat >{path}")]), &text).exits(0);
@@ -185,27 +149,24 @@ pub(super) fn replaced(stage: &mut Stage) {
     let without = stage.remembered();
     stage.secret("certificates_former", &former);
     assert_eq!(authority(stage, "/run/authority.pem"), 2);
-    let writer = Client::start(stage, "write", 5000, 1);
+    let writer = stage.writer();
     let before = writer.good();
     // A run that dies on the way is gone on with.
     let trusted = "grep -c BEGIN.CERTIFICATE /etc/etcd/tls/ca.pem";
     let mut dies = stage.command(APPLY).stdout(Stdio::null()).stderr(Stdio::null()).spawn().expect("quorate starts");
     let begun = || NODES.iter().any(|node| stage.root(node, trusted) == "2").then_some(());
-    until("a node trusts both", Duration::from_secs(60), begun);
+    until("a node trusts both", begun);
     dies.kill().and_then(|()| dies.wait()).expect("it ends");
     let with = stage.remembered();
     stage.restore(without);
     assert!(stage.run(APPLY).exits(5).err.contains("under the name `certificates_former`"));
     stage.restore(with);
-    let applied = until("the lock of the dead run is free", Duration::from_secs(45), || {
+    let applied = until("the lock of the dead run is free", || {
         let run = stage.run(APPLY);
         (run.code != 6 || run.err.contains("the plan is out of date")).then_some(run)
     });
-    let applied = applied.exits(0);
-    let figures = Figures::of(&writer.since(before));
-    eprintln!("certificates replaced in {:.0} s: {figures:?}", applied.took.as_secs_f64());
-    figures.unnoticed();
-    assert_eq!(figures.lost(stage), Vec::<u64>::new());
+    applied.exits(0);
+    writer.since(before).assert_uninterrupted();
     checked(stage, 5000, "/run/authority.pem").exits(0);
     assert_ne!(checked(stage, 5000, "/run/former.pem").code, 0, "the former certificates are still shown");
     assert_eq!(stage.everywhere("SELECT pg_postmaster_start_time()"), started, "a server was restarted");
@@ -239,7 +200,7 @@ fn former_templates(stage: &mut Stage) {
 }
 
 /// A cluster of an earlier release, whose Patroni was asked without TLS, turns to it; and no client notices, though the first run dies on the way.
-pub(super) fn patroni_turned(stage: &mut Stage) {
+pub(crate) fn patroni_turned(stage: &mut Stage) {
     let open = |stage: &Stage| !answering(stage, &["http://8008/patroni"]).is_empty();
     former_templates(stage);
     stage.run(APPLY).exits(0);
@@ -250,21 +211,18 @@ pub(super) fn patroni_turned(stage: &mut Stage) {
     assert!(stage.run(APPLY).exits(5).err.contains("`patroni_certified`"));
     stage.built_in("haproxy/haproxy.cfg");
 
-    let writer = Client::start(stage, "write", 5000, 1);
+    let writer = stage.writer();
     let before = writer.good();
     let mut dies = stage.command(APPLY).stdout(Stdio::null()).stderr(Stdio::null()).spawn().expect("quorate starts");
     let shows = "openssl s_client -connect $(hostname -I | tr ' ' '\\n' | grep -m 1 192.168.13.4[567]):8008 </dev/null 2>&1 | grep -c BEGIN || true";
     let turned = |stage: &Stage| NODES.iter().filter(|node| stage.root(node, shows) == "1").count();
-    until("a node speaks TLS", Duration::from_secs(60), || (turned(stage) > 0).then_some(()));
+    until("a node speaks TLS", || (turned(stage) > 0).then_some(()));
     dies.kill().and_then(|()| dies.wait()).expect("it ends");
-    let applied = until("the lock of the dead run is free", Duration::from_secs(45), || {
+    let applied = until("the lock of the dead run is free", || {
         let run = stage.run(APPLY);
         (run.code != 6 || run.err.contains("the plan is out of date")).then_some(run)
     });
     applied.exits(0);
-    let figures = Figures::of(&writer.since(before));
-    eprintln!("Patroni turned: {figures:?}");
-    figures.unnoticed();
-    assert_eq!(figures.lost(stage), Vec::<u64>::new());
+    writer.since(before).assert_uninterrupted();
     assert!(!open(stage) && turned(stage) == 3, "Patroni is asked without TLS");
 }

@@ -7,7 +7,6 @@ use serde_json::json;
 
 use super::stage::{NODES, Stage};
 use super::table::APPLY;
-use super::writer::{Client, Figures};
 use crate::harness::Lab;
 
 /// Installs a script that runs before each start of etcd. The old modification time keeps the drop-in out of the plan.
@@ -41,8 +40,8 @@ fn assert_rolled_back(stage: &Stage) {
     assert!(stopped.err.contains("Upgrade etcd"), "{}", stopped.err);
 }
 
-pub(crate) fn long() {
-    let mut stage = Stage::on(Lab::fresh("gateway", &["--suite", "bookworm"]), |stage| {
+pub(crate) fn run() {
+    let mut stage = Stage::install(Lab::fresh("gateway", &["--suite", "bookworm"]), |stage| {
         stage.short_loop();
         stage.set("etcd.install", json!("package"));
     });
@@ -51,7 +50,7 @@ pub(crate) fn long() {
         stage.root(node, INSTALL_FAULT);
     }
     let started = stage.everywhere("SELECT pg_postmaster_start_time()");
-    let writer = Client::start(&stage, "write", 5000, 1);
+    let writer = stage.writer();
     let mark = writer.good();
 
     // If every start fails, the first member is rolled back, and the others are not changed.
@@ -83,9 +82,7 @@ pub(crate) fn long() {
         stage.root(node, "grep -q '^ETCD_ADVERTISE_CLIENT_URLS=https:' /etc/etcd/etcd.env");
     }
 
-    let figures = Figures::of(&writer.since(mark));
-    figures.unnoticed();
-    assert_eq!(figures.lost(&stage), Vec::<u64>::new());
+    writer.since(mark).assert_uninterrupted();
     assert_eq!(stage.everywhere("SELECT pg_postmaster_start_time()"), started);
     stage.down();
 }

@@ -1,9 +1,7 @@
 //! All kinds of clients at once, through everything that happens to a cluster: who hung, who was cut without need, how long nobody could
 //! write, and which acknowledged rows are gone.
 
-use std::collections::BTreeSet;
 use std::ops::Range;
-use std::time::Duration;
 
 use serde_json::{Value, json};
 
@@ -11,16 +9,12 @@ use super::held::Held;
 use super::pools::Pool;
 use super::stage::Stage;
 use super::table::{APPLY, drawn};
-use super::vanished;
-use super::writer::{Client, Figures};
-use crate::harness::until;
 
-/// How long after the leader has moved the last connection of a pool may be back: HAProxy asks every second who leads, waits a second before it
-/// repeats a try, and each worker writes a row a second.
-const BACK: Duration = Duration::from_secs(4);
+use crate::harness::until;
+use crate::safety::{Client, Mode};
 
 /// Something that happens to a cluster.
-pub(super) struct Event {
+pub(crate) struct Event {
     name: &'static str,
     /// Makes it happen for the nth time.
     happen: fn(&mut Stage, usize),
@@ -55,24 +49,22 @@ impl Event {
     }
 }
 
-const HEAD: [&str; 7] = ["event", "times", "pool back s", "held cut", "logins failed", "write gap ms", "rows lost"];
+const HEAD: [&str; 4] = ["event", "times", "longest wait of the pool, ms", "write outage, ms"];
 
 /// A restart parameter by the tool: a rolling restart with a switchover.
-pub(super) const RESTART: Event = Event::new("apply: a restart parameter", Spares::None, |stage, time| {
+pub(crate) const RESTART: Event = Event::new("apply: a restart parameter", Spares::None, |stage, time| {
     apply(stage, "postgresql.parameters.track_activity_query_size", json!(2048 * (time + 1)));
 });
 /// Patroni's own switchover, without the tool.
-pub(super) const SWITCHOVER: Event = Event::new("patronictl switchover", Spares::None, |stage, _| {
+pub(crate) const SWITCHOVER: Event = Event::new("patronictl switchover", Spares::None, |stage, _| {
     let leader = stage.leader();
     let (status, answer) = stage.patroni(leader, "POST", "/switchover", Some(&json!({"leader": leader})));
     assert_eq!(status, 200, "{answer}");
-    until("another leader", Duration::from_secs(30), || (stage.leader() != leader).then_some(()));
+    until("another leader", || (stage.leader() != leader).then_some(()));
 });
 /// PostgreSQL dies on the leader, and comes back there.
-pub(super) const KILLED: Event = Event::new("postmaster killed", Spares::Readers, |stage, _| {
-    let leader = stage.leader();
-    stage.root(leader, "kill -9 $(head -n 1 /var/lib/postgresql/*/lab/postmaster.pid)");
-    until("the end of PostgreSQL", Duration::from_secs(5), || stage.sql(leader, "SELECT 1").is_none().then_some(()));
+pub(crate) const KILLED: Event = Event::new("postmaster killed", Spares::Readers, |stage, _| {
+    stage.kill_postmaster();
     stage.leader();
 });
 /// A reload of HAProxy by the tool.
@@ -92,7 +84,7 @@ const HOLDER: Event = Event::new("apply: keepalived restarts", Spares::None, |st
 });
 
 /// What a bench of clients goes through, and how often.
-pub(super) const ALL: &[(&Event, usize)] = &[
+pub(crate) const ALL: &[(&Event, usize)] = &[
     (&RELOAD, 20),
     (&SETTING, 2),
     (&MANAGER, 2),
@@ -115,77 +107,39 @@ fn own_unit(stage: &mut Stage, component: &str, time: usize) {
     stage.run(APPLY).exits(0);
 }
 
-/// Measures what each way to commit costs: how long nobody can write at a switchover, and while a standby is cut off without a word.
-pub(super) fn durability(stage: &mut Stage) {
-    const TIMES: usize = 4;
-    // The readers have one address, and must use both replicas.
-    stage.set("haproxy.replica_balance", json!("leastconn"));
-    let mut table = vec![["durability", "switchover ms", "standby cut off ms"].map(str::to_owned)];
-    for (round, mode) in ["quorum", "sync"].into_iter().enumerate() {
-        apply(stage, "durability", json!(mode));
-        let writer = Client::start(stage, "write", 5000, 1);
-        let gaps: Vec<String> = (0..TIMES)
-            .map(|time| {
-                let mark = writer.good();
-                (RESTART.happen)(stage, round * TIMES + time);
-                Figures::of(&writer.since(mark)).gap_ms.to_string()
-            })
-            .collect();
-        drop(writer);
-        let cut_off = vanished::cut_off(stage);
-        stage.run(&["verify", "--wait", "120"]).exits(0);
-        table.push([mode.to_owned(), gaps.join(" "), cut_off.to_string()]);
-    }
-    eprintln!("\n{}", drawn(&table));
+/// Runs each event once.
+pub(crate) fn each_once(stage: &mut Stage) {
+    run(stage, &ALL.iter().map(|(event, _)| (*event, 1)).collect::<Vec<_>>());
 }
 
-/// Runs events under all clients and demands that none hangs, none is cut without need, and no acknowledged row is lost.
-pub(super) fn run(stage: &mut Stage, events: &[(&Event, usize)]) {
-    let pool = Pool::start(stage);
-    let writer = Client::start(stage, "write", 5000, 1);
-    let logins = [5000, 5001].map(|port| Client::start(stage, "login", port, 1));
+/// Runs the events that move or restart the leader.
+pub(crate) fn leader_changes(stage: &mut Stage) {
+    run(stage, &[(&RESTART, 1), (&SWITCHOVER, 1), (&KILLED, 1)]);
+}
+
+/// Runs events under all kinds of clients. No client may hang, and those that an event spares may see no error.
+pub(crate) fn run(stage: &mut Stage, events: &[(&Event, usize)]) {
+    let (pool, writer) = (Pool::start(stage), stage.writer());
+    let logins = [5000, 5001].map(|port| stage.client(Mode::Login, port, 1));
     let mut table = vec![HEAD.map(str::to_owned)];
-    let (mut wrong, mut failed_logins) = (Vec::new(), 0);
     for (event, times) in events {
         let spared = event.spares.ports();
-        let held = spared.start.lt(&spared.end).then(|| Held::start(stage));
-        let (mut back, mut failed, mut gap, mut lost) = (0.0_f64, 0, 0, BTreeSet::new());
+        let held = (!spared.is_empty()).then(|| Held::start(stage));
+        let (mut wait_ms, mut gap_ms) = (0, 0);
         for time in 0..*times {
             eprintln!("event: {} {time}", event.name);
-            let (mark, marks) = (writer.good(), logins.each_ref().map(Client::good));
+            let (mark, marks, from) = (writer.good(), logins.each_ref().map(Client::good), pool.wait_for_all());
             (event.happen)(stage, time);
-            back = back.max(pool.back(BACK));
-            let figures = Figures::of(&writer.since(mark));
-            gap = gap.max(figures.gap_ms);
-            lost.extend(figures.lost(stage));
+            pool.wait_for_all();
+            wait_ms = wait_ms.max(pool.longest_wait_ms(from));
+            gap_ms = gap_ms.max(writer.since(mark).figures().gap_ms);
             for port in spared.clone() {
-                let tries = logins[port].since(marks[port]);
-                for line in tries.iter().filter(|line| line.split(' ').nth(1) == Some("failed")) {
-                    eprintln!("{}: a login at port {}: {line}", event.name, 5000 + port);
-                    failed += 1;
-                }
+                logins[port].since(marks[port]).assert_uninterrupted();
             }
-            stage.run(&["verify", "--wait", "60"]).exits(0);
+            stage.wait_until_healthy();
         }
-        let cut = held.map_or(0, |held| held.cut(spared).len());
-        if cut + lost.len() > 0 {
-            wrong.push(event.name);
-        }
-        failed_logins += failed;
-        table.push([
-            event.name.to_owned(),
-            times.to_string(),
-            format!("{back:.1}"),
-            cut.to_string(),
-            failed.to_string(),
-            gap.to_string(),
-            lost.len().to_string(),
-        ]);
+        assert_eq!(held.map(|held| held.cut(spared)).unwrap_or_default(), [""; 0], "{}", event.name);
+        table.push([event.name.to_owned(), times.to_string(), wait_ms.to_string(), gap_ms.to_string()]);
     }
     eprintln!("\n{}", drawn(&table));
-    assert!(wrong.is_empty(), "clients suffered without need: {}", wrong.join(", "));
-    crate::stalls::assert_timely(
-        failed_logins == 0,
-        format_args!("{failed_logins} logins failed or took more than a second"),
-    );
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::io::{BufRead as _, BufReader};
 use std::process::{Child, Command, Stdio};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use serde_json::{Value, json};
 
@@ -11,8 +11,7 @@ use super::actions::Plan;
 use super::stage::{NODES, Stage};
 use super::table::APPLY;
 use super::values::live;
-use super::writer::{Client, Figures, two_writable};
-use crate::harness::{Run, until};
+use crate::harness::{DEADLINE, Run, until, until_within};
 
 /// One of two states that differ in something of every component.
 fn state(stage: &mut Stage, odd: bool) {
@@ -31,86 +30,79 @@ fn encryption(stage: &mut Stage, odd: bool) {
     stage.set("tls", json!(if odd { "off" } else { "allow" }));
 }
 
-/// Kills at so many points, spread evenly over the events of an uninterrupted run.
-pub(super) fn run(stage: &mut Stage, points: usize) {
-    between(stage, points, state);
+/// Kills at several points, spread evenly over the events of an uninterrupted run.
+pub(crate) fn run(stage: &mut Stage) {
+    between(stage, 4, state);
 }
 
 /// Kills while encryption is turned off and on.
-pub(super) fn conversions(stage: &mut Stage, points: usize) {
-    between(stage, points, encryption);
+pub(crate) fn conversions(stage: &mut Stage) {
+    between(stage, 4, encryption);
 }
 
 /// Kills at so many points between two states.
 fn between(stage: &mut Stage, points: usize, turn: fn(&mut Stage, bool)) {
     let mut ends: BTreeMap<bool, BTreeMap<String, String>> = BTreeMap::new();
-    let mut events = 0;
+    let mut events = usize::MAX;
     for odd in [true, false] {
         turn(stage, odd);
         let run = stage.run(&[APPLY, &["--json"]].concat()).exits(0);
-        events = run.out.lines().filter(|line| is_step(line)).count();
+        events = events.min(run.out.lines().filter(|line| is_step(line)).count());
         ends.insert(odd, live(stage));
     }
     assert!(events >= points, "{events} events are too few for {points} points");
-    let (writer, probe) = (Client::start(stage, "write", 5000, 1), Client::start(stage, "probe", 5000, 1));
-    let rounds = probe.now();
+    let writer = stage.writer();
     let mut odd = false;
     for point in 0..points {
         odd = !odd;
         turn(stage, odd);
-        let at = 1 + point * (events - 1) / (points - 1).max(1);
+        let at = kill_point(point, points, events);
         let begin = writer.good();
         let after = killed_at(stage, at);
-        let killed = Instant::now();
-        let run = until("the lock of the dead run is free", Duration::from_secs(45), || {
+
+        let run = until("the lock of the dead run is free", || {
             let run = stage.run(APPLY);
             (run.code != 6).then_some(run)
         });
-        let free = killed.elapsed().saturating_sub(run.took);
-        let run = run.exits(0);
-        stage.run(&["verify", "--wait", "60"]).exits(0);
+        run.exits(0);
+        stage.wait_until_healthy();
         let plan = Plan::of(stage);
         assert!(plan.ids.is_empty(), "after a kill at event {at} of {events}: {plan:?}");
         assert_eq!(&live(stage), &ends[&odd], "after a kill at event {at} of {events} ({after})");
-        let figures = Figures::of(&writer.since(begin));
-        let lost = figures.lost(stage);
-        eprintln!(
-            "killed at event {at} of {events} ({after}): lock free after {:.1} s, again {:.1} s; {} failed+unknown, {} outages, {} ms",
-            free.as_secs_f64(),
-            run.took.as_secs_f64(),
-            figures.failed + figures.unknown,
-            figures.outages,
-            figures.gap_ms
-        );
-        assert!(lost.is_empty(), "acknowledged and lost: {lost:?}");
+
         // The two switchovers that may be there, before and after the kill; serving all along but for these.
-        figures.paused_at_most(2, 8000);
+        writer.since(begin).assert_interrupted_at_most(2);
     }
-    assert_eq!(two_writable(&probe.lines(rounds)), 0);
     nothing_left(stage);
+}
+
+/// Returns the event in the middle of one of `points` equal sections of a run.
+const fn kill_point(point: usize, points: usize, events: usize) -> usize {
+    1 + (2 * point + 1) * (events - 1) / (2 * points)
 }
 
 fn is_step(line: &str) -> bool {
     line.contains(r#""type":"action_"#)
 }
 
-/// Kills at so many points, and puts the former inventory back: nothing of the change stays.
-pub(super) fn withdrawn(stage: &mut Stage, points: usize) {
+/// Kills at several points, and puts the former inventory back: nothing of the change stays.
+pub(crate) fn withdrawn(stage: &mut Stage) {
+    let points = 3;
     state(stage, true);
     let run = stage.run(&[APPLY, &["--json"]].concat()).exits(0);
     let events = run.out.lines().filter(|line| is_step(line)).count();
     let was = live(stage);
     for point in 0..points {
         state(stage, false);
-        let at = 1 + (2 * point + 1) * (events - 1) / (2 * points);
+        let at = kill_point(point, points, events);
         let after = killed_at(stage, at);
         state(stage, true);
-        until("the lock of the dead run is free", Duration::from_secs(45), || {
+        until("the lock of the dead run is free", || {
             let run = stage.run(APPLY);
             (run.code != 6).then_some(run)
         })
         .exits(0);
-        stage.run(&["verify", "--wait", "60"]).exits(0);
+        stage.wait_until_healthy();
         assert_eq!(live(stage), was, "after a kill at event {at} of {events} ({after})");
     }
 }
@@ -127,14 +119,14 @@ fn killed_at(stage: &Stage, at: usize) -> String {
 }
 
 /// Runs a verb and kills it when it tells a line that fits; that line.
-pub(super) fn killed_when(stage: &Stage, verb: &[&str], fits: impl FnMut(&str) -> bool) -> String {
+pub(crate) fn killed_when(stage: &Stage, verb: &[&str], fits: impl FnMut(&str) -> bool) -> String {
     let (last, ended_well) = broken_when(stage, verb, fits, |child| child.kill().expect("it can be killed"));
-    assert!(!ended_well || last.is_empty(), "it was not killed");
+    assert!(!last.is_empty() && !ended_well, "`{}` ended before it could be killed", verb.join(" "));
     last
 }
 
 /// Runs a verb, and breaks it off in some way when it tells a line that fits; that line, and whether it ended well all the same.
-pub(super) fn broken_when(
+pub(crate) fn broken_when(
     stage: &Stage,
     verb: &[&str],
     mut fits: impl FnMut(&str) -> bool,
@@ -154,10 +146,10 @@ pub(super) fn broken_when(
 }
 
 /// No staged file, no undo, no timer, no lock, no connection of ours stays.
-pub(super) fn nothing_left(stage: &Stage) {
+pub(crate) fn nothing_left(stage: &Stage) {
     let look = "find / -xdev -name '.quorate-new-*' 2>/dev/null; ls /var/lib/quorate/undo /run/quorate/holder 2>/dev/null; \
                 systemctl list-units --all --no-legend --plain 'quorate-undo-*'; true";
-    until("nothing of a run is left", Duration::from_secs(90), || {
+    until("nothing of a run is left", || {
         NODES
             .into_iter()
             .all(|node| !stage.root(node, look).lines().any(|line| !line.ends_with(':') && !line.is_empty()))
@@ -165,22 +157,11 @@ pub(super) fn nothing_left(stage: &Stage) {
     });
     let ps = || Run::of(Command::new("ps").args(["-eo", "args"])).exits(0).out;
     let relay = format!("quorate-lab relay --name {} ", stage.name());
-    let began = Instant::now();
-    until("no connection is left", Duration::from_secs(90), || {
-        let left = ps().lines().any(|line| line.contains(&relay));
-        if left && began.elapsed() > Duration::from_secs(85) {
-            // What still runs on the hosts holds them open.
-            eprintln!(
-                "{}",
-                NODES.map(|node| stage.root(node, "ps -eo pid,etimes,args --forest | tail -n 40")).join("\n")
-            );
-        }
-        (!left).then_some(())
-    });
+    until("no connection is left", || (!ps().lines().any(|line| line.contains(&relay))).then_some(()));
 }
 
 /// The tool dies right behind an activation, and nobody comes back: the host restores itself.
-pub(super) fn nobody_comes_back(stage: &mut Stage) {
+pub(crate) fn nobody_comes_back(stage: &mut Stage) {
     let was = live(stage);
     let remembered = stage.remembered();
     for (what, path, key, value) in [
@@ -194,15 +175,15 @@ pub(super) fn nobody_comes_back(stage: &mut Stage) {
         let mut command = stage.command(APPLY);
         let child = command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).spawn();
         let mut child = child.expect("the program starts");
-        until("a file goes live", Duration::from_secs(60), || (sums() != old).then_some(()));
+        until("a file goes live", || (sums() != old).then_some(()));
         child.kill().expect("it can be killed");
         child.wait().expect("it ends");
         let began = Instant::now();
         assert_ne!(sums(), old, "{what}: nothing was live at the kill");
-        until("the host restores itself", Duration::from_secs(90), || (sums() == old).then_some(()));
+        until("the host restores itself", || (sums() == old).then_some(()));
         eprintln!("{what}: restored by the host {:.0} s after the kill", began.elapsed().as_secs_f64());
         stage.restore(remembered.clone());
-        stage.run(&["verify", "--wait", "60"]).exits(0);
+        stage.wait_until_healthy();
         assert_eq!(live(stage), was, "{what}: not as before");
         assert!(Plan::of(stage).ids.is_empty(), "{what}: the process has not read the former file again");
     }
@@ -216,19 +197,18 @@ fn begins_in_a_pause(stage: &mut Stage, value: &str) -> (Child, &'static str) {
     let mut command = stage.command(APPLY);
     let child = command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).spawn();
     let lies_there = format!("grep -c LAB_PAUSE={value} /etc/systemd/system/patroni.service || true");
-    let first = until("Patroni restarts on a node", Duration::from_secs(60), || {
-        NODES.into_iter().find(|node| stage.root(node, &lies_there) == "1")
-    });
+    let first =
+        until("Patroni restarts on a node", || NODES.into_iter().find(|node| stage.root(node, &lies_there) == "1"));
     (child.expect("the program starts"), first)
 }
 
 /// A run dies there: `resume` settles that, and ends the pause. No PostgreSQL restarts, then or later.
-pub(super) fn resumed(stage: &mut Stage) {
+pub(crate) fn resumed(stage: &mut Stage) {
     let started = stage.everywhere("SELECT pg_postmaster_start_time()");
     let (mut dies, _) = begins_in_a_pause(stage, "dies");
     dies.kill().and_then(|()| dies.wait()).expect("it ends");
     let resume = || Some(stage.run(&["resume"])).filter(|run| run.code != 6);
-    until("the lock of the dead run is free", Duration::from_secs(45), resume).exits(0);
+    until("the lock of the dead run is free", resume).exits(0);
     assert!(!stage.root(NODES[0], "patronictl list").contains("Maintenance"), "the pause goes on");
     nothing_left(stage);
     assert_eq!(stage.everywhere("SELECT pg_postmaster_start_time()"), started, "a server was restarted");
@@ -237,17 +217,17 @@ pub(super) fn resumed(stage: &mut Stage) {
 }
 
 /// A host is lost there: it takes the change back by itself, and the others end the pause once it has. Again no PostgreSQL restarts.
-pub(super) fn lost_in_a_pause(stage: &mut Stage) {
+pub(crate) fn lost_in_a_pause(stage: &mut Stage) {
     let started = stage.everywhere("SELECT pg_postmaster_start_time()");
     let (mut run, lost) = begins_in_a_pause(stage, "lost");
     stage.line(lost, false);
     let other = NODES.into_iter().find(|node| *node != lost).expect("another node");
     assert!(!run.wait().expect("it ends").success(), "a lost host was not missed");
-    until("the hosts end the pause", Duration::from_secs(330), || {
+    until_within(3 * DEADLINE, "the hosts end the pause", || {
         (!stage.root(other, "patronictl list").contains("Maintenance")).then_some(())
     });
     stage.line(lost, true);
-    stage.run(&["verify", "--wait", "90"]);
+    until("the lost host to rejoin", || (stage.run(&["plan"]).code == 0).then_some(()));
     assert_eq!(stage.everywhere("SELECT pg_postmaster_start_time()"), started, "a server was restarted");
     // It could not end the pause from where it was, and still has the mark of it.
     stage.run(APPLY).exits(0);

@@ -8,7 +8,7 @@ use super::stage::{NODES, Stage};
 const WELCOME: &str = "Welcome to db03";
 
 /// Gives the hosts of a lab such logins, and the inventory what it takes to use them.
-pub(super) fn odd(stage: &mut Stage) {
+pub(crate) fn odd(stage: &mut Stage) {
     let word = "my own: wörd";
     stage.set("ssh.user", json!("ops"));
     let [free, by_password] = ["free", "password"].map(|sudo| {
@@ -42,7 +42,7 @@ pub(super) fn odd(stage: &mut Stage) {
 }
 
 /// Sessions by the operator's own login, where nobody can be asked for a password.
-pub(super) fn sessions(stage: &Stage) {
+pub(crate) fn sessions(stage: &Stage) {
     let asked = ["psql", "db02", "--", "-XAtc", "SELECT 'it''s!',\n 1"];
     assert_eq!(stage.run(&asked).exits(0).out, "welcome\nit's!|1\n");
     let refused = stage.run(&["psql", "db01", "--", "-XAtc", "SELECT 1"]).exits(1);

@@ -1,18 +1,17 @@
 //! Nodes that come to a cluster and leave it, from the side of clients that write meanwhile.
 
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use serde_json::{Value, json};
 
 use super::stage::{NODES, Stage};
 use super::table::APPLY;
-use super::writer::{Client, Figures, two_writable};
 use crate::harness::{Lab, until};
 
 /// Three nodes become five, and three again; then one of them is lost, and another host takes its place.
-pub(super) fn come_and_go() {
+pub(crate) fn come_and_go() {
     let mut five = Value::Null;
-    let mut stage = Stage::on(Lab::fresh("grown", &["--nodes", "5"]), |stage| {
+    let mut stage = Stage::install(Lab::fresh("grown", &["--nodes", "5"]), |stage| {
         five = stage.get("nodes");
         stage.set("nodes", first(&five, 3));
         stage.set("firewall", json!({"mode": "close", "allow_from": ["192.168.13.1"]}));
@@ -29,36 +28,6 @@ pub(super) fn come_and_go() {
     stage.down();
 }
 
-/// The host that leads and has the VIP is lost for good, and db04 takes its place.
-pub(super) fn lost_leader() {
-    let mut four = Value::Null;
-    let mut stage = Stage::on(Lab::fresh("replaced", &["--nodes", "4"]), |stage| {
-        four = stage.get("nodes");
-        stage.set("nodes", first(&four, 3));
-    });
-    // The probe asks db04 too: that must not begin a cluster of its own.
-    stage.set("nodes", four.clone());
-    let (writer, probe) = (Client::start(&stage, "write", 5000, 1), Client::start(&stage, "probe", 5000, 1));
-    stage.set("nodes", first(&four, 3));
-    let lost = stage.leader_with_vip();
-    let (mark, rounds) = (writer.good(), probe.now());
-    stage.switch_off(lost);
-    let remove = ["node", "remove", lost, "--skip-unreachable", lost, "--yes"];
-    until("the others go on without it", Duration::from_secs(120), || (stage.run(&remove).code == 0).then_some(()));
-    let stay = four.as_array().expect("a list").iter().filter(|node| node["name"] != lost);
-    stage.set("nodes", stay.cloned().collect());
-    stage.run(APPLY).exits(0);
-    stage.run(&["verify"]).exits(0);
-    keeps_out(&mut stage, lost);
-    let figures = Figures::of(&writer.since(mark));
-    eprintln!("the leader's host was lost, and replaced: {figures:?}");
-    figures.paused_at_most(2, 45_000);
-    assert_eq!(figures.lost(&stage), Vec::<u64>::new());
-    assert_eq!(two_writable(&probe.lines(rounds)), 0);
-    assert_eq!(stage.holders().len(), 1, "{:?}", stage.holders());
-    stage.down();
-}
-
 /// The first nodes of a list.
 fn first(nodes: &Value, count: usize) -> Value {
     nodes.as_array().expect("a list").iter().take(count).cloned().collect()
@@ -66,18 +35,16 @@ fn first(nodes: &Value, count: usize) -> Value {
 
 /// Two nodes more join three that serve: nobody notices, and the VIP is on one host all the time.
 fn join(stage: &mut Stage, five: &Value) {
-    let (writer, probe) = (Client::start(stage, "write", 5000, 1), Client::start(stage, "probe", 5000, 1));
-    let (mark, rounds) = (writer.good(), probe.now());
+    let writer = stage.writer();
+    let mark = writer.good();
     stage.set("nodes", five.clone());
     stage.run(APPLY).exits(0);
-    let figures = Figures::of(&writer.since(mark));
-    eprintln!("two nodes joined: {figures:?}");
-    // How long a write takes says nothing here: the packages of the new hosts are unpacked on this very machine.
-    assert_eq!((figures.failed, figures.unknown, figures.lost(stage)), (0, 0, Vec::new()), "{figures:?}");
-    assert_eq!(two_writable(&probe.lines(rounds)), 0);
+    let period = writer.since(mark);
+
+    period.assert_uninterrupted();
     let leader = stage.leader();
     let streams = "SELECT count(*) FROM pg_stat_replication WHERE state = 'streaming'";
-    until("four replicas", Duration::from_secs(30), || (stage.sql(leader, streams)? == "4").then_some(()));
+    until("four replicas", || (stage.sql(leader, streams)? == "4").then_some(()));
     assert!(stage.run(&["plan"]).exits(0).err.contains("nothing to do"));
     // Whoever is taken out of the inventory alone would go on without the others.
     stage.set("nodes", first(five, 3));
@@ -91,30 +58,27 @@ fn join(stage: &mut Stage, five: &Value) {
 
 /// Both leave again.
 fn leave(stage: &mut Stage, five: &Value) {
-    let writer = Client::start(stage, "write", 5000, 1);
+    let writer = stage.writer();
     let mark = writer.good();
     stage.run(&["node", "remove", "db04", "db05", "--yes"]).exits(0);
     stage.set("nodes", first(five, 3));
     stage.run(APPLY).exits(0);
     stage.run(&["verify"]).exits(0);
-    let figures = Figures::of(&writer.since(mark));
-    eprintln!("two nodes left: {figures:?}");
+    let period = writer.since(mark);
     let slots = "SELECT count(*) FROM pg_replication_slots WHERE slot_name IN ('db04', 'db05')";
-    until("the end of their slots", Duration::from_secs(60), || (stage.everywhere(slots) == ["0"; 3]).then_some(()));
-    assert_eq!((figures.failed, figures.unknown, figures.lost(stage)), (0, 0, Vec::new()), "{figures:?}");
+    until("the end of their slots", || (stage.everywhere(slots) == ["0"; 3]).then_some(()));
+    period.assert_uninterrupted();
 }
 
 /// A host is lost for good, and db04 takes its place; when it boots all the same, it keeps out of the way.
 fn replace(stage: &mut Stage, five: &Value) -> &'static str {
-    let writer = Client::start(stage, "write", 5000, 1);
+    let writer = stage.writer();
     let (leader, holder, mark) = (stage.leader(), stage.holder(), writer.good());
     let lost = NODES.into_iter().find(|node| ![leader, holder].contains(node)).expect("a third host");
     stage.root(lost, "systemctl --no-block poweroff");
     let of = |node: &Value| if node["name"] == lost { five[3].clone() } else { node.clone() };
     stage.set("nodes", first(five, 3).as_array().expect("a list").iter().map(of).collect());
-    until("the others have noticed", Duration::from_secs(60), || {
-        (stage.run(&["node", "remove", lost, "--yes"]).code == 0).then_some(())
-    });
+    until("the others have noticed", || (stage.run(&["node", "remove", lost, "--yes"]).code == 0).then_some(()));
     let began = Instant::now();
     // What restarts the others lets the new one in too, so it comes before that.
     for daemon in ["patroni", "keepalived"] {
@@ -123,11 +87,9 @@ fn replace(stage: &mut Stage, five: &Value) -> &'static str {
     stage.run(APPLY).exits(0);
     eprintln!("db04 took the place of {lost} in {:?}", began.elapsed());
     stage.run(&["verify"]).exits(0);
-    let figures = Figures::of(&writer.since(mark));
-    eprintln!("a lost host was replaced: {figures:?}");
+    let period = writer.since(mark);
     // One more for the VIP, whose holder's keepalived restarts.
-    figures.paused_at_most(2, u64::MAX);
-    assert_eq!(figures.lost(stage), Vec::<u64>::new());
+    period.assert_interrupted_at_most(2);
 
     keeps_out(stage, lost);
     lost
@@ -137,7 +99,7 @@ fn replace(stage: &mut Stage, five: &Value) -> &'static str {
 fn keeps_out(stage: &mut Stage, lost: &str) {
     stage.boot();
     for unit in ["keepalived", "patroni"] {
-        until("it keeps out of the way", Duration::from_secs(60), || {
+        until("it keeps out of the way", || {
             let said = stage.root(lost, &format!("journalctl -b -u {unit} -o cat; systemctl is-active {unit} || true"));
             (said.contains("was removed from the cluster") && said.ends_with("inactive")).then_some(())
         });
@@ -149,12 +111,12 @@ fn keeps_out(stage: &mut Stage, lost: &str) {
 fn boots_again(stage: &mut Stage, lost: &str) {
     // Its etcd would wait for the others for minutes, and the look at whether it has booted for that.
     stage.root(lost, "systemctl disable -q etcd; systemctl --no-block poweroff");
-    std::thread::sleep(Duration::from_secs(5));
+    until("the host to be off", || (stage.state(lost) == "down").then_some(()));
     stage.boot();
     let asks = "journalctl -b -u keepalived -o cat | grep -c 'still a member' || true";
     let asked = |more: u32| {
         let before = stage.root(lost, asks).parse::<u32>().expect("a count");
-        until("it asks again and again", Duration::from_secs(90), || {
+        until("it asks again and again", || {
             (stage.root(lost, asks).parse::<u32>().expect("a count") > before + more).then_some(())
         });
     };

@@ -5,11 +5,10 @@ use serde_json::json;
 use super::actions::Plan;
 use super::stage::Stage;
 use super::table::APPLY;
-use super::writer::{Client, Figures};
 
-pub(crate) fn long() {
-    let mut stage = Stage::copy("normalized");
-    let writer = Client::start(&stage, "write", 5000, 1);
+pub(crate) fn run(stage: &mut Stage) {
+    let before = stage.remembered();
+    let writer = stage.writer();
     let mark = writer.good();
     let values = [
         ("datestyle", "iso, euro", "ISO, DMY"),
@@ -37,7 +36,7 @@ pub(crate) fn long() {
     for (name, _, shown) in values {
         assert_eq!(stage.everywhere(&format!("SHOW {name}")), [shown; 3]);
     }
-    assert_eq!(Plan::of(&stage).ids, Vec::<String>::new());
+    assert_eq!(Plan::of(stage).ids, Vec::<String>::new());
 
     // A value that really differs is still found and repaired.
     let leader = stage.leader();
@@ -48,15 +47,14 @@ pub(crate) fn long() {
     assert!(report.contains("datestyle") && report.contains("client_encoding"), "{report}");
     stage.run(APPLY).exits(0);
     assert_eq!(stage.everywhere("SHOW datestyle"), ["ISO, DMY"; 3]);
-    assert_eq!(Plan::of(&stage).ids, Vec::<String>::new());
+    assert_eq!(Plan::of(stage).ids, Vec::<String>::new());
 
     stage.set("postgresql.parameters.client_encoding", json!("sjiss"));
     stage.run(APPLY).exits(8);
     let in_file = "SELECT setting FROM pg_file_settings WHERE name = 'client_encoding'";
     assert_eq!(stage.everywhere(in_file), ["sjis"; 3]);
 
-    let figures = Figures::of(&writer.since(mark));
-    figures.paused_at_most(1, u64::MAX);
-    assert_eq!(figures.lost(&stage), Vec::<u64>::new());
-    stage.down();
+    writer.since(mark).assert_interrupted_at_most(1);
+    stage.restore(before);
+    stage.run(APPLY).exits(0);
 }

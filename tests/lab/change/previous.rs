@@ -7,8 +7,7 @@ use serde_json::json;
 
 use super::stage::Stage;
 use super::workload::until_true;
-use super::writer::{Client, Figures};
-use crate::harness::{Lab, Run};
+use crate::harness::{Lab, Run, lock};
 
 /// The commit of the previous release.
 const COMMIT: &str = "0d85876";
@@ -17,12 +16,13 @@ const COMMIT: &str = "0d85876";
 const FORMAT: &str = "/var/lib/quorate/format";
 
 /// Builds the previous release from the repository's history, unless `QUORATE_LAB_PREVIOUS` names its binary.
-pub(super) fn previous_binary() -> PathBuf {
+pub(crate) fn previous_binary() -> PathBuf {
     if let Some(path) = std::env::var_os("QUORATE_LAB_PREVIOUS") {
         return path.into();
     }
+    let _lock = lock("previous");
     let source = Path::new(env!("CARGO_TARGET_TMPDIR")).join(COMMIT);
-    let build = r#"mkdir -p "$1" && git archive "$2" | tar -xC "$1" && cd "$1" && cargo build --locked --bin quorate --target-dir target"#;
+    let build = r#"mkdir -p "$1" && git archive "$2" | tar -xC "$1" && cd "$1" && cargo build --locked --bin quorate --target-dir target --config 'profile.dev.package."*".opt-level=0' --config profile.dev.debug=false"#;
     let mut command = Command::new("sh");
     Run::of(command.args(["-c", build, "sh"]).arg(&source).arg(COMMIT).current_dir(env!("CARGO_MANIFEST_DIR")))
         .exits(0);
@@ -33,6 +33,7 @@ pub(crate) fn gets_the_new_defaults() {
     let mut stage = Stage::for_clients(Lab::fresh("previous", &[]));
     stage.set("postgresql.parameters.wal_level", json!("logical"));
     Run::of(Command::new(previous_binary()).args(["apply", "--yes", "-i"]).arg(stage.written("inventory"))).exits(0);
+    stage.watch();
     let leader = stage.leader();
     verify_warns_only_about_real_differences(&mut stage);
     stage.sql_in("lab", leader, "SELECT pg_create_logical_replication_slot('existing', 'pgoutput')").expect("a slot");
@@ -51,14 +52,13 @@ pub(crate) fn gets_the_new_defaults() {
         assert!(plan.contains(change), "the plan does not show {change}:\n{plan}");
     }
 
-    let writer = Client::start(&stage, "write", 5000, 1);
+    let writer = stage.writer();
     let mark = writer.good();
     stage.run(&["apply", "--yes"]).exits(0);
-    let figures = Figures::of(&writer.since(mark));
-    eprintln!("previous: {figures:?}");
-    assert_eq!((stage.leader(), figures.lost(&stage)), (leader, Vec::new()));
-    figures.paused_at_most(2, 5000);
-    until_true(&stage, leader, 1, "SELECT count(*) = 1 FROM pg_replication_slots WHERE slot_name = 'existing'");
+    let period = writer.since(mark);
+    assert_eq!(stage.leader(), leader);
+    period.assert_interrupted_at_most(2);
+    until_true(&stage, leader, "SELECT count(*) = 1 FROM pg_replication_slots WHERE slot_name = 'existing'");
     assert_eq!(stage.everywhere("SHOW hot_standby_feedback"), ["on"; 3]);
     assert!(stage.run(&["apply"]).exits(0).err.contains("nothing to do"));
     refuses_a_newer_state_format(&stage);
@@ -73,7 +73,7 @@ fn verify_warns_only_about_real_differences(stage: &mut Stage) {
         let out = &run.exits(11).out;
         assert!(out.lines().any(|line| line.starts_with("WARN") && line.contains(id)), "no warning {id}:\n{out}");
     };
-    assert!(stage.run(&["verify", "--wait"]).exits(0).out.contains("what this release of quorate would change"));
+    assert!(stage.wait_until_healthy().out.contains("what this release of quorate would change"));
 
     let before = stage.remembered();
     stage.set("haproxy.max_connections", json!(777));
@@ -99,7 +99,7 @@ fn verify_warns_only_about_real_differences(stage: &mut Stage) {
     let applied = stage.root("db01", "cat /var/lib/quorate/generations/current/dcs.json");
     let applied: serde_json::Value = serde_json::from_str(&applied).expect("JSON");
     stage.root("db01", &format!("{edit} ttl={}", applied["ttl"]));
-    stage.run(&["verify", "--wait"]).exits(0);
+    stage.wait_until_healthy();
 }
 
 /// One host with newer state stops every command, also those that can continue without a host.

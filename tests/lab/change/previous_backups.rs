@@ -16,11 +16,11 @@ const UNDO: &[&str] = &["restore", "--undo", "--yes"];
 #[track_caller]
 fn expect_rows(stage: &Stage, rows: u32) {
     for node in NODES {
-        until_true(stage, node, 30, &format!("SELECT count(*) = {rows} FROM steps"));
+        until_true(stage, node, &format!("SELECT count(*) = {rows} FROM steps"));
     }
 }
 
-pub(super) fn run() {
+pub(crate) fn run() {
     let binary = previous_binary();
     let mut stage = Stage::for_clients(Lab::fresh("old-backups", &[]));
     stage.short_loop();
@@ -30,6 +30,8 @@ pub(super) fn run() {
     let previous =
         |arguments: &[&str]| Run::of(Command::new(&binary).args(arguments).arg("-i").arg(&inventory)).exits(0);
     previous(APPLY);
+    stage.watch();
+    let pause = stage.safety().pause();
     previous(&["backup", "now"]);
     stage.sql_in("lab", stage.leader(), "CREATE TABLE steps (n int)").expect("a leader");
     let [one, two, three] = [1, 2, 3].map(|n| {
@@ -66,6 +68,6 @@ pub(super) fn run() {
     stage.run(&["restore", "--time", &three, "--yes"]).exits(0);
     expect_rows(&stage, 3);
     stage.run(FORGET).exits(0);
-    stage.run(&["verify", "--wait", "120"]).exits(0);
+    drop(pause);
     stage.down();
 }

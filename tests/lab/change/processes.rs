@@ -21,11 +21,11 @@ echo "workers $(cat /proc/$pid/task/*/children)"
 
 /// One look at all hosts: `etcd db01` → its process and start.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Processes(BTreeMap<String, String>);
+pub(crate) struct Processes(BTreeMap<String, String>);
 
 impl Processes {
     /// Looks.
-    pub(super) fn of(stage: &Stage) -> Self {
+    pub(crate) fn of(stage: &Stage) -> Self {
         let host = |node: &'static str| {
             let told = stage.root(node, LOOK);
             let lines: Vec<_> = told.lines().filter_map(|line| line.split_once(' ')).collect();
@@ -35,14 +35,14 @@ impl Processes {
     }
 
     /// The processes that are others than before: `etcd db01`, … HAProxy's workers are told apart from its master.
-    pub(super) fn restarted(&self, before: &Self) -> BTreeSet<String> {
+    pub(crate) fn restarted(&self, before: &Self) -> BTreeSet<String> {
         let changed = self.0.iter().filter(|(name, value)| before.0.get(*name) != Some(value));
         changed.map(|(name, _)| name.clone()).filter(|name| !name.starts_with("workers")).collect()
     }
 
     /// The hosts whose HAProxy took its file in anew: a worker more under the same master. One that ends, with the last session that it
     /// held since an earlier reload, is none.
-    pub(super) fn reloaded(&self, before: &Self) -> BTreeSet<String> {
+    pub(crate) fn reloaded(&self, before: &Self) -> BTreeSet<String> {
         let workers = |of: &Self, node: &str| -> BTreeSet<String> {
             let listed = of.0.get(&format!("workers {node}")).map_or("", String::as_str);
             listed.split_whitespace().map(str::to_owned).collect()

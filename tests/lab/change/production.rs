@@ -1,13 +1,10 @@
 //! Failures and planned changes under a production workload, while the standbys lag.
 
-use std::time::{Duration, Instant};
-
 use serde_json::json;
 
 use super::stage::{NODES, Stage};
 use super::table::APPLY;
 use super::workload::{Subscriber, Throttle, Workload, bulk_load, until_true};
-use super::writer::{Client, Figures, two_writable};
 use crate::harness::until;
 
 /// Something that happens to the cluster.
@@ -22,35 +19,33 @@ const EVENTS: [Event; 5] = [
 ];
 
 /// Runs every event once. No acknowledged row may be lost on the leader or on the subscriber, and every node must rejoin automatically.
-pub(super) fn scenario(stage: &mut Stage, durability: &str, bulk_megabytes: u32) {
+pub(crate) fn scenario(stage: &mut Stage, durability: &str) {
     stage.set("durability", json!(durability));
     stage.set("timings.preset", json!("fast"));
-    let workload = Workload::start(stage);
+    let (_workload, writer) = (Workload::start(stage), stage.writer());
     Subscriber::declare(stage);
     stage.run(APPLY).exits(0);
     let subscriber = Subscriber::start(stage);
     let _throttle = Throttle::start(stage, 5);
     for (name, happen) in EVENTS {
-        let (began, mark) = (Instant::now(), workload.writer.good());
+        eprintln!("event: {name}");
+        let mark = writer.good();
         // The subscriber is not throttled if it reaches the leader through the leader's own HAProxy. It could then get ahead of the standbys.
         stage.leader_with_vip();
-        let load = bulk_load(stage, bulk_megabytes);
+        let load = bulk_load(stage, 100);
         happen(stage);
         drop(load);
-        stage.run(&["verify", "--wait", "240"]).exits(0);
-        let figures = Figures::of(&workload.writer.since(mark));
-        eprintln!("production: {durability}, {name}: {:.0} s, {figures:?}", began.elapsed().as_secs_f64());
-        assert_eq!(figures.lost(stage), Vec::<u64>::new(), "{name}: rows were lost");
-        assert_eq!(subscriber.missed(stage, &figures.acked), Vec::<u64>::new(), "{name}: the subscriber missed rows");
+        stage.wait_until_healthy();
+        let acknowledged = writer.since(mark).figures().acked;
+        assert_eq!(subscriber.missed(stage, &acknowledged), Vec::<u64>::new(), "{name}: the subscriber missed rows");
     }
-    assert_eq!(two_writable(&workload.probe.lines(workload.probe.begun())), 0);
 }
 
 /// Cuts off the leader's host until another node accepts writes.
 fn vanish(stage: &mut Stage) {
     let leader = stage.leader();
     // Patroni compares the standbys with the position that the leader has published, so that position must include the bulk load.
-    until("a published lag", Duration::from_secs(20), || {
+    until("a published lag", || {
         let members = stage.patroni(leader, "GET", "/cluster", None).1;
         let mut lags = members["members"].as_array()?.iter().filter_map(|member| member["lag"].as_u64());
         lags.all(|lag| lag > 10 << 20).then_some(())
@@ -58,9 +53,9 @@ fn vanish(stage: &mut Stage) {
     stage.line(leader, false);
     let is_promoted =
         |node: &&str| *node != leader && stage.sql(node, "SELECT pg_is_in_recovery()").as_deref() == Some("f");
-    until("a promotion", Duration::from_secs(60), || NODES.into_iter().find(is_promoted));
+    until("a promotion", || NODES.into_iter().find(is_promoted));
     stage.line(leader, true);
-    until_true(stage, leader, 120, "SELECT pg_is_in_recovery()");
+    until_true(stage, leader, "SELECT pg_is_in_recovery()");
 }
 
 fn switch_over(stage: &mut Stage) {
@@ -73,15 +68,13 @@ fn switch_over(stage: &mut Stage) {
 }
 
 fn kill(stage: &mut Stage) {
-    let leader = stage.leader();
-    stage.root(leader, "kill -9 $(head -n 1 /var/lib/postgresql/*/lab/postmaster.pid)");
-    until("the end of PostgreSQL", Duration::from_secs(10), || stage.sql(leader, "SELECT 1").is_none().then_some(()));
+    stage.kill_postmaster();
 }
 
 fn move_vip(stage: &mut Stage) {
     let holder = stage.holder();
     stage.root(holder, "systemctl restart keepalived");
-    until("another holder", Duration::from_secs(15), || (stage.holder() != holder).then_some(()));
+    until("another holder", || (stage.holder() != holder).then_some(()));
 }
 
 /// Reloads HAProxy and restarts every PostgreSQL server.
@@ -102,20 +95,17 @@ fn accepts_only_lag(run: &crate::harness::Run) {
 }
 
 /// With the default inventory, a standby is promoted although the leader vanishes during a bulk load.
-pub(super) fn failover_with_lag(stage: &mut Stage) {
-    let writer = Client::start(stage, "write", 5000, 1);
-    let mark = writer.good();
+pub(crate) fn failover_with_lag(stage: &mut Stage) {
     let throttle = Throttle::start(stage, 2);
     let load = bulk_load(stage, 100);
     vanish(stage);
     drop((load, throttle));
-    assert_eq!(Figures::of(&writer.since(mark)).lost(stage), Vec::<u64>::new());
-    stage.run(&["verify", "--wait", "120"]).exits(0);
+    stage.wait_until_healthy();
 }
 
 /// With `durability: async`, `status` reports that no replica can be promoted while they exceed `maximum_lag_on_failover`.
 /// A reload of HAProxy succeeds although HAProxy excludes these replicas.
-pub(super) fn status_with_lag(stage: &mut Stage) {
+pub(crate) fn status_with_lag(stage: &mut Stage) {
     stage.set("durability", json!("async"));
     stage.run(APPLY).exits(0);
     let can_lose = || {
@@ -138,7 +128,7 @@ pub(super) fn status_with_lag(stage: &mut Stage) {
 }
 
 /// `check` warns about a journal in memory, and `verify` about a stopped helper and a slow detection of dead peers. Their remedies work.
-pub(super) fn host_settings(stage: &mut Stage) {
+pub(crate) fn host_settings(stage: &mut Stage) {
     let volatile = "mkdir -p /etc/systemd/journald.conf.d && printf '[Journal]\\nStorage=volatile\\n' >/etc/systemd/journald.conf.d/lab.conf";
     stage.root("db02", &format!("{volatile} && systemctl restart systemd-journald"));
     stage.root("db02", "systemctl stop quorate-slots && echo 15 >/proc/sys/net/ipv4/tcp_retries2");

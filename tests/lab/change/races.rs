@@ -8,7 +8,8 @@ use super::stage::{NODES, Stage};
 use super::table::APPLY;
 
 /// Runs races of two applies that want different things, begun at the same moment.
-pub(super) fn run(stage: &mut Stage, races: usize) {
+pub(crate) fn run(stage: &mut Stage) {
+    let races = 6;
     let mut won = [0, 0];
     for race in 0..races {
         // Two values that no race had before.

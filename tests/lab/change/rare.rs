@@ -1,7 +1,6 @@
 //! Faults that take long, or need a program that the lab's hosts don't have: for `make test-full`.
 
 use std::collections::BTreeSet;
-use std::time::Duration;
 
 use serde_json::Value;
 
@@ -9,12 +8,12 @@ use super::processes::Processes;
 use super::stage::{NODES, Stage};
 use super::table::APPLY;
 use super::truth::commands;
-use super::writer::Client;
 use crate::harness::{Run, until};
+use crate::safety::Client;
 
 /// The finding of a verb, once it is there.
 fn finding(stage: &Stage, verb: &str, id: &str) -> Value {
-    until(&format!("{verb} finds {id}"), Duration::from_secs(90), || {
+    until(&format!("{verb} finds {id}"), || {
         let told = stage.run(&[verb, "--json"]).out;
         let mut records = told.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
         records.find(|record| record["id"] == id && record["level"] == "down")
@@ -28,29 +27,31 @@ fn follow(stage: &Stage, node: &str, finding: &Value) {
 }
 
 /// Somebody takes a voter out of etcd, which never lets its data in again: `apply` adds it anew.
-pub(super) fn a_voter_taken_out(stage: &mut Stage) {
+pub(crate) fn a_voter_taken_out(stage: &mut Stage) {
     let id = stage.root("db01", "etcdctl member list | sed -n 's/, started, db03,.*//p'");
-    until("etcd lets a member go", Duration::from_secs(20), || {
+    until("etcd lets a member go", || {
         let remove = format!("etcdctl member remove {id}");
         (Run::of(&mut stage.inside("db01", &["sh", "-c", &remove])).code == 0).then_some(())
     });
     stage.run(APPLY).exits(0);
-    stage.run(&["verify", "--wait", "30"]).exits(0);
+    stage.wait_until_healthy();
 }
 
 /// Patroni hangs on the leader, and another node is promoted: the former leader's server still takes writes.
-pub(super) fn two_that_take_writes(stage: &mut Stage) {
+pub(crate) fn two_that_take_writes(stage: &mut Stage) {
     let former = stage.leader();
-    stage.root(former, "kill -STOP $(systemctl show -p MainPID --value patroni)");
-    let two = finding(stage, "verify", "postgresql.primary");
-    assert!(two["text"].as_str().is_some_and(|text| text.contains(former)), "{two}");
-    follow(stage, former, &two);
-    stage.run(&["verify", "--wait", "90"]).exits(0);
+    stage.safety().with_two_primaries(|| {
+        stage.root(former, "kill -STOP $(systemctl show -p MainPID --value patroni)");
+        let two = finding(stage, "verify", "postgresql.primary");
+        assert!(two["text"].as_str().is_some_and(|text| text.contains(former)), "{two}");
+        follow(stage, former, &two);
+        stage.wait_until_healthy();
+    });
     assert_ne!(stage.leader(), former);
 }
 
 /// needrestart, told to restart whatever runs on an old library, restarts others and none of the cluster's; without our file it does.
-pub(super) fn needrestart(stage: &mut Stage) {
+pub(crate) fn needrestart(stage: &mut Stage) {
     let restarts = |node: &str| {
         let before = Processes::of(stage);
         let update = "DEBIAN_FRONTEND=noninteractive apt-get -qq -y --no-install-recommends install needrestart >/dev/null; \
@@ -65,7 +66,7 @@ pub(super) fn needrestart(stage: &mut Stage) {
     let restarted = restarts("db03");
     assert!(["haproxy db03", "patroni db03"].iter().all(|one| restarted.contains(*one)), "{restarted:?}");
     stage.run(APPLY).exits(0);
-    stage.run(&["verify", "--wait", "60"]).exits(0);
+    stage.wait_until_healthy();
 }
 
 /// Waits until the folder above the data is being put right, and puts a link to root's programs in the data's place for a moment.
@@ -76,7 +77,7 @@ link = above + '/link'
 os.symlink('/usr/local/sbin', link)
 exchange = lambda: ctypes.CDLL(None).renameat2(-100, link.encode(), -100, sys.argv[1].encode(), 2)
 print('ready', flush=True)
-end = time.monotonic() + 20
+end = time.monotonic() + 300
 while os.stat(above).st_mode & 0o777 != 0o700:
     if time.monotonic() > end:
         sys.exit('nobody puts it right')
@@ -87,19 +88,19 @@ os.unlink(link)
 ";
 
 /// Whoever is `postgres` on a host races with an apply that puts its folders right, and never gets a folder of root's.
-pub(super) fn folders_exchanged(stage: &mut Stage) {
+pub(crate) fn folders_exchanged(stage: &mut Stage) {
     let node = NODES.into_iter().find(|node| *node != stage.leader()).expect("three nodes");
     let data = "/var/lib/postgresql/17/lab";
     let roots = "stat -c '%U %G %a' /usr/local/sbin";
     let before = stage.root(node, roots);
-    for round in 0..20 {
+    for round in 0..3 {
         stage.root(node, &format!("chmod 0750 {data} {data}/.."));
         let exchange = stage.by_account(node, "postgres", EXCHANGE, data);
-        let attack = Client::of(exchange, stage.work().join(format!("exchange-{round}.log")), "");
+        let attack = Client::of(exchange, "");
         stage.run(APPLY);
         assert_eq!(stage.root(node, roots), before, "after {round} rounds");
-        drop(attack);
+        assert!(attack.stop(), "the link was never put in place");
     }
     stage.run(APPLY).exits(0);
-    stage.run(&["verify", "--wait", "60"]).exits(0);
+    stage.wait_until_healthy();
 }

@@ -1,38 +1,14 @@
 //! A restore to a time gives the state at that time, and refuses a state that it cannot confirm.
 
-mod backup_reports;
+pub(crate) mod backup_reports;
 
 use std::process::{Command, Stdio};
-use std::time::Duration;
 
 use serde_json::{Value, json};
 
 use super::backups::with_backups;
 use super::stage::{NODES, Stage};
-use super::writer::{Client, Figures};
 use crate::harness::{Run, binary, until};
-
-/// The scenario of `make test`.
-pub(crate) fn run() {
-    super::on_a_copy("target", &[("dropped database", dropped_database)]);
-}
-
-/// The scenario of `make test-full`.
-pub(crate) fn long() {
-    super::on_a_copy(
-        "target-long",
-        &[
-            ("no commit since the backup", no_commit_since_the_backup),
-            ("effects before the commit", effects_before_the_commit),
-            ("tablespace", dropped_tablespace),
-            ("invalid database", invalid_database),
-            ("failing queries", failing_queries),
-            ("long archive", long_archive),
-            ("failed backups", backup_reports::failed_backups),
-            ("corrupt pages", backup_reports::corrupt_pages),
-        ],
-    );
-}
 
 /// Roles, each with the database that it owns.
 const NAMES: [(&str, &str); 2] =
@@ -82,7 +58,7 @@ fn value_at(stage: &Stage, time: &str, database: &str, query: &str) -> String {
 
 /// A database with an unusual name comes back with every row, although DROP DATABASE is the first commit after the time. A prepared
 /// transaction is listed, blocks a query, and is finished by the printed command.
-fn dropped_database(stage: &mut Stage) {
+pub(crate) fn dropped_database(stage: &mut Stage) {
     let (mut roles, mut databases) = (stage.get("postgresql.roles"), stage.get("postgresql.databases"));
     for (role, database) in NAMES {
         roles.as_array_mut().expect("a list").push(json!({"name": role}));
@@ -92,17 +68,14 @@ fn dropped_database(stage: &mut Stage) {
     stage.set("postgresql.roles", roles);
     stage.set("postgresql.databases", databases);
     set_up(stage);
-    stage.run(&["verify", "--wait", "30"]).exits(0);
+    stage.wait_until_healthy();
     let [(shop_owner, shop), (_, orders)] = NAMES;
 
-    let writer = Client::start(stage, "write", 5000, 1);
-    let mark = writer.good();
     sql(stage, orders, &format!("SET ROLE {}; CREATE TABLE o (n int)", identifier(NAMES[1].0)));
     sql(stage, orders, "DO $$BEGIN FOR n IN 1..500 LOOP INSERT INTO o VALUES (n); COMMIT; END LOOP; END$$");
     sql(stage, shop, &format!("SET ROLE {}; CREATE TABLE held (n int)", identifier(shop_owner)));
     sql(stage, shop, "BEGIN; LOCK held; INSERT INTO held VALUES (1); PREPARE TRANSACTION 'it''s open'");
-    let written = Figures::of(&writer.since(mark));
-    drop(writer);
+    let _pause = stage.safety().pause();
     sql(stage, orders, "INSERT INTO o VALUES (501)");
     let time = now(stage);
     sql(stage, "postgres", &format!("DROP DATABASE {}", identifier(orders)));
@@ -119,20 +92,20 @@ fn dropped_database(stage: &mut Stage) {
     assert_eq!(of_type(&restored, "query")[0]["output"], "501\n");
     assert_eq!(restored.last().expect("a record")["type"], "result");
     assert_eq!(sql(stage, orders, "SELECT count(*) FROM o"), "501");
-    assert_eq!(written.lost(stage), Vec::<u64>::new());
 
     let [prepared] = of_type(&restored, "prepared_transaction")[..] else { panic!("{restored:?}") };
     assert_eq!((&prepared["gid"], &prepared["database"]), (&json!("it's open"), &json!(shop)));
     let pasted = format!("quorate() {{ \"$0\" \"$@\"; }}; {}", prepared["commit"].as_str().expect("a command"));
     Run::of(Command::new("bash").args(["-c", &pasted]).arg(binary())).exits(0);
     assert_eq!(sql(stage, shop, "TABLE held"), "1");
-    stage.run(&["verify", "--wait", "60"]).exits(0);
+    stage.wait_until_healthy();
     let forgotten = records(&stage.run(&["restore", "--forget", "--yes", "--json"]).exits(0));
     assert_eq!(forgotten.last().expect("a record")["type"], "result");
 }
 
 /// The target is the end of the backup if nothing was committed since then.
-fn no_commit_since_the_backup(stage: &mut Stage) {
+pub(crate) fn no_commit_since_the_backup(stage: &mut Stage) {
+    let _pause = stage.safety().pause();
     set_up(stage);
     sql(stage, "postgres", "CREATE DATABASE quiet OWNER app");
     sql(stage, "quiet", "SET ROLE app; CREATE TABLE o AS SELECT generate_series(1, 501)");
@@ -144,7 +117,8 @@ fn no_commit_since_the_backup(stage: &mut Stage) {
 }
 
 /// Each statement changes something, or takes a lock, before its commit record.
-fn effects_before_the_commit(stage: &mut Stage) {
+pub(crate) fn effects_before_the_commit(stage: &mut Stage) {
+    let _pause = stage.safety().pause();
     set_up(stage);
     let tables = "SET ROLE app; CREATE SEQUENCE counter; SELECT setval('counter', 7);
         CREATE TABLE truncated AS SELECT generate_series(1, 501);
@@ -165,7 +139,7 @@ fn effects_before_the_commit(stage: &mut Stage) {
 }
 
 /// A tablespace that was created after the backup and dropped after the time is there, with its database.
-fn dropped_tablespace(stage: &mut Stage) {
+pub(crate) fn dropped_tablespace(stage: &mut Stage) {
     const LOCATION: &str = "/var/lib/postgresql/space";
     set_up(stage);
     for node in NODES {
@@ -188,7 +162,7 @@ fn dropped_tablespace(stage: &mut Stage) {
 }
 
 /// A state in which DROP DATABASE had already begun is refused, unless the user accepts it.
-fn invalid_database(stage: &mut Stage) {
+pub(crate) fn invalid_database(stage: &mut Stage) {
     set_up(stage);
     sql(stage, "postgres", "CREATE DATABASE half");
     // This is the first thing that DROP DATABASE does.
@@ -204,17 +178,15 @@ fn invalid_database(stage: &mut Stage) {
 }
 
 /// A query that fails, runs too long or waits for an open transaction stops the restore.
-fn failing_queries(stage: &mut Stage) {
+pub(crate) fn failing_queries(stage: &mut Stage) {
     set_up(stage);
     let leader = stage.leader();
     sql(stage, "app", "SET ROLE app; CREATE TABLE busy ()");
     let holder =
-        ["runuser", "-u", "postgres", "--", "psql", "-d", "app", "-c", "BEGIN; LOCK busy; SELECT pg_sleep(60)"];
+        ["runuser", "-u", "postgres", "--", "psql", "-d", "app", "-c", "BEGIN; LOCK busy; SELECT pg_sleep(3600)"];
     let mut holder = stage.inside(leader, &holder).stdout(Stdio::null()).stderr(Stdio::null()).spawn().expect("psql");
     let sleeping = "FROM pg_stat_activity WHERE wait_event = 'PgSleep' AND datname = 'app'";
-    until("the lock is held", Duration::from_secs(30), || {
-        (sql(stage, "app", &format!("SELECT count(*) {sleeping}")) == "1").then_some(())
-    });
+    until("the lock is held", || (sql(stage, "app", &format!("SELECT count(*) {sleeping}")) == "1").then_some(()));
     sql(stage, "app", "CREATE TABLE committed_meanwhile ()");
     let time = now(stage);
     sql(stage, "app", &format!("SELECT pg_terminate_backend(pid) {sleeping}"));
@@ -240,7 +212,7 @@ fn failing_queries(stage: &mut Stage) {
 }
 
 /// The target is found among many segments and two timelines. Prepared transactions from before and after the backup are listed.
-fn long_archive(stage: &mut Stage) {
+pub(crate) fn long_archive(stage: &mut Stage) {
     set_up(stage);
     sql(stage, "app", "SET ROLE app; CREATE TABLE steps (n int)");
     let prepare =

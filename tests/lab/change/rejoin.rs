@@ -1,7 +1,5 @@
 //! Nodes that were away rejoin without a full copy, and a copy that fails can be repeated.
 
-use std::time::Duration;
-
 use serde_json::{Value, json};
 
 use super::backups::with_backups;
@@ -17,16 +15,14 @@ fn fill_segments(stage: &Stage, leader: &str, count: u32) {
         "DO 'BEGIN FOR i IN 1..{count} LOOP PERFORM pg_logical_emit_message(false, ''lab'', ''''); PERFORM pg_switch_wal(); END LOOP; END'"
     );
     stage.sql(leader, &statement).expect("the leader writes");
-    until_true(stage, leader, 60, "SELECT bool_and(pg_current_wal_lsn() - flush_lsn < 1e5) FROM pg_stat_replication");
+    until_true(stage, leader, "SELECT bool_and(pg_current_wal_lsn() - flush_lsn < 1e5) FROM pg_stat_replication");
 }
 
 /// Returns a replica that commits do not wait for.
 fn asynchronous_replica(stage: &Stage) -> &'static str {
     let query =
         "SELECT application_name FROM pg_stat_replication WHERE sync_state = 'async' AND usename = 'replicator'";
-    let name = until("a replica", Duration::from_secs(30), || {
-        stage.sql(stage.leader(), query).filter(|name| !name.is_empty())
-    });
+    let name = until("a replica", || stage.sql(stage.leader(), query).filter(|name| !name.is_empty()));
     NODES.into_iter().find(|node| name.starts_with(node)).expect("a node")
 }
 
@@ -38,7 +34,7 @@ fn copies(stage: &Stage, node: &str) -> String {
 /// Waits until `verify` prints a text.
 #[track_caller]
 fn reported(stage: &Stage, text: &str) {
-    until(text, Duration::from_secs(90), || stage.run(&["verify"]).out.contains(text).then_some(()));
+    until(text, || stage.run(&["verify"]).out.contains(text).then_some(()));
 }
 
 /// Lets the leader write 720 MB of WAL after a checkpoint, and cuts it off until another node is promoted.
@@ -49,22 +45,22 @@ fn lose_busy_leader(stage: &Stage) -> &'static str {
     fill_segments(stage, leader, 45);
     assert_eq!(stage.sql(leader, "SELECT checkpoint_lsn FROM pg_control_checkpoint()"), checkpoint);
     stage.line(leader, false);
-    until_true(stage, leader, 60, "SELECT pg_is_in_recovery()");
+    until_true(stage, leader, "SELECT pg_is_in_recovery()");
     stage.leader();
     leader
 }
 
 /// A former leader that wrote much since its last checkpoint is rewound.
-pub(super) fn former_leader(stage: &mut Stage) {
+pub(crate) fn former_leader(stage: &mut Stage) {
     let before = copies(stage, stage.leader());
     let leader = lose_busy_leader(stage);
     stage.line(leader, true);
-    stage.run(&["verify", "--wait", "120"]).exits(0);
+    stage.wait_until_healthy();
     assert_eq!(copies(stage, leader), before);
 }
 
 /// Without the WAL for `pg_rewind`, `verify` says that a full copy is needed.
-pub(super) fn failed_rewind(stage: &mut Stage) {
+pub(crate) fn failed_rewind(stage: &mut Stage) {
     stage.set("postgresql.parameters.wal_keep_size", json!("16MB"));
     stage.run(APPLY).exits(0);
     let leader = lose_busy_leader(stage);
@@ -87,29 +83,29 @@ fn miss_wal(stage: &Stage) -> &'static str {
 }
 
 /// The slot of an absent replica outlives Patroni's `member_slots_ttl` and does not block VACUUM.
-pub(super) fn absent_replica(stage: &mut Stage) {
+pub(crate) fn absent_replica(stage: &mut Stage) {
     stage.set("postgresql.parameters.wal_keep_size", json!("16MB"));
     stage.run(APPLY).exits(0);
     let (leader, replica) = (stage.leader(), asynchronous_replica(stage));
     assert_eq!(stage.patroni(leader, "PATCH", "/config", Some(&json!({"member_slots_ttl": 5}))).0, 200);
     let xmin =
         |condition: &str| format!("SELECT xmin {condition} FROM pg_replication_slots WHERE slot_name = '{replica}'");
-    until_true(stage, leader, 30, &xmin("IS NOT NULL"));
+    until_true(stage, leader, &xmin("IS NOT NULL"));
     let before = copies(stage, replica);
     stage.root(replica, "systemctl stop patroni");
-    until_true(stage, leader, 90, &xmin("IS NULL"));
+    until_true(stage, leader, &xmin("IS NULL"));
     for _ in 0..2 {
         fill_segments(stage, leader, 8);
         stage.sql(leader, "CHECKPOINT").expect("a checkpoint");
     }
     stage.root(replica, "systemctl start patroni");
-    stage.run(&["verify", "--wait", "60"]).exits(0);
+    stage.wait_until_healthy();
     assert_eq!(copies(stage, replica), before);
     assert_eq!(stage.patroni(leader, "PATCH", "/config", Some(&json!({"member_slots_ttl": null}))).0, 200);
 }
 
 /// Beyond `max_slot_wal_keep_size` a replica needs a full copy, unless the cluster has a backup archive.
-pub(super) fn beyond_the_limit(stage: &mut Stage) {
+pub(crate) fn beyond_the_limit(stage: &mut Stage) {
     stage.set("postgresql.parameters.wal_keep_size", json!("16MB"));
     stage.set("postgresql.parameters.max_slot_wal_keep_size", json!("64MB"));
     stage.run(APPLY).exits(0);
@@ -122,18 +118,13 @@ pub(super) fn beyond_the_limit(stage: &mut Stage) {
     stage.run(&["backup", "now"]).exits(0);
     let replica = miss_wal(stage);
     let before = copies(stage, replica);
-    until_true(
-        stage,
-        stage.leader(),
-        60,
-        "SELECT count(*) = 0 FROM pg_ls_archive_statusdir() WHERE name LIKE '%.ready'",
-    );
+    until_true(stage, stage.leader(), "SELECT count(*) = 0 FROM pg_ls_archive_statusdir() WHERE name LIKE '%.ready'");
     stage.sql(stage.leader(), "CHECKPOINT").expect("a checkpoint");
     // While the replica cannot read the archive, `verify` says so.
     stage.root(replica, "mount -t tmpfs tmpfs /mnt/shared && systemctl start patroni");
     reported(stage, "the backup repository does not provide it");
     stage.root(replica, "umount /mnt/shared");
-    stage.run(&["verify", "--wait", "90"]).exits(0);
+    stage.wait_until_healthy();
     assert_eq!(copies(stage, replica), before);
     assert!(stage.root(replica, "journalctl -u patroni -o cat").contains("restored log file"));
     stage.set("postgresql.parameters.wal_keep_size", Value::Null);
@@ -142,7 +133,7 @@ pub(super) fn beyond_the_limit(stage: &mut Stage) {
 }
 
 /// `reinit` works with a tablespace behind a symbolic link and with a linked `pg_wal`, also if the first copy breaks off.
-pub(super) fn broken_copy(stage: &mut Stage) {
+pub(crate) fn broken_copy(stage: &mut Stage) {
     for node in NODES {
         stage.root(node, "install -d -o postgres /srv/disk /srv/disk/ts && ln -s /srv/disk/ts /srv/ts");
     }
@@ -152,20 +143,20 @@ pub(super) fn broken_copy(stage: &mut Stage) {
     stage.sql_in("lab", leader, table).expect("a table");
     let link_wal = "systemctl stop patroni && cd /var/lib/postgresql/*/lab && mv pg_wal /srv/disk/wal && ln -s /srv/disk/wal pg_wal && systemctl start patroni";
     stage.root(replica, link_wal);
-    stage.run(&["verify", "--wait", "60"]).exits(0);
+    stage.wait_until_healthy();
     stage.set("patroni.copy_rate", json!("15MB"));
     stage.run(APPLY).exits(0);
 
     // Patroni starts this copy, so that `quorate reinit` does not help with the cleanup.
     assert_eq!(stage.patroni(replica, "POST", "/reinitialize", Some(&json!({"force": true}))).0, 200);
-    until_true(stage, leader, 60, "SELECT backup_streamed > 1e7 FROM pg_stat_progress_basebackup");
-    until_true(stage, leader, 10, &format!("SELECT active FROM pg_replication_slots WHERE slot_name = '{replica}'"));
+    until_true(stage, leader, "SELECT backup_streamed > 1e7 FROM pg_stat_progress_basebackup");
+    until_true(stage, leader, &format!("SELECT active FROM pg_replication_slots WHERE slot_name = '{replica}'"));
     let ended = stage.sql(
         leader,
         "SELECT pg_terminate_backend(pid) FROM pg_stat_progress_basebackup WHERE tablespaces_streamed = 0",
     );
     assert_eq!(ended.as_deref(), Some("t"));
-    stage.run(&["verify", "--wait", "120"]).exits(0);
+    stage.wait_until_healthy();
     stage.run(&["reinit", replica, "--yes"]).exits(0);
     assert_eq!(stage.sql_in("lab", replica, "SELECT count(*) FROM spaced").as_deref(), Some("60000"));
     assert_eq!(stage.root(replica, "readlink /var/lib/postgresql/*/lab/pg_wal"), "/srv/disk/wal");
@@ -176,7 +167,7 @@ pub(super) fn broken_copy(stage: &mut Stage) {
 }
 
 /// On a disk that is almost full, the slot of an absent replica releases its WAL.
-pub(super) fn almost_full_disk(stage: &mut Stage) {
+pub(crate) fn almost_full_disk(stage: &mut Stage) {
     stage.template("patroni/slots.py", "MINIMUM_FREE = 0.08", "MINIMUM_FREE = 1.0");
     stage.template("patroni/slots.py", "ABSENT_SECONDS = 60", "ABSENT_SECONDS = 15");
     stage.set("postgresql.parameters.wal_keep_size", json!("16MB"));
@@ -185,9 +176,9 @@ pub(super) fn almost_full_disk(stage: &mut Stage) {
     let retained = format!(
         "SELECT pg_current_wal_lsn() - restart_lsn < 17e6 FROM pg_replication_slots WHERE slot_name = '{replica}'"
     );
-    until_true(stage, stage.leader(), 40, &retained);
+    until_true(stage, stage.leader(), &retained);
     stage.root(replica, "systemctl start patroni");
-    stage.run(&["verify", "--wait", "60"]).exits(0);
+    stage.wait_until_healthy();
     stage.built_in("patroni/slots.py");
     stage.run(APPLY).exits(0);
 }

@@ -1,13 +1,10 @@
 //! Replicas that are created from the backup repository, and scheduled restore rehearsals.
 
-use std::time::Duration;
-
 use serde_json::{Value, json};
 
 use super::backups::with_backups;
 use super::stage::{NODES, Stage};
 use super::table::APPLY;
-use super::writer::{Client, Figures};
 use crate::harness::until;
 
 const RESULT: &str = "/var/lib/pgbackrest/rehearsal-result.json";
@@ -46,7 +43,7 @@ fn reinit(stage: &Stage, node: &str, expected: &str) {
 }
 
 /// Adding backups restarts nothing. A replica with a tablespace and a linked `pg_wal` is restored from a backup of an earlier timeline.
-pub(super) fn from_repository(stage: &mut Stage) {
+pub(crate) fn from_repository(stage: &mut Stage) {
     let started = stage.everywhere("SELECT pg_postmaster_start_time()");
     with_backups(stage);
     assert_eq!(stage.everywhere("SELECT pg_postmaster_start_time()"), started);
@@ -60,18 +57,15 @@ pub(super) fn from_repository(stage: &mut Stage) {
     stage.run(&["switchover", "--yes"]).exits(0);
     let link_wal = "systemctl stop patroni && cd /var/lib/postgresql/*/lab && mv pg_wal /srv/disk/wal && ln -s /srv/disk/wal pg_wal && systemctl start patroni";
     stage.root(replica, link_wal);
-    stage.run(&["verify", "--wait", "60"]).exits(0);
+    stage.wait_until_healthy();
 
-    let writer = Client::start(stage, "write", 5000, 1);
-    let mark = writer.good();
     stage.sql(stage.leader(), "INSERT INTO spaced SELECT generate_series(1, 1000)").expect("more rows");
     reinit(stage, replica, CREATED);
-    let written = Figures::of(&writer.since(mark));
-    drop(writer);
+
     assert_eq!(stage.sql(replica, "SELECT count(*) FROM spaced").as_deref(), Some("2000"));
     assert_eq!(stage.root(replica, "readlink /var/lib/postgresql/*/lab/pg_wal"), "/srv/disk/wal");
     stage.switch_over_to(replica);
-    assert_eq!(written.lost(stage), Vec::<u64>::new());
+
     stage
         .sql(replica, "DROP TABLE spaced")
         .and_then(|_| stage.sql(replica, "DROP TABLESPACE spaced"))
@@ -79,7 +73,7 @@ pub(super) fn from_repository(stage: &mut Stage) {
 }
 
 /// A node without configuration files and data joins from the repository.
-pub(super) fn join(stage: &mut Stage) {
+pub(crate) fn join(stage: &mut Stage) {
     backups_with(stage, "replica_source", "repository");
     let replica = a_replica(stage);
     let files = "/etc/patroni/patroni.yml /etc/pgbackrest/pgbackrest.conf /usr/local/sbin/quorate-backup /var/lib/postgresql/*/lab/*";
@@ -89,7 +83,7 @@ pub(super) fn join(stage: &mut Stage) {
 }
 
 /// The leader is the source if the repository is not mounted, is damaged, or would not be faster. That copy is rate-limited.
-pub(super) fn fallback(stage: &mut Stage) {
+pub(crate) fn fallback(stage: &mut Stage) {
     backups_with(stage, "replica_source", "repository");
     let replica = a_replica(stage);
     stage.root(replica, "mount -t tmpfs tmpfs /mnt/shared");
@@ -106,6 +100,7 @@ pub(super) fn fallback(stage: &mut Stage) {
     reinit(stage, replica, "the database is smaller than 1 GiB");
     assert!(began.elapsed().as_secs() >= mebibytes / 2, "{mebibytes} MiB took {:?}", began.elapsed());
     stage.set("patroni.copy_rate", Value::Null);
+    stage.run(APPLY).exits(0);
 }
 
 /// Returns the nodes that have the result of a rehearsal, with its field `ok`.
@@ -118,10 +113,10 @@ fn results(stage: &Stage) -> Vec<(&'static str, bool)> {
 }
 
 /// One replica rehearses and `verify` reports the result. Another replica takes over, and removing the key removes the units.
-pub(super) fn rehearsals(stage: &mut Stage) {
+pub(crate) fn rehearsals(stage: &mut Stage) {
     backups_with(stage, "rehearse_every", "1d");
     let start = |node| stage.run_services(node, "quorate-backup quorate-rehearsal");
-    let first = until("a rehearsal", Duration::from_secs(180), || {
+    let first = until("a rehearsal", || {
         for node in NODES {
             start(node);
         }
@@ -134,7 +129,7 @@ pub(super) fn rehearsals(stage: &mut Stage) {
     assert_eq!(results(stage), [first]);
     assert_eq!(stage.root(first.0, "systemctl is-active quorate-rehearsal.timer"), "active");
     assert_eq!(stage.root(first.0, "ls /var/lib/postgresql/*/"), "lab");
-    assert!(stage.run(&["verify", "--wait", "30"]).exits(0).out.contains("backup.rehearsal"));
+    assert!(stage.wait_until_healthy().out.contains("backup.rehearsal"));
 
     // The replica fails in the middle of a rehearsal that began two days ago.
     let running = format!("running {} $(($(date +%s) - 172800))", first.0);
@@ -142,18 +137,16 @@ pub(super) fn rehearsals(stage: &mut Stage) {
     assert_eq!(stage.root(first.0, "systemctl is-active quorate-rehearsal.timer || true"), "inactive");
     stage.root(first.0, &format!("{DAMAGE_BACKUPS} && etcdctl put /service/lab/quorate-rehearsal \"{running}\""));
     let other = NODES.into_iter().find(|node| ![first.0, stage.leader()].contains(node)).expect("a replica");
-    until("a failed rehearsal", Duration::from_secs(180), || {
+    until("a failed rehearsal", || {
         start(other);
         results(stage).contains(&(other, false)).then_some(())
     });
     stage.root(first.0, "systemctl start quorate-backup.timer patroni");
-    until("a warning", Duration::from_secs(90), || {
-        stage.run(&["verify"]).out.contains("WARN  backup.rehearsal").then_some(())
-    });
+    until("a warning", || stage.run(&["verify"]).out.contains("WARN  backup.rehearsal").then_some(()));
     assert_eq!(stage.root(other, "ls /var/lib/postgresql/*/"), "lab");
 
     stage.run(&["backup", "now", "--full"]).exits(0);
-    until("two standbys", Duration::from_secs(90), || {
+    until("two standbys", || {
         stage.sql(stage.leader(), "SELECT count(*) FROM pg_stat_replication").filter(|count| count == "2")
     });
     stage.set("backup.rehearse_every", Value::Null);

@@ -1,14 +1,14 @@
 //! A restore is a job on the host: it survives the loss of quorate and of SSH, and only `--cancel` discards it.
 
-pub(super) mod in_place;
-pub(super) mod many_files;
+pub(crate) mod in_place;
+pub(crate) mod many_files;
 mod repository;
-pub(super) mod tablespaces;
+pub(crate) mod tablespaces;
 
 use std::fs::{self, File};
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use serde_json::Value;
 
@@ -32,7 +32,7 @@ fn now(stage: &Stage) -> String {
 #[track_caller]
 fn expect_everywhere(stage: &Stage, query: &str, expected: &str) {
     for node in NODES {
-        until(&format!("{query} = {expected} on {node}"), Duration::from_secs(120), || {
+        until(&format!("{query} = {expected} on {node}"), || {
             (stage.sql_in("lab", node, query)? == expected).then_some(())
         });
     }
@@ -52,9 +52,7 @@ fn expect_no_leftovers(stage: &Stage) {
 /// Runs a command that needs the cluster lock, which a killed run may still hold.
 #[track_caller]
 fn run_when_unlocked(stage: &Stage, arguments: &[&str]) -> Run {
-    until("the cluster lock is free", Duration::from_secs(60), || {
-        Some(stage.run(arguments)).filter(|run| run.code != 6)
-    })
+    until("the cluster lock is free", || Some(stage.run(arguments)).filter(|run| run.code != 6))
 }
 
 /// A `quorate restore --json` in the background.
@@ -74,7 +72,7 @@ impl Attached {
     /// Waits for a progress record that has a rate and a remaining time, and returns its number of bytes.
     #[track_caller]
     fn progress(&mut self) -> u64 {
-        until("a progress record with bytes, rate and remaining time", Duration::from_secs(120), || {
+        until("a progress record with bytes, rate and remaining time", || {
             let output = fs::read_to_string(&self.output).expect("the output");
             assert_eq!(self.child.try_wait().expect("a status"), None, "quorate has exited:\n{output}");
             let mut records = output.lines().rev().filter_map(|line| serde_json::from_str::<Value>(line).ok());
@@ -93,7 +91,7 @@ impl Attached {
 
     #[track_caller]
     fn exit_code(mut self) -> Option<i32> {
-        until("quorate exits", Duration::from_secs(90), || self.child.try_wait().expect("a status")).code()
+        until("quorate exits", || self.child.try_wait().expect("a status")).code()
     }
 }
 
@@ -107,7 +105,8 @@ fn without_ssh(stage: &Stage, node: &str, meanwhile: impl FnOnce()) {
 }
 
 /// A restore of about three minutes loses quorate, then SSH, then its own processes. The repository sends the backup only once.
-pub(super) fn throttled(stage: &mut Stage) {
+pub(crate) fn throttled(stage: &mut Stage) {
+    let _pause = stage.safety().pause();
     repository::set_up(stage);
     let (leader, checksum) = (stage.leader(), sql(stage, PAYLOAD_CHECKSUM));
     let (time, other_time) = (now(stage), now(stage));
@@ -152,7 +151,7 @@ pub(super) fn throttled(stage: &mut Stage) {
 }
 
 /// Ctrl-C leaves the job running. `--cancel` removes the job and its copy, and is recorded in the history.
-pub(super) fn canceled(stage: &mut Stage) {
+pub(crate) fn canceled(stage: &mut Stage) {
     repository::set_up(stage);
     let throttle = Throttle::start(stage, 400);
     let restore = ["restore", "--latest", "--yes"];
@@ -170,11 +169,11 @@ pub(super) fn canceled(stage: &mut Stage) {
     expect_no_leftovers(stage);
     let history = stage.run(&["history"]).exits(0).out;
     assert!(history.contains("restore --cancel"), "{history}");
-    stage.run(&["verify", "--wait", "60"]).exits(0);
+    stage.wait_until_healthy();
 }
 
 /// A rehearsal on a replica's host contains the leader's last commit, and counts as a test of the backups.
-pub(super) fn on_a_replica(stage: &mut Stage) {
+pub(crate) fn on_a_replica(stage: &mut Stage) {
     repository::set_up(stage);
     let leader = stage.leader();
     let replica = NODES.into_iter().find(|node| *node != leader).expect("a replica");

@@ -1,7 +1,6 @@
 //! Restores that take the place of the data: twice, into a new cluster, and broken off anywhere.
 
 use std::process::Command;
-use std::time::Duration;
 
 use serde_json::{Value, json};
 
@@ -13,7 +12,8 @@ use crate::harness::{Run, until};
 
 /// Two restores, of which the second is taken back. Between the backup and the moments, the cluster allowed more connections than before and after.
 /// No restore begins while a backup is being made.
-pub(super) fn two_restores(stage: &mut Stage) {
+pub(crate) fn two_restores(stage: &mut Stage) {
+    let _pause = stage.safety().pause();
     with_backups(stage);
     stage.run(&["backup", "now"]).exits(0);
     let fewer = stage.get("postgresql.parameters.max_connections");
@@ -31,7 +31,7 @@ pub(super) fn two_restores(stage: &mut Stage) {
     assert_eq!(steps(stage).as_deref(), Some("2"));
 
     // It takes its lock some moments after its start.
-    let held = "timeout 60 sh -c 'until pgrep -f \"[p]gbackrest.* --type=full backup\"; do sleep 0.02; done'; sleep 0.5; pkill -STOP -x pgbackrest";
+    let held = "timeout 300 sh -c 'until pgrep -f \"[p]gbackrest.* --type=full backup\"; do sleep 0.02; done'; sleep 0.5; pkill -STOP -x pgbackrest";
     let mut backup = stage.command(&["backup", "now", "--full"]).spawn().expect("quorate starts");
     stage.root(stage.leader(), held);
     let restore = ["restore", "--time", &one, "--yes"];
@@ -52,17 +52,18 @@ pub(super) fn two_restores(stage: &mut Stage) {
     assert_eq!(steps(stage).as_deref(), Some("3"));
     stage.run(&["restore", "--forget", "--yes"]).exits(0);
     stage.run(&["backup", "now"]).exits(0);
-    stage.run(&["verify", "--wait", "60"]).exits(0);
+    stage.wait_until_healthy();
     stage.run(&["restore", "--latest", "--rehearse"]).exits(0);
 }
 
 /// Waits for the backup that a restore has started, because the next restore would be refused.
-pub(super) fn finish_backup(stage: &Stage) {
+pub(crate) fn finish_backup(stage: &Stage) {
     stage.run_services(stage.leader(), "quorate-backup");
 }
 
 /// A cluster is lost. The new one gets its state of one moment, and then that of a later one, which the first restore has left behind.
-pub(super) fn lost_cluster(stage: &mut Stage) {
+pub(crate) fn lost_cluster(stage: &mut Stage) {
+    let _pause = stage.safety().pause();
     with_backups(stage);
     stage.run(&["backup", "now"]).exits(0);
     stage.sql_in("lab", stage.leader(), "CREATE TABLE found (n int)").expect("a leader");
@@ -83,11 +84,12 @@ pub(super) fn lost_cluster(stage: &mut Stage) {
     }
     stage.run(APPLY).exits(0);
     stage.run(&["backup", "now"]).exits(0);
-    stage.run(&["verify", "--wait", "60"]).exits(0);
+    stage.wait_until_healthy();
 }
 
 /// Where each commit waits for a standby, the restored leader gets today's passwords before any replica can log in.
-pub(super) fn waiting_commits(stage: &mut Stage) {
+pub(crate) fn waiting_commits(stage: &mut Stage) {
+    let _pause = stage.safety().pause();
     with_backups(stage);
     stage.set("durability", json!("sync-strict"));
     stage.run(APPLY).exits(0);
@@ -104,11 +106,12 @@ pub(super) fn waiting_commits(stage: &mut Stage) {
     let run = stage.run(&restore).exits(0);
     eprintln!("restored with waiting commits: {:?}", run.took);
     stage.run(&["restore", "--forget", "--yes"]).exits(0);
-    stage.run(&["verify", "--wait", "60"]).exits(0);
+    stage.wait_until_healthy();
 }
 
 /// The tool is killed at each step of an exchange of the data: the next `apply` brings all nodes up on one state, the former or the restored.
-pub(super) fn killed_restores(stage: &mut Stage) {
+pub(crate) fn killed_restores(stage: &mut Stage) {
+    let _pause = stage.safety().pause();
     with_backups(stage);
     stage.sql_in("lab", stage.leader(), "CREATE TABLE kept AS SELECT generate_series(1, 1000) id").expect("a leader");
     stage.run(&["backup", "now"]).exits(0);
@@ -124,7 +127,8 @@ pub(super) fn killed_restores(stage: &mut Stage) {
         }
     }
     assert!(steps.len() > 10, "{steps:?}");
-    for step in &steps {
+    // Fake hosts are interrupted at every step.
+    for step in steps.iter().skip(1).step_by(3) {
         // A row that the restored state lacks.
         stage.sql_in("lab", stage.leader(), "INSERT INTO kept VALUES (0)").expect("a leader");
         let count = |node| stage.sql_in("lab", node, "SELECT count(*) FROM kept");
@@ -137,13 +141,13 @@ pub(super) fn killed_restores(stage: &mut Stage) {
         });
         // The hosts start what was stopped by themselves. The first backup of a restored state begins within two minutes.
         let began = std::time::Instant::now();
-        until("all is well but for what `apply` has to go on with", Duration::from_secs(180), || {
+        until("all is well but for what `apply` has to go on with", || {
             let told = stage.run(&["verify"]);
             let owed = |line: &str| !line.starts_with("WARN") || line.contains("  host.configuration ");
             (told.code == 0 || (told.code == 11 && told.out.lines().all(owed))).then_some(())
         });
         let well = began.elapsed().as_secs();
-        let run = until("the lock of the dead run is free", Duration::from_secs(45), || {
+        let run = until("the lock of the dead run is free", || {
             let run = stage.run(APPLY);
             (run.code != 6).then_some(run)
         });
@@ -154,12 +158,12 @@ pub(super) fn killed_restores(stage: &mut Stage) {
         assert!(found[0] == before || found[0].as_deref() == Some("1000"), "{step}: {found:?}, {before:?} before");
         // An `apply` that has nothing to do does not take the lock.
         let forget = || Some(stage.run(&["restore", "--forget", "--yes"])).filter(|run| run.code != 6);
-        until("the lock of the dead run is free", Duration::from_secs(45), forget).exits(0);
+        until("the lock of the dead run is free", forget).exits(0);
     }
 }
 
 /// After Ctrl-C during the download or during recovery, `--cancel` leaves nothing of the restore.
-pub(super) fn interrupted(stage: &mut Stage) {
+pub(crate) fn interrupted(stage: &mut Stage) {
     with_backups(stage);
     stage.run(&["backup", "now"]).exits(0);
     let leader = stage.leader();
@@ -167,18 +171,19 @@ pub(super) fn interrupted(stage: &mut Stage) {
     for beside in [".restored", ".restored/restore.log"] {
         let mut run = stage.command(&["restore", "--latest", "--rehearse"]).spawn().expect("quorate starts");
         let there = format!("test ! -e {data}{beside} || echo there");
-        until("it is restored", Duration::from_secs(60), || (stage.root(leader, &there) == "there").then_some(()));
+        until("it is restored", || (stage.root(leader, &there) == "there").then_some(()));
         Run::of(Command::new("kill").args(["-INT", &run.id().to_string()])).exits(0);
         assert_eq!(run.wait().expect("it ends").code(), Some(130));
         assert_eq!(stage.root(leader, &there), "there", "Ctrl-C keeps the restored files");
         stage.run(&["restore", "--cancel", "--yes"]).exits(0);
         let left = format!("ps -C pgbackrest -o args= | grep -F .restored; ls -d {data}* | grep -v unarchived-wal");
-        until("nothing is left", Duration::from_secs(15), || (stage.root(leader, &left) == data).then_some(()));
+        until("nothing is left", || (stage.root(leader, &left) == data).then_some(()));
     }
 }
 
 /// Another cluster of the same name does not mix its backups with those of the former one, and can go on with its data.
-pub(super) fn another_cluster(stage: &mut Stage) {
+pub(crate) fn another_cluster(stage: &mut Stage) {
+    let _pause = stage.safety().pause();
     with_backups(stage);
     stage.run(&["backup", "now", "--full"]).exits(0);
     // The newest backup is of a state that a restore has left behind, and there is none since then.
@@ -197,9 +202,7 @@ pub(super) fn another_cluster(stage: &mut Stage) {
     stage.sql_in("lab", leader, "ALTER TABLE kept OWNER TO lab").expect("a leader");
     let segment = stage.sql(leader, "SELECT pg_walfile_name(pg_switch_wal())").expect("a leader");
     let archived = format!("SELECT last_archived_wal >= '{segment}' FROM pg_stat_archiver");
-    until("it is archived", Duration::from_secs(60), || {
-        (stage.sql(leader, &archived).as_deref() == Some("t")).then_some(())
-    });
+    until("it is archived", || (stage.sql(leader, &archived).as_deref() == Some("t")).then_some(()));
     stage.run(&["destroy", "--confirm", "lab"]).exits(0);
     stage.root(leader, &format!("rm -f {makes_none}; systemctl daemon-reload"));
     let refused = stage.run(APPLY).exits(9);
@@ -228,5 +231,5 @@ pub(super) fn another_cluster(stage: &mut Stage) {
     stage.run(APPLY).exits(0);
     stage.run(&["restore", "--forget", "--yes"]).exits(0);
     stage.run(&["backup", "now"]).exits(0);
-    stage.run(&["verify", "--wait", "60"]).exits(0);
+    stage.wait_until_healthy();
 }

@@ -6,31 +6,29 @@ use super::settings;
 use super::stage::{NODES, Stage};
 
 /// One change. Notations are those of [`super::actions::Roles`].
-pub(super) struct Row {
+pub(crate) struct Row {
     /// What is changed.
-    pub(super) name: &'static str,
+    pub(crate) name: &'static str,
     /// How.
-    pub(super) change: fn(&mut Stage),
+    pub(crate) change: fn(&mut Stage),
     /// The actions of the plan, without those that only carry files; empty if there is nothing to do.
-    pub(super) plan: &'static str,
+    pub(crate) plan: &'static str,
     /// What must be done before what.
-    pub(super) order: &'static [(&'static str, &'static str)],
+    pub(crate) order: &'static [(&'static str, &'static str)],
     /// The processes that are others afterwards; all the rest must be the same.
-    pub(super) restarted: &'static str,
+    pub(crate) restarted: &'static str,
     /// The nodes whose HAProxy reads its file anew.
-    pub(super) reloaded: &'static str,
+    pub(crate) reloaded: &'static str,
     /// Whether the VIP has another holder afterwards.
-    pub(super) moves_vip: bool,
-    /// How many times the writer may be without an answer for more than half a second; with none, no write may fail either.
-    pub(super) outages: usize,
-    /// For how long, in milliseconds.
-    pub(super) gap_ms: u64,
+    pub(crate) moves_vip: bool,
+    /// How often the writer's session may be interrupted.
+    pub(crate) outages: usize,
     /// That it is live.
-    pub(super) proof: fn(&Stage),
+    pub(crate) proof: fn(&Stage),
 }
 
 /// What most rows are: nobody notices anything.
-pub(super) const QUIET: Row = Row {
+pub(crate) const QUIET: Row = Row {
     name: "",
     change: |_| (),
     plan: "",
@@ -39,11 +37,10 @@ pub(super) const QUIET: Row = Row {
     reloaded: "",
     moves_vip: false,
     outages: 0,
-    gap_ms: 500,
     proof: |_| (),
 };
 
-/// Upgrades, from what [`super::older`] installed.
+/// Upgrades from the versions of [`crate::base::Base::Older`].
 const UPGRADES: &[Row] = &[
     Row {
         name: "haproxy 2.6 → 3.0",
@@ -54,7 +51,6 @@ const UPGRADES: &[Row] = &[
         restarted: "haproxy@all keepalived@holder",
         moves_vip: true,
         outages: 1,
-        gap_ms: 3000,
         proof: |stage| version(stage, "haproxy -v", "version 3.0."),
         ..QUIET
     },
@@ -66,7 +62,6 @@ const UPGRADES: &[Row] = &[
         restarted: "keepalived@all",
         moves_vip: true,
         outages: 1,
-        gap_ms: 3000,
         proof: |stage| version(stage, "keepalived --version 2>&1", "Keepalived v2.3."),
         ..QUIET
     },
@@ -169,7 +164,6 @@ const FILES: &[Row] = &[
         restarted: "haproxy@all keepalived@holder",
         moves_vip: true,
         outages: 1,
-        gap_ms: 3000,
         proof: |stage| {
             for node in NODES {
                 let limits = stage.root(node, "cat /proc/$(systemctl show -p MainPID --value haproxy)/limits");
@@ -207,8 +201,6 @@ const FILES: &[Row] = &[
         restarted: "keepalived@all",
         moves_vip: true,
         outages: 1,
-        // Two seconds between adverts by now.
-        gap_ms: 8000,
         ..QUIET
     },
     Row {
@@ -229,25 +221,12 @@ const FILES: &[Row] = &[
 ];
 
 /// All of them, in the order in which they are run: each begins where the one before it ended.
-pub(super) fn all() -> impl Iterator<Item = &'static Row> {
-    UPGRADES.iter().chain(FILES).chain(settings::ROWS)
+pub(crate) fn all() -> Vec<&'static Row> {
+    UPGRADES.iter().chain(FILES).chain(settings::ROWS).collect()
 }
 
-/// One for each thing that a change can make necessary, and for each way to reach a host's files and the DCS.
-const ONE_OF_EACH: [&str; 8] = [
-    "etcd: a runtime key",
-    "patroni.yml: a tag",
-    "patroni.service: a variable",
-    "haproxy.service: LimitNOFILE",
-    "haproxy.cfg: edited by hand",
-    "parameter: sighup (work_mem)",
-    "pg_hba: a line",
-    "parameter: postmaster (shared_buffers)",
-];
-
-/// Those that stand for the others.
-pub(super) fn one_of_each() -> impl Iterator<Item = &'static Row> {
-    let rows: Vec<&Row> = all().filter(|row| ONE_OF_EACH.contains(&row.name)).collect();
-    assert_eq!(rows.len(), ONE_OF_EACH.len(), "a row has another name");
-    rows.into_iter()
+/// Returns a reload after `diff` has shown an edit, and a rolling restart of PostgreSQL with a switchover.
+pub(crate) fn sample() -> Vec<&'static Row> {
+    let row = |name| all().into_iter().find(|row| row.name == name).expect("a row of this name");
+    ["haproxy.cfg: edited by hand", "parameter: postmaster (shared_buffers)"].map(row).into()
 }

@@ -1,7 +1,5 @@
 //! The rows of Patroni's settings in the DCS, of PostgreSQL's parameters among them, of roles and passwords.
 
-use std::time::Duration;
-
 use serde_json::{Value, json};
 
 use super::rows::{QUIET, Row};
@@ -14,7 +12,6 @@ const ROLLING: Row = Row {
     order: &[("postgresql/restart-database@replicas", "postgresql/switchover@leader")],
     restarted: "postgres@all",
     outages: 1,
-    gap_ms: 3000,
     ..QUIET
 };
 
@@ -39,7 +36,7 @@ fn patch(stage: &Stage, settings: &Value) {
 }
 
 /// Patroni's settings in the DCS, PostgreSQL's parameters among them.
-pub(super) const ROWS: &[Row] = &[
+pub(crate) const ROWS: &[Row] = &[
     Row {
         name: "dynamic: loop_wait, lag",
         change: |stage| {
@@ -192,7 +189,7 @@ pub(super) const ROWS: &[Row] = &[
                 "SELECT pg_terminate_backend(pid) FROM pg_stat_replication WHERE application_name = '{replica}'"
             );
             assert_eq!(stage.sql(stage.leader(), &end).as_deref(), Some("t"));
-            until("the replica streams again", Duration::from_secs(20), || {
+            until("the replica streams again", || {
                 stage.sql(replica, receiver).filter(|new| !new.is_empty() && *new != old)
             });
         },
@@ -247,7 +244,7 @@ pub(super) const ROWS: &[Row] = &[
                 let members = cluster["members"].as_array().cloned().unwrap_or_default();
                 members.iter().all(|one| one["pending_restart"] == true).then_some(())
             };
-            until("all members wait for a restart", Duration::from_secs(30), pending);
+            until("all members wait for a restart", pending);
         },
         plan: "postgresql/restart-database@replicas postgresql/switchover@leader",
         proof: |stage| shows(stage, "shared_buffers", "180MB"),
@@ -258,7 +255,7 @@ pub(super) const ROWS: &[Row] = &[
 /// Returns whether a role can log in through the VIP with a password and further connection parameters.
 fn logs_in(stage: &Stage, parameters: &str, role: &str, password: &str) -> bool {
     let program = "import sys, psycopg\npsycopg.connect(sys.argv[1], password=sys.stdin.read())";
-    let target = format!("host={VIP} port=5000 connect_timeout=5 user={role} {parameters}");
+    let target = format!("host={VIP} port=5000 connect_timeout=30 user={role} {parameters}");
     let words = Stage::python(program, &target);
     let run = fed(&mut stage.inside("db01", &words.each_ref().map(String::as_str)), password);
     assert!(run.code == 0 || run.err.contains("authentication failed"), "{}", run.err);

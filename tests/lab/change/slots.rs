@@ -1,15 +1,11 @@
 //! Users' replication slots, and the replication timeouts.
 
-use std::time::Duration;
-
 use serde_json::{Value, json};
 
 use super::stage::{NODES, Stage};
 use super::table::APPLY;
 use super::workload::{background, client, until_true};
-use super::writer::{Client, Figures};
 use crate::harness::{Run, until};
-use crate::stalls::assert_timely;
 
 /// Returns the names of a node's slots, without those of the members.
 fn slots(stage: &Stage, node: &str) -> Option<String> {
@@ -18,36 +14,36 @@ fn slots(stage: &Stage, node: &str) -> Option<String> {
 }
 
 /// Slots that were created with SQL survive a pause and a restart of Patroni. `wal_level` must be `logical`.
-pub(super) fn manual_slots_survive(stage: &mut Stage) {
+pub(crate) fn manual_slots_survive(stage: &mut Stage) {
     let leader = stage.leader();
     let create = "SELECT pg_create_logical_replication_slot('manual_logical', 'test_decoding'), pg_create_physical_replication_slot('manual_physical', true)";
     stage.sql_in("lab", leader, create).expect("two slots");
     let before = slots(stage, leader);
     stage.run(&["pause"]).exits(0);
     stage.root(leader, "systemctl restart patroni");
-    until("Patroni", Duration::from_secs(30), || (stage.run(&["resume"]).code == 0).then_some(()));
+    until("Patroni", || (stage.run(&["resume"]).code == 0).then_some(()));
     // Patroni has checked the slots once it has recreated this one, which a member needs.
     let replica = NODES.into_iter().find(|node| *node != leader).expect("a replica");
     let drop_member = format!(
         "SELECT pg_terminate_backend(active_pid, 1000) FROM pg_replication_slots WHERE slot_name = '{replica}';
         SELECT pg_drop_replication_slot('{replica}')"
     );
-    until("a dropped member slot", Duration::from_secs(20), || stage.sql(leader, &drop_member));
-    until_true(stage, leader, 30, &format!("SELECT active FROM pg_replication_slots WHERE slot_name = '{replica}'"));
+    until("a dropped member slot", || stage.sql(leader, &drop_member));
+    until_true(stage, leader, &format!("SELECT active FROM pg_replication_slots WHERE slot_name = '{replica}'"));
     assert_eq!(slots(stage, leader), before);
     let drop = "SELECT pg_drop_replication_slot('manual_logical'), pg_drop_replication_slot('manual_physical')";
     stage.sql_in("lab", leader, drop).expect("the slots");
 }
 
 /// The same on a cluster that does not decode WAL yet.
-pub(super) fn logical_wal_and_manual_slots(stage: &mut Stage) {
+pub(crate) fn logical_wal_and_manual_slots(stage: &mut Stage) {
     stage.set("postgresql.parameters.wal_level", json!("logical"));
     stage.run(APPLY).exits(0);
     manual_slots_survive(stage);
 }
 
 /// A permanent slot without a connected client keeps its changes through two switchovers. Changes that would drop it are rejected.
-pub(super) fn permanent_slots(stage: &mut Stage) {
+pub(crate) fn permanent_slots(stage: &mut Stage) {
     let decoding = |plugin: &str| json!(["wal_copy", {"name": "audit", "database": "lab", "plugin": plugin}]);
     stage.set("postgresql.parameters.wal_level", json!("logical"));
     stage.set("postgresql.slots", decoding("test_decoding"));
@@ -83,8 +79,8 @@ pub(super) fn permanent_slots(stage: &mut Stage) {
     stage.run(APPLY).exits(0);
     for node in NODES {
         let expected = if node == leader { "audit wal_copy" } else { "" };
-        until("the cleanup", Duration::from_secs(30), || (slots(stage, node)? == expected).then_some(()));
-        until_true(stage, node, 30, "SELECT count(*) = 0 FROM pg_replication_slots WHERE slot_name ~ '^quorate_'");
+        until("the cleanup", || (slots(stage, node)? == expected).then_some(()));
+        until_true(stage, node, "SELECT count(*) = 0 FROM pg_replication_slots WHERE slot_name ~ '^quorate_'");
     }
     stage
         .sql_in("lab", leader, "SELECT pg_drop_replication_slot('audit'), pg_drop_replication_slot('wal_copy')")
@@ -92,7 +88,7 @@ pub(super) fn permanent_slots(stage: &mut Stage) {
 }
 
 /// Replication clients that pause for longer than the standbys' timeout stay connected, and do not delay a switchover.
-pub(super) fn paused_clients(stage: &mut Stage) {
+pub(crate) fn paused_clients(stage: &mut Stage) {
     stage.set("postgresql.parameters.wal_level", json!("logical"));
     stage.set("postgresql.roles.0.replication", json!(true));
     let mut hba = stage.get("postgresql.hba");
@@ -107,18 +103,18 @@ pub(super) fn paused_clients(stage: &mut Stage) {
     let clients = [direct.as_str(), "pg_receivewal -n -D $(mktemp -d -p /var/tmp)"];
     let clients = clients.map(|script| background(stage, script));
     let connected = "SELECT count(*) = 2 FROM pg_stat_replication WHERE usename = 'lab' AND state = 'streaming'";
-    until_true(stage, leader, 20, connected);
-    let writer = Client::start(stage, "write", 5000, 1);
+    until_true(stage, leader, connected);
+
     for client in &clients {
         client.signal("STOP");
     }
     let silent = "SELECT count(*) = 2 FROM pg_stat_replication WHERE usename = 'lab' AND coalesce(reply_time, backend_start) < now() - interval '20 s'";
-    until_true(stage, leader, 40, silent);
-    let mark = writer.good();
+    until_true(stage, leader, silent);
+    let since = stage.root(leader, "date +%s");
     stage.run(&["switchover", "--yes"]).exits(0);
-    let figures = Figures::of(&writer.since(mark));
-    eprintln!("slots: a switchover with paused replication clients: {figures:?}");
-    assert_timely(figures.gap_ms < 8000, &figures);
+    // Without the script that ends their sessions, the shutdown would wait for `wal_sender_timeout`.
+    let journal = stage.root(leader, &format!("journalctl -u patroni --since @{since} -o cat"));
+    assert!(!journal.contains("due to replication timeout"), "{journal}");
     stage
         .sql_in("lab", leader, "SELECT pg_drop_replication_slot('paused')")
         .expect("the slot stayed on the former leader");

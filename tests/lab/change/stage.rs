@@ -7,24 +7,45 @@ use std::io::Write as _;
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::time::Duration;
+use std::sync::Arc;
 
 use serde_json::{Value, json};
 
-use crate::base;
-use crate::harness::{ENVIRONMENT, INVENTORY_FILES, Lab, Run, until};
+use crate::base::Base;
+use crate::harness::{ENVIRONMENT, INVENTORY_FILES, Lab, Run, VERIFY, until};
+pub(crate) use crate::safety::VIP;
+use crate::safety::{Client, Mode, PASSWORD, Safety, Target};
 
 /// The nodes of the lab.
-pub(super) const NODES: [&str; 3] = ["db01", "db02", "db03"];
-
-/// The address that clients connect to.
-pub(super) const VIP: &str = "192.168.13.48";
+pub(crate) const NODES: [&str; 3] = ["db01", "db02", "db03"];
 
 /// How Patroni's cluster is found on each host, whatever version of it runs.
 const PYTHON: &str = "$(ls -d /opt/quorate/patroni-*/bin/python3 | tail -n 1)";
 
+/// A part of a scenario, and its name.
+pub(crate) type Part = (&'static str, fn(&mut Stage));
+
+/// Lists functions as the parts of a scenario, named after their paths.
+macro_rules! parts {
+    ($($part:path),+ $(,)?) => {
+        &[$((stringify!($part), $part)),+]
+    };
+}
+pub(crate) use parts;
+
+/// Returns the parts whose names contain one of the comma-separated texts of `QUORATE_LAB_PART`, or all parts if it is not set.
+#[track_caller]
+pub(crate) fn selected<T>(parts: &[T], name: impl Fn(&T) -> &str) -> Vec<&T> {
+    let filter = std::env::var("QUORATE_LAB_PART").unwrap_or_default();
+    let names: Vec<&str> = parts.iter().map(&name).collect();
+    for text in filter.split(',') {
+        assert!(names.iter().any(|name| name.contains(text)), "QUORATE_LAB_PART: {text:?} matches none of {names:?}");
+    }
+    parts.iter().filter(|part| filter.split(',').any(|text| name(part).contains(text))).collect()
+}
+
 /// The cluster, and what its inventory says now.
-pub(super) struct Stage {
+pub(crate) struct Stage {
     lab: Lab,
     work: tempfile::TempDir,
     pids: BTreeMap<String, String>,
@@ -33,14 +54,70 @@ pub(super) struct Stage {
 }
 
 impl Stage {
-    /// A copy of the cluster that this run has installed. With `QUORATE_LAB_KEEP` in the environment a lab that is there is used as
-    /// it is, and left: for working on a test.
-    pub(super) fn copy(name: &str) -> Self {
-        if kept() { Self::on(Lab::kept(name), Self::short_loop) } else { Self::of(base::copy(name)) }
+    /// Boots a copy of the default cluster.
+    pub(crate) fn copy(name: &str) -> Self {
+        Self::copy_of(Base::Current, name)
+    }
+
+    /// Boots a copy of a base that has a cluster.
+    pub(crate) fn copy_of(base: Base, name: &str) -> Self {
+        let stage = Self::of(base.copy(name));
+        stage.watch();
+        stage
+    }
+
+    /// Starts the safety checks on an installed cluster, including the probe of each server.
+    pub(crate) fn watch(&self) {
+        self.lab.watch();
+        let hosts = self.pids.keys().map(|node| self.lab.host_field(node, "address")).collect();
+        self.safety().forbid_two_primaries(Target { hosts, port: 5432 });
+    }
+
+    #[track_caller]
+    pub(crate) fn safety(&self) -> Arc<Safety> {
+        self.lab.safety()
+    }
+
+    /// Returns the writer of the safety checks, which keeps one session on port 5000.
+    #[track_caller]
+    pub(crate) fn writer(&self) -> Arc<Client> {
+        self.safety().writer()
+    }
+
+    /// Starts a further client on a port of the VIP.
+    #[track_caller]
+    pub(crate) fn client(&self, mode: Mode, port: u16, threads: u8) -> Client {
+        Client::start(self.name(), mode, &Target::vip(port), threads)
+    }
+
+    #[track_caller]
+    pub(crate) fn wait_until_healthy(&self) -> Run {
+        self.run(VERIFY).exits(0)
+    }
+
+    /// Checks all safety invariants, and stops the clients. A test calls this before it destroys its cluster.
+    #[track_caller]
+    pub(crate) fn stop_watching(&self) {
+        self.lab.stop_watching_after(|| self.wait_until_healthy());
+    }
+
+    /// Runs parts of a scenario in turn, and checks the safety invariants after each. Then removes the lab.
+    #[track_caller]
+    pub(crate) fn play(mut self, parts: &[Part]) {
+        for (name, run) in selected(parts, |(name, _)| name) {
+            let began = std::time::Instant::now();
+            eprintln!("--- {name}");
+            run(&mut self);
+            if self.lab.is_watched() {
+                self.lab.assert_safe();
+            }
+            eprintln!("{name} took {:.0} s", began.elapsed().as_secs_f64());
+        }
+        self.down();
     }
 
     /// Lets Patroni's turns come often, for tests that are not about them. The long table's cluster has the usual ones.
-    pub(super) fn short_loop(&mut self) {
+    pub(crate) fn short_loop(&mut self) {
         self.set("timings.loop_wait", json!("3s"));
     }
 
@@ -56,33 +133,29 @@ impl Stage {
         stage
     }
 
-    /// See [`crate::cores::restore_ssh_priority`].
-    pub(super) fn restore_ssh_priority(&self) {
-        crate::cores::restore_ssh_priority(&self.lab);
-    }
-
     /// Applies to a lab's hosts the lab's inventory, with what clients need and what `change` makes of it.
-    pub(super) fn on(lab: Lab, change: impl FnOnce(&mut Self)) -> Self {
+    pub(crate) fn install(lab: Lab, change: impl FnOnce(&mut Self)) -> Self {
         let mut stage = Self::for_clients(lab);
         change(&mut stage);
         stage.run(&["apply", "--yes"]).exits(0);
+        stage.watch();
         stage
     }
 
     /// Adds the clients' roles and databases to a lab's inventory, without applying it.
-    pub(super) fn for_clients(lab: Lab) -> Self {
+    pub(crate) fn for_clients(lab: Lab) -> Self {
         let mut stage = Self::of(lab);
         // `lab` is the clients' role; the probe among them asks each PostgreSQL itself, from the lab's own bridge.
         stage.set("postgresql.roles", json!([{"name": "lab"}, {"name": "app"}]));
         stage.set("postgresql.databases", json!([{"name": "lab", "owner": "lab"}, {"name": "app", "owner": "app"}]));
         stage.set("postgresql.hba", json!(["host lab lab samenet scram-sha-256"]));
-        stage.secret("role_lab", r#"the-lab's:"own"pass\word"#);
+        stage.secret("role_lab", PASSWORD);
         stage.secret("role_app", r#"an-app's:"first"pass\word"#);
         stage
     }
 
     /// The lab, whose own inventory and secrets are these from now on.
-    pub(super) fn kept(self) -> Lab {
+    pub(crate) fn into_lab(self) -> Lab {
         let written = self.written("inventory");
         for file in INVENTORY_FILES {
             fs::copy(written.with_file_name(file), self.lab.folder().join(file))
@@ -92,22 +165,22 @@ impl Stage {
     }
 
     /// The folder of this test.
-    pub(super) fn work(&self) -> &Path {
+    pub(crate) fn work(&self) -> &Path {
         self.work.path()
     }
 
     /// The folder of this machine that all hosts have as `/mnt/shared`.
-    pub(super) fn shared(&self) -> PathBuf {
+    pub(crate) fn shared(&self) -> PathBuf {
         self.lab.folder().join("shared")
     }
 
     /// The lab's name.
-    pub(super) fn name(&self) -> &str {
+    pub(crate) fn name(&self) -> &str {
         self.lab.name()
     }
 
     /// Sets a key of the inventory, `part.key`; a null takes it out.
-    pub(super) fn set(&mut self, key: &str, value: Value) {
+    pub(crate) fn set(&mut self, key: &str, value: Value) {
         let (parents, last) =
             key.rsplit_once('.').map_or((Vec::new(), key), |(all, last)| (all.split('.').collect(), last));
         let mut at = &mut self.inventory;
@@ -129,34 +202,34 @@ impl Stage {
     }
 
     /// What a key of the inventory says.
-    pub(super) fn get(&self, pointer: &str) -> Value {
+    pub(crate) fn get(&self, pointer: &str) -> Value {
         self.inventory.pointer(&format!("/{}", pointer.replace('.', "/"))).cloned().unwrap_or_default()
     }
 
     /// The address of one of [`NODES`].
-    pub(super) fn address(&self, node: &str) -> String {
+    pub(crate) fn address(&self, node: &str) -> String {
         let index = NODES.iter().position(|name| *name == node).expect("a node");
         self.get(&format!("nodes.{index}.address")).as_str().expect("an address").to_owned()
     }
 
     /// Sets a secret.
-    pub(super) fn secret(&mut self, name: &str, value: &str) {
+    pub(crate) fn secret(&mut self, name: &str, value: &str) {
         self.secrets.insert(name.to_owned(), value.to_owned());
     }
 
     /// What a secret is.
-    pub(super) fn secret_of(&self, name: &str) -> &str {
+    pub(crate) fn secret_of(&self, name: &str) -> &str {
         self.secrets.get(name).expect("a secret of the lab")
     }
 
     /// The operator's own templates.
-    pub(super) fn templates(&self) -> PathBuf {
+    pub(crate) fn templates(&self) -> PathBuf {
         self.work().join("templates")
     }
 
     /// Changes a text in a template, built-in or changed before.
     #[track_caller]
-    pub(super) fn template(&mut self, name: &str, from: &str, to: &str) {
+    pub(crate) fn template(&mut self, name: &str, from: &str, to: &str) {
         let own = self.templates().join(name);
         let built_in = Path::new(env!("CARGO_MANIFEST_DIR")).join("templates").join(name);
         let text = fs::read_to_string(if own.exists() { &own } else { &built_in }).expect("a template");
@@ -166,22 +239,22 @@ impl Stage {
     }
 
     /// Takes a template of the operator's away again.
-    pub(super) fn built_in(&mut self, name: &str) {
+    pub(crate) fn built_in(&mut self, name: &str) {
         fs::remove_file(self.templates().join(name)).expect("a template of ours");
     }
 
     /// What can be changed, to go back to.
-    pub(super) fn remembered(&self) -> (Value, BTreeMap<String, String>) {
+    pub(crate) fn remembered(&self) -> (Value, BTreeMap<String, String>) {
         (self.inventory.clone(), self.secrets.clone())
     }
 
     /// Goes back.
-    pub(super) fn restore(&mut self, (inventory, secrets): (Value, BTreeMap<String, String>)) {
+    pub(crate) fn restore(&mut self, (inventory, secrets): (Value, BTreeMap<String, String>)) {
         (self.inventory, self.secrets) = (inventory, secrets);
     }
 
     /// Writes inventory and secrets under a name; the inventory's path. JSON is YAML.
-    pub(super) fn written(&self, name: &str) -> PathBuf {
+    pub(crate) fn written(&self, name: &str) -> PathBuf {
         let path = self.work().join(format!("{name}.yml"));
         fs::write(&path, self.inventory.to_string()).expect("a file of ours");
         let secrets = self.secrets.iter().fold(String::new(), |mut text, (name, value)| {
@@ -196,12 +269,12 @@ impl Stage {
     }
 
     /// The binary with a verb, not yet started, on the inventory as it is now.
-    pub(super) fn command(&self, verb: &[&str]) -> Command {
+    pub(crate) fn command(&self, verb: &[&str]) -> Command {
         self.command_on(&self.written("inventory"), verb)
     }
 
     /// The same on another inventory.
-    pub(super) fn command_on(&self, inventory: &Path, verb: &[&str]) -> Command {
+    pub(crate) fn command_on(&self, inventory: &Path, verb: &[&str]) -> Command {
         let mut command = Command::new(crate::harness::binary());
         // Before the verb: what follows a `--` is not quorate's own.
         command.arg("-i").arg(inventory).arg("--templates").arg(self.templates()).args(verb);
@@ -210,7 +283,7 @@ impl Stage {
 
     /// Runs a verb to its end. Nothing that it prints may hold a secret.
     #[track_caller]
-    pub(super) fn run(&self, verb: &[&str]) -> Run {
+    pub(crate) fn run(&self, verb: &[&str]) -> Run {
         let run = Run::of(&mut self.command(verb));
         self.silent(&run);
         run
@@ -218,7 +291,7 @@ impl Stage {
 
     /// Demands that a run printed no secret and no escape byte.
     #[track_caller]
-    pub(super) fn silent(&self, run: &Run) {
+    pub(crate) fn silent(&self, run: &Run) {
         let all = format!("{}{}", run.out, run.err);
         for (name, value) in &self.secrets {
             assert!(!all.contains(value.as_str()), "the secret {name} is printed");
@@ -227,14 +300,14 @@ impl Stage {
     }
 
     /// A command inside a host, as root; not by ssh, so that it is quick and works whatever ssh is like.
-    pub(super) fn inside(&self, node: &str, arguments: &[&str]) -> Command {
+    pub(crate) fn inside(&self, node: &str, arguments: &[&str]) -> Command {
         let mut command = Command::new("nsenter");
         command.args(["-t", &self.pids[node], "-a", "env", "-i"]).args(ENVIRONMENT).args(arguments);
         command
     }
 
     /// A command in the lab's own network, with the files of a host: it runs on while the host's services are changed.
-    pub(super) fn beside(&self, node: &str, arguments: &[&str]) -> Command {
+    pub(crate) fn beside(&self, node: &str, arguments: &[&str]) -> Command {
         let mut command = Command::new("nsenter");
         command.args(["-t", &self.pids[node], "-m", &format!("--net=/run/netns/ql-{}", self.name())]);
         command.args(["env", "-i", "LC_ALL=C", "PATH=/usr/bin:/bin"]).args(arguments);
@@ -242,43 +315,48 @@ impl Stage {
     }
 
     /// A program of this machine in the network namespace of a host.
-    pub(super) fn in_network_of(&self, node: &str, arguments: &[&str]) -> Command {
+    pub(crate) fn in_network_of(&self, node: &str, arguments: &[&str]) -> Command {
         let mut command = Command::new("nsenter");
         command.args(["-t", &self.pids[node], "-n"]).args(arguments);
         command
     }
 
+    /// Returns the state of a host in `lab ps`.
+    pub(crate) fn state(&self, node: &str) -> String {
+        self.lab.host_field(node, "state")
+    }
+
     /// Boots those hosts that are off.
-    pub(super) fn boot(&mut self) {
+    pub(crate) fn boot(&mut self) {
         self.lab.boot();
         self.pids = self.lab.pids();
     }
 
     /// Switches a host off as by its power switch: it has no time to say so to anybody, nor to end the command.
-    pub(super) fn switch_off(&self, node: &str) {
+    pub(crate) fn switch_off(&self, node: &str) {
         let _ = Run::of(&mut self.inside(node, &["systemctl", "poweroff", "-ff"]));
     }
 
     /// Cuts a host's line to all others, or joins it again.
-    pub(super) fn line(&self, node: &str, joined: bool) {
+    pub(crate) fn line(&self, node: &str, joined: bool) {
         self.lab.line(node, joined);
     }
 
     /// A command in the lab's own network, with this machine's files, in one of its folders: a client that is no part of the hosts.
-    pub(super) fn outside(&self, folder: &Path, arguments: &[&str]) -> Command {
+    pub(crate) fn outside(&self, folder: &Path, arguments: &[&str]) -> Command {
         let mut command = Command::new("nsenter");
         command.arg(format!("--net=/run/netns/ql-{}", self.name())).arg("--").args(arguments).current_dir(folder);
         command
     }
 
     /// Patroni's interpreter with a program, on a host or beside it.
-    pub(super) fn python<'a>(program: &'a str, argument: &'a str) -> [String; 6] {
+    pub(crate) fn python<'a>(program: &'a str, argument: &'a str) -> [String; 6] {
         let start = format!("exec {PYTHON} -u -c \"$1\" \"$2\"");
         ["sh".to_owned(), "-c".to_owned(), start, "sh".to_owned(), program.to_owned(), argument.to_owned()]
     }
 
     /// A program for Patroni's interpreter on a host, run by an account there.
-    pub(super) fn by_account(&self, node: &str, account: &str, program: &str, argument: &str) -> Command {
+    pub(crate) fn by_account(&self, node: &str, account: &str, program: &str, argument: &str) -> Command {
         let user = format!("--reuid={account}");
         let words = Self::python(program, argument);
         let mut all = vec!["setpriv", &user, "--regid=65534", "--clear-groups"];
@@ -288,17 +366,17 @@ impl Stage {
 
     /// What a shell script as root on a host prints; it must end well.
     #[track_caller]
-    pub(super) fn root(&self, node: &str, script: &str) -> String {
+    pub(crate) fn root(&self, node: &str, script: &str) -> String {
         Run::of(&mut self.inside(node, &["bash", "-c", script])).exits(0).out.trim().to_owned()
     }
 
     /// SQL on a host's own PostgreSQL, as its superuser; none if PostgreSQL does not answer.
-    pub(super) fn sql(&self, node: &str, statement: &str) -> Option<String> {
+    pub(crate) fn sql(&self, node: &str, statement: &str) -> Option<String> {
         self.sql_in("postgres", node, statement)
     }
 
     /// The same in another database.
-    pub(super) fn sql_in(&self, database: &str, node: &str, statement: &str) -> Option<String> {
+    pub(crate) fn sql_in(&self, database: &str, node: &str, statement: &str) -> Option<String> {
         let psql = [
             "sh",
             "-c",
@@ -320,28 +398,28 @@ impl Stage {
     }
 
     /// What each node's PostgreSQL says to a statement, in the order of the nodes.
-    pub(super) fn everywhere(&self, statement: &str) -> [String; 3] {
+    pub(crate) fn everywhere(&self, statement: &str) -> [String; 3] {
         NODES.map(|node| self.sql(node, statement).unwrap_or_else(|| "no answer".to_owned()))
     }
 
     /// The node whose PostgreSQL takes writes.
     #[track_caller]
-    pub(super) fn leader(&self) -> &'static str {
+    pub(crate) fn leader(&self) -> &'static str {
         let leads = |node: &&str| self.sql(node, "SELECT pg_is_in_recovery()").as_deref() == Some("f");
-        until("a leader", Duration::from_secs(30), || NODES.into_iter().find(leads))
+        until("a leader", || NODES.into_iter().find(leads))
     }
 
     /// The node that holds the VIP.
     #[track_caller]
-    pub(super) fn holder(&self) -> &'static str {
-        until("a holder of the VIP", Duration::from_secs(15), || {
+    pub(crate) fn holder(&self) -> &'static str {
+        until("a holder of the VIP", || {
             let holders = self.holders();
             NODES.into_iter().find(|node| holders.contains(node))
         })
     }
 
     /// All running hosts that have the VIP, those that are cut off too.
-    pub(super) fn holders(&self) -> Vec<&str> {
+    pub(crate) fn holders(&self) -> Vec<&str> {
         let addresses = |node: &str| Run::of(&mut self.inside(node, &["ip", "-o", "-4", "addr", "show"])).out;
         let names = self.pids.keys().map(String::as_str);
         names.filter(|node| addresses(node).contains(&format!(" {VIP}/"))).collect()
@@ -349,19 +427,17 @@ impl Stage {
 
     /// The leader, once the VIP is on another host: what happens to the leader's is then seen by a HAProxy that lives on.
     #[track_caller]
-    pub(super) fn leader_without_vip(&self) -> &'static str {
+    pub(crate) fn leader_without_vip(&self) -> &'static str {
         let leader = self.leader();
         self.root(leader, "systemctl stop keepalived");
-        until("the VIP on another host", Duration::from_secs(15), || (self.holder() != leader).then_some(leader))
+        until("the VIP on another host", || (self.holder() != leader).then_some(leader))
     }
 
     /// Switches over to a replica, after making it the synchronous standby.
     #[track_caller]
-    pub(super) fn switch_over_to(&self, node: &str) {
+    pub(crate) fn switch_over_to(&self, node: &str) {
         let query = "SELECT application_name FROM pg_stat_replication WHERE sync_state = 'sync'";
-        let standby = until("a synchronous standby", Duration::from_secs(60), || {
-            self.sql(self.leader(), query).filter(|name| !name.is_empty())
-        });
+        let standby = until("a synchronous standby", || self.sql(self.leader(), query).filter(|name| !name.is_empty()));
         if standby != node {
             self.run(&["restart", &standby, "--yes"]).exits(0);
         }
@@ -370,7 +446,7 @@ impl Stage {
 
     /// The leader, once it has the VIP too.
     #[track_caller]
-    pub(super) fn leader_with_vip(&self) -> &'static str {
+    pub(crate) fn leader_with_vip(&self) -> &'static str {
         let leader = self.leader();
         self.move_vip_to(leader);
         leader
@@ -378,29 +454,29 @@ impl Stage {
 
     /// Moves the VIP to a node by stopping keepalived on the other nodes for a moment.
     #[track_caller]
-    pub(super) fn move_vip_to(&self, target: &str) {
+    pub(crate) fn move_vip_to(&self, target: &str) {
         let others = || NODES.into_iter().filter(|node| *node != target);
         others().for_each(|node| drop(self.root(node, "systemctl stop keepalived")));
-        until(&format!("the VIP on {target}"), Duration::from_secs(15), || (self.holder() == target).then_some(()));
+        until(&format!("the VIP on {target}"), || (self.holder() == target).then_some(()));
         others().for_each(|node| drop(self.root(node, "systemctl start keepalived")));
         assert_eq!(self.holder(), target);
     }
 
     /// The node whose etcd leads.
     #[track_caller]
-    pub(super) fn etcd_leader(&self) -> &'static str {
+    pub(crate) fn etcd_leader(&self) -> &'static str {
         let leads = |node: &&str| {
             let status = self.root(node, "etcdctl endpoint status -w json 2>/dev/null || true");
             let status: Value = serde_json::from_str(&status).unwrap_or_default();
             let status = &status[0]["Status"];
             status["leader"].is_u64() && status["leader"] == status["header"]["member_id"]
         };
-        until("a leader of etcd", Duration::from_secs(30), || NODES.into_iter().find(leads))
+        until("a leader of etcd", || NODES.into_iter().find(leads))
     }
 
     /// An answer of Patroni's REST API on a node: status and body. A body to send makes it a request of that method, with the
     /// password of the inventory.
-    pub(super) fn patroni(&self, node: &str, method: &str, path: &str, body: Option<&Value>) -> (u16, Value) {
+    pub(crate) fn patroni(&self, node: &str, method: &str, path: &str, body: Option<&Value>) -> (u16, Value) {
         let asked = json!({"method": method, "path": path, "body": body, "password": self.secret_of("restapi")});
         let words = Self::python(include_str!("rest.py"), "");
         let mut command = self.inside(node, &words.each_ref().map(String::as_str));
@@ -409,22 +485,34 @@ impl Stage {
         (told[0].as_u64().and_then(|status| u16::try_from(status).ok()).expect("a status"), told[1].clone())
     }
 
+    /// Waits until every replica has replayed what the leader has written up to now.
+    #[track_caller]
+    pub(crate) fn wait_for_replay(&self) {
+        let leader = self.leader();
+        let position = self.sql(leader, "SELECT pg_current_wal_flush_lsn()").expect("a leader");
+        let query = format!("SELECT count(*) FROM pg_stat_replication WHERE replay_lsn >= '{position}'");
+        until("the replicas to catch up", || self.sql(leader, &query).filter(|count| count == "2"));
+    }
+
+    /// Kills the leader's postmaster, and waits until that process is gone. Patroni may already have started another one.
+    #[track_caller]
+    pub(crate) fn kill_postmaster(&self) {
+        let leader = self.leader();
+        let pid = self.root(leader, "head -n 1 /var/lib/postgresql/*/lab/postmaster.pid");
+        self.root(leader, &format!("kill -9 {pid} && timeout 300 tail --pid {pid} -s 0.1 -f /dev/null"));
+    }
+
     /// Runs services that a timer normally starts, and waits until they have ended. A test that polls with this would
     /// exceed systemd's limit of five starts in ten seconds, so the count is reset first.
     #[track_caller]
-    pub(super) fn run_services(&self, node: &str, units: &str) {
+    pub(crate) fn run_services(&self, node: &str, units: &str) {
         self.root(node, &format!("systemctl reset-failed {units}; systemctl start {units}"));
     }
 
-    /// Removes the lab.
-    pub(super) fn down(self) {
-        if !kept() {
-            self.lab.down();
-        }
+    /// Checks all safety invariants, and removes the lab.
+    #[track_caller]
+    pub(crate) fn down(self) {
+        self.stop_watching();
+        self.lab.down();
     }
-}
-
-/// Whether labs are kept, for working on a test.
-fn kept() -> bool {
-    std::env::var_os("QUORATE_LAB_KEEP").is_some()
 }

@@ -1,14 +1,11 @@
 //! Changes while Patroni's HA loop is blocked. Its REST API keeps responding then, with values that the loop has not applied yet.
 
-use std::time::Duration;
-
 use serde_json::json;
 
 use super::actions::Plan;
 use super::kills::killed_when;
 use super::stage::{NODES, Stage};
 use super::table::APPLY;
-use super::writer::{Client, Figures};
 use crate::harness::until;
 
 const RELOAD_MARKER: &str = "/run/quorate/reloaded/patroni.service";
@@ -16,7 +13,7 @@ const PAUSE_MARKER: &str = "/var/lib/quorate/undo/pause";
 
 /// Runs `script` in the background as soon as `file` has been written on the node.
 fn when_written(stage: &Stage, node: &str, file: &str, script: &str) {
-    let wait = format!("for i in {{1..1500}}; do [ {file} -nt /run/blocked ] && break; sleep 0.1; done");
+    let wait = format!("for i in {{1..6000}}; do [ {file} -nt /run/blocked ] && break; sleep 0.1; done");
     stage.root(node, &format!("touch /run/blocked && systemd-run --quiet bash -c '{wait}; {script}'"));
 }
 
@@ -43,7 +40,7 @@ fn restart(stage: &mut Stage) {
 
 /// Automatic failover is enabled again if a loop does not enter maintenance mode in time.
 fn failed_pause(stage: &mut Stage) {
-    stage.template("patroni/patroni.service", "[Install]\n", "[Service]\nEnvironment=LAB=1\n[Install]\n");
+    stage.template("patroni/patroni.service", "[Install]\n", "[Service]\nEnvironment=LAB=2\n[Install]\n");
     block_loops_until(stage, &["db03"], PAUSE_MARKER, 90);
     let failed = stage.run(APPLY).exits(9);
     assert!(failed.err.contains("has not confirmed the change of maintenance mode"), "{}", failed.err);
@@ -85,7 +82,7 @@ fn interrupt_after_patch(stage: &Stage) {
     killed_when(stage, APPLY, |line| {
         line.contains("action_started")
             && line.contains("cluster/patroni/patch")
-            && until("the patch", Duration::from_secs(30), || (configuration() != before).then_some(true))
+            && until("the patch", || (configuration() != before).then_some(true))
     });
     let plan = Plan::of(stage);
     assert!(plan.ids.iter().any(|id| id.ends_with("postgresql/switchover")), "{plan:?}");
@@ -93,8 +90,7 @@ fn interrupt_after_patch(stage: &Stage) {
         assert_ne!(stage.patroni(node, "GET", "/patroni", None).1["pending_restart"], true, "{node}");
         stage.root(node, &format!("touch {RELEASE}"));
     }
-    until("the lock to be free", Duration::from_secs(45), || Some(stage.run(APPLY)).filter(|run| run.code != 6))
-        .exits(0);
+    until("the lock to be free", || Some(stage.run(APPLY)).filter(|run| run.code != 6)).exits(0);
 }
 
 /// One `apply` restarts the servers that run with an outdated value, although Patroni reports no pending restart.
@@ -112,7 +108,7 @@ fn unreported_restarts(stage: &mut Stage) {
     assert_eq!(stage.sql(replica, SHOW).as_deref(), Some("800"));
     let streams =
         || stage.sql(replica, "SELECT status FROM pg_stat_wal_receiver").filter(|status| status == "streaming");
-    until("the replica to stream", Duration::from_secs(60), streams);
+    until("the replica to stream", streams);
     stage.run(&["verify", "--wait", "20"]).exits(11);
     // The same run changes another parameter that ALTER SYSTEM overrides.
     stage.sql(leader, "ALTER SYSTEM SET work_mem = '3MB'").expect("the setting");
@@ -127,32 +123,32 @@ fn unreported_restarts(stage: &mut Stage) {
     assert_eq!(Plan::of(stage).ids, Vec::<String>::new());
 }
 
-fn with_writer(name: &str, outages: usize, change: fn(&mut Stage)) {
-    let mut stage = Stage::copy(name);
-    // The leader lock and the members' keys must outlast the blocked loop.
+/// Makes the leader lock and the members' keys outlast a blocked loop.
+pub(crate) fn with_long_lease(stage: &mut Stage) {
     stage.set("timings.ttl", json!("180s"));
     stage.run(APPLY).exits(0);
-    let writer = Client::start(&stage, "write", 5000, 1);
+}
+
+/// Runs a change, and limits how often it may interrupt the writer.
+fn interrupts(stage: &mut Stage, times: usize, change: fn(&mut Stage)) {
+    let writer = stage.writer();
     let mark = writer.good();
-    change(&mut stage);
-    let figures = Figures::of(&writer.since(mark));
-    figures.paused_at_most(outages, u64::MAX);
-    assert_eq!(figures.lost(&stage), Vec::<u64>::new());
-    stage.down();
+    change(stage);
+    writer.since(mark).assert_interrupted_at_most(times);
 }
 
-pub(crate) fn long_restart() {
-    with_writer("late-pause", 0, restart);
+pub(crate) fn late_pause(stage: &mut Stage) {
+    interrupts(stage, 0, restart);
 }
 
-pub(crate) fn long_failed_pause() {
-    with_writer("failed-pause", 0, failed_pause);
+pub(crate) fn missed_pause(stage: &mut Stage) {
+    interrupts(stage, 0, failed_pause);
 }
 
-pub(crate) fn long_reload() {
-    with_writer("late-reload", 0, reload);
+pub(crate) fn late_reload(stage: &mut Stage) {
+    interrupts(stage, 0, reload);
 }
 
-pub(crate) fn long_unreported_restarts() {
-    with_writer("late-flag", 2, unreported_restarts);
+pub(crate) fn late_pending_restart(stage: &mut Stage) {
+    interrupts(stage, 2, unreported_restarts);
 }

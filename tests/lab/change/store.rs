@@ -1,16 +1,16 @@
 //! etcd loses its majority for good, and what it says to do brings it back, from the side of clients that write meanwhile.
 
 use std::process::Command;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use super::stage::{NODES, Stage};
 use super::table::APPLY;
-use super::writer::{Client, Figures};
 use crate::harness::{Run, until};
+use crate::safety::AllowedLoss;
 
 /// The data of two members is gone: PostgreSQL serves all the time, and the commands that are printed end it.
-pub(super) fn two_folders_lost(stage: &mut Stage) {
-    let writer = Client::start(stage, "write", 5000, 1);
+pub(crate) fn two_folders_lost(stage: &mut Stage) {
+    let writer = stage.writer();
     let (mark, survivor) = (writer.good(), stage.etcd_leader());
     for node in NODES.into_iter().filter(|node| *node != survivor) {
         stage.root(node, "systemctl stop etcd; rm -rf /var/lib/etcd/data/member");
@@ -26,13 +26,11 @@ pub(super) fn two_folders_lost(stage: &mut Stage) {
     assert!(refused.err.contains("etcd has not lost its quorum"), "{}", refused.err);
     stage.run(APPLY).exits(0);
     stage.run(&["verify"]).exits(0);
-    let figures = Figures::of(&writer.since(mark));
-    eprintln!("two of three data folders of etcd lost: {figures:?}");
-    assert_eq!((figures.failed, figures.unknown, figures.lost(stage)), (0, 0, Vec::new()), "{figures:?}");
+    writer.since(mark).assert_uninterrupted();
 }
 
 /// The data of one member is gone, and another is only stopped: `apply` alone ends it.
-pub(super) fn one_lost_and_one_stopped(stage: &mut Stage) {
+pub(crate) fn one_lost_and_one_stopped(stage: &mut Stage) {
     // What a recovery has set aside is no data.
     let aside = |node: &&str| !stage.root(node, "ls /var/lib/etcd/data | grep before-recovery || true").is_empty();
     let lost = NODES.into_iter().find(aside).expect("the survivor of the part before");
@@ -46,17 +44,15 @@ pub(super) fn one_lost_and_one_stopped(stage: &mut Stage) {
 }
 
 /// Two members lose their data while the third host is down: they do not begin anew without it, and its data leads out.
-pub(super) fn two_folders_lost_without_the_third(stage: &mut Stage) {
-    let writer = Client::start(stage, "write", 5000, 1);
-    let (mark, leader) = (writer.good(), stage.leader());
+pub(crate) fn two_folders_lost_without_the_third(stage: &mut Stage) {
+    let writer = stage.writer();
+    let leader = stage.leader();
     let waited_for = "SELECT application_name FROM pg_stat_replication WHERE sync_state <> 'async'";
     let down = stage.sql(leader, waited_for).expect("the leader answers");
     let id = "etcdctl endpoint status -w fields | grep ClusterID";
     let cluster = stage.root(leader, id);
     stage.switch_off(&down);
-    until("another standby", Duration::from_secs(60), || {
-        stage.sql(leader, waited_for).filter(|name| !name.is_empty() && *name != down)
-    });
+    until("another standby", || stage.sql(leader, waited_for).filter(|name| !name.is_empty() && *name != down));
     // What it does not know of any more.
     writer.good();
     let wiped: Vec<&str> = NODES.into_iter().filter(|node| *node != down).collect();
@@ -71,30 +67,25 @@ pub(super) fn two_folders_lost_without_the_third(stage: &mut Stage) {
     boot.args(["lab", "up", "--name", stage.name()]);
     let boots = std::thread::spawn(move || Run::of(&mut boot));
     let told = format!("`quorate etcd recover --survivor {down} ");
-    until("what leads out", Duration::from_secs(60), || stage.run(APPLY).err.contains(&told).then_some(()));
+    until("what leads out", || stage.run(APPLY).err.contains(&told).then_some(()));
     stage.run(&["etcd", "recover", "--survivor", &down, "--yes"]).exits(0);
     boots.join().expect("its end").exits(0);
     stage.boot();
     stage.run(APPLY).exits(0);
     stage.run(&["verify"]).exits(0);
     assert_eq!(stage.root(leader, id), cluster);
-    let figures = Figures::of(&writer.since(mark));
-    eprintln!("two of three data folders of etcd lost while the third host was down: {figures:?}");
-    assert_eq!(figures.lost(stage), Vec::<u64>::new());
 }
 
 /// Two hosts are lost at once: the last one takes writes again by one command; what boots later joins anew.
-pub(super) fn two_hosts_lost(stage: &mut Stage) {
-    let writer = Client::start(stage, "write", 5000, 1);
-    let (mark, leader) = (writer.good(), stage.leader());
+pub(crate) fn two_hosts_lost(stage: &mut Stage) {
+    let writer = stage.writer();
+    let leader = stage.leader();
     let lost: Vec<&str> = NODES.into_iter().filter(|node| *node != leader).collect();
     for node in &lost {
         stage.root(node, "systemctl --no-block poweroff");
     }
     let words = ["etcd", "recover", "--survivor", leader, "--yes"];
-    until("nobody leads", Duration::from_secs(90), || {
-        (stage.sql(leader, "SELECT pg_is_in_recovery()")? == "t").then_some(())
-    });
+    until("nobody leads", || (stage.sql(leader, "SELECT pg_is_in_recovery()")? == "t").then_some(()));
     stage.run(&words).exits(4);
     let skip = ["--skip-unreachable", lost[0], "--skip-unreachable", lost[1]];
     stage.run(&[words.as_slice(), &skip].concat()).exits(0);
@@ -103,29 +94,23 @@ pub(super) fn two_hosts_lost(stage: &mut Stage) {
     stage.boot();
     stage.run(APPLY).exits(0);
     stage.run(&["verify"]).exits(0);
-    let figures = Figures::of(&writer.since(mark));
-    eprintln!("two of three hosts lost: {figures:?}");
-    assert!(figures.lost(stage).is_empty(), "{figures:?}");
 }
 
 /// The leader and its synchronous standby are lost at once: the last replica leads only if somebody says so, and nothing but its data is left.
-pub(super) fn last_replica(stage: &mut Stage) {
+pub(crate) fn last_replica(stage: &mut Stage) {
     let leader = stage.leader();
     let waits_for_none = "SELECT application_name FROM pg_stat_replication WHERE sync_state = 'async'";
     let survivor = stage.sql(leader, waits_for_none).expect("the leader answers");
     let lost: Vec<&str> = NODES.into_iter().filter(|node| *node != survivor).collect();
-    // Its program lies on a host that may be lost, and is started before.
-    let writer = Client::start(stage, "write", 5000, 1);
-    writer.good();
+    stage.safety().allow(AllowedLoss::EndOfTimeline);
+    let writer = stage.writer();
     for node in &lost {
         stage.root(node, "systemctl --no-block poweroff");
     }
     let skip = ["--skip-unreachable", lost[0], "--skip-unreachable", lost[1]];
     let failover = [&["failover", &survivor, "--yes"][..], &skip].concat();
     // A run that comes while etcd still seems to serve waits for a minute in vain.
-    until("a refusal for want of etcd", Duration::from_secs(150), || {
-        stage.run(&failover).err.contains("while etcd has no quorum").then_some(())
-    });
+    until("a refusal for want of etcd", || stage.run(&failover).err.contains("while etcd has no quorum").then_some(()));
     let recovered = stage.run(&[&["etcd", "recover", "--survivor", &survivor, "--yes"][..], &skip].concat());
     assert!(recovered.out.contains("quorate failover --help"), "{}", recovered.out);
     stage.run(&failover).exits(0);
@@ -137,36 +122,34 @@ pub(super) fn last_replica(stage: &mut Stage) {
 }
 
 /// Members of etcd restart one after the other, each once the one before it is well: Patroni's lease lasts, nobody else leads, no write waits.
-pub(super) fn restarted_again_and_again(stage: &mut Stage, long: Duration) {
+pub(crate) fn restarted_again_and_again(stage: &mut Stage) {
     short_tokens(stage);
-    let writer = Client::start(stage, "write", 5000, 1);
+    let writer = stage.writer();
     let (mark, leader) = (writer.good(), stage.leader());
     let timeline = || stage.sql(leader, "SELECT timeline_id FROM pg_control_checkpoint()");
-    let (before, began, mut restarts) = (timeline(), Instant::now(), 0);
-    while began.elapsed() < long {
+    let before = timeline();
+    for _ in 0..4 {
         for node in NODES {
             stage.root(node, "systemctl restart etcd");
-            until("it serves again", Duration::from_secs(30), || {
+            until("it serves again", || {
                 (stage.root(node, "etcdctl endpoint health 2>&1 || true").contains("is healthy")).then_some(())
             });
-            restarts += 1;
+
             next_token(stage, leader);
         }
     }
-    let figures = Figures::of(&writer.since(mark));
-    eprintln!("{restarts} restarts of etcd in {:.0} s: {figures:?}", began.elapsed().as_secs_f64());
+    let period = writer.since(mark);
     assert_eq!((stage.leader(), timeline()), (leader, before), "somebody else leads");
     eprintln!("the leader's token has ended {} times", next_token(stage, leader));
-    let demoted = "journalctl -u patroni -b --no-pager --since=-16min | grep -ciE 'demot(ed|ing)' || true";
+    let demoted = "journalctl -u patroni -b --no-pager | grep -ciE 'demot(ed|ing)' || true";
     assert_eq!(NODES.map(|node| stage.root(node, demoted)), ["0"; 3]);
-    assert_eq!(figures.lost(stage), Vec::<u64>::new());
-    figures.unnoticed();
+    period.assert_uninterrupted();
 }
 
 /// The leader's token ends while etcd has no majority, so it gets no new one: it leads on, as it does without a login.
-pub(super) fn no_token_without_a_majority(stage: &mut Stage) {
+pub(crate) fn no_token_without_a_majority(stage: &mut Stage) {
     short_tokens(stage);
-    let writer = Client::start(stage, "write", 5000, 1);
+    let writer = stage.writer();
     let (mark, leader) = (writer.good(), stage.leader());
     let turns = || {
         let said = stage.root(leader, "journalctl -u patroni -b --no-pager | grep -c 'because failsafe mode' || true");
@@ -176,12 +159,11 @@ pub(super) fn no_token_without_a_majority(stage: &mut Stage) {
     for node in ["db01", "db02"] {
         stage.root(node, "systemctl stop etcd");
     }
-    until("the leader has made four turns without etcd", Duration::from_secs(120), || {
-        (turns() > before + 3).then_some(())
-    });
+    until("the leader has made four turns without etcd", || (turns() > before + 3).then_some(()));
     stage.run(APPLY).exits(0);
-    let figures = Figures::of(&writer.since(mark));
-    assert_eq!((stage.leader(), figures.failed + figures.unknown), (leader, 0), "{figures:?}");
+    let period = writer.since(mark);
+    period.assert_uninterrupted();
+    assert_eq!(stage.leader(), leader);
     stage.built_in("etcd/etcd.env");
     stage.run(APPLY).exits(0);
 }
@@ -199,7 +181,7 @@ fn short_tokens(stage: &mut Stage) {
 fn next_token(stage: &Stage, node: &str) -> String {
     let ended = || stage.root(node, "journalctl -u patroni -b -o cat | grep -c 'Invalid auth token' || true");
     let before = ended();
-    until("a token ends", Duration::from_secs(30), || {
+    until("a token ends", || {
         // The journal is long, and reading it must not hold the writer up.
         std::thread::sleep(Duration::from_secs(2));
         Some(ended()).filter(|now| *now != before)

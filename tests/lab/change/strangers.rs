@@ -2,7 +2,6 @@
 //! is not meant for it.
 
 use std::process::Command;
-use std::time::Duration;
 
 use super::stage::{NODES, Stage, VIP};
 use crate::harness::{Run, fed, until};
@@ -18,7 +17,7 @@ if shown:
 for url in urls.split():
     body = b'{"name": "mallory", "password": "x"}' if "user" in url else b'{"key": "L3N0cmFuZ2Vy", "value": "eA=="}'
     try:
-        print(url, urllib.request.urlopen(urllib.request.Request(url, body), timeout=3, context=anybody).status)
+        print(url, urllib.request.urlopen(urllib.request.Request(url, body), timeout=30, context=anybody).status)
     except urllib.error.HTTPError as error:
         print(url, error.code, error.read().decode())
     except OSError:
@@ -68,7 +67,7 @@ names='subjectAltName = IP:192.168.13.99'
 signed server-name serverAuth 20250101000000Z 20450101000000Z -cert ca.pem -keyfile ca.key"#;
 
 /// Nobody of them writes anything, whichever way they come.
-pub(super) fn kept_out(stage: &mut Stage) {
+pub(crate) fn kept_out(stage: &mut Stage) {
     let addresses = ["192.168.13.45", "192.168.13.46", "192.168.13.47", "127.0.0.1"];
     let urls = |scheme: &str, path: &str| addresses.map(|address| format!("{scheme}://{address}:2379{path}"));
     let all = [urls("http", "/v3/kv/put"), urls("https", "/v3/kv/put"), urls("https", "/v3/auth/user/add")].concat();
@@ -105,12 +104,12 @@ context.load_cert_chain(etcd["cert"])
 def ask(path, token="", **body):
     request = urllib.request.Request("https://%s/v3/%s" % (etcd["hosts"][0], path), json.dumps(body).encode(), {"Authorization": token} if token else {})
     try:
-        return json.load(urllib.request.urlopen(request, timeout=5, context=context))
+        return json.load(urllib.request.urlopen(request, timeout=30, context=context))
     except urllib.error.HTTPError:
         return {}
 def as_member():
     try:
-        return urllib.request.urlopen("https://192.168.13.45:2380/members", timeout=5, context=context)
+        return urllib.request.urlopen("https://192.168.13.45:2380/members", timeout=30, context=context)
     except OSError:
         return None
 token = ask("auth/authenticate", name="patroni", password=etcd.get("password", "")).get("token")
@@ -131,7 +130,7 @@ for name, done in [
 "#;
 
 /// What of that etcd allows.
-pub(super) fn allowed_to_patroni(stage: &Stage) -> String {
+pub(crate) fn allowed_to_patroni(stage: &Stage) -> String {
     let words = Stage::python(AS_PATRONI, "");
     let as_postgres = ["setpriv", "--reuid=postgres", "--regid=postgres", "--init-groups"];
     let words: Vec<&str> = as_postgres.into_iter().chain(words.iter().map(String::as_str)).collect();
@@ -139,7 +138,7 @@ pub(super) fn allowed_to_patroni(stage: &Stage) -> String {
 }
 
 /// Patroni has its own keys and nothing else. Where somebody has turned that off, `verify` says so, and `apply` takes away what was made meanwhile.
-pub(super) fn patroni_is_limited(stage: &mut Stage) {
+pub(crate) fn patroni_is_limited(stage: &mut Stage) {
     assert_eq!(allowed_to_patroni(stage), "own");
     stage.root("db01", "etcdctl auth disable");
     assert_eq!(allowed_to_patroni(stage), "own nameless other members users disable");
@@ -150,7 +149,7 @@ pub(super) fn patroni_is_limited(stage: &mut Stage) {
 }
 
 /// A replica's services show certificates that nobody takes: `verify` says why, and `apply` puts the cluster's own back. Those of [`kept_out`] are there.
-pub(super) fn wrong_servers(stage: &mut Stage) {
+pub(crate) fn wrong_servers(stage: &mut Stage) {
     let replica = NODES.into_iter().find(|node| ![stage.leader(), stage.holder()].contains(node)).expect("a replica");
     for (shown, why) in [
         ("expired", "certificate has expired"),
@@ -164,7 +163,7 @@ pub(super) fn wrong_servers(stage: &mut Stage) {
                    cp -p $file $file.new && cat /run/shown.pem >$file.new && mv $file.new $file || exit; done; \
                    systemctl reload patroni";
         fed(&mut stage.inside(replica, &["sh", "-c", put]), &text).exits(0);
-        until(&format!("verify says: {why}"), Duration::from_secs(30), || {
+        until(&format!("verify says: {why}"), || {
             let all = [why, "tls.certificates", "PostgreSQL on", "etcd on", replica];
             let said = stage.run(&["verify", "--json"]).out;
             said.lines().any(|line| all.iter().all(|part| line.contains(part))).then_some(())
@@ -175,7 +174,7 @@ pub(super) fn wrong_servers(stage: &mut Stage) {
 }
 
 /// Who knows the passwords of the cluster's own roles gets in with none of them through the VIP, where everybody has a node's address.
-pub(super) fn without_a_certificate(stage: &mut Stage) {
+pub(crate) fn without_a_certificate(stage: &mut Stage) {
     let folder = stage.work().to_owned();
     let roles = [
         ("replication", "replicator", "replication=true"),
@@ -185,7 +184,7 @@ pub(super) fn without_a_certificate(stage: &mut Stage) {
     let from =
         |node: Option<&str>, secret: &str, wants: &str| {
             let password = format!("PGPASSWORD={}", stage.secret_of(secret));
-            let place = format!("host={VIP} port=5000 connect_timeout=5 {wants}");
+            let place = format!("host={VIP} port=5000 connect_timeout=30 {wants}");
             let psql = "exec /usr/lib/postgresql/*/bin/psql -XAtc \"$1\" \"$2\"";
             let question = if wants.contains("replication") { "IDENTIFY_SYSTEM" } else { "SELECT 1" };
             let words = ["env", &password, "sh", "-c", psql, "sh", question, &place];
@@ -208,7 +207,7 @@ pub(super) fn without_a_certificate(stage: &mut Stage) {
     login("replication", &format!("user=replicator replication=true {}", shown("good"))).exits(0);
     // Other clients need none, and must not show one of somebody else.
     // With TLS 1.3 the client has sent more by the time it is refused, so the connection is reset, and the alert that says why can be lost.
-    let why = until("a refusal with its reason", Duration::from_secs(20), || {
+    let why = until("a refusal with its reason", || {
         let foreign = login("role_lab", &format!("user=lab dbname=lab {}", shown("foreign"))).exits(2);
         let cut = ["SSL SYSCALL error", "server closed the connection unexpectedly"];
         (!cut.iter().any(|words| foreign.err.contains(words))).then_some(foreign.err)

@@ -1,7 +1,7 @@
 //! Whatever makes a cluster another than its inventory says is found by `verify` and named, and gone after `apply` or the printed command.
 
 use std::process::Command;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use serde_json::{Value, json};
 
@@ -106,10 +106,13 @@ const DRIFT: &[Fault] = &[
     Fault {
         name: "the DCS has a command",
         happen: |stage| {
-            let patch = json!({"postgresql": {"callbacks": {"on_reload": "/nowhere"}, "parameters": {"archive_command": "/nowhere"}}});
+            let parameters = json!({"archive_command": "/nowhere", "log_temp_files": 12345});
+            let patch = json!({"postgresql": {"callbacks": {"on_reload": "/nowhere"}, "parameters": parameters}});
             assert_eq!(stage.patroni(stage.leader(), "PATCH", "/config", Some(&patch)).0, 200);
             // What is pinned in Patroni's own file is not taken from there.
-            std::thread::sleep(Duration::from_secs(4));
+            until("the patch on all nodes", || {
+                (stage.everywhere("SHOW log_temp_files") == ["12345kB"; 3]).then_some(())
+            });
             assert_eq!(
                 stage.everywhere("SELECT reset_val FROM pg_settings WHERE name = 'archive_command'"),
                 ["/bin/true"; 3]
@@ -232,7 +235,7 @@ fn findings(stage: &Stage) -> Vec<Value> {
 }
 
 /// The commands of a remedy, without those of the tool itself.
-pub(super) fn commands(finding: &Value) -> Vec<&str> {
+pub(crate) fn commands(finding: &Value) -> Vec<&str> {
     let remedy = finding["remedy"].as_str().unwrap_or_default();
     let quoted = remedy.split('`').skip(1).step_by(2);
     // Keys, settings and options are in backticks too: `etcd.quota`, `durability: sync`, `--skip-unreachable NODE`.
@@ -250,12 +253,12 @@ fn pasted(stage: &Stage, command: &str) {
 }
 
 /// Drift is found and ended.
-pub(super) fn drift(stage: &mut Stage) {
+pub(crate) fn drift(stage: &mut Stage) {
     found_and_ended(stage, DRIFT);
 }
 
 /// Losses are found and ended.
-pub(super) fn losses(stage: &mut Stage) {
+pub(crate) fn losses(stage: &mut Stage) {
     found_and_ended(stage, LOSSES);
 }
 
@@ -271,7 +274,7 @@ fn found_and_ended(stage: &mut Stage, faults: &[Fault]) {
             finding["id"] == id && words.iter().all(|word| text.contains(word))
         };
         let mut last = Vec::new();
-        let found = until(&format!("{id}, for {}", fault.name), Duration::from_secs(20), || {
+        let found = until(&format!("{id}, for {}", fault.name), || {
             last = findings(stage);
             last.iter().find(|finding| is(finding)).cloned()
         });
@@ -296,7 +299,7 @@ fn found_and_ended(stage: &mut Stage, faults: &[Fault]) {
             }
             Back::Hand(back) => back(stage),
         }
-        stage.run(&["verify", "--wait", "60"]).exits(0);
+        stage.wait_until_healthy();
         stage.restore(remembered);
         eprintln!("truth: {} took {:.1} s", fault.name, began.elapsed().as_secs_f64());
     }
@@ -304,16 +307,14 @@ fn found_and_ended(stage: &mut Stage, faults: &[Fault]) {
 }
 
 /// A run that is stopped before it has proven its work leaves something that no generation names: the next run keeps it, or takes it back.
-pub(super) fn half_owned(stage: &mut Stage) {
+pub(crate) fn half_owned(stage: &mut Stage) {
     let (was, remembered) = (live(stage), stage.remembered());
     let verifies = |line: &str| line.contains(r#""type":"phase""#) && line.contains("verify");
     let change = |stage: &mut Stage| {
         stage.set("postgresql.parameters.log_min_duration_statement", json!("777ms"));
         stage.set("haproxy.timeout_client", json!("22min"));
         killed_when(stage, APPLY, verifies);
-        until("the lock of the dead run is free", Duration::from_secs(45), || {
-            (stage.run(&["unlock", "--yes"]).code == 0).then_some(())
-        });
+        until("the lock of the dead run is free", || (stage.run(&["unlock", "--yes"]).code == 0).then_some(()));
         assert_ne!(live(stage), was, "nothing was changed before the kill");
     };
     change(stage);

@@ -10,7 +10,7 @@ use super::table::APPLY;
 const PORTS: [u16; 3] = [8008, 5000, 5001];
 
 /// Turns it on. The operator of db03 has said who may read.
-pub(super) fn turn_on(stage: &mut Stage) {
+pub(crate) fn turn_on(stage: &mut Stage) {
     let install =
         "apt-get -qq update && DEBIAN_FRONTEND=noninteractive apt-get -qq install -y --no-install-recommends ufw";
     for node in NODES {
@@ -20,7 +20,7 @@ pub(super) fn turn_on(stage: &mut Stage) {
 }
 
 /// Clients and nodes get in, strangers do not; the rules follow the inventory, come back after a bad change, and go with the cluster.
-pub(super) fn is_told(stage: &mut Stage) {
+pub(crate) fn is_told(stage: &mut Stage) {
     assert_eq!(reached(stage, "db02", &PORTS), [5000, 5001]);
     assert_eq!(reached(stage, "db03", &PORTS), [5000]);
     assert_eq!(stage.holders().len(), 1, "the nodes do not hear each other's adverts");
@@ -33,6 +33,7 @@ pub(super) fn is_told(stage: &mut Stage) {
     stage.run(APPLY).exits(10);
     stage.built_in("ufw/ufw");
     assert!(stage.run(&["apply"]).exits(0).err.contains("nothing to do"));
+    stage.stop_watching();
     stage.run(&["destroy", "--confirm", "lab"]).exits(0);
     let left = stage.root("db03", "ufw show added | grep ^ufw");
     assert_eq!(left, "ufw allow 22/tcp\nufw allow from 10.9.0.0/16 to any port 5001");

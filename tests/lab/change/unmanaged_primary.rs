@@ -1,14 +1,11 @@
 //! A primary that keeps running after its Patroni was stopped in maintenance mode.
 
-use std::time::Duration;
-
 use serde_json::json;
 
 use super::kills::killed_when;
 use super::stage::{NODES, Stage};
 use super::table::APPLY;
 use super::workload::{Throttle, bulk_load, until_true};
-use super::writer::{Client, Figures};
 use crate::harness::{fed, until};
 
 /// Returns the nodes whose PostgreSQL is not in recovery.
@@ -16,37 +13,34 @@ fn primaries(stage: &Stage) -> Vec<&'static str> {
     NODES.into_iter().filter(|node| stage.sql(node, "SELECT pg_is_in_recovery()").as_deref() == Some("f")).collect()
 }
 
-pub(super) fn synchronous_standby(stage: &Stage, leader: &str) -> String {
+pub(crate) fn synchronous_standby(stage: &Stage, leader: &str) -> String {
     let query = "SELECT application_name FROM pg_stat_replication WHERE sync_state = 'sync'";
     stage.sql(leader, query).expect("a synchronous standby")
 }
 
 /// Stops the leader's Patroni, and waits until the standby sees no leader lock.
-pub(super) fn stop_patroni(stage: &Stage, leader: &str, standby: &str) {
+pub(crate) fn stop_patroni(stage: &Stage, leader: &str, standby: &str) {
     stage.root(leader, "systemctl stop patroni");
-    until("the leader lock to expire", Duration::from_secs(90), || {
+    until("the leader lock to expire", || {
         (stage.patroni(standby, "GET", "/patroni", None).1["cluster_unlocked"] == true).then_some(())
     });
 }
 
-pub(super) fn stop_postgresql(stage: &Stage, node: &str) {
+pub(crate) fn stop_postgresql(stage: &Stage, node: &str) {
     let data = stage.sql(node, "SHOW data_directory").expect("the data directory");
     stage.root(node, &format!("runuser -u postgres -- /usr/lib/postgresql/*/bin/pg_ctl stop -D {data}"));
 }
 
 /// Neither `resume` nor `failover` promotes a replica until the primary has stopped.
-pub(crate) fn long() {
-    let stage = Stage::copy("unmanaged");
-    stage.run(&["verify", "--wait"]).exits(0);
-    let writer = Client::start(&stage, "write", 5000, 1);
-    let (from, leader) = (writer.good(), stage.leader());
-    let standby = synchronous_standby(&stage, leader);
+pub(crate) fn without_patroni(stage: &mut Stage) {
+    let leader = stage.leader();
+    let standby = synchronous_standby(stage, leader);
 
     stage.run(&["pause"]).exits(0);
-    stop_patroni(&stage, leader, &standby);
+    stop_patroni(stage, leader, &standby);
     for (command, code) in [(&["resume"][..], 9), (&["failover", &standby, "--yes"], 5)] {
         let run = stage.run(command);
-        assert_eq!(primaries(&stage), [leader], "{command:?}: {}", run.err);
+        assert_eq!(primaries(stage), [leader], "{command:?}: {}", run.err);
         let error = run.exits(code).err;
         assert!(error.contains(&format!("running as a primary on {leader}")), "{error}");
     }
@@ -55,31 +49,25 @@ pub(crate) fn long() {
     // Patroni starts while `resume` is waiting.
     stage.root(leader, "systemd-run -q --on-active=15 --timer-property=AccuracySec=1s systemctl start patroni");
     stage.run(&["resume"]).exits(0);
-    assert_eq!(primaries(&stage), [leader]);
+    assert_eq!(primaries(stage), [leader]);
 
     // Once PostgreSQL has stopped too, a failover is safe. The stopped node leaves the cluster degraded.
     stage.run(&["pause"]).exits(0);
     stage.root(leader, "systemctl stop patroni");
-    stop_postgresql(&stage, leader);
+    stop_postgresql(stage, leader);
     stage.run(&["resume"]).exits(11);
     assert_ne!(stage.leader(), leader);
     stage.root(leader, "systemctl start patroni");
-    stage.run(&["verify", "--wait", "120"]).exits(0);
-    assert_eq!(Figures::of(&writer.since(from)).lost(&stage), Vec::<u64>::new());
-    drop(writer);
-    stage.down();
+    stage.wait_until_healthy();
 }
 
 /// A primary that accepts no new connection still writes for its open sessions, so its lagging standby must not be promoted.
-pub(crate) fn long_unresponsive() {
-    let stage = Stage::copy("unresponsive");
-    stage.run(&["verify", "--wait"]).exits(0);
-    let writer = Client::start(&stage, "write", 5000, 2);
-    let (from, leader) = (writer.good(), stage.leader());
-    let standby = synchronous_standby(&stage, leader);
+pub(crate) fn unresponsive(stage: &mut Stage) {
+    let leader = stage.leader();
+    let standby = synchronous_standby(stage, leader);
     stage.run(&["pause"]).exits(0);
-    let (throttle, load) = (Throttle::start(&stage, 1), bulk_load(&stage, 200));
-    stop_patroni(&stage, leader, &standby);
+    let (throttle, load) = (Throttle::start(stage, 1), bulk_load(stage, 200));
+    stop_patroni(stage, leader, &standby);
 
     let pid =
         stage.sql(leader, "SELECT split_part(pg_read_file('postmaster.pid'), chr(10), 1)").expect("the postmaster");
@@ -87,27 +75,23 @@ pub(crate) fn long_unresponsive() {
         stage.root(leader, &format!("kill -STOP {pid}"));
         let run = stage.run(command);
         stage.root(leader, &format!("kill -CONT {pid}"));
-        assert_eq!(primaries(&stage), [leader], "{command:?}: {}", run.err);
+        assert_eq!(primaries(stage), [leader], "{command:?}: {}", run.err);
         let error = run.exits(code).err;
         assert!(error.contains(&format!("running as a primary on {leader}")), "{error}");
     }
 
     drop((throttle, load));
     stage.root(leader, "systemctl start patroni");
-    until_true(&stage, leader, 120, "SELECT max(pg_current_wal_lsn() - replay_lsn) < 1e6 FROM pg_stat_replication");
+    until_true(stage, leader, "SELECT max(pg_current_wal_lsn() - replay_lsn) < 1e6 FROM pg_stat_replication");
     stage.run(&["resume"]).exits(0);
-    assert_eq!(primaries(&stage), [leader]);
-    assert_eq!(Figures::of(&writer.since(from)).lost(&stage), Vec::<u64>::new());
-    drop(writer);
-    stage.down();
+    assert_eq!(primaries(stage), [leader]);
+    stage.wait_until_healthy();
 }
 
 /// A replica that is still streaming shows that the primary is running, although quorate cannot log in to its host.
-pub(crate) fn long_unreachable() {
-    let stage = Stage::copy("no-login");
-    let writer = Client::start(&stage, "write", 5000, 2);
-    let (from, leader) = (writer.good(), stage.leader());
-    let standby = synchronous_standby(&stage, leader);
+pub(crate) fn unreachable(stage: &mut Stage) {
+    let leader = stage.leader();
+    let standby = synchronous_standby(stage, leader);
     stage.run(&["pause"]).exits(0);
     stage.root(leader, "systemctl stop ssh.socket; systemctl stop ssh");
     let run = |command: &[&str]| stage.run(&[command, &["--skip-unreachable", leader]].concat());
@@ -117,7 +101,7 @@ pub(crate) fn long_unreachable() {
     for (command, code) in [(&["resume"][..], 9), (&["failover", &standby, "--yes"], 5)] {
         let run = run(command);
         assert_eq!(stage.patroni(&standby, "GET", "/config", None).1["pause"], true, "{command:?}: {}", run.err);
-        assert_eq!(primaries(&stage), [leader], "{command:?}: {}", run.err);
+        assert_eq!(primaries(stage), [leader], "{command:?}: {}", run.err);
         let error = run.exits(code).err;
         assert!(error.contains("a replica is still streaming"), "{error}");
     }
@@ -126,39 +110,35 @@ pub(crate) fn long_unreachable() {
     stage.switch_off(leader);
     let resumed = run(&["resume"]);
     assert!(stage.patroni(&standby, "GET", "/config", None).1["pause"].is_null(), "{}", resumed.err);
-    assert_eq!(Figures::of(&writer.since(from)).lost(&stage), Vec::<u64>::new());
-    drop(writer);
-    stage.down();
+    stage.boot();
+    stage.wait_until_healthy();
 }
 
 /// The timers of an interrupted `apply` end maintenance mode only after the primary has its Patroni again, or has stopped.
-pub(crate) fn long_timer() {
+pub(crate) fn timer(stage: &mut Stage) {
     const UNIT: &str = "quorate-undo-pause";
-    let mut stage = Stage::copy("pause-timer");
-    stage.run(&["verify", "--wait"]).exits(0);
-    let writer = Client::start(&stage, "write", 5000, 2);
-    let (from, leader) = (writer.good(), stage.leader());
+    let leader = stage.leader();
     for stops_postgresql in [false, true] {
         let change = format!("[Service]\nEnvironment=LAB={stops_postgresql}\n[Install]\n");
         stage.template("patroni/patroni.service", "[Install]\n", &change);
         let has_timer = |node| stage.root(node, "systemctl list-units --state=active 'quorate-*'").contains(UNIT);
-        killed_when(&stage, APPLY, |line| {
+        killed_when(stage, APPLY, |line| {
             line.contains("action_started")
                 && line.contains("/patroni/")
-                && until("the timers", Duration::from_secs(60), || NODES.into_iter().all(has_timer).then_some(true))
+                && until("the timers", || NODES.into_iter().all(has_timer).then_some(true))
         });
         // This is the next step of `apply`, which may have been killed just before it.
         assert_eq!(stage.patroni(leader, "PATCH", "/config", Some(&json!({"pause": true}))).0, 200);
-        let standby = synchronous_standby(&stage, leader);
+        let standby = synchronous_standby(stage, leader);
         let is_paused = || stage.patroni(&standby, "GET", "/config", None).1["pause"] == true;
         let since = stage.root(leader, "date +%s");
-        until("the leader's HA loop to pause", Duration::from_secs(60), || {
+        until("the leader's HA loop to pause", || {
             stage
                 .root(leader, &format!("journalctl -u patroni --since @{since} -o cat"))
                 .contains("PAUSE:")
                 .then_some(())
         });
-        stop_patroni(&stage, leader, &standby);
+        stop_patroni(stage, leader, &standby);
 
         // In the first round, no new connection to the primary succeeds, as with a full listen queue. Replication continues.
         let firewall = |rules: &str| fed(&mut stage.in_network_of(leader, &["nft", "-f", "-"]), rules).exits(0);
@@ -172,29 +152,26 @@ pub(crate) fn long_timer() {
         for node in NODES {
             stage.root(node, &format!("systemctl start {UNIT}.service"));
         }
-        until("a second check by the timer, or a promotion", Duration::from_secs(150), || {
-            assert_eq!(primaries(&stage), [leader]);
+        until("a second check by the timer, or a promotion", || {
+            assert_eq!(primaries(stage), [leader]);
             let journal = stage.root(&standby, &format!("journalctl -u {UNIT} --since @{since} -o cat"));
             (journal.matches("Maintenance mode stays enabled").count() >= 2).then_some(())
         });
         assert!(is_paused());
 
         if stops_postgresql {
-            stop_postgresql(&stage, leader);
-            until("the failover", Duration::from_secs(90), || (primaries(&stage) == [&standby]).then_some(()));
+            stop_postgresql(stage, leader);
+            until("the failover", || (primaries(stage) == [&standby]).then_some(()));
         } else {
             firewall("delete table inet busy");
         }
         stage.root(leader, "systemctl start patroni");
-        until("maintenance mode and its timers to end", Duration::from_secs(90), || {
+        until("maintenance mode and its timers to end", || {
             (!is_paused() && !NODES.into_iter().any(has_timer)).then_some(())
         });
-        until("a healthy cluster", Duration::from_secs(120), || (stage.run(&["status"]).code == 0).then_some(()));
+        until("a healthy cluster", || (stage.run(&["status"]).code == 0).then_some(()));
         stage.run(APPLY).exits(0);
-        stage.run(&["verify", "--wait"]).exits(0);
-        assert_eq!(primaries(&stage), [if stops_postgresql { &standby } else { leader }]);
+        stage.wait_until_healthy();
+        assert_eq!(primaries(stage), [if stops_postgresql { &standby } else { leader }]);
     }
-    assert_eq!(Figures::of(&writer.since(from)).lost(&stage), Vec::<u64>::new());
-    drop(writer);
-    stage.down();
 }

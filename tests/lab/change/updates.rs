@@ -1,16 +1,15 @@
 //! Maintenance of the operating system does not move the VIP or close a session.
 
-use std::time::Duration;
-
 use serde_json::json;
 
 use super::held::Held;
 use super::processes::Processes;
 use super::stage::{Stage, VIP};
-use crate::harness::{Lab, until};
+use crate::base::Base;
+use crate::harness::until;
 
 /// Restarts systemd-networkd, makes it configure the interface again, and waits until it has finished each time.
-const RESTART_NETWORK: &str = "wait='/lib/systemd/systemd-networkd-wait-online -i eth0 --timeout 30'
+const RESTART_NETWORK: &str = "wait='/lib/systemd/systemd-networkd-wait-online -i eth0 --timeout 300'
     systemctl restart systemd-networkd && $wait && networkctl reconfigure eth0 && $wait";
 
 /// Offers a newer release of keepalived and of an unrelated package, and runs unattended-upgrades.
@@ -51,12 +50,12 @@ fn is_unnoticed(stage: &Stage, maintenance: impl FnOnce(&str)) {
 }
 
 /// A restart of systemd-networkd leaves the VIP in place.
-pub(super) fn network_restart(stage: &mut Stage) {
+pub(crate) fn network_restart(stage: &mut Stage) {
     is_unnoticed(stage, |holder| drop(stage.root(holder, RESTART_NETWORK)));
 }
 
 /// HAProxy's state file gets the `SELinux` label of HAProxy's own files. Without a policy, the kernel stores a label like any attribute.
-pub(super) fn state_file_label(stage: &mut Stage) {
+pub(crate) fn state_file_label(stage: &mut Stage) {
     let read = |module: &str| {
         std::fs::read_to_string(format!("{}/node/quorate_node/{module}.py", env!("CARGO_MANIFEST_DIR"))).unwrap()
     };
@@ -75,8 +74,9 @@ pub(super) fn state_file_label(stage: &mut Stage) {
 }
 
 /// Package upgrades on the VIP's holder, with keepalived from the distribution's package.
-pub(crate) fn long() {
-    let mut stage = Stage::on(Lab::fresh("updates", &[]), |stage| stage.set("keepalived.install", json!("package")));
+pub(crate) fn packages() {
+    let mut stage =
+        Stage::install(Base::Vacated.copy("updates"), |stage| stage.set("keepalived.install", json!("package")));
     state_file_label(&mut stage);
     network_restart(&mut stage);
     is_unnoticed(&stage, |holder| assert_eq!(stage.root(holder, UNATTENDED_UPGRADE), "hostname"));
@@ -92,12 +92,11 @@ pub(crate) fn long() {
     let holder = stage.holder();
     let transitions = times_not_master(&stage, holder);
     stage.root(holder, &format!("rm /etc/systemd/network/*.d/60-quorate.conf && {RESTART_NETWORK}"));
-    until(&format!("the loss of {VIP}"), Duration::from_secs(20), || {
-        (times_not_master(&stage, holder) != transitions).then_some(())
-    });
-    stage.run(&["verify", "--wait", "60"]);
+    until(&format!("the loss of {VIP}"), || (times_not_master(&stage, holder) != transitions).then_some(()));
+    stage.holder();
     stage.run(&["apply", "--yes"]).exits(0);
     network_restart(&mut stage);
+    stage.stop_watching();
     stage.run(&["destroy", "--confirm", "lab"]).exits(0);
     stage.root(holder, "test -z \"$(find /etc/systemd/network /etc/apt -name '*quorate*' -o -name '*.network.d')\"");
     stage.down();

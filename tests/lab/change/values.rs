@@ -8,14 +8,14 @@ use super::actions::Plan;
 use super::processes::Processes;
 use super::stage::{NODES, Stage};
 use super::table::APPLY;
-use super::writer::{Client, Figures, connects, two_writable};
+use crate::safety::Mode;
 
 /// Every file that is rendered, on every host: its sum.
 const SUMS: &str = "cd / && sha256sum etc/etcd/* etc/patroni/* etc/haproxy/* etc/keepalived/* usr/libexec/keepalived/* \
     etc/systemd/system/{etcd,patroni,haproxy,keepalived}.service etc/default/patroni 2>/dev/null; find / -xdev -name '.quorate-new-*' 2>/dev/null; true";
 
 /// What is live: the files of all hosts, and the settings in the DCS.
-pub(super) fn live(stage: &Stage) -> BTreeMap<String, String> {
+pub(crate) fn live(stage: &Stage) -> BTreeMap<String, String> {
     let mut live: BTreeMap<String, String> =
         NODES.into_iter().map(|node| (node.to_owned(), stage.root(node, SUMS))).collect();
     let (_, settings) = stage.patroni(stage.leader(), "GET", "/config", None);
@@ -43,10 +43,10 @@ const BROKEN: &[(&str, &str, &str, &[&str])] = &[
 ];
 
 /// A file that its daemon refuses goes live nowhere; the good part of the same change doesn't either.
-pub(super) fn refused_files(stage: &mut Stage) {
-    let (writer, connector) = (Client::start(stage, "write", 5000, 1), Client::start(stage, "connect", 5000, 1));
+pub(crate) fn refused_files(stage: &mut Stage) {
+    let (writer, connector) = (stage.writer(), stage.client(Mode::Connect, 5000, 1));
     let (before, was) = (Processes::of(stage), live(stage));
-    let (begin, first) = (writer.good(), connector.now());
+    let (begin, first) = (writer.good(), connector.good());
     let remembered = stage.remembered();
     stage.set("haproxy.timeout_connect", json!("7s"));
     for (name, from, to, said) in BROKEN {
@@ -60,15 +60,12 @@ pub(super) fn refused_files(stage: &mut Stage) {
         assert_eq!(Processes::of(stage), before, "{name}: a process is another");
     }
     stage.restore(remembered);
-    let figures = Figures::of(&writer.since(begin));
-    figures.unnoticed();
-    let (good, bad) = connects(&connector.lines(first));
-    assert!(good > 1000 && bad.is_empty(), "{good} connects, and not these: {bad:?}");
-    eprintln!("refused files: {} writes and {good} connects, none failed", figures.tries);
+    writer.since(begin).assert_uninterrupted();
+    connector.since(first).assert_uninterrupted();
 }
 
 /// Values that only a running PostgreSQL rejects reach no node.
-pub(super) fn refused_by_postgresql(stage: &mut Stage) {
+pub(crate) fn refused_by_postgresql(stage: &mut Stage) {
     let (before, was) = (Processes::of(stage), live(stage));
     let leader = NODES.iter().position(|node| *node == stage.leader()).expect("a node");
     let library = format!("nodes.{leader}.parameters.session_preload_libraries");
@@ -100,8 +97,8 @@ pub(super) fn refused_by_postgresql(stage: &mut Stage) {
 }
 
 /// A parameter with which PostgreSQL does not start is tried on one replica, and taken back.
-pub(super) fn cannot_start(stage: &mut Stage) {
-    let (writer, probe) = (Client::start(stage, "write", 5000, 1), Client::start(stage, "probe", 5000, 1));
+pub(crate) fn cannot_start(stage: &mut Stage) {
+    let writer = stage.writer();
     // The temporary instance can load this library. Patroni's unit has a private /dev, so the real server cannot.
     for node in NODES {
         stage.root(node, "ln -sf /usr/lib/postgresql/*/lib/auto_explain.so /dev/library.so");
@@ -113,7 +110,7 @@ pub(super) fn cannot_start(stage: &mut Stage) {
     ] {
         let remembered = stage.remembered();
         let (before, was, leader) = (Processes::of(stage), live(stage), stage.leader());
-        let (begin, rounds) = (writer.good(), probe.now());
+        let begin = writer.good();
         for (key, value) in parameters.as_object().expect("a mapping") {
             stage.set(&format!("postgresql.parameters.{key}"), value.clone());
         }
@@ -121,14 +118,11 @@ pub(super) fn cannot_start(stage: &mut Stage) {
         let replica = restarted_alone(stage, &before, leader);
         assert!(run.err.contains(&replica), "{name}: the replica {replica} is not named:\n{}", run.err);
         stage.restore(remembered.clone());
-        let verified = stage.run(&["verify", "--wait", if after == 0 { "60" } else { "10" }]).exits(after);
+        let verified = stage.run(&["verify", "--wait", if after == 0 { "300" } else { "10" }]).exits(after);
         assert!(after == 0 || verified.out.contains("WARN  patroni.pending_restart"), "{name}: {}", verified.out);
         assert!(after == 0 || verified.out.contains(" 0 fail"), "{name}: {}", verified.out);
         assert_eq!(live(stage), was, "{name}: not as before");
-        let figures = Figures::of(&writer.since(begin));
-        figures.unnoticed();
-        assert!(figures.lost(stage).is_empty());
-        assert_eq!(two_writable(&probe.lines(rounds)), 0);
+        writer.since(begin).assert_uninterrupted();
         // Mended, with a change of the same kind that can work; the next case starts from there.
         stage.set("postgresql.parameters.shared_buffers", json!(fixed));
         stage.run(APPLY).exits(0);
@@ -150,7 +144,7 @@ fn restarted_alone(stage: &Stage, before: &Processes, leader: &str) -> String {
 type Refused = (&'static str, Vec<(&'static str, Value)>, &'static str);
 
 /// What is no re-deploy is refused with the verb, or the way, that does it.
-pub(super) fn no_redeploy(stage: &mut Stage) {
+pub(crate) fn no_redeploy(stage: &mut Stage) {
     let (before, was) = (Processes::of(stage), live(stage));
     let remembered = stage.remembered();
     let data = "/var/lib/postgresql/17/elsewhere";
@@ -175,7 +169,7 @@ pub(super) fn no_redeploy(stage: &mut Stage) {
 }
 
 /// Without a terminal and without a word of consent nothing above a reload is done.
-pub(super) fn above_the_ceiling(stage: &mut Stage) {
+pub(crate) fn above_the_ceiling(stage: &mut Stage) {
     let (before, was) = (Processes::of(stage), live(stage));
     let remembered = stage.remembered();
     stage.set("postgresql.parameters.shared_buffers", json!("170MB"));

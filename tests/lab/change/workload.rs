@@ -6,35 +6,32 @@
 use std::collections::BTreeSet;
 use std::os::unix::process::CommandExt as _;
 use std::process::{Child, Command, Stdio};
-use std::time::Duration;
 
 use serde_json::json;
 
 use super::stage::{NODES, Stage, VIP};
-use super::writer::Client;
-use crate::cores;
 use crate::harness::{Run, fed, until};
 
 /// The permanent slot of the subscriber.
-pub(super) const SLOT: &str = "orders";
+pub(crate) const SLOT: &str = "orders";
 
 /// A shell script that runs until it is dropped, and for at most an hour.
-pub(super) struct Background(Child);
+pub(crate) struct Background(Child);
 
 impl Background {
-    pub(super) fn start(mut command: Command) -> Self {
+    pub(crate) fn start(mut command: Command) -> Self {
         command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null()).process_group(0);
         Self(command.spawn().expect("the client starts"))
     }
 
     /// Waits for the script to end, and returns its output.
-    pub(super) fn output(mut self) -> String {
+    pub(crate) fn output(mut self) -> String {
         let output = std::io::read_to_string(self.0.stdout.take().expect("a pipe")).expect("text");
         output.trim().to_owned()
     }
 
     /// Sends a signal to all its processes.
-    pub(super) fn signal(&self, name: &str) {
+    pub(crate) fn signal(&self, name: &str) {
         Run::of(Command::new("kill").args(["-s", name, "--", &format!("-{}", self.0.id())]));
     }
 }
@@ -47,13 +44,13 @@ impl Drop for Background {
 }
 
 /// Returns a shell script whose PostgreSQL programs connect as `lab` through port 5000 of the VIP.
-pub(super) fn client(stage: &Stage, script: &str) -> Command {
+pub(crate) fn client(stage: &Stage, script: &str) -> Command {
     let environment = [
         format!("PGHOST={VIP}"),
         "PGPORT=5000".to_owned(),
         "PGUSER=lab".to_owned(),
         "PGDATABASE=lab".to_owned(),
-        "PGCONNECT_TIMEOUT=5".to_owned(),
+        "PGCONNECT_TIMEOUT=30".to_owned(),
         format!("PGPASSWORD={}", stage.secret_of("role_lab")),
     ];
     let script = format!("PATH=$(echo /usr/lib/postgresql/*/bin):$PATH\n{script}");
@@ -64,21 +61,21 @@ pub(super) fn client(stage: &Stage, script: &str) -> Command {
 }
 
 /// Starts such a script in the background.
-pub(super) fn background(stage: &Stage, script: &str) -> Background {
+pub(crate) fn background(stage: &Stage, script: &str) -> Background {
     Background::start(client(stage, script))
 }
 
 /// Waits until a query on a node returns true.
 #[track_caller]
-pub(super) fn until_true(stage: &Stage, node: &str, seconds: u64, query: &str) {
-    until(query, Duration::from_secs(seconds), || (stage.sql_in("lab", node, query)? == "t").then_some(()));
+pub(crate) fn until_true(stage: &Stage, node: &str, query: &str) {
+    until(query, || (stage.sql_in("lab", node, query)? == "t").then_some(()));
 }
 
 /// Limits the replication traffic that each node sends to the others. Small packets, such as replies to clients, are not limited.
-pub(super) struct Throttle(Vec<Command>);
+pub(crate) struct Throttle(Vec<Command>);
 
 impl Throttle {
-    pub(super) fn start(stage: &Stage, megabytes_per_second: u32) -> Self {
+    pub(crate) fn start(stage: &Stage, megabytes_per_second: u32) -> Self {
         let addresses = NODES.map(|node| stage.address(node));
         let rules = format!(
             "table inet throttle {{ chain out {{ type filter hook postrouting priority 0; oifname != lo ip daddr {{ {} }} \
@@ -102,28 +99,26 @@ impl Drop for Throttle {
 
 /// Inserts about this many megabytes in a transaction that stays open. Returns when every standby is at least 20 MB behind.
 #[track_caller]
-pub(super) fn bulk_load(stage: &Stage, megabytes: u32) -> Background {
-    stage.restore_ssh_priority();
+pub(crate) fn bulk_load(stage: &Stage, megabytes: u32) -> Background {
     let leader = stage.leader();
     let table = "SET ROLE lab; CREATE TABLE IF NOT EXISTS bulk (payload text)";
     stage.sql_in("lab", leader, table).expect("a table for the bulk load");
     let insert = format!("INSERT INTO bulk SELECT repeat('x', 1000) FROM generate_series(1, {megabytes} * 1000)");
     let load = background(stage, &format!("psql -Xq -c BEGIN -c \"{insert}\" -c 'SELECT pg_sleep(3600)'"));
     let behind = "SELECT min(pg_current_wal_flush_lsn() - flush_lsn) > 20e6 FROM pg_stat_replication WHERE usename = 'replicator'";
-    // The standbys fall behind only if the leader has enough CPU time to write WAL faster than the throttle lets it through.
-    cores::timed(stage.name(), || until_true(stage, leader, 60, behind));
+    until_true(stage, leader, behind);
     load
 }
 
 /// A PostgreSQL server outside the cluster that subscribes to the table of the numbered writer.
-pub(super) struct Subscriber {
+pub(crate) struct Subscriber {
     _server: Background,
     directory: String,
 }
 
 impl Subscriber {
     /// Adds its slot, and what the slot needs, to the inventory.
-    pub(super) fn declare(stage: &mut Stage) {
+    pub(crate) fn declare(stage: &mut Stage) {
         stage.set("postgresql.parameters.wal_level", json!("logical"));
         stage.set("postgresql.roles.0.replication", json!(true));
         stage.set("postgresql.slots", json!([{"name": SLOT, "type": "logical", "database": "lab"}]));
@@ -131,7 +126,7 @@ impl Subscriber {
 
     /// Starts the server and subscribes. The inventory must have been applied, and the publication `written` must be older than the slot.
     #[track_caller]
-    pub(super) fn start(stage: &Stage) -> Self {
+    pub(crate) fn start(stage: &Stage) -> Self {
         let directory = stage.root("db01", "setpriv --reuid=postgres mktemp -d -p /var/tmp");
         let as_postgres = "setpriv --reuid=postgres --regid=postgres --clear-groups";
         let server = background(
@@ -143,8 +138,8 @@ impl Subscriber {
             ),
         );
         let subscriber = Self { _server: server, directory };
-        let table = "CREATE TABLE written (n bigint PRIMARY KEY)";
-        until("the subscriber", Duration::from_secs(60), || subscriber.sql(stage, table));
+        let table = "CREATE TABLE ledger (id bigint PRIMARY KEY)";
+        until("the subscriber", || subscriber.sql(stage, table));
         // The password comes from the server's environment.
         let subscribe = format!(
             "CREATE SUBSCRIPTION {SLOT} CONNECTION 'host={VIP} port=5000 user=lab dbname=lab' PUBLICATION written \
@@ -164,9 +159,9 @@ impl Subscriber {
 
     /// Waits until the subscriber has the last of these rows, and returns those that it lacks.
     #[track_caller]
-    pub(super) fn missed(&self, stage: &Stage, rows: &BTreeSet<u64>) -> Vec<u64> {
-        let received = until("the last row on the subscriber", Duration::from_secs(120), || {
-            let text = self.sql(stage, "SELECT n FROM written")?;
+    pub(crate) fn missed(&self, stage: &Stage, rows: &BTreeSet<u64>) -> Vec<u64> {
+        let received = until("the last row on the subscriber", || {
+            let text = self.sql(stage, "SELECT id FROM ledger")?;
             let received: BTreeSet<u64> = text.lines().filter_map(|line| line.parse().ok()).collect();
             (received.last() >= rows.last()).then_some(received)
         });
@@ -175,23 +170,17 @@ impl Subscriber {
 }
 
 /// Clients that run all the time and reconnect after every error.
-pub(super) struct Workload {
-    /// Inserts numbered rows, and records which ones were acknowledged.
-    pub(super) writer: Client,
-    /// Records whether two nodes accept writes at the same time.
-    pub(super) probe: Client,
-    _others: [Background; 3],
+pub(crate) struct Workload {
+    _clients: [Background; 3],
 }
 
 impl Workload {
     #[track_caller]
-    pub(super) fn start(stage: &Stage) -> Self {
-        stage.restore_ssh_priority();
-        let writer = Client::start(stage, "write", 5000, 1);
-        let setup = "pgbench -iq -s 1 && psql -Xq -c 'DROP PUBLICATION IF EXISTS written' -c 'CREATE PUBLICATION written FOR TABLE written'";
+    pub(crate) fn start(stage: &Stage) -> Self {
+        let setup = "pgbench -iq -s 1 && psql -Xq -c 'DROP PUBLICATION IF EXISTS written' -c 'CREATE PUBLICATION written FOR TABLE ledger'";
         Run::of(&mut client(stage, setup)).exits(0);
         let repeat = |script: &str| background(stage, &format!("while true; do {script}; sleep 0.5; done >/dev/null"));
-        let others = [
+        let clients = [
             repeat("pgbench -n -c 4 -R 40 -T 3600"),
             // The slow reader fills all socket buffers.
             repeat("psql -Xc 'COPY (SELECT repeat(chr(120), 100), generate_series(1, 1000000)) TO STDOUT' | sleep 40"),
@@ -200,7 +189,7 @@ impl Workload {
                 "psql -Xq -c 'BEGIN ISOLATION LEVEL REPEATABLE READ' -c 'SELECT count(*) FROM pgbench_branches' -c 'SELECT pg_sleep(3600)'",
             ),
         ];
-        until_true(stage, stage.leader(), 30, "SELECT count(*) > 0 FROM pgbench_history");
-        Self { writer, probe: Client::start(stage, "probe", 5000, 1), _others: others }
+        until_true(stage, stage.leader(), "SELECT count(*) > 0 FROM pgbench_history");
+        Self { _clients: clients }
     }
 }

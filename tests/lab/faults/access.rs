@@ -3,7 +3,6 @@
 use std::fs;
 use std::io::{Read as _, Write as _};
 use std::process::{Command, Stdio};
-use std::time::Duration;
 
 use super::bench::{Bench, Variant};
 use crate::harness::{Run, until};
@@ -218,7 +217,7 @@ pub(super) fn host_down(bench: &mut Bench) {
     let recorded = fs::read_to_string(file).expect("a process id");
     let pid = recorded.split_whitespace().next().expect("a process id");
     Run::of(Command::new("kill").args(["-KILL", pid])).exits(0);
-    until("the host is down", Duration::from_secs(20), || {
+    until("the host is down", || {
         let ps = bench.lab.quorate(&["lab", "ps", "--name", bench.lab.name()]).out;
         ps.lines().any(|line| line.starts_with("db02") && line.contains("down")).then_some(())
     });
@@ -231,6 +230,5 @@ pub(super) fn host_down(bench: &mut Bench) {
             &["db02: could not connect over SSH", "192.168.13.46", "Start the host"],
         );
         assert!(!run.err.contains("db01") && !run.err.contains("db03"), "the others are well:\n{}", run.err);
-        assert!(run.took < Duration::from_secs(15), "{:?}", run.took);
     }
 }

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::Mutex;
 
-use crate::base;
+use crate::base::Base;
 use crate::harness::{ENVIRONMENT, Lab, Run};
 
 /// The nodes of the lab.
@@ -57,7 +57,7 @@ impl Bench {
 
     /// Boots hosts that have the packages of a cluster, and none.
     pub(super) fn vacated(name: &str) -> Self {
-        Self::on(base::copy_of_vacated(name))
+        Self::on(Base::Vacated.copy(name))
     }
 
     fn on(lab: Lab) -> Self {

@@ -5,7 +5,6 @@ use std::fs;
 use std::io::{BufRead, BufReader};
 use std::path::PathBuf;
 use std::process::Stdio;
-use std::time::Duration;
 
 use super::bench::{Bench, Fingerprint, NODES, Variant, differences};
 use crate::harness::until;
@@ -108,8 +107,8 @@ pub(super) fn packages_stay(bench: &Bench) {
     let init = || bench.lab.pids().remove("db02");
     let before = init();
     bench.try_root("db02", "systemctl reboot");
-    until("the reboot", Duration::from_secs(60), || init().filter(|now| Some(now) != before.as_ref()));
-    until("the end of the boot", Duration::from_secs(60), || {
+    until("the reboot", || init().filter(|now| Some(now) != before.as_ref()));
+    until("the end of the boot", || {
         let state = bench.try_root("db02", "systemctl is-system-running").out;
         matches!(state.trim(), "running" | "degraded").then_some(())
     });
@@ -177,7 +176,7 @@ chmod 755 /usr/sbin/strip"#;
     let invocation = || bench.root("db01", &format!("systemctl show -p InvocationID --value {JOB}")).trim().to_owned();
 
     let mut first = apply().stdout(Stdio::null()).spawn().expect("quorate starts");
-    until("the compiler", Duration::from_secs(240), || {
+    until("the compiler", || {
         assert!(first.try_wait().expect("its status").is_none(), "the first run ended");
         (bench.try_root("db01", "pgrep -u quorate-build -x cc1").code == 0).then_some(())
     });
@@ -186,7 +185,7 @@ chmod 755 /usr/sbin/strip"#;
     first.kill().expect("quorate is killed");
     first.wait().expect("quorate ends");
     for node in NODES {
-        bench.root(node, "flock -w 60 /run/quorate/lock true");
+        bench.root(node, "flock -w 300 /run/quorate/lock true");
     }
 
     let mut second = apply().stderr(Stdio::piped()).spawn().expect("quorate starts");

@@ -4,10 +4,9 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::process::{Command, Stdio};
-use std::time::Duration;
 
 use super::bench::Bench;
-use crate::harness::Run;
+use crate::harness::{Run, binary};
 
 pub(super) fn all(bench: &Bench) {
     command_line(bench);
@@ -16,12 +15,12 @@ pub(super) fn all(bench: &Bench) {
     nobody_reads(bench);
 }
 
-/// Nothing is contacted, so it must be over at once, whatever the hosts are like.
+/// No host may be contacted. `PATH` has no ssh, so an attempt would end with exit code 4.
 #[track_caller]
 fn misused(bench: &Bench, args: &[&str], said: &[&str]) {
-    let run = bench.lab.quorate(args).exits(2);
+    let run = Run::of(Command::new(binary()).args(args).env("PATH", "/nonexistent")).exits(2);
     bench.says(&run, said);
-    assert!(run.took < Duration::from_secs(1), "{:?}", run.took);
+
     assert!(run.out.is_empty(), "diagnostics belong to standard error:\n{}", run.out);
 }
 

@@ -5,10 +5,9 @@ use std::process::Command;
 
 use serde_json::json;
 
-use super::cluster::{Cluster, RECOVERY};
+use super::cluster::Cluster;
+use super::operations;
 use super::storage::MOUNT;
-use super::writer::Writer;
-use super::{DEFAULT, operations};
 use crate::harness::{Run, fed, until};
 
 /// Each column is true. The two kanji are in this order in JIS X 0208, and in the opposite order in Unicode.
@@ -29,7 +28,7 @@ fn as_client(cluster: &Cluster, role: &str, statement: &str) -> Run {
 /// Asserts that the read-only role can use every feature and cannot write, and that these nodes have their WAL on its disk.
 #[track_caller]
 fn assert_works(cluster: &Cluster, nodes: &[String]) {
-    until("a login through the VIP", RECOVERY, || (as_client(cluster, "report", "SELECT").code == 0).then_some(()));
+    until("a login through the VIP", || (as_client(cluster, "report", "SELECT").code == 0).then_some(()));
     assert_eq!(as_client(cluster, "report", FEATURES).exits(0).out, "t|t|t\n");
     let refused = as_client(cluster, "report", "DELETE FROM items");
     assert!(refused.err.contains("permission denied"), "{}", refused.err);
@@ -40,9 +39,8 @@ fn assert_works(cluster: &Cluster, nodes: &[String]) {
     }
 }
 
-/// Installs the cluster, and powers its leader off under a writer. Returns the lost node too.
-fn install_and_fail_over(name: &str) -> (Cluster, Writer, String) {
-    let mut cluster = Cluster::boot(name, &[DEFAULT; 3], &[]);
+pub(crate) fn run() {
+    let mut cluster = Cluster::vacated("application");
     cluster.part("install", |cluster| {
         for node in cluster.nodes() {
             cluster.lab.root(&node, MOUNT).exits(0);
@@ -56,25 +54,13 @@ fn install_and_fail_over(name: &str) -> (Cluster, Writer, String) {
         as_client(cluster, "app", "CREATE TABLE items AS SELECT '[0,3]'::vector v").exits(0);
         assert_works(cluster, &cluster.nodes());
     });
-    let writer = Writer::start(&cluster);
     let lost = cluster.leader();
     cluster.part("fail over", |cluster| {
         let standby = cluster.synchronous_standby();
         cluster.power_off(&lost);
         assert_works(cluster, &[standby]);
-        writer.assert_no_row_lost(cluster);
     });
-    (cluster, writer, lost)
-}
 
-pub(crate) fn application() {
-    let (cluster, writer, _) = install_and_fail_over("application");
-    drop(writer);
-    cluster.down();
-}
-
-pub(crate) fn long_application() {
-    let (mut cluster, writer, lost) = install_and_fail_over("app-long");
     cluster.part("replace the lost node", |cluster| {
         cluster.run_until(&["node", "remove", &lost, "--skip-unreachable", &lost, "--yes"], 0);
         let new = cluster.replace_node(&lost);
@@ -83,10 +69,9 @@ pub(crate) fn long_application() {
         cluster.lab.root(&new, MOUNT).exits(0);
         cluster.apply(&[]);
         assert_works(cluster, &cluster.nodes());
-        writer.assert_no_row_lost(cluster);
     });
-    drop(writer);
     cluster.part("restore", |cluster| {
+        let _pause = cluster.lab.safety().pause();
         let target = cluster.lab.root(&cluster.leader(), "date -u +%FT%T.%6NZ").exits(0).out;
         as_client(cluster, "app", "DROP TABLE items").exits(0);
         cluster.run(&["restore", "--time", target.trim(), "--yes"]).exits(0);

@@ -3,20 +3,19 @@
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::fs;
-use std::time::{Duration, Instant, SystemTime};
+use std::sync::Arc;
+use std::time::{Instant, SystemTime};
 
 use serde_json::{Value, json};
 
-use super::writer::Writer;
-use crate::harness::{Lab, Run, until};
-
-/// The time limit for a failover, or for a host to rejoin the cluster.
-pub(super) const RECOVERY: Duration = Duration::from_secs(120);
+use crate::base::Base;
+use crate::harness::{Lab, Run, VERIFY, until};
+use crate::safety::{Client, Target};
 
 /// The lab, and the inventory as the test has last written it.
-pub(super) struct Cluster {
+pub(crate) struct Cluster {
     transcript: Transcript,
-    pub(super) lab: Lab,
+    pub(crate) lab: Lab,
     inventory: Value,
 }
 
@@ -35,35 +34,69 @@ impl Drop for Transcript {
 impl Cluster {
     /// Boots one host for each item of `shape`, and writes the inventory. An item lists the node's roles; an empty list leaves the
     /// default. `options` go to `lab up`.
-    pub(super) fn boot(name: &str, shape: &[&[&str]], options: &[&str]) -> Self {
-        let began = Instant::now();
-        let lab = Lab::fresh(name, &[&["--nodes", &shape.len().to_string()], options].concat());
-        let text = fs::read_to_string(lab.inventory()).expect("the lab's inventory");
-        let mut inventory: Value = serde_yaml::from_str(&text).expect("the lab's inventory");
-        for (index, roles) in shape.iter().enumerate().filter(|(_, roles)| !roles.is_empty()) {
-            inventory["nodes"][index]["roles"] = json!(roles);
+    pub(crate) fn boot(name: &str, shape: &[&[&str]], options: &[&str]) -> Self {
+        let mut cluster =
+            Self::without_cluster(Lab::fresh(name, &[&["--nodes", &shape.len().to_string()], options].concat()));
+        for (node, roles) in cluster.nodes().iter().zip(shape).filter(|(_, roles)| !roles.is_empty()) {
+            cluster.set_roles(node, roles);
         }
-        inventory["timings"] = json!({"preset": "fast"});
-        inventory["postgresql"]["roles"] = json!([{"name": "app"}]);
-        inventory["postgresql"]["databases"] = json!([{"name": "app", "owner": "app"}]);
-        let cluster = Self { transcript: Transcript::default(), lab, inventory };
-        cluster.save();
-        cluster.run(&["secrets", "add"]).exits(0);
-        eprintln!("{}: boot: {:.0} s", cluster.lab.name(), began.elapsed().as_secs_f64());
         cluster
     }
 
-    /// Runs a named part of the test, and prints its duration.
-    pub(super) fn part<T>(&mut self, name: &str, run: impl FnOnce(&mut Self) -> T) -> T {
+    /// Boots three hosts that have the packages but no cluster, and writes the inventory.
+    pub(crate) fn vacated(name: &str) -> Self {
+        Self::without_cluster(Base::Vacated.copy(name))
+    }
+
+    /// Boots a copy of the installed default cluster.
+    pub(crate) fn copy(name: &str) -> Self {
+        Self::of(Base::Current.copy(name))
+    }
+
+    fn of(lab: Lab) -> Self {
+        let text = fs::read_to_string(lab.inventory()).expect("the lab's inventory");
+        Self {
+            transcript: Transcript::default(),
+            lab,
+            inventory: serde_yaml::from_str(&text).expect("the lab's inventory"),
+        }
+    }
+
+    fn without_cluster(lab: Lab) -> Self {
+        let mut cluster = Self::of(lab);
+        cluster.inventory["postgresql"]["roles"] = json!([{"name": "app"}]);
+        cluster.inventory["postgresql"]["databases"] = json!([{"name": "app", "owner": "app"}]);
+        cluster.set("timings", json!({"preset": "fast"}));
+        cluster.run(&["secrets", "add"]).exits(0);
+        cluster
+    }
+
+    /// Starts the safety checks on the entry address, unless they are running.
+    #[track_caller]
+    pub(crate) fn watch(&self) {
+        self.lab.watch_through(Target { hosts: self.entry_hosts(), port: 5000 });
+    }
+
+    /// Returns the writer of the safety checks.
+    #[track_caller]
+    pub(crate) fn writer(&self) -> Arc<Client> {
+        self.lab.safety().writer()
+    }
+
+    /// Runs a named part of the test, checks the safety invariants, and prints its duration.
+    pub(crate) fn part<T>(&mut self, name: &str, run: impl FnOnce(&mut Self) -> T) -> T {
         let began = Instant::now();
         self.transcript.0.get_mut().push(format!("=== {name}"));
         let result = run(self);
+        if self.lab.is_watched() {
+            self.lab.assert_safe();
+        }
         eprintln!("{}: {name}: {:.0} s", self.lab.name(), began.elapsed().as_secs_f64());
         result
     }
 
-    /// Removes the lab.
-    pub(super) fn down(self) {
+    /// Checks all safety invariants, and removes the lab.
+    pub(crate) fn down(self) {
         self.lab.down();
     }
 
@@ -73,13 +106,13 @@ impl Cluster {
     }
 
     /// Sets a top-level key of the inventory.
-    pub(super) fn set(&mut self, key: &str, value: Value) {
+    pub(crate) fn set(&mut self, key: &str, value: Value) {
         self.inventory[key] = value;
         self.save();
     }
 
     /// Removes a top-level key from the inventory.
-    pub(super) fn unset(&mut self, key: &str) {
+    pub(crate) fn unset(&mut self, key: &str) {
         self.inventory.as_object_mut().expect("a mapping").remove(key);
         self.save();
     }
@@ -89,14 +122,14 @@ impl Cluster {
     }
 
     /// Sets the roles of a node in the inventory.
-    pub(super) fn set_roles(&mut self, node: &str, roles: &[&str]) {
+    pub(crate) fn set_roles(&mut self, node: &str, roles: &[&str]) {
         let index = self.entry(node);
         self.inventory["nodes"][index]["roles"] = json!(roles);
         self.save();
     }
 
     /// Adds a host to the lab and to the end of the inventory. Returns its name.
-    pub(super) fn add_node(&mut self, roles: &[&str]) -> String {
+    pub(crate) fn add_node(&mut self, roles: &[&str]) -> String {
         let name = self.lab.add(&[]);
         let node = json!({"name": name, "address": self.address(&name), "roles": roles});
         self.inventory["nodes"].as_array_mut().expect("a list").push(node);
@@ -105,7 +138,7 @@ impl Cluster {
     }
 
     /// Adds a host to the lab, and lists it in the inventory in place of `lost`. Returns its name.
-    pub(super) fn replace_node(&mut self, lost: &str) -> String {
+    pub(crate) fn replace_node(&mut self, lost: &str) -> String {
         let (name, index) = (self.lab.add(&[]), self.entry(lost));
         self.inventory["nodes"][index] = json!({"name": name, "address": self.address(&name)});
         self.save();
@@ -113,13 +146,13 @@ impl Cluster {
     }
 
     /// Returns the names of the inventory's nodes.
-    pub(super) fn nodes(&self) -> Vec<String> {
+    pub(crate) fn nodes(&self) -> Vec<String> {
         let nodes = self.inventory["nodes"].as_array().expect("a list");
         nodes.iter().map(|node| node["name"].as_str().expect("a name").to_owned()).collect()
     }
 
     /// Returns whether the inventory gives a node a role.
-    pub(super) fn has_role(&self, node: &str, role: &str) -> bool {
+    pub(crate) fn has_role(&self, node: &str, role: &str) -> bool {
         match self.inventory["nodes"][self.entry(node)]["roles"].as_array() {
             Some(roles) => roles.iter().any(|listed| listed == role),
             None => role != "keepalived" || self.vip().is_some(),
@@ -127,39 +160,39 @@ impl Cluster {
     }
 
     /// Returns the nodes that have a role.
-    pub(super) fn with_role(&self, role: &str) -> Vec<String> {
+    pub(crate) fn with_role(&self, role: &str) -> Vec<String> {
         self.nodes().into_iter().filter(|node| self.has_role(node, role)).collect()
     }
 
-    pub(super) fn address(&self, node: &str) -> String {
+    pub(crate) fn address(&self, node: &str) -> String {
         self.lab.host_field(node, "address")
     }
 
-    pub(super) fn vip(&self) -> Option<&str> {
+    pub(crate) fn vip(&self) -> Option<&str> {
         self.inventory["vip"].as_str().filter(|vip| *vip != "none")
     }
 
     /// Returns the VIP, or the addresses of the proxies if there is none.
-    pub(super) fn entry_hosts(&self) -> Vec<String> {
+    pub(crate) fn entry_hosts(&self) -> Vec<String> {
         match self.vip() {
             Some(vip) => vec![vip.to_owned()],
             None => self.with_role("haproxy").iter().map(|node| self.address(node)).collect(),
         }
     }
 
-    pub(super) fn secret(&self, name: &str) -> String {
+    pub(crate) fn secret(&self, name: &str) -> String {
         let text = fs::read_to_string(self.lab.folder().join("inventory.secrets.yml")).expect("the lab's secrets");
         let mut secrets: BTreeMap<String, String> = serde_yaml::from_str(&text).expect("the lab's secrets");
         secrets.remove(name).expect("a secret of the lab")
     }
 
     /// Returns the option of `nsenter` that enters the lab's network namespace.
-    pub(super) fn network(&self) -> String {
+    pub(crate) fn network(&self) -> String {
         format!("--net=/run/netns/ql-{}", self.lab.name())
     }
 
     /// Runs a quorate command on the inventory, and records its output.
-    pub(super) fn run(&self, verb: &[&str]) -> Run {
+    pub(crate) fn run(&self, verb: &[&str]) -> Run {
         let run = self.lab.verb(verb);
         let (command, seconds) = (verb.join(" "), run.took.as_secs_f64());
         let text = format!("$ quorate {command}  # exit code {}, {seconds:.0} s\n{}{}", run.code, run.err, run.out);
@@ -169,42 +202,43 @@ impl Cluster {
 
     /// Repeats a quorate command until it exits with `code`.
     #[track_caller]
-    pub(super) fn run_until(&self, verb: &[&str], code: i32) {
+    pub(crate) fn run_until(&self, verb: &[&str], code: i32) {
         let what = format!("exit code {code} from `quorate {}`", verb.join(" "));
-        until(&what, RECOVERY, || (self.run(verb).code == code).then_some(()));
+        until(&what, || (self.run(verb).code == code).then_some(()));
     }
 
     /// Applies the inventory, and asserts that the cluster is healthy and that a second plan is empty.
     #[track_caller]
-    pub(super) fn apply(&self, options: &[&str]) {
+    pub(crate) fn apply(&self, options: &[&str]) {
         self.run(&[&["apply", "--yes"], options].concat()).exits(0);
+        self.watch();
         self.run(&["verify"]).exits(0);
         let plan = self.run(&["plan", "--exit-code"]).exits(0);
         assert!(plan.err.contains("nothing to do"), "the second plan is not empty");
     }
 
     #[track_caller]
-    pub(super) fn wait_until_healthy(&self) {
-        self.run(&["verify", "--wait", &RECOVERY.as_secs().to_string()]).exits(0);
+    pub(crate) fn wait_until_healthy(&self) {
+        self.run(VERIFY).exits(0);
     }
 
     /// Runs a statement as the superuser in the database `app` of a node. The statement must not contain a double quote or `$`.
-    pub(super) fn sql(&self, node: &str, statement: &str) -> Run {
+    pub(crate) fn sql(&self, node: &str, statement: &str) -> Run {
         let psql = "setpriv --reuid=postgres --regid=postgres --init-groups /usr/lib/postgresql/*/bin/psql";
         self.lab.root(node, &format!("cd / && {psql} -XAtq -h /var/run/postgresql -d app -c \"{statement}\""))
     }
 
     /// Returns the node whose PostgreSQL accepts writes.
     #[track_caller]
-    pub(super) fn leader(&self) -> String {
+    pub(crate) fn leader(&self) -> String {
         let is_leader = |node: &String| self.sql(node, "SELECT pg_is_in_recovery()").out.trim() == "f";
-        until("a leader", RECOVERY, || self.with_role("postgresql").into_iter().find(is_leader))
+        until("a leader", || self.with_role("postgresql").into_iter().find(is_leader))
     }
 
     /// Waits until Patroni has recorded a synchronous standby in etcd, and returns it. Patroni promotes no other replica.
     #[track_caller]
-    pub(super) fn synchronous_standby(&self) -> String {
-        until("a synchronous standby", RECOVERY, || {
+    pub(crate) fn synchronous_standby(&self) -> String {
+        until("a synchronous standby", || {
             let listed = self.lab.root(&self.leader(), "patronictl -c /etc/patroni/patroni.yml list -f json");
             let members: Vec<Value> = serde_json::from_str(&listed.out).ok()?;
             let standby = members.iter().find(|member| member["Role"] == "Sync Standby")?;
@@ -214,7 +248,7 @@ impl Cluster {
 
     /// Returns the host that has the VIP. Fails unless exactly one running host of the lab has it.
     #[track_caller]
-    pub(super) fn vip_holder(&self) -> String {
+    pub(crate) fn vip_holder(&self) -> String {
         let address = format!(" {}/", self.vip().expect("a VIP"));
         let holds = |node: &String| self.lab.root(node, "ip -o addr show").out.contains(&address);
         let mut holders: Vec<String> = self.lab.pids().into_keys().filter(holds).collect();
@@ -222,8 +256,24 @@ impl Cluster {
         holders.remove(0)
     }
 
+    /// Stops keepalived on the other nodes until `target` has the VIP.
+    #[track_caller]
+    pub(crate) fn move_vip_to(&self, target: &str) {
+        let on_others = |command: &str| {
+            for node in self.with_role("keepalived").iter().filter(|node| *node != target) {
+                self.lab.root(node, command).exits(0);
+            }
+        };
+        on_others("systemctl stop keepalived");
+        let address = format!(" {}/", self.vip().expect("a VIP"));
+        until("the VIP to move", || self.lab.root(target, "ip -o addr show").out.contains(&address).then_some(()));
+        on_others("systemctl start keepalived");
+        self.wait_until_healthy();
+        assert_eq!(self.vip_holder(), target);
+    }
+
     /// Returns the nodes whose keepalived has entered the MASTER state since a time. A reload can add the current holder.
-    pub(super) fn vip_masters_since(&self, time: SystemTime) -> Vec<String> {
+    pub(crate) fn vip_masters_since(&self, time: SystemTime) -> Vec<String> {
         let seconds = time.duration_since(SystemTime::UNIX_EPOCH).expect("a time after 1970").as_secs();
         let journal = format!("journalctl -u keepalived -o cat --since @{seconds}");
         let was_master = |node: &String| self.lab.root(node, &journal).exits(0).out.contains("Entering MASTER");
@@ -232,27 +282,23 @@ impl Cluster {
 
     /// Powers a host off. Its link is cut first, because the kernel would otherwise close the container's connections cleanly.
     #[track_caller]
-    pub(super) fn power_off(&self, node: &str) {
+    pub(crate) fn power_off(&self, node: &str) {
         self.lab.line(node, false);
         // The command is killed together with the host.
         self.lab.root(node, "systemctl poweroff -ff");
-        until("the host is off", RECOVERY, || (self.lab.host_field(node, "state") == "down").then_some(()));
+        until("the host is off", || (self.lab.host_field(node, "state") == "down").then_some(()));
     }
 
     /// Powers a host off under the writer, waits until the cluster accepts writes without it, and boots it again.
-    pub(super) fn lose(&mut self, kind: &str, node: &str, writer: &Writer) {
+    pub(crate) fn lose(&mut self, kind: &str, node: &str) {
         self.part(&format!("lose {kind} ({node})"), |cluster| {
             cluster.synchronous_standby();
-            let start = writer.next_row();
             cluster.power_off(node);
-            writer.next_row();
+            cluster.writer().good();
             // Exit code 11: the cluster serves clients, with a warning about the lost host.
             cluster.run_until(&["verify"], 11);
-            writer.assert_no_row_lost(cluster);
             cluster.lab.boot_host(node);
             cluster.wait_until_healthy();
-            eprintln!("{}: without {node}: {}", cluster.lab.name(), writer.since(start));
-            writer.assert_no_row_lost(cluster);
         });
     }
 }

@@ -3,11 +3,9 @@
 use std::fs;
 use std::path::Path;
 use std::process::{Command, Stdio};
-use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use super::DEFAULT;
 use super::cluster::Cluster;
 use crate::harness::{Run, binary, fed, until};
 
@@ -15,10 +13,8 @@ use crate::harness::{Run, binary, fed, until};
 const ODD: &str = r"o'd\d +&@/app";
 const QUERY: &str = "SELECT concat(current_user = current_database(), ssl, pg_is_in_recovery()) \
                      FROM pg_stat_ssl WHERE pid = pg_backend_pid()";
-const PATIENCE: Duration = Duration::from_secs(60);
-
-pub(crate) fn long_connection_and_logs() {
-    let mut cluster = Cluster::boot("connection", &[DEFAULT; 3], &[]);
+pub(crate) fn run() {
+    let mut cluster = Cluster::vacated("connection");
     let node = |name: &String| json!({"name": name, "address": cluster.address(name)});
     let mut nodes: Vec<Value> = cluster.nodes().iter().map(node).collect();
     nodes[2]["tags"] = json!({"failover_priority": 5});
@@ -70,7 +66,7 @@ fn filters(cluster: &Cluster) {
     // An old error of the installation must not take the place of the newest one.
     let newest = ["postgresql", "db02", "--level", "error", "--since", "1h", "-n", "2"];
     let is_ours = |line: &Value| line["text"].to_string().contains("missing_table");
-    let errors = until("the error in the log", PATIENCE, || {
+    let errors = until("the error in the log", || {
         Some(messages(&newest)).filter(|lines| lines.len() == 2 && lines.iter().all(is_ours))
     });
     assert!(errors.iter().all(|line| line["level"] == "error"), "{errors:?}");
@@ -89,17 +85,17 @@ fn follow(cluster: &Cluster) {
     let mut child =
         command.stdin(Stdio::null()).stdout(log.reopen().expect("the file")).spawn().expect("quorate starts");
     let count = |text: &str| fs::read_to_string(log.path()).expect("the output").matches(text).count();
-    until("the first message", PATIENCE, || (count("\n") > 0).then_some(()));
+    until("the first message", || (count("\n") > 0).then_some(()));
     let marks = ["db01", "db02", "db03"].map(|node| (node, format!("\"mark_{node}\" does not exist")));
     for (node, mark) in &marks {
         cluster.sql(node, &format!("TABLE mark_{node}"));
-        until("the new message", PATIENCE, || (count(mark) > 0).then_some(()));
+        until("the new message", || (count(mark) > 0).then_some(()));
     }
     Run::of(Command::new("kill").args(["-INT", &child.id().to_string()])).exits(0);
     assert_eq!(child.wait().expect("quorate exits").code(), Some(130));
     let leftovers = "pgrep -a -x 'journalctl|sudo' || pgrep -a -f '^sshd(-session)?: [^ ]+@'";
     for (node, mark) in &marks {
         assert_eq!(count(mark), 1, "{mark}");
-        until("no process of quorate", PATIENCE, || (cluster.lab.root(node, leftovers).code == 1).then_some(()));
+        until("no process of quorate", || (cluster.lab.root(node, leftovers).code == 1).then_some(()));
     }
 }

@@ -2,7 +2,6 @@
 
 use serde_json::{Value, json};
 
-use super::DEFAULT;
 use super::cluster::Cluster;
 
 /// These two kanji are in this order in JIS X 0208, and in the opposite order in Unicode.
@@ -39,8 +38,8 @@ fn assert_declared(cluster: &Cluster, node: &str) {
     assert_true(cluster, node, "SELECT NOT rolcanlogin FROM pg_roles WHERE rolname = 'viewers'");
 }
 
-pub(crate) fn long_locales_and_roles() {
-    let mut cluster = Cluster::boot("locales", &[DEFAULT; 3], &[]);
+pub(crate) fn locales_and_roles() {
+    let mut cluster = Cluster::vacated("locales");
     let roles = json!([
         "app",
         {"name": "report", "member_of": ["viewers"], "connection_limit": 5},

@@ -5,11 +5,11 @@ use std::time::Duration;
 use serde_json::json;
 
 use super::cluster::Cluster;
-use super::{DEFAULT, operations};
+use super::operations;
 
 fn list(cluster: &mut Cluster, extensions: &[&str]) {
-    let databases = json!([{"name": "app", "owner": "app", "extensions": extensions}]);
-    cluster.set("postgresql", json!({"roles": ["app"], "databases": databases}));
+    let databases = json!([{"name": "lab", "owner": "lab"}, {"name": "app", "owner": "app", "extensions": extensions}]);
+    cluster.set("postgresql", json!({"roles": ["lab", "app"], "databases": databases}));
 }
 
 /// Asserts that every node can use both extensions.
@@ -21,9 +21,10 @@ fn assert_usable(cluster: &Cluster) {
     }
 }
 
-pub(crate) fn long_extensions() {
-    let mut cluster = Cluster::boot("extensions", &[DEFAULT; 3], &[]);
-    cluster.part("install", operations::backup);
+pub(crate) fn run() {
+    let mut cluster = Cluster::copy("extensions");
+    cluster.part("enable backups", operations::backup);
+    let pause = cluster.lab.safety().pause();
     // pgBackRest records the end of a backup in whole seconds, and the recovery target must be later.
     std::thread::sleep(Duration::from_secs(2));
     let before = cluster.lab.root(&cluster.leader(), "date -u +%FT%T.%6NZ").exits(0).out;
@@ -39,6 +40,7 @@ pub(crate) fn long_extensions() {
         assert_usable(cluster);
         cluster.run(&["plan", "--exit-code"]).exits(0);
     });
+    drop(pause);
     cluster.part("remove from the inventory", |cluster| {
         list(cluster, &[]);
         let plan = cluster.run(&["plan"]).exits(0);

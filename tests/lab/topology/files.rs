@@ -60,7 +60,7 @@ fn paths(cluster: &Cluster, node: &str, patterns: &str, exists: bool) -> String 
 
 /// Asserts that each of `nodes` has the files of its roles and no others. The nodes must never have had another role.
 #[track_caller]
-pub(super) fn assert_only_own_roles(cluster: &Cluster, nodes: &[String]) {
+pub(crate) fn assert_only_own_roles(cluster: &Cluster, nodes: &[String]) {
     for node in nodes {
         for files in &ROLES {
             let (role, required) = (files.role, format!("{} {}", files.service_files(), files.installed));
@@ -76,7 +76,7 @@ pub(super) fn assert_only_own_roles(cluster: &Cluster, nodes: &[String]) {
 
 /// Asserts that a role's service is stopped on a node, and that its unit and configuration are gone. Packages and data may remain.
 #[track_caller]
-pub(super) fn assert_removed(cluster: &Cluster, node: &str, role: &str) {
+pub(crate) fn assert_removed(cluster: &Cluster, node: &str, role: &str) {
     let files = ROLES.iter().find(|files| files.role == role).expect("a role");
     let state = cluster.lab.root(node, &format!("systemctl is-active {}", files.unit)).out;
     assert!(matches!(state.trim(), "inactive" | "failed"), "{} on {node} is {state}", files.unit);
@@ -85,7 +85,7 @@ pub(super) fn assert_removed(cluster: &Cluster, node: &str, role: &str) {
 
 /// Asserts that no role is left on any node.
 #[track_caller]
-pub(super) fn assert_all_removed(cluster: &Cluster) {
+pub(crate) fn assert_all_removed(cluster: &Cluster) {
     for node in cluster.nodes() {
         for files in &ROLES {
             assert_removed(cluster, &node, files.role);

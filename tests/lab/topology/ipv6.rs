@@ -6,15 +6,14 @@ use std::process::Command;
 use serde_json::{Value, json};
 
 use super::DEFAULT;
-use super::cluster::{Cluster, RECOVERY};
-use super::writer::Writer;
+use super::cluster::Cluster;
 use crate::harness::{Run, until};
 
 const VIP: &str = "fd00:13::48";
 const VIP_NAME: &str = "db.lab.test";
 
 /// Three default nodes with an IPv6 VIP. The lab's bridge drops IPv4 between the hosts.
-pub(crate) fn long_ipv6() {
+pub(crate) fn run() {
     let mut cluster = Cluster::boot("ipv6", &[DEFAULT; 3], &["--ipv6"]);
     assert_eq!((cluster.address("db01").as_str(), cluster.vip()), ("fd00:13::45", Some(VIP)));
     drop_ipv4_between_hosts(&cluster);
@@ -32,20 +31,15 @@ pub(crate) fn long_ipv6() {
     });
     cluster.part("verify-full", |cluster| verify_full(cluster));
 
-    let writer = Writer::start(&cluster);
     cluster.part("switchover", |cluster| {
-        let (standby, start) = (cluster.synchronous_standby(), writer.next_row());
+        let standby = cluster.synchronous_standby();
         cluster.run(&["switchover", "--yes"]).exits(0);
         assert_eq!(cluster.leader(), standby);
-        eprintln!("{}: switchover: {}", cluster.lab.name(), writer.since(start));
-        writer.assert_no_row_lost(cluster);
     });
-    let leader = cluster.part("move the VIP to the leader", |cluster| move_vip_to_leader(cluster));
-    cluster.lose("the leader with the VIP", &leader, &writer);
-    for node in cluster.nodes().iter().filter(|node| **node != leader) {
-        cluster.lose("another host", node, &writer);
-    }
-    drop(writer);
+    let leader = cluster.leader();
+    cluster.move_vip_to(&leader);
+    cluster.lose("the leader with the VIP", &leader);
+    cluster.lose("the synchronous standby", &cluster.synchronous_standby());
 
     cluster.part("after the reboots", |cluster| {
         cluster.run(&["plan", "--exit-code"]).exits(0);
@@ -101,7 +95,7 @@ fn assert_no_ipv4(cluster: &Cluster) {
     for port in [2380, 8008, 5432] {
         // All states are listed, because the connections of health checks are short.
         let list = format!("ss -Htan sport = :{port}");
-        until(&format!("an IPv6 connection to port {port} of {leader}"), RECOVERY, || {
+        until(&format!("an IPv6 connection to port {port} of {leader}"), || {
             cluster.lab.root(&leader, &list).exits(0).out.lines().any(is_from_other_host).then_some(())
         });
     }
@@ -113,7 +107,7 @@ fn verify_full(cluster: &Cluster) {
     fs::write(cluster.lab.folder().join("shared/ca.pem"), authority).expect("the shared directory can be written");
     let password = cluster.secret("role_app");
     let connect = |host: &str, port: u16| {
-        let target = format!("host={host} hostaddr={VIP} port={port} dbname=app user=app connect_timeout=10");
+        let target = format!("host={host} hostaddr={VIP} port={port} dbname=app user=app connect_timeout=60");
         let script = format!(
             "PGPASSWORD='{password}' /usr/lib/postgresql/*/bin/psql -XAtq -c 'SELECT pg_is_in_recovery()' \
              -d '{target} sslmode=verify-full sslrootcert=/mnt/shared/ca.pem'"
@@ -126,22 +120,4 @@ fn verify_full(cluster: &Cluster) {
     }
     let rejected = connect("other.lab.test", 5000).exits(2);
     assert!(rejected.err.contains("does not match host name"), "{}", rejected.err);
-}
-
-/// Stops keepalived on the replicas until the leader has the VIP. Returns the leader.
-fn move_vip_to_leader(cluster: &Cluster) -> String {
-    let leader = cluster.leader();
-    let on_replicas = |command: &str| {
-        for node in cluster.nodes().iter().filter(|node| **node != leader) {
-            cluster.lab.root(node, command).exits(0);
-        }
-    };
-    on_replicas("systemctl stop keepalived");
-    until("the VIP on the leader", RECOVERY, || {
-        cluster.lab.root(&leader, "ip -o -6 addr show").out.contains(&format!(" {VIP}/")).then_some(())
-    });
-    on_replicas("systemctl start keepalived");
-    cluster.wait_until_healthy();
-    assert_eq!(cluster.vip_holder(), leader);
-    leader
 }

@@ -2,19 +2,14 @@
 
 use std::collections::BTreeSet;
 use std::process::Command;
-use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use super::DEFAULT;
 use super::cluster::Cluster;
 use crate::harness::{Run, until};
 
 const INSTALL: &str =
     "apt-get -qq update && DEBIAN_FRONTEND=noninteractive apt-get -qq install -y --no-install-recommends";
-
-/// The time limit for an alert with `for: 1m`.
-const ALERT_LIMIT: Duration = Duration::from_secs(240);
 
 /// A series of the rule tests: its name, its labels other than `cluster`, and its values in a healthy cluster.
 const HEALTHY: &[(&str, &str, &str)] = &[
@@ -75,8 +70,8 @@ const FAULTS: &[(&str, &str, &str, &str)] = &[
 ];
 
 /// Enables the metrics of a running cluster. db01 has quorate's nftables rules, db02 has ufw, and db03 has firewalld.
-pub(crate) fn long_monitoring() {
-    let mut cluster = Cluster::boot("monitoring", &[DEFAULT; 3], &[]);
+pub(crate) fn run() {
+    let mut cluster = Cluster::vacated("monitoring");
     let server = cluster.lab.add(&[]);
     cluster.part("install", |cluster| {
         let lab = &cluster.lab;
@@ -85,6 +80,7 @@ pub(crate) fn long_monitoring() {
         lab.root("db03", &format!("{INSTALL} firewalld netbase && systemctl enable --now firewalld")).exits(0);
         cluster.set("firewall", json!("close"));
         cluster.run(&["apply", "--yes"]).exits(0);
+        cluster.watch();
         cluster.run(&["monitoring", "config"]).exits(2);
     });
     cluster.part("enable the metrics", |cluster| {
@@ -113,7 +109,7 @@ fn query(cluster: &Cluster, server: &str, expression: &str) -> Option<Vec<Value>
 
 #[track_caller]
 fn wait_for_series(cluster: &Cluster, server: &str, expression: &str, count: usize) {
-    until(&format!("{count} series of {expression}"), ALERT_LIMIT, || {
+    until(&format!("{count} series of {expression}"), || {
         query(cluster, server, expression).filter(|series| series.len() == count)
     });
 }
@@ -133,7 +129,7 @@ fn only_the_server_connects(cluster: &Cluster, server: &str) {
             assert_ne!(cluster.lab.root(server, &connect(&node, port)).code, 0, "{node}:{port} is open to the server");
         }
         // HAProxy accepts the connection before it applies its own list.
-        let fetch = format!("curl -sf -m 2 --noproxy '*' http://{}:8405/metrics", cluster.address(&node));
+        let fetch = format!("curl -sf -m 20  --noproxy '*' http://{}:8405/metrics", cluster.address(&node));
         cluster.lab.root(server, &format!("{fetch} >/tmp/haproxy && promtool check metrics </tmp/haproxy")).exits(0);
         let refused = from_gateway(&fetch).code;
         assert!([7, 28, 52, 55, 56].contains(&refused), "{node}: curl exited with {refused}");
@@ -210,5 +206,10 @@ fn faults(cluster: &Cluster, server: &str) {
     }
     for alert in ["QuorateTargetDown", "QuorateNoLeader", "QuorateProxyNoLeader", "QuorateEtcdNoLeader"] {
         expect(alert, "firing");
+    }
+    for unit in ["etcd", "patroni"] {
+        for node in cluster.nodes() {
+            cluster.lab.root(&node, &format!("systemctl start {unit}")).exits(0);
+        }
     }
 }

@@ -5,13 +5,12 @@ use std::time::Duration;
 
 use serde_json::json;
 
-use super::cluster::{Cluster, RECOVERY};
+use super::cluster::Cluster;
 use super::files;
-use super::writer::Writer;
 use crate::harness::{Run, until};
 
 /// `logs` shows messages from every node, and only from the services of the node's roles.
-pub(super) fn logs(cluster: &Cluster) {
+pub(crate) fn logs(cluster: &Cluster) {
     // The output is too long for the transcript.
     let messages = cluster.lab.verb(&["logs", "--json", "--since", "1h"]).exits(0).records("message");
     for message in &messages {
@@ -24,10 +23,11 @@ pub(super) fn logs(cluster: &Cluster) {
 }
 
 /// Enables backups, and takes one after the automatic first backup.
-pub(super) fn backup(cluster: &mut Cluster) {
+pub(crate) fn backup(cluster: &mut Cluster) {
     cluster.set("backup", json!({"repository": "/mnt/shared"}));
     cluster.run(&["secrets", "add"]).exits(0);
     cluster.run(&["apply", "--yes"]).exits(0);
+    cluster.watch();
     // `apply` has started the first backup, and this command waits for its end.
     cluster.run(&["backup", "now"]).exits(0);
     cluster.run(&["backup", "check"]).exits(0);
@@ -36,27 +36,23 @@ pub(super) fn backup(cluster: &mut Cluster) {
 }
 
 /// Deletes all rows, and restores the cluster to the time before the deletion.
-pub(super) fn restore(cluster: &Cluster) {
-    const COUNT: &str = "SELECT count(*) FROM written";
-    let writer = Writer::start(cluster);
+pub(crate) fn restore(cluster: &Cluster) {
+    const COUNT: &str = "SELECT count(*) FROM orders";
+    let _pause = cluster.lab.safety().pause();
+    let leader = cluster.leader();
+    cluster.sql(&leader, "SET ROLE app; CREATE TABLE orders AS SELECT generate_series(1, 100)").exits(0);
     // pgBackRest records the end of a backup in whole seconds, and the recovery target must be later.
     std::thread::sleep(Duration::from_secs(2));
-    let written = writer.since(0);
-    drop(writer);
-    let leader = cluster.leader();
-    // The writer's last INSERT may still be running. The lock waits for it.
-    let rows = cluster.sql(&leader, &format!("BEGIN; LOCK written; COMMIT; {COUNT}")).exits(0).out;
     let target = cluster.lab.root(&leader, "date -u +%FT%T.%6NZ").exits(0).out;
-    cluster.sql(&leader, "DELETE FROM written").exits(0);
-
+    cluster.sql(&leader, "DELETE FROM orders").exits(0);
     cluster.run(&["restore", "--time", target.trim(), "--database", "app", "--show", COUNT, "--yes"]).exits(0);
-    assert_eq!(cluster.sql(&cluster.leader(), COUNT).exits(0).out, rows);
-    written.assert_no_row_lost(cluster);
+    assert_eq!(cluster.sql(&cluster.leader(), COUNT).exits(0).out, "100\n");
     cluster.wait_until_healthy();
 }
 
 /// `destroy` removes the services of every role, and a second run has nothing to do.
-pub(super) fn destroy(cluster: &Cluster) {
+pub(crate) fn destroy(cluster: &Cluster) {
+    cluster.lab.stop_watching();
     cluster.run(&["destroy", "--confirm", "lab"]).exits(0);
     files::assert_all_removed(cluster);
     let again = cluster.run(&["destroy", "--confirm", "lab"]).exits(0);
@@ -77,7 +73,7 @@ fn wait_for_health(cluster: &Cluster, status: u16) {
     for node in cluster.with_role("haproxy") {
         let address = cluster.address(&node);
         for (path, status) in [("/primary", status), ("/replica", status), ("/alive", 200)] {
-            until(&format!("status {status} for {path} on {node}"), RECOVERY, || {
+            until(&format!("status {status} for {path} on {node}"), || {
                 (health_status(cluster, &address, path) == Some(status)).then_some(())
             });
         }
@@ -85,7 +81,7 @@ fn wait_for_health(cluster: &Cluster, status: u16) {
 }
 
 /// The health endpoint reports whether HAProxy has a usable server.
-pub(super) fn health_endpoint(cluster: &Cluster) {
+pub(crate) fn health_endpoint(cluster: &Cluster) {
     wait_for_health(cluster, 200);
     // The leader stops last and starts first, so that no failover occurs.
     let (leader, mut nodes) = (cluster.leader(), cluster.with_role("postgresql"));

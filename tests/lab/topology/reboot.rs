@@ -6,9 +6,8 @@ use std::process::{Command, Stdio};
 
 use serde_json::Value;
 
-use super::cluster::{Cluster, RECOVERY};
-use super::writer::Writer;
-use super::{DATABASE_AND_ETCD, DEFAULT, PROXY};
+use super::cluster::Cluster;
+use super::{DATABASE_AND_ETCD, PROXY};
 use crate::harness::{binary, until};
 
 /// Replaces the host's repositories with one that has a newer version of an ordinary package, a held one and PostgreSQL's wrapper.
@@ -62,25 +61,22 @@ fn kill_during_second_reboot(cluster: &Cluster) -> [String; 2] {
     hosts.try_into().expect("quorate has rebooted two hosts")
 }
 
-/// Asserts that the cluster is healthy and has every row, and that no host keeps a record or a job of the reboot.
-fn assert_finished(cluster: &Cluster, writer: &Writer) {
+/// Asserts that the cluster is healthy, and that no host keeps a record or a job of the reboot.
+fn assert_finished(cluster: &Cluster) {
     cluster.run(&["verify"]).exits(0);
-    writer.assert_no_row_lost(cluster);
     for node in cluster.nodes() {
         cluster.lab.root(&node, "cd /var/lib/quorate && test ! -e reboot && test ! -e jobs/os-update").exits(0);
     }
-    eprintln!("{}: {}", cluster.lab.name(), writer.since(0));
 }
 
 /// The default shape. quorate is killed while the second host is down, and the same command finishes the reboot.
-pub(crate) fn long_reboot() {
-    let cluster = Cluster::boot("reboot", &[DEFAULT; 3], &[]);
-    cluster.apply(&[]);
-    let (writer, leader, before) = (Writer::start(&cluster), cluster.leader(), boot_ids(&cluster));
+pub(crate) fn killed_and_resumed() {
+    let cluster = Cluster::copy("reboot");
+    let (leader, before) = (cluster.leader(), boot_ids(&cluster));
     let [first, second] = kill_during_second_reboot(&cluster);
     assert!(first != leader && second != leader, "the leader must reboot last");
     let after_first = boot_id(&cluster, &first).expect("a running host");
-    until("the shutdown", RECOVERY, || (boot_id(&cluster, &second).as_ref() != Some(&before[&second])).then_some(()));
+    until("the shutdown", || (boot_id(&cluster, &second).as_ref() != Some(&before[&second])).then_some(()));
 
     let resumed = cluster.run(&["reboot", "--yes", "--json"]).exits(0);
     let planned: Vec<Value> = resumed.records("action").iter().map(|action| action["id"].clone()).collect();
@@ -92,20 +88,19 @@ pub(crate) fn long_reboot() {
         assert_ne!(after[&node], before[&node], "{node} has not rebooted");
     }
     assert_ne!(cluster.leader(), leader);
-    assert_finished(&cluster, &writer);
-    drop(writer);
+    assert_finished(&cluster);
     cluster.down();
 }
 
 /// Three database nodes and two proxies, with `--update`.
-pub(crate) fn long_reboot_with_updates() {
+pub(crate) fn with_updates() {
     let shape = [DATABASE_AND_ETCD, DATABASE_AND_ETCD, DATABASE_AND_ETCD, PROXY, PROXY];
     let cluster = Cluster::boot("patching", &shape, &[]);
     cluster.apply(&[]);
     for node in cluster.nodes() {
         cluster.lab.root(&node, OFFER_UPDATES).exits(0);
     }
-    let (writer, before) = (Writer::start(&cluster), boot_ids(&cluster));
+    let before = boot_ids(&cluster);
 
     // A failed update stops before the reboot.
     cluster.lab.root("db05", "mv /srv/updates /srv/away").exits(0);
@@ -119,7 +114,6 @@ pub(crate) fn long_reboot_with_updates() {
         assert_ne!(after, before[&node], "{node} has not rebooted");
         assert_eq!(cluster.lab.root(&node, UPDATED).exits(0).out, "ordinary\nedited\nheld\n", "{node}");
     }
-    assert_finished(&cluster, &writer);
-    drop(writer);
+    assert_finished(&cluster);
     cluster.down();
 }

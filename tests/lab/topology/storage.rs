@@ -2,11 +2,11 @@
 
 use serde_json::json;
 
-use super::cluster::{Cluster, RECOVERY};
+use super::cluster::Cluster;
 use super::{DEFAULT, ETCD};
 use crate::harness::until;
 
-pub(super) const MOUNT: &str = "for disk in wal fast; do mkdir -p /srv/$disk /srv/disks/$disk && \
+pub(crate) const MOUNT: &str = "for disk in wal fast; do mkdir -p /srv/$disk /srv/disks/$disk && \
     echo \"/srv/disks/$disk /srv/$disk none bind,nofail 0 0\" >>/etc/fstab && mount /srv/$disk || exit 1; done; systemctl daemon-reload";
 const ROWS: &str = "SELECT count(*) FROM stored WHERE pg_relation_filepath('stored') LIKE 'pg_tblspc/%'";
 
@@ -15,13 +15,13 @@ const ROWS: &str = "SELECT count(*) FROM stored WHERE pg_relation_filepath('stor
 fn assert_stored(cluster: &Cluster, rows: &str) {
     cluster.wait_until_healthy();
     for node in cluster.with_role("postgresql") {
-        until("the rows in the tablespace", RECOVERY, || (cluster.sql(&node, ROWS).out.trim() == rows).then_some(()));
+        until("the rows in the tablespace", || (cluster.sql(&node, ROWS).out.trim() == rows).then_some(()));
         let link = cluster.lab.root(&node, "readlink /var/lib/postgresql/*/lab/pg_wal").exits(0).out;
         assert_eq!(link.trim(), "/srv/wal/pg_wal", "{node}");
     }
 }
 
-pub(crate) fn long_storage() {
+pub(crate) fn run() {
     let mut cluster = Cluster::boot("storage", &[DEFAULT, DEFAULT, ETCD], &[]);
     cluster.part("install", |cluster| {
         let postgresql = json!({
@@ -50,7 +50,7 @@ pub(crate) fn long_storage() {
         assert_eq!(cluster.leader(), standby);
         cluster.lab.boot_host(&leader);
         let journal = "journalctl -u patroni -b | grep -q 'on the root file system'";
-        until("Patroni's refusal to start", RECOVERY, || (cluster.lab.root(&leader, journal).code == 0).then_some(()));
+        until("Patroni's refusal to start", || (cluster.lab.root(&leader, journal).code == 0).then_some(()));
         assert_eq!(cluster.lab.root(&leader, "ls -A /srv/wal").out.trim(), "");
         cluster.lab.root(&leader, "cp /etc/fstab.all /etc/fstab && mount /srv/wal").exits(0);
         assert_stored(cluster, "100");
@@ -64,6 +64,7 @@ pub(crate) fn long_storage() {
         assert_stored(cluster, "100");
     });
     cluster.part("restore, undo and restore in place", |cluster| {
+        let _pause = cluster.lab.safety().pause();
         let leader = cluster.leader();
         let target = cluster.lab.root(&leader, "date -u +%FT%T.%6NZ").exits(0).out;
         cluster.sql(&leader, "DELETE FROM stored WHERE n > 10").exits(0);
@@ -82,6 +83,7 @@ pub(crate) fn long_storage() {
         }
         cluster.run(&["plan", "--exit-code"]).exits(0);
     });
+    cluster.lab.stop_watching();
     cluster.run(&["destroy", "--confirm", "lab"]).exits(0);
     for node in cluster.with_role("postgresql") {
         assert_eq!(cluster.lab.root(&node, "find /srv/wal /srv/fast -type f").out.trim(), "", "{node}");

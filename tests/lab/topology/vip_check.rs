@@ -4,8 +4,7 @@ use std::time::SystemTime;
 
 use serde_json::json;
 
-use super::DEFAULT;
-use super::cluster::{Cluster, RECOVERY};
+use super::cluster::Cluster;
 use crate::harness::until;
 
 /// Runs the check as keepalived does, and prints how many attempts it made.
@@ -16,11 +15,12 @@ fn has_moved(cluster: &Cluster, holder: &str, since: SystemTime) -> bool {
 }
 
 fn wait_for_move(cluster: &Cluster, holder: &str, since: SystemTime) {
-    until("a move of the VIP", RECOVERY, || has_moved(cluster, holder, since).then_some(()));
+    until("a move of the VIP", || has_moved(cluster, holder, since).then_some(()));
 }
 
-pub(crate) fn long_vip_check() {
-    let mut cluster = Cluster::boot("vip-check", &[DEFAULT; 3], &[]);
+pub(crate) fn run() {
+    let mut cluster = Cluster::copy("vip-check");
+    cluster.set("timings", json!({"preset": "fast"}));
     cluster.apply(&[]);
     cluster.part("a brief stall, reloads and changes of the preset leave the VIP in place", |cluster| {
         let (holder, since) = (cluster.vip_holder(), SystemTime::now());
@@ -48,6 +48,7 @@ pub(crate) fn long_vip_check() {
         cluster.lab.root(&holder, "systemctl stop haproxy").exits(0);
         assert_eq!(cluster.lab.root(&holder, ATTEMPTS).out, "1\n");
         wait_for_move(cluster, &holder, since);
+        cluster.lab.root(&holder, "systemctl start haproxy").exits(0);
     });
     cluster.down();
 }

@@ -1,7 +1,5 @@
 //! Failed backups and corrupt pages stay visible until they are fixed, and block neither `apply` nor a switchover.
 
-use std::time::Duration;
-
 use serde_json::json;
 
 use super::{of_type, records, set_up, sql};
@@ -25,7 +23,7 @@ fn switch_over(stage: &Stage) {
 }
 
 /// A failure is reported during a retry and after a switchover, and the timer backs off.
-pub(super) fn failed_backups(stage: &mut Stage) {
+pub(crate) fn failed_backups(stage: &mut Stage) {
     const BACKUPS: &str = "/mnt/shared/backup/lab";
     set_up(stage);
     let leader = stage.leader();
@@ -60,11 +58,11 @@ pub(super) fn failed_backups(stage: &mut Stage) {
     sql(stage, "postgres", "UPDATE quorate.backup SET at = at - interval '5 minutes'");
     stage.run_services(stage.leader(), "quorate-backup");
     assert_eq!(full_backups(), before + 1, "the timer retries the kind of backup that failed");
-    stage.run(&["verify", "--wait", "60"]).exits(0);
+    stage.wait_until_healthy();
 }
 
 /// A corrupt page is reported until the remedy has replaced the damaged copy.
-pub(super) fn corrupt_pages(stage: &mut Stage) {
+pub(crate) fn corrupt_pages(stage: &mut Stage) {
     set_up(stage);
     let damaged = stage.leader();
     sql(stage, "app", "CREATE TABLE cold WITH (autovacuum_enabled = off) AS SELECT generate_series(1, 500)");
@@ -92,10 +90,10 @@ pub(super) fn corrupt_pages(stage: &mut Stage) {
     stage.run(&["backup", "now", "--full"]).exits(0);
     assert!(warning(stage, "backup.checksums").contains(damaged), "the former leader's copy is still damaged");
     stage.run(&["reinit", damaged, "--yes"]).exits(0);
-    stage.run(&["verify", "--wait", "60"]).exits(0);
+    stage.wait_until_healthy();
     for node in NODES {
         let rows = || stage.sql_in("app", node, "SELECT count(*) FROM cold");
-        assert_eq!(until("the table is readable", Duration::from_secs(30), rows), "500");
+        assert_eq!(until("the table is readable", rows), "500");
     }
     sql(stage, "app", "DROP TABLE cold");
 }

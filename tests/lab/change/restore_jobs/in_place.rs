@@ -5,6 +5,7 @@ use super::{Attached, expect_everywhere, expect_no_leftovers, now, run_when_unlo
 use crate::change::backups::RELEASE;
 use crate::change::stage::{NODES, Stage};
 use crate::change::table::APPLY;
+use crate::harness::until;
 
 /// Moves a replica's data to a file system of its own, and makes that node the leader.
 fn leader_on_a_small_disk(stage: &Stage) -> &'static str {
@@ -15,7 +16,7 @@ fn leader_on_a_small_disk(stage: &Stage) -> &'static str {
         mount -t tmpfs -o size=2816m tmpfs {RELEASE}; cp -aT {RELEASE}.old {RELEASE}; rm -r {RELEASE}.old; systemctl start patroni"
     );
     stage.root(node, &script);
-    stage.run(&["verify", "--wait", "120"]);
+    until("the replica to rejoin", || (stage.run(&["plan"]).code == 0).then_some(()));
     stage.run(APPLY).exits(0);
     stage.switch_over_to(node);
     // With an SFTP repository, only the former leader can archive its last segment, and its timer may wait for two minutes.
@@ -35,6 +36,7 @@ fn interrupt(stage: &Stage, throttle: &Throttle<'_>, restore: &[&str]) {
 
 /// The shortage is reported in advance. An interrupted restore can be finished, or canceled without a loss of data.
 pub(crate) fn run(stage: &mut Stage) {
+    let _pause = stage.safety().pause();
     // About 270 MB that cost little WAL and little space in the repository.
     let ballast =
         "CREATE TABLE ballast WITH (fillfactor = 10) AS SELECT repeat('x', 500) FROM generate_series(1, 33000)";
@@ -96,5 +98,5 @@ pub(crate) fn run(stage: &mut Stage) {
 
     stage.root(leader, &format!("rm {RELEASE}/filler"));
     sql(stage, "DROP TABLE ballast; TRUNCATE payload");
-    stage.run(&["verify", "--wait", "120"]).exits(0);
+    stage.wait_until_healthy();
 }

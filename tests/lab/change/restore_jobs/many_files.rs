@@ -40,7 +40,8 @@ fn expect_small_tables(stage: &Stage) {
 }
 
 /// One command restores the backup.
-pub(in crate::change) fn restore(stage: &mut Stage) {
+pub(crate) fn restore(stage: &mut Stage) {
+    let _pause = stage.safety().pause();
     set_up(stage);
     let checksum = sql(stage, PAYLOAD_CHECKSUM);
     let time = now(stage);
@@ -51,7 +52,7 @@ pub(in crate::change) fn restore(stage: &mut Stage) {
 }
 
 /// A replica is created from the backup, without a fallback to the leader.
-pub(in crate::change) fn replica(stage: &mut Stage) {
+pub(crate) fn replica(stage: &mut Stage) {
     set_up(stage);
     let leader = stage.leader();
     let replica = NODES.into_iter().find(|node| *node != leader).expect("a replica");

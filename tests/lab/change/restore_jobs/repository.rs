@@ -1,7 +1,5 @@
 //! An SFTP repository whose download rate can be limited and measured, and a table that takes a while to download.
 
-use std::time::Duration;
-
 use serde_json::{Value, json};
 
 use super::sql;
@@ -12,12 +10,12 @@ use crate::harness::{Run, fed, until};
 const SERVER: &str = "db03";
 
 /// The size of the table `payload`, which has one partition of random bytes for each MiB.
-pub(super) const PAYLOAD_BYTES: u64 = 64 << 20;
+pub(crate) const PAYLOAD_BYTES: u64 = 64 << 20;
 
-pub(super) const PAYLOAD_CHECKSUM: &str = "SELECT md5(string_agg(md5(bytes), '' ORDER BY n)) FROM payload";
+pub(crate) const PAYLOAD_CHECKSUM: &str = "SELECT md5(string_agg(md5(bytes), '' ORDER BY n)) FROM payload";
 
 /// Creates the table and the repository unless they exist, and takes a backup.
-pub(super) fn set_up(stage: &mut Stage) {
+pub(crate) fn set_up(stage: &mut Stage) {
     const START: &str = r"
         if ! id downloader >/dev/null 2>&1; then
             useradd -m -s /bin/sh downloader
@@ -54,10 +52,10 @@ pub(super) fn set_up(stage: &mut Stage) {
 }
 
 /// Limits the rate at which the repository sends data, until it is dropped.
-pub(super) struct Throttle<'a>(&'a Stage);
+pub(crate) struct Throttle<'a>(&'a Stage);
 
 impl<'a> Throttle<'a> {
-    pub(super) fn start(stage: &'a Stage, kilobytes_per_second: u32) -> Self {
+    pub(crate) fn start(stage: &'a Stage, kilobytes_per_second: u32) -> Self {
         // Acknowledgments of uploads are small, and are neither limited nor counted.
         let rules = format!(
             "table inet downloads {{ counter sent {{ }}; chain out {{ type filter hook postrouting priority 0; \
@@ -69,7 +67,7 @@ impl<'a> Throttle<'a> {
     }
 
     /// Returns the number of bytes that the repository has sent.
-    pub(super) fn sent(&self) -> u64 {
+    pub(crate) fn sent(&self) -> u64 {
         let list = ["nft", "--json", "list", "counter", "inet", "downloads", "sent"];
         let listed = Run::of(&mut self.0.in_network_of(SERVER, &list)).exits(0).out;
         let listed: Value = serde_json::from_str(&listed).expect("JSON");
@@ -78,9 +76,9 @@ impl<'a> Throttle<'a> {
 
     /// Waits until the repository has sent this many more bytes.
     #[track_caller]
-    pub(super) fn wait_for_more(&self, bytes: u64) {
+    pub(crate) fn wait_for_more(&self, bytes: u64) {
         let goal = self.sent() + bytes;
-        until("the download continues", Duration::from_secs(120), || (self.sent() >= goal).then_some(()));
+        until("the download continues", || (self.sent() >= goal).then_some(()));
     }
 }
 

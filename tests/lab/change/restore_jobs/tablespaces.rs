@@ -25,6 +25,7 @@ fn create(stage: &Stage, name: &str) {
 
 /// A rehearsal leaves the live tablespaces untouched. A restore and its undo keep the locations.
 pub(crate) fn run(stage: &mut Stage) {
+    let _pause = stage.safety().pause();
     let [early, late, newest] = SPACES;
     create(stage, early);
     repository::set_up(stage);
@@ -66,5 +67,5 @@ pub(crate) fn run(stage: &mut Stage) {
     for node in NODES {
         assert_eq!(stage.root(node, &files), "", "{node}");
     }
-    stage.run(&["verify", "--wait", "120"]).exits(0);
+    stage.wait_until_healthy();
 }

@@ -1,0 +1,82 @@
+//! Write outages as an independent client sees them. `benches/outages.sh` runs these one at a time, and prints their figures.
+//!
+//! They are compiled with the lab tests, whose scenarios and safety checks they use. No figure makes them fail.
+
+use serde_json::{Value, json};
+
+use crate::change::stage::Stage;
+use crate::change::table::APPLY;
+use crate::change::{drivers, events, vanished};
+
+/// Returns the longest pause of the writer during an event, in milliseconds.
+fn outage_ms(stage: &mut Stage, event: impl FnOnce(&mut Stage)) -> u64 {
+    let writer = stage.writer();
+    let mark = writer.good();
+    event(stage);
+    writer.since(mark).figures().gap_ms
+}
+
+fn apply(stage: &mut Stage, key: &str, value: Value) {
+    stage.set(key, value);
+    stage.run(APPLY).exits(0);
+}
+
+#[test]
+fn clients() {
+    Stage::copy("bench-clients").play(&[("events", |stage| events::run(stage, events::ALL))]);
+}
+
+#[test]
+fn drivers() {
+    Stage::copy("bench-drivers").play(&[("drivers", drivers::run)]);
+}
+
+#[test]
+fn presets() {
+    let mut stage = Stage::copy("bench-presets");
+    stage.set("timings.loop_wait", Value::Null);
+    for preset in ["fast", "normal", "safe"] {
+        apply(&mut stage, "timings.preset", json!(preset));
+        eprintln!("{preset}: an isolated leader stops writes for {} ms", vanished::isolate_leader(&stage, false));
+    }
+    stage.down();
+}
+
+#[test]
+fn durability() {
+    let mut stage = Stage::copy("bench-modes");
+    // The readers have one address, and must use both replicas.
+    stage.set("haproxy.replica_balance", json!("leastconn"));
+    for mode in ["quorum", "sync"] {
+        apply(&mut stage, "durability", json!(mode));
+        let switch_over = |stage: &mut Stage| drop(stage.run(&["switchover", "--yes"]).exits(0));
+        let switchovers = [(); 4].map(|()| outage_ms(&mut stage, switch_over));
+        eprintln!("{mode}: switchovers {switchovers:?} ms, an isolated standby {} ms", vanished::cut_off(&stage));
+        stage.wait_until_healthy();
+    }
+    stage.down();
+}
+
+#[test]
+fn tls() {
+    let mut stage = Stage::copy("bench-tls");
+    for mode in ["off", "allow", "off", "allow"] {
+        eprintln!("tls {mode}: {} ms", outage_ms(&mut stage, |stage| apply(stage, "tls", json!(mode))));
+    }
+    stage.down();
+}
+
+/// Compares the outage that quorate reports with the one that the independent client sees.
+#[test]
+fn reported_outages() {
+    let mut stage = Stage::copy("bench-drills");
+    for drill in quorate::health::drill::Drill::WORDS {
+        let mut reported = Value::Null;
+        let seen = outage_ms(&mut stage, |stage| {
+            let run = stage.run(&["drill", "run", drill, "--yes", "--json"]).exits(0);
+            reported = run.records("drill")[0]["write_outage_ms"].clone();
+        });
+        eprintln!("{drill}: quorate reports {reported} ms, the independent client saw {seen} ms");
+    }
+    stage.down();
+}

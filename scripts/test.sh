@@ -1,0 +1,61 @@
+#!/usr/bin/env bash
+# The stages of `make test`, and of `make test-full` for the named shards or for all of them.
+#
+#   scripts/test.sh
+#   scripts/test.sh full [SHARD]…
+set -euo pipefail
+cd "$(dirname "$0")/.."
+stage=scripts/stage.sh
+
+build() { $stage build scripts/cargo.sh test --no-run; }
+# Most lab tests copy this cluster, and the others use its builds from the cache.
+install() { scripts/labs.sh && $stage install scripts/run-tests.sh lab shards::basic::installation; }
+
+if (($# == 0)); then
+    build
+    scripts/compiled.sh keep
+    # These stages use the CPU time that the installation leaves. Their output is printed after it.
+    log=$(mktemp)
+    { $stage lint scripts/lint.sh && $stage unit scripts/unit.sh; } >"$log" 2>&1 &
+    code=0
+    install || code=$?
+    wait "$!" || code=$?
+    cat "$log"
+    rm "$log"
+    ((code == 0)) || exit "$code"
+    # With a third lab, the idle daemons would take more CPU time than the overlap saves.
+    NEXTEST_TEST_THREADS=${NEXTEST_TEST_THREADS:-2} $stage lab scripts/run-tests.sh lab shards::basic::
+    scripts/labs.sh
+    exit
+fi
+
+shift
+known=(offline)
+for file in tests/lab/shards/*.rs; do
+    [[ $file == */mod.rs ]] || known+=("$(basename "$file" .rs)")
+done
+(($#)) || set -- "${known[@]}"
+filters=()
+for shard; do
+    if ! printf '%s\n' "${known[@]}" | grep -qxF -- "$shard"; then
+        echo "test-full: there is no shard \"$shard\"; the shards are: ${known[*]}" >&2
+        exit 2
+    fi
+    [[ $shard == offline ]] || filters+=("shards::$shard::")
+done
+
+scripts/setup.sh full
+build
+code=0
+if [[ " $* " == *" offline "* ]]; then
+    # Links to private items are plain text in the library's documentation.
+    RUSTDOCFLAGS="-D warnings -A rustdoc::private_intra_doc_links" $stage rustdoc cargo doc --locked --no-deps --lib || code=$?
+    $stage sweeps scripts/run-tests.sh sweeps || code=$?
+fi
+if ((${#filters[@]})); then
+    install
+    # The labs of failed tests are kept for inspection.
+    $stage lab scripts/run-tests.sh lab "${filters[@]}"
+    scripts/labs.sh
+fi
+exit "$code"

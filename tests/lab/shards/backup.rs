@@ -1,0 +1,57 @@
+//! Backups, WAL archiving, repositories, and replicas from a backup. Debian 13.
+
+use crate::change::stage::{Stage, parts};
+use crate::change::{archiving, backlog, backups, recovery_target, replicas, repositories};
+use crate::harness::Lab;
+
+#[test]
+fn repositories() {
+    Stage::copy("repositories").play(parts![
+        repositories::directory,
+        repositories::bucket,
+        repositories::sftp_server,
+        repositories::repository_faults,
+        repositories::directory
+    ]);
+}
+
+#[test]
+fn archive_backlog() {
+    Stage::copy("backlog").play(parts![backlog::steady_load, backlog::refused_and_drained, backlog::forced]);
+}
+
+#[test]
+fn unarchived_wal() {
+    Stage::copy("unarchived").play(parts![archiving::demoted_leader, archiving::leader_crash]);
+}
+
+#[test]
+fn gaps_and_schedule() {
+    Stage::copy("gaps").play(parts![
+        backups::repository_away,
+        backups::archiving_was_off,
+        backups::timelines_without_archiving,
+        backups::due
+    ]);
+}
+
+#[test]
+fn replicas_and_rehearsals() {
+    Stage::copy("replicas").play(parts![
+        replicas::from_repository,
+        replicas::rehearsals,
+        replicas::join,
+        replicas::fallback
+    ]);
+}
+
+#[test]
+fn failed_backups() {
+    Stage::copy("reports")
+        .play(parts![recovery_target::backup_reports::failed_backups, recovery_target::backup_reports::corrupt_pages]);
+}
+
+#[test]
+fn full_disk() {
+    Stage::install(Lab::fresh("disk", &[]), backups::mount_own_disks).play(parts![backups::a_full_disk]);
+}

@@ -1,0 +1,64 @@
+//! Changes of the inventory, drift, and changes that are refused or rolled back. Debian 13.
+
+use crate::base::Base;
+use crate::change::stage::{Stage, parts};
+use crate::change::{applications, client_rules, normalized, rows, stalled_loop, table, truth, values};
+
+#[test]
+fn every_class_of_change() {
+    let mut stage = Stage::copy_of(Base::Older, "table");
+    table::run(&mut stage, &rows::all());
+    stage.down();
+}
+
+#[test]
+fn invalid_changes() {
+    Stage::copy("cannot").play(parts![
+        values::refused_files,
+        values::refused_by_postgresql,
+        values::no_redeploy,
+        values::cannot_start,
+        values::above_the_ceiling
+    ]);
+}
+
+#[test]
+fn drift_and_lost_data() {
+    Stage::copy("truth").play(parts![truth::drift, truth::losses, truth::half_owned]);
+}
+
+#[test]
+fn client_rules_and_parameters() {
+    Stage::copy("rules").play(parts![
+        client_rules::allowlist,
+        client_rules::unlogged_tables,
+        client_rules::edited_by_hand,
+        client_rules::quoted_rules,
+        client_rules::altered_by_hand,
+        normalized::run
+    ]);
+}
+
+#[test]
+fn roles_and_extensions() {
+    Stage::copy("apps").play(parts![
+        applications::logins,
+        applications::extension,
+        applications::unreachable_vip,
+        applications::rotation_with_broken_replication,
+        applications::timeouts,
+        applications::rollback_after_a_lockout,
+        applications::many_roles_and_databases
+    ]);
+}
+
+#[test]
+fn blocked_ha_loop() {
+    Stage::copy("late").play(parts![
+        stalled_loop::with_long_lease,
+        stalled_loop::late_pause,
+        stalled_loop::missed_pause,
+        stalled_loop::late_reload,
+        stalled_loop::late_pending_restart
+    ]);
+}

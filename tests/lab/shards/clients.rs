@@ -1,0 +1,57 @@
+//! What sessions, pools and drivers notice of HAProxy and keepalived. Debian 13.
+
+use crate::base::Base;
+use crate::change::stage::{Stage, parts};
+use crate::change::{drivers, events, pools, reloads, sessions, vanished};
+
+#[test]
+fn pools_of_drivers() {
+    Stage::copy("drivers").play(parts![drivers::run]);
+}
+
+#[test]
+fn all_events() {
+    Stage::copy("events").play(parts![vanished::awaited_answer, events::each_once]);
+}
+
+#[test]
+fn haproxy_2_6() {
+    Stage::copy_of(Base::Older, "haproxy26").play(parts![
+        vanished::awaited_answer,
+        events::leader_changes,
+        vanished::leader
+    ]);
+}
+
+#[test]
+fn open_sessions() {
+    Stage::copy("sessions").play(parts![
+        sessions::stalled_transfers,
+        sessions::vip_move,
+        sessions::cancel_on_replica,
+        sessions::full_servers,
+        sessions::idle_api_connections,
+        sessions::vanished_proxy,
+        sessions::killed_backend
+    ]);
+}
+
+#[test]
+fn reloads_and_a_full_port() {
+    Stage::copy("reloads").play(parts![reloads::run, pools::full_port]);
+}
+
+#[test]
+fn package_upgrades() {
+    crate::change::updates::packages();
+}
+
+#[test]
+fn vip_check() {
+    crate::topology::vip_check::run();
+}
+
+#[test]
+fn connection_strings_and_logs() {
+    crate::topology::connection::run();
+}

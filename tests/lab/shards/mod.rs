@@ -1,0 +1,20 @@
+//! The lab tests. Each file is one shard: `make test-full SHARD=NAME`. `make test` runs `basic`.
+//!
+//! CONTRIBUTING.md says which shard covers which directories.
+
+mod backup;
+mod basic;
+mod changes;
+mod clients;
+mod databases;
+mod debian;
+mod etcd;
+mod failover;
+mod install;
+mod interruptions;
+mod release;
+mod restore;
+mod rhel;
+mod security;
+mod topology;
+mod workload;

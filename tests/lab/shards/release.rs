@@ -1,0 +1,26 @@
+//! quorate's own packages, and upgrades from the previous release.
+
+#[test]
+fn deb() {
+    crate::dist::deb();
+}
+
+#[test]
+fn rpm() {
+    crate::dist::rpm();
+}
+
+#[test]
+fn cargo_install() {
+    crate::dist::cargo_install();
+}
+
+#[test]
+fn cluster_of_the_previous_release() {
+    crate::change::previous::gets_the_new_defaults();
+}
+
+#[test]
+fn backups_of_the_previous_release() {
+    crate::change::previous_backups::run();
+}

@@ -1,0 +1,57 @@
+//! Restores and their recovery targets. Debian 13.
+
+use crate::change::stage::{Stage, parts};
+use crate::change::{backups, recovery_target, restore_jobs, restores};
+
+#[test]
+fn restore_jobs() {
+    Stage::copy("restore-jobs").play(parts![
+        restore_jobs::on_a_replica,
+        restore_jobs::canceled,
+        restore_jobs::throttled,
+        restore_jobs::tablespaces::run,
+        restore_jobs::in_place::run
+    ]);
+}
+
+#[test]
+fn recovery_targets() {
+    Stage::copy("target").play(parts![
+        recovery_target::no_commit_since_the_backup,
+        recovery_target::effects_before_the_commit,
+        recovery_target::dropped_tablespace,
+        recovery_target::invalid_database,
+        recovery_target::failing_queries,
+        recovery_target::long_archive,
+        recovery_target::dropped_database
+    ]);
+}
+
+#[test]
+fn undo() {
+    Stage::copy("mistake").play(parts![backups::a_mistake, restores::interrupted, restores::two_restores]);
+}
+
+#[test]
+fn killed_restores() {
+    Stage::copy("restores").play(parts![restores::killed_restores]);
+}
+
+#[test]
+fn under_a_writer_and_into_a_new_cluster() {
+    Stage::copy("points").play(parts![
+        backups::targets_under_a_writer,
+        restores::waiting_commits,
+        restores::another_cluster
+    ]);
+}
+
+#[test]
+fn lost_cluster() {
+    Stage::copy("lost").play(parts![restores::lost_cluster]);
+}
+
+#[test]
+fn many_files() {
+    Stage::copy("many-files").play(parts![restore_jobs::many_files::replica, restore_jobs::many_files::restore]);
+}
