@@ -38,6 +38,7 @@ pub(crate) mod repositories;
 pub(crate) mod restore_jobs;
 pub(crate) mod restores;
 pub(crate) mod rows;
+pub(crate) mod scenario;
 pub(crate) mod sessions;
 pub(crate) mod settings;
 pub(crate) mod slots;

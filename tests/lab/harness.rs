@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{Seek as _, Write as _};
-use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::PathBuf;
 use std::process::{Command, Output, Stdio};
 use std::sync::{Arc, Mutex};
@@ -11,7 +10,7 @@ use std::time::{Duration, Instant};
 
 use rustix::fs::{FlockOperation, flock};
 
-use crate::safety::{Safety, Target};
+use crate::safety::Safety;
 
 /// The deadline of every wait. It only ends a hang, so it is far longer than any wait on a busy machine.
 pub(crate) const DEADLINE: Duration = Duration::from_secs(300);
@@ -58,7 +57,7 @@ fn disk_options() -> &'static [&'static str] {
 /// A lab of its own name; it is removed when the test passed, and shut down but left for looking at when it failed.
 pub(crate) struct Lab {
     name: String,
-    safety: Mutex<Option<Arc<Safety>>>,
+    pub(crate) safety: Mutex<Option<Arc<Safety>>>,
 }
 
 /// What a run of the binary gave.
@@ -118,84 +117,12 @@ pub(crate) fn fed(command: &mut Command, text: &str) -> Run {
 /// After a failed assertion, checks the safety invariants, and then shuts the hosts down for a later inspection.
 impl Drop for Lab {
     fn drop(&mut self) {
-        if !std::thread::panicking() {
-            assert!(
-                self.take_safety().is_none(),
-                "the test has ended without `Lab::down`, which checks the invariants"
-            );
-            return;
+        if std::thread::panicking() {
+            self.report_safety();
+            let _ = self.lab("stop", &[]);
+        } else {
+            assert!(!self.is_watched(), "the test has ended without `Lab::down`, which checks the invariants");
         }
-        if let Some(safety) = self.take_safety() {
-            // A panic that escaped from here would abort the process.
-            match catch_unwind(AssertUnwindSafe(|| safety.finish(self))).as_deref() {
-                Ok([]) => eprintln!("safety: no row was lost, and there was one leader at a time"),
-                Ok(violations) => eprintln!("SAFETY VIOLATION: {}", violations.join("\nSAFETY VIOLATION: ")),
-                Err(_) => eprintln!("safety: the invariants could not be checked"),
-            }
-        }
-        let _ = self.lab("stop", &[]);
-    }
-}
-
-/// The safety checks. See [`crate::safety`].
-impl Lab {
-    /// Starts them on the default port of the VIP, unless they are running.
-    #[track_caller]
-    pub(crate) fn watch(&self) {
-        self.watch_through(Target::vip(5000));
-    }
-
-    /// Starts them on another entry address, unless they are running.
-    #[track_caller]
-    pub(crate) fn watch_through(&self, entry: Target) {
-        if !self.is_watched() {
-            let safety = Safety::start(self, entry);
-            *self.safety.lock().expect("no panic before") = Some(Arc::new(safety));
-        }
-    }
-
-    pub(crate) fn is_watched(&self) -> bool {
-        self.safety.lock().expect("no panic before").is_some()
-    }
-
-    #[track_caller]
-    pub(crate) fn safety(&self) -> Arc<Safety> {
-        let safety = self.safety.lock().expect("no panic before").clone();
-        safety.expect("the safety checks are running")
-    }
-
-    fn take_safety(&self) -> Option<Arc<Safety>> {
-        self.safety.lock().ok()?.take()
-    }
-
-    /// Checks the invariants up to now, except for the cluster's health.
-    #[track_caller]
-    pub(crate) fn assert_safe(&self) {
-        let violations = self.safety().violations(self);
-        assert!(violations.is_empty(), "SAFETY VIOLATION: {violations:#?}");
-    }
-
-    /// Checks all invariants, and stops the clients. A test calls this before it destroys its cluster.
-    #[track_caller]
-    pub(crate) fn stop_watching(&self) {
-        self.stop_watching_after(|| self.wait_until_healthy());
-    }
-
-    /// The same for a cluster whose inventory is not in the lab's directory.
-    #[track_caller]
-    pub(crate) fn stop_watching_after(&self, wait_until_healthy: impl FnOnce() -> Run) {
-        if !self.is_watched() {
-            return;
-        }
-        wait_until_healthy();
-        self.safety().writer().good();
-        let violations = self.take_safety().expect("the safety checks are running").finish(self);
-        assert!(violations.is_empty(), "SAFETY VIOLATION: {violations:#?}");
-    }
-
-    #[track_caller]
-    pub(crate) fn wait_until_healthy(&self) -> Run {
-        self.verb(VERIFY).exits(0)
     }
 }
 

@@ -249,6 +249,7 @@ pub(crate) fn many_roles_and_databases(stage: &mut Stage) {
     by_hand(stage, "postgres", "ALTER DATABASE d7 RESET ALL");
     stage.run(APPLY).exits(0);
     let verified = stage.run(&["verify", "--json"]).exits(0);
-    assert_says(&verified.out, &["(48 of 48 databases checked)"]);
+    let databases = stage.get("postgresql.databases").as_array().expect("a list").len() + 1;
+    assert_says(&verified.out, &[&format!("({databases} of {databases} databases checked)")]);
     eprintln!("many: verify took {:?}", verified.took);
 }

@@ -304,7 +304,8 @@ pub(crate) fn targets_under_a_writer(stage: &mut Stage) {
         let acked = writer.since(Mark::default()).figures().acked;
         let (first, last) = (acked.first().expect("a row"), acked.last().expect("a row"));
         let moment = stage.root(stage.leader(), "date -u +%FT%T.%6NZ");
-        let count = format!("SELECT count(*) FROM ledger WHERE id BETWEEN {first} AND {last}");
+        // This writer has the odd ids.
+        let count = format!("SELECT count(*) FROM ledger WHERE id BETWEEN {first} AND {last} AND id % 2 = 1");
         if round == 2 {
             stage.run(&["switchover", "--yes"]).exits(0);
         }

@@ -10,7 +10,7 @@ use serde_json::json;
 
 use super::stage::{NODES, Stage};
 use super::table::APPLY;
-use crate::base::Base;
+use crate::harness::Lab;
 
 /// What takes the place of secrets later.
 const NEXT: [(&str, &str); 3] = [
@@ -31,7 +31,8 @@ fn password_in_etcd(secret: &str) -> String {
 
 /// Installs a cluster, turns encryption off and on, replaces secrets and certificates, and lets a change fail, while every program is looked at that begins.
 pub(crate) fn all() {
-    let lab = Base::Vacated.copy("canaries");
+    // A copy would have the same secrets as the labs of other tests.
+    let lab = Lab::fresh("canaries", &[]);
     let secrets = std::fs::read_to_string(lab.folder().join("inventory.secrets.yml")).expect("the lab's secrets");
     let secrets: BTreeMap<String, String> = serde_yaml::from_str(&secrets).expect("names with values");
     let mut canaries: Vec<&str> =

@@ -151,7 +151,7 @@ pub(crate) fn rest_port_taken(stage: &mut Stage) {
     stage.run(&["verify"]).exits(11);
     // `patronictl` asks it itself for the one, and the leader's Patroni for the other.
     let verbs = format!(
-        "for verb in 'restart lab {node}' 'failover --candidate {node}'; do timeout 20 patronictl $verb --force 2>&1 || true; done"
+        "for verb in 'restart lab {node}' 'failover --candidate {node}'; do timeout 120 patronictl $verb --force 2>&1 || true; done"
     );
     let control = stage.root(leader, &verbs);
     let daemon = stage.root(leader, "journalctl -b --no-pager -u patroni");

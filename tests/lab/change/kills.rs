@@ -227,6 +227,7 @@ pub(crate) fn lost_in_a_pause(stage: &mut Stage) {
         (!stage.root(other, "patronictl list").contains("Maintenance")).then_some(())
     });
     stage.line(lost, true);
+    stage.wait_for_replay();
     until("the lost host to rejoin", || (stage.run(&["plan"]).code == 0).then_some(()));
     assert_eq!(stage.everywhere("SELECT pg_postmaster_start_time()"), started, "a server was restarted");
     // It could not end the pause from where it was, and still has the mark of it.

@@ -1,4 +1,4 @@
-//! Faults that take long, or need a program that the lab's hosts don't have: for `make test-full`.
+//! Faults that take long, or need a program that the lab's hosts don't have.
 
 use std::collections::BTreeSet;
 

@@ -27,7 +27,8 @@ pub(crate) fn run(stage: &mut Stage) {
     held.none_was_cut();
     let told = stage.run(&["verify"]).exits(0);
     assert!(told.out.contains("from before a reload"), "{}", told.out);
-    drop(held);
+    // The pause also closes the session of the writer.
+    drop((held, stage.safety().pause()));
     // The processes that the reloads have replaced go with their last session.
     until("the end of HAProxy's former processes", || {
         let workers = "cat /proc/$(systemctl show -p MainPID --value haproxy)/task/*/children | wc -w";

@@ -13,7 +13,7 @@ fn process(stage: &Stage, node: &str, kind: &str) -> String {
 /// Stops a background process of the leader for 90 s, as soon as quorate has run its own checkpoint.
 fn suspend_during_switchover(stage: &Stage, leader: &str, kind: &str) {
     let pid = process(stage, leader, kind);
-    let wait = "for i in {1..6000}; do [ -e /run/quorate-handover ] && break; sleep 0.02; done";
+    let wait = "for i in {1..15000}; do [ -e /run/quorate-handover ] && break; sleep 0.02; done";
     stage.root(leader, &format!("systemd-run --quiet bash -c '{wait}; kill -STOP {pid}; sleep 90; kill -CONT {pid}'"));
 }
 

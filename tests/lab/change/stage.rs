@@ -22,28 +22,6 @@ pub(crate) const NODES: [&str; 3] = ["db01", "db02", "db03"];
 /// How Patroni's cluster is found on each host, whatever version of it runs.
 const PYTHON: &str = "$(ls -d /opt/quorate/patroni-*/bin/python3 | tail -n 1)";
 
-/// A part of a scenario, and its name.
-pub(crate) type Part = (&'static str, fn(&mut Stage));
-
-/// Lists functions as the parts of a scenario, named after their paths.
-macro_rules! parts {
-    ($($part:path),+ $(,)?) => {
-        &[$((stringify!($part), $part)),+]
-    };
-}
-pub(crate) use parts;
-
-/// Returns the parts whose names contain one of the comma-separated texts of `QUORATE_LAB_PART`, or all parts if it is not set.
-#[track_caller]
-pub(crate) fn selected<T>(parts: &[T], name: impl Fn(&T) -> &str) -> Vec<&T> {
-    let filter = std::env::var("QUORATE_LAB_PART").unwrap_or_default();
-    let names: Vec<&str> = parts.iter().map(&name).collect();
-    for text in filter.split(',') {
-        assert!(names.iter().any(|name| name.contains(text)), "QUORATE_LAB_PART: {text:?} matches none of {names:?}");
-    }
-    parts.iter().filter(|part| filter.split(',').any(|text| name(part).contains(text))).collect()
-}
-
 /// The cluster, and what its inventory says now.
 pub(crate) struct Stage {
     lab: Lab,
@@ -101,22 +79,15 @@ impl Stage {
         self.lab.stop_watching_after(|| self.wait_until_healthy());
     }
 
-    /// Runs parts of a scenario in turn, and checks the safety invariants after each. Then removes the lab.
+    /// Checks the safety invariants up to now, unless the test has destroyed its cluster.
     #[track_caller]
-    pub(crate) fn play(mut self, parts: &[Part]) {
-        for (name, run) in selected(parts, |(name, _)| name) {
-            let began = std::time::Instant::now();
-            eprintln!("--- {name}");
-            run(&mut self);
-            if self.lab.is_watched() {
-                self.lab.assert_safe();
-            }
-            eprintln!("{name} took {:.0} s", began.elapsed().as_secs_f64());
+    pub(crate) fn assert_safe(&self) {
+        if self.lab.is_watched() {
+            self.lab.assert_safe();
         }
-        self.down();
     }
 
-    /// Lets Patroni's turns come often, for tests that are not about them. The long table's cluster has the usual ones.
+    /// Lets Patroni's turns come often, for tests that are not about them.
     pub(crate) fn short_loop(&mut self) {
         self.set("timings.loop_wait", json!("3s"));
     }

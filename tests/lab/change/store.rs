@@ -127,7 +127,7 @@ pub(crate) fn restarted_again_and_again(stage: &mut Stage) {
     let writer = stage.writer();
     let (mark, leader) = (writer.good(), stage.leader());
     let timeline = || stage.sql(leader, "SELECT timeline_id FROM pg_control_checkpoint()");
-    let before = timeline();
+    let (before, since) = (timeline(), stage.root(leader, "date +%s"));
     for _ in 0..4 {
         for node in NODES {
             stage.root(node, "systemctl restart etcd");
@@ -141,8 +141,8 @@ pub(crate) fn restarted_again_and_again(stage: &mut Stage) {
     let period = writer.since(mark);
     assert_eq!((stage.leader(), timeline()), (leader, before), "somebody else leads");
     eprintln!("the leader's token has ended {} times", next_token(stage, leader));
-    let demoted = "journalctl -u patroni -b --no-pager | grep -ciE 'demot(ed|ing)' || true";
-    assert_eq!(NODES.map(|node| stage.root(node, demoted)), ["0"; 3]);
+    let demoted = format!("journalctl -u patroni --since @{since} | grep -ciE 'demot(ed|ing)' || true");
+    assert_eq!(NODES.map(|node| stage.root(node, &demoted)), ["0"; 3]);
     period.assert_uninterrupted();
 }
 

@@ -5,7 +5,8 @@ use std::collections::BTreeSet;
 use super::actions::{Applied, Plan, Roles};
 use super::processes::Processes;
 use super::rows::Row;
-use super::stage::{Stage, selected};
+use super::scenario::selected;
+use super::stage::Stage;
 
 /// Verbs that only bring files to a host, whatever is done with them after; what they lead to is what a row expects.
 const CARRYING: [&str; 2] = ["/prepare", "/write"];

@@ -45,7 +45,7 @@ pub(crate) fn former_holder(stage: &mut Stage) {
 pub(crate) fn awaited_answer(stage: &mut Stage) {
     let password = format!("PGPASSWORD={}", stage.secret_of("role_lab"));
     let login = format!("host={VIP} port=5000 user=lab dbname=lab");
-    let psql = "exec timeout 300  /usr/lib/postgresql/*/bin/psql -XAtd \"$1\" -c \"$2\"";
+    let psql = "exec timeout 300 /usr/lib/postgresql/*/bin/psql -XAtd \"$1\" -c \"$2\"";
     let asked = "SELECT count(*) FROM pg_stat_activity WHERE state = 'active' AND query LIKE 'SELECT pg_sleep%'";
     for (seconds, then) in [(3600, "true"), (3601, "systemctl restart haproxy")] {
         let (leader, holder) = (stage.leader(), stage.holder());

@@ -82,7 +82,7 @@ class Session:
 def write(_worker):
     session, keeps_session = Session(**DETECT_LOST_PEER), MODE == "write"
     for _ in every(SETTINGS["write_interval_ms"] / 1000 if keeps_session else 1):
-        # The ids increase, and the two modes never use the same one.
+        # The ids increase. They are odd with a kept session, and even without.
         row = time.time_ns() // 1000 * 2 + keeps_session
         outcome = "failed"
         try:

@@ -9,6 +9,7 @@
 
 mod client;
 mod invariants;
+mod lab;
 pub(crate) mod proof;
 
 use std::collections::BTreeSet;

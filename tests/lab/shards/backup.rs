@@ -1,6 +1,7 @@
 //! Backups, WAL archiving, repositories, and replicas from a backup. Debian 13.
 
-use crate::change::stage::{Stage, parts};
+use crate::change::scenario::parts;
+use crate::change::stage::Stage;
 use crate::change::{archiving, backlog, backups, recovery_target, replicas, repositories};
 use crate::harness::Lab;
 

@@ -1,7 +1,8 @@
 //! The lab tests of `make test`: the main job of quorate on one default installation.
 
 use crate::base::Base;
-use crate::change::stage::{Stage, parts};
+use crate::change::scenario::parts;
+use crate::change::stage::Stage;
 use crate::change::{backups, rows, table};
 
 /// Every run starts with this test, because most others copy its cluster.

@@ -1,7 +1,8 @@
 //! Changes of the inventory, drift, and changes that are refused or rolled back. Debian 13.
 
 use crate::base::Base;
-use crate::change::stage::{Stage, parts};
+use crate::change::scenario::parts;
+use crate::change::stage::Stage;
 use crate::change::{applications, client_rules, normalized, rows, stalled_loop, table, truth, values};
 
 #[test]
@@ -42,12 +43,12 @@ fn client_rules_and_parameters() {
 #[test]
 fn roles_and_extensions() {
     Stage::copy("apps").play(parts![
-        applications::logins,
-        applications::extension,
-        applications::unreachable_vip,
         applications::rotation_with_broken_replication,
         applications::timeouts,
         applications::rollback_after_a_lockout,
+        applications::logins,
+        applications::extension,
+        applications::unreachable_vip,
         applications::many_roles_and_databases
     ]);
 }

@@ -1,7 +1,8 @@
 //! What sessions, pools and drivers notice of HAProxy and keepalived. Debian 13.
 
 use crate::base::Base;
-use crate::change::stage::{Stage, parts};
+use crate::change::scenario::parts;
+use crate::change::stage::Stage;
 use crate::change::{drivers, events, pools, reloads, sessions, vanished};
 
 #[test]

@@ -1,6 +1,7 @@
 //! Debian 11 and 12, and simulated Ubuntu.
 
-use crate::change::stage::{Stage, parts};
+use crate::change::scenario::parts;
+use crate::change::stage::Stage;
 use crate::change::{events, slots, vanished};
 use crate::harness::Lab;
 

@@ -3,7 +3,8 @@
 use serde_json::json;
 
 use crate::base::Base;
-use crate::change::stage::{Stage, parts};
+use crate::change::scenario::parts;
+use crate::change::stage::Stage;
 use crate::change::{etcd_versions, rare, store};
 
 #[test]

@@ -1,6 +1,7 @@
 //! Failovers, switchovers, maintenance mode and drills. Debian 13.
 
-use crate::change::stage::{Stage, parts};
+use crate::change::scenario::parts;
+use crate::change::stage::Stage;
 use crate::change::{drills, operations, unmanaged_primary, vanished};
 
 #[test]

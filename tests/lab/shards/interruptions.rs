@@ -1,6 +1,7 @@
 //! Runs of quorate that are killed, lose a connection or meet another run. Debian 13.
 
-use crate::change::stage::{Stage, parts};
+use crate::change::scenario::parts;
+use crate::change::stage::Stage;
 use crate::change::{broken, cuts, kills, races};
 
 #[test]

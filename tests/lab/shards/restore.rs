@@ -1,6 +1,7 @@
 //! Restores and their recovery targets. Debian 13.
 
-use crate::change::stage::{Stage, parts};
+use crate::change::scenario::parts;
+use crate::change::stage::Stage;
 use crate::change::{backups, recovery_target, restore_jobs, restores};
 
 #[test]

@@ -1,6 +1,7 @@
 //! Simulated RHEL 8 and 9.
 
-use crate::change::stage::{Stage, parts};
+use crate::change::scenario::parts;
+use crate::change::stage::Stage;
 use crate::change::{backups, repositories};
 use crate::harness::Lab;
 

@@ -1,7 +1,8 @@
 //! TLS, secrets, firewalls, logins and the limits of the services. Debian 13.
 
 use crate::base::Base;
-use crate::change::stage::{Stage, parts};
+use crate::change::scenario::parts;
+use crate::change::stage::Stage;
 use crate::change::{company, encryption, guarded, logins, rare, rows, strangers, table, ufw};
 
 #[test]

@@ -1,6 +1,7 @@
 //! Failures under a production workload, replication slots, and replicas that rejoin. Debian 13.
 
-use crate::change::stage::{Stage, parts};
+use crate::change::scenario::parts;
+use crate::change::stage::Stage;
 use crate::change::{production, rejoin, slots, slow_promotion};
 
 #[test]

@@ -211,10 +211,10 @@ impl Cluster {
     #[track_caller]
     pub(crate) fn apply(&self, options: &[&str]) {
         self.run(&[&["apply", "--yes"], options].concat()).exits(0);
-        self.watch();
         self.run(&["verify"]).exits(0);
         let plan = self.run(&["plan", "--exit-code"]).exits(0);
         assert!(plan.err.contains("nothing to do"), "the second plan is not empty");
+        self.watch();
     }
 
     #[track_caller]

@@ -5,7 +5,6 @@ use super::{Attached, expect_everywhere, expect_no_leftovers, now, run_when_unlo
 use crate::change::backups::RELEASE;
 use crate::change::stage::{NODES, Stage};
 use crate::change::table::APPLY;
-use crate::harness::until;
 
 /// Moves a replica's data to a file system of its own, and makes that node the leader.
 fn leader_on_a_small_disk(stage: &Stage) -> &'static str {
@@ -16,7 +15,7 @@ fn leader_on_a_small_disk(stage: &Stage) -> &'static str {
         mount -t tmpfs -o size=2816m tmpfs {RELEASE}; cp -aT {RELEASE}.old {RELEASE}; rm -r {RELEASE}.old; systemctl start patroni"
     );
     stage.root(node, &script);
-    until("the replica to rejoin", || (stage.run(&["plan"]).code == 0).then_some(()));
+    stage.wait_for_replay();
     stage.run(APPLY).exits(0);
     stage.switch_over_to(node);
     // With an SFTP repository, only the former leader can archive its last segment, and its timer may wait for two minutes.
