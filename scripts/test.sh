@@ -14,19 +14,18 @@ install() { scripts/labs.sh && $stage install scripts/run-tests.sh lab shards::b
 if (($# == 0)); then
     build
     scripts/compiled.sh keep
-    # These stages use the CPU time that the installation leaves. Their output is printed after it.
+    # These stages use the CPU time that the labs leave. Their output is printed at the end.
     log=$(mktemp)
     { $stage lint scripts/lint.sh && $stage unit scripts/unit.sh; } >"$log" 2>&1 &
     code=0
-    install || code=$?
+    # With a third lab, the idle daemons would take more CPU time than the overlap saves.
+    install && NEXTEST_TEST_THREADS=${NEXTEST_TEST_THREADS:-2} $stage lab scripts/run-tests.sh lab shards::basic:: || code=$?
+    # The labs of failed tests are kept for inspection.
+    ((code)) || scripts/labs.sh
     wait "$!" || code=$?
     cat "$log"
     rm "$log"
-    ((code == 0)) || exit "$code"
-    # With a third lab, the idle daemons would take more CPU time than the overlap saves.
-    NEXTEST_TEST_THREADS=${NEXTEST_TEST_THREADS:-2} $stage lab scripts/run-tests.sh lab shards::basic::
-    scripts/labs.sh
-    exit
+    exit "$code"
 fi
 
 shift

@@ -387,7 +387,8 @@ fn every_fault_has_its_line_and_the_tests_it_names() {
         include_str!("seed.rs"),
         include_str!("values.rs"),
         include_str!("../plan/preflight.rs"),
-        include_str!("../lab/faults.rs"),
+        include_str!("../lab/shards/failover.rs"),
+        include_str!("../lab/shards/install.rs"),
     );
     let lines: Vec<Vec<&str>> =
         text.lines().filter(|line| line.starts_with("| ")).map(|line| line.split('|').collect::<Vec<_>>()).collect();
