@@ -62,6 +62,8 @@ impl Base {
         if !matches!(self, Self::Vacated) {
             lab.wait_until_healthy();
             lab.watch();
+            lab.safety().forbid_two_primaries(&lab);
+            lab.safety().wait_for_probe();
         }
         lab
     }

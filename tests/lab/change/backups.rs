@@ -356,11 +356,13 @@ pub(crate) fn repository_away(stage: &mut Stage) {
 }
 
 /// Switches over while WAL archiving fails or hangs, and checks that the leader's shutdown does not wait for it.
-/// pgBackRest gives up on a repository that hangs only after its `io-timeout` of 60 s.
 #[track_caller]
 pub(crate) fn switch_over_without_the_repository(stage: &Stage) {
     let switchover = ["switchover", "--yes", "--json", "--ignore", "change.archive"];
-    let moved = moved(&stage.run(&switchover));
-    eprintln!("a switchover without the repository: {moved}");
-    assert!(moved["gap_ms"].as_u64().is_some_and(|gap| gap < 60_000), "{moved}");
+    let leader = stage.leader();
+    let since = stage.root(leader, "date +%s");
+    assert_eq!(moved(&stage.run(&switchover))["from"], leader);
+    // With this exit code, `archive_command` terminates the archiver, which would otherwise try three times.
+    let journal = stage.root(leader, &format!("journalctl -u patroni --since @{since} -o cat"));
+    assert!(journal.contains("archive command failed with exit code 126"), "{journal}");
 }

@@ -92,12 +92,14 @@ pub(crate) fn turned_off_and_on(stage: &mut Stage) {
     let started = stage.everywhere("SELECT pg_postmaster_start_time()");
     // Like most drivers, the clients encrypt if the server can.
     let (writer, logins) = (stage.writer(), stage.client(Mode::Login, 5000, 1));
+    let readers = stage.client(Mode::Login, 5001, 1);
     for tls in ["off", "require"] {
         stage.set("tls", json!(tls));
-        let (before, first) = (writer.good(), logins.good());
+        let (before, first, first_read) = (writer.good(), logins.good(), readers.good());
         stage.run(APPLY).exits(0);
         writer.since(before).assert_uninterrupted();
-        logins.since(first).assert_uninterrupted();
+        logins.since(first).assert_served_by_the_leader();
+        readers.since(first_read).assert_uninterrupted();
         if tls == "off" {
             assert_eq!(open_ports(stage).len(), 3, "etcd or Patroni is closed to everybody");
             for node in NODES {
@@ -129,6 +131,7 @@ pub(crate) fn lost(stage: &mut Stage) {
     });
     stage.run(APPLY).exits(0);
     writer.since(mark).assert_uninterrupted();
+    is_on(stage);
 }
 
 /// A serving cluster gets certificates of another secret, and no client waits that has both authorities.

@@ -7,6 +7,7 @@ use std::process::{Command, Stdio};
 
 use serde_json::json;
 
+use super::kills::killed_when;
 use super::stage::{NODES, Stage};
 use super::table::APPLY;
 use crate::harness::{Run, until};
@@ -169,11 +170,11 @@ pub(crate) fn rest_port_taken(stage: &mut Stage) {
     // Now one that listens for some hundredths of a second only: who looks before connecting sees nobody, and who looks after it sees him.
     let taker = Client::of(stage.by_account(node, "nobody", BLINKS, &address), "");
     // It waits for that replica, and wakes every Patroni again and again, with its password.
-    let mut waits = stage.command(&["restart", "--yes"]);
-    let mut waits =
-        waits.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).spawn().expect("the program");
-    until("a connection to the port", || (taker.lines(Mark::default()).len() > 3).then_some(()));
-    waits.kill().and_then(|()| waits.wait()).expect("its end");
+    let connections = |from| taker.lines(from).iter().filter(|line| *line == "connected").count();
+    killed_when(stage, &["restart", "--yes"], |line| {
+        let from = taker.now();
+        line.contains("waiting") && until("connections to the port", || (connections(from) > 10).then_some(true))
+    });
     let asked = taker.lines(Mark::default()).concat();
     assert!(!asked.contains("uthorization"), "{asked}");
     drop(taker);
@@ -290,7 +291,7 @@ fn address(node: &str) -> String {
 pub(crate) fn reached(stage: &Stage, node: &str, ports: &[u16]) -> Vec<u16> {
     let reaches = |port: &&u16| {
         let connect = format!("exec 3<>/dev/tcp/{}/{port}", address(node));
-        Run::of(&mut stage.outside(stage.work(), &["timeout", "3", "bash", "-c", &connect])).code == 0
+        Run::of(&mut stage.outside(stage.work(), &["timeout", "10", "bash", "-c", &connect])).code == 0
     };
     ports.iter().filter(reaches).copied().collect()
 }

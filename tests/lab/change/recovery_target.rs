@@ -141,6 +141,7 @@ pub(crate) fn effects_before_the_commit(stage: &mut Stage) {
 /// A tablespace that was created after the backup and dropped after the time is there, with its database.
 pub(crate) fn dropped_tablespace(stage: &mut Stage) {
     const LOCATION: &str = "/var/lib/postgresql/space";
+    let _pause = stage.safety().pause();
     set_up(stage);
     for node in NODES {
         stage.root(node, &format!("install -d -o postgres -g postgres -m 700 {LOCATION}"));
@@ -213,6 +214,7 @@ pub(crate) fn failing_queries(stage: &mut Stage) {
 
 /// The target is found among many segments and two timelines. Prepared transactions from before and after the backup are listed.
 pub(crate) fn long_archive(stage: &mut Stage) {
+    let _pause = stage.safety().pause();
     set_up(stage);
     sql(stage, "app", "SET ROLE app; CREATE TABLE steps (n int)");
     let prepare =

@@ -21,9 +21,7 @@ pub(crate) fn run(stage: &mut Stage) {
         stage.run(APPLY).exits(0);
     }
     connector.since(begin).assert_uninterrupted();
-    let logins = login.since(first);
-    logins.assert_uninterrupted();
-    assert!(!logins.0.iter().any(|line| line.contains(" replica ")), "port 5000 was routed to a replica");
+    login.since(first).assert_served_by_the_leader();
     held.none_was_cut();
     let told = stage.run(&["verify"]).exits(0);
     assert!(told.out.contains("from before a reload"), "{}", told.out);

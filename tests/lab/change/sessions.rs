@@ -53,11 +53,21 @@ fn locks(stage: &Stage, leader: &str) -> Option<String> {
     )
 }
 
-/// When the VIP moves, an idle and a busy session through it release their locks. A session to the node's own address continues.
-pub(crate) fn vip_move(stage: &mut Stage) {
-    // Without TCP keepalives, only `quorate-release` can end the sessions.
+/// Runs a test without HAProxy's TCP keepalives, so that only `quorate-release` can end the sessions of the VIP's former holder.
+pub(crate) fn without_keepalives(stage: &mut Stage, test: fn(&Stage)) {
     stage.template("haproxy/haproxy.cfg", "option clitcpka", "no option clitcpka");
     stage.run(APPLY).exits(0);
+    test(stage);
+    stage.built_in("haproxy/haproxy.cfg");
+    stage.run(APPLY).exits(0);
+}
+
+/// When the VIP moves, an idle and a busy session through it release their locks. A session to the node's own address continues.
+pub(crate) fn vip_move(stage: &mut Stage) {
+    without_keepalives(stage, release_sessions);
+}
+
+fn release_sessions(stage: &Stage) {
     let (leader, holder) = (stage.leader(), stage.holder());
     let _idle = lock_row(stage, VIP, 1, "\\! sleep 3600");
     // That session then belongs to a previous HAProxy process.
@@ -69,8 +79,6 @@ pub(crate) fn vip_move(stage: &mut Stage) {
     until("the release of the locks", || (locks(stage, leader)? == "3").then_some(()));
 
     stage.root(holder, "systemctl start keepalived");
-    stage.built_in("haproxy/haproxy.cfg");
-    stage.run(APPLY).exits(0);
 }
 
 /// When the host with the VIP vanishes, PostgreSQL ends an idle session and a session that is sending data.

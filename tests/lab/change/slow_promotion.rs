@@ -3,7 +3,7 @@
 use super::stage::Stage;
 use super::unmanaged_primary::{stop_patroni, stop_postgresql, synchronous_standby};
 use super::workload::Workload;
-use crate::harness::Run;
+use crate::harness::{Run, until};
 
 /// Returns the process id of one of PostgreSQL's background processes.
 fn process(stage: &Stage, node: &str, kind: &str) -> String {
@@ -58,5 +58,5 @@ pub(crate) fn failover(stage: &mut Stage) {
     assert!([0, 11].contains(&run.code), "{}", run.err);
     assert_reports(&run, "has not finished its recovery");
     stage.root(leader, "systemctl start patroni");
-    stage.run(&["resume"]);
+    until("the end of maintenance mode", || matches!(stage.run(&["resume"]).code, 0 | 11).then_some(()));
 }

@@ -39,16 +39,13 @@ impl Stage {
 
     /// Boots a copy of a base that has a cluster.
     pub(crate) fn copy_of(base: Base, name: &str) -> Self {
-        let stage = Self::of(base.copy(name));
-        stage.watch();
-        stage
+        Self::of(base.copy(name))
     }
 
     /// Starts the safety checks on an installed cluster, including the probe of each server.
     pub(crate) fn watch(&self) {
         self.lab.watch();
-        let hosts = self.pids.keys().map(|node| self.lab.host_field(node, "address")).collect();
-        self.safety().forbid_two_primaries(Target { hosts, port: 5432 });
+        self.safety().forbid_two_primaries(&self.lab);
     }
 
     #[track_caller]

@@ -52,7 +52,7 @@ fn failed_pause(stage: &mut Stage) {
 /// A change reaches the next node only after the previous one has loaded it, although the loop handles the reload late and the replicas
 /// are slow to accept a connection.
 fn reload(stage: &mut Stage) {
-    let mut rules = stage.get("/postgresql/hba").as_array().cloned().unwrap_or_default();
+    let mut rules = stage.get("postgresql.hba").as_array().cloned().unwrap_or_default();
     rules.push(json!("host late late samenet scram-sha-256"));
     stage.set("postgresql.hba", json!(rules));
     for node in

@@ -11,14 +11,16 @@ use super::workload::until_true;
 use crate::harness::{Run, until};
 use crate::safety::{Mark, Mode};
 
-/// PostgreSQL's default `wal_sender_timeout`. With it, commits would wait this long for a standby that is cut off.
-const DEFAULT_TIMEOUT_MS: u64 = 60_000;
 /// Sessions that are held on the replicas' port.
 const READERS: u8 = 10;
 
 /// The VIP moves away and back while a large pool is connected. If the first holder kept the dead sessions, they would use up its connection
 /// limit, and the pool would wait in HAProxy's queue.
 pub(crate) fn former_holder(stage: &mut Stage) {
+    super::sessions::without_keepalives(stage, move_vip_under_a_pool);
+}
+
+fn move_vip_under_a_pool(stage: &Stage) {
     let pool = Pool::start(stage);
     for _ in 0..2 {
         let holder = stage.holder();
@@ -97,8 +99,12 @@ pub(crate) fn standby(stage: &mut Stage) {
     // With the timings that everybody has.
     stage.set("timings.loop_wait", Value::Null);
     stage.run(APPLY).exits(0);
-    let gap = cut_off(stage);
-    assert!(gap < DEFAULT_TIMEOUT_MS, "writes stalled for {gap} ms");
+    let leader = stage.leader();
+    let since = stage.root(leader, "date +%s");
+    cut_off(stage);
+    // With PostgreSQL's default `wal_sender_timeout`, the kernel would close the connection first.
+    let journal = stage.root(leader, &format!("journalctl -u patroni --since @{since} -o cat"));
+    assert!(journal.contains("terminating walsender process due to replication timeout"), "{journal}");
     stage.wait_until_healthy();
 }
 

@@ -5,7 +5,7 @@ use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
 use super::bench::{Bench, NODES, differences};
-use crate::harness::{DEADLINE, Run, poll, until};
+use crate::harness::{DEADLINE, Run, poll, until, until_within};
 
 pub(super) fn all(bench: &Bench) {
     let inventory = bench.variant("stop").inventory();
@@ -55,7 +55,8 @@ fn stopped(bench: &Bench, inventory: &Path, verb: &str, signal: &str, code: i32)
     let said = String::from_utf8_lossy(&output.stderr).into_owned();
     assert_eq!(output.status.code(), Some(code), "{said}");
     assert!(said.contains("interrupted by a signal") && said.contains("Run the same command again"), "{said}");
-    until("the connections end", || (connections(bench) == 0).then_some(()));
+    // A connection that quorate left open would close by itself after `ControlPersist`, which is 60 s.
+    until_within(Duration::from_secs(45), "the connections end", || (connections(bench) == 0).then_some(()));
     // What was being asked on a host ends by itself, and cleans up.
     let left = || differences(&before, &bench.fingerprint());
     let is_clean = poll(DEADLINE, || left().is_empty().then_some(())).is_some();

@@ -194,6 +194,13 @@ impl Period {
         self.assert_interrupted_at_most(0);
     }
 
+    /// Asserts that every login succeeded, and that none reached a replica.
+    #[track_caller]
+    pub(crate) fn assert_served_by_the_leader(&self) {
+        let others: Vec<&String> = self.0.iter().filter(|line| line.split(' ').nth(1) != Some("ok")).collect();
+        assert!(others.is_empty(), "{others:#?}");
+    }
+
     /// Returns the counts and the longest pause of a writer.
     pub(crate) fn figures(&self) -> Figures {
         Figures::of(&self.0)

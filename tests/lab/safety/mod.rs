@@ -98,11 +98,19 @@ impl Safety {
         }
     }
 
-    /// Also requires that no two of these servers are primaries at the same time, even if no client is routed to one of them.
+    /// Also requires that no two servers are primaries at the same time, even if no client is routed to one of them.
     /// `pg_hba.conf` must accept direct connections.
-    pub(crate) fn forbid_two_primaries(&self, servers: Target) {
-        self.state().servers = Some(servers);
+    pub(crate) fn forbid_two_primaries(&self, lab: &Lab) {
+        let hosts = lab.nodes().iter().map(|node| lab.host_field(node, "address")).collect();
+        self.state().servers = Some(Target { hosts, port: 5432 });
         self.start_probe();
+    }
+
+    /// Waits until the probe has found a primary, which shows that it can log in.
+    #[track_caller]
+    pub(crate) fn wait_for_probe(&self) {
+        let rounds = || self.state().probes.last().expect("a probe").lines(Mark::default());
+        until("the probe to find a primary", || rounds().iter().any(|round| !round.ends_with(" -")).then_some(()));
     }
 
     /// Suspends [`Self::forbid_two_primaries`] while a test causes that state on purpose. The writers continue.
@@ -154,8 +162,11 @@ impl Safety {
             }
             commits.extend(period);
         }
-        for probe in &state.probes {
-            if let Some(servers) = invariants::concurrent_primaries(&lines(probe)) {
+        for rounds in state.probes.iter().map(lines) {
+            if rounds.iter().any(|line| line.contains("Traceback")) {
+                violations.push(format!("the probe has crashed: {:?}", rounds.last()));
+            }
+            if let Some(servers) = invariants::concurrent_primaries(&rounds) {
                 violations.push(format!("two servers were primaries at the same time: {servers:?}"));
             }
         }

@@ -9,7 +9,8 @@ use super::operations;
 
 fn list(cluster: &mut Cluster, extensions: &[&str]) {
     let databases = json!([{"name": "lab", "owner": "lab"}, {"name": "app", "owner": "app", "extensions": extensions}]);
-    cluster.set("postgresql", json!({"roles": ["lab", "app"], "databases": databases}));
+    let hba = ["host lab lab samenet scram-sha-256"];
+    cluster.set("postgresql", json!({"roles": ["lab", "app"], "databases": databases, "hba": hba}));
 }
 
 /// Asserts that every node can use both extensions.
