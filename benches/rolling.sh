@@ -4,7 +4,7 @@
 #   benches/rolling.sh [RUNS]
 #
 # A writer inserts a number every 20 ms through VIP:5000; the gap is the longest time between two
-# acknowledged writes, an outage one of more than 0.5 s. A probe asks all three PostgreSQLs every 100 ms who takes writes.
+# acknowledged writes, an outage one of more than 0.5 s. A probe asks all three PostgreSQLs every 250 ms which is a primary.
 set -eu
 cd "$(dirname "$0")/.."
 . benches/lib.sh
