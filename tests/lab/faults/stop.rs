@@ -55,7 +55,7 @@ fn stopped(bench: &Bench, inventory: &Path, verb: &str, signal: &str, code: i32)
     let said = String::from_utf8_lossy(&output.stderr).into_owned();
     assert_eq!(output.status.code(), Some(code), "{said}");
     assert!(said.contains("interrupted by a signal") && said.contains("Run the same command again"), "{said}");
-    // A connection that quorate left open would close by itself after `ControlPersist`, which is 60 s.
+    // If quorate left a connection open, ssh would close it after `ControlPersist`, which is 60 s.
     until_within(Duration::from_secs(45), "the connections end", || (connections(bench) == 0).then_some(()));
     // What was being asked on a host ends by itself, and cleans up.
     let left = || differences(&before, &bench.fingerprint());
