@@ -1,6 +1,7 @@
 //! A bundle made while the registries are within reach installs a cluster with all of them cut off; a broken or unfit one does nothing.
 
 use std::collections::BTreeMap;
+use std::ffi::OsStr;
 use std::fs;
 use std::io::{BufRead as _, BufReader};
 use std::path::{Path, PathBuf};
@@ -9,7 +10,7 @@ use std::process::{Command, Stdio};
 use quorate::artifact::Bundle;
 use quorate::artifact::bundle::{BundleWriter, Manifest};
 
-use crate::harness::{Lab, Run, fed, until};
+use crate::harness::{Lab, Run, binary, fed, until};
 
 /// Nothing but the hosts is to be reached any more, from any of them or from this side: `tried` counts what was to go elsewhere (`seen` says where to),
 /// `left` what did. A lab with package archives of its own has them at its gateway, where web servers listen. `noise` is what no program sent:
@@ -51,9 +52,9 @@ table inet cut {
 "#;
 
 /// A command inside the lab's own network, where nothing else is.
-fn inside(lab: &Lab, program: &str) -> Command {
+fn inside(lab: &Lab, program: impl AsRef<OsStr>) -> Command {
     let mut command = Command::new("ip");
-    command.args(["netns", "exec", &format!("ql-{}", lab.name()), program]);
+    command.args(["netns", "exec", &format!("ql-{}", lab.name())]).arg(program);
     command
 }
 
@@ -80,7 +81,7 @@ fn state(lab: &Lab) -> String {
 
 /// `apply --bundle` inside the lab's network, with an empty cache.
 fn apply(lab: &Lab, bundle: &Path, cache: &Path) -> Run {
-    let mut command = inside(lab, env!("CARGO_BIN_EXE_quorate"));
+    let mut command = inside(lab, binary());
     command.arg("apply").arg("-i").arg(lab.inventory()).arg("--bundle").arg(bundle);
     Run::of(command.env("XDG_CACHE_HOME", cache))
 }
@@ -96,7 +97,7 @@ fn interrupted(lab: &Lab, folder: &Path) {
     let place = folder.join("never.bundle");
     let files = || fs::read_dir(folder).unwrap().count();
     let before = files();
-    let mut command = Command::new(env!("CARGO_BIN_EXE_quorate"));
+    let mut command = Command::new(binary());
     // As a host outside of the inventory would be named; how the nodes are reached says the lab's own ssh configuration.
     command.args(["bundle", "create", "--on", "ops@192.168.13.46", "-i"]).arg(lab.inventory()).arg("-o").arg(&place);
     let mut child = command.stderr(Stdio::piped()).spawn().expect("the program starts");

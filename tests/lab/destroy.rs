@@ -6,7 +6,7 @@ use std::process::{Command, Stdio};
 
 use serde_json::Value;
 
-use crate::harness::{Lab, Run, until};
+use crate::harness::{Lab, Run, binary, until};
 
 /// What a host is, as far as an install can change it: one line a thing.
 fn snapshot(lab: &Lab, node: &str) -> BTreeSet<String> {
@@ -161,7 +161,7 @@ pub(crate) fn a_cluster_is_gone_and_comes_again() {
     // A file of somebody else's in a folder of ours stays, and so does the folder.
     lab.root("db03", "echo mine >/etc/haproxy/of-mine.txt").exits(0);
     // Killed in the middle, finished by the next.
-    let mut cut = Command::new(env!("CARGO_BIN_EXE_quorate"))
+    let mut cut = Command::new(binary())
         .args(["destroy", "--confirm", "lab", "-i"])
         .arg(lab.inventory())
         .stdin(Stdio::null())
@@ -212,7 +212,7 @@ fn destroyed_while_a_host_is_down(lab: &Lab, before: &[(String, BTreeSet<String>
     assert!(!typed.out.contains("/0 "), "of how many steps it did one: {}", typed.out);
     nothing_is_left(lab, &before[..2]);
     // It comes up with an etcd that waits for the others, who are gone; the host is not done booting before that ends.
-    let mut up = Command::new(env!("CARGO_BIN_EXE_quorate"))
+    let mut up = Command::new(binary())
         .args(["lab", "up", "--name", lab.name()])
         .stdin(Stdio::null())
         .stderr(Stdio::null())
@@ -229,7 +229,7 @@ fn destroyed_while_a_host_is_down(lab: &Lab, before: &[(String, BTreeSet<String>
 /// Runs it at a terminal, where somebody types.
 fn typing(lab: &Lab, name: &str) -> Run {
     let inventory = lab.inventory();
-    let command = format!("{} destroy --skip-unreachable -i {}", env!("CARGO_BIN_EXE_quorate"), inventory.display());
+    let command = format!("{} destroy --skip-unreachable -i {}", binary().display(), inventory.display());
     let mut child = Command::new("script")
         .args(["-qec", &command, "/dev/null"])
         .stdin(Stdio::piped())

@@ -3,11 +3,11 @@
 use std::path::Path;
 use std::process::{Command, Output};
 
-use crate::harness::until;
+use crate::harness::{binary, until};
 
 /// Runs `quorate lab …`.
 fn lab(arguments: &[&str]) -> Output {
-    Command::new(env!("CARGO_BIN_EXE_quorate")).arg("lab").args(arguments).output().unwrap()
+    Command::new(binary()).arg("lab").args(arguments).output().unwrap()
 }
 
 /// Runs it and expects success; its standard output.

@@ -8,7 +8,7 @@ use std::os::unix::fs::OpenOptionsExt as _;
 use std::process::Command;
 use std::time::Instant;
 
-use crate::harness::{Lab, Run};
+use crate::harness::{Lab, Run, binary};
 use crate::install::units_are_closed;
 use crate::safety::Target;
 
@@ -36,8 +36,7 @@ fn prove(name: &str, lab: &Lab, umask: &str) {
     for node in lab.nodes() {
         told(lab, &node, &format!("sed -i '1i umask {umask}' /home/ops/.bashrc; touch ~root/before"));
     }
-    let binary = env!("CARGO_BIN_EXE_quorate");
-    let script = format!("umask {umask}; exec {binary} apply -i {}", lab.inventory().display());
+    let script = format!("umask {umask}; exec {} apply -i {}", binary().display(), lab.inventory().display());
     let applied = Run::of(Command::new("sh").args(["-c", &script])).exits(0);
     assert!(applied.out.contains("0 warn, 0 fail"), "{}", applied.out);
     let open = "find / -xdev -newer ~root/before ! -type l -perm -0002 ! -perm -1000 -not -path '/proc/*' -not -path '/sys/*' -not -path '/dev/*' \

@@ -12,7 +12,7 @@ use super::kills::nothing_left;
 use super::processes::Processes;
 use super::stage::{NODES, Stage};
 use super::table::APPLY;
-use crate::harness::{Run, until};
+use crate::harness::{Run, binary, until};
 
 /// The node whose connection is cut.
 const CUT: &str = "db02";
@@ -76,7 +76,7 @@ impl Relay {
 
 /// One connection, through the lab's own relay into its network.
 fn carry(connection: &TcpStream, line: &Mutex<Line>, lab: &str, address: &str) {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_quorate"));
+    let mut command = Command::new(binary());
     command.args(["lab", "relay", "--name", lab, address, "22"]);
     let child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null()).spawn();
     let mut child = child.expect("the relay starts");

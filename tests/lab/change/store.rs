@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::stage::{NODES, Stage};
 use super::table::APPLY;
-use crate::harness::{Run, until};
+use crate::harness::{Run, binary, until};
 use crate::safety::AllowedLoss;
 
 /// The data of two members is gone: PostgreSQL serves all the time, and the commands that are printed end it.
@@ -63,7 +63,7 @@ pub(crate) fn two_folders_lost_without_the_third(stage: &mut Stage) {
         stage.root(node, "! systemctl start etcd && ! ls /var/lib/etcd/data/member");
     }
     // It counts as up only when its etcd serves, and that needs the others.
-    let mut boot = Command::new(env!("CARGO_BIN_EXE_quorate"));
+    let mut boot = Command::new(binary());
     boot.args(["lab", "up", "--name", stage.name()]);
     let boots = std::thread::spawn(move || Run::of(&mut boot));
     let told = format!("`quorate etcd recover --survivor {down} ");

@@ -5,7 +5,7 @@ use std::io::{Read as _, Write as _};
 use std::process::{Command, Stdio};
 
 use super::bench::{Bench, Variant};
-use crate::harness::{Run, until};
+use crate::harness::{Run, binary, until};
 
 pub(super) fn all(bench: &Bench) {
     refused_key(bench);
@@ -142,7 +142,7 @@ fn sudo_asks(bench: &Bench) {
     bench.run(&variant.inventory(), &["check"], &[]).exits(0);
 
     fs::write(&secrets, &others).expect("a file of ours");
-    let command = format!("{} check -i {}", env!("CARGO_BIN_EXE_quorate"), variant.inventory().display());
+    let command = format!("{} check -i {}", binary().display(), variant.inventory().display());
     let typed = typed(&command, "on the hosts: ", word);
     assert!(typed.contains("Password for sudo") && typed.contains("0 fail"), "{typed}");
     assert!(!typed.contains("my own"), "it was shown: {typed}");

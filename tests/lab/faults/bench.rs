@@ -7,7 +7,7 @@ use std::process::Command;
 use std::sync::Mutex;
 
 use crate::base::Base;
-use crate::harness::{ENVIRONMENT, Lab, Run};
+use crate::harness::{ENVIRONMENT, Lab, Run, binary};
 
 /// The nodes of the lab.
 pub(super) const NODES: [&str; 3] = ["db01", "db02", "db03"];
@@ -189,7 +189,7 @@ impl Bench {
     /// The same, not yet started.
     #[expect(clippy::unused_self, reason = "reads as what it is: this lab's command")]
     pub(super) fn command(&self, inventory: &Path, verb: &[&str]) -> Command {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_quorate"));
+        let mut command = Command::new(binary());
         command.args(verb).arg("-i").arg(inventory);
         command
     }

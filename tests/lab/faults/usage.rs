@@ -89,7 +89,7 @@ fn nobody_reads(bench: &Bench) {
     {
         let (reader, writer) = std::io::pipe().expect("a pipe");
         drop(reader);
-        let mut command = Command::new(env!("CARGO_BIN_EXE_quorate"));
+        let mut command = Command::new(binary());
         command.args(verb).env("QUORATE_INVENTORY", &inventory).stdin(Stdio::null());
         let output = command.stdout(writer).stderr(Stdio::piped()).output().expect("the program starts");
         let said = String::from_utf8_lossy(&output.stderr).into_owned();
@@ -97,5 +97,5 @@ fn nobody_reads(bench: &Bench) {
     }
     bench.unchanged(&before, "check into a closed pipe");
     // Help is an answer, also into a closed pipe.
-    Run::of(Command::new("sh").args(["-c", "\"$0\" --help | true", env!("CARGO_BIN_EXE_quorate")])).exits(0);
+    Run::of(Command::new("sh").args(["-c", "\"$0\" --help | true"]).arg(binary())).exits(0);
 }
