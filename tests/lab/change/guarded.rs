@@ -206,7 +206,6 @@ reuse(0)
 while True:
     reuse(1)
     line.listen()
-    reuse(0)
     line.settimeout(0.04)
     try:
         client = line.accept()[0]
@@ -215,6 +214,8 @@ while True:
         print(shown.wrap_socket(client, server_side=True).recv(4096), flush=True)
     except OSError:
         pass
+    # An accepted socket inherits this option. If it were off, the next `listen` would fail.
+    reuse(0)
     line.shutdown(2)
     time.sleep(0.04)
 ";

@@ -117,7 +117,7 @@ impl Client {
     fn find(&self, from: Mark, matches: fn(&str) -> bool) -> (Mark, Mark) {
         until("a successful attempt of the client", || {
             let (text, mut at) = (self.text(), from.0);
-            assert!(!text.contains("Traceback"), "the client has crashed:\n{}", &text[from.0..]);
+            assert_no_crash(&text);
             for line in text[from.0..].split_inclusive('\n') {
                 if matches(line.trim_end()) {
                     return Some((Mark(at), Mark(at + line.len())));
@@ -163,9 +163,20 @@ impl Client {
     }
 }
 
+/// A test that looks for the absence of a line would pass with a client that has crashed.
 impl Drop for Client {
     fn drop(&mut self) {
         self.stop();
+        if !std::thread::panicking() {
+            assert_no_crash(&self.text());
+        }
+    }
+}
+
+#[track_caller]
+fn assert_no_crash(log: &str) {
+    if let Some(start) = log.find("Traceback") {
+        panic!("the client has crashed:\n{}", &log[start..]);
     }
 }
 
@@ -205,6 +216,14 @@ impl Period {
     pub(crate) fn figures(&self) -> Figures {
         Figures::of(&self.0)
     }
+}
+
+#[test]
+#[should_panic(expected = "the client has crashed")]
+fn a_crash_after_the_first_line_fails_the_test() {
+    let mut command = Command::new("python3");
+    command.args(["-uc", "import sys; print('ready'); sys.stdin.read(); raise OSError"]);
+    let _client = Client::of(command, "");
 }
 
 #[test]
