@@ -40,6 +40,15 @@ install_nextest() {
     cargo install cargo-nextest --version "$version" --locked --debug --root "$directory"
 }
 
+# The S3 server of the lab tests. Debian 12's rclone is too old for that.
+install_rclone() {
+    directory=${XDG_CACHE_HOME:-$HOME/.cache}/quorate/rclone
+    if [ -x "$directory/bin/rclone" ] || rclone serve s3 --help 2>/dev/null | grep -q -e --auth-key; then return; fi
+    command -v micromamba >/dev/null || die "the tests need rclone 1.65 or later. Install it or micromamba, then run this again."
+    echo "setup: installing rclone in $directory"
+    micromamba create -qy -p "$directory" -c conda-forge rclone
+}
+
 packages=
 # need PROGRAM PACKAGE…
 need() { program=$1; shift; command -v "$program" >/dev/null || packages="$packages $*"; }
@@ -96,3 +105,4 @@ if [ -n "$packages" ]; then
     install >/dev/null 2>&1 || { apt-get -q -o DPkg::Lock::Timeout=300 update && install; }
 fi
 if [ "$for_what" = test ] || [ "$for_what" = full ]; then install_nextest; fi
+if [ "$for_what" = full ]; then install_rclone; fi

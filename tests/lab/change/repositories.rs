@@ -7,17 +7,10 @@ use super::stage::Stage;
 use super::table::APPLY;
 use crate::harness::{Run, until};
 
-/// Puts a program that can be an S3 service into a folder: this machine's, or else one of a package manager that needs no leave to install.
-const RCLONE: &str = r#"
-set -e
-[ ! -e "$1/rclone" ] || exit 0
-if ! rclone=$(command -v rclone); then
-    command -v micromamba >/dev/null || { echo "this test needs rclone 1.65 or later, or micromamba" >&2; exit 1; }
-    MAMBA_ROOT_PREFIX=$1/mamba micromamba create -qy -p "$1/tools" -c conda-forge rclone
-    rclone=$1/tools/bin/rclone
-fi
-cp "$rclone" "$1/rclone"
-rm -rf "$1/mamba" "$1/tools""#;
+/// Copies rclone, which can be an S3 service, into a directory. `scripts/setup.sh full` installs it.
+const RCLONE: &str = r#"PATH=${XDG_CACHE_HOME:-$HOME/.cache}/quorate/rclone/bin:$PATH
+rclone=$(command -v rclone) || { echo "this test needs rclone 1.65 or later: run scripts/setup.sh full" >&2; exit 1; }
+cp "$rclone" "$1/rclone""#;
 
 /// The shared directory becomes the repository. It may contain earlier backups of the cluster.
 pub(crate) fn directory(stage: &mut Stage) {
@@ -68,7 +61,10 @@ pub(crate) fn sftp_server(stage: &mut Stage) {
         install -d -o keeper /srv/kept
         ssh-keygen -q -t ecdsa -N '' -f /srv/kept.key
         ! systemctl -q is-active firewalld || firewall-cmd -q --add-port 2022/tcp
-        systemd-run -q --unit kept /usr/sbin/sshd -D -p 2022 -h /srv/kept.key -o PidFile=none";
+        # OpenSSH 9.8 and later would block the leader after the failed logins of its archiver.
+        options='-o PerSourcePenalties=no'
+        /usr/sbin/sshd -t $options 2>/dev/null || options=
+        systemd-run -q --unit kept /usr/sbin/sshd -D -p 2022 -h /srv/kept.key -o PidFile=none $options";
     stage.root("db03", SERVER);
     let keys = ["/etc/ssh/ssh_host_ed25519_key", "/srv/kept.key"]
         .map(|file| stage.root("db03", &format!("cut -d ' ' -f 1,2 {file}.pub")));
