@@ -220,13 +220,18 @@ const FILES: &[Row] = &[
     },
 ];
 
-/// All of them, in the order in which they are run: each begins where the one before it ended.
-pub(crate) fn all() -> Vec<&'static Row> {
-    UPGRADES.iter().chain(FILES).chain(settings::ROWS).collect()
+/// Returns the upgrades and the changes of files. Each row starts from the state that the previous one has left.
+pub(crate) fn versions_and_files() -> Vec<&'static Row> {
+    UPGRADES.iter().chain(FILES).collect()
+}
+
+/// Returns the changes of Patroni's dynamic configuration, roles and passwords, in the order in which they must run.
+pub(crate) fn settings() -> Vec<&'static Row> {
+    settings::ROWS.iter().collect()
 }
 
 /// Returns a reload after `diff` has shown an edit, and a rolling restart of PostgreSQL with a switchover.
 pub(crate) fn sample() -> Vec<&'static Row> {
-    let row = |name| all().into_iter().find(|row| row.name == name).expect("a row of this name");
+    let row = |name| FILES.iter().chain(settings::ROWS).find(|row| row.name == name).expect("a row of this name");
     ["haproxy.cfg: edited by hand", "parameter: postmaster (shared_buffers)"].map(row).into()
 }

@@ -6,9 +6,16 @@ use crate::change::stage::Stage;
 use crate::change::{applications, client_rules, normalized, rows, stalled_loop, table, truth, values};
 
 #[test]
-fn every_class_of_change() {
+fn changed_versions_and_files() {
     let mut stage = Stage::copy_of(Base::Older, "table");
-    table::run(&mut stage, &rows::all());
+    table::run(&mut stage, &rows::versions_and_files());
+    stage.down();
+}
+
+#[test]
+fn changed_settings() {
+    let mut stage = Stage::copy("settings");
+    table::run(&mut stage, &rows::settings());
     stage.down();
 }
 
