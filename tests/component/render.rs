@@ -4,7 +4,7 @@
 
 use std::fmt::Write as _;
 
-use quorate::cluster::{Cluster, ComponentName, Firewall, FirewallMode, Os, OsFamily, Tls, Version};
+use quorate::cluster::{Cluster, ComponentName, Firewall, FirewallMode, Os, OsFamily, Preset, Tls, Version};
 use quorate::component::{Desired, Inputs, Templates, desired, patroni};
 
 use crate::common;
@@ -197,5 +197,22 @@ fn every_check_is_one_line() {
     for node in on_rhel("9.4", Version::new(1, 3, 4)).nodes.values() {
         let checks = node.files.iter().filter_map(|file| file.check.as_ref());
         assert!(checks.flat_map(|check| &check.argv).all(|word| !word.contains('\n')));
+    }
+}
+
+/// The check is installed with HAProxy's files, so keepalived runs it with the timeout of the previous preset until its own reload.
+#[test]
+fn the_check_of_the_fast_preset_fits_the_timeout_of_every_preset() {
+    let seconds_after = |preset, file: &str, prefix: &str| {
+        let mut cluster = common::cluster(3);
+        cluster.timings.preset = preset;
+        let text = whole(&render(&cluster, &common::debian("13")), "db01");
+        let (_, rest) = text.split_once(&format!("==== {file} ")).unwrap().1.split_once(prefix).unwrap();
+        rest.split([';', '\n']).next().unwrap().parse::<f64>().unwrap()
+    };
+    let idle = seconds_after(Preset::Fast, "/usr/libexec/keepalived/quorate-check", "{ read -r -t ");
+    for preset in [Preset::Fast, Preset::Normal, Preset::Safe] {
+        let timeout = seconds_after(preset, "/etc/keepalived/keepalived.conf", "\n    timeout ");
+        assert!(timeout - idle >= 1.0, "{preset:?} leaves a busy host {:.1} s for the check", timeout - idle);
     }
 }
