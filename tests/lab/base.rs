@@ -4,15 +4,22 @@
 //! only with the binary that installed it, and `scripts/test.sh` removes all labs before and after its run.
 
 use std::fs;
+use std::path::PathBuf;
+use std::process::Command;
 
 use serde_json::json;
 
 use crate::change::stage::Stage;
-use crate::harness::{INVENTORY_FILES, Lab, binary, lock};
+use crate::harness::{INVENTORY_FILES, Lab, Run, VERIFY, binary, lock};
 use crate::install;
 
 /// The file in a base's directory that identifies the binary that completed it.
 const COMPLETED_BY: &str = "completed-by";
+
+/// Returns the other build that installed the bases, if `QUORATE_LAB_BASE_BINARY` names one. Each copy is then updated with `apply`.
+fn base_binary() -> Option<PathBuf> {
+    std::env::var_os("QUORATE_LAB_BASE_BINARY").map(PathBuf::from)
+}
 
 /// A lab to start from.
 #[derive(Debug, Clone, Copy)]
@@ -38,12 +45,13 @@ impl Base {
     #[track_caller]
     pub(crate) fn ensure(self) {
         let _lock = lock(self.name());
-        let metadata = fs::metadata(binary()).expect("the binary exists");
+        let metadata = fs::metadata(base_binary().unwrap_or_else(binary)).expect("the binary exists");
         let identity = format!("{:?} {}", metadata.modified().expect("a modification time"), metadata.len());
         let marker = Lab::directory_of(self.name()).join(COMPLETED_BY);
         if fs::read_to_string(&marker).is_ok_and(|recorded| recorded == identity) {
             return;
         }
+        assert!(base_binary().is_none(), "QUORATE_LAB_BASE_BINARY has not installed the lab `{}`", self.name());
         self.create().stop();
         fs::write(marker, identity).expect("the lab's directory can be written");
     }
@@ -60,6 +68,10 @@ impl Base {
         fs::remove_file(lab.folder().join(COMPLETED_BY)).expect("the lab's directory can be written");
         lab.boot();
         if !matches!(self, Self::Vacated) {
+            if let Some(installer) = base_binary() {
+                Run::of(Command::new(installer).args(VERIFY).arg("-i").arg(lab.inventory())).exits(0);
+                lab.verb(&["apply", "--yes"]).exits(0);
+            }
             lab.wait_until_healthy();
             lab.watch();
             lab.safety().forbid_two_primaries(&lab);

@@ -16,5 +16,6 @@ mod release;
 mod restore;
 mod rhel;
 mod security;
+mod sequences;
 mod topology;
 mod workload;

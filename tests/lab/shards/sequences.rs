@@ -1,0 +1,9 @@
+//! Two events in a row, and clusters with a past: failovers, a restore, changes by hand. Debian 13.
+
+mod archive;
+mod drills;
+mod promotions;
+mod proxies;
+mod restores;
+mod shutdowns;
+mod slots;

@@ -1,0 +1,1 @@
+//! Backups and WAL archiving after a failover, or with a faulty repository.

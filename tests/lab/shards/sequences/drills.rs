@@ -1,0 +1,1 @@
+//! Drills that fail or are interrupted, and the outages that they report.

@@ -1,0 +1,1 @@
+//! Manual failovers in a cluster whose nodes are on different timelines.

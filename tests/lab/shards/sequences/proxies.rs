@@ -1,0 +1,1 @@
+//! Sessions through HAProxy after a reload and a change of the leader.

@@ -1,0 +1,1 @@
+//! Restores of a cluster that has abandoned timelines or logical subscribers.

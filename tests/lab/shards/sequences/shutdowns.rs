@@ -1,0 +1,1 @@
+//! Shutdowns of a leader that something blocks.

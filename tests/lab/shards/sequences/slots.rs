@@ -1,0 +1,1 @@
+//! Replication slots after changes of tags and roles.
