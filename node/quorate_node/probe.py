@@ -167,6 +167,9 @@ class Probe:
             queries["postgresql"] = lambda: self.database(database)
             queries["runs_as_primary"] = lambda: runs_as_primary(database["port"])
             queries["stopped_helpers"] = lambda: systemd.stopped(PATRONI_HELPERS)
+            if url := request["patroni_url"]:
+                api = patroni.Patroni(url, seconds)
+                queries["patroni_history"] = lambda: api.get("/history")
         if request["tcp_retries"]:
             queries["tcp_retries"] = tcp_retries
         if backups := request["backups"]:

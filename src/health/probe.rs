@@ -64,6 +64,9 @@ pub struct Probe {
     /// Patroni's settings in the DCS.
     #[serde(default = "not_asked")]
     pub patroni_config: Told<Http>,
+    /// Patroni's `GET /history`: the timelines that have ended. It is queried together with `postgresql`.
+    #[serde(default)]
+    pub patroni_history: Option<Told<Http>>,
     /// The state of the rewind or copy. Only a node that does not stream reports it.
     #[serde(default = "not_asked")]
     pub rejoin: Told<Rejoin>,

@@ -11,6 +11,8 @@ pub struct Replication {
     pub slots: BTreeMap<String, SlotState>,
     /// The start of the oldest segment in `pg_wal`. Only a primary with an inactive physical slot reports it.
     pub oldest_wal: Option<u64>,
+    /// The newest timeline of which a standby has received WAL. Its replay can still be on an older one.
+    pub wal_timeline: Option<u32>,
     /// Whether the WAL receiver passes `wal_sender_timeout` to the primary. `None` if the server does not stream, or does not
     /// report the options of its connection.
     pub sets_sender_timeout: Option<bool>,

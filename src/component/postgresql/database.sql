@@ -88,6 +88,8 @@ SELECT pg_catalog.json_build_array('replication', pg_catalog.json_build_object(
     -- Only the latter include fallback_application_name and the value of PGOPTIONS.
     'sets_sender_timeout', (SELECT conninfo LIKE '%wal_sender_timeout%' FROM pg_catalog.pg_stat_get_wal_receiver()
         WHERE status = 'streaming' AND conninfo LIKE '%fallback_application_name=%'),
+    'wal_timeline', CASE WHEN pg_catalog.pg_is_in_recovery() THEN (
+        SELECT ('x' || pg_catalog.max(pg_catalog.substr(name, 1, 8) COLLATE "C"))::bit(32)::bigint FROM pg_catalog.pg_ls_dir('pg_wal') name WHERE name ~ '^[0-9A-F]{24}$') END,
     'sender_host', (SELECT sender_host FROM pg_catalog.pg_stat_get_wal_receiver() WHERE status = 'streaming'),
     'waits_for_wal', EXISTS (SELECT FROM pg_catalog.pg_stat_get_activity(NULL)
         WHERE backend_type = 'startup' AND wait_event IN ('RecoveryRetrieveRetryInterval', 'RecoveryWalStream')),
