@@ -45,6 +45,8 @@ class Backup(NamedTuple):
     # The locations by OID, and the files with page checksum errors. `info` reports them only for a label.
     tablespaces: dict[int, str]
     corrupt_files: list[str]
+    # The LSN at which the backup ends. pgBackRest reports it since version 2.38.
+    stop_lsn: int | None = None
 
 
 class Info(NamedTuple):
@@ -133,6 +135,7 @@ def parse_backup(backup: dict[str, Any], system_id: int) -> Backup:
         system_id=system_id,
         tablespaces={tablespace["oid"]: tablespace["destination"] for tablespace in backup.get("tablespace") or []},
         corrupt_files=backup.get("error-list") or [],
+        stop_lsn=wal.parse_lsn(stop) if (stop := (backup.get("lsn") or {}).get("stop")) else None,
     )
 
 
