@@ -2,10 +2,16 @@
 
 from __future__ import annotations
 
+import os
+import time
+
 from . import network
 
 # No field up to the last of these is quoted, so the rows can be split at commas.
 STAT_FIELDS = ("pxname", "svname", "status", "check_status", "check_code", "addr", "lastchg", "scur", "slim", "qcur")
+
+# haproxy_watch.py updates its status file every second.
+WATCHER_SILENT_SECONDS = 30
 
 
 class Haproxy:
@@ -35,3 +41,11 @@ class Haproxy:
     def processes(self) -> str:
         """Returns the master's table of processes. Unlike a worker, the master keeps the connection open until `quit`."""
         return self.table("show proc; quit")
+
+    def has_watcher(self) -> bool:
+        """Returns whether quorate-haproxy-watch is checking the old processes. Its status file is next to the socket."""
+        try:
+            modified = os.stat(os.path.join(os.path.dirname(self.socket), "watcher")).st_mtime
+        except FileNotFoundError:
+            return False
+        return time.time() - modified < WATCHER_SILENT_SECONDS
