@@ -149,6 +149,7 @@ class Probe:
         if sockets := request["haproxy"]:
             queries["haproxy"] = Haproxy(sockets["admin_socket"], seconds).stat
             queries["haproxy_processes"] = Haproxy(sockets["master_socket"], seconds).processes
+            queries["haproxy_watcher"] = Haproxy(sockets["master_socket"], seconds).has_watcher
         if vip := request["vip"]:
             queries["vip"] = lambda: network.is_local(vip)
         queries["disks"] = lambda: disks(request["data_directories"])

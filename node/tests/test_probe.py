@@ -161,7 +161,7 @@ class ProbeTest(TestCase):
     def test_a_proxy_without_a_vip_tests_no_peers(self):
         tests = {"vip_port": None, "etcd_peers": [], "firewall_rules": None}
         proxy = {**self.request, **dict.fromkeys(["patroni_url", "etcd", "vip"]), "network": tests}
-        self.assertEqual(probe.collect(proxy).keys(), {"haproxy", "haproxy_processes", "disks"})
+        self.assertEqual(probe.collect(proxy).keys(), {"haproxy", "haproxy_processes", "haproxy_watcher", "disks"})
 
     def test_a_node_that_gains_the_database_role_reports_its_other_services(self):
         self.patch(patroni, "is_installed", lambda: False)

@@ -82,6 +82,9 @@ pub struct Probe {
     /// HAProxy's `show proc`: its processes, those among them that a reload has replaced.
     #[serde(default = "not_asked")]
     pub haproxy_processes: Told<String>,
+    /// Whether `quorate-haproxy-watch` is checking the old HAProxy processes.
+    #[serde(default)]
+    pub haproxy_watcher: Option<Told<bool>>,
     /// Whether the host holds the VIP.
     #[serde(default = "not_asked")]
     pub vip: Told<bool>,
