@@ -111,8 +111,10 @@ pub struct Survey {
     pub timekeeper: Option<String>,
     /// Whether the systemd journal is lost at a reboot.
     pub volatile_journal: bool,
-    /// Whether it lacks a watchdog device, if one is wanted.
+    /// Whether the host has neither a watchdog device nor the softdog module. Only database nodes are checked.
     pub no_watchdog: bool,
+    /// Whether the host was checked and has one of them.
+    pub has_watchdog: bool,
     /// Folders with data of PostgreSQL or etcd, on a host that has nothing of ours.
     pub others: Vec<String>,
     /// The user id of `postgres`, if it is one of those whose shared memory systemd takes away when their last session ends.

@@ -296,6 +296,7 @@ fn a_watchdog_that_is_asked_for_has_to_be_there() {
     let lacks = Survey { no_watchdog: true, ..host() };
     let mut cluster = common::cluster(3);
     assert!(!findings(&cluster, &lacks, &BTreeMap::new()).contains_key("host.watchdog"));
+    said_of(&cluster, &Survey { has_watchdog: true, ..host() }, "host.watchdog", Level::Degraded, &["does not use it"]);
     cluster.patroni.watchdog = Watchdog::Automatic;
     said_of(&cluster, &host(), "host.watchdog", Level::Ok, &[]);
     said_of(&cluster, &lacks, "host.watchdog", Level::Degraded, &["not be reset"]);

@@ -1,4 +1,4 @@
-//! Whether a host has the watchdog that the inventory asks for.
+//! Checks that a host has the watchdog that the inventory asks for, and recommends an unused one.
 
 use crate::cluster::Watchdog;
 use crate::component::Candidate;
@@ -9,7 +9,15 @@ pub(super) fn watchdog(host: &Candidate<'_>) -> Option<Finding> {
     const ID: &str = "host.watchdog";
     let name = &host.node.name;
     let (level, then) = match host.cluster.patroni.watchdog {
-        Watchdog::Off => return None,
+        Watchdog::Off => {
+            let text = msg!(
+                "the host has a watchdog, but Patroni does not use it; if Patroni hangs on the leader, direct sessions can keep writing there after a failover"
+            );
+            let remedy = msg!(
+                "Set `patroni: {{watchdog: automatic}}`. The kernel then resets the host before another node is promoted."
+            );
+            return host.survey.has_watchdog.then(|| Finding::degraded(ID, name, text).remedy(remedy));
+        }
         Watchdog::Automatic => (Level::Degraded, msg!("the host would not be reset if Patroni hangs")),
         Watchdog::Required => (Level::Down, msg!("this node could never become the leader")),
     };

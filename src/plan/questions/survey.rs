@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use super::sections::{self, Section};
-use crate::cluster::{Cluster, Daemon, Node, NodeRole, Os, OsFamily, Version, Watchdog};
+use crate::cluster::{Cluster, Daemon, Node, NodeRole, Os, OsFamily, Version};
 use crate::component;
 use crate::health::{AddressFault, Disk, Firewalls, Kernel, Listener, Survey};
 use crate::platform;
@@ -18,14 +18,11 @@ pub fn script() -> String {
     [sections::PRELUDE, SCRIPT, super::storage::SCRIPT].concat()
 }
 
-/// Returns the script's arguments: the VIP, the firewall mode, whether a watchdog is wanted, the packages of the daemons with
+/// Returns the script's arguments: the VIP, the firewall mode, whether to look for a watchdog, the packages of the daemons with
 /// `install: package`, etcd's data directory, and PostgreSQL's data directory or the directories that may contain it. The VIP
 /// and the directories are empty for a node without the role that needs them.
 pub fn args(cluster: &Cluster, node: &Node) -> Vec<String> {
-    let watchdog = match cluster.patroni.watchdog {
-        Watchdog::Automatic | Watchdog::Required if node.has_role(NodeRole::Database) => "wanted",
-        _ => "off",
-    };
+    let watchdog = if node.has_role(NodeRole::Database) { "wanted" } else { "off" };
     let daemons = platform::packaged(cluster).filter(|daemon| node.runs(daemon.component()));
     let mut args = vec![
         cluster.vip_of(node).map(|vip| vip.address.to_string()).unwrap_or_default(),
@@ -73,6 +70,7 @@ impl Survey {
             timekeeper: Some(text("timekeeper").to_owned()).filter(|service| !service.is_empty()),
             volatile_journal: text("journal") == "volatile",
             no_watchdog: text("watchdog") == "none",
+            has_watchdog: text("watchdog") == "wanted",
             others: text("others").split(' ').filter(|path| !path.is_empty()).map(str::to_owned).collect(),
             removed_ipc: text("ipc").parse().ok(),
             sessions: text("sshd").lines().find_map(most_sessions),
