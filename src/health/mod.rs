@@ -17,6 +17,7 @@ mod status;
 mod storage;
 mod survey;
 mod verifier;
+mod wal_position;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -33,6 +34,7 @@ pub use status::{Clients, Doing, LossEffect, NodeStatus, Role, Route, Routes, Ru
 pub use storage::{ExistingTablespace, Storage, StorageContent, StorageDirectory};
 pub use survey::{AddressFault, Disk, Firewalls, Kernel, Listener, Survey};
 pub use verifier::Verifier;
+pub use wal_position::WalPosition;
 
 use crate::cluster::{Cluster, NodeName, NodeRole};
 use crate::message::{Message, msg};
