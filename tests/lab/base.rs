@@ -9,6 +9,7 @@ use std::process::Command;
 
 use serde_json::json;
 
+use crate::change::previous::previous_binary;
 use crate::change::stage::Stage;
 use crate::harness::{INVENTORY_FILES, Lab, Run, VERIFY, binary, lock};
 use crate::install;
@@ -30,28 +31,41 @@ pub(crate) enum Base {
     Vacated,
     /// A cluster with the oldest versions that can be built on those hosts.
     Older,
+    /// The default installation of the previous release. A copy is not updated.
+    Previous,
 }
 
 impl Base {
-    const fn name(self) -> &'static str {
+    fn name(self) -> &'static str {
         match self {
+            Self::Previous if Self::Current.installer() == previous_binary() => Self::Current.name(),
+            Self::Previous => "former",
             Self::Current => "base",
             Self::Vacated => "vacated",
             Self::Older => "older",
         }
     }
 
+    /// Returns the program that installs the base.
+    fn installer(self) -> PathBuf {
+        if matches!(self, Self::Previous) { previous_binary() } else { base_binary().unwrap_or_else(binary) }
+    }
+
     /// Creates the base, unless this binary has already done so.
     #[track_caller]
     pub(crate) fn ensure(self) {
         let _lock = lock(self.name());
-        let metadata = fs::metadata(base_binary().unwrap_or_else(binary)).expect("the binary exists");
+        let metadata = fs::metadata(self.installer()).expect("the binary exists");
         let identity = format!("{:?} {}", metadata.modified().expect("a modification time"), metadata.len());
         let marker = Lab::directory_of(self.name()).join(COMPLETED_BY);
         if fs::read_to_string(&marker).is_ok_and(|recorded| recorded == identity) {
             return;
         }
-        assert!(base_binary().is_none(), "QUORATE_LAB_BASE_BINARY has not installed the lab `{}`", self.name());
+        assert!(
+            base_binary().is_none() || matches!(self, Self::Previous),
+            "QUORATE_LAB_BASE_BINARY has not installed the lab `{}`",
+            self.name()
+        );
         self.create().stop();
         fs::write(marker, identity).expect("the lab's directory can be written");
     }
@@ -68,11 +82,10 @@ impl Base {
         fs::remove_file(lab.folder().join(COMPLETED_BY)).expect("the lab's directory can be written");
         lab.boot();
         if !matches!(self, Self::Vacated) {
-            if let Some(installer) = base_binary() {
-                Run::of(Command::new(installer).args(VERIFY).arg("-i").arg(lab.inventory())).exits(0);
+            Run::of(Command::new(self.installer()).args(VERIFY).arg("-i").arg(lab.inventory())).exits(0);
+            if base_binary().is_some() && !matches!(self, Self::Previous) {
                 lab.verb(&["apply", "--yes"]).exits(0);
             }
-            lab.wait_until_healthy();
             lab.watch();
             lab.safety().forbid_two_primaries(&lab);
             lab.safety().wait_for_probe();
@@ -86,6 +99,13 @@ impl Base {
                 let lab = install::on_bare_hosts(self.name());
                 copy_inventory(&lab, "", "first-");
                 Stage::install(lab, Stage::short_loop).into_lab()
+            }
+            Self::Previous => {
+                let mut stage = Stage::for_clients(Lab::fresh(self.name(), &[]));
+                stage.short_loop();
+                stage.run_previous(&["apply", "--yes"]).exits(0);
+                stage.watch();
+                stage.into_lab()
             }
             Self::Vacated => {
                 let lab = Self::Current.copy(self.name());

@@ -1,38 +1,70 @@
-//! A cluster that the previous release installed gets the current defaults from a plain `apply`.
+//! A cluster that an earlier release installed gets the current defaults from a plain `apply`.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use serde_json::json;
 
-use super::stage::Stage;
+use super::stage::{NODES, Stage};
 use super::workload::until_true;
+use crate::base::Base;
 use crate::harness::{Lab, Run, lock};
-
-/// The commit of the previous release.
-const COMMIT: &str = "0d85876";
 
 /// The file with the format version of a host's state.
 const FORMAT: &str = "/var/lib/quorate/format";
 
-/// Builds the previous release from the repository's history, unless `QUORATE_LAB_PREVIOUS` names its binary.
+/// Returns the program of the previous release.
 pub(crate) fn previous_binary() -> PathBuf {
-    if let Some(path) = std::env::var_os("QUORATE_LAB_PREVIOUS") {
+    release("3a96dad4", "QUORATE_LAB_PREVIOUS")
+}
+
+/// Returns the program of the first release with backups.
+pub(crate) fn earliest_binary() -> PathBuf {
+    release("0d85876", "QUORATE_LAB_EARLIEST")
+}
+
+/// Builds a release from the repository's history, unless an environment variable names its program.
+fn release(commit: &str, variable: &str) -> PathBuf {
+    if let Some(path) = std::env::var_os(variable) {
         return path.into();
     }
-    let _lock = lock("previous");
-    let source = Path::new(env!("CARGO_TARGET_TMPDIR")).join(COMMIT);
+    let _lock = lock(commit);
+    let source = Path::new(env!("CARGO_TARGET_TMPDIR")).join(commit);
     let build = r#"mkdir -p "$1" && git archive "$2" | tar -xC "$1" && cd "$1" && cargo build --locked --bin quorate --target-dir target --config 'profile.dev.package."*".opt-level=0' --config profile.dev.debug=false"#;
     let mut command = Command::new("sh");
-    Run::of(command.args(["-c", build, "sh"]).arg(&source).arg(COMMIT).current_dir(env!("CARGO_MANIFEST_DIR")))
+    Run::of(command.args(["-c", build, "sh"]).arg(&source).arg(commit).current_dir(env!("CARGO_MANIFEST_DIR")))
         .exits(0);
     source.join("target/debug/quorate")
+}
+
+impl Stage {
+    /// Runs a command of the previous release on the inventory as it is now.
+    pub(crate) fn run_previous(&self, verb: &[&str]) -> Run {
+        Run::of(Command::new(previous_binary()).arg("-i").arg(self.written("inventory")).args(verb))
+    }
+}
+
+/// No client notices the update, and PostgreSQL keeps running.
+pub(crate) fn updates_without_an_interruption() {
+    let stage = Stage::copy_of(Base::Previous, "updated");
+    let servers = || stage.everywhere("SELECT pg_postmaster_start_time(), pg_is_in_recovery()");
+    let (before, holder, writer) = (servers(), stage.holder(), stage.writer());
+    let mark = writer.good();
+    stage.run(&["apply", "--yes"]).exits(0);
+    writer.since(mark).assert_uninterrupted();
+    assert_eq!((servers(), stage.holder()), (before, holder));
+    for node in NODES {
+        assert!(stage.root(node, "systemctl show -p ExecStop patroni").contains("prepare-stop"));
+        assert_eq!(stage.root(node, "systemctl is-active quorate-api-guard || true"), "inactive");
+    }
+    stage.run(&["plan", "--exit-code"]).exits(0);
+    stage.down();
 }
 
 pub(crate) fn gets_the_new_defaults() {
     let mut stage = Stage::for_clients(Lab::fresh("previous", &[]));
     stage.set("postgresql.parameters.wal_level", json!("logical"));
-    Run::of(Command::new(previous_binary()).args(["apply", "--yes", "-i"]).arg(stage.written("inventory"))).exits(0);
+    Run::of(Command::new(earliest_binary()).args(["apply", "--yes", "-i"]).arg(stage.written("inventory"))).exits(0);
     stage.watch();
     let leader = stage.leader();
     verify_warns_only_about_real_differences(&mut stage);

@@ -4,7 +4,7 @@ use std::process::Command;
 
 use serde_json::json;
 
-use super::previous::previous_binary;
+use super::previous::earliest_binary;
 use super::stage::{NODES, Stage};
 use super::table::APPLY;
 use super::workload::until_true;
@@ -21,7 +21,7 @@ fn expect_rows(stage: &Stage, rows: u32) {
 }
 
 pub(crate) fn run() {
-    let binary = previous_binary();
+    let binary = earliest_binary();
     let mut stage = Stage::for_clients(Lab::fresh("old-backups", &[]));
     stage.short_loop();
     stage.set("backup", json!({"repository": "/mnt/shared"}));

@@ -24,3 +24,8 @@ fn cluster_of_the_previous_release() {
 fn backups_of_the_previous_release() {
     crate::change::previous_backups::run();
 }
+
+#[test]
+fn update_under_a_writer() {
+    crate::change::previous::updates_without_an_interruption();
+}
