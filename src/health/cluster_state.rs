@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
-use super::Database;
+use super::{Database, WalPosition};
 use crate::cluster::{Cluster, NodeName, Version};
 
 /// How the cluster stands. What nobody could tell is absent, never guessed.
@@ -24,10 +24,12 @@ pub struct ClusterState {
     pub copying: BTreeSet<NodeName>,
     /// Members whose PostgreSQL is stopping, being rewound or starting. None of these reports its progress.
     pub starting: BTreeSet<NodeName>,
-    /// Up to where replicas have replayed that do not stream yet, in bytes of WAL.
-    pub replaying: BTreeMap<NodeName, u64>,
-    /// Up to where replicas have received or replayed, whichever is more, in bytes of WAL.
-    pub has: BTreeMap<NodeName, u64>,
+    /// The replayed position of each replica that does not stream yet.
+    pub replaying: BTreeMap<NodeName, WalPosition>,
+    /// The end of the WAL that each member has written, received or replayed.
+    pub wal_end: BTreeMap<NodeName, WalPosition>,
+    /// The timeline of the last leader, according to Patroni's history. That leader may be unreachable.
+    pub last_timeline: Option<u32>,
     /// Members that wait for a restart of PostgreSQL to take settings over.
     pub pending: BTreeSet<NodeName>,
     /// Members that Patroni lists as anything but stopped, by name, each with its address; the inventory may not have them.

@@ -264,7 +264,14 @@ fn failover(state: &ClusterState, node: &NodeName) -> Option<Action> {
     let effect = msg!(
         "{node} starts accepting writes; commits that it has not received are lost, even if the old leader comes back"
     );
-    Some(action.effect(effect))
+    let timelines = state.wal_end.get(node).zip(state.last_timeline).filter(|(own, last)| own.timeline < *last);
+    let missed = timelines.map(|(own, last)| {
+        msg!(
+            "{node} is on timeline {own} and the last leader was on timeline {last}, so all commits since that promotion are lost",
+            own = own.timeline
+        )
+    });
+    Some(action.effect(Message::clauses(std::iter::once(effect).chain(missed))))
 }
 
 fn restore(cluster: &Cluster, leader: &NodeName, moment: &str) -> Action {

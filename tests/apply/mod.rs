@@ -23,4 +23,5 @@ mod secrets;
 mod stages;
 mod stale_replica;
 mod stalled_loop;
+mod timelines;
 mod topologies;

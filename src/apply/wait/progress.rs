@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use crate::cluster::NodeName;
-use crate::health::ClusterState;
+use crate::health::{ClusterState, WalPosition};
 
 /// How long PostgreSQL may take to start after a copy: it replays the WAL that was written in the meantime.
 pub(crate) const LONGEST_START: Duration = Duration::from_secs(3600);
@@ -17,7 +17,7 @@ pub(crate) struct Progress {
     /// The total time in which a member was starting and no other progress was seen.
     starting: Duration,
     /// The highest WAL position that each member has replayed.
-    replayed: BTreeMap<NodeName, u64>,
+    replayed: BTreeMap<NodeName, WalPosition>,
     copying: BTreeSet<NodeName>,
     /// The members that have finished a copy. A second copy means that the first one failed, so it is not progress.
     copied: BTreeSet<NodeName>,
@@ -66,7 +66,7 @@ mod tests {
             members: [name()].into(),
             copying: copies.then(name).into_iter().collect(),
             starting: starts.then(name).into_iter().collect(),
-            replaying: replayed.map(|position| (name(), position)).into_iter().collect(),
+            replaying: replayed.map(|lsn| (name(), WalPosition { timeline: 1, lsn })).into_iter().collect(),
             ..ClusterState::default()
         }
     }
@@ -91,6 +91,9 @@ mod tests {
         ] {
             assert_eq!(progress.update(&state, |_| true), progressed, "{state:?}");
         }
+        let mut rewound = found(false, false, None);
+        rewound.replaying.insert(NodeName::new("db04").unwrap(), WalPosition { timeline: 2, lsn: 3 });
+        assert!(progress.update(&rewound, |_| true), "a lower LSN on a newer timeline is progress");
         progress.starting = LONGEST_START;
         assert!(!progress.update(&found(false, true, None), |_| true), "a start that hangs never times out");
     }

@@ -1,6 +1,5 @@
 //! `quorate failover`.
 
-use std::collections::BTreeSet;
 use std::process::ExitCode;
 
 use quorate::message::phrase;
@@ -24,6 +23,9 @@ pub(crate) struct Failover {
     yes: bool,
     #[command(flatten)]
     skip: Skip,
+    /// Continue even if this preflight check fails (can be repeated)
+    #[arg(long, value_name = "CHECK", value_parser = ["change.candidate"])]
+    ignore: Vec<String>,
 }
 
 fn details() -> String {
@@ -44,7 +46,7 @@ fn details() -> String {
 /// Makes a replica the leader.
 pub(crate) fn run(context: &Context, verb: &Failover) -> Result<ExitCode, Failure> {
     let node = context.database_node(&verb.node)?;
-    let (words, ignored, skip) = (format!("failover {node}"), BTreeSet::new(), &verb.skip);
+    let (words, ignored, skip) = (format!("failover {node}"), verb.ignore.iter().cloned().collect(), &verb.skip);
     operate::run(
         context,
         &Request { words: &words, operation: Operation::Failover(node), yes: verb.yes, ignored, skip },

@@ -73,8 +73,8 @@ fn exceeds_maximum_lag(cluster: &Cluster, answers: &Answers<'_>, state: &Cluster
     let live = state.settings.as_ref().and_then(|settings| settings.get("maximum_lag_on_failover"));
     let limit = live.and_then(Value::as_u64).unwrap_or_else(|| maximum_lag(cluster));
     // Patroni compares the replica with the position that the leader published last.
-    let published = view::published_position(answers).zip(state.has.get(name));
-    let lag = published.map(|(leader, replica)| leader.saturating_sub(*replica));
+    let published = view::published_position(answers).zip(state.wal_end.get(name));
+    let lag = published.map(|(leader, replica)| leader.saturating_sub(replica.lsn));
     // The leader will publish its current position soon. The nodes are not queried at the same instant, hence the margin.
     let current = state.lacks.get(name);
     let lag = lag.max(view::listed_lag(answers, name).filter(|_| current.is_none()));

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 
 use crate::cluster::NodeName;
-use crate::health::{Answers, Doing, Level, Probe, Role};
+use crate::health::{Answers, Doing, Level, Probe, Role, WalPosition};
 use crate::message::phrase;
 
 /// By how many bytes of WAL a replica may be behind to take the place of another.
@@ -34,6 +34,11 @@ impl Own {
     pub fn works(&self) -> bool {
         self.state == if self.role == Role::Leader { "running" } else { "streaming" }
     }
+
+    /// Returns the position up to which a replica has replayed, or a primary has written.
+    pub fn replayed_position(&self) -> Option<WalPosition> {
+        Some(WalPosition { timeline: self.timeline?.try_into().ok()?, lsn: self.replayed? })
+    }
 }
 
 /// Returns its role in a word, or what keeps it from that.
@@ -55,8 +60,11 @@ pub(super) fn doing(probe: &Probe) -> Doing {
 /// against what a replica had replayed up to `loop_wait` earlier.
 pub(super) fn lag(answers: &Answers<'_>, position: fn(&Own) -> Option<u64>) -> BTreeMap<NodeName, u64> {
     let all = || answers.iter().filter_map(|(name, probe)| Some((*name, own(probe)?)));
-    let end = all().find(|(_, own)| own.role == Role::Leader).and_then(|(_, leader)| leader.replayed);
-    let replicas = all().filter(|(_, own)| own.role != Role::Leader);
+    let Some((_, leader)) = all().find(|(_, own)| own.role == Role::Leader) else { return BTreeMap::new() };
+    let end = leader.replayed;
+    // A replica on another timeline may have diverged, unless it streams. Its LSN then says nothing about its lag.
+    let shares_history = |own: &Own| own.works() || own.timeline == leader.timeline;
+    let replicas = all().filter(|(_, own)| own.role != Role::Leader && shares_history(own));
     // They are asked at the same moment, but not in the same instant: a replica may have more than the leader had.
     replicas.filter_map(|(name, own)| Some((name.clone(), end?.saturating_sub(position(&own)?)))).collect()
 }

@@ -2,9 +2,10 @@
 
 use serde_json::Value;
 
+use super::own::Own;
 use super::view::{fresh_view, leader, view};
 use crate::cluster::{Cluster, NodeName};
-use crate::health::{Answers, ClusterState};
+use crate::health::{Answers, ClusterState, Probe, WalPosition};
 
 /// Fills in who leads, who follows, and whether the cluster is paused.
 pub(super) fn fill_state(cluster: &Cluster, answers: &Answers<'_>, cluster_state: &mut ClusterState) {
@@ -17,13 +18,13 @@ pub(super) fn fill_state(cluster: &Cluster, answers: &Answers<'_>, cluster_state
     let is_rewinding =
         |name: &NodeName| answers.get(name).and_then(|probe| probe.rejoin.ok()).is_some_and(|rejoin| rejoin.rewinding);
     for (name, own) in answers.iter().filter_map(|(name, probe)| Some((*name, super::own(probe)?))) {
-        cluster_state.has.extend(own.received.max(own.replayed).map(|position| (name.clone(), position)));
+        cluster_state.wal_end.extend(wal_end(answers[name], &own).map(|position| (name.clone(), position)));
         match own.state.as_str() {
             "creating replica" => _ = cluster_state.copying.insert(name.clone()),
             "stopping" | "starting" => _ = cluster_state.starting.insert(name.clone()),
             _ if is_rewinding(name) => _ = cluster_state.starting.insert(name.clone()),
             _ if own.works() => {}
-            _ => cluster_state.replaying.extend(own.replayed.map(|position| (name.clone(), position))),
+            _ => cluster_state.replaying.extend(own.replayed_position().map(|position| (name.clone(), position))),
         }
     }
     let answering = answers.iter().filter(|(_, probe)| view(probe).is_some());
@@ -60,5 +61,19 @@ pub(super) fn fill_state(cluster: &Cluster, answers: &Answers<'_>, cluster_state
     cluster_state.paused = raised("pause")
         || cluster_state.settings.as_ref().and_then(|body| body.get("pause")).and_then(Value::as_bool) == Some(true);
     cluster_state.failsafe = raised("failsafe_mode_is_active");
+    cluster_state.last_timeline = answers.values().filter_map(|probe| last_timeline(probe)).max();
     cluster_state.leader = leader;
+}
+
+/// Returns the end of a member's WAL. Patroni reports the timeline of the replay, which can lag behind the received WAL.
+fn wal_end(probe: &Probe, own: &Own) -> Option<WalPosition> {
+    let received = probe.postgresql.as_ref().and_then(|told| told.ok()?.replication.wal_timeline);
+    let replayed = own.replayed_position().map(|position| position.timeline);
+    Some(WalPosition { timeline: received.max(replayed)?, lsn: own.received.max(own.replayed)? })
+}
+
+/// Returns the timeline after the last one that has ended. Each entry of Patroni's history begins with its timeline.
+fn last_timeline(probe: &Probe) -> Option<u32> {
+    let history = probe.patroni_history.as_ref()?.ok()?.body.as_array()?;
+    u32::try_from(history.last()?.get(0)?.as_u64()?).ok()?.checked_add(1)
 }

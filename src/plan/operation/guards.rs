@@ -44,11 +44,20 @@ pub(super) fn no_failover(cluster: &Cluster, state: &ClusterState, node: &NodeNa
         let remedy = msg!("Choose another replica, or remove the tag `nofailover` from the inventory.");
         return refuse("change.candidate", has_nofailover(node), remedy);
     }
-    let own = state.has.get(node);
-    let ahead = state.has.iter().filter(|(_, position)| own.is_none_or(|own| *position > own));
-    let (name, _) = ahead.max_by_key(|(_, position)| **position)?;
-    let remedy = msg!("Run `quorate failover {name}` to lose fewer commits.");
-    refuse("change.candidate", msg!("{name} has received more WAL than {node}"), remedy)
+    let own = state.wal_end.get(node);
+    let (name, latest) = state.wal_end.iter().filter(|(_, end)| Some(*end) > own).max_by_key(|(_, end)| **end)?;
+    let text = match own.filter(|own| own.timeline < latest.timeline) {
+        Some(own) => msg!(
+            "{node} is on timeline {old}, but {name} is on the newer timeline {new}",
+            old = own.timeline,
+            new = latest.timeline
+        ),
+        None => msg!("{name} has received more WAL than {node}"),
+    };
+    let remedy = msg!(
+        "Run `quorate failover {name}` to lose fewer commits. To continue anyway, add `--ignore change.candidate`."
+    );
+    refuse("change.candidate", text, remedy)
 }
 
 /// Reports a primary that would keep accepting writes after a failover.
