@@ -69,6 +69,24 @@ fn maintenance_mode_outlasts_a_rollback_after_a_long_wait() {
 }
 
 #[test]
+fn maintenance_mode_outlasts_the_rollback_of_a_leader_whose_turn_comes_late() {
+    let [complete, killed] = [(); 2].map(|()| Bench::installed());
+    for world in [&complete, &killed] {
+        world.with(|world| world.restart_delay = 55.0);
+    }
+    assert_applies(change_version, &complete);
+    let restart_of_leader = complete.ids(0).iter().rposition(|id| *id == "activate").unwrap();
+    killed.with(|world| world.fault = Some((restart_of_leader + 1, Fault::Dead)));
+    assert!(changed(change_version).run(&killed).outcome.is_err());
+    killed.with(|world| {
+        assert!(world.machines[world.leader.as_ref().unwrap()].undo.contains_key("patroni.service"));
+        (0..120).for_each(|_| world.pass(5.0));
+        assert_eq!(world.violations, [""; 0]);
+        assert_eq!(world.dcs.get("pause"), None);
+    });
+}
+
+#[test]
 fn a_slow_etcd_does_not_prevent_maintenance_mode() {
     let world = Bench::installed();
     world.with(|world| world.etcd_delay = 4);

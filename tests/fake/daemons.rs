@@ -117,7 +117,7 @@ impl World {
         (state.active, state.started, state.program, state.busy_until) =
             (true, clock + AFTER, program, clock + RESTART);
         self.started(name, unit);
-        (0, RESTART)
+        (0, RESTART + self.restart_delay)
     }
 
     /// `systemctl reload`; the mark is the caller's.

@@ -102,6 +102,8 @@ pub(crate) struct World {
     pub(crate) login: Option<String>,
     /// How many seconds etcd needs to return Patroni's keys.
     pub(crate) etcd_delay: u32,
+    /// How many seconds longer `systemctl restart` takes.
+    pub(crate) restart_delay: f64,
     /// Whether a custom template has moved Patroni's keys to another prefix.
     pub(crate) has_custom_prefix: bool,
     pub(crate) vip: Option<NodeName>,
@@ -277,6 +279,7 @@ impl Shared {
             unstarted: false,
             login: None,
             etcd_delay: 0,
+            restart_delay: 0.0,
             has_custom_prefix: false,
             vip: None,
             vip_free_since: 0.0,

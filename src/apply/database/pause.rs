@@ -22,10 +22,10 @@ use crate::observe::probe::{self, Depth};
 use crate::protocol::PatroniOperation;
 use crate::{plan, verify};
 
-/// How long maintenance mode must last once all members have entered it: for the restarts of Patroni and for their rollback timers.
+/// How long maintenance mode must last when a node's turn begins: for the restart of its Patroni and for its rollback timer.
 const RESTART_WINDOW: Duration = Duration::from_secs(270);
 
-/// How long the members may take to enter maintenance mode before its timers must be set again.
+/// How long the run may take before the timers must be set again.
 const USUAL_WAIT: Duration = Duration::from_secs(30);
 
 /// PostgreSQL's default of `wal_receiver_timeout`. A replica reports for this long that it streams from a host that has crashed.
@@ -40,35 +40,49 @@ enum Silent {
     Waits,
 }
 
+/// The timers on the hosts that end maintenance mode if this run is interrupted.
+pub(crate) struct ResumeTimers<'a> {
+    leader: &'a NodeName,
+    /// No timer fires before this time.
+    due: Instant,
+}
+
+impl<'a> ResumeTimers<'a> {
+    /// Sets the timers, and replaces earlier ones.
+    async fn set(run: &Run<'_>, leader: &'a NodeName, after: Duration) -> Result<Self, ApplyError> {
+        let due = Instant::now() + after;
+        let operation = PatroniOperation::ScheduleResume {
+            after_seconds: after.as_secs(),
+            leader_url: run.url(Endpoint::Patroni, leader)?,
+            postgresql_port: run.context.cluster.port(Endpoint::Postgresql),
+        };
+        control_timers(run, msg!("setting a timer that ends maintenance mode"), operation).await?;
+        Ok(Self { leader, due })
+    }
+
+    /// Makes maintenance mode outlast the next restart of Patroni and its rollback timer. Outside that mode, the rollback would stop PostgreSQL.
+    pub(crate) async fn cover_restart(&mut self, run: &Run<'_>) -> Result<(), ApplyError> {
+        if Instant::now() + RESTART_WINDOW > self.due {
+            *self = Self::set(run, self.leader, USUAL_WAIT + RESTART_WINDOW).await?;
+        }
+        Ok(())
+    }
+}
+
 /// Enables maintenance mode, with a timer on each host that ends it if this run is interrupted.
-pub(crate) async fn pause_with_timer(run: &Run<'_>, leader: &NodeName) -> Result<(), ApplyError> {
-    let timer = USUAL_WAIT + RESTART_WINDOW.max(state::loop_limit(run));
-    let started = Instant::now();
-    schedule_resume(run, leader, timer).await?;
+pub(crate) async fn pause_with_timer<'a>(run: &Run<'_>, leader: &'a NodeName) -> Result<ResumeTimers<'a>, ApplyError> {
+    let mut timers = ResumeTimers::set(run, leader, USUAL_WAIT + RESTART_WINDOW.max(state::loop_limit(run))).await?;
     let result = async {
         set_pause(run, leader).await?;
         wait_for_pause_state(run, msg!("all members to enter maintenance mode"), true, Silent::Waits).await?;
-        if started.elapsed() + RESTART_WINDOW > timer {
-            schedule_resume(run, leader, RESTART_WINDOW).await?;
-        }
-        Ok(())
+        timers.cover_restart(run).await
     }
     .await;
     if result.is_err() {
         // No member has been restarted, and the cluster may need a failover. If this fails too, the timers end the mode.
         let _ = end_pause(run).await;
     }
-    result
-}
-
-/// Sets the timers that end maintenance mode, and replaces earlier ones.
-async fn schedule_resume(run: &Run<'_>, leader: &NodeName, after: Duration) -> Result<(), ApplyError> {
-    let operation = PatroniOperation::ScheduleResume {
-        after_seconds: after.as_secs(),
-        leader_url: run.url(Endpoint::Patroni, leader)?,
-        postgresql_port: run.context.cluster.port(Endpoint::Postgresql),
-    };
-    control_timers(run, msg!("setting a timer that ends maintenance mode"), operation).await
+    result.map(|()| timers)
 }
 
 /// Enables maintenance mode.

@@ -27,12 +27,13 @@ pub(super) async fn restart_patroni(run: &Run<'_>, update: &Update<'_>) -> Resul
     };
     health::wait_ignoring(run, patroni::all_well(60), ignored, ComponentName::Patroni.as_str()).await?;
     let leader = health::current_leader(run).await?;
-    pause::pause_with_timer(run, &leader).await?;
+    let mut timers = pause::pause_with_timer(run, &leader).await?;
     let unit = &ComponentName::Patroni.unit();
     let result = async {
         // Unhealthy replicas come first and the leader last. The first failure stops the rest.
         changes.sort_by_key(|(host, _)| (host.name == leader, healthy(host)));
         for (host, change) in changes {
+            timers.cover_restart(run).await?;
             let restart = async {
                 step(run.events, host, change.command()).await?;
                 health::wait_ignoring(run, update.health_check(), ignored, update.component.as_str()).await
