@@ -2,6 +2,7 @@
 
 mod backup_settings;
 mod certificates;
+mod fetch_wal;
 mod hba_rules;
 mod host_files;
 mod ipv6;
