@@ -61,6 +61,7 @@ impl Catalogue {
         let requirements = [
             ("4.1.4", include_str!("../../templates/build/patroni-4.1.4.txt")),
             ("4.1.5", include_str!("../../templates/build/patroni-4.1.5.txt")),
+            ("4.1.6", include_str!("../../templates/build/patroni-4.1.6.txt")),
         ];
         Ok(Self {
             downloads: serde_yaml::from_str(CATALOGUE)?,

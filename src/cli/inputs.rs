@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use quorate::cluster::{Cluster, NodeName, NodeRole, Secrets};
-use quorate::component::{TemplateError, Templates};
+use quorate::component::{TemplateError, Templates, patroni};
 use quorate::inventory::{self, Diagnostics};
 use quorate::message::{Message, ToMessage, msg};
 
@@ -82,8 +82,18 @@ impl Context {
         }
         for name in Templates::RETIRED.into_iter().filter(|name| overrides.contains_key(*name)) {
             self.warning(msg!(
-                "the custom template {name} is ignored, because this program is no longer a template; delete the file"
+                "the custom template {name} is ignored, because quorate's built-in backup program replaced it; delete the file"
             ));
+        }
+        let version = patroni::API_TIMEOUTS_SINCE;
+        let selects_older_patroni =
+            || self.cluster().is_ok_and(|cluster| cluster.patroni.version.is_some_and(|own| own < version));
+        for name in ["patroni/api-guard", "patroni/quorate-api-guard.service"] {
+            if overrides.contains_key(name) && !selects_older_patroni() {
+                self.warning(msg!(
+                    "the custom template {name} is ignored with Patroni {version} and later, where `restapi.request_timeout` and `restapi.handshake_timeout` replace the API guard"
+                ));
+            }
         }
         Templates::with_overrides(&overrides).map_err(|error| Failure {
             detail: error.report().map(Message::verbatim),

@@ -14,7 +14,13 @@ restapi:
   # Used by HAProxy's health checks, the other members and patronictl.
   listen: {{ restapi_address }}
   connect_address: {{ restapi_address }}
-  # Each open connection occupies a thread. quorate-api-guard.service closes idle ones before the threads run out.
+{%- if restapi_timeouts %}
+  # Each open connection occupies a thread, so idle ones are closed soon.
+  handshake_timeout: 2
+  request_timeout: 2
+{%- else %}
+  # Each open connection occupies a thread. If Patroni limits its threads, quorate-api-guard.service closes idle connections.
+{%- endif %}
   thread_pool_size: {{ restapi_threads }}
   request_queue_size: 1024
 {%- if restapi_encrypted %}
@@ -110,8 +116,9 @@ postgresql:
   callbacks: {}
   recovery_conf: {}
   bin_name: {}
-  pre_promote: ''
-  # Shortens a planned switchover: stops PostgreSQL without waiting for Patroni's next poll.
+  # Skips the timeline numbers that are in use. A failure of this command would cancel the promotion.
+  pre_promote: '/bin/sh -c "timeout 10 /etc/patroni/reserve-timelines.py; exit 0"'
+  # Escalates a shutdown that makes no progress, and shortens a planned switchover.
   before_stop: {{ handover }}
   create_replica_methods:
     - 'copy'

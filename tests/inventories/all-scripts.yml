@@ -6,7 +6,7 @@ nodes:
   - {name: db-3, address: 192.168.13.47}
   - {name: proxy-1, address: 192.168.13.44, roles: [haproxy, keepalived]}
 vip: 192.168.13.48
-patroni: {copy_rate: 100MB}
+patroni: {copy_rate: 100MB, version: 4.1.5}
 backup: {repository: /mnt/backup}
 postgresql:
   wal_dir: /srv/wal

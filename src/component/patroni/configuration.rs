@@ -2,10 +2,11 @@
 
 use serde::Serialize;
 
+use super::api_guard::ApiProtection;
 use super::{CLIENT_CERTIFICATE, CONFIGURATION, DCS_USER, RESTAPI_USER, check, dcs, passfile, scripts, settings};
 use crate::cluster::{
-    ComponentName, Endpoint, NodeName, POSTGRESQL_SOCKET_FOLDER, REPLICATION_ROLE, REWIND_ROLE, SUPERUSER, SecretName,
-    Tls, Watchdog,
+    ComponentName, Daemon, Endpoint, NodeName, POSTGRESQL_SOCKET_FOLDER, REPLICATION_ROLE, REWIND_ROLE, SUPERUSER,
+    SecretName, Tls, Watchdog,
 };
 use crate::component::desired::{Activation, Desired, File};
 use crate::component::inputs::{Inputs, NodeInputs, RenderError};
@@ -21,6 +22,7 @@ struct Configuration<'a> {
     restapi_address: String,
     restapi_encrypted: bool,
     restapi_threads: u16,
+    restapi_timeouts: bool,
     patroni_certified: bool,
     restapi_username: &'a str,
     restapi_password: &'a str,
@@ -102,6 +104,7 @@ pub(super) fn configuration(node: &NodeInputs, templates: &Templates, section: &
     let cluster = inputs.cluster;
     let at = |endpoint| cluster.address(endpoint, node.node);
     let tags = node.node.tags;
+    let api_protection = ApiProtection::of(node.version(Daemon::Patroni));
     let context = Configuration {
         cluster: cluster.name.as_str(),
         namespace: format!("/{}", cluster.patroni.namespace),
@@ -109,7 +112,8 @@ pub(super) fn configuration(node: &NodeInputs, templates: &Templates, section: &
         restapi_address: at(Endpoint::Patroni),
         patroni_certified: cluster.patroni_is_certified(),
         restapi_encrypted: cluster.url(Endpoint::Patroni, node.node).starts_with("https:"),
-        restapi_threads: scripts::API_THREADS,
+        restapi_threads: api_protection.threads(),
+        restapi_timeouts: api_protection == ApiProtection::Timeouts,
         restapi_username: RESTAPI_USER,
         restapi_password: inputs.secret(&SecretName::RestApi)?,
         // The allowlist applies only to requests that change something. HAProxy's health checks do not need it.

@@ -1,5 +1,6 @@
 //! Patroni: its file on each node, its settings in the DCS, the section that creates the cluster, its unit, its program.
 
+mod api_guard;
 mod check;
 mod configuration;
 mod failover;
@@ -23,6 +24,7 @@ mod tls;
 mod unexpected_settings;
 mod view;
 
+pub use api_guard::API_TIMEOUTS_SINCE;
 pub use configuration::{bootstrap_file, reconfigure};
 pub use gates::{HAS_SETTINGS, LEADS, OF_REPLICAS, all_well};
 pub use health::REPLICAS;
@@ -77,8 +79,10 @@ pub(super) static COMPONENT: Component = Component {
         "patroni/api-guard",
         "patroni/bootstrap.yml",
         "patroni/fetch-wal",
+        "patroni/prepare-stop",
         "patroni/quorate-api-guard.service",
         "patroni/quorate-slots.service",
+        "patroni/reserve-timelines.py",
         "patroni/runtime.conf",
         "patroni/slots.py",
         "patroni/storage",

@@ -2,19 +2,25 @@
 
 use serde::Serialize;
 
+use super::api_guard::{self, ApiProtection};
 use crate::cluster::{
-    Cluster, ComponentName, Daemon, NodeName, POSTGRESQL_SOCKET_FOLDER, REPLICATION_ROLE, ReplicaSource, member_slot,
+    Cluster, ComponentName, Daemon, Endpoint, NodeName, POSTGRESQL_SOCKET_FOLDER, Preset, REPLICATION_ROLE,
+    ReplicaSource, Version, member_slot,
 };
 use crate::component::desired::{Activation, File, Trace};
 use crate::component::inputs::{NodeInputs, RenderError};
 use crate::component::templates::Templates;
 use crate::component::{parts, pgbackrest};
-use crate::health::{Answers, Finding};
+use crate::health::{Answers, Finding, Probe};
 use crate::message::msg;
 use crate::platform::Platform;
 
 /// Patroni runs it before it stops PostgreSQL.
 pub(super) const HANDOVER: &str = "/etc/patroni/handover";
+/// systemd runs it before it stops Patroni.
+pub(super) const PREPARE_STOP: &str = "/etc/patroni/prepare-stop";
+/// Patroni runs it before a promotion.
+pub(super) const RESERVE_TIMELINES: &str = "/etc/patroni/reserve-timelines.py";
 /// Patroni runs it to create a replica.
 pub(super) const COPY: &str = "/etc/patroni/copy";
 /// `patronictl` for root. This directory comes before the program's own in root's `PATH`.
@@ -26,9 +32,6 @@ pub const RUNTIME: &str = "/etc/systemd/system/patroni.service.d/quorate-runtime
 
 /// The id of the finding about the helper services.
 pub(super) const HELPERS: &str = "patroni.helpers";
-
-/// The threads of Patroni's REST API.
-pub(super) const API_THREADS: u16 = 128;
 
 /// The parameter that the standbys set for their own replication connections.
 pub const SENDER_TIMEOUT: &str = "wal_sender_timeout";
@@ -44,15 +47,26 @@ pub(super) const API_GUARD: &str = "/etc/patroni/api-guard";
 /// Its unit.
 pub(super) const API_GUARD_UNIT: &str = "/etc/systemd/system/quorate-api-guard.service";
 
+/// The scripts that are read each time they run, each with its template.
+const SCRIPTS: [(&str, &str); 5] = [
+    (HANDOVER, "patroni/handover"),
+    (PREPARE_STOP, "patroni/prepare-stop"),
+    (RESERVE_TIMELINES, "patroni/reserve-timelines.py"),
+    (COPY, "patroni/copy"),
+    (CONTROL, "patroni/patronictl"),
+];
+
 /// The files that take effect when Patroni restarts, each with its template.
-const READ_AT_START: [(&str, &str); 6] = [
+const READ_AT_START: [(&str, &str); 4] = [
     (RUNTIME, "patroni/runtime.conf"),
     (SYSCTL, "patroni/sysctl.conf"),
     (SLOTS, "patroni/slots.py"),
     (SLOTS_UNIT, "patroni/quorate-slots.service"),
-    (API_GUARD, "patroni/api-guard"),
-    (API_GUARD_UNIT, "patroni/quorate-api-guard.service"),
 ];
+
+/// The same for the releases of Patroni that need the API guard.
+const API_GUARD_FILES: [(&str, &str); 2] =
+    [(API_GUARD, "patroni/api-guard"), (API_GUARD_UNIT, "patroni/quorate-api-guard.service")];
 
 #[derive(Serialize)]
 struct Context<'a> {
@@ -74,13 +88,21 @@ struct Context<'a> {
     replica_source: Option<&'static str>,
     backup_program: &'static str,
     api_port: u16,
+    api_url: String,
     api_threads: u16,
+    api_guard: bool,
+    database_addresses: Vec<String>,
+    has_backups: bool,
+    shutdown_stall_seconds: u32,
     short_replication_timeout: bool,
 }
 
 /// Returns whether the standbys set a short `wal_sender_timeout` for their own connections. A value in the inventory applies to them too.
+///
+/// The preset `safe` tolerates stalls. A standby that is disconnected reconnects only after it has replayed all its WAL.
 pub fn has_short_replication_timeout(cluster: &Cluster) -> bool {
-    cluster.postgresql.parameters.keys().all(|name| name.as_str() != SENDER_TIMEOUT)
+    cluster.timings.preset != Preset::Safe
+        && cluster.postgresql.parameters.keys().all(|name| name.as_str() != SENDER_TIMEOUT)
         && cluster.database_nodes().all(|node| !node.has_own(SENDER_TIMEOUT))
 }
 
@@ -97,19 +119,29 @@ pub(super) fn traces(platform: &dyn Platform) -> [Trace; 2] {
 /// Reports the helper services that do not run beside a running Patroni.
 pub(super) fn stopped_helpers(answers: &Answers<'_>) -> Vec<Finding> {
     let running = answers.iter().filter(|(_, probe)| probe.patroni.ok().is_some());
-    let stopped = running
-        .flat_map(|(node, probe)| probe.stopped_helpers.ok().into_iter().flatten().map(move |unit| (node, unit)));
+    let stopped = running.flat_map(|(node, probe)| {
+        let units = probe.stopped_helpers.ok().into_iter().flatten();
+        units.filter(|unit| *unit != api_guard::UNIT_NAME || needs_api_guard(probe)).map(move |unit| (node, unit))
+    });
     let finding = |(node, unit): (&&NodeName, &String)| {
-        Finding::degraded(HELPERS, node, msg!("{unit} is not running on {node}")).remedy(
-            msg!("Run `systemctl start quorate-slots quorate-api-guard` on the node. If these systemd units do not exist, run `quorate apply` to install them."),
-        )
+        Finding::degraded(HELPERS, node, msg!("{unit} is not running on {node}")).remedy(msg!(
+            "Run `systemctl start {unit}` on the node. If the unit does not exist, run `quorate apply` to install it."
+        ))
     };
     stopped.map(finding).collect()
+}
+
+/// Returns whether the running Patroni needs the API guard. An unknown release is assumed to need it.
+fn needs_api_guard(probe: &Probe) -> bool {
+    let version =
+        probe.patroni.ok().and_then(|http| Version::parse(http.body.pointer("/patroni/version")?.as_str()?).ok());
+    version.is_none_or(|version| ApiProtection::of(version) == ApiProtection::Guard)
 }
 
 /// Renders the files for a node.
 pub(super) fn files(node: &NodeInputs, templates: &Templates) -> Result<Vec<File>, RenderError> {
     let cluster = node.inputs.cluster;
+    let api_protection = ApiProtection::of(node.version(Daemon::Patroni));
     let context = Context {
         cluster: cluster.name.as_str(),
         socket_dir: POSTGRESQL_SOCKET_FOLDER,
@@ -130,7 +162,12 @@ pub(super) fn files(node: &NodeInputs, templates: &Templates) -> Result<Vec<File
             .map(ReplicaSource::as_str),
         backup_program: pgbackrest::PROGRAM,
         api_port: cluster.patroni.port,
-        api_threads: API_THREADS,
+        api_url: cluster.url(Endpoint::Patroni, node.node),
+        api_threads: api_protection.threads(),
+        api_guard: api_protection == ApiProtection::Guard,
+        database_addresses: cluster.database_nodes().map(|node| node.address.to_string()).collect(),
+        has_backups: cluster.backup.is_some(),
+        shutdown_stall_seconds: cluster.timings.ttl,
         short_replication_timeout: has_short_replication_timeout(cluster),
     };
     let render = |(path, template): (&str, &str), mode, activation| {
@@ -140,8 +177,8 @@ pub(super) fn files(node: &NodeInputs, templates: &Templates) -> Result<Vec<File
         }
         Ok(File { mode, ..parts::file(ComponentName::Patroni, path, text, None, activation) })
     };
-    let scripts = [(HANDOVER, "patroni/handover"), (COPY, "patroni/copy"), (CONTROL, "patroni/patronictl")];
-    let scripts = scripts.into_iter().chain(cluster.backup.as_ref().map(|_| (FETCH_WAL, "patroni/fetch-wal")));
+    let scripts = SCRIPTS.into_iter().chain(cluster.backup.as_ref().map(|_| (FETCH_WAL, "patroni/fetch-wal")));
     let scripts = scripts.map(|file| render(file, 0o755, Activation::None));
-    scripts.chain(READ_AT_START.map(|file| render(file, 0o644, Activation::Unit))).collect()
+    let read_at_start = READ_AT_START.into_iter().chain(API_GUARD_FILES.into_iter().filter(|_| context.api_guard));
+    scripts.chain(read_at_start.map(|file| render(file, 0o644, Activation::Unit))).collect()
 }

@@ -6,11 +6,14 @@ use serde::Serialize;
 use serde_json::Value;
 
 use super::CONFIGURATION;
-use crate::cluster::{COMMAND_PARAMETERS, ComponentName, Daemon, Durability, REPLICATION_ROLE};
+use crate::cluster::{COMMAND_PARAMETERS, ComponentName, Daemon, Durability, REPLICATION_ROLE, Version};
 use crate::component::inputs::{Inputs, NodeInputs, RenderError};
 use crate::component::{DesiredNode, postgresql};
 use crate::health::{Answers, Finding, plain};
 use crate::message::msg;
+
+/// The first release of Patroni that runs `postgresql.before_stop`.
+const STOP_HOOK_SINCE: Version = Version::new(3, 0, 3);
 
 /// Patroni's settings in the DCS. Values have the types in which `GET /config` gives them back.
 ///
@@ -40,7 +43,7 @@ pub fn dcs(inputs: Inputs) -> Result<serde_json::Value, RenderError> {
     let parameters: serde_json::Map<_, _> =
         postgresql::parameters(inputs)?.into_iter().map(|one| (one.name, one.value)).collect();
     let major = nodes.iter().map(|node| node.postgresql).min().unwrap_or_default();
-    Ok(serde_json::json!({
+    let mut settings = serde_json::json!({
         "ttl": cluster.timings.ttl,
         "loop_wait": cluster.timings.loop_wait,
         "retry_timeout": cluster.timings.retry_timeout,
@@ -59,7 +62,12 @@ pub fn dcs(inputs: Inputs) -> Result<serde_json::Value, RenderError> {
             "use_slots": true,
             "parameters": parameters,
         },
-    }))
+    });
+    // Without the stop hook, only this fixed limit ends a shutdown that hangs. It must allow for the shutdown checkpoint.
+    if nodes.iter().any(|node| node.version(Daemon::Patroni) < STOP_HOOK_SINCE) {
+        settings["primary_stop_timeout"] = 120.into();
+    }
+    Ok(settings)
 }
 
 /// Judges the settings that any member tells.

@@ -1,0 +1,103 @@
+#!{{ python }} -IS
+# Managed by quorate. Do not edit: `quorate apply` overwrites this file.
+"""Keeps a promotion from reusing a timeline number. Patroni runs it before every promotion (postgresql.pre_promote).
+
+PostgreSQL takes the first number for which it finds no history file. A replica lacks the files of the timelines that it has
+missed. Two different timelines with one number stop WAL archiving, and pg_rewind cannot tell them apart. So this program asks
+Patroni and the backup repository for the highest number in use, and writes a placeholder for each missing file.
+"""
+
+from __future__ import annotations
+
+import http.client
+import json
+import os
+import ssl
+import subprocess
+import threading
+import time
+from collections.abc import Callable
+from functools import partial
+from pathlib import Path
+
+WAL_DIRECTORY = "{{ data_dir }}/pg_wal"
+API_URL = "{{ api_url }}"
+# Empty if the cluster has no backups.
+STANZA = "{% if has_backups %}{{ cluster }}{% endif %}"
+# No server accepts writes during this wait.
+TIMEOUT_SECONDS = 3
+CA_FILE = "/etc/patroni/tls/ca.pem"
+# A placeholder begins at an LSN that is never reached, so no standby can switch to it.
+NEVER = "7FFFFFFF/0"
+
+
+def timeline_in_patroni(url: str) -> int:
+    """Returns the timeline after the last one that has ended in the cluster's history."""
+    scheme, _, address = url.partition("://")
+    connection = http.client.HTTPConnection(address)
+    if scheme == "https":
+        connection = http.client.HTTPSConnection(address, context=ssl.create_default_context(cafile=CA_FILE))
+    connection.request("GET", "/history")
+    return max((int(entry[0]) for entry in json.load(connection.getresponse())), default=0) + 1
+
+
+def timeline_in_archive(stanza: str) -> int:
+    """Returns the highest timeline of the current database that has WAL in the backup repository."""
+    command = ["pgbackrest", f"--stanza={stanza}", "--output=json", "--io-timeout=5", "info"]
+    (info,) = json.loads(subprocess.run(command, capture_output=True, check=True).stdout)
+    archives = sorted(info["archive"], key=lambda archive: archive["database"]["id"])
+    if not archives:
+        raise ValueError(info["status"]["message"])
+    return int((archives[-1]["max"] or "0")[:8], 16)
+
+
+def highest_timeline(sources: dict[str, Callable[[], int]]) -> int:
+    """Queries the sources in parallel. A source that fails or hangs is reported, and does not prevent the promotion."""
+    results: dict[str, int | Exception] = {}
+
+    def query(name: str) -> None:
+        try:
+            results[name] = sources[name]()
+        except (OSError, ValueError, LookupError, TypeError, http.client.HTTPException, subprocess.SubprocessError) as error:
+            results[name] = error
+
+    threads = [threading.Thread(target=query, args=[name], daemon=True) for name in sources]
+    deadline = time.monotonic() + TIMEOUT_SECONDS
+    for thread in threads:
+        thread.start()
+    for thread in threads:
+        thread.join(max(0, deadline - time.monotonic()))
+    highest = 0
+    for name in sources:
+        result = results.get(name, TimeoutError(f"no response within {TIMEOUT_SECONDS} s"))
+        if isinstance(result, int):
+            highest = max(highest, result)
+        else:
+            print(f"Could not read the used timelines from {name}: {result}", flush=True)
+    return highest
+
+
+def reserve(wal: Path, highest: int) -> None:
+    """Writes the missing history files up to a timeline. They must stay, because a replica requests every number from its primary."""
+    newest = max(wal.glob("[0-9A-F]" * 8 + ".history"), default=None)
+    own, history = (int(newest.stem, 16), newest.read_text()) if newest else (1, "")
+    for timeline in range(own + 1, highest + 1):
+        path = wal / f"{timeline:08X}.history"
+        with open(path.with_suffix(".new"), "w", encoding="utf-8") as file:
+            file.write(f"{history}\n{own}\t{NEVER}\tplaceholder for a timeline that this server did not follow\n")
+            file.flush()
+            os.fsync(file.fileno())
+        os.replace(file.name, path)
+        print(f"Skipping timeline {timeline}, which is already in use", flush=True)
+
+
+def main() -> None:
+    """Reserves the numbers that Patroni or the backup repository knows."""
+    sources: dict[str, Callable[[], int]] = {"Patroni": partial(timeline_in_patroni, API_URL)}
+    if STANZA:
+        sources["the backup repository"] = partial(timeline_in_archive, STANZA)
+    reserve(Path(WAL_DIRECTORY), highest_timeline(sources))
+
+
+if __name__ == "__main__":
+    main()
