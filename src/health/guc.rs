@@ -121,7 +121,8 @@ fn choice(text: &str) -> String {
     }
 }
 
-fn truth(text: &str) -> Option<bool> {
+/// Reads a Boolean parameter value as PostgreSQL does.
+pub fn truth(text: &str) -> Option<bool> {
     match text.to_ascii_lowercase().as_str() {
         "on" | "t" | "tr" | "tru" | "true" | "y" | "ye" | "yes" | "1" => Some(true),
         "of" | "off" | "f" | "fa" | "fal" | "fals" | "false" | "n" | "no" | "0" => Some(false),

@@ -9,6 +9,8 @@ use serde::Deserialize;
 pub struct Replication {
     /// The slots that are not temporary, by name.
     pub slots: BTreeMap<String, SlotState>,
+    /// The seconds since `quorate-slots.service` last had no failing task. `None` if it does not run, or writes no heartbeat.
+    pub slot_heartbeat_age: Option<i64>,
     /// The start of the oldest segment in `pg_wal`. Only a primary with an inactive physical slot reports it.
     pub oldest_wal: Option<u64>,
     /// The newest timeline of which a standby has received WAL. Its replay can still be on an older one.
@@ -43,6 +45,20 @@ pub struct SlotState {
     pub retained: u64,
     /// `safe_wal_size`: how much more WAL can be written before the slot is invalidated. `None` if there is no limit.
     pub headroom: Option<i64>,
+    /// The age of `xmin` or `catalog_xmin` in transactions, whichever is older. `None` if the slot has neither.
+    pub horizon_age: Option<i64>,
+    /// The client, if it is streaming.
+    pub client: Option<SlotClient>,
+}
+
+/// Whether commits wait for the client of a slot.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum SlotClient {
+    /// A synchronous standby, or a member of the quorum.
+    Synchronous,
+    /// Any other client.
+    Asynchronous,
 }
 
 /// The state of the rewind or copy on a node that does not stream.

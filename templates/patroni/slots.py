@@ -1,13 +1,13 @@
 # Managed by quorate. Do not edit: `quorate apply` overwrites this file.
 """Maintains the replication slots of one node. quorate-slots.service runs it beside Patroni.
 
-Usage: slots.py DATA_DIRECTORY SOCKET_PATH
+Usage: slots.py DATA_DIRECTORY SOCKET_PATH [PATRONI_VERSION]
 
 quorate tells Patroni to ignore all unknown slots, so that it never drops a slot of a user. This program does the
 cleanup that is still needed, and protects the primary from the slots of absent members. On PostgreSQL 17 and later it
 also keeps logical consumers from getting ahead of the standbys. docs/design/replication-slots.md explains each task.
 
-The program reads the `slots` section from Patroni's local copy of the dynamic configuration. It does not contact other
+The program reads Patroni's configuration file and its local copy of the dynamic configuration. It does not contact other
 nodes. It needs only Python 3.9 and the standard library.
 """
 
@@ -21,7 +21,8 @@ import struct
 import sys
 import time
 from collections.abc import Callable
-from contextlib import closing
+from concurrent.futures import Future, ThreadPoolExecutor
+from contextlib import closing, suppress
 from dataclasses import dataclass
 from enum import Enum
 from functools import partial
@@ -34,14 +35,26 @@ ABSENT_SECONDS = 60
 MINIMUM_FREE = 0.08
 # Patroni may recreate the slot of a removed member until member_slots_ttl (30 minutes) has passed.
 RETIRED_SECONDS = 3600
+# A slot must be stranded for this many seconds before it is dropped. Patroni applies a new tag only after a reload.
+STRANDED_SECONDS = 5
+# The time limit of every call. Advancing a slot gets one more second for each BYTES_PER_SECOND of WAL that it reads.
+TIMEOUT_SECONDS = 20
+BYTES_PER_SECOND = 4 << 20
+# A logical slot follows another one in every round while that reads at most this much WAL.
+SHORT_READ_BYTES = 32 << 20
 # Names are written into SQL, so only the characters that PostgreSQL allows in a slot name are accepted.
 SLOT_NAME = re.compile(r"[a-z0-9_]{1,63}")
 # Limits that the inventory sets for applications must not apply to this program.
-SESSION_OPTIONS = "-c search_path=pg_catalog -c statement_timeout=0 -c lock_timeout=0 -c log_statement=none -c client_encoding=UTF8"
+SESSION_OPTIONS = "-c search_path=pg_catalog -c lock_timeout=0 -c log_statement=none -c client_encoding=UTF8"
+PATRONI_CONFIGURATION = Path("/etc/patroni/patroni.yml")
+NOFAILOVER = re.compile(rb"(?im)^ +nofailover: *(true|yes|on)\b")
+# `quorate verify` reports the service as stuck if this file is old.
+HEARTBEAT = Path("/run/quorate-slots/heartbeat")
 
 STATE_QUERY = """
 SELECT json_build_object(
     'standby', pg_is_in_recovery(),
+    'streaming', EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming'),
     'position', CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_flush_lsn() END - '0/0',
     'wal_keep_size', pg_size_bytes(current_setting('wal_keep_size')),
     'next_xid', pg_snapshot_xmax(pg_current_snapshot())::text::numeric,
@@ -53,7 +66,7 @@ SELECT json_build_object(
         'lost', coalesce(s.wal_status = 'lost', false),
         'failover', coalesce((to_jsonb(s) ->> 'failover')::bool, false),
         'xmin', coalesce(s.xmin::text::bigint, 0), 'catalog_xmin', coalesce(s.catalog_xmin::text::bigint, 0),
-        'position', coalesce(coalesce(s.confirmed_flush_lsn, s.restart_lsn) - '0/0', 0)
+        'restart', coalesce(s.restart_lsn - '0/0', 0), 'position', coalesce(coalesce(s.confirmed_flush_lsn, s.restart_lsn) - '0/0', 0)
     )), '[]') FROM pg_replication_slots s LEFT JOIN pg_stat_replication r ON r.pid = s.active_pid
         WHERE NOT s.temporary AND (s.slot_type = 'physical' OR s.confirmed_flush_lsn IS NOT NULL)))
 """
@@ -69,15 +82,15 @@ class Connection:
     It speaks the wire protocol itself because psycopg2, which Patroni's packages use, cannot send standby feedback.
     """
 
-    def __init__(self, path: str, database: str, *, replication: bool = False) -> None:
+    def __init__(self, path: str, database: str, *, replication: bool = False, seconds: int = TIMEOUT_SECONDS) -> None:
         self.socket = socket.socket(socket.AF_UNIX)
+        # statement_timeout does not apply to replication commands, or to a server that hangs.
+        self.socket.settimeout(seconds + 1)
         self.reader = self.socket.makefile("rb")
         options = {"user": "postgres", "database": database, "application_name": "quorate slots"}
-        options["options"] = SESSION_OPTIONS
+        options["options"] = f"{SESSION_OPTIONS} -c statement_timeout={seconds}s"
         if replication:
             options["replication"] = "database"
-            # A replication command waits without a limit for a slot that is in use.
-            self.socket.settimeout(10)
         try:
             self.socket.connect(path)
             pairs = "".join(f"{name}\0{value}\0" for name, value in options.items())
@@ -117,10 +130,8 @@ class Connection:
 
     def close(self) -> None:
         """Ends the session."""
-        try:
+        with suppress(OSError):  # The server may have closed it already.
             self.send(b"X", b"")
-        except OSError:
-            pass  # The server has closed it already.
         self.reader.close()
         self.socket.close()
 
@@ -146,6 +157,7 @@ class Slot:
     failover: bool
     xmin: int
     catalog_xmin: int
+    restart: int
     position: int
 
 
@@ -154,6 +166,8 @@ class Server:
     """The result of STATE_QUERY."""
 
     standby: bool
+    # Only streaming proves that another node is the leader: Patroni restarts a crashed leader as a standby, and then promotes it.
+    streaming: bool
     position: int
     wal_keep_size: int
     next_xid: int
@@ -171,17 +185,18 @@ class Server:
 
 @dataclass(frozen=True)
 class Configuration:
-    """The permanent slots in Patroni's dynamic configuration."""
+    """The permanent slots in Patroni's dynamic configuration, and this node's tag."""
 
     kinds: dict[str, Kind]
     # The name of each user's failover slot, mapped to the name of its mirror.
     mirrors: dict[str, str]
     # Whether synchronized_standby_slots is set in the inventory. This program then does not change it.
     awaited_is_fixed: bool
+    nofailover: bool
 
     @classmethod
-    def parse(cls, dynamic: dict[str, Any]) -> Configuration:
-        """Reads the content of patroni.dynamic.json."""
+    def parse(cls, dynamic: dict[str, Any], local: bytes) -> Configuration:
+        """Reads the contents of patroni.dynamic.json and patroni.yml."""
         kinds: dict[str, Kind] = {}
         mirrors: dict[str, str] = {}
         for name, value in (dynamic.get("slots") or {}).items():
@@ -195,11 +210,7 @@ class Configuration:
             else:
                 kinds[name] = Kind.MEMBER if entry.get("member") else Kind.USER
         parameters = (dynamic.get("postgresql") or {}).get("parameters") or {}
-        return cls(kinds, mirrors, "synchronized_standby_slots" in parameters)
-
-    def members(self, server: Server) -> list[Slot]:
-        """Returns the member slots that exist on a server."""
-        return [slot for name, slot in sorted(server.slots.items()) if self.kinds.get(name) is Kind.MEMBER]
+        return cls(kinds, mirrors, "synchronized_standby_slots" in parameters, bool(NOFAILOVER.search(local)))
 
 
 def lsn(position: int) -> str:
@@ -212,11 +223,17 @@ def log(message: str) -> None:
     print(message, flush=True)
 
 
+def beat() -> None:
+    """Records that the service works. A custom unit may not provide the directory."""
+    with suppress(OSError):
+        HEARTBEAT.touch()
+
+
 def awaited_slots(server: Server, configuration: Configuration) -> str:
     """Returns the value for synchronized_standby_slots: the slots of the standbys that Patroni may promote."""
     if server.standby or not configuration.mirrors:
         return ""
-    members = [slot for slot in configuration.members(server) if not slot.lost]
+    members = [slot for name, slot in sorted(server.slots.items()) if configuration.kinds.get(name) is Kind.MEMBER and not slot.lost]
     # Patroni derives a slot name from a member name in the same way.
     names = re.findall(r"\w+", re.sub(r"[-.]", "_", server.synchronous.lower()))
     synchronous = [slot for slot in members if slot.name in names]
@@ -232,27 +249,41 @@ def feedback_without_xmin(catalog_xmin: int, next_xid: int) -> bytes:
 class Maintainer:
     """Runs the tasks and keeps their state between rounds."""
 
-    def __init__(self, data: Path, socket_path: str) -> None:
+    def __init__(self, data: Path, socket_path: str, patroni_version: str = "") -> None:
         self.data = data
         self.socket_path = socket_path
+        self.patroni_advances_physical_slots = not patroni_version.startswith(("3.0.", "3.1."))
+        self.stranded_since: dict[str, float] = {}
         self.inactive_since: dict[str, float] = {}
-        self.was_standby = False
-        self.errors: set[str] = set()
+        # The users' slots that followed their mirror while this server was a standby.
+        self.followers: set[str] = set()
+        self.threads = ThreadPoolExecutor(max_workers=256)
+        self.running: dict[str, Future[None]] = {}
+        self.errors: dict[str, str] = {}
 
-    def execute(self, statement: str, database: str | None = None, *, replication: bool = False) -> None:
+    def execute(self, statement: str, database: str | None = None, *, replication: bool = False, seconds: int = TIMEOUT_SECONDS) -> None:
         """Runs a statement in a new session. An open session would block DROP DATABASE."""
-        with closing(Connection(self.socket_path, database or "postgres", replication=replication)) as connection:
+        with closing(Connection(self.socket_path, database or "postgres", replication=replication, seconds=seconds)) as connection:
             connection.query(statement)
 
-    def drop(self, slot: Slot, reason: str) -> None:
-        """Drops a slot."""
-        self.execute(f"SELECT pg_drop_replication_slot('{slot.name}')", slot.database)
+    def drop(self, server: Server, slot: Slot, reason: str) -> None:
+        """Drops a slot, unless the server's role has changed since the decision."""
+        self.execute(f"SELECT pg_drop_replication_slot('{slot.name}') WHERE pg_is_in_recovery() = {server.standby}")
         log(f"Dropped replication slot {slot.name}: {reason}")
 
     def advance(self, slot: Slot, position: int) -> None:
         """Moves an inactive slot forward."""
         if slot.pid is None and not slot.lost and slot.position < position:
-            self.execute(f"SELECT pg_replication_slot_advance('{slot.name}', '{lsn(position)}')", slot.database)
+            seconds = TIMEOUT_SECONDS + (position - slot.restart) // BYTES_PER_SECOND
+            self.execute(f"SELECT pg_replication_slot_advance('{slot.name}', '{lsn(position)}')", slot.database, seconds=seconds)
+
+    def follow(self, slot: Slot, source: Slot) -> None:
+        """Moves a logical slot to the position of another one, if that is cheap or releases WAL.
+
+        Each call reads all WAL from restart_lsn, which stays at the start of the oldest open write transaction.
+        """
+        if source.restart > slot.restart or source.position - slot.restart <= SHORT_READ_BYTES:
+            self.advance(slot, source.position)
 
     def await_standbys(self, server: Server, configuration: Configuration) -> None:
         """Makes failover slots wait for the standbys. A consumer that is ahead of the promoted standby skips changes."""
@@ -268,29 +299,38 @@ class Maintainer:
     def follow_mirror(self, server: Server, name: str, mirror: Slot) -> None:
         """Keeps a user's slot and its mirror at the same position. The user's slot leads on the primary."""
         slot = server.slots.get(name)
+        if server.streaming:
+            self.followers.add(name)
         if mirror.lost:
-            if not server.standby and (slot is None or not slot.lost):
-                self.drop(mirror, "it is invalid; Patroni creates a new one")
+            # Without a valid original, a new mirror would let the consumer continue after a gap.
+            if not server.standby and slot is not None and not slot.lost:
+                self.drop(server, mirror, "it is invalid; Patroni creates a new one")
         elif slot is None:
             self.execute(f"SELECT pg_copy_logical_replication_slot('{mirror.name}', '{name}')", mirror.database)
             log(f"Created replication slot {name} from {mirror.name}")
         elif slot.database != mirror.database:
             raise ServerError(f"replication slot {name} does not belong to the database {mirror.database}")
-        elif slot.lost:
-            if server.standby:
-                self.drop(slot, "this copy is invalid and will be created again")
         elif server.standby:
+            if server.streaming and slot.lost:
+                self.drop(server, slot, "this copy is invalid and will be created again")
+            elif server.streaming:
+                self.follow(slot, mirror)
+        elif not slot.lost:
+            self.lead_mirror(slot, mirror)
+
+    def lead_mirror(self, slot: Slot, mirror: Slot) -> None:
+        """Makes a user's slot on the primary a failover slot, and then lets its mirror follow."""
+        if slot.name in self.followers:
+            # The server was promoted. The consumer has confirmed everything up to the mirror's position.
+            self.followers.discard(slot.name)
             self.advance(slot, mirror.position)
-        elif not slot.failover:
-            if self.was_standby:
-                self.advance(slot, mirror.position)
-            if slot.pid is not None:
-                # An active slot cannot be altered. The consumer reconnects.
-                self.execute(f"SELECT pg_terminate_backend({slot.pid})")
-            self.execute(f'ALTER_REPLICATION_SLOT "{name}" (FAILOVER true)', slot.database, replication=True)
-            log(f"Replication slot {name} now waits for the standbys")
+        if not slot.failover:
+            # An active slot cannot be altered. The consumer reconnects; if it is quicker, the next round tries again.
+            self.execute(f"SELECT pg_terminate_backend(active_pid) FROM pg_replication_slots WHERE slot_name = '{slot.name}'")
+            self.execute(f'ALTER_REPLICATION_SLOT "{slot.name}" (FAILOVER true)', slot.database, replication=True, seconds=5)
+            log(f"Replication slot {slot.name} now waits for the standbys")
         else:
-            self.advance(mirror, slot.position)
+            self.follow(mirror, slot)
 
     def limit_member(self, server: Server, slot: Slot) -> None:
         """Keeps the slot of an absent member from blocking VACUUM or filling the disk."""
@@ -298,7 +338,7 @@ class Maintainer:
             self.inactive_since.pop(slot.name, None)
             return
         if slot.lost:
-            self.drop(slot, "it exceeded max_slot_wal_keep_size; Patroni creates a new one")
+            self.drop(server, slot, "it exceeded max_slot_wal_keep_size; Patroni creates a new one")
             return
         if time.monotonic() - self.inactive_since.setdefault(slot.name, time.monotonic()) < ABSENT_SECONDS:
             return
@@ -316,6 +356,18 @@ class Maintainer:
             self.advance(slot, kept_anyway)
             log(f"Released the WAL of replication slot {slot.name}: the disk is almost full")
 
+    def stranded_reason(self, server: Server, configuration: Configuration, slot: Slot) -> str | None:
+        """Returns why nothing will move a replica's copy of a permanent slot forward, if that is so."""
+        if not server.streaming or slot.pid is not None:
+            return None
+        if configuration.nofailover:
+            return "Patroni maintains no slots on a node with the tag nofailover"
+        if slot.database is None and not self.patroni_advances_physical_slots:
+            return "this version of Patroni maintains no physical slots on a replica"
+        if slot.database is None and (slot.xmin or slot.catalog_xmin):
+            return "it blocks VACUUM on the leader; Patroni creates a new one"
+        return None
+
     def read_history(self) -> dict[str, tuple[Kind, float | None]]:
         """Returns the slots that were permanent recently, each with the time at which it left the configuration."""
         try:
@@ -332,10 +384,11 @@ class Maintainer:
             if name in configuration.kinds:
                 continue
             slot = server.slots.get(name)
-            if slot is not None and slot.pid is None and (kind is not Kind.USER or server.standby):
-                self.drop(slot, "it is no longer in the inventory")
+            if slot is not None and slot.pid is None and (kind is not Kind.USER or server.streaming):
+                self.drop(server, slot, "it is no longer in the inventory")
             removed = removed or time.time()
-            if kind is not Kind.USER and time.time() - removed < RETIRED_SECONDS:
+            is_recent = kind is not Kind.USER and time.time() - removed < RETIRED_SECONDS
+            if is_recent or (slot is not None and (kind is not Kind.USER or server.standby)):
                 history[name] = (kind, removed)
         history.update({name: (kind, None) for name, kind in configuration.kinds.items()})
         if history != before:
@@ -343,41 +396,64 @@ class Maintainer:
             path.write_text(json.dumps({name: [kind.value, removed] for name, (kind, removed) in history.items()}))
             path.replace(path.with_suffix(""))
 
-    def run_round(self, server: Server, configuration: Configuration) -> None:
-        """Runs all tasks once. A task that fails does not stop the others, and is repeated in the next round."""
-        tasks: list[Callable[[], None]] = [partial(self.await_standbys, server, configuration)]
+    def tasks(self, server: Server, configuration: Configuration) -> dict[str, Callable[[], None]]:
+        """Returns the tasks of a round by their subjects. Each slot has at most one."""
+        tasks: dict[str, Callable[[], None]] = {
+            "the awaited standbys": partial(self.await_standbys, server, configuration),
+            "the retired slots": partial(self.drop_retired, server, configuration),
+        }
+        self.followers.intersection_update(configuration.mirrors)
         for name, mirror in configuration.mirrors.items():
-            if mirror in server.slots:
-                tasks.append(partial(self.follow_mirror, server, name, server.slots[mirror]))
-        tasks.extend(partial(self.limit_member, server, slot) for slot in configuration.members(server))
-        tasks.append(partial(self.drop_retired, server, configuration))
-        errors: set[str] = set()
-        for task in tasks:
+            if mirror in server.slots and not (server.standby and configuration.nofailover):
+                tasks[name] = partial(self.follow_mirror, server, name, server.slots[mirror])
+        now, earlier, self.stranded_since = time.monotonic(), self.stranded_since, {}
+        for name in configuration.kinds.keys() & server.slots.keys():
+            slot = server.slots[name]
+            if reason := self.stranded_reason(server, configuration, slot):
+                self.stranded_since[name] = earlier.get(name, now)
+                if now - self.stranded_since[name] >= STRANDED_SECONDS:
+                    tasks[name] = partial(self.drop, server, slot, reason)
+            elif configuration.kinds[name] is Kind.MEMBER:
+                tasks[name] = partial(self.limit_member, server, slot)
+        return tasks
+
+    def record_error(self, subject: str, error: Exception) -> None:
+        """Remembers an error until its task succeeds, and logs it once."""
+        if self.errors.get(subject) != str(error):
+            log(f"Will retry after an error with {subject}: {error}")
+        self.errors[subject] = str(error)
+
+    def run_round(self, connection: Connection, configuration: Configuration) -> None:
+        """Starts each task that is not still running. A task that is slow or fails does not delay the others."""
+        for subject in [subject for subject, task in self.running.items() if task.done()]:
             try:
-                task()
+                self.running.pop(subject).result()
+                self.errors.pop(subject, None)
             except (OSError, ServerError) as error:
-                errors.add(str(error))
-        for message in sorted(errors - self.errors):
-            log(f"Will retry after an error: {message}")
-        self.errors = errors
-        self.was_standby = server.standby
+                self.record_error(subject, error)
+        # The state is read after the finished tasks were collected, so that it includes their changes.
+        for subject, task in self.tasks(Server.parse(connection.query(STATE_QUERY)), configuration).items():
+            if subject not in self.running:
+                self.running[subject] = self.threads.submit(task)
+        self.errors = {subject: error for subject, error in self.errors.items() if subject in self.running}
+        if not self.errors:
+            beat()
 
     def run(self) -> None:
         """Runs until systemd stops the service. PostgreSQL may be down for any length of time."""
+        beat()
         while True:
             try:
                 with closing(Connection(self.socket_path, "postgres")) as connection:
                     while True:
                         dynamic = json.loads((self.data / "patroni.dynamic.json").read_text())
-                        configuration = Configuration.parse(dynamic)
-                        self.run_round(Server.parse(connection.query(STATE_QUERY)), configuration)
+                        configuration = Configuration.parse(dynamic, PATRONI_CONFIGURATION.read_bytes())
+                        self.run_round(connection, configuration)
                         time.sleep(1 if configuration.mirrors else 5)
             except (OSError, ServerError, ValueError) as error:
-                if str(error) not in self.errors:
-                    log(f"Waiting for PostgreSQL: {error}")
-                self.errors = {str(error)}
+                self.record_error("the server's state", error)
                 time.sleep(2)
 
 
 if __name__ == "__main__":
-    Maintainer(Path(sys.argv[1]), sys.argv[2]).run()
+    Maintainer(Path(sys.argv[1]), *sys.argv[2:4]).run()

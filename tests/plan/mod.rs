@@ -18,5 +18,6 @@ mod removal;
 mod replicas;
 mod saved;
 mod shapes;
+mod slots;
 mod storage;
 mod unreported_restarts;

@@ -2,8 +2,8 @@
 
 #![allow(clippy::unwrap_used, reason = "a fixture that does not fit has failed")]
 
-use quorate::cluster::{Decoding, Identifier, ObjectName, Slot};
-use quorate::health::Level::Degraded;
+use quorate::cluster::{Decoding, Identifier, ObjectName, ParameterValue, Slot};
+use quorate::health::Level::{self, Degraded};
 use quorate::plan::Operation;
 use serde_json::{Value, json};
 
@@ -11,7 +11,17 @@ use super::findings::{ASYNC, LEADER, Lab, SYNC};
 
 /// Gives a node's PostgreSQL these slots.
 fn with_slots(lab: Lab, node: &str, slots: &Value) -> Lab {
-    let row = json!(["replication", {"slots": slots, "waits_for_wal": false, "archive_lacks_wal": false}]);
+    with_replication(lab, node, json!({"slots": slots}))
+}
+
+/// Replaces a node's `replication` row.
+fn with_replication(lab: Lab, node: &str, mut fields: Value) -> Lab {
+    fields["waits_for_wal"] = json!(false);
+    fields["archive_lacks_wal"] = json!(false);
+    with_row(lab, node, &json!(["replication", fields]))
+}
+
+fn with_row(lab: Lab, node: &str, row: &Value) -> Lab {
     let answer = format!("{}\n{row}", lab.raw[node]["postgresql"]["ok"].as_str().unwrap());
     lab.set(node, "/postgresql/ok", json!(answer))
 }
@@ -63,6 +73,88 @@ fn slots_that_are_invalid_or_retain_much_wal_are_reported() {
     physical(false, 1 << 20).finds(&[]);
     physical(false, 2 << 30).finds(&[("postgresql.retention", Degraded, "barman on db01 retains 2048 MiB")]);
     physical(true, 0).finds(&[("postgresql.retention", Degraded, "barman on db01 is invalid")]);
+}
+
+/// An inactive physical slot whose `xmin` has the given age.
+fn physical(horizon_age: Option<i64>) -> Value {
+    json!({"active": false, "lost": false, "failover": false, "retained": 0, "horizon_age": horizon_age})
+}
+
+#[test]
+fn a_failover_slot_must_wait_for_the_standbys_that_can_be_promoted() {
+    let awaiting = |setting: &str, first: &str| {
+        let member =
+            |client| json!({"active": true, "lost": false, "failover": false, "retained": 0, "client": client});
+        let slots = json!({"cdc": logical(100), "quorate_cdc": logical(90), SYNC: member(first), ASYNC: member("asynchronous")});
+        let lab = with_slots(with_permanent_slot(&[SYNC, ASYNC], 90), LEADER, &slots);
+        let row =
+            json!(["parameter", "synchronized_standby_slots", setting, "", "string", "sighup", "configuration file"]);
+        with_row(lab, LEADER, &row)
+    };
+    awaiting("db02", "synchronous").finds(&[]);
+    awaiting("db02, db03", "asynchronous").finds(&[]);
+    awaiting("", "synchronous").finds(&[("postgresql.slots", Degraded, "on db01 lacks db02,")]);
+    awaiting("db03", "synchronous").finds(&[("postgresql.slots", Degraded, "on db01 lacks db02,")]);
+    awaiting("db02", "asynchronous").finds(&[("postgresql.slots", Degraded, "on db01 lacks db03,")]);
+
+    let mut chosen = awaiting("", "synchronous");
+    let name = Identifier::new("synchronized_standby_slots").unwrap();
+    chosen.cluster.postgresql.parameters.insert(name, ParameterValue::Text(String::new()));
+    let finding = chosen.judged().into_iter().find(|finding| finding.id == "postgresql.slots").unwrap();
+    assert!(finding.level == Level::Ok && finding.text.english().contains("wait for db02"), "{finding:?}");
+}
+
+#[test]
+fn an_invalid_permanent_slot_is_not_ready_for_a_failover() {
+    let mut lost = logical(100);
+    lost["lost"] = json!(true);
+    for slots in [json!({"cdc": lost, "quorate_cdc": lost}), json!({"quorate_cdc": lost})] {
+        let lab = with_slots(with_permanent_slot(&[], 0), LEADER, &slots);
+        lab.finds(&[("postgresql.retention", Degraded, "slot cdc on db01 is invalid")]);
+        let findings = lab.judged();
+        assert!(findings.iter().all(|finding| finding.id != "postgresql.slots"));
+        assert!(findings.iter().any(|finding| finding.remedy.english().contains("IN ('cdc', 'quorate_cdc')")));
+    }
+}
+
+#[test]
+fn a_copy_that_nothing_advances_is_stranded() {
+    let replica = |horizon_age, sender_host: Option<&str>| {
+        let slots = json!({LEADER: physical(horizon_age), "manual": physical(Some(5))});
+        with_replication(Lab::healthy(), ASYNC, json!({"slots": slots, "sender_host": sender_host}))
+    };
+    let leader = Some("192.168.13.45");
+    let tagged = |lab: Lab| lab.set(ASYNC, "/patroni/ok/body/tags", json!({"nofailover": true}));
+    let stranded = [("postgresql.stranded_slots", Degraded, "block VACUUM: db01")];
+    replica(None, leader).finds(&[]);
+    replica(Some(5), leader).finds(&stranded);
+    tagged(replica(None, leader)).finds(&stranded);
+    tagged(replica(Some(5), None)).finds(&[]);
+    let packaged = replica(None, leader).set(ASYNC, "/patroni/ok/body/patroni/version", json!("3.0.2")).judged();
+    let finding = packaged.iter().find(|finding| finding.id == "postgresql.stranded_slots").unwrap();
+    assert!(finding.text.english().ends_with(": db01"), "{finding:?}");
+}
+
+#[test]
+fn a_leader_with_nofailover_is_reported() {
+    let lab = Lab::healthy().set(LEADER, "/patroni/ok/body/tags", json!({"nofailover": true}));
+    lab.finds(&[("postgresql.retention", Degraded, "the leader db01 has the tag `nofailover`")]);
+}
+
+#[test]
+fn an_old_horizon_is_reported_on_any_node() {
+    for node in [LEADER, ASYNC] {
+        let with_age = |age| with_slots(Lab::healthy(), node, &json!({"manual": physical(Some(age))}));
+        with_age(9_000_000).finds(&[]);
+        with_age(11_000_000).finds(&[("postgresql.retention", Degraded, "10 million transactions: manual")]);
+    }
+}
+
+#[test]
+fn a_stuck_slot_service_is_reported() {
+    let with_age = |age: i64| with_replication(Lab::healthy(), SYNC, json!({"slots": {}, "slot_heartbeat_age": age}));
+    with_age(5).finds(&[]);
+    with_age(61).finds(&[("patroni.helpers", Degraded, "on db02 has been stuck or failing for 61 s")]);
 }
 
 #[test]

@@ -34,7 +34,7 @@ pub use rehearsal::{Changes, rehearsal};
 pub use roles::{PROBE_TABLE, is_own_role, roles, roles_sql};
 pub use rules::ORDERED;
 pub use shown::{certificates, foreign_certificate};
-pub use slots::{local_slots, unprotected_slots};
+pub use slots::{local_slots, sets_awaited_standbys, unprotected_slots};
 pub use tablespaces::pending_tablespaces;
 
 use defaults::{Sizing, derived};

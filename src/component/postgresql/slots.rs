@@ -1,15 +1,49 @@
 //! Findings about replication slots.
 
+pub(super) mod cleanup;
+
 use std::collections::BTreeMap;
 
 use crate::cluster::{Cluster, MIRROR_PREFIX, NodeName, Slot, member_slot};
-use crate::health::{Database, Finding, SlotState};
+use crate::component::parts;
+use crate::health::{Database, Finding, SlotClient, SlotState};
 use crate::message::{Message, msg};
 
 /// The id of the finding about permanent slots.
 pub(super) const PERMANENT: &str = "postgresql.slots";
 /// The id of the finding about slots that retain too much WAL.
 pub(super) const RETENTION: &str = "postgresql.retention";
+
+/// The parameter that makes failover slots wait for the standbys.
+const AWAITED: &str = "synchronized_standby_slots";
+
+/// Returns whether the inventory sets `synchronized_standby_slots`. The slot service sets it otherwise.
+pub fn sets_awaited_standbys(cluster: &Cluster) -> bool {
+    cluster.postgresql.parameters.keys().any(|name| name.as_str() == AWAITED)
+}
+
+/// Returns the standbys that Patroni may promote, but for which the leader's failover slots do not wait.
+fn unawaited_standbys<'a>(cluster: &'a Cluster, leader: &Database) -> Vec<&'a NodeName> {
+    let with_client = |client| -> Vec<&NodeName> {
+        let slot = |name| leader.replication.slots.get(&member_slot(name));
+        let names = cluster.database_nodes().map(|node| &node.name);
+        names.filter(|name| slot(name).is_some_and(|slot| slot.client == Some(client))).collect()
+    };
+    let mut candidates = with_client(SlotClient::Synchronous);
+    if candidates.is_empty() {
+        candidates = with_client(SlotClient::Asynchronous);
+    }
+    let awaited = leader.parameters.get(AWAITED).map_or("", |parameter| parameter.setting.as_str());
+    candidates.retain(|name| !awaited.split(',').any(|slot| slot.trim() == member_slot(name)));
+    candidates
+}
+
+/// Returns whether quorate or Patroni maintains a slot of this name.
+fn is_managed(cluster: &Cluster, name: &str) -> bool {
+    name.starts_with(MIRROR_PREFIX)
+        || cluster.database_nodes().any(|node| member_slot(&node.name) == name)
+        || cluster.postgresql.slots.iter().any(|slot| slot.name.as_str() == name)
+}
 
 /// Returns a permanent slot on a server if a client could use it.
 fn usable<'a>(database: &'a Database, slot: &Slot) -> Option<&'a SlotState> {
@@ -19,6 +53,11 @@ fn usable<'a>(database: &'a Database, slot: &Slot) -> Option<&'a SlotState> {
 
 fn mirror<'a>(database: &'a Database, slot: &Slot) -> Option<&'a SlotState> {
     database.replication.slots.get(&format!("{MIRROR_PREFIX}{}", slot.name))
+}
+
+/// Returns whether PostgreSQL has invalidated a permanent slot. A promoted replica has only the invalid mirror of such a slot.
+fn is_lost(database: &Database, slot: &Slot) -> bool {
+    database.replication.slots.get(slot.name.as_str()).or_else(|| mirror(database, slot)).is_some_and(|slot| slot.lost)
 }
 
 /// Returns the permanent slots of the leader that a promotion of the replica would lose, or continue at a later position.
@@ -34,13 +73,8 @@ pub fn unprotected_slots<'a>(cluster: &'a Cluster, leader: &Database, replica: &
 
 /// Returns the slots of a server that are not permanent. They do not move to a new leader.
 pub fn local_slots<'a>(cluster: &Cluster, database: &'a Database) -> Vec<&'a str> {
-    let is_managed = |name: &str| {
-        name.starts_with(MIRROR_PREFIX)
-            || cluster.database_nodes().any(|node| member_slot(&node.name) == name)
-            || cluster.postgresql.slots.iter().any(|slot| slot.name.as_str() == name)
-    };
     // PostgreSQL itself synchronizes a failover slot, if the operator has configured that.
-    let slots = database.replication.slots.iter().filter(|(name, slot)| !is_managed(name) && !slot.failover);
+    let slots = database.replication.slots.iter().filter(|(name, slot)| !is_managed(cluster, name) && !slot.failover);
     slots.map(|(name, _)| name.as_str()).collect()
 }
 
@@ -50,15 +84,17 @@ pub(super) fn permanent(
     databases: &BTreeMap<&NodeName, &Database>,
     leader: Option<&NodeName>,
 ) -> Option<Finding> {
-    let slots = &cluster.postgresql.slots;
-    let (leader, primary) = databases.get_key_value(leader.filter(|_| !slots.is_empty())?)?;
+    let (leader, primary) = databases.get_key_value(leader?)?;
+    // The retention finding reports a lost slot.
+    let slots: Vec<&Slot> = cluster.postgresql.slots.iter().filter(|slot| !is_lost(primary, slot)).collect();
+    if slots.is_empty() {
+        return None;
+    }
     let mut problems = Vec::new();
     let mut nodes = Vec::new();
-    for slot in slots {
+    for slot in &slots {
         let name = &slot.name;
         match usable(primary, slot) {
-            // The retention finding reports a lost slot.
-            None if primary.replication.slots.get(name.as_str()).is_some_and(|slot| slot.lost) => {}
             None => problems.push(msg!("the permanent slot {name} does not exist on the leader {leader}")),
             Some(state) if !state.failover && mirror(primary, slot).is_some() => {
                 problems.push(msg!(
@@ -75,13 +111,24 @@ pub(super) fn permanent(
             nodes.push(&node.name);
         }
     }
-    if problems.is_empty() {
-        let names: Vec<&str> = slots.iter().map(|slot| slot.name.as_str()).collect();
-        return Some(Finding::ok(
-            PERMANENT,
-            "cluster",
-            msg!("the permanent replication slots are ready for a failover: {slots}", slots = names.join(", ")),
+    let has_mirrors = slots.iter().any(|slot| mirror(primary, slot).is_some());
+    let unawaited = if has_mirrors { unawaited_standbys(cluster, primary) } else { Vec::new() };
+    let standbys = parts::listed(unawaited.iter().copied());
+    if !unawaited.is_empty() && !sets_awaited_standbys(cluster) {
+        problems.push(msg!(
+            "synchronized_standby_slots on {leader} lacks {standbys}, so a logical replication client can skip changes after a failover"
         ));
+    }
+    if problems.is_empty() {
+        let slots = slots.iter().map(|slot| slot.name.as_str()).collect::<Vec<_>>().join(", ");
+        let text = if unawaited.is_empty() {
+            msg!("the permanent replication slots are ready for a failover: {slots}")
+        } else {
+            msg!(
+                "the permanent replication slots are synchronized, but the inventory's synchronized_standby_slots does not make them wait for {standbys}: {slots}"
+            )
+        };
+        return Some(Finding::ok(PERMANENT, "cluster", text));
     }
     Some(Finding::degraded(PERMANENT, "cluster", Message::clauses(problems)).naming(nodes).remedy(
         msg!("A logical slot is created only after all open write transactions have ended. If the problem persists, check `journalctl -u patroni -u quorate-slots` on the node."),
@@ -93,15 +140,28 @@ pub(super) fn retention(cluster: &Cluster, databases: &BTreeMap<&NodeName, &Data
     let mut findings = Vec::new();
     for (node, database) in databases {
         let local = local_slots(cluster, database);
-        for (name, slot) in &database.replication.slots {
-            // The copies on a replica follow the leader's slots, and a mirror follows its original.
-            if name.starts_with(MIRROR_PREFIX) || (database.in_recovery && !local.contains(&name.as_str())) {
+        let slots = &database.replication.slots;
+        for (name, slot) in slots {
+            // The copies on a replica follow the leader's slots.
+            if database.in_recovery && !local.contains(&name.as_str()) {
                 continue;
             }
-            let is_member = cluster.database_nodes().any(|node| member_slot(&node.name) == *name);
+            // A mirror follows its original, and stands for it if the original is missing.
+            let name = match name.strip_prefix(MIRROR_PREFIX) {
+                Some(original) if slots.contains_key(original) => continue,
+                Some(original) => original,
+                None => name.as_str(),
+            };
+            let is_member = cluster.database_nodes().any(|node| member_slot(&node.name) == name);
             let half_used =
                 slot.headroom.is_some_and(|left| i64::try_from(slot.retained).is_ok_and(|used| used > left));
-            let drop = format!("`SELECT pg_drop_replication_slot('{name}')`");
+            let drop = if slots.contains_key(&format!("{MIRROR_PREFIX}{name}")) {
+                format!(
+                    "`SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE slot_name IN ('{name}', '{MIRROR_PREFIX}{name}')`"
+                )
+            } else {
+                format!("`SELECT pg_drop_replication_slot('{name}')`")
+            };
             let (text, remedy) = if slot.lost && !is_member {
                 (
                     msg!("the replication slot {name} on {node} is invalid, and its client has missed changes"),

@@ -2,8 +2,9 @@
 
 use serde_json::Value;
 
-use crate::cluster::{Decoding, MIRROR_PREFIX, NodeName, member_slot};
-use crate::health::{Database, Finding, SlotState, plain};
+use crate::cluster::{Decoding, MIRROR_PREFIX, Node, NodeName, member_slot};
+use crate::component::postgresql::sets_awaited_standbys;
+use crate::health::{Database, Finding, SlotState, plain, truth};
 use crate::message::msg;
 use crate::plan::Preflight;
 
@@ -15,7 +16,27 @@ impl Preflight<'_> {
         let of_nodes = databases.flat_map(|(node, database)| {
             self.redefined(node, database).into_iter().chain(self.needs_logical_wal(node, database))
         });
-        of_nodes.chain(self.unknown_databases()).collect()
+        of_nodes.chain(self.unknown_databases()).chain(self.needs_alter_system()).collect()
+    }
+
+    /// The slot service sets `synchronized_standby_slots` with `ALTER SYSTEM`.
+    fn needs_alter_system(&self) -> Option<Finding> {
+        let cluster = self.cluster;
+        let has_logical_slots = cluster.postgresql.slots.iter().any(|slot| slot.decoding.is_some());
+        let forbids = |node: &Node| {
+            // A node's own value overrides the cluster's.
+            let mut parameters = node.parameters.iter().chain(&cluster.postgresql.parameters);
+            let value = parameters.find(|(name, _)| name.as_str() == "allow_alter_system").map(|(_, value)| value);
+            value.is_some_and(|value| truth(&value.to_string()) == Some(false))
+        };
+        (has_logical_slots && !sets_awaited_standbys(cluster) && cluster.database_nodes().any(forbids)).then(|| {
+            let text = msg!(
+                "with `allow_alter_system: off`, the clients of permanent logical slots could skip changes after a failover"
+            );
+            Finding::down(ID, "cluster", text).remedy(msg!(
+                "Remove `allow_alter_system` from the inventory. The slot service needs ALTER SYSTEM to set `synchronized_standby_slots`."
+            ))
+        })
     }
 
     /// Patroni drops a slot that has the name of a permanent slot but another type, database or plugin.

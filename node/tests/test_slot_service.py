@@ -1,0 +1,70 @@
+"""The slots that templates/patroni/slots.py decides to drop. The lab tests run the program against PostgreSQL."""
+
+import importlib.util
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+
+SPEC = importlib.util.spec_from_file_location("slot_service", Path(__file__).parents[2] / "templates/patroni/slots.py")
+service = sys.modules["slot_service"] = importlib.util.module_from_spec(SPEC)
+SPEC.loader.exec_module(service)
+service.STRANDED_SECONDS = 0
+
+PERMANENT = {"slots": {"db02": {"member": True}, "barman": {}, "quorate_cdc": {"mirror_of": "cdc"}}}
+DATABASES = {"db02": None, "barman": None, "manual": None, "cdc": "app", "quorate_cdc": "app", "manual_logical": "app"}
+
+
+class Recorder(service.Maintainer):
+    """Records the dropped slots, and sends no statement."""
+
+    def __init__(self, data, version):
+        super().__init__(Path(data), "", version)
+        self.dropped = set()
+
+    def execute(self, *arguments, **options):
+        pass
+
+    def drop(self, server, slot, reason):
+        self.dropped.add(slot.name)
+
+    def play(self, dynamic=PERMANENT, nofailover=False, standby=True, streaming=True, databases=DATABASES, **changed):
+        """Runs the tasks of one round, and returns the slots that were dropped so far."""
+        fields = {"pid": None, "streaming": False, "lost": False, "failover": True, "xmin": 0, "catalog_xmin": 0, **changed}
+        slots = {name: service.Slot(name, database, restart=1, position=1, **fields) for name, database in databases.items()}
+        server = service.Server(standby, standby and streaming, 1, 0, 1000, "", None, slots)
+        configuration = service.Configuration.parse(dynamic, f"tags:\n  nofailover: {str(nofailover).lower()}\n".encode())
+        for task in self.tasks(server, configuration).values():
+            task()
+        return self.dropped
+
+
+class DroppedSlots(unittest.TestCase):
+    def recorder(self, version="4.1.5"):
+        directory = tempfile.TemporaryDirectory()
+        self.addCleanup(directory.cleanup)
+        return Recorder(directory.name, version)
+
+    def test_a_replica_keeps_the_copies_that_patroni_advances(self):
+        for version in ["3.2.2", "4.1.5", ""]:
+            self.assertEqual(self.recorder(version).play(), set())
+
+    def test_a_tagged_replica_keeps_only_manual_slots(self):
+        self.assertEqual(self.recorder().play(nofailover=True), {"db02", "barman", "cdc", "quorate_cdc"})
+
+    def test_physical_copies_are_dropped_if_they_are_frozen(self):
+        for version, fields in [("3.0.2", {}), ("3.2.2", {"xmin": 700}), ("4.1.5", {"catalog_xmin": 700})]:
+            self.assertEqual(self.recorder(version).play(**fields), {"db02", "barman"})
+
+    def test_a_possible_leader_and_an_active_slot_are_spared(self):
+        for state in [{"standby": False}, {"streaming": False}, {"pid": 42}]:
+            self.assertEqual(self.recorder("3.0.2").play(nofailover=True, xmin=700, **state), set())
+
+    def test_a_retired_copy_is_dropped_once_it_is_inactive(self):
+        recorder = self.recorder()
+        recorder.play()
+        self.assertEqual(recorder.play({}, pid=42), set())
+        self.assertEqual(recorder.play({}), {"db02", "barman", "cdc", "quorate_cdc"})
+
+    def test_an_invalid_mirror_without_its_original_stays(self):
+        self.assertEqual(self.recorder().play(standby=False, databases={"quorate_cdc": "app"}, lost=True), set())
