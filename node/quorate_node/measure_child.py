@@ -29,7 +29,8 @@ if TYPE_CHECKING:
 
     from .messages import MeasureClient, MeasureDatabase
 
-CLIENT_PAUSE, SAMPLE_PAUSE = 0.02, 0.05
+# Each read costs the server a login, so reads are less frequent than writes.
+WRITE_PAUSE, READ_PAUSE, SAMPLE_PAUSE = 0.02, 0.05, 0.05
 
 # A connection is closed if a statement has no response after this many seconds. HAProxy keeps the TCP connection to the client open
 # while its server is unreachable, so the TCP settings are not enough.
@@ -153,10 +154,12 @@ def start_client(driver: Any, client: MeasureClient) -> list[Session]:
     def read() -> None:
         if reader.execute("SELECT max(id) FROM quorate.probe") is not None:
             report("read", now_ms())
+        # An open session survives the promotion of its standby, while the replica port may have no server for new ones.
+        reader.close()
 
-    repeat(write, CLIENT_PAUSE)
+    repeat(write, WRITE_PAUSE)
     if client["replica_port"] is not None:
-        repeat(read, CLIENT_PAUSE)
+        repeat(read, READ_PAUSE)
     return [writer, reader]
 
 

@@ -34,6 +34,7 @@ class connect:
     description = True
     def __init__(self, **settings): self.socket = socket.socket(socket.AF_UNIX)
     def fileno(self): return self.socket.fileno()
+    def close(self): self.socket.close()
     def cursor(self): return self
     def fetchall(self): return [(False,)]
     def execute(self, statement):
@@ -162,6 +163,19 @@ class RecordingTest(TestCase):
         self.assertNotIn("secret", str([child.args for child, _ in recording.children]))
         with self.assertRaisesRegex(OSError, "restarted"):
             self.request("status")
+
+    def test_reads_stop_when_the_replica_port_rejects_new_connections(self):
+        only_one_reader = """
+class connect(connect):
+    readers = 0
+    def __init__(self, port, **settings):
+        connect.readers += port == 5001
+        if port == 5001 and connect.readers > 1: raise Error("no server")
+        super().__init__()
+"""
+        recording = self.start(DRIVER + only_one_reader, client=CLIENT)
+        self.wait_for(lambda: "read" in recording.errors or len(recording.samples["reads"]) > 1)
+        self.assertEqual((len(recording.samples["reads"]), recording.errors), (1, {"read": "no server"}))
 
     def test_the_children_exit_at_the_time_limit(self):
         self.patch(measure, "LIMIT_SECONDS", 0)

@@ -110,7 +110,7 @@ pub struct Measurement {
     pub client: NodeName,
     /// The longest time between two acknowledged writes.
     pub write_outage_ms: u64,
-    /// The longest time between two successful reads, or `None` if the replica port was not measured.
+    /// The longest time between two reads on new connections, or `None` if the replica port was not measured.
     pub read_outage_ms: Option<u64>,
     /// The number of acknowledged rows.
     pub acknowledged_rows: u64,
@@ -122,6 +122,13 @@ pub struct Measurement {
     pub phases: Option<OutagePhases>,
     /// The observations.
     pub timeline: Timeline,
+}
+
+impl Measurement {
+    /// Returns whether no acknowledged row was lost, and there never were two writable nodes.
+    pub const fn kept_data(&self) -> bool {
+        self.lost_rows == 0 && self.two_writable.is_empty()
+    }
 }
 
 /// The result of one drill.
@@ -160,9 +167,26 @@ impl DrillResult {
 
     /// Returns whether the drill kept the budget, lost no row, never had two writable nodes, and ended with a healthy cluster.
     pub fn passed(&self, max_outage_ms: Option<u64>) -> bool {
-        let kept_data = self.measurement.lost_rows == 0 && self.measurement.two_writable.is_empty();
-        kept_data && self.has_reacted() && !self.exceeds(max_outage_ms) && self.redundancy_ms.is_some()
+        self.measurement.kept_data()
+            && self.has_reacted()
+            && !self.exceeds(max_outage_ms)
+            && self.redundancy_ms.is_some()
     }
+}
+
+/// A drill that a signal or an error stopped after its fault had begun. It has not passed.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct UnfinishedDrill {
+    /// The drill.
+    pub drill: Drill,
+    /// The node on which the fault was caused.
+    pub node: NodeName,
+    /// The time of the fault, as RFC 3339 in UTC.
+    pub started: String,
+    /// The findings of the last health check after the fault, and [`DrillResult::NO_REACTION`] if the cluster did not react.
+    pub findings: Vec<Finding>,
+    /// The effect on the client until the drill stopped, or `None` if it could not be collected.
+    pub measurement: Option<Measurement>,
 }
 
 /// A drill that did not run.
@@ -204,8 +228,12 @@ pub struct DrillReport {
     pub ttl: u32,
     /// The budget for each write outage.
     pub max_outage_ms: Option<u64>,
-    /// The drills that ran, in their order.
+    /// The finished drills, in their order.
     pub results: Vec<DrillResult>,
+    /// The drill during which the run stopped.
+    pub unfinished: Option<UnfinishedDrill>,
+    /// The signal or the error that stopped the run, during a drill or between two.
+    pub stopped: Option<Message>,
     /// The drills that did not run.
     pub untested: Vec<UntestedDrill>,
 }

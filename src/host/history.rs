@@ -141,7 +141,8 @@ impl PastRun {
             Some(exit::BUILD) => msg!("build or validation failed: {error}"),
             Some(exit::HALF_WAY) => msg!("stopped partway: {error}"),
             Some(exit::ROLLED_BACK) => msg!("change failed: {error}"),
-            Some(exit::DOWN) => msg!("rollback failed: {error}"),
+            // After a drill, this code means that the cluster stayed down.
+            Some(exit::DOWN) if !self.command.starts_with("drill ") => msg!("rollback failed: {error}"),
             _ => msg!("recorded error: {error}"),
         })
     }

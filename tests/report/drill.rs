@@ -10,7 +10,8 @@ use std::path::PathBuf;
 use quorate::cluster::{Durability, NodeName, NodeRole};
 use quorate::health::Finding;
 use quorate::health::drill::{
-    Drill, DrillNode, DrillReport, DrillResult, Measurement, NodeSpan, OutagePhases, Span, Timeline, UntestedDrill,
+    Drill, DrillNode, DrillReport, DrillResult, Measurement, NodeSpan, OutagePhases, Span, Timeline, UnfinishedDrill,
+    UntestedDrill,
 };
 use quorate::message::{Language, Message};
 use quorate::report::{Style, drill_page, drill_summary, drill_title};
@@ -105,6 +106,8 @@ fn example() -> DrillReport {
         ttl: 20,
         max_outage_ms: Some(30_000),
         results,
+        unfinished: None,
+        stopped: None,
         untested,
     }
 }
@@ -309,6 +312,34 @@ fn a_run_without_results_is_not_a_success() {
     for form in [drill_summary(&report, Style::default()), drill_page(&report, Language::English)] {
         assert!(form.contains("No drill was run on pg-prod") && !form.contains("passed"), "{form}");
     }
+}
+
+#[test]
+fn an_unfinished_drill_fails_the_run() {
+    let DrillResult { drill, node, started, findings, measurement, .. } = failed().results.remove(1);
+    for (measurement, rows) in [(Some(measurement), "3 of 1034 acknowledged rows were lost."), (None, "is unknown")] {
+        let (node, started, findings) = (node.clone(), started.clone(), findings.clone());
+        let report = DrillReport {
+            results: vec![proxy_stopped()],
+            unfinished: Some(UnfinishedDrill { drill, node, started, findings, measurement }),
+            stopped: Some(Message::verbatim("<lost> db02")),
+            ..example()
+        };
+        let (text, page) = (drill_summary(&report, Style::default()), drill_page(&report, Language::English));
+        let headline = "isolate-leader did not finish on pg-prod; drills passed: 1 of 2";
+        let facts = ["The fault began on db01", rows, "db01 is not streaming"];
+        assert_in_order(&text, &[&facts[..], &["Not tested:", headline]].concat());
+        assert_in_order(&page, &[&["<b>FAIL</b>", headline], &facts[..], &["&lt;lost&gt; db02"]].concat());
+        assert!(!page.contains("No acknowledged row was lost") && !page.contains("The longest write outage"));
+    }
+}
+
+#[test]
+fn a_run_that_stopped_between_two_drills_is_not_ok() {
+    let report = DrillReport { stopped: Some(Message::verbatim("db01 is not streaming")), ..example() };
+    let headline = "The run on pg-prod stopped early; drills passed until then: 2";
+    assert_eq!(drill_summary(&report, Style::default()).lines().last(), Some(headline));
+    assert_in_order(&drill_page(&report, Language::English), &["<b>WARN</b>", headline, "db01 is not streaming"]);
 }
 
 #[test]

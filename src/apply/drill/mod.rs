@@ -14,10 +14,10 @@ use super::step::stop_if_requested;
 use super::wait::health;
 use super::{lock, record};
 use crate::cluster::{Cluster, exit};
-use crate::health::drill::{Drill, DrillNode, DrillReport, DrillResult, UntestedDrill};
+use crate::health::drill::{Drill, DrillNode, DrillReport, DrillResult, UnfinishedDrill, UntestedDrill};
 use crate::health::{Finding, Level, Verdict};
 use crate::host::Fleet;
-use crate::message::{Message, msg};
+use crate::message::{Message, ToMessage, msg};
 use crate::observe::{Event, Events, Observation, ObserveError, RunContext, VipWrite, observe};
 use crate::plan::{Operation, Plan, PlannedDrill};
 
@@ -35,7 +35,7 @@ pub struct DrillOrder {
 /// The result of a run of drills.
 #[derive(Debug)]
 pub struct DrillOutcome {
-    /// The results of the drills that ended.
+    /// The results of the drills.
     pub report: DrillReport,
     /// The error that stopped the run.
     pub error: Option<ApplyError>,
@@ -50,10 +50,12 @@ impl DrillOutcome {
     pub fn exit_code(&self) -> u8 {
         let (report, level) = (&self.report, Verdict::of(&self.problems).level());
         let failed = |result: &DrillResult| result.exceeds(report.max_outage_ms) || is_unsafe(result);
+        let partial = report.unfinished.as_ref().and_then(|unfinished| unfinished.measurement.as_ref());
         match self.error.as_ref().map(ApplyError::exit_code) {
             Some(code) if code >= exit::SIGNALS => code,
             _ if level == Level::Down => exit::DOWN,
             _ if report.results.iter().any(failed) => exit::DRILL_FAILED,
+            _ if partial.is_some_and(|measurement| !measurement.kept_data()) => exit::DRILL_FAILED,
             _ if level == Level::Degraded => exit::DEGRADED,
             // These codes promise that no service was stopped.
             Some(exit::USAGE..=exit::BUILD) if self.began => exit::HALF_WAY,
@@ -64,7 +66,7 @@ impl DrillOutcome {
 
 /// Returns whether a result forbids further drills, because the cluster did not protect the data or did not react.
 fn is_unsafe(result: &DrillResult) -> bool {
-    result.measurement.lost_rows > 0 || !result.measurement.two_writable.is_empty() || !result.has_reacted()
+    !result.measurement.kept_data() || !result.has_reacted()
 }
 
 /// Runs drills if the cluster is healthy and they are approved. `approve` receives the drills that will run, and those that are skipped.
@@ -102,6 +104,8 @@ pub async fn drill(
         // From here on, the first signal lets the run undo its fault and report its results.
         events.set_serving(true);
         outcome.error = Box::pin(run_all(&run, order, &approved, &mut outcome)).await.err();
+        let redacted = |error: &ApplyError| error.to_message().map_verbatim(&|text| context.secrets.redact(text));
+        outcome.report.stopped = outcome.error.as_ref().map(redacted);
         let written = record::end_request(&run, run_id, outcome.exit_code(), &history_line(&outcome)).await;
         outcome.error = outcome.error.take().or(written.err());
         events.set_serving(false);
@@ -178,7 +182,9 @@ async fn run_all(
         // A new leader would not archive the WAL that the old one has left.
         backlog::drain_before_plan(&run).await?;
         let label = msg!("{node}: {description}", node = planned.node, description = drill.title());
-        let result = events.action(&planned.id(), label, Box::pin(run_one(&run, &planned, outcome))).await?;
+        let passed = |result: &DrillResult| result.passed(order.max_outage_ms);
+        let work = watch::fails_unless(passed, Box::pin(run_one(&run, &planned, outcome)));
+        let result = events.action(&planned.id(), label, work).await.or_else(|result| *result)?;
         let stops = is_unsafe(&result) || result.redundancy_ms.is_none();
         outcome.report.results.push(result);
         if stops {
@@ -188,40 +194,50 @@ async fn run_all(
     Ok(())
 }
 
-/// Runs one drill. The client is stopped whatever happens.
+/// Runs one drill. The client is stopped whatever happens. After an error, the report has the drill as unfinished, unless there was no fault.
 async fn run_one(run: &Run<'_>, planned: &PlannedDrill, outcome: &mut DrillOutcome) -> Result<DrillResult, ApplyError> {
     let mut recorder = Recorder::start(run, &planned.node).await?;
-    let started = run::now();
-    let course = disturb(run, planned, &mut recorder, outcome).await;
-    let measurement = recorder.finish(run).await;
-    let Course { has_reacted, undone_ms, redundancy_ms } = course?;
-    let mut findings = outcome.problems.clone();
-    if !has_reacted {
-        let seconds = planned.longest_hold(run.context.cluster);
-        let text = msg!("the cluster did not recover from the fault within {seconds} s");
-        let remedy = msg!("Run `quorate logs` to find the cause.");
-        findings.push(Finding::down(DrillResult::NO_REACTION, &planned.node, text).remedy(remedy));
+    if let Err(stopped) = stop_if_requested(run.events) {
+        let _ = recorder.finish(run).await;
+        return Err(stopped);
     }
-    let (drill, node, measurement) = (planned.drill, planned.node.clone(), measurement?);
-    Ok(DrillResult { drill, node, started, undone_ms, redundancy_ms, findings, measurement })
+    outcome.began = true;
+    let (drill, node, started) = (planned.drill, planned.node.clone(), run::now());
+    let mut course = Course::default();
+    let disturbed = disturb(run, planned, &mut recorder, &mut course, &mut outcome.problems).await;
+    let measurement = recorder.finish(run).await;
+    let Course { no_reaction, undone_ms, redundancy_ms, mut findings } = course;
+    findings.extend(no_reaction);
+    let (error, measurement) = match (disturbed, measurement) {
+        (Ok(()), Ok(measurement)) => {
+            return Ok(DrillResult { drill, node, started, undone_ms, redundancy_ms, findings, measurement });
+        }
+        (Err(error), measurement) => (error, measurement.ok()),
+        (Ok(()), Err(error)) => (error, None),
+    };
+    outcome.report.unfinished = Some(UnfinishedDrill { drill, node, started, findings, measurement });
+    Err(error)
 }
 
-/// The course of one drill, as the control machine saw it.
+/// The course of one drill so far, as the control machine saw it.
+#[derive(Default)]
 struct Course {
-    has_reacted: bool,
+    no_reaction: Option<Finding>,
     undone_ms: Option<u64>,
     redundancy_ms: Option<u64>,
+    /// The problems at the last health check.
+    findings: Vec<Finding>,
 }
 
 /// Causes the fault, holds it, undoes it, and waits for a healthy cluster. The fault is undone whatever happens.
+/// `remaining` receives the problems that outlast that wait.
 async fn disturb(
     run: &Run<'_>,
     planned: &PlannedDrill,
     recorder: &mut Recorder,
-    outcome: &mut DrillOutcome,
-) -> Result<Course, ApplyError> {
-    stop_if_requested(run.events)?;
-    outcome.began = true;
+    course: &mut Course,
+    remaining: &mut Vec<Finding>,
+) -> Result<(), ApplyError> {
     recorder.mark_fault();
     let reaction = match watch::while_recording(run, recorder, fault::cause(run, planned)).await {
         Ok(preparation) => {
@@ -231,14 +247,19 @@ async fn disturb(
         Err(error) => Err(error),
     };
     let undone = fault::undo(run, planned).await;
-    let has_reacted = reaction?;
-    let undone_ms = undone?.then(|| recorder.elapsed_ms());
-    outcome.problems = watch::recovery(run).await?;
-    let redundancy_ms = outcome.problems.is_empty().then(|| recorder.elapsed_ms());
-    if redundancy_ms.is_some() {
-        watch::client_served(run, recorder).await?;
+    course.no_reaction = (!reaction?).then(|| {
+        let seconds = planned.longest_hold(run.context.cluster);
+        let text = msg!("the cluster did not recover from the fault within {seconds} s");
+        let remedy = msg!("Run `quorate logs` to find the cause.");
+        Finding::down(DrillResult::NO_REACTION, &planned.node, text).remedy(remedy)
+    });
+    course.undone_ms = undone?.then(|| recorder.elapsed_ms());
+    if !watch::recovery(run, &mut course.findings).await? {
+        remaining.clone_from(&course.findings);
+        return Ok(());
     }
-    Ok(Course { has_reacted, undone_ms, redundancy_ms })
+    course.redundancy_ms = Some(recorder.elapsed_ms());
+    watch::client_served(run, recorder).await
 }
 
 fn refused(drill: Drill, findings: &[Finding]) -> UntestedDrill {
@@ -261,17 +282,20 @@ fn empty_report(cluster: &Cluster, observation: &Observation, order: &DrillOrder
         ttl: cluster.timings.ttl,
         max_outage_ms: order.max_outage_ms,
         results: Vec::new(),
+        unfinished: None,
+        stopped: None,
         untested: Vec::new(),
     }
 }
 
-/// Lists the drills that have neither a result nor a refusal as untested.
+/// Lists the drills that neither ran nor were refused as untested.
 fn add_remaining(report: &mut DrillReport, order: &DrillOrder) {
     for drill in Drill::ALL {
-        let has_result = report.results.iter().any(|result| result.drill == drill);
-        if !has_result && report.untested.iter().all(|untested| untested.drill != drill) {
+        let has_run = report.results.iter().any(|result| result.drill == drill)
+            || report.unfinished.as_ref().is_some_and(|unfinished| unfinished.drill == drill);
+        if !has_run && report.untested.iter().all(|untested| untested.drill != drill) {
             let reason = if order.drills.contains(&drill) {
-                msg!("the run stopped before this drill was complete")
+                msg!("the run stopped before this drill began")
             } else {
                 msg!("not requested")
             };
@@ -287,8 +311,12 @@ fn history_line(outcome: &DrillOutcome) -> String {
     let failed = report.results.iter().filter(|result| !result.passed(report.max_outage_ms)).map(|result| {
         let measurement = &result.measurement;
         let (outage, lost) = (measurement.write_outage_ms, measurement.lost_rows);
-        format!("{} failed (write outage: {outage} ms, lost rows: {lost})", result.drill)
+        let mut facts = vec![format!("write outage: {outage} ms"), format!("lost rows: {lost}")];
+        facts.extend((!measurement.two_writable.is_empty()).then(|| "two writable nodes".to_owned()));
+        facts.extend(result.findings.iter().map(|finding| format!("{} on {}", finding.id, finding.subject)));
+        format!("{} failed ({})", result.drill, facts.join(", "))
     });
-    let problems: Vec<String> = failed.chain(outcome.error.iter().map(ToString::to_string)).collect();
+    let unfinished = report.unfinished.iter().map(|one| format!("{} on {} did not finish", one.drill, one.node));
+    let problems: Vec<String> = failed.chain(unfinished).chain(outcome.error.iter().map(ToString::to_string)).collect();
     if problems.is_empty() { "ok".to_owned() } else { problems.join("; ") }
 }

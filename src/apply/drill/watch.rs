@@ -25,12 +25,23 @@ const RECONNECTION: Duration = Duration::from_secs(30);
 /// The interval between progress messages.
 const REPORT: Duration = Duration::from_secs(5);
 
-/// Runs a wait as one step. A signal ends it at once.
-async fn interruptible<T>(
+/// Wraps every result other than a success in `Err`, so that the progress output and the history show its step or action as failed.
+pub(super) async fn fails_unless<T>(
+    is_success: impl Fn(&T) -> bool,
+    work: impl Future<Output = Result<T, ApplyError>>,
+) -> Result<T, Box<Result<T, ApplyError>>> {
+    match work.await {
+        Ok(value) if is_success(&value) => Ok(value),
+        other => Err(Box::new(other)),
+    }
+}
+
+/// Runs a wait as one step, and returns whether its condition came true. A signal ends it at once.
+async fn interruptible(
     run: &Run<'_>,
     until: &Message,
-    wait: impl Future<Output = Result<T, ApplyError>>,
-) -> Result<T, ApplyError> {
+    wait: impl Future<Output = Result<bool, ApplyError>>,
+) -> Result<bool, ApplyError> {
     let signal = async {
         loop {
             if let Err(stopped) = stop_if_requested(run.events) {
@@ -45,7 +56,7 @@ async fn interruptible<T>(
             stopped = signal => Err(stopped),
         }
     };
-    run.events.step("", waiting_for(until), first).await
+    run.events.step("", waiting_for(until), fails_unless(|is_met| *is_met, first)).await.or_else(|result| *result)
 }
 
 /// Runs `work`, and polls the recorder meanwhile: an idle node program would be replaced, and its recording lost.
@@ -86,8 +97,11 @@ pub(super) async fn reaction(run: &Run<'_>, planned: &PlannedDrill, recorder: &R
         }
         Ok(Attempt::done_if(reacted, reacted))
     });
-    Ok(interruptible(run, &until, wait).await?
-        || planned.is_promoting(&verify::cluster_state(cluster, &ask_others(run, planned).await)))
+    let wait = async {
+        Ok(Box::pin(wait).await?
+            || planned.is_promoting(&verify::cluster_state(cluster, &ask_others(run, planned).await)))
+    };
+    interruptible(run, &until, wait).await
 }
 
 /// Queries all nodes except the faulty one, whose answers would be slow and out of date.
@@ -106,17 +120,17 @@ pub(super) async fn problems(run: &Run<'_>) -> Result<Vec<Finding>, ApplyError> 
     Ok(findings)
 }
 
-/// Waits until all checks of `quorate verify` pass, and returns those that still fail on timeout. The time in which a node recovers
-/// from a crash, is rewound or catches up does not count toward the limit.
-pub(super) async fn recovery(run: &Run<'_>) -> Result<Vec<Finding>, ApplyError> {
+/// Waits until all checks of `quorate verify` pass, and returns false on timeout. `failing` always has the checks that failed last.
+/// The time in which a node recovers from a crash, is rewound or catches up does not count toward the limit.
+pub(super) async fn recovery(run: &Run<'_>, failing: &mut Vec<Finding>) -> Result<bool, ApplyError> {
     let until = msg!("the cluster to pass all health checks");
     let limit = STALLED + Duration::from_secs(run.context.cluster.timings.ttl.into());
     let (mut progress, mut least_lag) = (Progress::new(), 0);
     let wait = poll(limit, Pace::Adaptive, async |timer| {
         ensure_hosts_held(run.fleet, &until)?;
-        let problems = problems(run).await?;
-        if problems.is_empty() {
-            return Ok(Attempt::Done(problems));
+        *failing = problems(run).await?;
+        if failing.is_empty() {
+            return Ok(Attempt::Done(true));
         }
         let state = state::query(run).await;
         if progress.update(&state, |_| true) {
@@ -129,18 +143,22 @@ pub(super) async fn recovery(run: &Run<'_>) -> Result<Vec<Finding>, ApplyError> 
             timer.reset();
         }
         if timer.report_due(REPORT) {
-            timer.report(run.events, &until, &problems);
+            timer.report(run.events, &until, failing);
         }
-        Ok(Attempt::Pending(problems))
+        Ok(Attempt::Pending(false))
     });
     interruptible(run, &until, wait).await
 }
 
-/// Gives the client time to end its outage in a healthy cluster. On timeout, the measurement shows that it did not.
+/// Waits until the client's outage has ended. A cluster that passes its health checks and serves no client has not recovered.
 pub(super) async fn client_served(run: &Run<'_>, recorder: &Recorder) -> Result<(), ApplyError> {
-    poll(RECONNECTION, Pace::Millis(200), async |_| {
-        let is_done = run.events.wished_end().is_some() || recorder.is_serving(run, 0).await?;
-        Ok(Attempt::done_if(is_done, ()))
-    })
-    .await
+    let until = msg!("the test client to write and read again");
+    let wait = poll(RECONNECTION, Pace::Millis(200), async |_| {
+        let is_serving = recorder.is_serving(run, 0).await?;
+        Ok(Attempt::done_if(is_serving, is_serving))
+    });
+    if interruptible(run, &until, wait).await? {
+        return Ok(());
+    }
+    Err(ApplyError::Gate { until, seconds: RECONNECTION.as_secs(), missing: Vec::new(), journal: String::new() })
 }

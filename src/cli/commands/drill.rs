@@ -202,8 +202,10 @@ fn show(context: &Context, report: &DrillReport, code: u8) -> Result<(), Failure
     for result in &report.results {
         lines.record("drill", &DrillRecord { result, passed: result.passed(report.max_outage_ms) })?;
     }
-    let DrillReport { cluster, max_outage_ms, untested, .. } = report;
-    let result = json!({"exit": code, "cluster": cluster, "max_outage_ms": max_outage_ms, "untested": untested});
+    let DrillReport { cluster, max_outage_ms, unfinished, untested, .. } = report;
+    let result = json!({
+        "exit": code, "cluster": cluster, "max_outage_ms": max_outage_ms, "unfinished": unfinished, "untested": untested
+    });
     Ok(lines.record("result", &result)?)
 }
 

@@ -4,8 +4,8 @@ use std::fmt::Write as _;
 
 use super::text;
 use super::timeline::{self, Axis};
-use crate::health::Level;
 use crate::health::drill::{DrillReport, DrillResult, OutagePhases};
+use crate::health::{Finding, Level};
 use crate::message::{Language, Message, ToMessage, msg, plural};
 use crate::report::page::{STYLE, class, escaped, word};
 
@@ -110,8 +110,10 @@ impl Page<'_> {
         let about = msg!("Failure drill report, started at {time}", time = report.started);
         self.push(&format!("<p class=\"note\">{}</p>", self.html(&about)));
         self.push(&format!("<h1 class=\"{}\"><b>{}</b> {}</h1>", class(level), word(level), self.html(&headline)));
+        self.stop();
+        // These statements would not cover an unfinished drill.
         let longest = report.results.iter().map(|result| result.measurement.write_outage_ms).max();
-        if let Some(ms) = longest {
+        if let Some(ms) = longest.filter(|_| report.unfinished.is_none()) {
             let mut facts = vec![msg!("The longest write outage was {time}.", time = text::seconds(ms))];
             facts.push(text::budget(report));
             if report.results.iter().all(|result| result.measurement.lost_rows == 0) {
@@ -129,6 +131,32 @@ impl Page<'_> {
         if !report.untested.is_empty() {
             let count = plural!(report.untested.len(), "{count} drill was not run.", "{count} drills were not run.");
             self.push(&format!("<p><a href=\"#untested\">{}</a></p>", self.html(&count)));
+        }
+    }
+
+    /// Writes the drill that did not finish, and the reason why the run stopped.
+    fn stop(&mut self) {
+        let report = self.report;
+        if let Some(unfinished) = &report.unfinished {
+            let title = self.html(&unfinished.drill.title());
+            let facts = self.prose(&Message::sentences(text::unfinished(report, unfinished)));
+            self.push(&format!("<p class=\"finding fail\"><b class=\"title\">{title}</b><br><span>{facts}</span></p>"));
+            self.findings(&unfinished.findings);
+        }
+        if let Some(reason) = &report.stopped {
+            self.element("p", &msg!("Why the run stopped: {reason}"));
+        }
+    }
+
+    fn findings(&mut self, findings: &[Finding]) {
+        for (finding, description) in text::remaining(findings) {
+            self.push(&format!(
+                "<p class=\"finding {}\"><b>{}</b> <span>{}<br>{}</span></p>",
+                class(finding.level),
+                word(finding.level),
+                self.prose(&description),
+                self.prose(&finding.remedy)
+            ));
         }
     }
 
@@ -162,7 +190,7 @@ impl Page<'_> {
                 (budget, false),
                 (text::read_outage(result), false),
                 (Message::verbatim(measurement.lost_rows), measurement.lost_rows > 0),
-                (text::two_writable(result).unwrap_or_else(|| msg!("no")), !measurement.two_writable.is_empty()),
+                (text::two_writable(measurement).unwrap_or_else(|| msg!("no")), !measurement.two_writable.is_empty()),
                 (text::redundancy(result), result.redundancy_ms.is_none()),
             ];
             self.push(&format!("<tr><th scope=\"row\">{}</th>", self.link(index + 1, result)));
@@ -221,15 +249,7 @@ impl Page<'_> {
         for reason in text::failures(report, result) {
             self.push(&format!("<p class=\"finding fail\"><span>{}</span></p>", self.prose(&reason)));
         }
-        for (finding, description) in text::remaining(result) {
-            self.push(&format!(
-                "<p class=\"finding {}\"><b>{}</b> <span>{}<br>{}</span></p>",
-                class(finding.level),
-                word(finding.level),
-                self.prose(&description),
-                self.prose(&finding.remedy)
-            ));
-        }
+        self.findings(&result.findings);
         let facts = [
             (msg!("Drill"), Some(Message::verbatim(result.drill))),
             (msg!("Target node"), Some(Message::verbatim(&result.node))),

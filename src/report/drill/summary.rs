@@ -5,8 +5,8 @@ use std::fmt::Write as _;
 use unicode_width::UnicodeWidthStr as _;
 
 use super::text;
-use crate::health::Level;
 use crate::health::drill::{Drill, DrillReport, DrillResult};
+use crate::health::{Finding, Level};
 use crate::message::{Message, Phrase, ToMessage, msg, phrase};
 use crate::report::findings::to_do;
 use crate::report::style::NO_BREAK;
@@ -27,6 +27,15 @@ pub fn drill_summary(report: &DrillReport, style: Style) -> String {
     let mut out = String::new();
     if !report.results.is_empty() {
         out.push_str(&table(report, style));
+        out.push('\n');
+    }
+    if let Some(unfinished) = &report.unfinished {
+        let heading = msg!("{drill} did not finish", drill = unfinished.drill);
+        out.push_str(&paragraph(0, &heading, style, |line| style.bad(line)));
+        for fact in text::unfinished(report, unfinished) {
+            out.push_str(&paragraph(2, &fact, style, |line| line));
+        }
+        out.push_str(&remaining(&unfinished.findings, style));
         out.push('\n');
     }
     let _ = writeln!(out, "{}", style.strong(style.translate(msg!("Not tested:"))));
@@ -64,11 +73,18 @@ fn table(report: &DrillReport, style: Style) -> String {
         for reason in text::failures(report, result) {
             out.push_str(&paragraph(2, &reason, style, |line| style.bad(line)));
         }
-        for (finding, description) in text::remaining(result) {
-            out.push_str(&paragraph(4, &description, style, |line| line));
-            if !finding.remedy.is_empty() {
-                out.push_str(&to_do(&finding.remedy, style));
-            }
+        out.push_str(&remaining(&result.findings, style));
+    }
+    out
+}
+
+/// Returns the findings that remained after a drill, with their remedies.
+fn remaining(findings: &[Finding], style: Style) -> String {
+    let mut out = String::new();
+    for (finding, description) in text::remaining(findings) {
+        out.push_str(&paragraph(4, &description, style, |line| line));
+        if !finding.remedy.is_empty() {
+            out.push_str(&to_do(&finding.remedy, style));
         }
     }
     out

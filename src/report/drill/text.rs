@@ -1,7 +1,7 @@
 //! The statements that the terminal summary and the HTML page have in common.
 
 use crate::cluster::Durability;
-use crate::health::drill::{Drill, DrillReport, DrillResult, OutagePhases};
+use crate::health::drill::{Drill, DrillReport, DrillResult, Measurement, OutagePhases, UnfinishedDrill};
 use crate::health::{Finding, Level};
 use crate::message::{Message, Phrase, msg, phrase, plural};
 use crate::report::findings::rows;
@@ -37,8 +37,13 @@ pub(super) fn rough_seconds(ms: u64) -> Message {
 pub(super) fn verdict(report: &DrillReport) -> (Level, Message) {
     let (cluster, total) = (&report.cluster, report.results.len());
     let failed = report.results.iter().filter(|result| !result.passed(report.max_outage_ms)).count();
-    if total == 0 {
+    if let Some(UnfinishedDrill { drill, .. }) = &report.unfinished {
+        let (passed, total) = (total - failed, total + 1);
+        (Level::Down, msg!("{drill} did not finish on {cluster}; drills passed: {passed} of {total}"))
+    } else if total == 0 {
         (Level::Degraded, msg!("No drill was run on {cluster}"))
+    } else if failed == 0 && report.stopped.is_some() {
+        (Level::Degraded, msg!("The run on {cluster} stopped early; drills passed until then: {total}"))
     } else if failed == 0 {
         (Level::Ok, plural!(total, "{cluster} passed {count} drill", "{cluster} passed {count} drills"))
     } else {
@@ -70,13 +75,13 @@ pub(super) fn redundancy(result: &DrillResult) -> Message {
 }
 
 /// Returns the total time with two writable nodes, or `None` if there never were two.
-pub(super) fn two_writable(result: &DrillResult) -> Option<Message> {
-    result.measurement.two_writable.iter().map(|span| span.length_ms()).reduce(u64::saturating_add).map(seconds)
+pub(super) fn two_writable(measurement: &Measurement) -> Option<Message> {
+    measurement.two_writable.iter().map(|span| span.length_ms()).reduce(u64::saturating_add).map(seconds)
 }
 
-/// Returns the reasons why a drill failed, the most serious one first. A drill that passed has none.
-pub(super) fn failures(report: &DrillReport, result: &DrillResult) -> Vec<Message> {
-    let (mut reasons, measurement) = (Vec::new(), &result.measurement);
+/// Describes the lost rows and the time with two writable nodes, if there were any.
+fn data_failures(report: &DrillReport, measurement: &Measurement) -> Vec<Message> {
+    let mut reasons = Vec::new();
     if measurement.lost_rows > 0 {
         let lost = plural!(
             measurement.lost_rows,
@@ -88,9 +93,31 @@ pub(super) fn failures(report: &DrillReport, result: &DrillResult) -> Vec<Messag
             .then(|| msg!("With `durability: async`, a commit does not wait for a standby."));
         reasons.push(Message::sentences([lost].into_iter().chain(cause)));
     }
-    if let Some(time) = two_writable(result) {
+    if let Some(time) = two_writable(measurement) {
         reasons.push(msg!("Two nodes acknowledged commits at the same time, for {time}."));
     }
+    reasons
+}
+
+/// Returns what is known about a drill that did not finish.
+pub(super) fn unfinished(report: &DrillReport, drill: &UnfinishedDrill) -> Vec<Message> {
+    let mut facts = vec![msg!(
+        "The fault began on {node} at {time}, and the run stopped before the recovery was confirmed.",
+        node = drill.node,
+        time = drill.started
+    )];
+    match &drill.measurement {
+        Some(measurement) => facts.extend(data_failures(report, measurement)),
+        None => facts.push(msg!("It is unknown whether acknowledged rows were lost.")),
+    }
+    facts.push(msg!("Run `quorate verify` to check the cluster."));
+    facts
+}
+
+/// Returns the reasons why a drill failed, the most serious one first. A drill that passed has none.
+pub(super) fn failures(report: &DrillReport, result: &DrillResult) -> Vec<Message> {
+    let measurement = &result.measurement;
+    let mut reasons = data_failures(report, measurement);
     if let Some(ms) = report.max_outage_ms.filter(|_| result.exceeds(report.max_outage_ms)) {
         reasons.push(msg!(
             "The write outage of {outage} exceeded the budget of {budget}.",
@@ -108,8 +135,8 @@ pub(super) fn failures(report: &DrillReport, result: &DrillResult) -> Vec<Messag
 }
 
 /// Returns the findings that remained after a drill, each with a line that describes it.
-pub(super) fn remaining(result: &DrillResult) -> Vec<(&Finding, Message)> {
-    let mut found = rows(result.findings.iter().filter(|finding| finding.level != Level::Ok));
+pub(super) fn remaining(findings: &[Finding]) -> Vec<(&Finding, Message)> {
+    let mut found = rows(findings.iter().filter(|finding| finding.level != Level::Ok));
     for (finding, line) in &mut found {
         *line = msg!("{id} ({subjects}): {text}", id = finding.id, subjects = *line, text = finding.text);
     }
