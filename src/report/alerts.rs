@@ -35,10 +35,11 @@ const STATUS: &[Alert] = &[
         "quorate_node_disk_used_ratio{CLUSTER} > 0.9",
         "A data disk of {{ $labels.node }} is more than 90% full.",
     ),
+    // The metric disappears together with its file or its exporter, and the other rules of this list then fall silent.
     warning(
         "QuorateStatusStale",
         5,
-        "time() - quorate_status_timestamp_seconds{CLUSTER} > 300",
+        "time() - max by (cluster) (max_over_time(quorate_status_timestamp_seconds{CLUSTER}[1d])) > 300",
         "The metrics of `quorate status` are no longer updated.",
     ),
 ];
@@ -76,10 +77,12 @@ const SCRAPED: &[Alert] = &[
         "count by (cluster) (patroni_primary{CLUSTER} == 1 and patroni_postgres_running{CLUSTER} == 1) > 1",
         "More than one node is running as a primary.",
     ),
+    // Patroni omits `patroni_postgres_streaming` if it cannot query PostgreSQL, and always before version 3.1. A stopped former
+    // leader can still report the role of a primary.
     warning(
         "QuorateReplicaNotStreaming",
         5,
-        "patroni_postgres_streaming{CLUSTER} == 0 and patroni_primary{CLUSTER} == 0",
+        "(patroni_postgres_streaming{CLUSTER} == 0 and patroni_primary{CLUSTER} == 0) or (patroni_postgres_running{CLUSTER} == 0 and on (cluster) (patroni_primary{CLUSTER} == 1 and patroni_postgres_running{CLUSTER} == 1))",
         "{{ $labels.node }} is not streaming from the leader.",
     ),
     // The nodes are scraped at different times, so the difference of their current positions would grow with the write rate.

@@ -69,6 +69,21 @@ const FAULTS: &[(&str, &str, &str, &str)] = &[
     ("QuorateClientsQueued", "haproxy_backend_current_queue", r#"proxy="primary""#, "3+0x70"),
 ];
 
+/// A metric's name, its labels and its values.
+type Series<'a> = (&'a str, &'a str, &'a str);
+
+/// The faults with which a metric disappears: the alert, and the series that differ from [`HEALTHY`].
+const ABSENCES: &[(&str, &[Series<'static>])] = &[
+    (
+        "QuorateReplicaNotStreaming",
+        &[
+            ("patroni_postgres_streaming", r#"node="b""#, "1 _x70"),
+            ("patroni_postgres_running", r#"node="b""#, "1 0+0x69"),
+        ],
+    ),
+    ("QuorateStatusStale", &[("quorate_status_timestamp_seconds", "", "0 _x70")]),
+];
+
 /// Enables the metrics of a running cluster. db01 has quorate's nftables rules, db02 has ufw, and db03 has firewalld.
 pub(crate) fn run() {
     let mut cluster = Cluster::vacated("monitoring");
@@ -165,18 +180,20 @@ fn test_rules(cluster: &mut Cluster, server: &str) {
     let alerts: BTreeSet<&str> = rules.lines().filter_map(|line| line.trim().strip_prefix("- alert: ")).collect();
     assert_eq!(alerts, FAULTS.iter().map(|fault| fault.0).collect(), "each rule needs a fault");
 
-    let case = |fault: Option<&(&str, &str, &str, &str)>| {
+    let case = |alert: Option<&str>, changed: &[Series<'_>]| {
         let series = HEALTHY.iter().map(|&(name, labels, healthy)| {
-            let values = fault.filter(|fault| (fault.1, fault.2) == (name, labels)).map_or(healthy, |fault| fault.3);
+            let values = changed.iter().find(|one| (one.0, one.1) == (name, labels)).map_or(healthy, |one| one.2);
             let labels = format!(r#"cluster="lab",{labels}"#);
             json!({"series": format!("{name}{{{}}}", labels.trim_end_matches(',')), "values": values})
         });
-        let firing = fault.map(|fault| json!({"labels": format!(r#"{{alertname="{}"}}"#, fault.0), "value": 1}));
+        let firing = alert.map(|alert| json!({"labels": format!(r#"{{alertname="{alert}"}}"#), "value": 1}));
         let expression = r#"count by (alertname) (ALERTS{alertstate="firing"})"#;
         let check = json!({"expr": expression, "eval_time": "65m", "exp_samples": firing.as_slice()});
         json!({"interval": "1m", "input_series": series.collect::<Vec<_>>(), "promql_expr_test": [check]})
     };
-    let cases: Vec<Value> = FAULTS.iter().map(Some).chain([None]).map(case).collect();
+    let faults = FAULTS.iter().map(|&(alert, name, labels, values)| case(Some(alert), &[(name, labels, values)]));
+    let absences = ABSENCES.iter().map(|&(alert, changed)| case(Some(alert), changed));
+    let cases: Vec<Value> = faults.chain(absences).chain([case(None, &[])]).collect();
     write(cluster, server, "all-rules.yml", &rules);
     write(cluster, server, "tests.yml", &json!({"rule_files": ["all-rules.yml"], "tests": cases}).to_string());
     let script = "cd /etc/prometheus && promtool check rules all-rules.yml && promtool test rules tests.yml";
