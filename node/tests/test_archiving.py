@@ -5,6 +5,7 @@ import io
 import os
 import struct
 import subprocess
+import sys
 import tempfile
 import time
 import unittest
@@ -12,7 +13,7 @@ from datetime import datetime, timedelta, timezone
 from pathlib import Path
 from unittest import mock
 
-from quorate_node.backup import gaps, pgbackrest, push, repository, rescue, schedule, spool, unarchived, wal
+from quorate_node.backup import gaps, pgbackrest, push, repository, rescue, schedule, spool, sql, take, unarchived, wal
 from quorate_node.backup.records import Row
 from quorate_node.backup.site import Site
 from quorate_node.backup.texts import Refusal
@@ -273,6 +274,81 @@ class FormerLeader(Node):
         self.write(2, timeline=2)
         rescue.archive_remaining(self.site, streamed_timeline=2)
         self.assertEqual((list(self.archived()), spool.ready(self.site)), ([name(1)], []))
+
+    def test_a_stopped_node_does_not_upload_the_files_that_pg_rewind_has_copied(self):
+        self.write(1)
+        unarchived.try_to_keep(self.site, [name(1)])
+        self.write(2, timeline=2)
+        for content_of_file in ("", "db02"):
+            (self.root / "data/archiver.quorate").write_text(content_of_file)
+            self.assertEqual(push.run_push(self.site, {}, ["pgbackrest-push", str(self.wal / name(2, 2))]), 1)
+            rescue.archive_remaining(self.site)
+            self.assertEqual((list(self.archived()), spool.ready(self.site)), ([name(1)], [name(2, 2)]))
+        rescue.archive_remaining(self.site, streamed_timeline=3)
+        self.assertEqual((list(self.archived()), spool.ready(self.site)), ([name(1)], []))
+
+    def test_a_promoted_node_owns_its_backlog_even_on_a_full_disk(self):
+        for number, write_text in [(1, spool.write_text), (2, mock.Mock(side_effect=OSError("no space")))]:
+            (self.root / "data/archiver.quorate").write_text("db02")
+            self.write(number)
+            self.behave("exit 103")
+            with mock.patch.object(spool, "write_text", write_text):
+                self.assertEqual(self.push(number), 1)
+            self.behave("")
+            rescue.archive_remaining(self.site)
+            self.assertIn(name(number), self.archived())
+
+    def test_a_hung_upload_is_ended_and_its_segment_stays(self):
+        self.write(1)
+        self.behave(f"exec sleep {PATIENCE}")
+        with mock.patch.object(rescue, "UPLOAD_LIMIT", 0.1):
+            self.assertRaises(TimeoutError, rescue.archive_remaining, self.site)
+        self.assertEqual(self.kept(), [name(1)])
+
+
+class Backups(Node):
+    def take(self):
+        (self.root / "repository/backup/lab").mkdir(parents=True, exist_ok=True)
+        self.records = mock.Mock(repository="/mnt", **{"marker.return_value": "marker"})
+        backup = mock.Mock(corrupt_files=[], first_segment=name(1))
+        with mock.patch.object(take, "read_back", return_value=backup):
+            take.take(self.site, self.records, "full", is_requested=True)
+        return [call.split()[3:] for call in self.calls()[-2:]]
+
+    def test_a_failed_expiry_has_its_own_record(self):
+        self.behave("case $* in *expire) echo 'ERROR: [061]: unable to remove'; exit 104 ;; esac")
+        self.assertEqual(self.take(), [["--type=full", "--no-expire-auto", "backup"], ["expire"]])
+        notes = [mock.call("full", name(1)), mock.call("expire", "pgbackrest: [061]: unable to remove")]
+        self.assertEqual(self.records.note.mock_calls, notes)
+        self.assertEqual((self.records.fail.called, self.records.clear_expiry_error.called), (False, False))
+        self.behave("")
+        self.take()
+        self.assertEqual((self.records.clear_expiry_error.called, os.listdir(self.root / "repository/backup/lab")), (True, []))
+
+    def test_a_directory_without_symbolic_links_gets_the_type_cifs(self):
+        with mock.patch.object(os, "symlink", side_effect=OSError("not supported")):
+            self.assertEqual([call[0] for call in self.take()], ["--repo1-type=cifs"] * 2)
+
+    def test_a_backup_that_fails_or_stalls_is_recorded_and_nothing_expires(self):
+        for behavior, limit, error in [("echo 'ERROR: full'; exit 64", PATIENCE, "full"), (f"exec sleep {PATIENCE}", 0.2, "no progress")]:
+            self.behave(f"case $* in *backup) {behavior} ;; esac")
+            with mock.patch.object(repository, "STALL_LIMIT", limit):
+                self.assertRaisesRegex(OSError, error, self.take)
+            self.assertIn(error, self.records.fail.call_args[0][0])
+            self.assertFalse(any(call.endswith(" expire") for call in self.calls()))
+
+    def test_a_hung_system_call_ends_the_program_with_a_record(self):
+        os.mkfifo(self.root / "hung")
+        program = "import sys; from quorate_node.backup import repository as r\nwith r.exit_if_hung(0.1, print): open(sys.argv[1])"
+        command = [sys.executable, "-uBc", program, self.root / "hung"]
+        result = subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE, cwd=Path(__file__).parents[1])
+        self.assertEqual((result.returncode, result.stdout), (1, "the backup repository did not respond within 0 s\n"))
+
+    def test_a_hung_statement_is_an_error(self):
+        (self.root / "psql").write_text(f"#!/bin/sh\nexec sleep {PATIENCE}\n")
+        (self.root / "psql").chmod(0o755)
+        self.site.bin_dir = str(self.root)
+        self.assertRaisesRegex(sql.SqlError, "did not respond", sql.Server(self.site, seconds=0.1).execute, "COMMIT")
 
 
 class Gaps(Node):

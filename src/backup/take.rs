@@ -26,7 +26,7 @@ pub struct Taken {
     pub kind: &'static str,
     /// The output of the backup script.
     pub report: Message,
-    /// Warnings about corrupt pages.
+    /// Warnings about corrupt pages and about a failed expiry.
     pub findings: Vec<Finding>,
 }
 
@@ -46,7 +46,7 @@ pub async fn take(cluster: &Cluster, is_full: bool) -> Result<Taken, BackupError
     let (node, output) = outputs.acting_node()?.ok_or(BackupError::NoLeader(Task::Backup))?;
     // The archiver may not have recovered yet from a fault that this backup shows to be fixed.
     let (_, mut findings) = warnings(cluster).await?;
-    findings.retain(|finding| finding.id == pgbackrest::CORRUPT);
+    findings.retain(|finding| [pgbackrest::CORRUPT, pgbackrest::EXPIRE].contains(&finding.id));
     Ok(Taken { node, kind, report: Message::lines(script::messages(&output)), findings })
 }
 

@@ -76,7 +76,7 @@ fn archiving_is_asynchronous_and_drops_wal_only_on_request() {
     assert!(!default.keys().any(|name| name.contains("queue-max")), "{default:?}");
     let limited = options("repository: /mnt/b, archive_queue_max: 2GB, archive_wait: 1h", 2);
     assert_eq!(limited["global:archive-push archive-push-queue-max"], "2147483648");
-    assert_eq!(limited["global archive-timeout"], "3600");
+    assert_eq!([&limited["global archive-timeout"], &limited["global:archive-get archive-timeout"]], ["3600", "60"]);
 }
 
 #[test]

@@ -54,6 +54,13 @@ fn a_failure_stays_visible_while_a_retry_runs() {
 }
 
 #[test]
+fn a_failed_expiry_is_not_a_failed_backup() {
+    let findings = warnings(&[(LEADER, "full|61|a\nexpire|60|permission denied")]);
+    let [finding] = &findings[..] else { panic!("{findings:?}") };
+    assert!(finding.id == "backup.expire" && finding.text.english().ends_with("permission denied"), "{finding:?}");
+}
+
+#[test]
 fn only_a_later_success_clears_a_failure() {
     assert_eq!(warnings(&[(LEADER, "full|700000|a\nincr|7200|a\nfailed|9000|b\nbegan|7300|incr")]), []);
     assert!(warning("incr|7200|a\nfailed|60|no space").ends_with("no space"));

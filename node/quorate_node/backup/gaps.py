@@ -12,6 +12,7 @@ import sys
 from typing import NamedTuple
 
 from . import pgbackrest, rescue, spool, texts, unarchived, wal
+from .repository import exit_if_hung
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -106,8 +107,9 @@ def close(site: Site, records: Records, resume: bool) -> str | None:
     if not span.numbers and not span.timelines:
         return None
     archive_id = checkpoint.archive_id if checkpoint else pgbackrest.info(site, seconds=LISTING_LIMIT).archive_id
-    if archive_id is None or not site.is_mounted():
-        raise OSError(texts.english("unreadable_repository", records.repository))
+    with exit_if_hung(LISTING_LIMIT):
+        if archive_id is None or not site.is_mounted():
+            raise OSError(texts.english("unreadable_repository", records.repository))
     gap = repair(site, span.missing(pgbackrest.Archive(site, archive_id, LISTING_LIMIT)))
     if gap is not None:
         # `backup check` can find a gap before the checkpoint. The timer must find it too.

@@ -32,11 +32,18 @@ def run_push(site: Site, settings: Settings, arguments: list[str]) -> int:
         # delay the return of this node, so the timer does the upload.
         from . import unarchived
 
+        if not spool.owns_ready_files(site):
+            print(f"WAL file {name} is left to the node from which pg_rewind has copied it", file=sys.stderr)
+            return 1
         unarchived.try_to_keep(site, [name])
         if any(os.path.exists(f"{directory}/{name}") for directory in unarchived.directories(site)):
             print(f"WAL file {name} is kept for quorate-backup.timer, because PostgreSQL is not running", file=sys.stderr)
             return 1
         return 0 if upload(site, path, is_direct=True) else 1
+    try:
+        spool.claim_ready_files(site)
+    except OSError as error:
+        print(f"could not record that this node archives the WAL: {error}", file=sys.stderr)
     try:
         reset_stale_spool(site, postmaster)
         is_reset = True

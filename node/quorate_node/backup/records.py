@@ -3,6 +3,7 @@
 `full` and `incr` have the first WAL segment of the last backup of that kind, and `repository` the repository's marker and name.
 These rows describe a backup that has not succeeded yet: `began` (the first attempt), `running` (the current attempt and its node),
 `failed` (the last error) and `failures` (the number of failed attempts). `corrupt NODE` lists files with page checksum errors.
+`expire` has the error of the last attempt to delete expired backups, if it failed.
 """
 
 from __future__ import annotations
@@ -14,6 +15,9 @@ from .sql import Server, SqlError
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from .site import Site
+
+# The time limit for a statement, in seconds. A commit can wait for a synchronous standby without end.
+SQL_LIMIT = 300
 
 
 class Role(NamedTuple):
@@ -34,14 +38,14 @@ def role(site: Site) -> Role | None:
     query = """SELECT json_build_array(NOT pg_is_in_recovery(), current_setting('archive_mode') = 'on',
         (SELECT received_tli FROM pg_stat_wal_receiver WHERE status = 'streaming'))"""
     try:
-        return Role(*Server(site).select(query))
+        return Role(*Server(site, seconds=SQL_LIMIT).select(query))
     except SqlError:
         return None
 
 
 class Records:
     def __init__(self, site: Site, repository: str) -> None:
-        self.server, self.repository = Server(site), repository
+        self.server, self.repository = Server(site, seconds=SQL_LIMIT), repository
 
     def create_table(self) -> None:
         self.server.execute("""CREATE SCHEMA IF NOT EXISTS quorate;
@@ -61,7 +65,7 @@ class Records:
     def use_repository(self, marker: str) -> None:
         # Backups in a previous repository do not count for this one.
         if self.marker() is None:
-            self.server.execute("DELETE FROM quorate.backup WHERE kind IN ('full', 'incr')")
+            self.server.execute("DELETE FROM quorate.backup WHERE kind IN ('full', 'incr', 'expire')")
         self.note("repository", f"{marker} {self.repository}")
 
     def first_segment(self) -> str:
@@ -93,6 +97,9 @@ class Records:
         """Deletes the records of attempts that a successful backup has followed."""
         self.server.execute("""DELETE FROM quorate.backup WHERE kind IN ('began', 'running', 'failed', 'failures')
             AND at <= (SELECT max(at) FROM quorate.backup WHERE kind IN ('full', 'incr'))""")
+
+    def clear_expiry_error(self) -> None:
+        self.server.execute("DELETE FROM quorate.backup WHERE kind = 'expire'")
 
     def note_corrupt_files(self, node: str, files: list[str]) -> None:
         if files:

@@ -4,14 +4,18 @@ from __future__ import annotations
 
 import contextlib
 import os
+import sys
+import threading
 import time
 import uuid
 
-from . import pgbackrest, sql
+from . import pgbackrest, replica, sql
 from .texts import Refusal
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator
+
     from .site import Site
 
 # pgBackRest's exit codes if the stanza belongs to another cluster, and if another command holds its lock.
@@ -19,10 +23,55 @@ FILE_INVALID = 28
 LOCKED = 50
 # The status codes of `pgbackrest info` for a stanza with and without a backup.
 USABLE = (0, 2)
+# The time limits in seconds: for a short request to the repository, for a backup that transfers no data, and for an expiry. The next
+# expiry continues where the previous one was stopped.
+RESPONSE_LIMIT = 300
+STALL_LIMIT = 3600
+EXPIRY_LIMIT = 4 * 3600
 
 
 class Locked(Exception):
     """Another pgBackRest command holds the lock."""
+
+
+@contextlib.contextmanager
+def exit_if_hung(seconds: float, record: Callable[[str], None] | None = None) -> Iterator[None]:
+    """Ends the program if the block takes too long, and first passes the reason to `record`.
+
+    Nothing else interrupts a system call on a mounted directory whose file server does not respond.
+    """
+
+    def give_up() -> None:
+        reason = f"the backup repository did not respond within {seconds:.0f} s"
+        try:
+            if record:
+                record(reason)
+            print(reason, file=sys.stderr, flush=True)
+        finally:
+            os._exit(1)
+
+    timer = threading.Timer(seconds, give_up)
+    timer.daemon = True
+    timer.start()
+    try:
+        yield
+    finally:
+        timer.cancel()
+
+
+def run_limited(site: Site, *arguments: str) -> None:
+    """Runs a pgBackRest command with its time limit. The last argument is the command."""
+    # `backup` and `check` transfer nothing while they wait for a checkpoint or for the archiver.
+    archive_wait = site.options.get("archive-timeout", "")
+    stall_limit = STALL_LIMIT + (int(archive_wait) if archive_wait.isdigit() else 0)
+    if arguments[-1] != "backup":
+        pgbackrest.run(site, *arguments, seconds={"check": stall_limit, "expire": EXPIRY_LIMIT}.get(arguments[-1], RESPONSE_LIMIT))
+        return
+    with open(os.memfd_create("pgbackrest"), "w+", encoding="utf-8", errors="replace") as output:
+        code = replica.supervise(pgbackrest.command(site, *arguments), replica.transferred_mebibytes, stall_limit, output=output.fileno())
+        if code != 0:
+            output.seek(0)
+            raise pgbackrest.PgbackrestError(code, output.read())
 
 
 def run(site: Site, repository: str, *arguments: str, patience: float = float("inf")) -> None:
@@ -30,7 +79,7 @@ def run(site: Site, repository: str, *arguments: str, patience: float = float("i
     deadline = time.monotonic() + patience
     while True:
         try:
-            pgbackrest.run(site, *arguments)
+            run_limited(site, *arguments)
             return
         except pgbackrest.PgbackrestError as error:
             if error.code != LOCKED:
@@ -89,7 +138,23 @@ def identify(site: Site, known: str | None, may_start_over: bool) -> str:
 def create_stanza(site: Site, repository: str, patience: float) -> None:
     """Creates the stanza unless it exists. `stanza-create` needs the archive lock, which a busy asynchronous upload rarely releases."""
     with contextlib.suppress(OSError):
-        info = pgbackrest.info(site)
+        info = pgbackrest.info(site, seconds=RESPONSE_LIMIT)
         if info.status in USABLE and str(info.system_id) == sql.control_data(site, site.data).get("Database system identifier"):
             return
     run(site, repository, "stanza-create", patience=patience)
+
+
+def type_options(site: Site) -> list[str]:
+    """Returns the options for `backup` and `expire`, which create symbolic links unless the repository has the type `cifs`.
+
+    An SMB share usually rejects such links. That type also omits the fsync of directories, so it is used only where it is needed.
+    """
+    if site.mount_marker is None:
+        return []
+    link = f"{os.path.dirname(site.mount_marker)}/backup/{site.stanza}/link-test-{uuid.uuid4()}"
+    try:
+        os.symlink("backup.info", link)
+    except OSError:
+        return ["--repo1-type=cifs"]
+    os.unlink(link)
+    return []

@@ -8,7 +8,7 @@ import os
 import sys
 import time
 
-from . import pgbackrest, spool, unarchived, wal
+from . import pgbackrest, repository, spool, unarchived, wal
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -20,18 +20,24 @@ if TYPE_CHECKING:
 DUPLICATE = 45
 # How long an upload waits for those of another process or node, in seconds.
 LOCK_PATIENCE = 600
+# The time limit for the upload of one file, in seconds.
+UPLOAD_LIMIT = 600
 
 
 def archive_remaining(site: Site, streamed_timeline: int | None = None) -> None:
     """Archives all WAL that is left on a standby or a stopped server. Raises OSError if the repository fails.
 
-    pg_rewind copies the `.ready` files of the current leader, which archives those files itself. They are on `streamed_timeline`.
+    pg_rewind copies the `.ready` files of the current leader. Its archiver takes no lock, so an upload from here could corrupt them.
+    `streamed_timeline` is None unless this node is streaming.
     """
-    ready = spool.ready(site)
-    for name in ready:
-        if wal.timeline_of(name) == streamed_timeline:
+    ready, is_owner = spool.ready(site), spool.owns_ready_files(site)
+    # A data directory from an earlier release does not name the owner.
+    copied = {name for name in ready if not is_owner or wal.timeline_of(name) == streamed_timeline}
+    # Otherwise pg_rewind may be running, and it fails if a file disappears.
+    if streamed_timeline is not None:
+        for name in copied:
             mark_done(site, name)
-    ready = [name for name in ready if wal.timeline_of(name) != streamed_timeline]
+    ready = [name for name in ready if name not in copied]
     if not ready and not unarchived.kept(site):
         return
     unarchived.try_to_keep(site, ready)
@@ -72,7 +78,7 @@ def archive(site: Site, path: str) -> bool:
             print(f"WAL file {name} cannot be archived: it was overwritten, or belongs to another cluster", file=sys.stderr)
             return False
         try:
-            pgbackrest.run(site, "--no-archive-async", "--reset-archive-push-queue-max", "archive-push", path)
+            pgbackrest.run(site, "--no-archive-async", "--reset-archive-push-queue-max", "archive-push", path, seconds=UPLOAD_LIMIT)
         except pgbackrest.PgbackrestError as error:
             if error.code != DUPLICATE:
                 raise
@@ -92,9 +98,9 @@ def exclusive(site: Site) -> Iterator[None]:
 
     The former and the current leader can have the same segment, and pgBackRest would write both to the same temporary file.
     """
-    if not site.is_mounted():
-        raise OSError(f"the backup repository is not mounted: {site.mount_marker} is missing")
-    with contextlib.ExitStack() as files:
+    with repository.exit_if_hung(2 * LOCK_PATIENCE + UPLOAD_LIMIT + repository.RESPONSE_LIMIT), contextlib.ExitStack() as files:
+        if not site.is_mounted():
+            raise OSError(f"the backup repository is not mounted: {site.mount_marker} is missing")
         acquire(files.enter_context(open(site.configuration, "rb")).fileno())
         if site.mount_marker:
             # NFS grants an exclusive lock only on a file that is open for writing.

@@ -24,11 +24,14 @@ def read_text(path: str) -> str:
         return ""
 
 
-def write_text(path: str, text: str) -> None:
+def write_text(path: str, text: str, sync: bool = False) -> None:
     temporary = f"{path}.{os.getpid()}"
     try:
         with open(temporary, "w", encoding="utf-8") as file:
             file.write(text)
+            if sync:
+                file.flush()
+                os.fsync(file.fileno())
         os.replace(temporary, path)
     finally:
         remove(temporary)
@@ -78,6 +81,30 @@ def status_path(site: Site, name: str, status: str) -> str:
 def ready(site: Site) -> list[str]:
     """Returns the WAL files that PostgreSQL has not recorded as archived, oldest first."""
     return [name.removesuffix(".ready") for name in names_in(f"{site.data}/pg_wal/archive_status") if name.endswith(".ready")]
+
+
+def archiver_path(site: Site) -> str:
+    """Returns the file that names the node whose archiver has written the `.ready` files.
+
+    pg_rewind copies it together with the leader's `.ready` files. It copies in the order of names, so this file comes first.
+    """
+    return f"{site.data}/archiver.quorate"
+
+
+def owns_ready_files(site: Site) -> bool:
+    """Returns False if the `.ready` files are copies of another node's. That node archives them."""
+    # The file is empty while pg_rewind copies it.
+    return read_text(archiver_path(site)) == site.node or not os.path.exists(archiver_path(site))
+
+
+def claim_ready_files(site: Site) -> None:
+    """Records that this node is the primary."""
+    path = archiver_path(site)
+    if read_text(path) != site.node:
+        # Neither a full disk nor a crash may leave another name, or an empty file.
+        remove(path)
+        sync_directory(site.data)
+        write_text(path, site.node, sync=True)
 
 
 def acknowledgements(site: Site) -> str:

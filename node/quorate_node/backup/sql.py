@@ -18,10 +18,10 @@ class SqlError(OSError):
 
 
 class Server:
-    """A PostgreSQL server on this node: the cluster's own, or the one that listens in `socket_dir`."""
+    """A PostgreSQL server on this node: the cluster's own, or the one that listens in `socket_dir`. `seconds` limits each script."""
 
-    def __init__(self, site: Site, socket_dir: str | None = None) -> None:
-        self.site, self.socket_dir = site, socket_dir or site.socket_dir
+    def __init__(self, site: Site, socket_dir: str | None = None, seconds: float | None = None) -> None:
+        self.site, self.socket_dir, self.seconds = site, socket_dir or site.socket_dir, seconds
 
     def execute(self, script: str, database: str = "postgres", **variables: str) -> str:
         """Runs a psql script until its first error, and returns the unaligned output. The script reads a variable as :'name'."""
@@ -35,7 +35,12 @@ class Server:
         }
         command = [self.site.program("psql"), "-XAtqw", "-v", "ON_ERROR_STOP=1", "-h", self.socket_dir, "-p", str(self.site.port)]
         command += [f"--set={name}={value}" for name, value in variables.items()]
-        result = subprocess.run(command, input=script, capture_output=True, encoding="utf-8", errors="replace", env=environment)
+        try:
+            result = subprocess.run(
+                command, input=script, capture_output=True, encoding="utf-8", errors="replace", env=environment, timeout=self.seconds
+            )
+        except subprocess.TimeoutExpired as error:
+            raise SqlError(f"PostgreSQL did not respond within {error.timeout:.0f} s") from None
         if result.returncode != 0:
             raise SqlError(result.stderr.strip() or "psql failed")
         return result.stdout.removesuffix("\n")

@@ -89,7 +89,7 @@ def take(site: Site, records: Records, kind: str, is_requested: bool) -> None:
 
     handlers = {number: signal.signal(number, interrupt) for number in SIGNALS}
     try:
-        attempt(site, records, kind, is_requested)
+        options = attempt(site, records, kind, is_requested)
     except repository.Locked:
         records.withdraw()
         return
@@ -102,15 +102,22 @@ def take(site: Site, records: Records, kind: str, is_requested: bool) -> None:
         for number, handler in handlers.items():
             signal.signal(number, handler)
     print(texts.line("backup_done", kind), flush=True)
+    expire(site, records, options)
 
 
-def attempt(site: Site, records: Records, kind: str, is_requested: bool) -> None:
-    forever = float("inf")
-    marker = repository.identify(site, records.marker(), may_start_over=is_requested and kind == "full")
+def attempt(site: Site, records: Records, kind: str, is_requested: bool) -> list[str]:
+    """Takes and records a backup. Returns the options that pgBackRest needs for this repository."""
+    forever, known = float("inf"), records.marker()
+    with repository.exit_if_hung(repository.RESPONSE_LIMIT, records.fail):
+        marker = repository.identify(site, known, may_start_over=is_requested and kind == "full")
     repository.create_stanza(site, records.repository, patience=forever if is_requested else 60)
+    with repository.exit_if_hung(repository.RESPONSE_LIMIT, records.fail):
+        options = repository.type_options(site)
     records.use_repository(marker)
     records.begin(kind, site.node)
-    repository.run(site, records.repository, f"--type={kind}", "backup", patience=forever if is_requested else 0)
+    # With the automatic expiry, its error would become the exit code of a completed backup.
+    arguments = [*options, f"--type={kind}", "--no-expire-auto", "backup"]
+    repository.run(site, records.repository, *arguments, patience=forever if is_requested else 0)
     backup = read_back(site, records.repository)
     # pgBackRest only warns about page checksum errors. An incremental backup inherits the errors of the files that it skips, so the
     # newest backup has the complete list.
@@ -121,11 +128,27 @@ def attempt(site: Site, records: Records, kind: str, is_requested: bool) -> None
     records.note(kind, backup.first_segment)
     records.clear_attempts()
     spool.forget_dropped(site, backup.first_segment)
+    return options
+
+
+def expire(site: Site, records: Records, options: list[str]) -> None:
+    """Deletes the backups and the WAL that are older than the retention period. After a failure, the next backup tries again."""
+    # Without the record of a demoted node, the finding is late by one backup.
+    with contextlib.suppress(repository.Locked, SqlError):
+        try:
+            repository.run(site, records.repository, *options, "expire", patience=60)
+        except (Refusal, OSError) as error:
+            print(f"could not delete the expired backups: {error}", file=sys.stderr)
+            records.note("expire", str(error))
+        else:
+            records.clear_expiry_error()
 
 
 def read_back(site: Site, name: str) -> pgbackrest.Backup:
     """Returns the newest backup with its details."""
     try:
-        return pgbackrest.info(site, pgbackrest.info(site).backups[-1].label).backups[-1]
+        label = pgbackrest.info(site, seconds=repository.RESPONSE_LIMIT).backups[-1].label
+        # This reads the manifest, which grows with the number of files.
+        return pgbackrest.info(site, label, seconds=repository.STALL_LIMIT).backups[-1]
     except (OSError, IndexError):
         raise Refusal("not_read_back", name) from None

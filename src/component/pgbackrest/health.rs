@@ -14,6 +14,9 @@ pub const LAST: &str = "backup.last";
 /// The id of the finding about page checksum errors.
 pub const CORRUPT: &str = "backup.checksums";
 
+/// The id of the finding that expired backups could not be deleted.
+pub const EXPIRE: &str = "backup.expire";
+
 /// The number of corrupt files that a finding names.
 const NAMED_FILES: usize = 10;
 
@@ -21,6 +24,7 @@ const NAMED_FILES: usize = 10;
 pub(super) const KINDS: &[FindingKind] = &[
     FindingKind::new(LAST).ends(Ends::Never),
     FindingKind::new(CORRUPT).ends(Ends::Never),
+    FindingKind::new(EXPIRE).ends(Ends::Never),
     FindingKind::new(backlog::ARCHIVE).ends(Ends::Never),
     FindingKind::new(backlog::DROPPED).ends(Ends::Never),
     FindingKind::new(readiness::REHEARSAL).ends(Ends::Never),
@@ -58,6 +62,7 @@ pub fn backup_findings(cluster: &Cluster, leader: &NodeName, archives: &BTreeMap
     let archive = backlog::of_leader(cluster, leader, of_leader);
     let mut findings = vec![backup];
     findings.extend((!is_starting || archive.level == Level::Down).then_some(archive));
+    findings.extend(failed_expiry(of_leader));
     findings.extend(backlog::of_nodes(leader, archives));
     findings.extend(readiness::rehearsal(cluster, archives));
     findings.extend(cluster.database_nodes().filter_map(|node| corrupt(&node.name, leader, archives)));
@@ -150,6 +155,18 @@ fn last(archive: &Archive, leader: &NodeName) -> Finding {
         _ => Finding::degraded(LAST, "cluster", made)
             .remedy(msg!("Run `quorate backup now`. It takes a backup, or reports why it cannot.")),
     }
+}
+
+/// Reports the error of the expiry that follows each backup, until one succeeds.
+fn failed_expiry(archive: &Archive) -> Option<Finding> {
+    let failure = archive.notes.get("expire")?;
+    let text = msg!(
+        "the backup repository keeps growing, because deleting the expired backups failed {age} ago: {error}",
+        age = age(failure.seconds),
+        error = failure.said
+    );
+    let remedy = msg!("Correct the cause, then run `quorate backup now`. Each backup deletes the expired ones.");
+    Some(Finding::degraded(EXPIRE, "cluster", text).remedy(remedy))
 }
 
 /// Reports the files of `node` in which a backup found page checksum errors, unless the node has copied its data again since then.

@@ -10,7 +10,7 @@ mod rules;
 mod switchover;
 
 pub use backlog::archive_status;
-pub use health::{CORRUPT, LAST, age_of_last, backup_findings};
+pub use health::{CORRUPT, EXPIRE, LAST, age_of_last, backup_findings};
 pub use program::abridged;
 pub use readiness::restore_space;
 pub use switchover::{UNARCHIVED, long_backup, needs_wal, unarchived_wal};

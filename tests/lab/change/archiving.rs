@@ -8,12 +8,12 @@ use super::table::APPLY;
 use super::workload::until_true;
 use crate::harness::until;
 
-const HIDE_REPOSITORY: &str = "mount -t tmpfs -o mode=777 tmpfs /mnt/shared";
+pub(crate) const HIDE_REPOSITORY: &str = "mount -t tmpfs -o mode=777 tmpfs /mnt/shared";
 /// pgBackRest waits for ever to open the named pipe, as it would for a file server that is down.
 const HANG_REPOSITORY: &str = "marker=$(cat /mnt/shared/quorate-lab)
     mount -t tmpfs -o mode=777 tmpfs /mnt/shared && cd /mnt/shared && mkdir -p archive/lab
     mkfifo -m 666 archive/lab/archive.info && echo $marker >quorate-lab";
-const SHOW_REPOSITORY: &str = "umount -l /mnt/shared";
+pub(crate) const SHOW_REPOSITORY: &str = "umount -l /mnt/shared";
 
 /// WAL that the leader could not archive.
 struct Backlog {
