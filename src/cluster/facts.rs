@@ -104,4 +104,6 @@ pub struct Facts {
     /// The major and minor version of OpenSSL that builds for this host are linked against. It is set only while a program is to be
     /// installed, and only on systems whose minor releases differ in it.
     pub openssl: Option<Version>,
+    /// The Python that an earlier installation or an offline bundle prescribes, on a system that offers several.
+    pub python: Option<Version>,
 }

@@ -44,6 +44,7 @@ pub fn assumed_facts(cluster: &Cluster) -> AssumedFacts {
         network_file: None,
         packages: BTreeMap::new(),
         openssl: None,
+        python: None,
     };
     AssumedFacts { facts: cluster.nodes.iter().map(|node| (node.name.clone(), facts.clone())).collect(), assumptions }
 }

@@ -145,7 +145,8 @@ impl<'a> Inputs<'a> {
 
     fn resolve(self, index: usize, node: &'a Node) -> Result<NodeInputs<'a>, RenderError> {
         let facts = self.facts.get(&node.name).ok_or_else(|| RenderError::FactsMissing { node: node.name.clone() })?;
-        let platform = platform::of(&facts.os).map_err(|source| RenderError::Os { node: node.name.clone(), source })?;
+        let platform =
+            platform::of_host(facts).map_err(|source| RenderError::Os { node: node.name.clone(), source })?;
         let postgresql = self.postgresql_version(node, facts, platform);
         let mut versions = BTreeMap::new();
         for daemon in Daemon::ALL {

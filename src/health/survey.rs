@@ -135,6 +135,8 @@ pub struct Survey {
     pub packages: BTreeMap<Daemon, Version>,
     /// The rules of fapolicyd, if it runs and is not permissive. The text is empty if they could not be read.
     pub fapolicyd: Option<String>,
+    /// The paths of Python 3.11 and 3.12, also those in Patroni's virtual environments. It is empty unless the host is a node of a cluster.
+    pub pythons: Vec<String>,
 }
 
 /// Settings of a kernel that a database suffers from; `None` where it does not say.
@@ -264,6 +266,7 @@ impl Survey {
             network_file: self.network_files.get(found.0).cloned(),
             packages: self.packages.clone(),
             openssl: None,
+            python: None,
         })
     }
 }

@@ -5,12 +5,13 @@ use std::collections::BTreeMap;
 use super::surveys::read_survey;
 use super::{Observation, ObserveError, RunContext};
 use crate::artifact::{Recipe, system};
-use crate::cluster::{Facts, NodeName, NodeRole};
+use crate::cluster::{ComponentName, Daemon, Facts, Node, NodeName, NodeRole, Version};
 use crate::component::{self, Desired, DesiredNode, rules};
-use crate::health::Finding;
+use crate::health::{Finding, Survey};
 use crate::host::Output;
 use crate::message::{Message, ToMessage};
 use crate::plan::{Hosts, Preflight, Refusal};
+use crate::platform;
 
 /// The hosts that answered nothing that can be read, as one whose disk fails.
 pub(super) fn unreadable<'a>(
@@ -91,8 +92,20 @@ fn each_facts<'a>(
 ) -> impl Iterator<Item = (NodeName, Result<Facts, Message>)> + 'a {
     context.cluster.nodes.iter().filter_map(move |node| {
         let survey = hosts.get(&node.name)?.survey.as_ref()?;
-        Some((node.name.clone(), survey.facts(context.cluster.client_network(node))))
+        let facts = survey.facts(context.cluster.client_network(node));
+        Some((node.name.clone(), facts.map(|facts| Facts { python: python(context, node, survey), ..facts })))
     })
+}
+
+/// Returns the Python that the host's installation or the offline bundle prescribes.
+fn python(context: &RunContext<'_>, node: &Node, survey: &Survey) -> Option<Version> {
+    let os = survey.os.as_ref()?;
+    let version =
+        context.cluster.asked(Daemon::Patroni).1.unwrap_or(platform::of(os).ok()?.proven_version(Daemon::Patroni));
+    let root =
+        node.runs(ComponentName::Patroni).then(|| component::parts::program_root(ComponentName::Patroni, version));
+    let bundled = context.bundle.map(|bundle| bundle.manifest.packages.as_slice()).unwrap_or_default();
+    platform::prescribed_python(os, &survey.pythons, root.as_deref(), bundled)
 }
 
 /// The checks by what the hosts are alone.

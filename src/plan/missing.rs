@@ -140,6 +140,8 @@ fn preparation(wanted: &DesiredNode, node: &ObservedNode) -> NodePlan {
         plan.repositories.clone_from(&wanted.repositories);
         let missing = wanted.repositories.iter().filter(|one| !node.entries.contains_key(one.mark));
         plan.new_repositories = missing.map(|one| one.name).collect();
+        // Several components can need the same repository, each for its own packages.
+        plan.new_repositories.dedup();
     }
     if wanted.labelled {
         // A tree is labelled whole, so its root stands for all that is wrong below it.

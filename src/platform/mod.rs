@@ -4,11 +4,13 @@
 mod debian;
 mod packages;
 mod rhel;
+mod rhel8_python;
 mod ubuntu;
 
 pub use packages::{daemon_of, main_packages, oldest_package, packaged, upstream_version};
+pub use rhel8_python::prescribed_python;
 
-use crate::cluster::{Daemon, Os, OsFamily, PackageSource, Version};
+use crate::cluster::{Daemon, Facts, Os, OsFamily, PackageSource, Version};
 use crate::message::{Message, Phrase, ToMessage, impl_error, msg, phrase};
 
 /// Why nothing can be rendered or installed for an operating system.
@@ -75,6 +77,17 @@ pub struct AutomaticUpdates {
     pub exclusion: fn(&[&str]) -> String,
     /// The setting that disables reboots.
     pub no_reboot: &'static str,
+}
+
+/// A program that needs libraries which a distribution may lack.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum LibraryUser {
+    /// pgBackRest with a repository in a directory or a bucket.
+    Pgbackrest,
+    /// pgBackRest with a repository on an SFTP server.
+    PgbackrestWithSftp,
+    /// The extension `postgis`.
+    Postgis,
 }
 
 /// What quorate must know of one release of an operating system.
@@ -150,8 +163,9 @@ pub trait Platform: std::fmt::Debug + Sync {
         &["pgbackrest"]
     }
 
-    /// The archive that these need beside PostgreSQL's, with the package that comes from there.
-    fn backup_archive(&self) -> Option<(Archive, &'static str)> {
+    /// Returns the additional package repository for a program's libraries, with a requirement that shows whether the host's own
+    /// repositories make it unnecessary.
+    fn library_archive(&self, _: LibraryUser) -> Option<(Archive, &'static str)> {
         None
     }
 
@@ -277,4 +291,15 @@ pub fn of(os: &Os) -> Result<&'static dyn Platform, UnsupportedOs> {
         OsFamily::Rhel => rhel::release(os).map(|release| release as &'static dyn Platform),
     };
     found.ok_or_else(|| UnsupportedOs { os: os.to_string(), known: KNOWN })
+}
+
+/// Returns the platform of a host. Unlike [`of`], it has the Python that the host's facts prescribe.
+///
+/// # Errors
+/// As [`of`].
+pub fn of_host(facts: &Facts) -> Result<&'static dyn Platform, UnsupportedOs> {
+    match facts.python.filter(|_| rhel8_python::is_rhel8(&facts.os)) {
+        Some(python) => Ok(rhel::el8(python)),
+        None => of(&facts.os),
+    }
 }

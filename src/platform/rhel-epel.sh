@@ -1,13 +1,13 @@
-# Arguments: the address of EPEL, a package that is needed from there. Sets EPEL up as its own instructions say; where a repository of the
-# host offers the package already, the host is left as it is.
-base=$1 package=$2
+# Arguments: the address of EPEL, and a requirement such as `hdf5` or `libssh2 >= 1.9`. Sets EPEL up as its own instructions say, unless a
+# repository of the host already meets the requirement.
+base=$1 requirement=$2
 trap '' HUP INT PIPE TERM
 umask 022
 log=$(mktemp -p /run) || exit 1
 trap 'rm -f "$log"' EXIT
 run() { dnf -y ${QUORATE_CA:+--setopt=sslcacert="$QUORATE_CA"} "$@" </dev/null >"$log" 2>&1; }
 [ ! -e /etc/yum.repos.d/epel.repo ] || exit 0
-run -q repoquery --available --whatprovides "$package" && grep -q "$package" "$log" && exit 0
+run -q repoquery --available --whatprovides "$requirement" && grep -q "^${requirement%% *}-" "$log" && exit 0
 # shellcheck source=/dev/null
 major=$(. /etc/os-release && echo "${VERSION_ID%%.*}")
 transaction install "$base/epel-release-latest-$major.noarch.rpm" && {

@@ -1,6 +1,7 @@
 //! RHEL 8, 9 and 10 and their rebuilds, with PostgreSQL from the PostgreSQL project's archive.
 
-use super::{Archive, AutomaticUpdates, ETCD, KEEPALIVED, PATRONI, PGDG, Platform};
+use super::rhel8_python::{PYTHON_3_12, default_python};
+use super::{Archive, AutomaticUpdates, ETCD, KEEPALIVED, LibraryUser, PATRONI, PGDG, Platform};
 use crate::cluster::{Daemon, Os, PackageSource, Version};
 use crate::message::phrase;
 
@@ -37,15 +38,22 @@ pub(super) struct Release {
 static EL8: Release = Release {
     systemd: 239,
     // The platform's own Python is 3.6; Patroni 4.1 needs a later one. It stands beside the platform's own and replaces nothing.
-    python: "/usr/bin/python3.11",
-    python_runtime: &["python3.11"],
-    python_build: &["python3.11", "python3.11-pip"],
+    python: "/usr/bin/python3.12",
+    python_runtime: &["python3.12"],
+    python_build: &["python3.12", "python3.12-pip"],
     haproxy: Version::new(2, 6, 12),
     // 1.8 has no `http-check send`.
     packaged_haproxy: None,
     packaged_keepalived: Some(Version::new(2, 1, 5)),
     // All minor releases have OpenSSL 1.1.1.
     changing_openssl: false,
+};
+
+static EL8_WITH_PYTHON_3_11: Release = Release {
+    python: "/usr/bin/python3.11",
+    python_runtime: &["python3.11"],
+    python_build: &["python3.11", "python3.11-pip"],
+    ..EL8
 };
 
 static EL9: Release = Release {
@@ -76,11 +84,16 @@ static EL10: Release = Release {
 /// The release, if it is one of those known.
 pub(super) fn release(os: &Os) -> Option<&'static Release> {
     match os.version.major() {
-        8 => Some(&EL8),
+        8 => Some(el8(default_python(os))),
         9 => Some(&EL9),
         10 => Some(&EL10),
         _ => None,
     }
+}
+
+/// Returns RHEL 8 with one of its versions of Python.
+pub(super) fn el8(python: Version) -> &'static Release {
+    if python == PYTHON_3_12 { &EL8 } else { &EL8_WITH_PYTHON_3_11 }
 }
 
 impl Platform for Release {
@@ -121,7 +134,7 @@ impl Platform for Release {
         })
     }
 
-    fn backup_archive(&self) -> Option<(Archive, &'static str)> {
+    fn library_archive(&self, user: LibraryUser) -> Option<(Archive, &'static str)> {
         let epel = Archive {
             name: phrase!("the EPEL package repository (for libraries that pgBackRest or PostGIS needs)"),
             base: "https://dl.fedoraproject.org/pub/epel",
@@ -130,7 +143,13 @@ impl Platform for Release {
             version_marker: "",
             script: concat!(include_str!("rhel-transaction.sh"), include_str!("rhel-epel.sh")),
         };
-        Some((epel, "libssh2"))
+        let requirement = match user {
+            LibraryUser::Pgbackrest => "libssh2",
+            // RHEL 8 may offer 1.8, which has neither ECDSA keys nor SHA-256 fingerprints.
+            LibraryUser::PgbackrestWithSftp => "libssh2 >= 1.9",
+            LibraryUser::Postgis => "hdf5",
+        };
+        Some((epel, requirement))
     }
 
     fn locale_package(&self, language: &str) -> String {

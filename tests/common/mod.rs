@@ -104,6 +104,7 @@ pub(crate) fn facts(cluster: &Cluster, os: &Os) -> BTreeMap<NodeName, Facts> {
         network_file: None,
         packages: BTreeMap::new(),
         openssl: None,
+        python: None,
     };
     cluster.nodes.iter().map(|node| (node.name.clone(), facts.clone())).collect()
 }

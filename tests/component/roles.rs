@@ -144,7 +144,7 @@ fn a_witness_on_rhel_gets_the_repository_only_for_the_etcd_package() {
     cluster.etcd.install = Some(InstallMethod::Package);
     let desired = render_with(&cluster, on_rhel);
     assert_eq!(node(&desired, "db03").repositories, node(&desired, "db01").repositories);
-    assert!(node(&desired, "db03").packages.iter().any(|name| name == "python3.11"));
+    assert!(node(&desired, "db03").packages.iter().any(|name| name == "python3.12"));
 }
 
 #[test]

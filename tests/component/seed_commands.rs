@@ -93,7 +93,7 @@ const PROOFS: &[(&str, Proof)] = &[
         w.node.directories.iter().any(|one| one.path == "/var/lib/pgsql/13/data" && one.mode == 0o700)
     }),
     ("dnf -y install python36-devel", |w| match w.major {
-        8 => w.package("python3.11") && w.builds(Daemon::Patroni, "python3.11-pip"),
+        8 => w.package("python3.12") && w.builds(Daemon::Patroni, "python3.12-pip"),
         _ => w.package("python3") && w.builds(Daemon::Patroni, "python3-pip"),
     }),
     ("pip3 install --upgrade setuptools", |w| w.platform.python() != "/usr/libexec/platform-python"),

@@ -28,6 +28,7 @@ mod packages;
 mod pgdg;
 mod rhel;
 mod rhel_outdated;
+mod rhel_packages;
 mod safety;
 mod self_test;
 mod shards;

@@ -22,7 +22,7 @@ struct Like {
 }
 
 const RHEL9: Like = Like { word: "rhel9", postgresql: "15", python: "/usr/bin/python3", older: 0.0, turns: false };
-const RHEL8: Like = Like { word: "rhel8", postgresql: "13", python: "/usr/bin/python3.11", older: 1.0, turns: true };
+const RHEL8: Like = Like { word: "rhel8", postgresql: "13", python: "/usr/bin/python3.12", older: 1.0, turns: true };
 
 pub(crate) fn rhel9() {
     whole_life("rhel9", &RHEL9);

@@ -160,7 +160,7 @@ fn looks_like(like: &str, name: &'static str, major: &str, postgresql: &str) {
     good("db01", "runuser -u postgres -- psql -c \"create extension pg_stat_statements\"");
 
     // What builds and runs the daemons has its names.
-    let python = if major == "8" { "python3.11 python3.11-pip" } else { "python3 python3-pip" };
+    let python = if major == "8" { "python3.12 python3.12-pip" } else { "python3 python3-pip" };
     good(
         "db02",
         &format!(
@@ -168,7 +168,7 @@ fn looks_like(like: &str, name: &'static str, major: &str, postgresql: &str) {
              libxcrypt-devel pkgconf-pkg-config glibc-devel createrepo_c openssl-libs pcre2 systemd-libs libxcrypt {python}"
         ),
     );
-    let python = if major == "8" { "python3.11" } else { "python3" };
+    let python = if major == "8" { "python3.12" } else { "python3" };
     good(
         "db02",
         &format!("cd /tmp && {python} -m venv v && v/bin/pip -q install six && v/bin/python -c \"import six\""),

@@ -148,14 +148,21 @@ def pythons():
     root = later().unpack(f"{STAGE}/python3.11", PYTHON, follow=False)
     private_python(root)
     plugins()
-    add("python3.11", APPSTREAM, root=root, version="3.11.11")
+    # No release of Debian has Python 3.12, so both packages contain the same interpreter.
+    for name, label in (("python3.11", "3.11.11"), ("python3.12", "3.12.8")):
+        program = f"{STAGE}/{name}-program"
+        os.makedirs(f"{program}/usr/bin", exist_ok=True)
+        shutil.copy(f"{root}/usr/bin/python3.11", f"{program}/usr/bin/{name}")
+        add(name, APPSTREAM, root=program, version=label, requires=["python3-lab-libs"])
+        add(f"{name}-pip", APPSTREAM, version="22.3.1", requires=[name, "python3-lab-pip"])
+    os.remove(f"{root}/usr/bin/python3.11")
+    add("python3-lab-libs", APPSTREAM, root=root)
     pip = f"{STAGE}/python3.11-pip"
     shutil.rmtree(pip, ignore_errors=True)
     packages_folder = f"{pip}/usr/local/lib/python3.11/dist-packages"
     for wheel in glob.glob(f"{root}/usr/share/python-wheels/pip-*.whl"):
         zipfile.ZipFile(wheel).extractall(packages_folder)
-    postgresql.put(f"{pip}/usr/bin/pip3.11", '#!/bin/sh\nexec /usr/bin/python3.11 -m pip "$@"\n', 0o755)
-    add("python3.11-pip", APPSTREAM, root=pip, version="22.3.1", requires=["python3.11"])
+    add("python3-lab-pip", APPSTREAM, root=pip)
 
 
 # Debian 12's Python with the libraries that it and its modules load, its C library among them.
@@ -276,6 +283,19 @@ def pgbackrest():
         scripts={"pre": postgresql.ACCOUNT})
 
 
+def postgis():
+    """Names only. PostGIS needs a library from EPEL, but not the one that pgBackRest needs."""
+    add("hdf5", EPEL, version="1.10.5")
+    add(f"postgis35_{POSTGRESQL}", PGDG, version="3.5.3", release=f"1PGDG.rhel{EL}", requires=["hdf5"])
+
+
+def outdated_libssh2():
+    """A subscribed RHEL 8 still offers the libssh2 of its first release."""
+    old = next(package for package in packages if package.name == "libssh2").copy()
+    old.repository, old.version = APPSTREAM, "1.8.0"
+    build([old], "/lab/libssh2", WWW, "libssh2-lab")
+
+
 def repository_packages(key):
     """The packages that bring the definitions of the archives' repositories."""
     release = "$releasever_major.$releasever_minor" if EL == 9 else "$releasever"
@@ -338,6 +358,9 @@ def main():
     build(server, "/lab/server", WWW, "postgresql-lab")
     etcd()
     pgbackrest()
+    postgis()
+    if EL == 8:
+        outdated_libssh2()
     repository_packages(key)
     build(packages, "/lab/rpmbuild", WWW)
     publish.sign(WWW)

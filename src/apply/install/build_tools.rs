@@ -31,7 +31,7 @@ pub(super) async fn build_packages(
     needs_downloader: bool,
     queue: &UpgradeQueue,
 ) -> Result<(), ApplyError> {
-    let platform = platform::of(&facts.os).map_err(|error| ApplyError::Bug(error.to_message()))?;
+    let platform = platform::of_host(facts).map_err(|error| ApplyError::Bug(error.to_message()))?;
     let mut packages: Vec<String> = platform.archive_packages().iter().map(|&name| name.to_owned()).collect();
     for recipe in recipes {
         let daemon = Daemon::of(recipe.program.component);

@@ -204,7 +204,7 @@ async fn subjects<'a>(
             .nodes
             .get(missing.node)
             .filter(|plan| !plan.packages.is_empty() || !plan.programs.is_empty())?;
-        let (host, platform) = (fleet.host(missing.node)?, platform::of(&missing.facts.os).ok()?);
+        let (host, platform) = (fleet.host(missing.node)?, platform::of_host(missing.facts).ok()?);
         let linked: Vec<Recipe> = build::recipes(context, &[missing])
             .0
             .into_iter()

@@ -63,6 +63,7 @@ mod tests {
             network_file: None,
             packages: BTreeMap::new(),
             openssl: None,
+            python: None,
         };
         let names = ["db01", "db02", "db03"].map(|name| NodeName::new(name).unwrap());
         let users: Vec<Missing<'_>> =

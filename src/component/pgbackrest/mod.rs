@@ -15,7 +15,7 @@ pub use program::abridged;
 pub use readiness::restore_space;
 pub use switchover::{UNARCHIVED, long_backup, needs_wal, unarchived_wal};
 
-use crate::cluster::{Cluster, ComponentName, NodeRole};
+use crate::cluster::{Cluster, ComponentName, NodeRole, Repository};
 use crate::component::desired::{self, Activation, DesiredNode, File, Service};
 use crate::component::inputs::{NodeInputs, RenderError};
 use crate::component::parts::{self, directory};
@@ -24,7 +24,7 @@ use crate::component::traits::{Health, Render, Rollout};
 use crate::component::{Component, Gate, Moment};
 use crate::health::{Evidence, Finding, Scope};
 use crate::message::{Phrase, phrase};
-use crate::platform::Archive;
+use crate::platform::{Archive, LibraryUser};
 
 /// What it reads.
 pub const CONFIGURATION: &str = "/etc/pgbackrest/pgbackrest.conf";
@@ -120,9 +120,11 @@ fn desired(node: &NodeInputs, templates: &Templates) -> Result<DesiredNode, Rend
         file(SERVICE, "quorate-backup.service", 0o644, Activation::None)?,
         file(TIMER, "quorate-backup.timer", 0o644, Activation::None)?,
     ]);
+    let is_sftp = matches!(backup.repository, Repository::Server(_));
+    let library_user = if is_sftp { LibraryUser::PgbackrestWithSftp } else { LibraryUser::Pgbackrest };
     let desired = DesiredNode {
         packages: node.platform.backup_packages().iter().map(|&name| name.to_owned()).collect(),
-        repositories: node.platform.backup_archive().map(repository).into_iter().collect(),
+        repositories: node.platform.library_archive(library_user).map(repository).into_iter().collect(),
         directories: vec![
             directory("/etc/pgbackrest", "root", "root", 0o755),
             directory(STATE, "postgres", "postgres", 0o750),

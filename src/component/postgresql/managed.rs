@@ -12,6 +12,7 @@ use crate::component::desired::Repository;
 use crate::component::inputs::{Inputs, NodeInputs, RenderError};
 use crate::health::{Database, plain};
 use crate::message::{Message, ToMessage, msg};
+use crate::platform::LibraryUser;
 
 /// By default, `pg_cron` logs in over TCP without a password, which `pg_hba.conf` rejects. Background workers need no login.
 const CRON_WORKERS: &str = "cron.use_background_workers";
@@ -124,7 +125,7 @@ pub(super) fn of_node(node: &NodeInputs<'_>) -> Vec<ManagedExtension> {
 /// Returns the additional package repository that the extensions need. On RHEL, `postgis` needs EPEL, as the backups do.
 pub(super) fn repository(node: &NodeInputs<'_>, extensions: &[ManagedExtension]) -> Option<Repository> {
     let has_postgis = extensions.iter().any(|one| Extension::provider(&one.name) == "postgis");
-    let (archive, package) = node.platform.backup_archive().filter(|_| has_postgis)?;
+    let (archive, package) = node.platform.library_archive(LibraryUser::Postgis).filter(|_| has_postgis)?;
     let args = vec![archive.base.to_owned(), package.to_owned()];
     Some(Repository { name: archive.name, mark: archive.mark, script: archive.script, args })
 }

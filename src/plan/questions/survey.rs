@@ -85,6 +85,7 @@ impl Survey {
             archive: text("apt").lines().find_map(archive),
             network_files: text("addresses").lines().filter_map(|line| network_file(line, &text)).collect(),
             packages: text("versions").lines().filter_map(installed).collect(),
+            pythons: text("pythons").split_whitespace().map(str::to_owned).collect(),
             fapolicyd: (text("fapolicyd") == "active" && !is_permissive(text("fapolicyd_conf")))
                 .then(|| text("fapolicyd_rules").to_owned()),
         })

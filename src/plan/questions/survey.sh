@@ -189,6 +189,14 @@ for path in /run/log/journal/*/system.journal; do [ ! -e "$path" ] || journal=vo
 say journal "$journal"
 say others "${others# }"
 say ipc "$ipc"
+# RHEL 8 offers two versions of Python, and a node keeps the one that it was installed with.
+pythons=
+if [ -z "$owners" ]; then
+    for path in /usr/bin/python3.1[12] /opt/quorate/patroni-*/bin/python3.1[12]; do
+        if [ -e "$path" ] || [ -L "$path" ]; then pythons="$pythons $path"; fi
+    done
+fi
+say pythons "$pythons"
 section firewall firewall
 # Its own tool, or the kernel's word where that is not installed.
 if command -v getenforce >/dev/null; then

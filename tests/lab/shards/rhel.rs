@@ -16,6 +16,11 @@ fn rhel_8() {
 }
 
 #[test]
+fn packages_of_rhel_8() {
+    crate::rhel_packages::python_and_epel();
+}
+
+#[test]
 fn outdated_hosts() {
     crate::rhel_outdated::packages_on_outdated_hosts();
 }
