@@ -145,7 +145,7 @@ class Restore(unittest.TestCase):
         self.replace_data()
         self.assertEqual(self.sql(VALUES), "1|1")
 
-        held = next(self.root.glob("*/quorate.before-restore"))
+        held = next(self.root.glob("*/*quorate.before-restore"))
         held.rename(held.with_name("aside"))
         with self.assertRaises(Refusal) as refused:
             self.step("prepare", target="undo", purpose="replace")
@@ -164,4 +164,4 @@ class Restore(unittest.TestCase):
         self.step("prepare", target=target, purpose="in_place")
         self.replace_data(is_running=False)
         self.assertEqual(self.sql(VALUES), "1|1")
-        self.assertEqual([*self.root.glob("data.*"), *self.root.glob("*/quorate.*")], [])
+        self.assertEqual([*self.root.glob("data.*"), *self.root.glob("*/*quorate.*")], [])

@@ -14,7 +14,7 @@ storage_directory() {
     if [ "$1" = "${storage_wal-}" ]; then own='pg_wal*'; else own='PG_[1-9]*'; fi
     if [ -L "$1" ] || { [ -e "$1" ] && [ ! -d "$1" ]; }; then
         content=no_directory
-    elif [ -n "$(find "$1" -mindepth 1 -maxdepth 1 ! -name lost+found ! -name "$own" ! -name 'quorate.*' -print -quit)" ]; then
+    elif [ -n "$(find "$1" -mindepth 1 -maxdepth 1 ! -name lost+found ! -name "$own" ! -name 'quorate.*' ! -name 'pgsql_tmp.quorate.*' -print -quit)" ]; then
         content=foreign
     elif [ -n "$(find "$1" -mindepth 2 -maxdepth 2 -path "$1/pg_wal*" -print -quit)$(find "$1" -mindepth 1 -maxdepth 1 -name 'PG_*')" ]; then
         content=database

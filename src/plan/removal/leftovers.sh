@@ -93,7 +93,9 @@ data() {
     for link in "$postgresql".restored/pg_tblspc/* "$postgresql".before-restore/pg_tblspc/* "$postgresql"/pg_tblspc/*; do
         [ ! -L "$link" ] || readlink -f -- "$link"
     done | sort -u | while IFS= read -r location; do
-        for held in "$location"/quorate.restored "$location"/quorate.before-restore; do [ ! -d "$held" ] || line failed yes "$held"; done
+        for held in quorate.restored quorate.before-restore pgsql_tmp.quorate.restored pgsql_tmp.quorate.before-restore; do
+            [ ! -d "$location/$held" ] || line failed yes "$location/$held"
+        done
     done
     # The WAL that a former leader has kept for the archive.
     for kept_wal in "$postgresql".unarchived-wal /var/lib/pgbackrest/unarchived-wal; do [ ! -d "$kept_wal" ] || line wal yes "$kept_wal"; done

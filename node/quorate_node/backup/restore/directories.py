@@ -2,8 +2,8 @@
 
 With DATA as the data directory, and LOCATION as the location of a tablespace:
 
-    DATA.restored        LOCATION/quorate.restored         the restored copy
-    DATA.before-restore  LOCATION/quorate.before-restore   the data that the last restore replaced
+    DATA.restored        LOCATION/pgsql_tmp.quorate.restored         the restored copy
+    DATA.before-restore  LOCATION/pgsql_tmp.quorate.before-restore   the data that the last restore replaced
     DATA.former-taken    marks the copy as that previous data, which an undo has taken and which must never be deleted
     DATA.restore-state   the plan and temporary files
     DATA.restore-moves   the renames that are in progress
@@ -26,7 +26,10 @@ if TYPE_CHECKING:
     from ..site import Site
     from .records import Plan
 
-COPY_HOLDING, PREVIOUS_HOLDING = "quorate.restored", "quorate.before-restore"
+# pg_rewind copies everything in a tablespace location, except names with this prefix. PostgreSQL deletes such files only below its own
+# directory in the location.
+NOT_REWOUND = "pgsql_tmp."
+COPY_HOLDING, PREVIOUS_HOLDING = f"{NOT_REWOUND}quorate.restored", f"{NOT_REWOUND}quorate.before-restore"
 
 
 class Directories:
@@ -80,6 +83,16 @@ class Directories:
             except FileExistsError:
                 raise Refusal("unfinished_moves", source, target) from None
         os.unlink(self.journal)
+
+    def rename_former_holdings(self) -> None:
+        """Adds the prefix to the holding directories of an earlier release."""
+        plan = self.plan()
+        linked = (location for directory in (self.data, self.copy, self.previous) for location in tablespaces(directory).values())
+        for location in {*linked, *(plan["locations"] if plan else [])}:
+            for holding in (COPY_HOLDING, PREVIOUS_HOLDING):
+                former = f"{location}/{holding.removeprefix(NOT_REWOUND)}"
+                if os.path.isdir(former) and not os.path.lexists(f"{location}/{holding}"):
+                    rename(former, f"{location}/{holding}")
 
     def data_moves(self, target: str, holding: str) -> list[tuple[str, str]]:
         """Returns the renames that move the live data to `target`, and its tablespaces into their directories named `holding`."""
@@ -160,7 +173,8 @@ class Directories:
     def delete_previous_data(self) -> None:
         # PG_VERSION goes first, so that a partly deleted directory is never taken for usable data.
         remove_file(f"{self.previous}/PG_VERSION")
-        for location in tablespaces(self.previous).values():
+        # The live data's locations can have the directory too, if pg_rewind has copied it under its former name.
+        for location in {*tablespaces(self.previous).values(), *tablespaces(self.data).values()}:
             remove_tree(f"{location}/{PREVIOUS_HOLDING}")
         remove_tree(self.previous)
 

@@ -52,6 +52,7 @@ def locked(site: Site, seconds: float = LOCK_SECONDS) -> Iterator[None]:
             time.sleep(0.1)
         if os.path.exists(Directories(site.data).journal):
             as_postgres(Directories(site.data).finish_moves)
+        as_postgres(Directories(site.data).rename_former_holdings)
         yield
     finally:
         os.close(descriptor)
