@@ -7,14 +7,15 @@ import time
 import unittest
 from pathlib import Path
 
-from quorate_node.backup import replica, replica_choice, wal
+from quorate_node.backup import replica, replica_choice, restore_command, wal
 from quorate_node.backup.pgbackrest import Backup, Info
 from quorate_node.backup.replica_choice import Declined, Source
 
 SEGMENT = 16 << 20
 GIB = 1 << 30
 # Timeline 1 ends in segment 0x10. A restore has abandoned timeline 2.
-SOURCE = Source(7, 3, "1\t0/10000100\tafter LSN 0/10000100\n", 0x30 * SEGMENT + 40, 0x2F * SEGMENT, SEGMENT, 4 * SEGMENT, 0, [])
+HISTORY = "1\t0/10000100\tafter LSN 0/10000100\n"
+SOURCE = Source(7, wal.Position(3, 0x30 * SEGMENT + 40), HISTORY, 0x2F * SEGMENT, SEGMENT, 4 * SEGMENT, 0, [])
 
 
 def backup(timeline, number, size=8 * GIB, system_id=7):
@@ -53,9 +54,19 @@ class Choice(unittest.TestCase):
         check("000000010000000000000010")
         check("00000003000000000000002C")
         check("000000030000000000000021", newest_segment="000000030000000000000020")
+        # A standby that was promoted by hand has left timeline 4.
+        with self.assertRaisesRegex(Declined, "missing"):
+            check("000000030000000000000021", newest_segment="000000040000000000000020")
 
-    def test_recovery_skips_the_parent_segment_at_a_fork(self):
-        self.assertEqual(replica.foreign_files(SOURCE), ["*.history", "000000010000000000000010"])
+    def test_recovery_reads_only_the_segments_of_its_history(self):
+        def is_read(name):
+            script = restore_command.segment_filter(SOURCE.history, 1, SEGMENT).replace("%f", name)
+            return subprocess.run(["sh", "-c", script]).returncode == 0
+
+        segments = [(timeline, number) for timeline in (1, 2, 3, 4) for number in (0xF, 0x10, 0x11, 0xA00)]
+        read = [segment for segment in segments if is_read(wal.segment_name(*segment, SEGMENT))]
+        self.assertEqual(read, [(1, 0xF), (3, 0xF), (3, 0x10), (3, 0x11), (3, 0xA00)])
+        self.assertFalse(is_read("00000003.history"))
 
     def test_the_target_is_never_inside_the_backup(self):
         self.assertEqual(replica.recovery_target(backup(3, 0x2E), SOURCE), SOURCE.checkpoint)

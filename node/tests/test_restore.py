@@ -38,7 +38,7 @@ unix_socket_directories = '{root}'
 fsync = off
 autovacuum = off
 archive_mode = on
-archive_command = 'pgbackrest --config={root}/pgbackrest.conf --stanza=lab archive-push %p'
+archive_command = 'pgbackrest --config={root}/pgbackrest.conf --stanza=lab --pg1-path="$PWD" archive-push %p'
 """
 
 BACKUP_TABLE = """
@@ -50,7 +50,13 @@ INSERT INTO quorate.backup (kind, said) VALUES ('repository', 'marker place');
 VALUES = "SELECT (TABLE public.early), (TABLE public.late)"
 
 
-class Restore(unittest.TestCase):
+def now():
+    return datetime.now(timezone.utc).strftime("%Y-%m-%d %H:%M:%S.%f+00")
+
+
+class ScratchCluster(unittest.TestCase):
+    """A primary with one backup. The table `early` is older than the backup, and `late` is newer."""
+
     def setUp(self):
         require("pgbackrest")
         self.root = Path(tempfile.mkdtemp(dir=fast_directory()))
@@ -97,7 +103,12 @@ class Restore(unittest.TestCase):
         self.sql(f"CREATE TABLE public.{name} TABLESPACE {name if IS_ROOT else 'pg_default'} AS SELECT 1 AS n")
 
     def step(self, kind, **fields):
-        return main.perform(self.site, {"kind": kind, **fields})
+        return main.perform(self.site, {"kind": kind, **({"timeline": None} if kind == "prepare" else {}), **fields})
+
+    def refusal(self, kind, **fields):
+        with self.assertRaises(Refusal) as refused:
+            self.step(kind, **fields)
+        return refused.exception.token
 
     def replace_data(self, is_running=True):
         time = self.step("describe")["time"]
@@ -109,6 +120,8 @@ class Restore(unittest.TestCase):
         self.step("swap")
         self.start()
 
+
+class Restore(ScratchCluster):
     def long_a_rehearsal_ends_although_the_archive_keeps_growing(self):
         """tests/project/node_program.rs runs this test in `make test-full`."""
         restore = files.restore
@@ -132,25 +145,23 @@ class Restore(unittest.TestCase):
         self.assertEqual(self.sql("SELECT said FROM quorate.backup WHERE kind = 'restore'", f"{self.site.data}.restored"), "latest")
 
     def test_a_restore_its_undo_and_a_restore_in_place(self):
-        target = datetime.now(timezone.utc).strftime("%Y-%m-%d %H:%M:%S.%f+00")
+        target = now()
         self.sql("UPDATE public.early SET n = 2; UPDATE public.late SET n = 2; CHECKPOINT")
         self.step("mark", target=target)
         live_files = {path: path.read_bytes() for path in self.root.glob("*/PG_*/*/*")}
         self.step("prepare", target=target, purpose="replace")
         self.assertEqual(self.sql(VALUES, f"{self.site.data}.restored"), "1|1")
         self.assertEqual({path: path.read_bytes() for path in self.root.glob("*/PG_*/*/*")}, live_files)
-        with self.assertRaises(Refusal) as refused:
-            self.step("prepare", target="latest", purpose="replace")
-        self.assertEqual(refused.exception.token, "busy")
+        self.assertEqual(self.refusal("prepare", target="latest", purpose="replace"), "busy")
+        self.assertEqual(self.refusal("prepare", target=target, timeline=1, purpose="replace"), "busy")
         self.replace_data()
         self.assertEqual(self.sql(VALUES), "1|1")
 
         held = next(self.root.glob("*/*quorate.before-restore"))
         held.rename(held.with_name("aside"))
-        with self.assertRaises(Refusal) as refused:
-            self.step("prepare", target="undo", purpose="replace")
-        self.assertEqual(refused.exception.token, "undo_no_tablespace")
-        held.with_name("aside").rename(held)
+        self.assertEqual(self.refusal("prepare", target="undo", purpose="replace"), "undo_no_tablespace")
+        # An earlier release gave the directory this name.
+        held.with_name("aside").rename(held.with_name("quorate.before-restore"))
         self.step("prepare", target="undo", purpose="replace")
         self.replace_data()
         self.assertEqual(self.sql(VALUES), "2|2")

@@ -66,7 +66,7 @@ class Node(Directories):
 
     def save_plan(self, stage, target="latest"):
         locations = sorted(str(self.root / space) for space in {*self.spaces["live"], *self.spaces["restored"]})
-        self.save({"target": target, "stage": stage, "is_released": False, "locations": locations})
+        self.save({"target": target, "timeline": None, "stage": stage, "is_released": False, "locations": locations})
 
     def restore(self, stage):
         self.save_plan(stage)

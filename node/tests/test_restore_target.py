@@ -1,10 +1,10 @@
 """Tests the choice of a backup, and the search for a recovery target."""
 
-import types
 import unittest
+from unittest import mock
 
 from quorate_node.backup import pgbackrest, wal
-from quorate_node.backup.restore import planning, target
+from quorate_node.backup.restore import planning, target, timelines
 from quorate_node.backup.texts import Refusal
 
 TARGET = "2026-12-01 05:03:00.000000+00"
@@ -60,17 +60,69 @@ class SearchTest(unittest.TestCase):
             self.find(9, missing={10})
 
 
-class ChoiceTest(unittest.TestCase):
-    def test_a_backup_of_an_abandoned_period_serves_only_targets_before_that_restore(self):
-        backups = [pgbackrest.Backup(str(stopped), "full", "", "", stopped, 0, 0, {}, []) for stopped in (10, 30, 60)]
-        restores = [{"abandoned_timeline": 1, "target": 20, "performed": 50}]
-        for time, labels in ((10, []), (40, ["10", "30"]), (55, ["10"]), (70, ["10", "60"])):
-            self.assertEqual([backup.label for backup in planning.usable(backups, restores, time)], labels)
+def segment(timeline, number):
+    return wal.segment_name(timeline, number, SEGMENT_BYTES)
 
-    def test_recovery_skips_a_timeline_that_the_cluster_does_not_descend_from(self):
-        history = "1\t0/3000000\tno recovery target specified\n"
-        archive = types.SimpleNamespace(timelines=lambda: [2, 3, 4], history=lambda _: history)
-        live = {"timeline": 3, "history": history, "owns_backups": True}
-        backup = {"last_segment": wal.segment_name(1, 2, SEGMENT_BYTES), "timeline": None}
-        self.assertEqual(planning.recovery_history(archive, live, backup).timeline, 3)
-        self.assertEqual(planning.recovery_history(archive, {**live, "owns_backups": False}, backup).timeline, 4)
+
+def fork(parent, number, reason="no recovery target specified"):
+    """Returns a line of a history file. The parent ends in the middle of a segment."""
+    return f"{parent}\t{wal.format_lsn(number * SEGMENT_BYTES + 0x1000)}\t{reason}\n"
+
+
+class ListedTimelines(timelines.Timelines):
+    """An archive with the given history files, and with segments that were uploaded in the given order."""
+
+    def __init__(self, histories, *segments):
+        self.listings = {"": [timelines.ArchivedFile(wal.history_name(timeline), 0) for timeline in histories]}
+        for uploaded, name in enumerate((segment(*place) for place in segments), 1):
+            self.listings[""].append(timelines.ArchivedFile(name[:16], 0))
+            self.listings.setdefault(name[:16], []).append(timelines.ArchivedFile(f"{name}-{'0' * 40}.zst", uploaded))
+        super().__init__(mock.Mock(), "17-1", SEGMENT_BYTES)
+        self.archive.history = histories.get
+
+    def files(self, directory):
+        return sorted(self.listings[directory])
+
+
+class LostClusterTest(unittest.TestCase):
+    def followed(self, backup_end, histories, *segments):
+        return ListedTimelines(histories, *segments).of_lost_cluster(wal.segment_end(segment(*backup_end), SEGMENT_BYTES)).timeline
+
+    def test_failovers_since_the_backup_are_followed(self):
+        histories = {2: fork(1, 8), 3: fork(1, 8) + fork(2, 9)}
+        self.assertEqual(self.followed((1, 5), histories, (1, 12), (2, 8), (3, 9)), 3)
+        # A former leader has archived its backlog last.
+        self.assertEqual(self.followed((1, 5), histories, (3, 9), (1, 7)), 3)
+
+    def test_a_timeline_that_forked_before_the_backup_is_not_followed(self):
+        self.assertEqual(self.followed((1, 10), {2: fork(1, 8)}, (2, 8), (1, 11)), 1)
+
+    def test_a_restore_since_the_backup_is_followed(self):
+        self.assertEqual(self.followed((1, 10), {2: fork(1, 8, "after LSN 0/8001000")}, (1, 11), (2, 8)), 2)
+
+    def test_the_operator_decides_if_another_timeline_was_archived_last(self):
+        for backup_end, segments in (((1, 5), [(2, 8), (1, 11)]), ((1, 10), [(1, 11), (2, 8)])):
+            with self.subTest(segments), self.assertRaisesRegex(Refusal, "could not determine the timeline"):
+                self.followed(backup_end, {2: fork(1, 8)}, *segments)
+
+
+class ChoiceTest(unittest.TestCase):
+    HISTORY = wal.History(3, fork(1, 8))
+
+    def newest(self, *ends):
+        backups = [pgbackrest.Backup(str(end), "full", "", segment(*end[:2]), 0, 0, 0, {}, [], end[2]) for end in ends]
+        return planning.newest_in_history(backups, self.HISTORY, segment(3, 20), SEGMENT_BYTES).label
+
+    def test_a_backup_outside_the_history_is_never_chosen(self):
+        self.assertEqual(self.newest((1, 5, None), (1, 8, None), (1, 9, None), (2, 7, None)), "(1, 5, None)")
+        with self.assertRaisesRegex(Refusal, "no backup .* timeline 3"):
+            self.newest((1, 8, 0x8001001))
+
+    def test_a_backup_may_end_where_its_timeline_does(self):
+        self.assertEqual(self.newest((1, 5, None), (1, 8, 0x8001000)), f"(1, 8, {0x8001000})")
+
+    def test_the_end_of_the_archive_is_in_the_history(self):
+        archive = ListedTimelines({2: fork(1, 6), 3: fork(1, 8), 4: fork(1, 7)}, (1, 12), (2, 6), (4, 30))
+        self.assertEqual(archive.newest_segment(self.HISTORY), segment(1, 7))
+        self.assertEqual(archive.not_followed(self.HISTORY, 1), [1, 2, 4])
+        self.assertEqual(archive.not_followed(self.HISTORY, 3), [2, 4])

@@ -79,6 +79,7 @@ pub struct OtherRestore {
     pub(super) node: NodeName,
     pub(super) purpose: RestorePurpose,
     pub(super) target: String,
+    pub(super) timeline: Option<u32>,
     /// Whether recovery has reached the target.
     pub(super) is_finished: bool,
 }
@@ -97,6 +98,10 @@ impl OtherRestore {
         let target = match self.target.as_str() {
             word @ ("latest" | "undo") => format!("--{word}"),
             time => format!("--time '{time}'"),
+        };
+        let target = match self.timeline {
+            Some(timeline) => format!("{target} --timeline {timeline}"),
+            None => target,
         };
         let options = match self.purpose {
             RestorePurpose::Replace => target,

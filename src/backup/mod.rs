@@ -17,8 +17,8 @@ pub use inspection::{Checks, INSPECTING, Inspection, PreparedTransaction, QueryR
 pub use list::{BackupSet, READING, list};
 pub use nodes::TIME_LIMIT;
 pub use restore::{
-    CHECKING_DATA, DISCARDING, FORGETTING, KEEPING, KeptCopy, Order, RestoredCopy, Start, cancel, forget, locate,
-    plan_in_place, restore_copy, restore_in_place,
+    CHECKING_DATA, DISCARDING, FORGETTING, InvalidatedSlot, KEEPING, KeptCopy, LISTING_SLOTS, Order, RestoredCopy,
+    Start, cancel, forget, invalidated_slots, locate, plan_in_place, restore_copy, restore_in_place,
 };
 pub use take::{CHECKING, Checked, TAKING, Taken, check, take, warnings};
 pub use target::Target;

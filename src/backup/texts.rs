@@ -5,7 +5,7 @@ use crate::message::{Message, msg};
 /// Returns the message and the hint for a token and its values. The hint may be empty.
 pub(super) fn of(fields: &[&str]) -> Option<(Message, Message)> {
     let failure = backup_failure(fields).or_else(|| directory_failure(fields)).or_else(|| restore_failure(fields));
-    failure.or_else(|| Some((notice(fields)?, Message::default())))
+    failure.or_else(|| timeline_failure(fields)).or_else(|| Some((notice(fields)?, Message::default())))
 }
 
 /// Progress and results.
@@ -25,6 +25,10 @@ fn notice(fields: &[&str]) -> Option<Message> {
         ["former_cluster", cluster] => msg!(
             "this is the data of the former cluster {cluster}; that cluster must never run again, because both would write to the same backup repository"
         ),
+        ["other_timelines", timelines] => msg!(
+            "the archive also has WAL on other timelines, which this restore does not follow: {timelines}; `--timeline` selects one"
+        ),
+        ["position", timeline, lsn] => msg!("recovery ended on timeline {timeline} at LSN {lsn}"),
         ["last_transaction", time] => msg!("last replayed transaction: {time}"),
         ["no_transaction"] => msg!("no transaction was replayed after the backup"),
         _ => return None,
@@ -201,7 +205,9 @@ fn restore_failure(fields: &[&str]) -> Option<(Message, Message)> {
             msg!(
                 "the lost cluster may have been restored before, so the requested time could lie on more than one timeline"
             ),
-            msg!("Run `quorate restore --latest` first, then restore to the time that you need."),
+            msg!(
+                "Run `quorate restore --latest` first, then restore to the time that you need. If you know the timeline, name it with --timeline instead."
+            ),
         ),
         ["nested_tablespace", location] => (
             msg!(
@@ -221,6 +227,36 @@ fn restore_failure(fields: &[&str]) -> Option<(Message, Message)> {
             msg!("Omit --in-place."),
         ),
         ["no_wal"] => (msg!("the WAL archive is empty, or could not be read"), Message::default()),
+        _ => return None,
+    })
+}
+
+/// Why a restore cannot follow a timeline.
+fn timeline_failure(fields: &[&str]) -> Option<(Message, Message)> {
+    Some(match fields {
+        ["ambiguous_timeline", of_backup, archived_last] => (
+            msg!(
+                "could not determine the timeline of the lost cluster: timeline {of_backup} continues the newest backup, but timeline {archived_last} was archived last"
+            ),
+            msg!("Compare the two with --rehearse, --timeline and --show. Then name the right one with --timeline."),
+        ),
+        ["no_timeline", timeline, timelines] => {
+            (msg!("timeline {timeline} is not in the WAL archive"), msg!("Choose one of these timelines: {timelines}."))
+        }
+        ["no_backup_for_timeline", timeline] => (
+            msg!("no backup from before the recovery target is in the history of timeline {timeline}"),
+            msg!("Choose another recovery target, or another timeline with --timeline."),
+        ),
+        ["wrong_timeline", reached, lsn, timeline] => (
+            msg!(
+                "recovery ended on timeline {reached} at LSN {lsn}, which is outside the history of timeline {timeline}"
+            ),
+            msg!("Run the same command again."),
+        ),
+        ["timeline_changed"] => (
+            msg!("the cluster has changed to another timeline during the restore"),
+            msg!("Run the same command again."),
+        ),
         _ => return None,
     })
 }

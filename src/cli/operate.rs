@@ -11,7 +11,7 @@ use quorate::message::{Message, msg};
 use quorate::observe::{Events, Observation, ObserveError, RunContext};
 use quorate::plan::Operation;
 use quorate::report::{self, table};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::context::Context;
 use super::failure::{Failure, no_terminal};
@@ -89,6 +89,15 @@ impl Request<'_> {
 
 /// Runs a request, and prints the remaining problems of the cluster.
 pub(crate) fn run(context: &Context, request: &Request<'_>) -> Result<ExitCode, Failure> {
+    run_with_fields(context, request, Vec::new())
+}
+
+/// Runs a request whose `result` record has further fields.
+pub(crate) fn run_with_fields(
+    context: &Context,
+    request: &Request<'_>,
+    fields: Vec<(&str, Value)>,
+) -> Result<ExitCode, Failure> {
     let input = RunInput::read(context, request.words, request.ignored.clone())?;
     let run = input.run_context();
     let (outcome, progress) = progress::follow(context, request.verb(), async |events| {
@@ -103,7 +112,10 @@ pub(crate) fn run(context: &Context, request: &Request<'_>) -> Result<ExitCode, 
     })?;
     let code = Verdict::of(&outcome.findings).level().exit_code();
     if context.json {
-        let result = json!({"exit": code, "changed": outcome.changed, "findings": outcome.findings});
+        let mut result = json!({"exit": code, "changed": outcome.changed, "findings": outcome.findings});
+        for (name, value) in fields {
+            result[name] = value;
+        }
         context.json_lines(request.verb())?.record("result", &result)?;
         return Ok(ExitCode::from(code));
     }

@@ -18,7 +18,9 @@ pub use probe::{
     BackupQuery, DatabaseQuery, EtcdQuery, HaproxyQuery, Login, NetworkTests, PresentedCertificate, ProbeRequest,
     WriteTest,
 };
-pub use restore::{CopyState, RestorePurpose, RestoreStage, RestoreState, RestoreStep, Restored, ServerRole, Verified};
+pub use restore::{
+    CopyState, ReplicationSlot, RestorePurpose, RestoreStage, RestoreState, RestoreStep, Restored, ServerRole, Verified,
+};
 use serde::{Deserialize, Serialize};
 pub use services::{
     EtcdAccess, EtcdOperation, EtcdRequest, FormerLeader, HaproxyOperation, HttpResponse, OutageWriter,

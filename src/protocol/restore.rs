@@ -23,11 +23,18 @@ pub enum RestoreStep {
     Prepare {
         /// The recovery target.
         target: String,
+        /// The timeline that the operator has named.
+        timeline: Option<u32>,
         /// The use of the copy.
         purpose: RestorePurpose,
     },
     /// Returns the [`Restored`] copy.
     Describe,
+    /// Returns each [`ReplicationSlot`] of the node that the restore invalidates.
+    ListSlots {
+        /// The recovery target.
+        target: String,
+    },
     /// On the leader, records a successful test of a restore.
     RecordTest,
     /// Checks the copy and WAL archiving before the outage, and returns [`Verified`].
@@ -43,7 +50,7 @@ pub enum RestoreStep {
     ArchiveRemaining,
     /// Turns the stopped leader's data into the copy, for a restore in place.
     TakeData,
-    /// Ends recovery on a new timeline, and stops the temporary server.
+    /// Ends recovery on a new timeline, invalidates the logical slots, and stops the temporary server.
     Promote {
         /// The time of the copy.
         time: String,
@@ -125,6 +132,8 @@ pub struct RestoreState {
 pub struct CopyState {
     /// The recovery target.
     pub target: String,
+    /// The timeline that the operator has named.
+    pub timeline: Option<u32>,
     /// Its use.
     pub purpose: RestorePurpose,
     /// The last completed stage.
@@ -140,10 +149,27 @@ pub struct CopyState {
 pub struct Restored {
     /// The time that recovery reached.
     pub time: String,
+    /// The timeline on which recovery has ended.
+    pub timeline: u32,
+    /// The timelines in the archive with WAL that recovery has not followed.
+    pub other_timelines: Vec<u32>,
     /// Whether the copy has another system identifier than the cluster.
     pub is_other_cluster: bool,
     /// Each note is a token, followed by its values.
     pub notes: Vec<Vec<String>>,
+}
+
+/// A replication slot, and the client that is connected to it.
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+pub struct ReplicationSlot {
+    /// The slot's name.
+    pub name: String,
+    /// The database of a logical slot. `None` for a physical slot.
+    pub database: Option<String>,
+    /// The client's `application_name`. A subscriber uses the name of its subscription.
+    pub application_name: Option<String>,
+    /// The client's role.
+    pub role: Option<String>,
 }
 
 /// The result of [`RestoreStep::Verify`].

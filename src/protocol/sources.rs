@@ -57,6 +57,7 @@ pub const BACKUP_MODULES: &[(&str, &str)] = package!("quorate_node.backup" in "q
     "replica_choice",
     "repository",
     "rescue",
+    "restore_command",
     "schedule",
     "site",
     "spool",
@@ -77,9 +78,11 @@ pub const RESTORE_MODULES: &[(&str, &str)] = package!("quorate_node.backup.resto
     "progress",
     "recovery",
     "server",
+    "slots",
     "space",
     "steps",
     "target",
+    "timelines",
 );
 
 /// The entry point of a restore step that quorate requests. It needs [`RESTORE_MODULES`].
@@ -97,7 +100,9 @@ mod tests {
     fn every_module_is_embedded() {
         for entry in std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/node/quorate_node")).unwrap() {
             let file = entry.unwrap().file_name().into_string().unwrap();
-            let Some(name) = file.strip_suffix(".py").filter(|name| !["__init__", "loader", "messages"].contains(name))
+            let Some(name) = file
+                .strip_suffix(".py")
+                .filter(|name| !["__init__", "haproxy_watch", "loader", "messages"].contains(name))
             else {
                 continue;
             };

@@ -8,6 +8,7 @@ use quorate::host::journal::Record;
 use quorate::observe::{Events, Operator};
 use quorate::plan::Operation;
 use quorate::protocol::{RestorePurpose, RestoreStep};
+use serde_json::json;
 
 use crate::fake::bench::{Bench, operator};
 use crate::fake::sweep::{Sweep, sweep};
@@ -15,7 +16,7 @@ use crate::fake::{Data, Fault, RestoreNode, Shared, asks};
 
 /// Runs the stages of `quorate restore --latest --yes` until the first failure. Returns whether all of them succeeded.
 fn restore(bench: &Bench, world: &Shared, purpose: RestorePurpose) -> bool {
-    let order = Order { target: Target::Latest, purpose, node: None };
+    let order = Order { target: Target::Latest, timeline: None, purpose, node: None };
     let copy = bench.within(world, async |_| {
         let (mut fleet, events) = (world.fleet(), Events::channel().0);
         let copy = async {
@@ -198,4 +199,49 @@ fn a_restore_uses_only_the_database_nodes_and_one_voter() {
         assert!(succeeded && nodes(&world)[0].data == Some(Data::Restored), "{purpose:?}");
         assert!(!cancel(&bench, &world).unwrap());
     }
+}
+
+#[test]
+fn a_restore_names_the_slots_of_clients_on_every_node() {
+    let (bench, world) = (Bench::new(), Bench::installed());
+    let declared =
+        "vip: none\npostgresql: {parameters: {wal_level: logical}, slots: [{name: orders, database: postgres}]}";
+    let cluster = crate::common::shaped(&["postgresql, etcd, haproxy"; 3], declared);
+    let slot = |name: &str, database: Option<&str>| json!({"name": name, "database": database});
+    world.with(|world| {
+        for (node, own) in world.restores.values_mut().zip([Some("postgres"), None]) {
+            let logical = ["orders", "quorate_orders"].map(|name| slot(name, Some("postgres")));
+            node.slots = [slot("db03", None), slot(own.map_or("cascade", |_| "by_hand"), own)].into();
+            node.slots.extend(logical);
+        }
+    });
+    let order = Order { target: Target::Latest, timeline: None, purpose: RestorePurpose::Replace, node: None };
+    let slots = bench.within(&world, async |_| {
+        let fleet = world.fleet();
+        let slots = backup::invalidated_slots(&cluster, &fleet, &order, &cluster.nodes[0].name).await;
+        fleet.close().await;
+        slots.unwrap()
+    });
+    let found: Vec<_> = slots
+        .iter()
+        .map(|found| {
+            let dropped = found.drop_statement.as_ref().and_then(|statement| statement.split(" IN ").nth(1));
+            (found.node.as_str(), found.slot.name.as_str(), found.is_permanent, dropped)
+        })
+        .collect();
+    let expected = [
+        ("db01", "by_hand", false, Some("('by_hand')")),
+        ("db01", "orders", true, Some("('orders', 'quorate_orders')")),
+        ("db02", "cascade", false, None),
+    ];
+    assert_eq!(found, expected);
+}
+
+#[test]
+#[ignore = "restores real servers for minutes: `make test-full SHARD=offline`"]
+fn the_node_program_restores_a_cluster_with_a_past() {
+    let mut python = std::process::Command::new("python3");
+    let output =
+        python.args(["-B", "-m", "unittest", "tests.long_restore_sequences"]).current_dir("node").output().unwrap();
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
 }

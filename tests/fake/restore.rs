@@ -21,6 +21,8 @@ pub(crate) struct RestoreNode {
     pub(crate) copy: Option<CopyState>,
     pub(crate) is_held: bool,
     pub(crate) is_stopped: bool,
+    /// The replication slots, as the node program reports them.
+    pub(crate) slots: Vec<Value>,
     /// How often a restore has started without any restored files.
     pub(crate) downloads: u32,
     /// Whether Patroni starts when the cluster lock is released.
@@ -37,6 +39,7 @@ impl Default for RestoreNode {
             copy: None,
             is_held: false,
             is_stopped: false,
+            slots: Vec::new(),
             downloads: 0,
             starts_afterwards: false,
             recovers_at: None,
@@ -61,8 +64,14 @@ impl World {
         let node = self.restore_node(name);
         let only_plans = purpose == RestorePurpose::InPlace && node.data.is_some();
         node.downloads += u32::from(node.copy.is_none() && purpose != RestorePurpose::InPlace);
-        node.copy =
-            Some(CopyState { target, purpose, stage: RestoreStage::Planned, is_released: false, is_running: false });
+        node.copy = Some(CopyState {
+            target,
+            timeline: None,
+            purpose,
+            stage: RestoreStage::Planned,
+            is_released: false,
+            is_running: false,
+        });
         node.recovers_at = (!only_plans).then_some(end);
     }
 
@@ -133,12 +142,13 @@ impl RestoreNode {
                 }));
             }
             RestoreStep::Describe => {
-                return recovered.map(|copy| json!({"time": copy.target, "is_other_cluster": false, "notes": []}));
+                return recovered.map(|copy| json!({"time": copy.target, "timeline": 1, "other_timelines": [], "is_other_cluster": false, "notes": []}));
             }
             RestoreStep::Verify { .. } => {
                 let is_in_place = recovered?.purpose == RestorePurpose::InPlace;
                 return Some(json!({"is_other_cluster": false, "is_in_place": is_in_place}));
             }
+            RestoreStep::ListSlots { .. } => return Some(json!(self.slots)),
             RestoreStep::CheckReplaceable if has_previous_data => return None,
             RestoreStep::Hold | RestoreStep::Release => self.is_held = *step == RestoreStep::Hold,
             RestoreStep::TakeData => self.data = None,

@@ -11,7 +11,6 @@ import fcntl
 import glob
 import os
 import re
-import shlex
 import shutil
 import signal
 import subprocess
@@ -20,7 +19,7 @@ import tempfile
 import time
 from pathlib import Path
 
-from . import pgbackrest, replica_choice, spool, sql, wal
+from . import pgbackrest, replica_choice, restore_command, spool, sql, wal
 from .replica_choice import Declined
 
 TYPE_CHECKING = False
@@ -164,42 +163,45 @@ class Copy:
         source = self.source
         if not replica_choice.leads_to(backup, source):
             raise OSError(f"the cluster has left the timeline of backup {backup.label}")
-        if source.timeline > 1:
-            (self.directory / "pg_wal" / wal.history_name(source.timeline)).write_bytes(os.fsencode(source.history_file))
+        history = source.history
+        if history.timeline > 1:
+            (self.directory / "pg_wal" / wal.history_name(history.timeline)).write_bytes(os.fsencode(source.history_file))
         # Patroni deletes the locations with the previous data. Replaying CREATE TABLESPACE needs them.
         for location in source.tablespaces:
             os.makedirs(location, 0o700, exist_ok=True)
         target = recovery_target(backup, source)
-        log(f"Replaying WAL up to {wal.format_lsn(target) if target else 'the end of the backup'} on timeline {source.timeline}")
+        log(f"Replaying WAL up to {wal.format_lsn(target) if target else 'the end of the backup'} on timeline {history.timeline}")
         scratch = os.path.join(self.site.state, "replica")
         shutil.rmtree(scratch, ignore_errors=True)
         os.mkdir(scratch, 0o700)
         try:
             command = [self.site.program("postgres"), "-D", str(self.directory)]
-            command += [f"--{name}={value}" for name, value in self.recovery_settings(target, scratch).items()]
+            command += [f"--{name}={value}" for name, value in self.recovery_settings(backup, target, scratch).items()]
             code = supervise(command, lambda _: newest_position(self.directory / "pg_wal"), STALL_SECONDS, self.lock)
         finally:
             shutil.rmtree(scratch, ignore_errors=True)
         control = sql.control_data(self.site, str(self.directory))
         is_consistent = control["Database cluster state"] == "shut down in recovery" and control["Backup start location"] == "0/0"
-        if code != 0 or not is_consistent or wal.parse_lsn(control["Minimum recovery ending location"]) < (target or 0):
+        timeline, lsn = control["Min recovery ending loc's timeline"], control["Minimum recovery ending location"]
+        reached = wal.Position(int(timeline), wal.parse_lsn(lsn))
+        if code != 0 or not is_consistent or reached.lsn < (target or 0):
             raise OSError("PostgreSQL exited before it reached the recovery target")
+        if not history.includes(reached):
+            raise OSError(f"recovery ended on timeline {reached.timeline}, outside the history of timeline {history.timeline}")
 
-    def recovery_settings(self, target: int | None, scratch: str) -> dict[str, object]:
+    def recovery_settings(self, backup: Backup, target: int | None, scratch: str) -> dict[str, object]:
         source = self.source
         prepared = int(sql.control_data(self.site, str(self.directory))["max_prepared_xacts setting"])
-        # pgBackRest fetches the next segments in parallel, into a spool of its own.
-        options = [f"--pg1-path={self.directory}", "--archive-async", f"--spool-path={scratch}", f"--lock-path={scratch}"]
-        fetch = shlex.join(pgbackrest.command(self.site, *options, "archive-get")).replace("%", "%%")
+        fetch = restore_command.along(self.site, source.history, backup.first_segment, source.segment_bytes, str(self.directory), scratch)
         name, value = ("recovery_target_lsn", wal.format_lsn(target)) if target else ("recovery_target", "immediate")
         # Patroni leaves empty targets in postgresql.conf, and PostgreSQL rejects an empty target after another one is set.
         targets = [f"recovery_target{suffix}" for suffix in ("", "_lsn", "_name", "_time", "_xid")]
         return {
             **{other: "" for other in targets if other != name},
             name: value,
-            "recovery_target_timeline": source.timeline,
+            "recovery_target_timeline": source.position.timeline,
             "recovery_target_action": "shutdown",
-            "restore_command": f'case %f in {"|".join(foreign_files(source))}) exit 1 ;; esac; exec {fetch} %f "%p"',
+            "restore_command": fetch,
             # With the member's name, the leader could choose this server as a synchronous standby.
             "primary_conninfo": f"{self.connection} application_name=quorate-copy options='-c wal_sender_timeout=10min'",
             "primary_slot_name": "",
@@ -249,15 +251,6 @@ class Copy:
 def recovery_target(backup: Backup, source: Source) -> int | None:
     """Returns the LSN of a record that certainly exists, or None if the backup ends after the source's latest checkpoint."""
     return source.checkpoint if source.checkpoint // source.segment_bytes > source.number(backup.last_segment) else None
-
-
-def foreign_files(source: Source) -> list[str]:
-    """Returns shell patterns for the archived files that recovery must not read.
-
-    If a timeline's first segment is not in the archive, PostgreSQL reads its parent's segment and replays past the fork.
-    """
-    ends = source.history.ends.items()
-    return ["*.history", *(wal.segment_name(parent, end // source.segment_bytes, source.segment_bytes) for parent, end in ends)]
 
 
 def newest_position(directory: Path) -> str:

@@ -30,10 +30,10 @@ class Source(NamedTuple):
     """The server that Patroni has chosen to copy from: the leader, or a replica with the tag `clonefrom`."""
 
     system_id: int
-    timeline: int
-    # The content of the timeline's history file.
+    position: wal.Position
+    # The content of the history file of that position's timeline.
     history_file: str
-    position: int
+    # The LSN of the latest checkpoint in that history.
     checkpoint: int
     segment_bytes: int
     wal_keep_size: int
@@ -42,7 +42,7 @@ class Source(NamedTuple):
 
     @property
     def history(self) -> wal.History:
-        return wal.History(self.timeline, self.history_file)
+        return wal.History(self.position.timeline, self.history_file)
 
     def number(self, segment: str) -> int:
         return wal.segment_number(segment, self.segment_bytes)
@@ -65,9 +65,8 @@ def query_source(site: Site, connection: str) -> Source:
     history = query(f"TIMELINE_HISTORY {timeline}", " replication=true").partition("|")[2] if timeline != "1" else ""
     return Source(
         system_id=int(system_id),
-        timeline=int(timeline),
+        position=wal.Position(int(timeline), wal.parse_lsn(position)),
         history_file=history,
-        position=wal.parse_lsn(position),
         checkpoint=wal.parse_lsn(checkpoint),
         segment_bytes=int(segment_bytes),
         wal_keep_size=int(wal_keep_size),
@@ -81,7 +80,7 @@ def leads_to(backup: Backup, source: Source) -> bool:
     return (
         backup.system_id == source.system_id
         and source.history.contains(backup.last_segment, source.segment_bytes)
-        and source.number(backup.last_segment) * source.segment_bytes <= source.position
+        and source.history.leads(wal.segment_start(backup.last_segment, source.segment_bytes), source.position)
     )
 
 
@@ -94,7 +93,7 @@ def newest_backup(info: Info, source: Source) -> Backup:
 
 def require_faster(backup: Backup, source: Source) -> None:
     """A restore runs in parallel, but WAL is replayed by one process, so it counts twice."""
-    wal_bytes = source.position - source.number(backup.first_segment) * source.segment_bytes
+    wal_bytes = source.position.lsn - source.number(backup.first_segment) * source.segment_bytes
     if backup.size < MINIMUM_SIZE:
         raise Declined(f"the database is smaller than {MINIMUM_SIZE >> 30} GiB")
     if 2 * wal_bytes > backup.size:
@@ -104,9 +103,11 @@ def require_faster(backup: Backup, source: Source) -> None:
 def require_wal(backup: Backup, source: Source, newest_segment: str | None, is_archived: Callable[[str], bool]) -> None:
     """Checks the archive for gaps. The source still has the WAL that is not archived yet, and the last `wal_keep_size` of it."""
     last = source.number(backup.last_segment)
-    kept = (source.position - source.wal_keep_size) // source.segment_bytes
+    kept = (source.position.lsn - source.wal_keep_size) // source.segment_bytes
     history = source.history
-    for number in range(source.number(backup.first_segment), max(last + 1, min(source.number(newest_segment or "0" * 24), kept))):
+    # The archive's newest segment may be on a timeline that the source does not descend from. It then says nothing about this history.
+    archived = source.number(newest_segment) if newest_segment and history.contains(newest_segment, source.segment_bytes) else kept
+    for number in range(source.number(backup.first_segment), max(last + 1, min(archived, kept))):
         segment = history.segment_name(number, source.segment_bytes)
         if not is_archived(segment):
             raise Declined(f"WAL segment {segment} is missing from the archive")

@@ -67,6 +67,8 @@ TEXTS = {
         "this is the data of the former cluster {0}; that cluster must never run again, because both would write to the same backup "
         "repository"
     ),
+    "other_timelines": "the archive also has WAL on other timelines, which this restore does not follow: {0}; `--timeline` selects one",
+    "position": "recovery ended on timeline {0} at LSN {1}",
     "last_transaction": "last replayed transaction: {0}",
     "no_transaction": "no transaction was replayed after the backup",
     "busy": "another restore is running on this node. Wait for the other restore to finish.",
@@ -123,8 +125,21 @@ TEXTS = {
     "unreadable_history": "could not read {0} from the WAL archive",
     "ambiguous_time": (
         "the lost cluster may have been restored before, so the requested time could lie on more than one timeline. Run `quorate "
-        "restore --latest` first, then restore to the time that you need."
+        "restore --latest` first, then restore to the time that you need. If you know the timeline, name it with --timeline instead."
     ),
+    "ambiguous_timeline": (
+        "could not determine the timeline of the lost cluster: timeline {0} continues the newest backup, but timeline {1} was archived "
+        "last. Compare the two with --rehearse, --timeline and --show. Then name the right one with --timeline."
+    ),
+    "no_timeline": "timeline {0} is not in the WAL archive. Choose one of these timelines: {1}.",
+    "no_backup_for_timeline": (
+        "no backup from before the recovery target is in the history of timeline {0}. Choose another recovery target, or another "
+        "timeline with --timeline."
+    ),
+    "wrong_timeline": (
+        "recovery ended on timeline {0} at LSN {1}, which is outside the history of timeline {2}. Run the same command again."
+    ),
+    "timeline_changed": "the cluster has changed to another timeline during the restore. Run the same command again.",
     "nested_tablespace": "tablespace location {0} is inside the data directory or contains it, so it cannot be restored",
     "no_tablespace": (
         "tablespace location {0} is missing or does not belong to user postgres. Create the directory on every node, and make postgres "

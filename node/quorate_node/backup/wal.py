@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from dataclasses import dataclass
 
 SEGMENT = re.compile(r"[0-9A-F]{24}")
 
@@ -35,11 +36,27 @@ def history_name(timeline: int) -> str:
     return f"{timeline:08X}.history"
 
 
+@dataclass(frozen=True)
+class Position:
+    """A place in the WAL. Positions have no order of their own, because two timelines use the same LSNs. `History` compares them."""
+
+    timeline: int
+    lsn: int
+
+
+def segment_start(name: str, segment_bytes: int) -> Position:
+    return Position(timeline_of(name), segment_number(name, segment_bytes) * segment_bytes)
+
+
+def segment_end(name: str, segment_bytes: int) -> Position:
+    return Position(timeline_of(name), (segment_number(name, segment_bytes) + 1) * segment_bytes)
+
+
 class History:
     """A timeline with its ancestors. `text` is the content of its history file, which is empty for timeline 1."""
 
     def __init__(self, timeline: int, text: str) -> None:
-        self.timeline = timeline
+        self.timeline, self.text = timeline, text
         entries = re.findall(r"^\s*([0-9]+)\s+([0-9A-F]+/[0-9A-F]+)", text, re.MULTILINE)
         # The LSN at which each ancestor ends, oldest first.
         self.ends = {int(ancestor): parse_lsn(end) for ancestor, end in entries}
@@ -49,7 +66,14 @@ class History:
         timeline = next((ancestor for ancestor, end in self.ends.items() if number < end // segment_bytes), self.timeline)
         return segment_name(timeline, number, segment_bytes)
 
+    def includes(self, position: Position) -> bool:
+        """Returns whether all WAL up to a position is part of this history."""
+        return position.timeline == self.timeline or position.lsn <= self.ends.get(position.timeline, -1)
+
     def contains(self, segment: str, segment_bytes: int) -> bool:
         """Returns whether the whole segment is part of this history."""
-        timeline = timeline_of(segment)
-        return timeline == self.timeline or segment_number(segment, segment_bytes) < self.ends.get(timeline, 0) // segment_bytes
+        return self.includes(segment_end(segment, segment_bytes))
+
+    def leads(self, start: Position, end: Position) -> bool:
+        """Returns whether replaying this history from one position arrives at another."""
+        return self.includes(start) and self.includes(end) and start.lsn <= end.lsn

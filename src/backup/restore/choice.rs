@@ -1,5 +1,7 @@
 //! Chooses the node of a restore, and detects a conflict with another restore.
 
+use serde::{Deserialize, Serialize};
+
 use super::steps::{self, CHECKING_DATA, Node, Nodes};
 use crate::backup::error::{BackupError, OtherRestore, Task};
 use crate::backup::target::Target;
@@ -12,11 +14,17 @@ use crate::protocol::{CopyState, RestorePurpose, RestoreStage, RestoreStep};
 pub struct Order {
     /// The recovery target.
     pub target: Target,
+    /// The timeline to follow, if it is not the one that the cluster was on at the target.
+    pub timeline: Option<u32>,
     /// The use of the copy.
     pub purpose: RestorePurpose,
     /// The node of a rehearsal, if it is not the leader.
     pub node: Option<NodeName>,
 }
+
+/// The purpose, the target and the timeline of a restore. As a JSON array, it tells another run which restore a job performs.
+#[derive(Serialize, Deserialize)]
+struct JobKey(RestorePurpose, String, #[serde(default, skip_serializing_if = "Option::is_none")] Option<u32>);
 
 impl Order {
     pub(super) fn task(&self) -> Task {
@@ -27,13 +35,12 @@ impl Order {
         }
     }
 
-    /// Returns the purpose and the target as a JSON array, so that another run can tell which restore a job performs.
     pub(super) fn job_key(&self) -> String {
-        serde_json::json!([self.purpose, self.target.as_str()]).to_string()
+        serde_json::json!(JobKey(self.purpose, self.target.as_str().to_owned(), self.timeline)).to_string()
     }
 
     pub(super) fn matches(&self, copy: &CopyState) -> bool {
-        copy.target == self.target.as_str() && copy.purpose == self.purpose
+        copy.target == self.target.as_str() && copy.timeline == self.timeline && copy.purpose == self.purpose
     }
 }
 
@@ -64,10 +71,11 @@ pub async fn locate(fleet: &Fleet, order: &Order) -> Result<Start, BackupError> 
 
 /// Returns the restore that a node is working on, or whose work it keeps for the run that was interrupted.
 pub(super) fn claim(name: &NodeName, node: &Node) -> Option<OtherRestore> {
-    let other = |(purpose, target): (RestorePurpose, &str), is_finished| OtherRestore {
+    let other = |JobKey(purpose, target, timeline), is_finished| OtherRestore {
         node: name.clone(),
         purpose,
-        target: target.to_owned(),
+        target,
+        timeline,
         is_finished,
     };
     if let Some(job) = node.running_job() {
@@ -80,7 +88,8 @@ pub(super) fn claim(name: &NodeName, node: &Node) -> Option<OtherRestore> {
         RestorePurpose::InPlace => node.state.is_held || !node.state.has_data,
         RestorePurpose::Replace | RestorePurpose::Rehearsal => !copy.is_released,
     };
-    is_claimed.then(|| other((copy.purpose, &copy.target), copy.stage == RestoreStage::Recovered))
+    is_claimed
+        .then(|| other(JobKey(copy.purpose, copy.target.clone(), copy.timeline), copy.stage == RestoreStage::Recovered))
 }
 
 fn choose(nodes: &Nodes, order: &Order) -> Result<Start, BackupError> {
@@ -89,7 +98,8 @@ fn choose(nodes: &Nodes, order: &Order) -> Result<Start, BackupError> {
     let mut continued = None;
     for other in nodes.iter().filter_map(|(name, node)| claim(name, node)) {
         let node = nodes.get(&other.node);
-        let is_same = other.purpose == order.purpose && other.target == order.target.as_str();
+        let is_same =
+            other.purpose == order.purpose && other.target == order.target.as_str() && other.timeline == order.timeline;
         // The leader's data is already overwritten, so after a failure the operator may try another target.
         let is_retry = order.purpose == RestorePurpose::InPlace
             && node.is_some_and(|node| {
@@ -145,7 +155,7 @@ mod tests {
         let (mut first, mut second) = (state(ServerRole::Leader), state(ServerRole::Replica));
         change(&mut first, &mut second);
         let nodes = [("db01", first), ("db02", second)].map(|(node, state)| (name(node), Node { state, job: None }));
-        let start = choose(&nodes.into(), &Order { target: Target::Latest, purpose, node: None });
+        let start = choose(&nodes.into(), &Order { target: Target::Latest, timeline: None, purpose, node: None });
         start.map(|start| start.node.to_string()).map_err(|error| error.to_string())
     }
 
@@ -153,6 +163,7 @@ mod tests {
     fn copy(target: &str, purpose: RestorePurpose, is_released: bool) -> Option<CopyState> {
         Some(CopyState {
             target: target.to_owned(),
+            timeline: None,
             purpose,
             stage: RestoreStage::Planned,
             is_released,
@@ -167,6 +178,9 @@ mod tests {
         assert_eq!(with(Replace, copy("latest", Replace, false)).unwrap(), "db01");
         assert_eq!(with(Replace, copy("noon", Replace, false)).unwrap_err(), "another restore is unfinished on db01");
         assert!(with(Rehearsal, copy("latest", Replace, false)).is_err());
+        assert!(
+            with(Replace, copy("latest", Replace, false).map(|copy| CopyState { timeline: Some(2), ..copy })).is_err()
+        );
         assert!(with(Replace, copy("noon", Replace, true)).is_ok());
         assert!(with(Replace, copy("latest", Scheduled, false)).is_ok());
     }

@@ -22,6 +22,10 @@ pub struct RestoredCopy {
     pub node: NodeName,
     /// The time that recovery reached. It identifies the copy.
     pub time: String,
+    /// The timeline on which recovery has ended.
+    pub timeline: u32,
+    /// The timelines in the archive with WAL that recovery has not followed.
+    pub other_timelines: Vec<u32>,
     /// Whether the copy has another system identifier than the running cluster. Such a restore cannot be undone, because the
     /// archive does not accept the WAL of both.
     pub is_other_cluster: bool,
@@ -87,14 +91,22 @@ pub(super) async fn prepare(
 }
 
 pub(super) async fn describe(host: &Host, order: &Order) -> Result<RestoredCopy, BackupError> {
-    let Restored { time, is_other_cluster, notes } =
+    let Restored { time, timeline, other_timelines, is_other_cluster, notes } =
         steps::query(host, order.task(), INSPECTING, &RestoreStep::Describe).await?;
     let translated = |note: &Vec<String>| {
         let fields: Vec<&str> = note.iter().map(String::as_str).collect();
         texts::of(&fields).map_or_else(|| Message::verbatim(note.join(" ")), |(message, _)| message)
     };
     let notes = notes.iter().map(translated).collect();
-    Ok(RestoredCopy { node: host.name.clone(), time, is_other_cluster, notes, order: order.clone() })
+    Ok(RestoredCopy {
+        node: host.name.clone(),
+        time,
+        timeline,
+        other_timelines,
+        is_other_cluster,
+        notes,
+        order: order.clone(),
+    })
 }
 
 /// Deletes a node's copy and its job. The step comes first, because it shuts the temporary server down in the right mode.

@@ -33,7 +33,11 @@ pub(super) async fn forget(host: &Host) -> Result<(), ApplyError> {
 
 /// Starts the job or attaches to it, and waits for its end.
 pub(super) async fn run(events: &Events, host: &Host, title: Phrase, order: &Order) -> Result<(), BackupError> {
-    let step = RestoreStep::Prepare { target: order.target.as_str().to_owned(), purpose: order.purpose };
+    let step = RestoreStep::Prepare {
+        target: order.target.as_str().to_owned(),
+        timeline: order.timeline,
+        purpose: order.purpose,
+    };
     let command = steps::command(host, title, &step).timeout(STALL_LIMIT);
     let job = Job { name: JOB.to_owned(), key: order.job_key(), command, keeps_processes: true };
     let mut meter = Meter { host: host.name.to_string(), ..Meter::default() };

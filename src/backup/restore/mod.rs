@@ -3,7 +3,8 @@
 //! 1. [`locate`] chooses the node, and refuses a restore that conflicts with another one or could not be completed.
 //! 2. [`restore_copy`] restores a copy as a job on that node, while the cluster keeps running. A restore in place calls [`plan_in_place`]
 //!    and [`restore_in_place`] instead, which stops the cluster.
-//! 3. [`RestoredCopy::inspect`] checks the copy and runs the `--show` query.
+//! 3. [`RestoredCopy::inspect`] checks the copy and runs the `--show` query. [`invalidated_slots`] lists the slots whose clients
+//!    cannot continue.
 //! 4. [`crate::apply::operate`] replaces the data on all nodes, under the cluster lock.
 //! 5. [`RestoredCopy::discard`] deletes an unused copy, or [`RestoredCopy::keep`] keeps it for another attempt.
 //!
@@ -14,10 +15,12 @@ mod cleanup;
 mod copy;
 mod in_place;
 mod job;
+mod slots;
 mod steps;
 
 pub use choice::{Order, Start, locate};
 pub use cleanup::{cancel, forget};
 pub use copy::{KeptCopy, RestoredCopy, restore_copy};
 pub use in_place::{plan_in_place, restore_in_place};
+pub use slots::{InvalidatedSlot, LISTING_SLOTS, invalidated_slots};
 pub use steps::{CHECKING_DATA, DISCARDING, FORGETTING, KEEPING};

@@ -149,7 +149,12 @@ impl Subscriber {
         subscriber
     }
 
-    fn sql(&self, stage: &Stage, statement: &str) -> Option<String> {
+    /// Returns the server's log.
+    pub(crate) fn log(&self, stage: &Stage) -> String {
+        stage.root("db01", &format!("cat {}.log", self.directory))
+    }
+
+    pub(crate) fn sql(&self, stage: &Stage, statement: &str) -> Option<String> {
         let run = fed(
             &mut client(stage, &format!("psql -XAtq -v ON_ERROR_STOP=1 -h {} -d postgres", self.directory)),
             statement,

@@ -41,7 +41,13 @@ class Directories:
         """Returns the stored plan. If its copy is partly deleted or has replaced the data, the plan is released and starts over."""
         for name in ("plan.json", "discarded.json"):
             with contextlib.suppress(FileNotFoundError), open(f"{self.state}/{name}", encoding="utf-8") as file:
-                plan: Plan = json.load(file)
+                stored = json.load(file)
+                # A plan of an earlier release lacks the history to follow. It is made again, and the restored files are reused.
+                if "timeline" not in stored:
+                    stored.update(timeline=None, live={"slots": [], **stored["live"]})
+                    if stored["backup"]:
+                        stored.update(stage="planned", is_released=True)
+                plan: Plan = stored
                 if name == "discarded.json" or (plan["stage"] == "promoted" and not os.path.exists(self.copy)):
                     plan["stage"], plan["is_released"] = "planned", True
                 return plan

@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
     from typing import Callable
 
-    from .records import Plan, Purpose, Request, Restored, Step
+    from .records import Plan, PrepareStep, Request, Restored, Step
 
 # While this file exists, systemd does not start Patroni, not even after a reboot.
 HOLD = "/etc/systemd/system/patroni.service.d/quorate-restore.conf"
@@ -58,13 +58,13 @@ def locked(site: Site, seconds: float = LOCK_SECONDS) -> Iterator[None]:
         os.close(descriptor)
 
 
-def prepare(site: Site, target: str, purpose: Purpose) -> None:
+def prepare(site: Site, request: PrepareStep) -> None:
     """Creates the copy. While the live data exists, a restore in place is only planned."""
     progress, older_than = Progress(), None
     progress.report("search")
     while True:
-        plan = as_postgres(functools.partial(recovery.plan_restore, site, target, purpose, progress, older_than))
-        if purpose == "in_place" and Directories(site.data).has_data():
+        plan = as_postgres(functools.partial(recovery.plan_restore, site, request, progress, older_than))
+        if request["purpose"] == "in_place" and Directories(site.data).has_data():
             return
         if recover(site, plan, progress) or not plan["backup"]:
             return
@@ -103,6 +103,8 @@ def perform(site: Site, step: Step) -> object:
         return as_postgres(lambda: steps.status(site, os.path.exists(HOLD)))
     if step["kind"] == "mark":
         return as_postgres(lambda: steps.mark(site, step["target"]))
+    if step["kind"] == "list_slots":
+        return as_postgres(lambda: steps.list_slots(site, step["target"]))
     if step["kind"] in ("hold", "release"):
         as_postgres(lambda: steps.checkpoint(site))
         set_hold(step["kind"] == "hold")
@@ -118,7 +120,7 @@ def perform(site: Site, step: Step) -> object:
 
 def perform_locked(site: Site, step: Step) -> object:
     if step["kind"] == "prepare":
-        prepare(site, step["target"], step["purpose"])
+        prepare(site, step)
         return None
     if step["kind"] == "verify":
         return as_postgres(lambda: steps.verify(site, step["time"]))
@@ -149,7 +151,7 @@ def rehearse(site: Site) -> Restored:
                 raise Refusal("busy")
             as_postgres(lambda: recovery.discard(site))
         try:
-            prepare(site, "latest", "scheduled")
+            prepare(site, {"kind": "prepare", "target": "latest", "timeline": None, "purpose": "scheduled"})
             restored = as_postgres(lambda: steps.describe(site))
         finally:
             as_postgres(lambda: recovery.discard(site))

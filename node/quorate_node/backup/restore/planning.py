@@ -4,18 +4,19 @@ from __future__ import annotations
 
 import math
 import os
-import re
 from datetime import datetime
 
 from .. import pgbackrest, wal
 from ..sql import Server, control_data
 from ..texts import Refusal
+from . import slots
 from .directories import tablespaces
+from .timelines import Timelines, may_have_been_restored
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from ..site import Site
-    from .records import ChosenBackup, EarlierRestore, Live
+    from .records import ChosenBackup, Live, Plan
 
 # The settings that must be at least as high in recovery as on the primary, with their names in the output of pg_controldata.
 LIMITS = {
@@ -79,23 +80,28 @@ def ensure_no_tables(site: Site) -> None:
             raise Refusal("has_tables", database)
 
 
+def history_file(site: Site, timeline: int) -> str:
+    """Returns the content of a history file of the live data. Timeline 1 has none."""
+    try:
+        with open(f"{site.data}/pg_wal/{wal.history_name(timeline)}", encoding="utf-8", errors="replace") as file:
+            return file.read()
+    except FileNotFoundError:
+        return ""
+
+
 def read_live(site: Site) -> Live:
     server, control = Server(site), control_data(site, site.data)
     timeline = server.select(TIMELINE)
-    try:
-        with open(f"{site.data}/pg_wal/{wal.history_name(timeline)}", encoding="utf-8", errors="replace") as file:
-            history = file.read()
-    except FileNotFoundError:
-        history = ""
     return {
         "system_id": int(control["Database system identifier"]),
         "timeline": timeline,
-        "history": history,
+        "history": history_file(site, timeline),
         "segment_bytes": int(control["Bytes per WAL segment"]),
         "limits": limits(control),
         "owns_backups": repository_id(server) is not None,
         "restores": server.select(RESTORES) if has_table(server) else [],
         "tablespaces": tablespaces(site.data),
+        "slots": slots.read(site),
     }
 
 
@@ -103,43 +109,63 @@ def seconds(target: str) -> float:
     return math.inf if target == "latest" else datetime.fromisoformat(f"{target}:00").timestamp()
 
 
-def usable(backups: list[pgbackrest.Backup], restores: list[EarlierRestore], target: float) -> list[pgbackrest.Backup]:
-    """Returns the backups from before the target, except those of a period that a restore had already abandoned by then."""
-    abandoned = [(restore["target"], restore["performed"]) for restore in restores if restore["performed"] <= target]
-    return [backup for backup in backups if backup.stopped < target and not any(low <= backup.stopped <= high for low, high in abandoned)]
+def backup_end(backup: pgbackrest.Backup, segment_bytes: int) -> wal.Position:
+    """Returns the position at which a backup becomes consistent. If pgBackRest does not report it, it is the end of that segment."""
+    end = wal.segment_end(backup.last_segment, segment_bytes)
+    return wal.Position(end.timeline, backup.stop_lsn or end.lsn)
 
 
-def lost_history(archive: pgbackrest.Archive, target: str) -> wal.History | None:
-    """Returns the history of the last timeline of a lost cluster. The timelines that its restores abandoned are not part of it."""
-    last = max(archive.timelines(), default=None)
-    if last is None:
-        return None
-    try:
-        text = archive.history(last)
-    except pgbackrest.PgbackrestError:
-        raise Refusal("unreadable_history", wal.history_name(last)) from None
-    history = wal.History(last, text)
-    # The times of the restores are recorded only in the lost database. A restore shows as a timeline that ended at a recovery target, or
-    # as a missing timeline number.
-    if target != "latest" and (re.search(r"\s(before|after|reached) ", text) or len(history.ends) + 1 < last):
-        raise Refusal("ambiguous_time")
-    return history
+def choose_history(timelines: Timelines, plan: Plan, newest_backup: pgbackrest.Backup) -> wal.History:
+    """Returns the history of the timeline that the operator has named, or else of the one that the cluster was on at the target."""
+    live, target, timeline = plan["live"], plan["target"], plan["timeline"]
+    if timeline is not None and timeline not in timelines.numbers:
+        raise Refusal("no_timeline", timeline, ", ".join(map(str, timelines.numbers)))
+    if timeline is None and not live["owns_backups"]:
+        history = timelines.of_lost_cluster(backup_end(newest_backup, live["segment_bytes"]))
+        # The times of the restores are recorded only in the lost database.
+        if target != "latest" and may_have_been_restored(history):
+            raise Refusal("ambiguous_time")
+        return history
+    if timeline is None:
+        later_restores = (restore for restore in live["restores"] if restore["performed"] > seconds(target))
+        timeline = next((restore["abandoned_timeline"] for restore in later_restores), live["timeline"])
+    if live["owns_backups"] and timeline == live["timeline"] and live["history"]:
+        return wal.History(timeline, live["history"])
+    return timelines.history(timeline)
 
 
-def choose(site: Site, live: Live, target: str, older_than: str | None) -> ChosenBackup:
-    """Returns the newest backup in the history of the timeline that was current at the target."""
-    info = pgbackrest.info(site)
+def newest_in_history(backups: list[pgbackrest.Backup], history: wal.History, newest_segment: str, segment_bytes: int) -> pgbackrest.Backup:
+    """Returns the newest backup from which the archived WAL of a history can be replayed."""
+    end = wal.segment_end(newest_segment, segment_bytes)
+    for backup in reversed(backups):
+        if history.leads(backup_end(backup, segment_bytes), end):
+            return backup
+    if not history.ends and any(wal.timeline_of(backup.last_segment) < history.timeline for backup in backups):
+        raise Refusal("no_history", history.timeline)
+    raise Refusal("no_backup_for_timeline", history.timeline)
+
+
+def choose(site: Site, plan: Plan, older_than: str | None) -> ChosenBackup:
+    """Returns the history to follow, and its newest backup from before the target."""
+    info, segment_bytes = pgbackrest.info(site), plan["live"]["segment_bytes"]
     if not info.backups or not info.archive_id:
         raise Refusal("no_backup")
+    timelines = Timelines(site, info.archive_id, segment_bytes)
+    history = choose_history(timelines, plan, info.backups[-1])
     labels = [backup.label for backup in info.backups]
-    backups = usable(info.backups[: labels.index(older_than)] if older_than in labels else info.backups, live["restores"], seconds(target))
-    history = None if live["owns_backups"] else lost_history(pgbackrest.Archive(site, info.archive_id), target)
-    backups = [backup for backup in backups if not history or history.contains(backup.last_segment, live["segment_bytes"])]
+    backups = info.backups[: labels.index(older_than)] if older_than in labels else info.backups
+    backups = [backup for backup in backups if backup.stopped < seconds(plan["target"])]
     if not backups:
-        raise Refusal("too_early", target)
-    if not info.newest_segment:
-        raise Refusal("no_wal")
-    backup = backups[-1]
+        raise Refusal("too_early", plan["target"])
+    newest_segment = timelines.newest_segment(history)
+    if not newest_segment:
+        raise Refusal("no_backup_for_timeline", history.timeline) if info.newest_segment else Refusal("no_wal")
+    backup = newest_in_history(backups, history, newest_segment, segment_bytes)
+    first_timeline = wal.timeline_of(backup.first_segment)
+    # A rehearsal must not succeed with a history that only the live cluster has.
+    is_rehearsal = plan["purpose"] in ("rehearsal", "scheduled")
+    if is_rehearsal and history.timeline != first_timeline and history.timeline not in timelines.history_files:
+        raise Refusal("no_history", history.timeline)
     details = [detail for detail in pgbackrest.info(site, backup.label).backups if detail.label == backup.label]
     if not details:
         raise Refusal("no_backup")
@@ -150,27 +176,15 @@ def choose(site: Site, live: Live, target: str, older_than: str | None) -> Chose
         "last_segment": backup.last_segment,
         "locations": sorted(location.rstrip("/") for location in details[0].tablespaces.values()),
         "archive_id": info.archive_id,
-        "newest_segment": info.newest_segment,
-        "timeline": next((restore["abandoned_timeline"] for restore in live["restores"] if restore["performed"] > seconds(target)), None),
+        "timeline": history.timeline,
+        "history": history.text,
+        "newest_segment": newest_segment,
+        "other_timelines": timelines.not_followed(history, first_timeline),
     }
 
 
-def recovery_history(archive: pgbackrest.Archive, live: Live, backup: ChosenBackup) -> wal.History:
-    """Returns the timeline that recovery follows. The archive has no history file for one that began before backups were enabled."""
-    chosen, wanted, timelines = wal.timeline_of(backup["last_segment"]), backup["timeline"], archive.timelines()
-    if wanted is None:
-        # As in PostgreSQL, the search ends at the first missing history file. Timelines that the cluster does not descend from are
-        # skipped: a standby that was promoted by hand leaves one in the archive.
-        own = {live["timeline"], *wal.History(live["timeline"], live["history"]).ends}
-        wanted = candidate = chosen
-        while (candidate := candidate + 1) in timelines:
-            if candidate in own or not live["owns_backups"]:
-                wanted = candidate
-    if wanted == chosen:
-        return wal.History(chosen, "")
-    if wanted not in timelines:
-        raise Refusal("no_history", wanted)
-    return wal.History(wanted, archive.history(wanted))
+def history_of(backup: ChosenBackup) -> wal.History:
+    return wal.History(backup["timeline"], backup["history"])
 
 
 def ensure_no_gap(archive: pgbackrest.Archive, history: wal.History, first: str, last_number: int, segment_bytes: int) -> None:

@@ -19,7 +19,7 @@ class PlainStep(TypedDict):
 
 
 class TargetStep(TypedDict):
-    kind: Literal["mark"]
+    kind: Literal["mark", "list_slots"]
     # A time in UTC, `latest` or `undo`.
     target: str
 
@@ -27,6 +27,8 @@ class TargetStep(TypedDict):
 class PrepareStep(TypedDict):
     kind: Literal["prepare"]
     target: str
+    # The timeline that the operator has named.
+    timeline: Optional[int]  # noqa: UP045 (the tests evaluate it on Python 3.9)
     purpose: Purpose
 
 
@@ -51,6 +53,7 @@ class Request(TypedDict):
 
 class CopyState(TypedDict):
     target: str
+    timeline: Optional[int]  # noqa: UP045
     purpose: Purpose
     stage: Stage
     is_released: bool
@@ -68,6 +71,9 @@ class NodeState(TypedDict):
 
 class Restored(TypedDict):
     time: str
+    # The timeline on which recovery has ended, and those in the archive with WAL that it has not followed.
+    timeline: int
+    other_timelines: list[int]
     is_other_cluster: bool
     # Each note is a token of texts.py, followed by its values.
     notes: list[list[str]]
@@ -76,6 +82,18 @@ class Restored(TypedDict):
 class Verified(TypedDict):
     is_other_cluster: bool
     is_in_place: bool
+
+
+class Slot(TypedDict):
+    """A replication slot. A physical one has no database and no plugin."""
+
+    name: str
+    database: str | None
+    plugin: str | None
+    is_invalid: bool
+    # The client that is connected.
+    application_name: str | None
+    role: str | None
 
 
 class EarlierRestore(TypedDict):
@@ -99,12 +117,15 @@ class Live(TypedDict):
     restores: list[EarlierRestore]
     # The locations by OID.
     tablespaces: dict[str, str]
+    slots: list[Slot]
 
 
 class Plan(TypedDict):
     """The stored state of a restore."""
 
     target: str
+    # The timeline that the operator has named.
+    timeline: int | None
     purpose: Purpose
     stage: Stage
     # True after a reported failure. A restore to another target may then overwrite the copy.
@@ -115,9 +136,8 @@ class Plan(TypedDict):
     backup: ChosenBackup | None
     # The recovery settings. None until the archive has been searched for the target.
     settings: dict[str, str] | None
-    # The time that recovery reached, and the highest timeline in the archive.
+    # The time that recovery reached.
     time: str | None
-    last_timeline: int
 
 
 class ChosenBackup(TypedDict):
@@ -127,6 +147,8 @@ class ChosenBackup(TypedDict):
     last_segment: str
     locations: list[str]
     archive_id: str
+    # The timeline that recovery follows, the content of its history file, and the last archived segment in that history.
+    timeline: int
+    history: str
     newest_segment: str
-    # The timeline that was current at the target. None means the latest one.
-    timeline: int | None
+    other_timelines: list[int]

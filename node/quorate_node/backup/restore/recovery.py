@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
-import shlex
 import shutil
 import time
 
-from .. import pgbackrest, wal
-from ..sql import Server, control_data
+from .. import pgbackrest, restore_command, wal
+from ..sql import Server, SqlError, control_data
 from ..texts import Refusal
 from . import files, planning, space, target
 from .directories import (
@@ -21,14 +21,16 @@ from .directories import (
     set_recovery_settings,
     tablespaces,
     version_directories,
+    write_durably,
 )
 from .server import TemporaryServer
+from .timelines import Timelines
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from ..site import Site
     from .progress import Progress
-    from .records import ChosenBackup, Live, Plan, Purpose
+    from .records import ChosenBackup, Live, Plan, PrepareStep
 
 # PostgreSQL retries a failed read of the archive every 15 s.
 END_OF_ARCHIVE_SECONDS = 35
@@ -41,44 +43,50 @@ def discard(site: Site) -> None:
     directories.discard()
 
 
-def new_plan(recovery_target: str, purpose: Purpose, live: Live, locations: list[str], backup: ChosenBackup | None) -> Plan:
+def new_plan(request: PrepareStep, live: Live, locations: list[str]) -> Plan:
     return {
-        "target": recovery_target,
-        "purpose": purpose,
+        "target": request["target"],
+        "timeline": request["timeline"],
+        "purpose": request["purpose"],
         "stage": "planned",
         "is_released": False,
         "live": live,
         "locations": locations,
-        "backup": backup,
+        "backup": None,
         "settings": None,
         "time": None,
-        "last_timeline": 0,
     }
 
 
-def is_outdated(site: Site, plan: Plan) -> bool:
-    """Returns whether a copy that follows the archive has stopped doing so, because the tablespaces have changed."""
-    return plan["target"] == "latest" and Directories(site.data).has_data() and tablespaces(site.data) != plan["live"]["tablespaces"]
+def why_outdated(site: Site, plan: Plan) -> Refusal | None:
+    """Returns the reason if a copy with the target `latest` has stopped following the cluster."""
+    if plan["target"] != "latest":
+        return None
+    live, backup, timeline = plan["live"], plan["backup"], plan["live"]["timeline"]
+    if Directories(site.data).has_data():
+        if tablespaces(site.data) != live["tablespaces"]:
+            return Refusal("tablespaces_changed")
+        with contextlib.suppress(SqlError):  # PostgreSQL may be stopped.
+            timeline = Server(site).select(planning.TIMELINE)
+    if backup and plan["timeline"] is None and live["owns_backups"] and timeline != backup["timeline"]:
+        return Refusal("timeline_changed")
+    return None
 
 
-def plan_restore(site: Site, recovery_target: str, purpose: Purpose, progress: Progress, older_than: str | None = None) -> Plan:
+def plan_restore(site: Site, request: PrepareStep, progress: Progress, older_than: str | None = None) -> Plan:
     """Returns the stored plan if it can be continued, or else stores a new one. It changes no live data."""
-    directories = Directories(site.data)
+    directories, recovery_target, purpose = Directories(site.data), request["target"], request["purpose"]
     plan, has_data = directories.plan(), directories.has_data()
+    has_same_target = plan is not None and (plan["target"], plan["timeline"]) == (recovery_target, request["timeline"])
     was_taken = plan is not None and plan["purpose"] == "in_place" and not has_data
-    if (
-        plan
-        and not plan["is_released"]
-        and plan["purpose"] != "scheduled"
-        and (plan["target"], plan["purpose"]) != (recovery_target, purpose)
-    ):
+    if plan and not plan["is_released"] and plan["purpose"] != "scheduled" and not (has_same_target and plan["purpose"] == purpose):
         raise Refusal("busy")
     if was_taken and purpose != "in_place":
         raise Refusal("busy")
     if not plan or "undo" in (recovery_target, plan["target"]) or plan["purpose"] == "scheduled" or (purpose == "in_place" and has_data):
         discard(site)
         plan = None
-    if plan and plan["target"] == recovery_target and not older_than and not is_outdated(site, plan):
+    if plan and has_same_target and not older_than and not why_outdated(site, plan):
         if plan["stage"] == "recovered" or (plan["stage"] != "promoted" and not plan["is_released"]):
             if not plan["live"]["owns_backups"]:
                 planning.ensure_no_tables(site)
@@ -87,12 +95,12 @@ def plan_restore(site: Site, recovery_target: str, purpose: Purpose, progress: P
             return plan
     ensure_replaceable(site)
     if recovery_target == "undo":
-        return plan_undo(site, purpose)
+        return plan_undo(site, request)
     if not was_taken:
         planning.ensure_mounted(site)
     live = plan["live"] if plan and was_taken else planning.read_live(site)
     try:
-        return plan_backup(site, new_plan(recovery_target, purpose, live, plan["locations"] if plan else [], None), progress, older_than)
+        return plan_backup(site, new_plan(request, live, plan["locations"] if plan else []), progress, older_than)
     except Exception:
         if not directories.plan():
             remove_tree(directories.state)
@@ -110,7 +118,7 @@ def plan_backup(site: Site, plan: Plan, progress: Progress, older_than: str | No
         os.makedirs(f"{control}/global", 0o700, exist_ok=True)
         shutil.copyfile(f"{site.data}/global/pg_control", f"{control}/global/pg_control")
     while True:
-        plan["backup"] = backup = planning.choose(site, live, plan["target"], older_than)
+        plan["backup"] = backup = planning.choose(site, plan, older_than)
         if not live["owns_backups"]:
             planning.ensure_no_tables(site)
         if not is_in_place and (shortage := space.shortage(site, backup["size"])):
@@ -138,7 +146,7 @@ def ensure_usable(site: Site, location: str) -> None:
         raise Refusal("no_tablespace", location)
 
 
-def plan_undo(site: Site, purpose: Purpose) -> Plan:
+def plan_undo(site: Site, request: PrepareStep) -> Plan:
     directories, live = Directories(site.data), planning.read_live(site)
     if int(control_data(site, directories.previous)["Database system identifier"]) != live["system_id"]:
         raise Refusal("undo_other_cluster", directories.previous)
@@ -148,28 +156,32 @@ def plan_undo(site: Site, purpose: Purpose) -> Plan:
         # pg_rewind and `quorate reinit` empty the tablespace locations of a former leader.
         if not version_directories(f"{location}/{PREVIOUS_HOLDING}", directories.previous):
             raise Refusal("undo_no_tablespace", location)
-    plan = new_plan("undo", purpose, live, sorted(tablespaces(directories.previous).values()), None)
+    plan = new_plan(request, live, sorted(tablespaces(directories.previous).values()))
     # The previous data stays on its own timeline. It still needs the archive's history files: after an abandoned undo, one of its
     # timelines may have the same number as the cluster's.
-    plan["settings"] = {"recovery_target_timeline": "current", "restore_command": f"test ! -e pg_wal/%f && {fetch_command(site)}"}
+    fetch = restore_command.archive_get(site, directories.copy)
+    plan["settings"] = {"recovery_target_timeline": "current", "restore_command": f"test ! -e pg_wal/%f && {fetch}"}
     plan["stage"] = "copied"
     directories.take_previous_data()
     directories.save(plan)
     return plan
 
 
-def fetch_command(site: Site, *options: str) -> str:
-    command = pgbackrest.command(site, f"--pg1-path={Directories(site.data).copy}", *options, "archive-get")
-    return shlex.join(command).replace("%", "%%") + ' %f "%p"'
+def fetch_command(site: Site, backup: ChosenBackup, segment_bytes: int) -> str:
+    """Returns the restore_command. The history file that recovery follows is in pg_wal, so that it is the one that was planned with."""
+    directories = Directories(site.data)
+    other_history = f"exec {restore_command.archive_get(site, directories.copy)}"
+    histories = f"case %f in {wal.history_name(backup['timeline'])}) exit 1 ;; *.history) {other_history} ;; esac"
+    history, first = planning.history_of(backup), backup["first_segment"]
+    return f"{histories}; {restore_command.along(site, history, first, segment_bytes, directories.copy, directories.state)}"
 
 
 def find_target(site: Site, plan: Plan, backup: ChosenBackup, pg_path: str, progress: Progress) -> dict[str, str]:
     """Returns the recovery settings, and checks that the archive has the WAL up to the target."""
-    state, live = Directories(site.data).state, plan["live"]
+    state, history = Directories(site.data).state, planning.history_of(backup)
     archive, segment_bytes = pgbackrest.Archive(site, backup["archive_id"]), int(control_data(site, pg_path)["Bytes per WAL segment"])
-    # The live archiver has the default lock and spool directory.
-    fetch = fetch_command(site, "--archive-async", f"--spool-path={state}/spool", f"--lock-path={state}/lock")
-    history = planning.recovery_history(archive, live, backup)
+    fetch = fetch_command(site, backup, segment_bytes)
+    # PostgreSQL accepts a number only with a history file. Without one, the backup itself is on the timeline.
     timeline = str(history.timeline) if history.ends else "current"
     if plan["target"] == "latest":
         if plan["purpose"] == "in_place":
@@ -177,9 +189,10 @@ def find_target(site: Site, plan: Plan, backup: ChosenBackup, pg_path: str, prog
             planning.ensure_no_gap(archive, history, backup["last_segment"], last, segment_bytes)
             return {"restore_command": fetch, "recovery_target_timeline": timeline}
         # Replaying a new CREATE TABLESPACE would write into the directory that the live server uses.
-        links = shlex.quote(f"{site.data}/pg_tblspc").replace("%", "%%")
-        known = shlex.quote(" ".join(sorted(os.listdir(f"{site.data}/pg_tblspc"))))
-        return {"restore_command": f'test "$(LC_ALL=C ls {links} | xargs)" = {known} && {fetch}', "recovery_target_timeline": "latest"}
+        links = restore_command.quote(f"{site.data}/pg_tblspc")
+        known = restore_command.quote(" ".join(sorted(os.listdir(f"{site.data}/pg_tblspc"))))
+        guard = f'test "$(LC_ALL=C ls {links} | xargs)" = {known} || exit 1'
+        return {"restore_command": f"{guard}; {fetch}", "recovery_target_timeline": timeline}
     search = target.Search(site, pg_path, f"{state}/scan", history, segment_bytes)
     lsn = search.find(plan["target"], backup["last_segment"], lambda done: progress.report("search", done))
     planning.ensure_no_gap(archive, history, backup["last_segment"], (lsn or 0) // segment_bytes, segment_bytes)
@@ -217,6 +230,8 @@ def recover(site: Site, plan: Plan, progress: Progress) -> bool:
             plan["settings"] = plan["settings"] or find_target(site, plan, backup, directories.copy, progress)
         except target.BackupTooLate:
             return False
+        if backup["history"]:
+            write_durably(f"{directories.copy}/pg_wal/{wal.history_name(backup['timeline'])}", backup["history"])
         plan["stage"] = "copied"
         directories.save(plan)
     settings = plan["settings"] or {}
@@ -240,7 +255,8 @@ def recover(site: Site, plan: Plan, progress: Progress) -> bool:
     if backup and plan["target"] == "latest":
         if plan["purpose"] == "in_place":
             # The cluster has archived more WAL between the planning and its shutdown.
-            backup["newest_segment"] = pgbackrest.info(site).newest_segment or backup["newest_segment"]
+            newest = Timelines(site, backup["archive_id"], segment_bytes).newest_segment(planning.history_of(backup))
+            backup["newest_segment"] = newest or backup["newest_segment"]
         # A failed read looks like the end of the archive.
         fetched, deadline = None, 0.0
         while (segment := server.last_fetched() or "") < backup["newest_segment"] and (segment != fetched or time.monotonic() < deadline):
@@ -253,6 +269,8 @@ def recover(site: Site, plan: Plan, progress: Progress) -> bool:
             raise Refusal("wal_gap", segment or backup["last_segment"])
         if not server.wait_for_target(report):
             raise server.failure()
+    if backup and not planning.history_of(backup).includes(reached := server.position()):
+        raise Refusal("wrong_timeline", reached.timeline, wal.format_lsn(reached.lsn), backup["timeline"])
     plan["stage"] = "recovered"
     directories.save(plan)
     return True

@@ -90,7 +90,7 @@ class TemporaryServer(Server):
         for pid in filter(str.isdigit, os.listdir("/proc")):
             with contextlib.suppress(OSError), open(f"/proc/{pid}/cmdline", "rb") as file:
                 arguments = file.read().split(b"\0")
-                if arguments[0].endswith(b"pgbackrest") and option in arguments:
+                if arguments[0].endswith(b"pgbackrest") and any(argument.startswith(option) for argument in arguments):
                     os.kill(int(pid), signal.SIGKILL)
 
     def log_tail(self) -> str:
@@ -107,7 +107,12 @@ class TemporaryServer(Server):
         """Returns the last segment that recovery has fetched from the archive."""
         return max(re.findall(r'restored log file "([0-9A-F]{24})"', self.log_tail()), default=None)
 
-    def start(self, limit_values: list[int], poll: Callable[[], None]) -> bool:
+    def position(self) -> wal.Position:
+        """Returns how far recovery has come. No SQL function reports the timeline that is being replayed."""
+        _, timeline, lsn, _ = self.execute("\\connect -reuse-previous=on replication=database\nIDENTIFY_SYSTEM;").split("|")
+        return wal.Position(int(timeline), wal.parse_lsn(lsn))
+
+    def start(self, limit_values: list[int], poll: Callable[[], None], overrides: dict[str, str] | None = None) -> bool:
         """Returns whether the server accepts connections. `poll` is called while it starts."""
         hba = f"{self.path}/restore.hba"
         with open(hba, "w", encoding="utf-8") as file:
@@ -117,7 +122,8 @@ class TemporaryServer(Server):
         remove_file(f"{self.path}/postmaster.pid")
         self.clear_spool()
         settings = {"port": self.site.port, "unix_socket_directories": f'"{self.path}"', "hba_file": hba, **SETTINGS}
-        options = shlex.join(word for name, value in [*settings.items(), *zip(LIMITS, limit_values)] for word in ("-c", f"{name}={value}"))
+        settings.update({**dict(zip(LIMITS, limit_values)), **(overrides or {})})
+        options = shlex.join(word for name, value in settings.items() for word in ("-c", f"{name}={value}"))
         quiet = subprocess.DEVNULL
         with subprocess.Popen(self.command("-l", self.log, "-o", options, "start"), stdin=quiet, stdout=quiet, stderr=quiet) as child:
             while True:

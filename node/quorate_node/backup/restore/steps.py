@@ -14,14 +14,15 @@ from .. import gaps, pgbackrest, rescue, wal
 from ..records import Records
 from ..sql import Server, control_data
 from ..texts import Refusal
-from . import planning, recovery
+from . import planning, recovery, slots
 from .directories import Directories, ensure_replaceable, remove_file, remove_recovery_files, tablespaces
 from .server import TemporaryServer
+from .timelines import Timelines
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from ..site import Site
-    from .records import CopyState, NodeState, Plan, Restored, Verified
+    from .records import CopyState, NodeState, Plan, Restored, Slot, Verified
 
 NOTE = "INSERT INTO quorate.backup (kind, said) VALUES (:'kind', :'said') ON CONFLICT (kind) DO UPDATE SET at = now(), said = excluded.said"
 
@@ -45,9 +46,10 @@ def status(site: Site, is_held: bool) -> NodeState:
     directories, in_recovery = Directories(site.data), Server(site).is_in_recovery()
     copy: CopyState | None = None
     if plan := directories.plan():
-        is_running = TemporaryServer(site).is_running() and not recovery.is_outdated(site, plan)
+        is_running = TemporaryServer(site).is_running() and not recovery.why_outdated(site, plan)
         copy = {
             "target": plan["target"],
+            "timeline": plan["timeline"],
             "purpose": plan["purpose"],
             "stage": plan["stage"],
             "is_released": plan["is_released"],
@@ -98,6 +100,14 @@ def mark(site: Site, target: str) -> None:
             gaps.close(site, Records(site, repository), resume=True)
 
 
+def list_slots(site: Site, target: str) -> list[Slot]:
+    """After a restore in place has stopped the cluster, only its plan has the slots."""
+    if Server(site).is_in_recovery() is not None:
+        return slots.invalidated(slots.read(site), target)
+    plan = Directories(site.data).plan()
+    return slots.invalidated(plan["live"]["slots"], target) if plan else []
+
+
 def checkpoint(site: Site) -> None:
     """Shortens the shutdown of the leader."""
     if Server(site).is_in_recovery() is False:
@@ -132,19 +142,29 @@ def describe(site: Site) -> Restored:
     if not plan["live"]["owns_backups"]:
         planning.ensure_no_tables(site)
         notes.append(["former_cluster", site.stanza])
+    position, other_timelines = server.position(), backup["other_timelines"] if backup else []
+    if other_timelines:
+        notes.append(["other_timelines", ", ".join(map(str, other_timelines))])
     if backup:
+        notes.append(["position", str(position.timeline), wal.format_lsn(position.lsn)])
         replayed = server.execute("SELECT pg_last_xact_replay_timestamp()")
         notes.append(["last_transaction", replayed] if replayed else ["no_transaction"])
     plan["time"], plan["is_released"] = reached, False
     Directories(site.data).save(plan)
-    return {"time": reached, "is_other_cluster": is_other_cluster(site, plan), "notes": notes}
+    return {
+        "time": reached,
+        "timeline": position.timeline,
+        "other_timelines": other_timelines,
+        "is_other_cluster": is_other_cluster(site, plan),
+        "notes": notes,
+    }
 
 
 def verify(site: Site, expected_time: str) -> Verified:
-    """Does everything that needs the repository before the outage begins."""
+    """Checks the copy and the repository before the outage begins."""
     directories, plan = Directories(site.data), recovered_plan(site, expected_time)
-    if recovery.is_outdated(site, plan):
-        raise Refusal("tablespaces_changed")
+    if refusal := recovery.why_outdated(site, plan):
+        raise refusal
     info = pgbackrest.info(site)
     if not info.archive_id:
         raise Refusal("no_backup")
@@ -153,7 +173,6 @@ def verify(site: Site, expected_time: str) -> Verified:
         # Archiving would fail in the same way after PostgreSQL has stopped.
         if info.system_id == plan["live"]["system_id"]:
             pgbackrest.run(site, "check")
-    plan["last_timeline"] = max(pgbackrest.Archive(site, info.archive_id).timelines(), default=1)
     directories.save(plan)
     return {"is_other_cluster": info.system_id != plan["live"]["system_id"], "is_in_place": plan["purpose"] == "in_place"}
 
@@ -182,7 +201,9 @@ def read_stopped_data(site: Site, plan: Plan) -> None:
     if Directories(site.data).has_data():
         wait_for_shutdown(site)
         control = control_data(site, site.data)
-        plan["live"]["timeline"], plan["live"]["limits"] = int(control["Latest checkpoint's TimeLineID"]), planning.limits(control)
+        live = plan["live"]
+        live["timeline"], live["limits"] = int(control["Latest checkpoint's TimeLineID"]), planning.limits(control)
+        live["history"] = planning.history_file(site, live["timeline"])
 
 
 def take_data(site: Site) -> None:
@@ -198,6 +219,14 @@ def take_data(site: Site) -> None:
         directories.take_data()
 
 
+def highest_timeline(site: Site, plan: Plan) -> int:
+    """Returns the highest timeline in use. The replicas have archived their remaining WAL, which can include a timeline of their own."""
+    archive_id = plan["backup"]["archive_id"] if plan["backup"] else pgbackrest.info(site).archive_id
+    if not archive_id:
+        raise Refusal("no_backup")
+    return max([plan["live"]["timeline"], *Timelines(site, archive_id, plan["live"]["segment_bytes"]).numbers])
+
+
 def promote(site: Site, expected_time: str, roles_sql: str) -> None:
     """The holding directories must be mounted."""
     directories, server, plan = Directories(site.data), TemporaryServer(site), recovered_plan(site, expected_time)
@@ -206,20 +235,22 @@ def promote(site: Site, expected_time: str, roles_sql: str) -> None:
     # The abandoned timeline has the changes after the target. In a new cluster, that is the last timeline of the lost cluster.
     abandoned: int | None = live["timeline"]
     if is_other_cluster(site, plan):
-        abandoned = wal.timeline_of(backup["newest_segment"]) if backup and plan["target"] != "latest" else None
+        abandoned = backup["timeline"] if backup and plan["target"] != "latest" else None
+    last_timeline = highest_timeline(site, plan)
     # From here on, the copy cannot be recovered further. `swap` is requested only after this step has succeeded.
     plan["stage"] = "promoted"
     directories.save(plan)
-    server.promote(max(plan["last_timeline"], live["timeline"]))
+    server.promote(last_timeline)
     server.execute(roles_sql)
     server.execute(RECORD_RESTORES, restores=json.dumps(live["restores"]))
     if abandoned is not None:
         server.execute(NOTE, kind=f"left {abandoned}", said=expected_time)
     server.execute(NOTE, kind="tried", said="")
     server.stop("fast")
+    slots.invalidate(server, plan)
     # pg_control records the limits of the last start, and Patroni would not start the server with lower values.
     if planning.limits(control_data(site, directories.copy)) != live["limits"]:
-        if not server.start(live["limits"], lambda: None):
+        if not server.start(live["limits"], lambda: None, slots.required_settings(server, plan)):
             raise server.failure()
         server.stop("fast")
     # Patroni must use the dynamic configuration in etcd, not the restored copy of it.

@@ -2,6 +2,7 @@
 
 mod results;
 mod session;
+mod slots;
 
 use std::fmt::Write as _;
 use std::process::ExitCode;
@@ -26,6 +27,9 @@ const DEFAULT_TIMEOUT: &str = "5min";
 pub(crate) struct Restore {
     #[command(flatten)]
     what: What,
+    /// Follow this timeline instead of the one that the cluster was on at the recovery target
+    #[arg(long, value_name = "NUMBER", value_parser = timeline, conflicts_with_all = ["undo", "forget", "cancel"])]
+    timeline: Option<u32>,
     #[command(flatten)]
     checks: CheckOptions,
     /// Test the restore on a temporary copy, without replacing the cluster's data
@@ -115,6 +119,12 @@ fn timeout(text: &str) -> Result<Duration, InvalidValue> {
     duration.ok_or_else(|| InvalidValue(msg!("expected a duration from 1ms to 7d, such as 30s or 2h")))
 }
 
+/// Parses `--timeline`. The names of WAL files have the timeline in hexadecimal with leading zeros, which must not pass for decimal.
+fn timeline(text: &str) -> Result<u32, InvalidValue> {
+    let number = text.parse::<u32>().ok().filter(|number| *number > 0 && number.to_string() == text);
+    number.ok_or_else(|| InvalidValue(msg!("expected a decimal timeline number without leading zeros, such as 12")))
+}
+
 impl CheckOptions {
     fn checks(&self) -> Checks<'_> {
         let (query, database, timeout) = (self.show.as_deref(), self.database.as_str(), self.show_timeout);
@@ -151,6 +161,9 @@ pub(crate) fn run(context: &Context, verb: &Restore) -> Result<ExitCode, Failure
         None if verb.what.cancel => return Session::new(context, &cluster, "restore --cancel", verb.yes).cancel(),
         None => return Session::new(context, &cluster, "restore --forget", verb.yes).forget(),
     };
+    if let Some(timeline) = verb.timeline {
+        let _ = write!(words, " --timeline {timeline}");
+    }
     let purpose = if verb.rehearse {
         RestorePurpose::Rehearsal
     } else if verb.in_place {
@@ -161,7 +174,7 @@ pub(crate) fn run(context: &Context, verb: &Restore) -> Result<ExitCode, Failure
     };
     words.push_str(&verb.checks.words());
     let node = verb.node.as_deref().map(|name| context.database_node(name)).transpose()?;
-    let order = Order { target, purpose, node };
+    let order = Order { target, timeline: verb.timeline, purpose, node };
     Session::new(context, &cluster, &words, verb.yes).restore(&order, &verb.checks.checks())
 }
 

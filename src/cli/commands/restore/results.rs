@@ -1,6 +1,6 @@
 //! Prints the results of a restore.
 
-use quorate::backup::{self, Checks, KeptCopy, PreparedTransaction, RestoredCopy};
+use quorate::backup::{self, Checks, InvalidatedSlot, KeptCopy, PreparedTransaction, RestoredCopy};
 use quorate::cluster::{Cluster, NodeName};
 use quorate::message::{Message, msg};
 use serde_json::json;
@@ -12,14 +12,15 @@ use crate::cli::output;
 /// Prints the time of the restored copy, and the notes about it.
 pub(super) fn show_copy(
     context: &Context,
-    RestoredCopy { node, time, notes, .. }: &RestoredCopy,
+    RestoredCopy { node, time, timeline, other_timelines, notes, .. }: &RestoredCopy,
 ) -> Result<(), Failure> {
     context.remark(msg!("restored a copy on {node} as of {time}"));
     for note in notes {
         context.remark(note);
     }
     if context.json {
-        context.json_lines("restore")?.record("restored", &json!({"node": node, "time": time, "notes": notes}))?;
+        let record = json!({"node": node, "time": time, "timeline": timeline, "other_timelines": other_timelines, "notes": notes});
+        context.json_lines("restore")?.record("restored", &record)?;
     }
     Ok(())
 }
@@ -30,12 +31,16 @@ pub(super) fn inspect(
     cluster: &Cluster,
     copy: &RestoredCopy,
     checks: &Checks<'_>,
+    slots: &[InvalidatedSlot],
 ) -> Result<(), Failure> {
     let inspection = context.step(backup::INSPECTING, copy.inspect(cluster, checks))?;
     if let Some(error) = &inspection.prepared_error {
         context.warning(msg!("could not list the open prepared transactions: {error}"));
     }
     list_prepared(context, &inspection.prepared)?;
+    if !inspection.prepared.is_empty() {
+        super::slots::warn_of_prepared_transactions(context, slots);
+    }
     for database in &inspection.invalid_databases {
         if context.json {
             context.json_lines("restore")?.record("invalid_database", &json!({"database": database}))?;

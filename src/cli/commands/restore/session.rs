@@ -3,15 +3,15 @@
 use std::collections::BTreeSet;
 use std::process::ExitCode;
 
-use quorate::backup::{self, BackupError, Checks, Order, RestorePurpose, RestoredCopy, Start, Target};
-use quorate::cluster::{Cluster, exit};
+use quorate::backup::{self, BackupError, Checks, InvalidatedSlot, Order, RestorePurpose, RestoredCopy, Start, Target};
+use quorate::cluster::{Cluster, NodeName, exit};
 use quorate::host::{Fleet, HostError, connect_all};
 use quorate::message::{Message, Phrase, ToMessage, msg};
 use quorate::observe::{Events, Operator};
 use quorate::plan::Operation;
 use serde_json::json;
 
-use super::results;
+use super::{results, slots};
 use crate::cli::context::Context;
 use crate::cli::failure::Failure;
 use crate::cli::operate::{self, Request};
@@ -55,18 +55,24 @@ impl<'a> Session<'a> {
         }
         let copy =
             self.follow(needs, async |fleet, events| backup::restore_copy(fleet, events, order, &start).await)?;
-        let inspected = self.inspect(&copy, checks);
         let discard = || self.step(backup::DISCARDING, Needs::Reachable, async |fleet| copy.discard(fleet).await);
         if is_rehearsal {
+            let inspected = self.inspect(&copy, checks, &[]);
             inspected.and(discard())?;
             self.context.remark(msg!(
                 "the restore test succeeded; the restored copy was deleted, and the cluster's data was not changed"
             ));
             return self.succeeded(false);
         }
-        match inspected
-            .and_then(|()| operate::run(self.context, &self.request(Operation::Restore(copy.time.clone()), self.yes)))
-        {
+        let replaced = self.invalidated_slots(order, &copy.node).and_then(|slots| {
+            self.inspect(&copy, checks, &slots)?;
+            slots::announce(self.context, &slots)?;
+            if copy.is_other_cluster {
+                self.context.warning(msg!("the replication slots of the lost cluster are not in its backups; set up all of its subscribers and other replication clients again"));
+            }
+            self.replace_data(&self.request(Operation::Restore(copy.time.clone()), self.yes), &slots)
+        });
+        match replaced {
             Ok(code) => {
                 let _ = discard();
                 self.context.remark(results::kept_data(
@@ -91,6 +97,10 @@ impl<'a> Session<'a> {
     fn restore_in_place(&self, order: &Order, start: &Start, checks: &Checks<'_>) -> Result<ExitCode, Failure> {
         if !start.is_stopped {
             self.follow(Needs::All, async |fleet, events| backup::plan_in_place(fleet, events, order, start).await)?;
+        }
+        let slots = self.invalidated_slots(order, &start.node)?;
+        slots::announce(self.context, &slots)?;
+        if !start.is_stopped {
             self.context.warning(msg!(
                 "a restore in place overwrites the data on {node} and cannot be undone; the cluster is down until the restore has finished",
                 node = start.node
@@ -106,8 +116,8 @@ impl<'a> Session<'a> {
             Operation::RestoreInPlace(copy.node.clone(), copy.time.clone()),
             self.yes || checks.query.is_none(),
         );
-        let inspected = self.inspect(&copy, checks).map_err(|failure| Failure { hints: Vec::new(), ..failure });
-        match inspected.and_then(|()| operate::run(self.context, &request)) {
+        let inspected = self.inspect(&copy, checks, &slots).map_err(|failure| Failure { hints: Vec::new(), ..failure });
+        match inspected.and_then(|()| self.replace_data(&request, &slots)) {
             Ok(code) => {
                 let _ = self.step(backup::DISCARDING, Needs::Reachable, async |fleet| copy.discard(fleet).await);
                 Ok(code)
@@ -142,9 +152,22 @@ impl<'a> Session<'a> {
         self.succeeded(true)
     }
 
-    fn inspect(&self, copy: &RestoredCopy, checks: &Checks<'_>) -> Result<(), Failure> {
+    fn inspect(&self, copy: &RestoredCopy, checks: &Checks<'_>, slots: &[InvalidatedSlot]) -> Result<(), Failure> {
         results::show_copy(self.context, copy)?;
-        results::inspect(self.context, self.cluster, copy, checks)
+        results::inspect(self.context, self.cluster, copy, checks, slots)
+    }
+
+    fn invalidated_slots(&self, order: &Order, leader: &NodeName) -> Result<Vec<InvalidatedSlot>, Failure> {
+        self.step(backup::LISTING_SLOTS, Needs::All, async |fleet| {
+            backup::invalidated_slots(self.cluster, fleet, order, leader).await
+        })
+    }
+
+    /// Asks for confirmation, replaces the data of all nodes, and names the slots in the result.
+    fn replace_data(&self, request: &Request<'_>, slots: &[InvalidatedSlot]) -> Result<ExitCode, Failure> {
+        let code = operate::run_with_fields(self.context, request, slots::result_fields(self.context, slots))?;
+        slots::show_result(self.context, slots);
+        Ok(code)
     }
 
     fn keep(&self, copy: &RestoredCopy) -> Option<backup::KeptCopy> {
