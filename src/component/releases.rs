@@ -8,7 +8,7 @@ use crate::health::Finding;
 use crate::message::{Message, Phrase, msg};
 
 /// The finding's id.
-const ID: &str = "version.known-bad";
+pub(super) const ID: &str = "version.known-bad";
 
 /// A fault of some releases of a component.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -32,8 +32,6 @@ pub enum Here {
     Harms,
     /// The part that has it is not used, or quorate works around it.
     Spared,
-    /// It does, but a default version has it, and none without it has been proven yet: the reference names it, no finding does.
-    Open,
 }
 
 impl Fault {

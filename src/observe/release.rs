@@ -26,8 +26,11 @@ const COMPARED: [(&str, &str); 4] = [
 ];
 
 /// The findings about a feature that earlier releases did not install, each with the file that installs it.
-const FEATURES: [(&str, &str); 2] =
-    [("host.tcp", "/etc/sysctl.d/60-quorate.conf"), ("patroni.helpers", patroni::RUNTIME)];
+const FEATURES: [(&str, &str); 3] = [
+    ("haproxy.watcher", crate::component::haproxy::WATCHER),
+    ("host.tcp", "/etc/sysctl.d/60-quorate.conf"),
+    ("patroni.helpers", patroni::RUNTIME),
+];
 
 /// Removes the warnings that only the change of release causes. Queries the hosts only if another release wrote the generation.
 pub(super) async fn accept_pending_changes(

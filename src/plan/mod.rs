@@ -5,6 +5,7 @@
 
 mod action;
 mod auth;
+mod chunked_requests;
 mod database;
 mod description;
 mod difference;
@@ -45,6 +46,7 @@ pub use action::{
     Action, ActionJson, ActionKind, Impact, LiveFile, Origin, Part, ServiceChange, Summary, Switchover, UnloggedTables,
     Verb,
 };
+pub use chunked_requests::unprotected_haproxy;
 pub use database::candidate;
 pub use description::object_label;
 pub use difference::{Cause, Difference, FileDifference, ObjectDifference, RunningDifference, SettingDifference};

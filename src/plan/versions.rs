@@ -28,7 +28,9 @@ pub fn bad_versions_planned(
     if let Some(cluster_state) = cluster_state {
         servers(cluster_state, &mut versions);
     }
-    releases::judge(cluster, &versions)
+    let mut findings = releases::judge(cluster, &versions);
+    findings.extend(super::chunked_requests::planned(desired, hosts));
+    findings
 }
 
 /// Judges the versions that run. Of programs those that quorate has brought: a distribution fixes its own under an unchanged number. On hosts like

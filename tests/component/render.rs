@@ -51,6 +51,10 @@ fn whole(desired: &Desired, node: &str) -> String {
         }
         // A long program without variables would be repeated in every snapshot.
         let is_verbatim = Templates::embedded_text("patroni/slots.py") == Some(file.content.expose());
+        if file.path == quorate::component::haproxy::WATCHER {
+            writeln!(text, "{}\n(haproxy_watch.py)", file.content.expose().lines().next().unwrap()).unwrap();
+            continue;
+        }
         text.push_str(if is_verbatim { "(templates/patroni/slots.py)\n" } else { file.content.expose() });
     }
     text

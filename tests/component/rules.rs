@@ -385,6 +385,13 @@ fn case(id: &str) -> Option<(Look, Promise)> {
             let allow = |look: &mut Look| look.cluster.haproxy.allow_from = vec!["10.0.0.0/8".to_owned()];
             (wants(allow), Does(each("haproxy", "reload"), Reload))
         }
+        "haproxy.watcher" => {
+            (live("/usr/local/sbin/quorate-haproxy-watch", "import os\n", ""), Does(each("haproxy", "reload"), Reload))
+        }
+        "haproxy.lifecycle" => (
+            live("/etc/systemd/system/haproxy.service.d/quorate-lifecycle.conf", "echo 1", "echo 2"),
+            Does(each("haproxy", "reload"), Reload),
+        ),
         "haproxy.health_port" => {
             (wants(|look| look.cluster.haproxy.health_port = Some(8404)), Does(each("haproxy", "reload"), Reload))
         }

@@ -3,17 +3,16 @@
 #![allow(clippy::unwrap_used, reason = "a test that can't be set up has failed")]
 #![allow(clippy::result_large_err, reason = "the error of a run says much, and is made once")]
 
-use std::collections::BTreeSet;
 use std::path::Path;
 
 use quorate::apply::ApplyError;
 use quorate::artifact::{Catalogue, Recipe};
-use quorate::cluster::{Arch, ComponentName, Daemon, InstallMethod, NodeName, OsFamily, Version};
-use quorate::component::Program;
+use quorate::cluster::{Arch, Cluster, ComponentName, Daemon, InstallMethod, NodeName, OsFamily, Version};
 use quorate::component::releases::{self, Here};
+use quorate::component::{Desired, Inputs, Program, Templates, assumed_facts, haproxy};
 use quorate::health::{Finding, Level};
 use quorate::host::Command;
-use quorate::plan::bad_versions_running;
+use quorate::plan::{bad_versions_planned, bad_versions_running, unprotected_haproxy};
 use quorate::protocol::{EtcdOperation, Request};
 use quorate::{inventory, platform};
 
@@ -109,25 +108,19 @@ fn a_server_is_judged_by_the_minor_release_that_runs() {
     assert!(says("130023").is_empty());
 }
 
-/// One default has a fault that no proven version is without. It stands here by name, so that no second one slips in.
 #[test]
-fn no_default_version_is_known_to_be_bad_but_for_what_is_open() {
+fn no_default_version_is_known_to_be_bad() {
     let debians = ["11", "12", "13"].map(debian);
     let ubuntus = ["22.04", "24.04", "26.04"].map(|version| os(OsFamily::Debian, "ubuntu", version));
     let rhels = ["8.10", "9.4", "10.0"].map(|version| os(OsFamily::Rhel, "rhel", version));
-    let mut open = BTreeSet::new();
     for os in debians.iter().chain(&ubuntus).chain(&rhels) {
         for daemon in Daemon::ALL {
             let version = platform::of(os).unwrap().proven_version(daemon);
             for fault in releases::faults_of(daemon.component(), version) {
                 assert_ne!(fault.here, Here::Harms, "{os}: {daemon} {version} has {}", fault.name);
-                if fault.here == Here::Open {
-                    open.insert(format!("{daemon} {version}: {}", fault.name));
-                }
             }
         }
     }
-    assert_eq!(Vec::from_iter(open), ["haproxy 3.0.11: CVE-2026-110354"]);
 }
 
 #[test]
@@ -296,4 +289,65 @@ fn the_last_member_does_not_go_back_when_the_run_dies_after_its_restart() {
     breaks(&new, &world, last + 1, Fault::Dead);
     assert!(all_run(&world, "3.6.16"));
     new.run(&world).outcome.unwrap();
+}
+
+#[test]
+fn every_http_frontend_rejects_chunked_requests() {
+    for (network, has_vip) in [("192.0.2.", true), ("fd00::", false)] {
+        let nodes = [1, 2, 3].map(|n| format!("{{name: db0{n}, address: '{network}{n}'}}")).join(", ");
+        let vip = if has_vip { "192.0.2.9" } else { "none" };
+        let endpoints = "haproxy: {health_port: 8404}\nmonitoring: {allow_from: [10.9.0.7, 'fd00:9::7']}";
+        let text = format!("cluster: ha\nnodes: [{nodes}]\nvip: {vip}\n{endpoints}\n");
+        let cluster = Cluster { api_turns: true, ..inventory::parse(&text, Path::new("/nowhere/ha.yml")).unwrap() };
+        let desired = render(&cluster, &Templates::embedded().unwrap());
+        let mut files = desired.nodes.values().flat_map(|node| &node.files);
+        let text = files.find(|file| file.path == haproxy::CONFIGURATION).unwrap().content.expose();
+        assert_eq!(haproxy::unprotected_frontends(text), [""; 0]);
+        let without_rule = text.replace("http-request reject", "# http-request reject");
+        // The health, metrics and statistics ports, and the relays of the health checks.
+        assert_eq!(haproxy::unprotected_frontends(&without_rule).len(), if has_vip { 6 } else { 4 });
+    }
+}
+
+#[test]
+fn a_rule_that_can_be_bypassed_does_not_count() {
+    let rule = "http-request reject if { req.hdr(Transfer-Encoding) -i chunked }";
+    let is_open = |lines: &str| !haproxy::unprotected_frontends(&format!("defaults\n mode http\n{lines}")).is_empty();
+    assert!(!is_open(&format!("frontend a\n\t{rule} # upstream's rule\n")));
+    assert!(!is_open("listen a\n mode tcp\nbackend b\n"));
+    assert!(is_open("listen a\n"));
+    assert!(is_open(&format!("listen a\nbackend b\n {rule}\n")));
+    assert!(is_open(&format!("listen a\n http-request return status 200\n {rule}\n")));
+    assert!(is_open(&format!("listen a\n {rule} {{ path /a }}\n")));
+    assert!(is_open(&format!("listen a\n {rule}\n monitor-uri /a\n")));
+}
+
+#[test]
+fn a_template_or_a_host_without_the_rule_is_reported() {
+    let without_rule = |text: &str| text.replace("http-request reject", "# http-request reject");
+    let warnings = |look: &Look| -> Vec<String> {
+        let findings = bad_versions_planned(&look.cluster, &look.desired, &look.hosts(), None);
+        findings.iter().map(|finding| finding.text.english().to_owned()).collect()
+    };
+    let mut look = Look::settled();
+    assert_eq!(warnings(&look), [""; 0]);
+
+    let live = look.live.get_mut(&name("db02")).unwrap().get_mut(haproxy::CONFIGURATION).unwrap();
+    *live = without_rule(live);
+    assert!(warnings(&look)[0].starts_with("HAProxy on db02 accepts chunked"), "{:?}", warnings(&look));
+
+    let template = "haproxy/haproxy.cfg";
+    let overrides = [(template.to_owned(), without_rule(Templates::embedded_text(template).unwrap()))];
+    let templates = Templates::with_overrides(&overrides.into()).unwrap();
+    for (version, is_affected) in [(Version::new(3, 0, 11), true), (Version::new(3, 2, 26), false)] {
+        look.cluster.haproxy.version = Some(version);
+        look.desired = render(&look.cluster, &templates);
+        assert!(warnings(&look)[0].contains("chunked HTTP requests in listen stats"), "{:?}", warnings(&look));
+        assert_eq!(unprotected_haproxy(&look.desired).is_some(), is_affected);
+    }
+}
+
+fn render(cluster: &Cluster, templates: &Templates) -> Desired {
+    let (facts, secrets) = (assumed_facts(cluster).facts, crate::common::secrets(cluster));
+    quorate::component::desired(&Inputs { cluster, facts: &facts, secrets: &secrets }, templates).unwrap()
 }

@@ -502,6 +502,18 @@ fn a_port_without_a_free_connection_is_found() {
     )]);
 }
 
+#[test]
+fn old_haproxy_processes_need_a_watcher() {
+    let proxy = |old_workers: &str, is_watched: bool| {
+        let table = format!("# workers\n9 worker\n# old workers\n{old_workers}# programs\n");
+        let lab = Lab::healthy().set(ASYNC, "/haproxy_processes/ok", json!(table));
+        lab.set(ASYNC, "/haproxy_watcher", json!({"ok": is_watched}))
+    };
+    proxy("7 worker 3\n", false).finds(&[("haproxy.watcher", Degraded, "the old HAProxy processes on db03")]);
+    proxy("7 worker 3\n", true).finds(&[]);
+    proxy("", false).finds(&[]);
+}
+
 /// A host with two cards on the VIP's network answers by both.
 #[test]
 fn a_stranger_that_answers_for_the_vip_is_told_from_a_second_card() {

@@ -11,6 +11,7 @@ pub(super) const KINDS: &[FindingKind] = &[
     FindingKind::new("haproxy.routes").shows_silence().names(Names::All).ends(Ends::ByItself),
     // How many connect is the clients' doing, and no run waits for that.
     FindingKind::new("haproxy.sessions").shuts_out().ends(Ends::Never),
+    FindingKind::new(sessions::UNWATCHED).ends(Ends::Never),
 ];
 
 pub(super) fn findings(evidence: &Evidence<'_>) -> Vec<Finding> {
@@ -19,7 +20,9 @@ pub(super) fn findings(evidence: &Evidence<'_>) -> Vec<Finding> {
         findings.extend(routes(evidence));
     }
     if evidence.scope >= Scope::Everything {
-        findings.extend(sessions::judge(evidence.cluster, &evidence.answers_of(NodeRole::Proxy)));
+        let proxies = evidence.answers_of(NodeRole::Proxy);
+        findings.extend(sessions::judge(evidence.cluster, &proxies));
+        findings.extend(sessions::unwatched(&proxies));
     }
     findings
 }

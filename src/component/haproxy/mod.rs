@@ -1,7 +1,9 @@
 //! HAProxy: the routes to the leader and to the replicas, its unit, its program.
 
 mod allowlist;
+mod chunked;
 mod health;
+mod lifecycle;
 mod limits;
 mod metrics;
 mod releases;
@@ -14,6 +16,8 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use serde::Serialize;
 
+pub use chunked::{hosts_lack_rule, needs_chunked_rule, template_lacks_rule, unprotected_frontends};
+pub use lifecycle::{LIFECYCLE_DROP_IN, STOP_FILE, WATCHER};
 pub use limits::{Connections, Port, connections};
 pub use routes::{routes, server_addresses};
 pub use sysctl::{SYSCTL, SYSCTL_DROP_IN};
@@ -23,7 +27,7 @@ use crate::cluster::{
     SecretName, Tls,
 };
 use crate::component::certificates;
-use crate::component::desired::{Account, Activation, Desired, DesiredNode, File, Service};
+use crate::component::desired::{Account, Activation, Desired, DesiredNode, File, Service, Trace};
 use crate::component::inputs::{NodeInputs, RenderError};
 use crate::component::parts::{self, directory};
 use crate::component::templates::{TemplateError, Templates, embedded};
@@ -31,6 +35,7 @@ use crate::component::traits::{Health, HostChecks, Render, Rollout, ServiceStatu
 use crate::component::{Build, Candidate, Component, Gate, KernelFault, Moment, Sensitive, Source, patroni};
 use crate::health::{Answers, ClusterState, Doing, Evidence, Finding, Probe, Scope, with_role};
 use crate::message::{Phrase, msg, phrase};
+use crate::platform::Platform;
 
 /// Where HAProxy's configuration lies.
 pub const CONFIGURATION: &str = "/etc/haproxy/haproxy.cfg";
@@ -51,7 +56,12 @@ pub(super) static COMPONENT: Component = Component {
     host_checks: Some(&Haproxy),
     known_bugs: releases::FAULTS,
     recommended_releases: releases::RECOMMENDED,
-    templates: embedded!["haproxy/haproxy.cfg", "haproxy/haproxy.service", "haproxy/sysctl-drop-in.conf"],
+    templates: embedded![
+        "haproxy/haproxy.cfg",
+        "haproxy/haproxy.service",
+        "haproxy/lifecycle.conf",
+        "haproxy/sysctl-drop-in.conf"
+    ],
     rules: rules::RULES,
     finding_kinds: health::KINDS,
     symptoms: &["haproxy.routes", "host.configuration"],
@@ -119,6 +129,7 @@ impl Render for Haproxy {
             },
             ..DesiredNode::default()
         };
+        lifecycle::add(node, templates, &mut desired)?;
         sysctl::add(node, templates, &mut desired)?;
         Ok(desired)
     }
@@ -127,6 +138,10 @@ impl Render for Haproxy {
         let smoke_test = &["sbin/haproxy", "-v"];
         let script = include_str!("../../../templates/build/haproxy.sh");
         Some(Build { script, from: Source::Archive, effort: 250, smoke_test })
+    }
+
+    fn traces(&self, _: &dyn Platform) -> Vec<Trace> {
+        vec![Trace::File(STOP_FILE.to_owned())]
     }
 }
 

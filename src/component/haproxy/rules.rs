@@ -1,6 +1,6 @@
 //! What a change of HAProxy costs: a reload keeps sessions, a restart ends those through its node.
 
-use super::{AUTHORITY, CONFIGURATION, allowlist};
+use super::{AUTHORITY, CONFIGURATION, LIFECYCLE_DROP_IN, WATCHER, allowlist};
 use crate::component::rules::Cost::{Reload, ReloadTogether, Restart, Write};
 use crate::component::rules::Place::{File, Program};
 use crate::component::rules::{CLIENTS_PORTS, ClientEffect, Effect, NOTHING, Rule, noticed, rule, unnoticed};
@@ -48,6 +48,8 @@ pub(super) const RULES: &[Rule] = &[
         unnoticed(phrase!("clients are not affected: the old HAProxy process keeps serving existing sessions")),
     ),
     rule("haproxy.trusted", File(AUTHORITY), &[], Reload, NOTHING),
+    rule("haproxy.watcher", File(WATCHER), &[], Reload, NOTHING),
+    rule("haproxy.lifecycle", File(LIFECYCLE_DROP_IN), &[], Reload, NOTHING),
     rule("haproxy.unit", File(UNIT), &[], Restart, RESTARTS),
     rule("haproxy.program", Program, &[], Restart, RESTARTS),
     // It asks HAProxy, so it goes live with HAProxy's files: with another statistics port either alone would cost the VIP.

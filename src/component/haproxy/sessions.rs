@@ -1,11 +1,14 @@
 //! HAProxy's sessions: whether its ports still take clients, and the processes that a reload has left to finish theirs.
 
 use crate::cluster::{Cluster, NodeName};
-use crate::health::{Answers, Finding, Stat};
+use crate::health::{Answers, Finding, Stat, Told};
 use crate::message::{Message, msg, plural};
 
 /// Former processes on one host from which on it is said: each holds some ten megabytes for as long as its last session lasts.
 const MANY: usize = 20;
+
+/// The id of the finding about old processes without a watcher.
+pub(super) const UNWATCHED: &str = "haproxy.watcher";
 
 /// A number that HAProxy told; an empty field is none.
 fn number(text: &str) -> u64 {
@@ -119,6 +122,23 @@ pub(super) fn judge(cluster: &Cluster, answers: &Answers<'_>) -> Option<Finding>
     }
     let asked = answers.values().any(|probe| probe.haproxy.ok().is_some());
     asked.then(|| Finding::ok(ID, "cluster", Message::clauses(text)))
+}
+
+/// Returns a warning for each proxy that has old processes, but no running watcher.
+pub(super) fn unwatched(answers: &Answers<'_>) -> Vec<Finding> {
+    let proxies = answers.iter().filter(|(_, probe)| {
+        matches!(probe.haproxy_watcher, Some(Told::Ok(false)))
+            && probe.haproxy_processes.ok().is_some_and(|table| former(table) > 0)
+    });
+    let warning = |name: &NodeName| {
+        let text = msg!(
+            "quorate-haproxy-watch is not checking the old HAProxy processes on {name}, so their sessions could stay on a former leader"
+        );
+        Finding::degraded(UNWATCHED, name, text).remedy(msg!(
+            "Run `systemctl reload haproxy` on {name} to start it. If the warning remains, run `quorate apply`."
+        ))
+    };
+    proxies.map(|(name, _)| warning(name)).collect()
 }
 
 #[cfg(test)]

@@ -16,8 +16,7 @@ pub(super) fn add(node: &NodeInputs, templates: &Templates, desired: &mut Desire
     if node.node.runs(ComponentName::Patroni) {
         return Ok(());
     }
-    let parents = ["/etc/sysctl.d", "/etc/systemd/system/haproxy.service.d"];
-    desired.directories.extend(parents.map(|path| parts::directory(path, "root", "root", 0o755)));
+    desired.directories.push(parts::directory("/etc/sysctl.d", "root", "root", 0o755));
     for (path, template, activation) in [
         (SYSCTL, "patroni/sysctl.conf", Activation::Reload),
         (SYSCTL_DROP_IN, "haproxy/sysctl-drop-in.conf", Activation::None),

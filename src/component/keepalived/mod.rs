@@ -17,7 +17,7 @@ use crate::cluster::{
     Cluster, ComponentName, Daemon, InstallMethod, Interface, Node, NodeName, NodeRole, Preset, Version,
 };
 use crate::component::desired::{Account, Activation, Check, DesiredNode, File, Service, Trace};
-use crate::component::haproxy::MONITOR_URI;
+use crate::component::haproxy::{MONITOR_URI, STOP_FILE};
 use crate::component::inputs::{NodeInputs, RenderError};
 use crate::component::parts::{self, directory};
 use crate::component::templates::{TemplateError, Templates, embedded};
@@ -73,6 +73,7 @@ impl Render for Keepalived {
             priority: priority(rank, candidates),
             advert_interval: cluster.timings.advert_interval,
             fast_check,
+            stop_file: tracks_stop_file(node).then_some(STOP_FILE),
             address: node.node.address,
             peers: peers::addresses(cluster, node.node),
             dedicated_peers: peers::dedicated(cluster),
@@ -152,6 +153,13 @@ impl Render for Keepalived {
     fn traces(&self, _: &dyn Platform) -> Vec<Trace> {
         vec![Trace::WithFolders(PROTOCOLS.to_owned())]
     }
+}
+
+/// Returns whether keepalived tracks HAProxy's stop file. A single candidate would only lose the VIP for longer after a quick restart
+/// of HAProxy, and `SELinux` does not allow a packaged keepalived to read the file.
+fn tracks_stop_file(node: &NodeInputs<'_>) -> bool {
+    let is_confined = node.method(Daemon::Keepalived) == InstallMethod::Package && node.facts.selinux;
+    node.inputs.cluster.vip_candidates().count() > 1 && !is_confined
 }
 
 /// Adds the files that only some hosts need: the guard on a node without etcd, and the drop-in for systemd-networkd.
@@ -254,6 +262,8 @@ struct Configuration<'a> {
     advert_interval: u32,
     /// Whether the VIP is released within a second after HAProxy has stopped.
     fast_check: bool,
+    /// The file that makes keepalived release the VIP as soon as HAProxy has stopped.
+    stop_file: Option<&'static str>,
     address: IpAddr,
     peers: Vec<IpAddr>,
     dedicated_peers: Vec<IpAddr>,

@@ -1,0 +1,37 @@
+//! What happens when HAProxy reloads or stops: a watcher takes over the old process's sessions, and keepalived is notified.
+
+use serde::Serialize;
+
+use crate::cluster::ComponentName;
+use crate::component::{Activation, DesiredNode, File, NodeInputs, RenderError, Templates, parts};
+
+/// The program that closes the sessions that old HAProxy processes have on a former leader.
+pub const WATCHER: &str = "/usr/local/sbin/quorate-haproxy-watch";
+
+/// The drop-in with the commands. Unlike a change of the unit itself, it needs no restart.
+pub const LIFECYCLE_DROP_IN: &str = "/etc/systemd/system/haproxy.service.d/quorate-lifecycle.conf";
+
+/// The file that exists while HAProxy is stopped. keepalived watches its directory, which must therefore exist from the boot on.
+pub const STOP_FILE: &str = "/run/quorate-haproxy-stopped";
+
+const WATCHER_SOURCE: &str = include_str!("../../../node/quorate_node/haproxy_watch.py");
+
+#[derive(Serialize)]
+struct DropIn {
+    watcher: &'static str,
+    stop_file: &'static str,
+}
+
+/// Adds the watcher and the drop-in. The reload that activates them also covers the old processes that already exist.
+pub(super) fn add(node: &NodeInputs, templates: &Templates, desired: &mut DesiredNode) -> Result<(), RenderError> {
+    let watcher = format!(
+        "#!{} -ISB\n# Managed by quorate. Do not edit: `quorate apply` overwrites this file.\n{WATCHER_SOURCE}",
+        node.system_python()
+    );
+    let drop_in = templates.render("haproxy/lifecycle.conf", &DropIn { watcher: WATCHER, stop_file: STOP_FILE })?;
+    desired.directories.push(parts::directory("/etc/systemd/system/haproxy.service.d", "root", "root", 0o755));
+    for (path, text, mode) in [(WATCHER, watcher, 0o755), (LIFECYCLE_DROP_IN, drop_in, 0o644)] {
+        desired.files.push(File { mode, ..parts::file(ComponentName::Haproxy, path, text, None, Activation::Reload) });
+    }
+    Ok(())
+}
