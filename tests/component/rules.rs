@@ -187,6 +187,16 @@ fn script(id: &str) -> Option<(Look, Promise)> {
         let look = live(&path, "[Service]\n", "[Service]\nNice=1\n");
         return Some((look, Promise::Does(each(component, "write"), Impact::None)));
     }
+    let started_by_reload = match id {
+        "haproxy.watcher" => Some(("/usr/local/sbin/quorate-haproxy-watch", "import os\n", "")),
+        "haproxy.lifecycle" => {
+            Some(("/etc/systemd/system/haproxy.service.d/quorate-lifecycle.conf", "echo 1", "echo 2"))
+        }
+        _ => None,
+    };
+    if let Some((path, from, to)) = started_by_reload {
+        return Some((live(path, from, to), Promise::Does(each("haproxy", "reload"), Impact::Reload)));
+    }
     let read_at_start = match id {
         "patroni.runtime" => Some(("/etc/systemd/system/patroni.service.d/quorate-runtime.conf", "=5s", "=6s")),
         "patroni.sysctl" => Some(("/etc/sysctl.d/60-quorate.conf", "= 6", "= 7")),
@@ -385,13 +395,6 @@ fn case(id: &str) -> Option<(Look, Promise)> {
             let allow = |look: &mut Look| look.cluster.haproxy.allow_from = vec!["10.0.0.0/8".to_owned()];
             (wants(allow), Does(each("haproxy", "reload"), Reload))
         }
-        "haproxy.watcher" => {
-            (live("/usr/local/sbin/quorate-haproxy-watch", "import os\n", ""), Does(each("haproxy", "reload"), Reload))
-        }
-        "haproxy.lifecycle" => (
-            live("/etc/systemd/system/haproxy.service.d/quorate-lifecycle.conf", "echo 1", "echo 2"),
-            Does(each("haproxy", "reload"), Reload),
-        ),
         "haproxy.health_port" => {
             (wants(|look| look.cluster.haproxy.health_port = Some(8404)), Does(each("haproxy", "reload"), Reload))
         }
