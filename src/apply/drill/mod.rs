@@ -104,9 +104,12 @@ pub async fn drill(
         // From here on, the first signal lets the run undo its fault and report its results.
         events.set_serving(true);
         outcome.error = Box::pin(run_all(&run, order, &approved, &mut outcome)).await.err();
-        let redacted = |error: &ApplyError| error.to_message().map_verbatim(&|text| context.secrets.redact(text));
-        outcome.report.stopped = outcome.error.as_ref().map(redacted);
-        let written = record::end_request(&run, run_id, outcome.exit_code(), &history_line(&outcome)).await;
+        outcome.report.stopped = outcome.error.as_ref().map(|error| match error {
+            // The usual text says that no action was left unfinished.
+            ApplyError::Stopped(_) => msg!("interrupted by a signal"),
+            error => error.to_message().map_verbatim(&|text| context.secrets.redact(text)),
+        });
+        let written = record::end_request(&run, run_id, outcome.exit_code(), &history_line(&outcome.report)).await;
         outcome.error = outcome.error.take().or(written.err());
         events.set_serving(false);
         Ok(())
@@ -306,8 +309,7 @@ fn add_remaining(report: &mut DrillReport, order: &DrillOrder) {
 }
 
 /// Returns the result for the run history, which is not translated.
-fn history_line(outcome: &DrillOutcome) -> String {
-    let report = &outcome.report;
+fn history_line(report: &DrillReport) -> String {
     let failed = report.results.iter().filter(|result| !result.passed(report.max_outage_ms)).map(|result| {
         let measurement = &result.measurement;
         let (outage, lost) = (measurement.write_outage_ms, measurement.lost_rows);
@@ -317,6 +319,7 @@ fn history_line(outcome: &DrillOutcome) -> String {
         format!("{} failed ({})", result.drill, facts.join(", "))
     });
     let unfinished = report.unfinished.iter().map(|one| format!("{} on {} did not finish", one.drill, one.node));
-    let problems: Vec<String> = failed.chain(unfinished).chain(outcome.error.iter().map(ToString::to_string)).collect();
+    let problems: Vec<String> =
+        failed.chain(unfinished).chain(report.stopped.iter().map(|reason| reason.english().to_owned())).collect();
     if problems.is_empty() { "ok".to_owned() } else { problems.join("; ") }
 }

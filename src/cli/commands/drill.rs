@@ -139,6 +139,9 @@ fn run_drills(context: &Context, verb: &Run) -> Result<ExitCode, Failure> {
     let written = verb.html.as_deref().map(|path| write_page(context, path, &report)).transpose();
     show(context, &report, code)?;
     match (error, written) {
+        (Some(error @ ApplyError::Stopped(_)), _) => {
+            Err(Failure { code, message: msg!("interrupted by a signal"), ..failed(context, &words, error) })
+        }
         (Some(error), _) => Err(Failure { code, ..failed(context, &words, error).redacted(&input.secrets) }),
         (None, Err(failure)) => Err(Failure { code: if code == 0 { exit::BUG } else { code }, ..failure }),
         (None, Ok(_)) => Ok(ExitCode::from(code)),
