@@ -70,6 +70,12 @@ fn process_counts_follow_the_cpus_unless_the_inventory_sets_them() {
 }
 
 #[test]
+fn an_idle_sftp_connection_sends_keepalives() {
+    let sftp = "repository: 'sftp://pg@nas.example/pg', host_key: ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA";
+    assert_eq!(options(sftp, 2)["global tcp-keep-alive-idle"], "60");
+}
+
+#[test]
 fn archiving_is_asynchronous_and_drops_wal_only_on_request() {
     let default = options("repository: /mnt/b", 2);
     assert_eq!([&default["global:archive-push archive-async"], &default["global archive-timeout"]], ["y", "300"]);
