@@ -30,7 +30,7 @@ fn two_leaders_fail_in_turn() {
     until_true(&stage, first, IS_STANDBY);
     let second = stage.leader();
     let third = NODES.into_iter().find(|node| ![first, second].contains(node)).expect("a third node");
-    stage.sql(second, "CREATE TABLE written_by_the_second_leader ()").expect("a primary");
+    stage.sql_in("lab", second, "CREATE TABLE written_by_the_second_leader ()").expect("a primary");
     let has_table = "SELECT to_regclass('written_by_the_second_leader') IS NOT NULL";
     until_true(&stage, third, has_table);
     stage.line(second, false);
@@ -42,7 +42,7 @@ fn two_leaders_fail_in_turn() {
     let refused = failover(first).exits(5).err;
     assert!(refused.contains("newer timeline") && refused.contains(&format!("quorate failover {third}")), "{refused}");
     failover(third).exits(0);
-    assert_eq!(stage.sql(stage.leader(), has_table).as_deref(), Some("t"));
+    assert_eq!(stage.sql_in("lab", stage.leader(), has_table).as_deref(), Some("t"));
     stage.line(second, true);
     stage.down();
 }
