@@ -117,7 +117,7 @@ postgresql:
   recovery_conf: {}
   bin_name: {}
   # Skips the timeline numbers that are in use. A failure of this command would cancel the promotion.
-  pre_promote: '/bin/sh -c "timeout 10 /etc/patroni/reserve-timelines.py; exit 0"'
+  pre_promote: '/bin/sh -c "timeout 30 /etc/patroni/reserve-timelines.py; exit 0"'
   # Escalates a shutdown that makes no progress, and shortens a planned switchover.
   before_stop: {{ handover }}
   create_replica_methods:

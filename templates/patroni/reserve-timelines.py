@@ -4,14 +4,13 @@
 
 PostgreSQL takes the first number for which it finds no history file. A replica lacks the files of the timelines that it has
 missed. Two different timelines with one number stop WAL archiving, and pg_rewind cannot tell them apart. So this program asks
-Patroni and the backup repository for the highest number in use, and writes a placeholder for each missing file.
+Patroni and the backup repository for the highest number in use, and writes an empty file for each missing one.
 """
 
 from __future__ import annotations
 
 import http.client
 import json
-import os
 import ssl
 import subprocess
 import threading
@@ -27,8 +26,6 @@ STANZA = "{% if has_backups %}{{ cluster }}{% endif %}"
 # No server accepts writes during this wait.
 TIMEOUT_SECONDS = 3
 CA_FILE = "/etc/patroni/tls/ca.pem"
-# A placeholder begins at an LSN that is never reached, so no standby can switch to it.
-NEVER = "7FFFFFFF/0"
 
 
 def timeline_in_patroni(url: str) -> int:
@@ -78,16 +75,13 @@ def highest_timeline(sources: dict[str, Callable[[], int]]) -> int:
 
 
 def reserve(wal: Path, highest: int) -> None:
-    """Writes the missing history files up to a timeline. They must stay, because a replica requests every number from its primary."""
-    newest = max(wal.glob("[0-9A-F]" * 8 + ".history"), default=None)
-    own, history = (int(newest.stem, 16), newest.read_text()) if newest else (1, "")
-    for timeline in range(own + 1, highest + 1):
-        path = wal / f"{timeline:08X}.history"
-        with open(path.with_suffix(".new"), "w", encoding="utf-8") as file:
-            file.write(f"{history}\n{own}\t{NEVER}\tplaceholder for a timeline that this server did not follow\n")
-            file.flush()
-            os.fsync(file.fileno())
-        os.replace(file.name, path)
+    """Writes the missing history files up to a timeline. They must stay, because a replica requests every number from its primary.
+
+    The files must be empty. The standby would take a valid one as its recovery target, and record it as the new timeline's parent.
+    """
+    newest = max((int(path.stem, 16) for path in wal.glob("[0-9A-F]" * 8 + ".history")), default=1)
+    for timeline in range(newest + 1, highest + 1):
+        (wal / f"{timeline:08X}.history").touch()
         print(f"Skipping timeline {timeline}, which is already in use", flush=True)
 
 

@@ -2,7 +2,6 @@
 
 mod backup_settings;
 mod certificates;
-mod fetch_wal;
 mod hba_rules;
 mod host_files;
 mod ipv6;
@@ -14,5 +13,6 @@ mod rules;
 mod seed;
 mod seed_commands;
 mod systemd;
+mod timeline_scripts;
 mod values;
 mod versions;

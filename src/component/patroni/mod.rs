@@ -82,6 +82,7 @@ pub(super) static COMPONENT: Component = Component {
         "patroni/prepare-stop",
         "patroni/quorate-api-guard.service",
         "patroni/quorate-slots.service",
+        "patroni/release-timelines",
         "patroni/reserve-timelines.py",
         "patroni/runtime.conf",
         "patroni/slots.py",

@@ -2,8 +2,8 @@
 
 use super::CONFIGURATION;
 use super::scripts::{
-    API_GUARD, API_GUARD_UNIT, CONTROL, COPY, FETCH_WAL, HANDOVER, PREPARE_STOP, RESERVE_TIMELINES, RUNTIME, SLOTS,
-    SLOTS_UNIT, SYSCTL,
+    API_GUARD, API_GUARD_UNIT, CONTROL, COPY, FETCH_WAL, HANDOVER, PREPARE_STOP, RELEASE_TIMELINES, RESERVE_TIMELINES,
+    RUNTIME, SLOTS, SLOTS_UNIT, SYSCTL,
 };
 use crate::cluster::SERVER_CERTIFICATE;
 use crate::component::rules::Cost::{Patch, Refused, Reload, RestartPaused, Write};
@@ -88,6 +88,7 @@ pub(super) const RULES: &[Rule] = &[
     rule("patroni.handover", File(HANDOVER), &[], Write, NOTHING),
     rule("patroni.prepare_stop", File(PREPARE_STOP), &[], Write, NOTHING),
     rule("patroni.reserve_timelines", File(RESERVE_TIMELINES), &[], Write, NOTHING),
+    rule("patroni.release_timelines", File(RELEASE_TIMELINES), &[], Write, NOTHING),
     rule("patroni.copy", File(COPY), &[], Write, NOTHING),
     rule("patroni.fetch_wal", File(FETCH_WAL), &[], Write, NOTHING),
     rule("patroni.storage", File(super::storage::SCRIPT), &[], Write, NOTHING),

@@ -21,6 +21,8 @@ pub(super) const HANDOVER: &str = "/etc/patroni/handover";
 pub(super) const PREPARE_STOP: &str = "/etc/patroni/prepare-stop";
 /// Patroni runs it before a promotion.
 pub(super) const RESERVE_TIMELINES: &str = "/etc/patroni/reserve-timelines.py";
+/// Cleans up after a promotion that did not finish.
+pub(super) const RELEASE_TIMELINES: &str = "/etc/patroni/release-timelines";
 /// Patroni runs it to create a replica.
 pub(super) const COPY: &str = "/etc/patroni/copy";
 /// `patronictl` for root. This directory comes before the program's own in root's `PATH`.
@@ -48,10 +50,11 @@ pub(super) const API_GUARD: &str = "/etc/patroni/api-guard";
 pub(super) const API_GUARD_UNIT: &str = "/etc/systemd/system/quorate-api-guard.service";
 
 /// The scripts that are read each time they run, each with its template.
-const SCRIPTS: [(&str, &str); 5] = [
+const SCRIPTS: [(&str, &str); 6] = [
     (HANDOVER, "patroni/handover"),
     (PREPARE_STOP, "patroni/prepare-stop"),
     (RESERVE_TIMELINES, "patroni/reserve-timelines.py"),
+    (RELEASE_TIMELINES, "patroni/release-timelines"),
     (COPY, "patroni/copy"),
     (CONTROL, "patroni/patronictl"),
 ];

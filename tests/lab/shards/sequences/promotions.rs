@@ -108,6 +108,9 @@ fn after_a_promotion_by_hand(stage: &mut Stage) {
     stage.run(&["switchover", "--yes"]).exits(0);
     archive_the_current_segment(stage);
     assert_eq!(timeline(stage, stage.leader()), stray + 1);
+    let history =
+        stage.root(stage.leader(), &format!("cat /var/lib/postgresql/*/lab/pg_wal/{:08X}.history", stray + 1));
+    assert!(!history.lines().any(|line| line.starts_with(&format!("{stray}\t"))), "{history}");
 }
 
 /// Returns the replica with a `sync_state`.

@@ -1,4 +1,4 @@
-//! The standbys' `restore_command`, run on a data directory with a timeline history.
+//! The standbys' `restore_command` and the cleanup after a promotion, run on a data directory with a timeline history.
 
 #![allow(clippy::unwrap_used, reason = "a test that can't be set up has failed")]
 
@@ -18,6 +18,7 @@ fn fetches(segment: &str, server_runs: bool) -> bool {
     for (name, text) in [
         ("pg_wal/00000002.history", "1\t1/50000A0\treason\n"),
         ("pg_wal/00000003.history", "1\t1/50000A0\treason\n\n2\t1/8000000\treason\n"),
+        ("pg_wal/00000004.history", ""),
         ("postgresql.conf", ""),
         ("quorate-wal-catching-up", ""),
         ("pgbackrest", "#!/bin/sh\n"),
@@ -53,4 +54,18 @@ fn a_standby_gets_no_segment_from_after_the_end_of_its_timeline() {
 #[test]
 fn pg_rewind_gets_the_abandoned_segments() {
     assert!(fetches("000000010000000100000005", false));
+}
+
+#[test]
+fn only_the_reserved_timelines_of_an_unfinished_promotion_are_released() {
+    let directory = tempfile::tempdir().unwrap();
+    let history = |timeline: u32| directory.path().join(format!("pg_wal/{timeline:08X}.history"));
+    fs::create_dir(directory.path().join("pg_wal")).unwrap();
+    for (timeline, text) in [(2, ""), (3, "1\t0/50000A0\treason\n"), (4, ""), (5, "")] {
+        fs::write(history(timeline), text).unwrap();
+    }
+    let context = json!({"data_dir": directory.path()});
+    let script = Templates::embedded().unwrap().render("patroni/release-timelines", &context).unwrap();
+    assert!(Command::new("/bin/sh").args(["-c", &script]).status().unwrap().success());
+    assert_eq!([2, 3, 4, 5].map(|timeline| history(timeline).exists()), [true, true, false, false]);
 }
