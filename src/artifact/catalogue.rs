@@ -21,10 +21,13 @@ macro_rules! modules_of {
 }
 
 /// The modules that each version of etcd is built from: [`Pinned::MODULE_FILES`].
-const MODULES: [(Version, [&str; 3]); 3] = [
+const MODULES: [(Version, [&str; 3]); 6] = [
     (Version::new(3, 5, 35), modules_of!("3.5.35")),
+    (Version::new(3, 5, 37), modules_of!("3.5.37")),
     (Version::new(3, 6, 16), modules_of!("3.6.16")),
+    (Version::new(3, 6, 18), modules_of!("3.6.18")),
     (Version::new(3, 7, 3), modules_of!("3.7.3")),
+    (Version::new(3, 7, 5), modules_of!("3.7.5")),
 ];
 
 /// One download.

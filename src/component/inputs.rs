@@ -200,6 +200,7 @@ impl<'a> Inputs<'a> {
             }
         }
         let default = match method.unwrap_or_default() {
+            InstallMethod::Release if daemon == Daemon::Etcd => Some(platform::ETCD_RELEASE),
             InstallMethod::Source | InstallMethod::Release => Some(platform.proven_version(daemon)),
             InstallMethod::Package => platform.packaged_version(daemon),
         };

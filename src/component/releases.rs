@@ -162,7 +162,7 @@ mod tests {
     fn the_way_leads_along_the_own_line_and_to_a_release_without_a_known_fault() {
         let better = |component, text: &str| better(component, Version::parse(text).unwrap()).unwrap().to_string();
         // A running etcd goes one minor release at a time.
-        for (from, to) in [("3.4.15", "3.5.35"), ("3.5.16", "3.5.35"), ("3.6.0", "3.6.16"), ("3.7.0", "3.7.3")] {
+        for (from, to) in [("3.4.15", "3.5.37"), ("3.5.16", "3.5.37"), ("3.6.0", "3.6.18"), ("3.7.0", "3.7.5")] {
             assert_eq!(better(ComponentName::Etcd, from), to);
         }
         assert_eq!(better(ComponentName::Haproxy, "3.3.2"), "3.4.7");

@@ -34,13 +34,16 @@ impl_error!(UnsupportedOs);
 const PGDG: Phrase = phrase!("the PostgreSQL package repository (PGDG)");
 
 /// The etcd that is built by default: its programs are static, so one version serves all systems.
-const ETCD: Version = Version::new(3, 6, 16);
+const ETCD: Version = Version::new(3, 6, 18);
+
+/// The etcd that `install: release` gets by default: the newest one whose release binaries have pinned checksums.
+pub const ETCD_RELEASE: Version = Version::new(3, 6, 16);
 
 /// The keepalived that every system gets unless its inventory says another.
 const KEEPALIVED: Version = Version::new(2, 3, 4);
 
 /// Patroni runs on the Python of every system that is served.
-const PATRONI: Version = Version::new(4, 1, 5);
+const PATRONI: Version = Version::new(4, 1, 6);
 
 /// An archive of packages that a system does not know by itself.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -89,10 +89,10 @@ fn one_without_the_version_on_the_way_says_how_to_get_there() {
     let error = bench.run(&world).outcome.unwrap_err();
     let hints = quorate::message::Message::lines(error.hints()).english().to_owned();
     assert!(
-        error.to_string().contains("etcd must be upgraded to 3.5.35 before 3.6.16") && error.exit_code() == 7,
+        error.to_string().contains("etcd must be upgraded to 3.5.37 before 3.6.18") && error.exit_code() == 7,
         "{error}"
     );
-    assert!(hints.contains("Set `etcd.version` to 3.5.35"), "{hints}");
+    assert!(hints.contains("Set `etcd.version` to 3.5.37"), "{hints}");
     assert_eq!(world.machines(), before);
 }
 
@@ -109,10 +109,10 @@ fn one_that_does_not_fit_changes_nothing() {
             |manifest| manifest.programs.retain(|program| program.component != "etcd"),
             "the offline bundle does not contain etcd",
         ),
-        (|manifest| other_keys(manifest, "1.0"), "the offline bundle contains etcd 1.0, but 3.6.16 is required"),
+        (|manifest| other_keys(manifest, "1.0"), "the offline bundle contains etcd 1.0, but 3.6.18 is required"),
         (
-            |manifest| other_keys(manifest, "3.6.16"),
-            "etcd 3.6.16 in the bundle was built with a different build script",
+            |manifest| other_keys(manifest, "3.6.18"),
+            "etcd 3.6.18 in the bundle was built with a different build script",
         ),
         (|manifest| manifest.packages.clear(), "the offline bundle does not contain the package python3"),
     ];

@@ -231,7 +231,7 @@ fn a_cluster_is_installed_from_the_programs_in_a_bundle() {
         write_bundle(&manifest, path.path());
         let mut bench = Bench::new();
         let selected = manifest.select_earlier_versions(&mut bench.cluster);
-        assert_eq!(selected.len(), if release == BEFORE_TLS { 2 } else { 0 });
+        assert_eq!(selected.len(), if release == BEFORE_TLS { 3 } else { 2 });
         (bench.bundle, bench.store) = (Some(Bundle::open(path.path()).unwrap()), Store::new("/nowhere"));
         let world = bench.world();
         assert!(bench.run(&world).outcome.unwrap().changed, "{release}");
@@ -248,7 +248,7 @@ fn a_version_in_the_inventory_overrides_the_version_in_an_earlier_bundle() {
     let mut cluster = common::cluster(3);
     cluster.etcd.version = Some(Version::new(3, 6, 16));
     let selected = manifest(BEFORE_TLS).select_earlier_versions(&mut cluster);
-    assert_eq!(selected, [(Daemon::Keepalived, Version::new(2, 3, 3))]);
+    assert_eq!(selected, [(Daemon::Keepalived, Version::new(2, 3, 3)), (Daemon::Patroni, Version::new(4, 1, 5))]);
     assert_eq!(cluster.etcd.version, Some(Version::new(3, 6, 16)));
 }
 

@@ -71,9 +71,9 @@ type Proof = fn(&World) -> bool;
 
 /// By the beginning of a command: what must hold on both systems.
 const PROOFS: &[(&str, Proof)] = &[
-    ("ETCD_VER=", |w| w.platform.proven_version(Daemon::Etcd) == Version::new(3, 6, 16)),
+    ("ETCD_VER=", |w| w.platform.proven_version(Daemon::Etcd) == Version::new(3, 6, 18)),
     ("curl -L https://github.com/etcd-io", |_| InstallMethod::default() == InstallMethod::Source),
-    ("tar xvzf etcd", |w| w.node.programs.iter().any(|program| program.root == "/opt/quorate/etcd-3.6.16")),
+    ("tar xvzf etcd", |w| w.node.programs.iter().any(|program| program.root == "/opt/quorate/etcd-3.6.18")),
     ("cd etcd", |w| w.builds(Daemon::Patroni, "python3") || w.major == 8),
     ("cp etcd etcdctl /usr/local/bin/", |w| w.link("/usr/local/bin/etcd") && w.link("/usr/local/bin/etcdctl")),
     ("vi /etc/systemd/system/etcd.service", |w| w.file("/etc/systemd/system/etcd.service")),
@@ -97,11 +97,11 @@ const PROOFS: &[(&str, Proof)] = &[
         _ => w.package("python3") && w.builds(Daemon::Patroni, "python3-pip"),
     }),
     ("pip3 install --upgrade setuptools", |w| w.platform.python() != "/usr/libexec/platform-python"),
-    ("pip3 install python-etcd", |_| include_str!("../../templates/build/patroni-4.1.5.txt").contains("python-etcd==")),
+    ("pip3 install python-etcd", |_| include_str!("../../templates/build/patroni-4.1.6.txt").contains("python-etcd==")),
     ("dnf -y install python3-psycopg2", |w| !w.package("python3-psycopg2")),
     ("pip3 install patroni[etcd]", |w| {
         w.link("/usr/local/bin/patroni")
-            && w.node.programs.iter().any(|program| program.root == "/opt/quorate/patroni-4.1.5")
+            && w.node.programs.iter().any(|program| program.root == "/opt/quorate/patroni-4.1.6")
     }),
     ("vi /etc/systemd/system/patroni.service", |w| w.file("/etc/systemd/system/patroni.service")),
     ("systemctl enable patroni", |w| w.service("patroni.service") && w.node.masked == ["postgresql-13.service"]),

@@ -58,7 +58,7 @@ fn an_old_version_is_named_by_check_plan_and_verify_with_the_line_that_fixes_it(
         let nodes = ["a", "b", "c"].map(|name| format!("{{name: {name}, address: 192.0.2.{}}}", name.as_bytes()[0]));
         let whole = format!("cluster: ha\nnodes: [{}]\nvip: 192.0.2.9\n{line}\n", nodes.join(", "));
         let cluster = inventory::parse(&whole, Path::new("/nowhere/ha.yml")).unwrap();
-        assert_eq!(cluster.etcd.version, Some(Version::new(3, 5, 35)));
+        assert_eq!(cluster.etcd.version, Some(Version::new(3, 5, 37)));
     }
 }
 
@@ -167,11 +167,11 @@ fn the_committed_tables_are_the_generated_ones() {
 
 #[test]
 fn a_version_that_one_step_does_not_reach_is_gone_to_by_way_of_another() {
-    by_way_of(InstallMethod::Source, Version::new(3, 5, 35));
-    by_way_of(InstallMethod::Release, Version::new(3, 5, 33));
+    by_way_of(InstallMethod::Source, Version::new(3, 5, 37), "3.6.18");
+    by_way_of(InstallMethod::Release, Version::new(3, 5, 33), "3.6.16");
 }
 
-fn by_way_of(method: InstallMethod, way: Version) {
+fn by_way_of(method: InstallMethod, way: Version, default: &str) {
     let world = old().install();
     let mut bench = changed(|cluster| cluster.etcd.install = Some(method));
     bench.cluster.etcd.version = Some(way);
@@ -183,20 +183,20 @@ fn by_way_of(method: InstallMethod, way: Version) {
             .lines()
             .next()
             .unwrap()
-            .ends_with(&format!("etcd changes to version {way} on the way to 3.6.16")),
+            .ends_with(&format!("etcd changes to version {way} on the way to {default}")),
         "{}",
         bench.shown(&world, None)
     );
     let first = bench.run(&world).outcome.unwrap();
     assert!(first.goes_on && all_run(&world, &way.to_string()));
     let last = bench.run(&world).outcome.unwrap();
-    assert!(!last.goes_on && all_run(&world, "3.6.16"));
+    assert!(!last.goes_on && all_run(&world, default));
     assert!(!bench.run(&world).outcome.unwrap().changed);
 }
 
 /// Members of etcd 3.5 that a run takes to 3.6, and the number of the command that restarts the last of them.
 fn to_another_minor_release() -> (Bench, Bench, Shared, usize) {
-    let (former, new) = (changed(|cluster| cluster.etcd.version = Some(Version::new(3, 5, 35))), Bench::new());
+    let (former, new) = (changed(|cluster| cluster.etcd.version = Some(Version::new(3, 5, 37))), Bench::new());
     let (world, whole) = (former.install(), former.install());
     new.run(&whole).outcome.unwrap();
     let restarts = |(_, command): &(NodeName, Command)| command.id == "activate" && command.args[0] == "etcd.service";
@@ -222,11 +222,11 @@ fn a_minor_release_is_taken_back_until_the_last_member_has_it() {
     let (former, new, world, last) = to_another_minor_release();
     breaks(&new, &world, last, Fault::Dead);
     former.run(&world).outcome.unwrap();
-    assert!(all_run(&world, "3.5.35"));
+    assert!(all_run(&world, "3.5.37"));
     new.run(&world).outcome.unwrap();
     // All have it: its members are told first to keep their data in the former form.
     former.run(&world).outcome.unwrap();
-    assert!(all_run(&world, "3.5.35"));
+    assert!(all_run(&world, "3.5.37"));
     assert!(said_before(&world).ends_with(&["3.5", "3.5", "3.5"].map(str::to_owned)));
 }
 
@@ -248,7 +248,7 @@ fn a_way_is_begun_only_if_it_leads_to_its_end() {
     let world = old().install();
     let bench = |version| {
         let mut bench = Bench::new();
-        for way in [Version::new(3, 5, 35), Version::new(3, 6, 16), Version::new(3, 7, 3)] {
+        for way in [Version::new(3, 5, 37), Version::new(3, 6, 18), Version::new(3, 7, 5)] {
             bench.cluster.etcd.version = Some(way);
             bench.fill();
         }
@@ -260,8 +260,8 @@ fn a_way_is_begun_only_if_it_leads_to_its_end() {
     assert!(refused.findings().iter().any(|finding| finding.id == "version.unknown"), "{refused:?}");
     assert_eq!(refused.exit_code(), 7);
     assert!(all_run(&world, "3.5.16"));
-    let last = bench(Version::new(3, 7, 3));
-    for version in ["3.5.35", "3.6.16", "3.7.3"] {
+    let last = bench(Version::new(3, 7, 5));
+    for version in ["3.5.37", "3.6.18", "3.7.5"] {
         last.run(&world).outcome.unwrap();
         assert!(all_run(&world, version), "{version}");
     }
@@ -278,8 +278,8 @@ fn members_that_are_stopped_go_by_the_same_steps() {
             machine.units.get_mut("etcd.service").unwrap().active = false;
         }
     });
-    let refused = changed(|cluster| cluster.etcd.version = Some(Version::new(3, 6, 16))).shown(&world, None);
-    assert!(refused.contains("version 3.5.35 on the way to"), "{refused}");
+    let refused = changed(|cluster| cluster.etcd.version = Some(Version::new(3, 6, 18))).shown(&world, None);
+    assert!(refused.contains("version 3.5.37 on the way to"), "{refused}");
 }
 
 /// Its former program would not start on what all have agreed on.
@@ -287,7 +287,7 @@ fn members_that_are_stopped_go_by_the_same_steps() {
 fn the_last_member_does_not_go_back_when_the_run_dies_after_its_restart() {
     let (_, new, world, last) = to_another_minor_release();
     breaks(&new, &world, last + 1, Fault::Dead);
-    assert!(all_run(&world, "3.6.16"));
+    assert!(all_run(&world, "3.6.18"));
     new.run(&world).outcome.unwrap();
 }
 

@@ -128,7 +128,7 @@ pub(crate) fn bookworm() {
     prove("bookworm", &lab, "000");
     assert!(sql(&lab, "db01", 5432, "SHOW server_version").starts_with("15."));
     let versions = told(&lab, "db02", "etcd --version; haproxy -v; keepalived --version 2>&1");
-    for version in ["etcd Version: 3.6.16", "version 2.6.12", "Keepalived v2.3.4"] {
+    for version in ["etcd Version: 3.6.18", "version 2.6.12", "Keepalived v2.3.4"] {
         assert!(versions.contains(version), "{version}:\n{versions}");
     }
     turned_off_and_on(&lab);
@@ -173,7 +173,7 @@ pub(crate) fn bullseye() {
     let lab = lab("bullseye", &["--suite", "bullseye"], |text| text + ARTICLE);
     prove("bullseye", &lab, "077");
     let versions = told(&lab, "db03", "etcd --version; haproxy -v; keepalived --version 2>&1");
-    for version in ["etcd Version: 3.6.16", "version 2.2.9", "Keepalived v2.3.4"] {
+    for version in ["etcd Version: 3.6.18", "version 2.2.9", "Keepalived v2.3.4"] {
         assert!(versions.contains(version), "{version}:\n{versions}");
     }
     for (name, value) in [("server_version_num", "13"), ("shared_buffers", "2GB"), ("checkpoint_timeout", "30min")] {
@@ -350,7 +350,7 @@ fn a_release_that_is_not_the_pinned_one_is_refused(lab: &Lab) {
 /// The recipe of `install: release`, on an archive of upstream's shape made of the programs that the lab has just built: the
 /// same programs come out.
 fn a_release_gives_what_a_source_build_gives(lab: &Lab) {
-    let built = lab.folder().join("hosts/db01/root").join("opt/quorate/etcd-3.6.16/bin");
+    let built = lab.folder().join("hosts/db01/root").join("opt/quorate/etcd-3.6.18/bin");
     let folder = lab.folder().join("release");
     let shell = |script: &str| {
         let run =
@@ -361,12 +361,12 @@ fn a_release_gives_what_a_source_build_gives(lab: &Lab) {
     fs::create_dir(&folder).expect("the lab's folder can be written");
     fs::write(folder.join("recipe.sh"), include_str!("../../templates/build/etcd-release.sh")).expect("the recipe");
     shell(
-        r#"mkdir work out etcd-v3.6.16-linux-amd64
-        cp "$1"/* etcd-v3.6.16-linux-amd64/
-        mkdir etcd-v3.6.16-linux-amd64/Documentation
-        echo read >etcd-v3.6.16-linux-amd64/Documentation/etcd
-        tar -czf release.tar.gz etcd-v3.6.16-linux-amd64
-        QUORATE_BUILD=debian-13-amd64 sh recipe.sh "$PWD/release.tar.gz" 3.6.16 "$PWD/work" "$PWD/out.tar.gz"
+        r#"mkdir work out etcd-v3.6.18-linux-amd64
+        cp "$1"/* etcd-v3.6.18-linux-amd64/
+        mkdir etcd-v3.6.18-linux-amd64/Documentation
+        echo read >etcd-v3.6.18-linux-amd64/Documentation/etcd
+        tar -czf release.tar.gz etcd-v3.6.18-linux-amd64
+        QUORATE_BUILD=debian-13-amd64 sh recipe.sh "$PWD/release.tar.gz" 3.6.18 "$PWD/work" "$PWD/out.tar.gz"
         tar -xzf out.tar.gz -C out
         diff -r "$1" out/bin
         grep -qx debian-13-amd64 out/.quorate-build"#,

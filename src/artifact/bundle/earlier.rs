@@ -10,14 +10,24 @@ use crate::component::Program;
 const KEEPALIVED: [&str; 5] =
     ["2.2.2-34f819e1df98", "2.2.7-71d2a7e869bf", "2.2.8-80951d266990", "2.3.3-03340470ca70", "2.3.4-f29c15a7cd16"];
 
+/// The default versions of earlier releases whose recipes have not changed.
+const FORMER_DEFAULTS: [(Daemon, Version); 2] =
+    [(Daemon::Etcd, Version::new(3, 6, 16)), (Daemon::Patroni, Version::new(4, 1, 5))];
+
 impl Manifest {
-    /// Selects the version of each earlier build, unless the inventory sets a version. The bundle does not contain this release's
+    /// Selects the version of each earlier build or former default, unless the inventory sets a version. The bundle does not contain this release's
     /// default version of such a program. Returns the selected versions.
     pub fn select_earlier_versions(&self, cluster: &mut Cluster) -> Vec<(Daemon, Version)> {
         let is_open =
             |daemon| matches!(cluster.asked(daemon), (method, None) if method != Some(InstallMethod::Package));
         let builds = self.earlier_builds(cluster).map(|(daemon, version, _)| (daemon, version));
-        let selected: Vec<_> = builds.filter(|(daemon, _)| is_open(*daemon)).collect();
+        let is_bundled = |(daemon, version): &(Daemon, Version)| {
+            self.programs.iter().any(|held| held.component == daemon.to_string() && held.version == version.to_string())
+        };
+        // Release binaries of etcd keep their default.
+        let is_built = |(daemon, _): &(Daemon, Version)| cluster.asked(*daemon).0 != Some(InstallMethod::Release);
+        let former_defaults = FORMER_DEFAULTS.into_iter().filter(is_bundled).filter(is_built);
+        let selected: Vec<_> = builds.chain(former_defaults).filter(|(daemon, _)| is_open(*daemon)).collect();
         for (daemon, version) in &selected {
             cluster.ask_for(*daemon, *version);
         }

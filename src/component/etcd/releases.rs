@@ -5,7 +5,7 @@ use crate::component::releases::{Fault, Here, inventory_hint, line};
 use crate::message::{Message, phrase};
 
 /// The releases to go to: of each line the newest that can be installed, the oldest line first.
-pub(super) const RECOMMENDED: &[Version] = &[Version::new(3, 5, 35), Version::new(3, 6, 16), Version::new(3, 7, 3)];
+pub(super) const RECOMMENDED: &[Version] = &[Version::new(3, 5, 37), Version::new(3, 6, 18), Version::new(3, 7, 5)];
 
 /// Returns the newest release of each minor version that this method can install, in ascending order.
 pub(super) const fn installable(method: InstallMethod) -> &'static [Version] {

@@ -76,7 +76,7 @@ pub(crate) fn run() {
     break_starts(&stage, &[last], ALL_STARTS);
     assert_rolled_back(&stage);
     break_starts(&stage, &[last], 0);
-    stage.set("etcd", json!({"install": "source", "version": "3.5.35"}));
+    stage.set("etcd", json!({"install": "source", "version": "3.5.37"}));
     stage.run(APPLY).exits(0);
     for node in NODES {
         stage.root(node, "grep -q '^ETCD_ADVERTISE_CLIENT_URLS=https:' /etc/etcd/etcd.env");

@@ -22,14 +22,14 @@ fn change_to(stage: &Stage, version: &str) -> Run {
 pub(crate) fn from_the_package(stage: &mut Stage) {
     assert_eq!(stage.root("db02", "etcd --version | head -n 1"), "etcd Version: 3.5.16");
     stage.set("etcd.install", Value::Null);
-    let applied = change_to(stage, "3.6.16");
-    assert!(applied.err.contains("etcd changes to version 3.5.35 on the way to 3.6.16"), "{}", applied.err);
+    let applied = change_to(stage, "3.6.18");
+    assert!(applied.err.contains("etcd changes to version 3.5.37 on the way to 3.6.18"), "{}", applied.err);
 }
 
 /// etcd goes through all its minor releases and back.
 pub(crate) fn all_minor_releases(stage: &mut Stage) {
     // 3.7 cannot read the log of 3.5, so these changes take two steps each way.
-    for version in ["3.5.35", "3.7.3", "3.5.35", "3.6.16"] {
+    for version in ["3.5.37", "3.7.5", "3.5.37", "3.6.18"] {
         stage.set("etcd.version", json!(version));
         change_to(stage, version);
         let unknown = "journalctl -u etcd -b --no-pager | grep -c 'unrecognized environment' || true";

@@ -66,7 +66,7 @@ const UPGRADES: &[Row] = &[
         ..QUIET
     },
     Row {
-        name: "patroni 4.1.4 → 4.1.5",
+        name: "patroni 4.1.4 → 4.1.6",
         change: |stage| stage.set("patroni.version", Value::Null),
         plan: "patroni/pause-restart@cluster",
         restarted: "patroni@all",
@@ -74,7 +74,7 @@ const UPGRADES: &[Row] = &[
             let (_, cluster) = stage.patroni("db01", "GET", "/cluster", None);
             assert_eq!(cluster["pause"], Value::Null, "{cluster}");
             for node in NODES {
-                assert_eq!(stage.patroni(node, "GET", "/patroni", None).1["patroni"]["version"], "4.1.5");
+                assert_eq!(stage.patroni(node, "GET", "/patroni", None).1["patroni"]["version"], "4.1.6");
             }
         },
         ..QUIET
