@@ -688,6 +688,24 @@ fn an_override_of_a_retired_template_is_ignored_with_a_warning() {
 }
 
 #[test]
+fn an_override_of_the_api_guard_is_used_only_if_patroni_has_no_timeouts() {
+    for (version, is_used) in [("4.1.5", true), ("4.1.6", false)] {
+        let folder = folder();
+        append(folder.path(), &format!("patroni: {{version: {version}}}"));
+        std::fs::create_dir_all(folder.path().join("own/patroni")).unwrap();
+        std::fs::write(folder.path().join("own/patroni/api-guard"), "#!/bin/sh\n").unwrap();
+        let output = run(folder.path(), &["render", "-o", "out", "--templates", "own"]);
+        exits(&output, 0);
+        assert_eq!(folder.path().join("out/db01/etc/patroni/api-guard").exists(), is_used, "{version}");
+        assert_eq!(
+            String::from_utf8_lossy(&output.stderr).contains("`restapi.request_timeout`"),
+            !is_used,
+            "{version}"
+        );
+    }
+}
+
+#[test]
 fn render_says_what_could_not_be_installed() {
     let folder = folder();
     let inventory = folder.path().join("quorate.yml");

@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use proptest::prelude::*;
 use quorate::cluster::{
     Backup, ComponentName, FirewallMode, HbaRule, Identifier, Namespace, ParameterValue, Repository, Secret,
-    SecretName, Server, Watchdog,
+    SecretName, Server, Version, Watchdog,
 };
 use quorate::component::rules::{self, Cost};
 use quorate::component::{changed, firewalld};
@@ -206,16 +206,21 @@ fn script(id: &str) -> Option<(Look, Promise)> {
         "patroni.api_guard_unit" => {
             Some(("/etc/systemd/system/quorate-api-guard.service", "RestartSec=5", "RestartSec=6"))
         }
-        "patroni.threads" => Some(("/etc/patroni/patroni.yml", "thread_pool_size: 128", "thread_pool_size: 5")),
+        "patroni.threads" => Some(("/etc/patroni/patroni.yml", "thread_pool_size: 256", "thread_pool_size: 5")),
         _ => None,
     };
     if let Some((path, from, to)) = read_at_start {
         let restart = vec!["cluster/patroni/pause-restart".to_owned()];
-        return Some((live(path, from, to), Promise::Does(restart, Impact::RestartReplica)));
+        let mut cluster = common::cluster(3);
+        cluster.patroni.version = id.starts_with("patroni.api_guard").then(|| Version::new(4, 1, 5));
+        return Some((differing(Look::of(cluster), path, from, to), Promise::Does(restart, Impact::RestartReplica)));
     }
     let (path, component) = match id {
         "haproxy.release" => ("/usr/libexec/keepalived/quorate-release", "haproxy"),
         "patroni.handover" => ("/etc/patroni/handover", "patroni"),
+        "patroni.prepare_stop" => ("/etc/patroni/prepare-stop", "patroni"),
+        "patroni.reserve_timelines" => ("/etc/patroni/reserve-timelines.py", "patroni"),
+        "patroni.release_timelines" => ("/etc/patroni/release-timelines", "patroni"),
         "patroni.copy" => ("/etc/patroni/copy", "patroni"),
         "patroni.control" => ("/usr/local/sbin/patronictl", "patroni"),
         "haproxy.question" => ("/usr/libexec/keepalived/quorate-check", "haproxy"),
@@ -747,5 +752,14 @@ proptest! {
         });
         let plan = Look::of(changed.cluster).plan();
         prop_assert!(plan.is_empty() && plan.refused.is_empty(), "{:?} {:?}", ids(&plan), plan.refused);
+    }
+}
+
+#[test]
+fn only_a_patroni_without_a_stop_hook_gets_a_fixed_stop_timeout() {
+    for (patch, has_timeout) in [(2, true), (3, false)] {
+        let mut cluster = common::cluster(3);
+        cluster.patroni.version = Some(Version::new(3, 0, patch));
+        assert_eq!(Look::of(cluster).desired.dcs.get("primary_stop_timeout").is_some(), has_timeout, "3.0.{patch}");
     }
 }

@@ -269,7 +269,8 @@ faults! {
     f47_every_node_begins_as_backup: |node| {
         !node.has("keepalived.conf", "state BACKUP") || !node.has("keepalived.conf", "nopreempt")
     };
-    f48_no_weight_can_tie: |node| node.lines("keepalived.conf").any(|line| line.starts_with("weight"));
+    // Weight 0 changes no priority: it takes the node out of the election.
+    f48_no_weight_can_tie: |node| node.lines("keepalived.conf").any(|line| line.starts_with("weight") && line != "weight 0");
     f49_no_password_in_clear_on_the_wire: |node| {
         let text = node.text("keepalived.conf");
         text.contains("auth_pass") || !text.contains("unicast_peer {")

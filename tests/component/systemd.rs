@@ -33,6 +33,7 @@ const DIRECTIVES: &[(&str, &str, u16)] = &[
     ("Service", "ExecStartPost", 0),
     ("Service", "ExecStart", 0),
     ("Service", "ExecStop", 0),
+    ("Service", "ExecStopPost", 0),
     ("Service", "ExecReload", 0),
     ("Service", "KillMode", 0),
     ("Service", "Restart", 0),
@@ -87,6 +88,8 @@ const VALUES: &[(&str, u16)] = &[
     ("ExecStartPre=-+", 231),
     ("ExecStartPost=-+", 231),
     ("ExecStop=-+", 231),
+    ("ExecStopPost=-+", 231),
+    ("ExecReload=-+", 231),
 ];
 
 /// Options that scripts for hosts use, with the version that brought them.

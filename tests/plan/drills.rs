@@ -105,7 +105,7 @@ fn only_a_new_leader_that_replays_wal_is_being_promoted() {
     let (failover, standby) = (planned(&look, Drill::StopPatroni), planned(&look, Drill::IsolateStandby));
     for (leader, replaying, promoting) in [("db01", "db01", false), ("db02", "db03", false), ("db02", "db02", true)] {
         look.cluster_state.leader = Some(name(leader));
-        look.cluster_state.replaying = [(name(replaying), 1)].into();
+        look.cluster_state.replaying = [(name(replaying), quorate::health::WalPosition { timeline: 1, lsn: 1 })].into();
         assert_eq!(failover.is_promoting(&look.cluster_state), promoting);
         assert!(!standby.is_promoting(&look.cluster_state));
     }

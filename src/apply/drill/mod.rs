@@ -318,7 +318,7 @@ fn history_line(report: &DrillReport) -> String {
         facts.extend(result.findings.iter().map(|finding| format!("{} on {}", finding.id, finding.subject)));
         format!("{} failed ({})", result.drill, facts.join(", "))
     });
-    let unfinished = report.unfinished.iter().map(|one| format!("{} on {} did not finish", one.drill, one.node));
+    let unfinished = report.unfinished.iter().map(|one| format!("{} on {} unfinished", one.drill, one.node));
     let problems: Vec<String> =
         failed.chain(unfinished).chain(report.stopped.iter().map(|reason| reason.english().to_owned())).collect();
     if problems.is_empty() { "ok".to_owned() } else { problems.join("; ") }

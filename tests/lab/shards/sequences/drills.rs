@@ -44,7 +44,7 @@ fn interrupted(stage: &mut Stage) {
     assert!(page.contains("<b>FAIL</b> isolate-standby did not finish on lab; drills passed: 1 of 2"), "{page}");
     let history = stage.run(&["history"]).exits(0).out;
     assert!(history.contains("failed (130)") && history.contains("isolate-standby on db0"), "{history}");
-    assert!(history.contains("did not finish; interrupted by a signal"), "{history}");
+    assert!(history.contains("unfinished; interrupted by a signal"), "{history}");
     stage.wait_until_healthy();
 }
 
