@@ -30,7 +30,7 @@ if TYPE_CHECKING:
     from .messages import MeasureClient, MeasureDatabase
 
 # Each read costs the server a login, so reads are less frequent than writes.
-WRITE_PAUSE, READ_PAUSE, SAMPLE_PAUSE = 0.02, 0.05, 0.05
+WRITE_PAUSE, READ_PAUSE, SAMPLE_PAUSE = 0.02, 0.1, 0.05
 
 # A connection is closed if a statement has no response after this many seconds. HAProxy keeps the TCP connection to the client open
 # while its server is unreachable, so the TCP settings are not enough.

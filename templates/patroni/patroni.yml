@@ -117,7 +117,8 @@ postgresql:
   recovery_conf: {}
   bin_name: {}
   # Skips the timeline numbers that are in use. A failure of this command would cancel the promotion.
-  pre_promote: '/bin/sh -c "timeout 30 /etc/patroni/reserve-timelines.py; exit 0"'
+  # A planned switchover checks the numbers while clients can still write, and leaves a marker if none must be skipped.
+  pre_promote: '/bin/sh -c "find /run/quorate-timelines-checked -mmin -1 2>/dev/null | grep -q . || timeout 30 /etc/patroni/reserve-timelines.py; exit 0"'
   # Escalates a shutdown that makes no progress, and shortens a planned switchover.
   before_stop: {{ handover }}
   create_replica_methods:

@@ -5,6 +5,8 @@
 PostgreSQL takes the first number for which it finds no history file. A replica lacks the files of the timelines that it has
 missed. Two different timelines with one number stop WAL archiving, and pg_rewind cannot tell them apart. So this program asks
 Patroni and the backup repository for the highest number in use, and writes an empty file for each missing one.
+
+With `--check`, it writes nothing, and exits with 1 if a file is missing.
 """
 
 from __future__ import annotations
@@ -13,6 +15,7 @@ import http.client
 import json
 import ssl
 import subprocess
+import sys
 import threading
 import time
 from collections.abc import Callable
@@ -74,24 +77,28 @@ def highest_timeline(sources: dict[str, Callable[[], int]]) -> int:
     return highest
 
 
-def reserve(wal: Path, highest: int) -> None:
-    """Writes the missing history files up to a timeline. They must stay, because a replica requests every number from its primary.
-
-    The files must be empty. The standby would take a valid one as its recovery target, and record it as the new timeline's parent.
-    """
-    newest = max((int(path.stem, 16) for path in wal.glob("[0-9A-F]" * 8 + ".history")), default=1)
-    for timeline in range(newest + 1, highest + 1):
-        (wal / f"{timeline:08X}.history").touch()
-        print(f"Skipping timeline {timeline}, which is already in use", flush=True)
-
-
-def main() -> None:
-    """Reserves the numbers that Patroni or the backup repository knows."""
+def missed_timelines() -> range:
+    """Returns the used numbers after this server's newest history file."""
     sources: dict[str, Callable[[], int]] = {"Patroni": partial(timeline_in_patroni, API_URL)}
     if STANZA:
         sources["the backup repository"] = partial(timeline_in_archive, STANZA)
-    reserve(Path(WAL_DIRECTORY), highest_timeline(sources))
+    highest = highest_timeline(sources)
+    newest = max((int(path.stem, 16) for path in Path(WAL_DIRECTORY).glob("[0-9A-F]" * 8 + ".history")), default=1)
+    return range(newest + 1, highest + 1)
+
+
+def reserve(timeline: int) -> None:
+    """Writes a history file. It must stay, because a replica requests every number from its primary.
+
+    The file must be empty. The standby would take a valid one as its recovery target, and record it as the new timeline's parent.
+    """
+    Path(WAL_DIRECTORY, f"{timeline:08X}.history").touch()
+    print(f"Skipping timeline {timeline}, which is already in use", flush=True)
 
 
 if __name__ == "__main__":
-    main()
+    missed = missed_timelines()
+    if sys.argv[1:] == ["--check"]:
+        sys.exit(1 if missed else 0)
+    for number in missed:
+        reserve(number)

@@ -36,6 +36,13 @@ const UNAVAILABLE: i32 = 503;
 const ALLOW_FAST_STOP: &str = r#"
 mark=/run/quorate-handover; echo "$(($(date +%s) + 60))" >$mark.new && chmod 0644 $mark.new && mv -f $mark.new $mark"#;
 
+/// Spares the candidate's promotion the search for used timeline numbers, unless it has to skip one. The marker expires after a minute.
+const CHECK_TIMELINES: &str = "cd / && timeout 15 setpriv --reuid=postgres --regid=postgres --init-groups \
+    /etc/patroni/reserve-timelines.py --check && touch /run/quorate-timelines-checked; true";
+
+/// Removes the markers of a switchover.
+const UNMARK: &str = "rm -f /run/quorate-handover /run/quorate-timelines-checked";
+
 /// Switches over from `leader` to `to`, or to the best candidate. The previous leader restarts as a replica, which also
 /// applies its pending parameters.
 ///
@@ -144,15 +151,17 @@ async fn switch_leader(
 ) -> Result<Option<u64>, ApplyError> {
     let host = run.host(leader)?;
     sql::checkpoint(run, leader).await?;
-    step(run.events, host, Command::new("mark-handover", msg!("preparing the switchover"), ALLOW_FAST_STOP)).await?;
+    let promoted = run.host(candidate)?;
+    for (host, script) in [(promoted, CHECK_TIMELINES), (host, ALLOW_FAST_STOP)] {
+        step(run.events, host, Command::new("mark-handover", msg!("preparing the switchover"), script)).await?;
+    }
     let moved = tokio::try_join!(
         request_switchover(run, leader, candidate, cluster_state),
         Box::pin(promotion::route_when_writable(run, candidate, Some(leader)))
     );
-    // A failure is harmless, because the marker expires.
-    let _ = host
-        .run(&Command::new("unmark-handover", msg!("cleaning up after the switchover"), "rm -f /run/quorate-handover"))
-        .await;
+    // A failure is harmless, because the markers expire.
+    let unmark = Command::new("unmark-handover", msg!("cleaning up after the switchover"), UNMARK);
+    let _ = tokio::join!(host.run(&unmark), promoted.run(&unmark));
     let (gap_ms, ()) = moved?;
     // If the run controls no HAProxy, nothing has confirmed the promotion yet.
     Box::pin(promotion::wait_for_primary(run, candidate, Some(leader))).await?;
