@@ -115,6 +115,23 @@ class WriteTest(TypedDict):
     token: str
 
 
+class ClientQuery(TypedDict):
+    unused: bool
+
+
+class StartupQuery(TypedDict):
+    unused: bool
+
+
+class RuntimeQuery(TypedDict):
+    unused: bool
+
+
+class LogQuery(TypedDict):
+    services: list[str]
+    messages: bool
+
+
 class ProbeRequest(TypedDict):
     seconds: int
     etcd: Optional[EtcdQuery]
@@ -129,6 +146,10 @@ class ProbeRequest(TypedDict):
     network: Optional[NetworkTests]
     certificates: dict[str, PresentedCertificate]
     write_test: Optional[WriteTest]
+    logs: Optional[LogQuery]
+    runtime: Optional[RuntimeQuery]
+    startup: Optional[StartupQuery]
+    client: Optional[ClientQuery]
 
 
 class HttpReply(TypedDict):

@@ -9,6 +9,8 @@ import json
 import os
 import threading
 import time
+from functools import partial
+from importlib import import_module
 
 from . import archive_probe, etcd, network, patroni, process, systemd
 from .haproxy import Haproxy
@@ -23,6 +25,9 @@ if TYPE_CHECKING:
     Queries = dict[str, Callable[[], object]]
 
 PATRONI_HELPERS = ["quorate-slots.service", "quorate-api-guard.service"]
+
+# The modules with a function `collect`. Each has a field in the request and in the result, and is compiled only if it is requested.
+CHECKS = ("client", "runtime", "startup")
 
 # Exists once a run of `apply` has completed on this host.
 CURRENT_GENERATION = "/var/lib/quorate/generations/current"
@@ -62,6 +67,10 @@ def firewall_state(rules_file: str, seconds: float) -> str:
     return "loaded" if "table inet quorate\n" in process.run(["nft", "list", "tables"], seconds) else "gone"
 
 
+def run_check(name: str, query: object, seconds: int) -> object:
+    return import_module(f"{__package__}.{name}").collect(query, seconds)
+
+
 def tcp_retries() -> int:
     with open("/proc/sys/net/ipv4/tcp_retries2", encoding="ascii") as file:
         return int(file.read())
@@ -74,12 +83,13 @@ class Probe:
         self.request = request
         self.seconds = request["seconds"]
         self.results: ProbeResult = {}
+        self.finished: dict[str, threading.Event] = {}
         # These queries make several requests, one after the other.
         database = request["database"]
         is_slow = request["write_test"] or request["network"] or (database and database["contents"])
         self.patience = 3 * self.seconds if is_slow else self.seconds + 1
         if test := request["write_test"]:
-            from .postgresql import fallback_seconds
+            from .client import fallback_seconds
 
             # The write and the read each open a connection.
             self.patience += 2 * fallback_seconds(test, self.seconds)
@@ -159,7 +169,7 @@ class Probe:
         request, seconds, vip = self.request, self.seconds, self.request["vip"]
         queries: Queries = {}
         if test := request["write_test"]:
-            from .postgresql import test_write
+            from .client import test_write
 
             queries["sql"] = lambda: test_write(test, seconds)
         if database := request["database"]:
@@ -171,6 +181,10 @@ class Probe:
             if url := request["patroni_url"]:
                 api = patroni.Patroni(url, seconds)
                 queries["patroni_history"] = lambda: api.get("/history")
+        if request["database"] or request["backups"]:
+            from .resources import file_systems
+
+            queries["file_systems"] = file_systems
         if request["tcp_retries"]:
             queries["tcp_retries"] = tcp_retries
         if backups := request["backups"]:
@@ -188,6 +202,13 @@ class Probe:
             queries["shown"] = self.certificate_faults
         if request["units"]:
             queries["units"] = lambda: systemd.states(request["units"], self.patience)
+        if logs := request["logs"]:
+            from .logs import collect as read_logs
+
+            queries["logs"] = lambda: read_logs(logs, self.answer, seconds)
+        for name in CHECKS:
+            if query := request.get(name):
+                queries[name] = partial(run_check, name, query, seconds)
         return queries
 
     def record(self, name: str, query: Callable[[], object]) -> None:
@@ -195,9 +216,22 @@ class Probe:
             self.results[name] = {"ok": query()}
         except Exception as error:
             self.results[name] = {"error": describe(error)}
+            if name in ("postgresql", "backups"):
+                from .resources import sessions
+
+                self.record("sessions", sessions)
+        if name in self.finished:
+            self.finished[name].set()
+
+    def answer(self, name: str) -> object:
+        """Waits for another query. Returns its value, or None if it failed or was not requested."""
+        if name in self.finished:
+            self.finished[name].wait(self.patience)
+        return self.results.get(name, {}).get("ok")
 
     def run(self, queries: Queries) -> ProbeResult:
         deadline = time.monotonic() + self.patience
+        self.finished = {name: threading.Event() for name in queries}
         threads = [threading.Thread(target=self.record, args=item, daemon=True) for item in queries.items()]
         for thread in threads:
             thread.start()

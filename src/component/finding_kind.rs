@@ -78,7 +78,7 @@ impl FindingKind {
 
 /// Returns what is known of all findings.
 pub fn finding_kinds() -> impl Iterator<Item = &'static FindingKind> {
-    super::all().flat_map(|component| component.finding_kinds)
+    super::all().map(|component| component.finding_kinds).chain(super::checks::KINDS).flatten()
 }
 
 /// Returns what is known of a finding.

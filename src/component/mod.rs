@@ -7,6 +7,7 @@ mod base;
 mod build;
 pub mod certificates;
 mod changes_table;
+pub mod checks;
 mod comments;
 mod conditions;
 mod desired;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{etcd, haproxy, nftables, patroni, pgbackrest, postgresql};
+use super::{checks, etcd, haproxy, nftables, patroni, postgresql};
 use crate::cluster::{Cluster, Endpoint, FirewallMode, Node, NodeRole, PROBE_ROLE, SecretName, Secrets, Tls};
 use crate::health::{Asked, OfDatabase};
 use crate::protocol::{
@@ -45,16 +45,18 @@ pub fn probe_request(cluster: &Cluster, node: &Node, secrets: &Secrets, asked: A
         tcp_retries: is_full && (has_database || node.has_role(NodeRole::Proxy)),
         database: (is_full && has_database).then(|| postgresql::probe_query(cluster, asked.contents)),
         // Without backups, this query still shows whether PostgreSQL accepts connections.
-        backups: (asked.database == OfDatabase::Backups && has_database).then(|| BackupQuery {
-            port: cluster.port(Endpoint::Postgresql),
-            sql: pgbackrest::question(cluster).to_owned(),
-        }),
+        backups: (asked.database == OfDatabase::Backups && has_database)
+            .then(|| BackupQuery { port: cluster.port(Endpoint::Postgresql), sql: postgresql::state_query(cluster) }),
         network: asked.network.then(|| NetworkTests {
             vip_port: cluster.vip_of(node).map(|_| cluster.port(Endpoint::Primary)),
             etcd_peers: peers.map(|other| cluster.address(Endpoint::EtcdPeer, other)).collect(),
             firewall_rules: (cluster.firewall.mode == FirewallMode::Close).then(|| nftables::TABLE.to_owned()),
         }),
         certificates: if checks_certificates { certificates(cluster, node) } else { BTreeMap::new() },
+        client: checks::client::query(cluster, node, asked),
+        startup: checks::startup::query(cluster, node, asked),
+        runtime: checks::runtime::query(cluster, node, asked),
+        logs: checks::logs::query(cluster, node, asked),
         write_test: token.zip(secrets.get(&SecretName::Probe)).map(|(token, password)| WriteTest {
             hosts: cluster.entry_addresses(),
             primary_port: cluster.port(Endpoint::Primary),

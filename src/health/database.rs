@@ -68,6 +68,12 @@ pub struct Database {
     pub default_tablespaces: BTreeMap<String, String>,
     /// Its replication slots and the state of its WAL.
     pub replication: Replication,
+    /// The result of `startup.sql`.
+    pub configuration: Option<super::Configuration>,
+    /// The result of `resources.sql`.
+    pub resources: Option<super::Resources>,
+    /// The result of `commits.sql`.
+    pub commits: Option<super::Commits>,
 }
 
 /// The settings that a database was created with.
@@ -157,6 +163,9 @@ impl Database {
                 "contents" => database.add_contents(field(), &field()),
                 "scan_failed" => drop(database.contents.failed.insert(field(), field())),
                 "replication" => database.replication = serde_json::from_str(&field())?,
+                "commits" => database.commits = Some(serde_json::from_str(&field())?),
+                "resources" => database.resources = Some(serde_json::from_str(&field())?),
+                "configuration" => database.configuration = Some(serde_json::from_str(&field())?),
                 "tablespace" => {
                     let (name, owner, location) = (field(), field(), field());
                     database.tablespaces.insert(name, super::ExistingTablespace { owner, location });

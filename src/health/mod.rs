@@ -4,15 +4,20 @@
 
 mod archive;
 mod certificate;
+mod client;
 mod cluster_state;
 mod contents;
 mod database;
 pub mod drill;
 mod finding;
 mod guc;
+mod logs;
 mod normalized;
 mod probe;
 mod replication;
+mod resources;
+mod runtime;
+mod startup;
 mod status;
 mod storage;
 mod survey;
@@ -23,13 +28,18 @@ use std::collections::{BTreeMap, BTreeSet};
 
 pub use archive::{Archive, ArchiveStatus, Backlog, FileSystem, Note, trend};
 pub use certificate::{Certificate, CertificateFault};
+pub use client::*;
 pub use cluster_state::{ClusterState, Login, Voters};
 pub use contents::{Available, Contents, Objects, Prepared};
 pub use database::{Database, DatabaseLocale, Own, Transaction};
 pub use finding::{Finding, Level, Verdict, age, size};
 pub use guc::{Guc, plain, truth};
+pub use logs::*;
 pub use probe::{Claimants, Closed, Http, Probe, Server, Sql, Stat, Told, Unit};
 pub use replication::{Rejoin, RejoinFailure, Replication, SlotClient, SlotState};
+pub use resources::*;
+pub use runtime::*;
+pub use startup::*;
 pub use status::{Clients, Doing, LossEffect, NodeStatus, Role, Route, Routes, Run, Service, Status};
 pub use storage::{ExistingTablespace, Storage, StorageContent, StorageDirectory};
 pub use survey::{AddressFault, Disk, Firewalls, Kernel, Listener, Survey};
@@ -141,7 +151,10 @@ pub enum OfDatabase {
 
 /// How much a host is asked.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[allow(clippy::struct_excessive_bools, reason = "independent selections")]
 pub struct Asked<'a> {
+    /// What is read from the logs of the daemons.
+    pub logs: OfLogs,
     /// Whether systemd is asked for the units' states.
     pub units: bool,
     /// What PostgreSQL is asked.
@@ -150,6 +163,8 @@ pub struct Asked<'a> {
     pub contents: bool,
     /// Whether the network is asked too: etcd's peers whether they can be reached, and everybody who answers for the VIP.
     pub network: bool,
+    /// Whether a database node logs in through the entry address, without a secret of the control machine.
+    pub login: bool,
     /// Seconds that each single question may take, if that is less than a gate gives.
     pub limit: Option<u32>,
     /// A text to write and read through the entry address. Only a database node does that.

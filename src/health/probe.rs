@@ -127,6 +127,24 @@ pub struct Probe {
     /// SQL through the entry address, from the host that was asked for it.
     #[serde(default)]
     pub sql: Option<Told<Sql>>,
+    /// The file systems of the WAL, the data directory and the tablespaces.
+    #[serde(default)]
+    pub file_systems: Option<Told<Vec<super::DatabaseDisk>>>,
+    /// The client sessions according to the process titles. They are listed only if the SQL query failed.
+    #[serde(default)]
+    pub sessions: Option<Told<Vec<super::SessionGroup>>>,
+    /// What the logs of the daemons report.
+    #[serde(default)]
+    pub logs: Option<Told<super::Logs>>,
+    /// The state of the daemons that was set by hand.
+    #[serde(default)]
+    pub runtime: Option<Told<super::Runtime>>,
+    /// Whether each node could reload its configuration, start again and become the leader.
+    #[serde(default)]
+    pub startup: Option<Told<super::Startup>>,
+    /// Whether an ordinary client can log in and commit.
+    #[serde(default)]
+    pub client: Option<Told<super::ClientResult>>,
 }
 
 impl Probe {
@@ -136,6 +154,11 @@ impl Probe {
     /// What is not as the probe writes it.
     pub fn parse(output: &[u8]) -> Result<Self, serde_json::Error> {
         serde_json::from_slice(output)
+    }
+
+    /// Returns PostgreSQL's answer to the full query, or else to the shorter one of `status`.
+    pub fn database(&self) -> Option<&Database> {
+        self.postgresql.as_ref().or(self.backups.as_ref())?.ok()
     }
 }
 

@@ -35,6 +35,9 @@ pub struct Status {
     pub backup_seconds: Option<u64>,
     /// The archive backlog, if the cluster has backups and its leader responded.
     pub archive: Option<ArchiveStatus>,
+    /// The use of resources on each database node that responded.
+    #[serde(skip)]
+    pub resources: std::collections::BTreeMap<NodeName, super::Resources>,
     /// Whether every node has the default roles.
     #[serde(skip)]
     pub has_default_roles: bool,

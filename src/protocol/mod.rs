@@ -1,15 +1,21 @@
 //! The requests to the node program in `node/`, and its responses. `node/quorate_node/messages.py` has the same types, and the tests of
 //! both sides read the examples in `node/tests/examples/`.
 
+mod client;
 mod jobs;
+mod logs;
 mod measure;
 mod probe;
 mod restore;
+mod runtime;
 mod services;
 pub mod sources;
+mod startup;
 mod validation;
 
+pub use client::*;
 pub use jobs::{JobDefinition, JobOperation, JobProgram, JobProgress, JobState, JobStatus};
+pub use logs::*;
 pub use measure::{
     MeasureClient, MeasureDatabase, MeasureOperation, MeasureSources, MeasureStatus, SampledMember, SampledServer,
     Samples,
@@ -21,11 +27,13 @@ pub use probe::{
 pub use restore::{
     CopyState, ReplicationSlot, RestorePurpose, RestoreStage, RestoreState, RestoreStep, Restored, ServerRole, Verified,
 };
+pub use runtime::*;
 use serde::{Deserialize, Serialize};
 pub use services::{
     EtcdAccess, EtcdOperation, EtcdRequest, FormerLeader, HaproxyOperation, HttpResponse, OutageWriter,
     PatroniOperation, PatroniRequest, PostgresqlOperation, PostgresqlRequest, UnitAction,
 };
+pub use startup::*;
 pub use validation::{CertificateDetails, CertificateFile, CertificateValidation, Rehearsal, RehearsalRequest};
 
 use crate::cluster::Secret;

@@ -36,6 +36,14 @@ pub struct ProbeRequest {
     pub certificates: BTreeMap<String, PresentedCertificate>,
     /// A write and a read through the entry address.
     pub write_test: Option<WriteTest>,
+    /// What the logs of the daemons report.
+    pub logs: Option<super::LogQuery>,
+    /// The state of the daemons that was set by hand.
+    pub runtime: Option<super::RuntimeQuery>,
+    /// Whether each node could reload its configuration, start again and become the leader.
+    pub startup: Option<super::StartupQuery>,
+    /// Whether an ordinary client can log in and commit.
+    pub client: Option<super::ClientQuery>,
 }
 
 /// The location of an etcd member.

@@ -43,6 +43,7 @@ pub fn cluster_state(cluster: &Cluster, probes: &Probes) -> ClusterState {
     for health in component::health() {
         health.fill_state(cluster, &answers, &mut cluster_state);
     }
+    component::checks::runtime::fill_state(cluster, &answers, &mut cluster_state);
     cluster_state
 }
 
@@ -72,6 +73,7 @@ pub fn judge(cluster: &Cluster, wanted: Wanted<'_>, probes: &Probes, scope: Scop
     let mut findings = silent(probes);
     findings.extend(component::health().flat_map(|health| health.findings(&evidence)));
     if scope >= Scope::Everything {
+        findings.extend(component::checks::findings(&evidence));
         findings.extend(units::findings(cluster, &answers, &silenced));
         component::postgresql::explain_symptoms(&evidence, &mut findings);
     }

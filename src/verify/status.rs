@@ -59,6 +59,10 @@ pub fn status(cluster: &Cluster, probes: &Probes) -> Status {
         limited_by: least.map_or(Phrase::EMPTY, |(_, why)| why),
         backup_seconds: state.leader.as_ref().and_then(|leader| pgbackrest::age_of_last(answers.get(leader)?)),
         archive: state.leader.as_ref().and_then(|leader| pgbackrest::archive_status(cluster, leader, &answers)),
+        resources: answers
+            .iter()
+            .filter_map(|(name, probe)| Some(((*name).clone(), probe.database()?.resources.clone()?)))
+            .collect(),
         has_default_roles: cluster.has_default_roles(),
         services: super::services().filter(|service| cluster.running(*service).next().is_some()).collect(),
         nodes,

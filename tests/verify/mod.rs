@@ -3,6 +3,11 @@
 mod applications;
 mod archiving;
 mod backup_health;
+mod client;
 pub(crate) mod findings;
+mod logs;
 mod replication;
+mod resources;
+mod runtime;
+mod startup;
 mod unreadable;

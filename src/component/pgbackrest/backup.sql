@@ -1,6 +1,4 @@
 -- What the leader knows of its backups. Asked last: before the first one there is no table.
-SET search_path = pg_catalog;
-SELECT pg_catalog.json_build_array('server', pg_catalog.pg_is_in_recovery());
 SELECT pg_catalog.json_build_array('archiver', coalesce(last_failed_time > coalesce(last_archived_time, '-infinity'), false), last_failed_wal)
     FROM pg_catalog.pg_stat_get_archiver();
 -- The backlog: `health/archive.rs`. A status file keeps the time at which its segment was completed. Renaming it to .done sets its change time.

@@ -117,10 +117,15 @@ impl Rollout for Postgresql {
 pub(super) fn probe_query(cluster: &Cluster, contents: bool) -> crate::protocol::DatabaseQuery {
     crate::protocol::DatabaseQuery {
         port: cluster.port(Endpoint::Postgresql),
-        sql: deviation::objects(cluster) + health::QUESTION + pgbackrest::question(cluster),
+        sql: deviation::objects(cluster) + health::QUESTION + &state_query(cluster),
         parameters: deviation::parameter_names(cluster),
         contents: contents.then(|| extensions::QUERY.to_owned()),
     }
+}
+
+/// Returns the part of the query that needs no secret, which `status` runs too.
+pub(super) fn state_query(cluster: &Cluster) -> String {
+    [include_str!("session.sql"), &super::checks::sql(), pgbackrest::question(cluster)].concat()
 }
 
 impl Health for Postgresql {

@@ -8,6 +8,7 @@ mod changes;
 mod clients;
 mod databases;
 mod debian;
+mod diagnosis;
 mod etcd;
 mod failover;
 mod install;

@@ -1,0 +1,8 @@
+"""The state of the daemons that was set by hand."""
+
+from __future__ import annotations
+
+
+def collect(query: object, seconds: int) -> object:
+    """Runs in a thread of its own. `probe.py` waits for it as long as for the other queries."""
+    raise NotImplementedError

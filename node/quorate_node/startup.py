@@ -1,0 +1,8 @@
+"""Whether each node could reload its configuration, start again and become the leader."""
+
+from __future__ import annotations
+
+
+def collect(query: object, seconds: int) -> object:
+    """Runs in a thread of its own. `probe.py` waits for it as long as for the other queries."""
+    raise NotImplementedError

@@ -1,0 +1,1 @@
+-- One row for `health/client.rs`: json_build_array('commits', an object).

@@ -1,0 +1,25 @@
+//! The health checks that ask the daemons a general question, and belong to no single component.
+
+pub mod client;
+pub mod logs;
+pub mod resources;
+pub mod runtime;
+pub mod startup;
+
+use super::FindingKind;
+use crate::health::{Evidence, Finding};
+
+/// The kinds of their findings.
+pub(super) const KINDS: [&[FindingKind]; 5] =
+    [client::KINDS, resources::KINDS, startup::KINDS, runtime::KINDS, logs::KINDS];
+
+/// Returns their statements for the psql session that both `status` and `verify` open on each database node.
+pub(super) fn sql() -> String {
+    [client::SQL, resources::SQL, startup::SQL].concat()
+}
+
+/// Returns their findings.
+pub fn findings(evidence: &Evidence<'_>) -> Vec<Finding> {
+    let checks = [startup::findings, resources::findings, client::findings, runtime::findings, logs::findings];
+    checks.into_iter().flat_map(|findings| findings(evidence)).collect()
+}

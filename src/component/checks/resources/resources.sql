@@ -1,0 +1,1 @@
+-- One row for `health/resources.rs`: json_build_array('resources', an object).

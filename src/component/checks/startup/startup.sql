@@ -1,0 +1,1 @@
+-- One row for `health/startup.rs`: json_build_array('configuration', an object).

@@ -1,0 +1,7 @@
+//! Mistakes by hand that `verify`, `status` and the operations must report with their cause. Debian 13.
+
+mod client;
+mod logs;
+mod resources;
+mod runtime;
+mod startup;

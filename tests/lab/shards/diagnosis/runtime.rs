@@ -1,0 +1,1 @@
+//! The state of the daemons that was set by hand.

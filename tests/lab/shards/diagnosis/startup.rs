@@ -1,0 +1,1 @@
+//! Whether each node could reload its configuration, start again and become the leader.

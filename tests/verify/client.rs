@@ -1,0 +1,1 @@
+//! Whether an ordinary client can log in and commit.
