@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::Disk;
 
-/// The result of `plan/questions/storage.sh`. It is empty if the inventory sets no such directory.
+/// The result of `plan/questions/storage.sh`. Only `wal_disk` is known if the inventory sets no such directory.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Storage {
     /// `postgresql.wal_dir` and the tablespace locations, by path. A directory that could not be examined is absent.
@@ -13,7 +13,7 @@ pub struct Storage {
     pub wal: Option<String>,
     /// The `postgresql.wal_dir` that was last applied to the node.
     pub applied_wal_dir: Option<String>,
-    /// The file system of `postgresql.wal_dir`.
+    /// The file system of `postgresql.wal_dir`, or else of the existing `pg_wal`.
     pub wal_disk: Option<Disk>,
 }
 

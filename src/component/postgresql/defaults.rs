@@ -83,13 +83,16 @@ fn max_wal_size(disk: Option<u64>) -> u64 {
 }
 
 /// Returns 30 % of the disk up to 100 GB, or 10 % if that is more. The value is rounded down by up to a quarter, so that it does not
-/// change when the file system grows a little.
+/// change when the file system grows a little. It is at least 1 GB, but never more than half of the disk.
 fn slot_limit(disk: Option<u64>) -> u64 {
     let rounded = |bytes: u64| {
         let gigabytes = bytes / GB;
         gigabytes - gigabytes % (gigabytes / 4).checked_ilog2().map_or(1, |power| 1 << power)
     };
-    disk.map_or(10, |disk| rounded(disk / 10 * 3).clamp(1, 100).max(rounded(disk / 10))) * GB
+    disk.map_or(10 * GB, |disk| {
+        let least = 1 << (disk / 2).clamp(32 * MB, GB).ilog2();
+        (rounded(disk / 10 * 3).min(100).max(rounded(disk / 10)) * GB).max(least)
+    })
 }
 
 fn replication(Sizing { replication_slots, .. }: Sizing) -> Vec<Parameter> {

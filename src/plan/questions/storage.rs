@@ -18,7 +18,7 @@ pub(super) fn parse<'a>(text: &impl Fn(&str) -> &'a str) -> Storage {
         directories: text("storage").lines().filter_map(directory).collect(),
         wal: path("storage_wal"),
         applied_wal_dir: path("storage_applied"),
-        wal_disk: wal_disk.map(|(_, disk)| disk),
+        wal_disk: wal_disk.or_else(|| super::survey::disk(text("storage_wal_disk").trim())).map(|(_, disk)| disk),
     }
 }
 

@@ -25,9 +25,11 @@ storage_directory() {
 }
 storage_survey() { for directory in ${storage_directories-}; do storage_directory "$directory"; done; }
 storage_current_wal() {
-    data=$(sed -n "s/^  data_dir: '\(\/.*\)'$/\1/p" /etc/patroni/patroni.yml)
-    [ ! -e "$data/global/pg_control" ] || readlink -- "$data/pg_wal" || echo "$data/pg_wal"
+    [ ! -e "$storage_data/global/pg_control" ] || readlink -- "$storage_data/pg_wal" || echo "$storage_data/pg_wal"
 }
+storage_data=$(sed -n "s/^  data_dir: '\(\/.*\)'$/\1/p" /etc/patroni/patroni.yml 2>/dev/null)
+# pg_wal can be a link or a mount point even if the inventory sets no wal_dir.
+[ -z "$storage_data" ] || section storage_wal_disk stat -f -c '%a %f %b %S %n' "$storage_data/pg_wal/."
 if [ -n "${storage_directories-}" ]; then
     section storage storage_survey
     say storage_wal_dir "${storage_wal-}"
