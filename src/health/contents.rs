@@ -26,6 +26,11 @@ pub struct Objects {
     pub unlogged: Vec<String>,
     /// The number of all such tables.
     pub unlogged_count: usize,
+    /// The collations that its columns and indexes use, if they have a version.
+    #[serde(default)]
+    pub collations: Vec<super::CollationVersion>,
+    /// A temporary table that is older than `autovacuum_freeze_max_age`, as `schema.table`.
+    pub old_temporary_table: Option<String>,
 }
 
 /// The extensions and libraries that are installed on a host.

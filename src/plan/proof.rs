@@ -96,7 +96,6 @@ fn room(hosts: &Hosts) -> Finding {
             ),
         );
     }
-    Finding::degraded(ID, "cluster", Message::clauses(short)).remedy(msg!(
-        "Free up space or enlarge the disk, because PostgreSQL stops when its disk is full. Run `du -xsh /var/lib/postgresql/*/*/pg_wal` on the node to see whether WAL uses the space."
-    ))
+    Finding::degraded(ID, "cluster", Message::clauses(short))
+        .remedy(msg!("Free up space or enlarge the disk. PostgreSQL stops when its disk is full."))
 }

@@ -1,12 +1,55 @@
-//! The resources that run out.
+//! The resources that run out: transaction IDs, connection slots, disks and collation versions.
 
-use crate::component::FindingKind;
-use crate::health::{Evidence, Finding};
+mod collation;
+mod connections;
+mod disks;
+mod wraparound;
 
-pub(super) const KINDS: &[FindingKind] = &[];
+pub use collation::collation_refusal;
+pub use disks::wal_disks;
+
+use crate::cluster::{NodeName, NodeRole};
+use crate::component::{Ends, FindingKind};
+use crate::health::{COLLATION, CONNECTIONS, Database, Evidence, Finding, Resources, WAL_DISK, WRAPAROUND};
+
+pub(super) const KINDS: &[FindingKind] = &[
+    FindingKind::new(WRAPAROUND).ends(Ends::Never),
+    FindingKind::new(CONNECTIONS).shuts_out().ends(Ends::Never),
+    FindingKind::new(WAL_DISK).ends(Ends::Never),
+    FindingKind::new(COLLATION).ends(Ends::Never),
+];
 
 pub(super) const SQL: &str = include_str!("resources.sql");
 
-pub(super) const fn findings(_: &Evidence<'_>) -> Vec<Finding> {
-    Vec::new()
+/// A server that has reported its resources.
+#[derive(Clone, Copy)]
+struct Server<'a> {
+    node: &'a NodeName,
+    database: &'a Database,
+    resources: &'a Resources,
+}
+
+impl<'a> Server<'a> {
+    fn new(node: &'a NodeName, database: &'a Database) -> Option<Self> {
+        Some(Self { node, database, resources: database.resources.as_ref()? })
+    }
+}
+
+pub(super) fn findings(evidence: &Evidence<'_>) -> Vec<Finding> {
+    let answers = evidence.answers_of(NodeRole::Database);
+    let servers: Vec<Server<'_>> =
+        answers.iter().filter_map(|(node, probe)| Server::new(node, probe.database()?)).collect();
+    let (replicas, primaries): (Vec<_>, Vec<_>) = servers.into_iter().partition(|server| server.database.in_recovery);
+    let primary = primaries.iter().find(|server| Some(server.node) == evidence.leader).or(primaries.first()).copied();
+    let mut findings = Vec::new();
+    findings.extend(primary.map(|primary| wraparound::finding(primary, &replicas)));
+    findings.extend(connections::findings(evidence, &answers));
+    findings.extend(disks::findings(evidence.leader, &answers));
+    findings.extend(primary.into_iter().flat_map(|primary| collation::findings(primary, &replicas)));
+    findings
+}
+
+/// Quotes a name as a string constant for a statement in a hint.
+fn literal(name: &str) -> String {
+    format!("'{}'", name.replace('\'', "''"))
 }
