@@ -17,6 +17,7 @@ SOCKET = "/run/haproxy/admin.sock"
 STATE_FILE = "/run/haproxy/servers.state"
 WORKER_FILE = "/run/haproxy/worker"
 PID_FILE = "/run/haproxy/haproxy.pid"
+STAGED_CONFIGURATION = "/etc/haproxy/.quorate-new-haproxy.cfg~"
 
 RELOAD_SECONDS = 10
 
@@ -36,13 +37,15 @@ def worker_pid() -> str:
 
 
 def server_states() -> str:
-    """Returns the servers' states without the address and port of their checks, which would override the new configuration."""
-    rows = [row.split(" ") for row in command("show servers state").split("\n")]
-    names = next(row[1:] for row in rows if row[0] == "#")
-    for row in rows:
-        if len(row) == len(names):
-            row[:] = [{"srv_check_port": "0", "srv_check_addr": "-"}.get(name, value) for name, value in zip(names, row)]
-    return "\n".join(map(" ".join, rows))
+    """Returns the results of the servers' health checks. Anything else in the state file would override the new configuration."""
+    from . import haproxy_runtime
+
+    # The state file always sets a server's port, so it must be the one in the file that is about to be loaded.
+    path = STAGED_CONFIGURATION if os.path.exists(STAGED_CONFIGURATION) else haproxy_runtime.CONFIGURATION
+    sections = haproxy_runtime.read_configuration(path)
+    rows = [haproxy_runtime.as_configured(row, sections) for row in haproxy_runtime.server_rows(Haproxy(SOCKET, 3))]
+    unset = {"srv_check_port": "0", "srv_check_addr": "-"}
+    return "1\n" + "".join(" ".join(unset.get(name, value) for name, value in row.items()) + "\n" for row in rows)
 
 
 def save_state() -> None:

@@ -1,8 +1,172 @@
-"""The state of the daemons that was set by hand."""
+"""The state of the running daemons that no file shows. src/component/checks/runtime/ evaluates it."""
 
 from __future__ import annotations
 
+import base64
+import contextlib
+import json
+import os
+import re
+import signal
+import time
 
-def collect(query: object, seconds: int) -> object:
-    """Runs in a thread of its own. `probe.py` waits for it as long as for the other queries."""
-    raise NotImplementedError
+from . import network
+from .etcd import Etcd
+from .haproxy import Haproxy
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+    from typing import Any
+
+    from .messages import EtcdUsers, EtcdUsersQuery, Runtime, RuntimeQuery, Vrrp
+
+KEEPALIVED_CONFIGURATION = "/etc/keepalived/keepalived.conf"
+PATRONI_CONFIGURATION = "/etc/patroni/patroni.yml"
+
+# The mount points of systemd's cgroup hierarchy: unified, hybrid and legacy.
+CGROUP_ROOTS = ("/sys/fs/cgroup", "/sys/fs/cgroup/unified", "/sys/fs/cgroup/systemd")
+
+DAEMON_PROGRAMS = ("etcd", "haproxy", "keepalived", "patroni", "postgres")
+
+# Patroni's unit also has a process for each session of PostgreSQL, so only the first ones are checked.
+PROCESSES_PER_UNIT = 64
+
+# keepalived is in the state FAULT until its check of HAProxy has succeeded twice.
+SETTLING_SECONDS = 10
+
+DUMP_SECONDS = 1
+
+# One service that does not respond must not hide the state of the others. Other findings report it.
+UNKNOWN = (OSError, LookupError, ValueError)
+
+
+class Process:
+    """A running process."""
+
+    def __init__(self, pid: int) -> None:
+        with open(f"/proc/{pid}/stat", encoding="utf-8", errors="replace") as file:
+            name, _, rest = file.read().partition("(")[2].rpartition(")")
+        fields = rest.split()
+        self.pid, self.name, self.is_stopped = pid, name, fields[0] == "T"
+        self.age = time.clock_gettime(time.CLOCK_BOOTTIME) - int(fields[19]) / os.sysconf("SC_CLK_TCK")
+
+
+def processes(service: str) -> Iterator[Process]:
+    """Yields the daemons' processes in a service's unit."""
+    for root in CGROUP_ROOTS:
+        with contextlib.suppress(OSError), open(f"{root}/system.slice/{service}.service/cgroup.procs", encoding="ascii") as file:
+            for pid in file.read().split()[:PROCESSES_PER_UNIT]:
+                with contextlib.suppress(*UNKNOWN):  # The process has exited.
+                    if (process := Process(int(pid))).name in DAEMON_PROGRAMS:
+                        yield process
+            return
+
+
+def dump_keepalived(pid: int) -> str:
+    """Makes keepalived write its state to its own /tmp, and returns it."""
+    path = f"/proc/{pid}/root/tmp/keepalived.data"
+
+    def read() -> tuple[int, str]:
+        # Without PrivateTmp, any user can create this file.
+        with contextlib.suppress(OSError), open(os.open(path, os.O_NOFOLLOW | os.O_NONBLOCK), "rb") as file:
+            if (status := os.fstat(file.fileno())).st_uid == 0:
+                return status.st_mtime_ns, file.read(1 << 20).decode("utf-8", "replace")
+        return 0, ""
+
+    previous, deadline = read()[0], time.monotonic() + DUMP_SECONDS
+    os.kill(pid, signal.SIGUSR1)
+    while time.monotonic() < deadline:
+        time.sleep(0.01)
+        modified, text = read()
+        # The interfaces are the last section.
+        if modified != previous and "< Interfaces >" in text:
+            return text
+    raise TimeoutError("keepalived did not write its state")
+
+
+def vrrp(keepalived: list[Process], vip: str) -> Vrrp | None:
+    """Returns the state of the VRRP instance that has the VIP. It is unknown while keepalived is starting or stopped."""
+    main = max(keepalived, key=lambda process: process.age)
+    if main.age < SETTLING_SECONDS or any(process.is_stopped for process in keepalived):
+        return None
+    had_vip = network.is_local(vip)
+    dump = dump_keepalived(main.pid)
+    instances = dump.partition("< VRRP Sockpool >")[0].split(" VRRP Instance = ")[1:]
+    instance = [text for text in instances if re.search(rf"^ +{re.escape(vip)}[ /]", text, re.MULTILINE)][0]
+    with open(KEEPALIVED_CONFIGURATION, encoding="utf-8", errors="replace") as file:
+        configured = re.findall(r"^\s*priority\s+(\d+)", file.read(), re.MULTILINE)
+    return {
+        "state": re.findall(r"^   State = (\w+)", instance, re.MULTILINE)[0],
+        # The address moves at a change of the state, so it must be there both before and after the dump.
+        "has_vip": had_vip and network.is_local(vip),
+        "priority": int(re.findall(r"^   Priority = (\d+)", instance, re.MULTILINE)[0]),
+        "configured_priority": int(configured[0]) if len(configured) == 1 else None,
+        "raised_files": re.findall(r"^   File = (.*)\n   Status = -?[1-9]", dump, re.MULTILINE),
+        "script_fails": "\n   Status = BAD\n" in dump,
+    }
+
+
+def patroni_tags() -> dict[str, str]:
+    """Returns the tags in Patroni's configuration file, if it has them in block style."""
+    with open(PATRONI_CONFIGURATION, encoding="utf-8", errors="replace") as file:
+        section = re.findall(r"^tags:[ \t]*\n((?:[ #].*\n?|\n)*)", file.read(), re.MULTILINE)[-1]
+    return dict(re.findall(r"""^ +(\w+): +['"]?([^\s'"]*)""", section, re.MULTILINE))
+
+
+def etcd_users(query: EtcdUsersQuery, seconds: int) -> EtcdUsers:
+    """Returns all users and roles, and the rights of Patroni's user."""
+    etcd = Etcd(query["url"], query["socket"], seconds)
+
+    def auth(path: str, field: str, **body: str) -> Any:
+        reply = etcd.request(f"/v3/auth/{path}", body, socket_only=True)
+        if reply["status"] != 200:
+            raise OSError(reply["text"])
+        return json.loads(reply["text"]).get(field, [])
+
+    def describe(permission: dict[str, str]) -> str:
+        keys = (base64.b64decode(permission.get(field, "")).decode("utf-8", "replace") for field in ("key", "range_end"))
+        # The gateway omits the default type.
+        return " ".join([permission.get("permType", "READ"), *keys])
+
+    name, users, roles = query["name"], auth("user/list", "users"), auth("role/list", "roles")
+    return {
+        "users": users,
+        "roles": roles,
+        "granted_roles": auth("user/get", "roles", name=name) if name in users else [],
+        "permissions": list(map(describe, auth("role/get", "perm", role=name))) if name in roles else [],
+    }
+
+
+def collect(query: RuntimeQuery, seconds: int) -> Runtime:
+    """Returns the state of the services on this host. A part is None if it is unknown."""
+    units = {service: list(processes(service)) for service in query["services"]}
+    result: Runtime = {
+        "stopped": [
+            {"service": service, "program": process.name, "pid": process.pid}
+            for service, unit in units.items()
+            for process in unit
+            if process.is_stopped
+        ],
+        "haproxy_has_settled": any(process.age >= SETTLING_SECONDS for process in units.get("haproxy", [])),
+        "haproxy": None,
+        "vrrp": None,
+        "patroni_tags": None,
+        "etcd_users": None,
+    }
+    stopped = {process["service"] for process in result["stopped"]}
+    if (socket := query["haproxy_socket"]) and "haproxy" not in stopped:
+        from . import haproxy_runtime
+
+        with contextlib.suppress(*UNKNOWN):
+            result["haproxy"] = haproxy_runtime.differences(Haproxy(socket, seconds))
+    if units.get("keepalived") and (vip := query["vip"]):
+        with contextlib.suppress(*UNKNOWN):
+            result["vrrp"] = vrrp(units["keepalived"], vip)
+    if "patroni" in units:
+        with contextlib.suppress(*UNKNOWN):
+            result["patroni_tags"] = patroni_tags()
+    if (etcd := query["etcd"]) and "etcd" not in stopped:
+        with contextlib.suppress(*UNKNOWN):
+            result["etcd_users"] = etcd_users(etcd, seconds)
+    return result

@@ -1,6 +1,8 @@
 //! Prints a plan as text or as JSON records.
 
 use quorate::cluster::Secrets;
+use quorate::component::checks::runtime;
+use quorate::message::msg;
 use quorate::observe::{Observation, RunContext};
 use quorate::plan::{Action, ActionJson, ActionKind, Difference, PackageUpgrade, Summary, ValueChange};
 use quorate::report::{self, JsonLines};
@@ -11,13 +13,15 @@ use super::failure::Failure;
 use super::output::{self, Stdout};
 use super::run_input::RunInput;
 
-/// Shows a plan, and the known bugs of the versions in it.
+/// Shows a plan, the known bugs of the versions in it, and the runtime state that it leaves to the operator.
 pub(crate) fn show(context: &Context, input: &RunInput, observation: &Observation) -> Result<(), Failure> {
     let plan = &observation.plan;
     for note in input.replaced() {
         context.remark(note);
     }
-    let bad = observation.bad_versions(&input.cluster);
+    let manual = runtime::report(plan.runtime.iter().filter(|one| one.is_manual()));
+    let has_manual = !manual.is_empty();
+    let bad = [observation.bad_versions(&input.cluster), manual].concat();
     if context.json {
         let mut lines = context.json_lines("plan")?;
         for finding in &bad {
@@ -29,7 +33,9 @@ pub(crate) fn show(context: &Context, input: &RunInput, observation: &Observatio
         if !bad.is_empty() {
             output::note(report::table(&bad, false, context.err).trim_end());
         }
-        if plan.is_empty() {
+        if plan.is_empty() && has_manual {
+            context.remark(msg!("the plan has no actions: `quorate apply` does not clear the state above"));
+        } else if plan.is_empty() {
             input.skip.nothing_to_do(context, observation.detour.is_some());
         } else {
             output::print(&report::plan(&input.run_context(), observation, context.out));

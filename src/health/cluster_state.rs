@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
-use super::{Database, WalPosition};
+use super::{Database, Prevented, RuntimeDifference, WalPosition};
 use crate::cluster::{Cluster, NodeName, Version};
 
 /// How the cluster stands. What nobody could tell is absent, never guessed.
@@ -60,6 +60,8 @@ pub struct ClusterState {
     pub unreachable_primaries: BTreeSet<NodeName>,
     /// The nodes without the role `postgresql`. Patroni never lists them.
     pub without_database: BTreeSet<NodeName>,
+    /// The state of the running daemons that the inventory does not describe. Only a full query finds all of it.
+    pub runtime: Vec<RuntimeDifference>,
 }
 
 impl ClusterState {
@@ -99,6 +101,24 @@ impl ClusterState {
             self.voters.serving.contains(name) || (self.voters.non_voters.contains(name) && self.mute.contains(name));
         let serves_alone = is_up && !self.members.contains(name);
         self.is_newcomer(name) || (serves_alone && self.is_unlisted(name) && !self.without_database.contains(name))
+    }
+
+    /// Returns why proxies would not route writes to a node if it became the leader. Each difference names its proxy.
+    pub fn routing_obstacles<'a>(&'a self, node: &'a NodeName) -> impl Iterator<Item = &'a RuntimeDifference> {
+        self.runtime.iter().filter(move |one| match &one.prevents {
+            Some(Prevented::RoutingTo(server)) => server == node.as_str(),
+            other => *other == Some(Prevented::Routing),
+        })
+    }
+
+    /// Returns why a node could not take the VIP.
+    pub fn vip_obstacles<'a>(&'a self, node: &'a NodeName) -> impl Iterator<Item = &'a RuntimeDifference> {
+        self.runtime.iter().filter(move |one| one.node == *node && one.prevents == Some(Prevented::HoldingVip))
+    }
+
+    /// Returns why a replica does not replay the WAL that it receives.
+    pub fn replay_obstacles<'a>(&'a self, node: &'a NodeName) -> impl Iterator<Item = &'a RuntimeDifference> {
+        self.runtime.iter().filter(move |one| one.node == *node && one.prevents == Some(Prevented::Replay))
     }
 
     fn is_unlisted(&self, name: &NodeName) -> bool {

@@ -1,10 +1,10 @@
 //! When etcd authentication is disabled and enabled. A leader whose Patroni cannot log in demotes itself, so authentication is off
 //! while Patroni's password changes. Client certificates are required throughout.
 
-use super::{Action, ActionKind, Impact, Origin, Plan, Situation};
+use super::{Action, ActionKind, Impact, Origin, Plan, Reason, Situation, runtime};
 use crate::cluster::{ComponentName, NodeName, NodeRole, Tls};
 use crate::component::{etcd, patroni, rules};
-use crate::health::Login;
+use crate::health::{Login, RuntimeRepair};
 use crate::message::msg;
 
 /// Returns the actions that the other changes of a plan require.
@@ -32,8 +32,17 @@ pub(super) fn actions(plan: &Plan, situation: Situation<'_>, origin: Origin) -> 
     };
     // The Patroni on an unreachable host may not have the password.
     let all_reachable = nodes.keys().filter(|name| is_database(name)).all(|name| situation.host(name).is_some());
-    let enable = (wanted && all_reachable && (disable.is_some() || login == Some(Login::NotDemanded)))
-        .then(|| msg!("Patroni is not yet restricted to its own keys in etcd"));
+    let can_enable = wanted && all_reachable;
+    let manual_changes = |repair: RuntimeRepair| {
+        plan.runtime.iter().filter(move |one| can_enable && one.repair == repair).map(runtime::reason)
+    };
+    let disable: Vec<Reason> =
+        disable.map(Reason::from).into_iter().chain(manual_changes(RuntimeRepair::RestorePermissions)).collect();
+    let enable = (can_enable && (!disable.is_empty() || login == Some(Login::NotDemanded)))
+        .then(|| msg!("Patroni is not yet restricted to its own keys in etcd").into());
+    // Enabling authentication recreates all users and roles.
+    let enable: Vec<Reason> = manual_changes(RuntimeRepair::RecreateUsers).chain(enable).collect();
     let changes = [(ActionKind::DisableAuth, disable), (ActionKind::EnableAuth, enable)];
-    changes.into_iter().filter_map(|(kind, why)| Some(Action::new(kind, origin, Impact::None).because(why?))).collect()
+    let needed = changes.into_iter().filter(|(_, why)| !why.is_empty());
+    needed.map(|(kind, why)| Action { why, ..Action::new(kind, origin, Impact::None) }).collect()
 }

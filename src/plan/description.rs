@@ -24,6 +24,7 @@ impl Action {
             Verb::EnableAuth => msg!("enable {component} authentication"),
             Verb::DisableAuth => msg!("disable {component} authentication"),
             Verb::Reset => msg!("reset ALTER SYSTEM values"),
+            Verb::Clear => msg!("clear {component} runtime state"),
             Verb::Reload => msg!("reload {component}"),
             Verb::RestartDatabase if matches!(self.kind, ActionKind::RestartDatabase { second_pass: true, .. }) => {
                 msg!("restart PostgreSQL (second pass)")

@@ -7,7 +7,7 @@ use serde_json::Value;
 use similar::{ChangeTag, TextDiff};
 
 use super::{Action, Entry, HBA_FILE, HBA_KEY, HostView, Hosts, ObservedNode, Plan, Verb, host};
-use crate::cluster::{NodeName, Secrets};
+use crate::cluster::{ComponentName, NodeName, Secrets};
 use crate::component::{File, changes, masking};
 use crate::message::Message;
 
@@ -71,12 +71,14 @@ pub struct SettingDifference {
     pub cause: Cause,
 }
 
-/// What a PostgreSQL runs with otherwise than the inventory says, though files and settings are right.
+/// A value in a running daemon that differs from the inventory, although the files and the dynamic configuration match it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct RunningDifference {
     /// Where.
     pub node: NodeName,
-    /// The parameter, or `pg_hba.conf`.
+    /// The daemon.
+    pub component: ComponentName,
+    /// The parameter, `pg_hba.conf`, or the name of a runtime state.
     pub name: String,
     /// What it has.
     pub from: Message,
@@ -84,6 +86,8 @@ pub struct RunningDifference {
     pub to: Message,
     /// Whether `ALTER SYSTEM` set it.
     pub by_system: bool,
+    /// What the operator must do, if `apply` does not clear it.
+    pub remedy: Option<Message>,
 }
 
 /// A role or a database that `apply` makes, or sets again because it is not as the inventory has it.
@@ -102,7 +106,7 @@ pub struct Difference {
     pub files: Vec<FileDifference>,
     /// Settings, by path.
     pub settings: Vec<SettingDifference>,
-    /// What PostgreSQL has of its own, by node.
+    /// The values in the running daemons, by node and daemon.
     pub running: Vec<RunningDifference>,
     /// Roles and databases, by name.
     pub objects: Vec<ObjectDifference>,
@@ -157,15 +161,28 @@ impl Difference {
         let running = plan.running.iter().flat_map(|(node, found)| {
             found.iter().map(|one| RunningDifference {
                 node: node.clone(),
+                component: ComponentName::Postgresql,
                 name: one.name.clone(),
                 from: one.running.clone(),
                 to: one.wanted.clone(),
                 by_system: one.by_system,
+                remedy: None,
             })
         });
+        let runtime = plan.runtime.iter().map(|one| RunningDifference {
+            node: one.node.clone(),
+            component: one.component,
+            name: one.name.clone(),
+            from: Message::verbatim(&one.found),
+            to: Message::verbatim(&one.wanted),
+            by_system: false,
+            remedy: one.is_manual().then(|| one.remedy()),
+        });
+        let mut running: Vec<RunningDifference> = running.chain(runtime).collect();
+        running.sort_by(|one, other| (&one.node, one.component).cmp(&(&other.node, other.component)));
         let made = |name: &String| host::applied(hosts).is_some_and(|last| last.roles.contains_key(name));
         let objects = plan.roles.iter().map(|name| ObjectDifference { name: name.clone(), new: !made(name) });
-        let (settings, running, objects) = (settings.collect(), running.collect(), objects.collect());
+        let (settings, objects) = (settings.collect(), objects.collect());
         Self { files, settings, running, objects, hba, derived: plan.derived.clone() }
     }
 
@@ -178,7 +195,8 @@ impl Difference {
     pub fn by_hand(&self) -> usize {
         let by_hand = |cause: Cause| matches!(cause, Cause::Hand | Cause::Both);
         let files: usize = self.files.iter().filter(|one| by_hand(one.cause)).map(|one| one.nodes.len()).sum();
-        files + self.settings.iter().filter(|one| by_hand(one.cause)).count() + self.running.len()
+        let running = self.running.iter().filter(|one| one.remedy.is_none()).count();
+        files + self.settings.iter().filter(|one| by_hand(one.cause)).count() + running
     }
 }
 

@@ -28,6 +28,7 @@ mod refusal;
 mod removal;
 mod retired;
 mod running;
+mod runtime;
 mod saved;
 mod sensitive;
 mod services;
@@ -80,6 +81,7 @@ pub use versions::{bad_versions_planned, bad_versions_running};
 use crate::cluster::{ComponentName, NodeName};
 use crate::component::postgresql::Deviation;
 use crate::component::rules;
+use crate::health::RuntimeDifference;
 
 /// The changes that bring a cluster to its target state.
 #[derive(Debug, Clone, Default)]
@@ -94,6 +96,8 @@ pub struct Plan {
     pub roles: BTreeSet<String>,
     /// The values of each running PostgreSQL that differ from its configuration.
     pub running: BTreeMap<NodeName, Vec<Deviation>>,
+    /// The state of the other running daemons that the inventory does not describe. It includes what only an operator can clear.
+    pub runtime: Vec<RuntimeDifference>,
     /// The current and the new rules of `pg_hba.conf`, for each node on which they differ. They may contain secrets.
     pub hba: BTreeMap<NodeName, [Vec<String>; 2]>,
     /// The settings whose values quorate chooses, because the inventory does not set them.
@@ -186,6 +190,8 @@ impl Plan {
         plan.derived = values::derived(situation.cluster, &plan.settings);
         let mut needs = plan.compare_nodes(situation);
         plan.running = running::of(situation, &mut needs);
+        plan.runtime = runtime::differences(situation, &plan.settings);
+        plan.actions.extend(runtime::actions(situation, &plan.runtime, &mut needs));
         let patroni = needs.values().filter_map(|needs| needs.get(&ComponentName::Patroni));
         let origin = patroni.map(|need| need.origin).fold(plan.settings.origin(), Origin::max);
         let restarts = database::restarts(situation, &plan.settings, &needs, &plan.running, origin);

@@ -12,6 +12,8 @@ use crate::component::pgbackrest;
 enum Phase {
     /// Install packages, accounts, directories and programs. No running service is affected.
     PrepareHosts,
+    /// Clear the state that was set by hand, before a switchover or a move of the VIP depends on the routes and on keepalived.
+    ClearRuntimeState,
     /// Stop keepalived and HAProxy on the nodes that have lost those roles, while the firewalls, `pg_hba.conf` and the other
     /// keepalived instances still accept them.
     StopRetiredProxies,
@@ -115,6 +117,7 @@ impl Run<'_> {
     fn phase(&self, action: &Action) -> Phase {
         match &action.kind {
             ActionKind::Prepare { .. } => Phase::PrepareHosts,
+            ActionKind::Clear { .. } => Phase::ClearRuntimeState,
             ActionKind::Stop { .. } => Phase::StopRetiredProxies,
             ActionKind::DisableAuth if self.awaits_etcd => Phase::DisableEtcdAuthAfterStart,
             ActionKind::DisableAuth => Phase::DisableEtcdAuth,

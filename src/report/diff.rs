@@ -9,13 +9,12 @@ use unicode_width::UnicodeWidthStr as _;
 use super::change::{item, sign};
 use super::{Style, plain};
 use crate::message::{Message, Phrase, ToMessage, msg, phrase, plural};
-use crate::plan::{Cause, Difference, FileDifference, HBA_FILE, SettingDifference, item_changes, object_label};
+use crate::plan::{
+    Cause, Difference, FileDifference, HBA_FILE, RunningDifference, SettingDifference, item_changes, object_label,
+};
 
 /// What the settings in the DCS are called among the files.
 pub const SETTINGS: Phrase = phrase!("Patroni's dynamic configuration (patronictl show-config)");
-
-/// What PostgreSQL has of its own is called.
-const RUNNING: Phrase = phrase!("running PostgreSQL configuration");
 
 /// What the cluster holds for its applications is called.
 const OBJECTS: Phrase = phrase!("roles and databases");
@@ -41,7 +40,7 @@ pub fn diff(difference: &Difference, style: Style) -> String {
             |setting: &SettingDifference| setting_lines(setting, difference.derived.contains(&setting.path), style);
         section(SETTINGS.to_message(), difference.settings.iter().flat_map(lines).collect());
     }
-    for node in difference.running.chunk_by(|one, other| one.node == other.node) {
+    for node in by_daemon(difference) {
         let Some(first) = node.first() else { continue };
         let lines = node.iter().flat_map(|one| {
             let by = remark(if one.by_system { phrase!("set with ALTER SYSTEM") } else { MANUAL }, style);
@@ -51,7 +50,8 @@ pub fn diff(difference: &Difference, style: Style) -> String {
             let [from, to] = [&one.from, &one.to].map(|value| plain(&value.translate(style.language)));
             rules.unwrap_or_else(|| vec![format!("-{} = {from}{by}", one.name), format!("+{} = {to}", one.name)])
         });
-        section(located(&RUNNING.to_message(), first.node.as_str()), lines.collect());
+        let hints = node.iter().filter_map(|one| Some(format!(" {}", plain(&style.translate(one.remedy.as_ref()?)))));
+        section(located(&running_title(first), first.node.as_str()), lines.chain(hints).collect());
     }
     if !difference.objects.is_empty() {
         let lines = difference.objects.iter().map(|one| {
@@ -61,6 +61,15 @@ pub fn diff(difference: &Difference, style: Style) -> String {
         section(OBJECTS.to_message(), lines.collect());
     }
     text + &sum(difference, style)
+}
+
+/// Returns the differences of each running daemon.
+fn by_daemon(difference: &Difference) -> impl Iterator<Item = &[RunningDifference]> {
+    difference.running.chunk_by(|one, other| (&one.node, one.component) == (&other.node, other.component))
+}
+
+fn running_title(difference: &RunningDifference) -> Message {
+    msg!("running {component} configuration", component = difference.component.title())
 }
 
 /// Returns a remark for the end of a line.
@@ -90,9 +99,9 @@ pub fn stat(difference: &Difference, style: Style) -> String {
             let hand = difference.settings.iter().filter(|setting| setting.cause == Cause::Hand).count();
             (style.translate(SETTINGS), cluster(), (count(|one| &one.to), count(|one| &one.from)), manual(hand))
         }))
-        .chain(difference.running.chunk_by(|one, other| one.node == other.node).filter_map(|node| {
-            let (count, name) = (node.len(), node.first()?.node.to_string());
-            Some((style.translate(RUNNING), name, (count, count), manual(count)))
+        .chain(by_daemon(difference).filter_map(|node| {
+            let (count, first) = (node.len(), node.first()?);
+            Some((style.translate(running_title(first)), first.node.to_string(), (count, count), manual(count)))
         }))
         .chain(
             (!difference.objects.is_empty())

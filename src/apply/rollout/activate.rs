@@ -3,7 +3,7 @@
 use futures_util::future::join_all;
 
 use super::update::{Method, Update};
-use super::{change, paused_restart, remove};
+use super::{change, paused_restart, remove, runtime};
 use crate::apply::database::{
     bootstrap, extensions, pause, reinit, restart, restore, roles, settings, sql, switchover,
 };
@@ -56,6 +56,7 @@ async fn run_action(run: &Run<'_>, run_id: &str, action: &Action) -> Result<(), 
         match &action.kind {
             // The install phase has prepared the host, and the new generation omits the unmanaged roles.
             ActionKind::Prepare { .. } | ActionKind::Unmanage => Ok(()),
+            ActionKind::Clear { node, component, commands } => runtime::clear(run, node, *component, commands).await,
             ActionKind::Start(ServiceChange { node, component, part }) => {
                 start_service(run, node, *component, part).await
             }

@@ -95,17 +95,25 @@ async fn apply_change(
     host: &Host,
     change: &UnitChange,
 ) -> Result<(), ApplyError> {
-    let reloads_haproxy = update.component == ComponentName::Haproxy && change.mode == Mode::Reload;
-    if reloads_haproxy {
-        let request = Request::Haproxy(HaproxyOperation::SaveState);
-        call::perform(events, host, Call::new(msg!("saving HAProxy server state"), request)).await?;
+    let perform = Box::pin(async { step(events, host, change.command()).await.map(drop) });
+    if update.component == ComponentName::Haproxy && change.mode == Mode::Reload {
+        keeping_server_health(events, host, perform).await
+    } else {
+        perform.await
     }
-    step(events, host, change.command()).await?;
-    if reloads_haproxy {
-        let request = Request::Haproxy(HaproxyOperation::WaitForReload);
-        call::perform(events, host, Call::new(msg!("waiting for the new HAProxy process"), request)).await?;
-    }
-    Ok(())
+}
+
+/// Performs a reload of HAProxy so that the new process starts with the results of the previous health checks.
+pub(super) async fn keeping_server_health(
+    events: &Events,
+    host: &Host,
+    reload: impl Future<Output = Result<(), ApplyError>>,
+) -> Result<(), ApplyError> {
+    let request = Request::Haproxy(HaproxyOperation::SaveState);
+    call::perform(events, host, Call::new(msg!("saving HAProxy server state"), request)).await?;
+    reload.await?;
+    let request = Request::Haproxy(HaproxyOperation::WaitForReload);
+    call::perform(events, host, Call::new(msg!("waiting for the new HAProxy process"), request)).await
 }
 
 /// Returns whether this restart upgrades the last etcd member to a new minor version. The cluster version then rises,

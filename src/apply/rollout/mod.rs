@@ -5,4 +5,5 @@ mod change;
 mod paused_restart;
 mod remove;
 mod rollback;
+mod runtime;
 mod update;

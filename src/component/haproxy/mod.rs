@@ -19,7 +19,7 @@ use serde::Serialize;
 pub use chunked::{hosts_lack_rule, needs_chunked_rule, template_lacks_rule, unprotected_frontends};
 pub use lifecycle::{LIFECYCLE_DROP_IN, STOP_FILE, WATCHER};
 pub use limits::{Connections, Port, connections};
-pub use routes::{routes, server_addresses};
+pub use routes::{PRIMARY, routes, server_addresses};
 pub use sysctl::{SYSCTL, SYSCTL_DROP_IN};
 
 use crate::cluster::{

@@ -7,7 +7,7 @@ use crate::cluster::Cluster;
 use crate::health::{Probe, Routes, Stat};
 
 /// Names of the two `listen` sections in haproxy.cfg.
-pub(super) const PRIMARY: &str = "primary";
+pub const PRIMARY: &str = "primary";
 pub(super) const REPLICAS: &str = "replicas";
 
 /// Returns where a node's HAProxy leads clients, if it answers.

@@ -36,28 +36,6 @@ fn former(table: &str) -> usize {
     rows.take_while(|line| !line.starts_with('#')).filter(|line| !line.trim().is_empty()).count()
 }
 
-/// A port whose limit is another than on the other nodes: somebody has changed it in the running process, where no file shows it.
-fn other_limit(answers: &Answers<'_>, ports: &[(&str, u16)]) -> Option<Finding> {
-    for (section, number_of_port) in ports {
-        let limits: Vec<(&NodeName, u64)> = answers
-            .iter()
-            .filter_map(|(name, probe)| Some((*name, number(&port(probe.haproxy.ok()?, section)?.slim))))
-            .collect();
-        let usual = |limit: u64| limits.iter().filter(|(_, other)| *other == limit).count() * 2 > limits.len();
-        let most = limits.iter().map(|(_, limit)| *limit).find(|limit| usual(*limit))?;
-        if let Some((name, limit)) = limits.iter().find(|(_, limit)| *limit != most) {
-            let text = msg!(
-                "the connection limit of port {number_of_port} is {limit} on {name}, but {most} on the other nodes"
-            );
-            let finding = Finding::degraded("haproxy.sessions", name, text);
-            return Some(
-                finding.remedy(msg!("Run `systemctl reload haproxy` on {name} to restore the configured limit.")),
-            );
-        }
-    }
-    None
-}
-
 /// Judges the two ports of every HAProxy together: a port without a free connection answers nobody, however well its servers are.
 pub(super) fn judge(cluster: &Cluster, answers: &Answers<'_>) -> Option<Finding> {
     const ID: &str = "haproxy.sessions";
@@ -85,9 +63,6 @@ pub(super) fn judge(cluster: &Cluster, answers: &Answers<'_>) -> Option<Finding>
         // Without a VIP, clients can use any proxy.
         entry_is_full |= cluster.vip().is_none() && full_proxies == cluster.proxies().count();
         clients.push(msg!("{sessions} on port {port_number}"));
-    }
-    if let Some(finding) = other_limit(answers, &ports) {
-        return Some(finding);
     }
     if !full.is_empty() {
         let text = msg!("new clients get no response: {reasons}", reasons = Message::clauses(full));

@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
 
 use super::route;
-use crate::cluster::{Cluster, Node, NodeName, NodeRole};
+use crate::cluster::{Cluster, ComponentName, Node, NodeName, NodeRole};
 use crate::component::{Ends, FindingKind, Names, parts};
-use crate::health::{Answers, Claimants, Evidence, Finding, Scope, Told};
+use crate::health::{Answers, Claimants, Evidence, Finding, Probe, Scope, Told};
 use crate::message::msg;
 
 /// The id of the finding about connections to the VIP from other nodes.
@@ -70,10 +70,19 @@ fn holder(cluster: &Cluster, answers: &Answers<'_>, address: IpAddr) -> Finding 
         }
         many => Finding::down("vip.holder", "cluster", msg!("several nodes hold the VIP {address} at the same time: {nodes}", nodes = many.join(", ")))
             .naming(many)
-            .remedy(
-                msg!("Allow VRRP (IP protocol 112) in the firewalls between the nodes. The nodes are not receiving each other's VRRP advertisements."),
-            ),
+            .remedy(if answers.values().any(|probe| keeps_vip_without_keepalived(probe)) {
+                msg!("See the finding `vip.runtime` for the node that keeps the VIP without keepalived.")
+            } else {
+                msg!("Allow VRRP (IP protocol 112) in the firewalls between the nodes. The nodes are not receiving each other's VRRP advertisements.")
+            }),
     }
+}
+
+/// Returns whether a node has the VIP although its keepalived is stopped by a signal, or is not the master.
+fn keeps_vip_without_keepalived(probe: &Probe) -> bool {
+    let Some(Told::Ok(runtime)) = &probe.runtime else { return false };
+    let is_stopped = runtime.stopped.iter().any(|process| process.service == ComponentName::Keepalived.as_str());
+    probe.vip.ok() == Some(&true) && (is_stopped || runtime.vrrp.as_ref().is_some_and(|vrrp| vrrp.state != "MASTER"))
 }
 
 /// Whether somebody who is none of the nodes answers for the VIP: some clients end there, and neither the holder nor anybody who only asks

@@ -34,6 +34,15 @@ const ACCESS_PARAMETERS: [&str; 7] = [
     "shared_preload_libraries",
 ];
 
+/// Parameters that Patroni must control, or that delay or end the replay on all replicas.
+const REPLICATION_PARAMETERS: [&str; 5] = [
+    "primary_conninfo",
+    "primary_slot_name",
+    "promote_trigger_file",
+    "recovery_min_apply_delay",
+    "synchronous_standby_names",
+];
+
 /// Whether a switch is off, in any of the words for it.
 fn is_off(value: &Value) -> bool {
     matches!(plain(value).to_ascii_lowercase().as_str(), "off" | "false" | "no" | "0")
@@ -53,13 +62,19 @@ pub fn unexpected(wanted: &Value, live: &Value) -> Vec<Vec<String>> {
     };
     let synchronous = wanted.get("synchronous_mode").is_some_and(|mode| *mode != Value::Bool(false));
     let breaks = |key: &str, value: &Value| match key {
-        "autovacuum" | "fsync" | "full_page_writes" => is_off(value),
-        "synchronous_commit" => synchronous && (is_off(value) || value == "local"),
-        _ => false,
+        "autovacuum" | "fsync" | "full_page_writes" | "track_counts" => is_off(value),
+        "default_transaction_read_only" | "ignore_checksum_failure" | "ignore_invalid_pages" | "zero_damaged_pages" => {
+            !is_off(value)
+        }
+        "synchronous_commit" => synchronous && (is_off(value) || value == "local" || value == "remote_write"),
+        _ => key.starts_with("recovery_target") || REPLICATION_PARAMETERS.contains(&key),
     };
-    look(&[], &|key, _| key == "standby_cluster");
+    // Patroni ignores `slots` if one of its former names is set.
+    look(&[], &|key, _| ["standby_cluster", "permanent_slots", "permanent_replication_slots"].contains(&key));
     look(&["postgresql"], &|key, _| !HARMLESS.contains(&key));
     look(&["postgresql", "parameters"], &|key, value| {
+        let key = key.to_ascii_lowercase();
+        let key = key.as_str();
         COMMAND_PARAMETERS.contains(&key) || ACCESS_PARAMETERS.contains(&key) || breaks(key, value)
     });
     found
@@ -83,7 +98,7 @@ pub(super) fn judge(wanted: &Value, answers: &Answers<'_>) -> Option<Finding> {
         )
     } else {
         let text = msg!(
-            "Patroni's dynamic configuration has settings that are not in the inventory and that run commands, allow logins or weaken durability: {settings}",
+            "Patroni's dynamic configuration has settings that are not in the inventory and that run commands, allow logins, or endanger replication, writes or durability: {settings}",
             settings = found.join(", ")
         );
         Finding::degraded(ID, "cluster", text)

@@ -47,6 +47,7 @@ fn implied(cluster: &Cluster) -> impl Iterator<Item = (&'static str, &'static st
         ("default_transaction_read_only", "off"),
         ("fsync", "on"),
         ("full_page_writes", "on"),
+        ("recovery_min_apply_delay", "0"),
     ];
     always.into_iter().chain(commits).chain(COMMAND_PARAMETERS.map(|name| (name, "")))
 }
@@ -109,6 +110,10 @@ pub fn deviations(
             let needs_restart = guc.postmaster && !guc.is_as(&text);
             found.push(Deviation { needs_restart, ..Deviation::new(&name, &running, &text, by_system) });
         }
+    }
+    // Patroni writes this parameter to postgresql.conf, so `ALTER SYSTEM` overrides its choice of standbys.
+    if let Some((name, value)) = database.system.get_key_value("synchronous_standby_names") {
+        found.push(Deviation { wanted: msg!("(chosen by Patroni)"), ..Deviation::new(name, value, "", true) });
     }
     found
 }

@@ -15,6 +15,8 @@ use crate::plan::RebootRequest;
 pub enum ActionKind {
     /// Installs the packages, accounts, directories and programs of the node's [`NodePlan`](crate::plan::NodePlan).
     Prepare { node: NodeName },
+    /// Clears the state that was set by hand in a running service: runs each of `commands`, and reloads HAProxy.
+    Clear { node: NodeName, component: ComponentName, commands: Vec<Vec<String>> },
     /// Activates the files of a stopped service, then starts and enables it.
     Start(ServiceChange),
     /// Enables a running service at boot.
@@ -214,6 +216,7 @@ verbs! {
     UpdateExtensions = "update-extensions" for UpdateExtensions,
     Reboot = "reboot" for Reboot,
     ResumeReboot = "resume-reboot" for ResumeReboot,
+    Clear = "clear" for Clear,
 }
 
 impl ActionKind {
@@ -224,6 +227,7 @@ impl ActionKind {
                 Some(&change.node)
             }
             Self::Prepare { node }
+            | Self::Clear { node, .. }
             | Self::Enable { node, .. }
             | Self::Join { node, .. }
             | Self::Bootstrap { node, .. }
@@ -268,9 +272,10 @@ impl ActionKind {
             Self::Start(change) | Self::Write(change) | Self::Reload(change) | Self::Restart(change) => {
                 change.component
             }
-            Self::Enable { component, .. } | Self::ReloadTogether { component, .. } | Self::Stop { component, .. } => {
-                *component
-            }
+            Self::Clear { component, .. }
+            | Self::Enable { component, .. }
+            | Self::ReloadTogether { component, .. }
+            | Self::Stop { component, .. } => *component,
             Self::LeaveRole { role, .. } => role.component(),
             Self::Join { .. } | Self::Recover { .. } | Self::Compact | Self::EnableAuth | Self::DisableAuth => {
                 ComponentName::Etcd

@@ -74,7 +74,9 @@ impl Preflight<'_> {
         // An operator ends a pause whatever else is wrong: without a leader, it is what keeps another one from taking over.
         let resumes_only =
             plan.actions.iter().all(|action| action.verb() == Verb::Resume && action.origin == Origin::Operator);
-        if touching.is_empty() || resumes_only {
+        // Clearing a manual state stops no service, and may be what ends an outage.
+        let clears_only = plan.serving().all(|action| action.verb() == Verb::Clear);
+        if touching.is_empty() || resumes_only || clears_only {
             return Vec::new();
         }
         // Without a majority, none of the rest could be as it should.

@@ -133,6 +133,7 @@ impl Preflight<'_> {
         findings.extend(self.objects());
         findings.extend(self.slots());
         findings.extend(self.tablespace_changes());
+        findings.extend(component::checks::runtime::report(self.plan.into_iter().flat_map(|plan| &plan.runtime)));
         if let Some(desired) = self.desired {
             findings.extend(super::bad_versions_planned(self.cluster, desired, self.hosts, self.cluster_state));
         }

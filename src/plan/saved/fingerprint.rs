@@ -193,6 +193,7 @@ fn members(state: &ClusterState) -> Value {
         databases: _,
         unresponsive_primaries: _,
         unreachable_primaries: _,
+        runtime: _,
         // This follows from the inventory.
         without_database: _,
     } = state;
@@ -219,8 +220,20 @@ fn members(state: &ClusterState) -> Value {
 /// Returns the details of a plan that the JSON form of its actions omits.
 fn changes(plan: &Plan) -> Value {
     // `derived` and `without_vip` affect only the output, and a plan with refused changes is never applied.
-    let Plan { nodes, bootstrap, settings, roles, running, hba, actions, derived: _, without_vip: _, refused: _ } =
-        plan;
+    let Plan {
+        nodes,
+        bootstrap,
+        settings,
+        roles,
+        running,
+        hba,
+        actions,
+        derived: _,
+        without_vip: _,
+        refused: _,
+        // The reasons of the actions describe these.
+        runtime: _,
+    } = plan;
     let SettingsChange { patch, undo, changes: _ } = settings;
     let deviation =
         |Deviation { name, by_system, running: _, wanted: _, needs_restart: _ }: &Deviation| json!([name, by_system]);

@@ -150,8 +150,8 @@ const DRIFT: &[Fault] = &[
                            s.send(b'set maxconn frontend primary 9\\n'); s.recv(99)";
             stage.root("db02", &format!("python3 -c \"{program}\""));
         },
-        says: ("haproxy.sessions", &["the connection limit of port 5000 is 9 on db02"]),
-        back: Back::Printed,
+        says: ("haproxy.runtime", &["HAProxy on db02 has `frontend primary maxconn` set to 9"]),
+        back: Back::Apply,
     },
     Fault {
         name: "a unit is changed by a file beside it",
