@@ -143,6 +143,7 @@ class ProbeRequest(TypedDict):
     tcp_retries: bool
     database: Optional[DatabaseQuery]
     backups: Optional[BackupQuery]
+    repository: Optional[Literal["always", "if_suspect"]]
     network: Optional[NetworkTests]
     certificates: dict[str, PresentedCertificate]
     write_test: Optional[WriteTest]

@@ -32,6 +32,10 @@ CHECKS = ("client", "runtime", "startup")
 # Exists once a run of `apply` has completed on this host.
 CURRENT_GENERATION = "/var/lib/quorate/generations/current"
 
+BACKUP_PROGRAM = "/usr/local/sbin/quorate-backup"
+# `backup/access.py` maintains this file.
+REPOSITORY_SUSPECT = "/var/lib/pgbackrest/repository-suspect"
+
 PATRONI_CONFIGURATION = "/etc/patroni/patroni.yml"
 
 
@@ -67,6 +71,23 @@ def firewall_state(rules_file: str, seconds: float) -> str:
     return "loaded" if "table inet quorate\n" in process.run(["nft", "list", "tables"], seconds) else "gone"
 
 
+def repository_fault(seconds: float) -> list[str] | None:
+    """Returns the kind and the subject of the first fault. Only a process of postgres can test its access to a mounted directory."""
+    from .postgresql import AS_POSTGRES
+
+    output = process.run([*AS_POSTGRES, BACKUP_PROGRAM, "health"], seconds).rstrip("\n")
+    return output.split(" ", 1) if output else None
+
+
+def has_repository_check() -> bool:
+    """Returns False until `apply` has installed a backup program with that command. Its first lines list the commands."""
+    try:
+        with open(BACKUP_PROGRAM, "rb") as program:
+            return b"\n#   health" in program.read(2048)
+    except OSError:
+        return False
+
+
 def run_check(name: str, query: object, seconds: int) -> object:
     return import_module(f"{__package__}.{name}").collect(query, seconds)
 
@@ -88,11 +109,6 @@ class Probe:
         database = request["database"]
         is_slow = request["write_test"] or request["network"] or (database and database["contents"])
         self.patience = 3 * self.seconds if is_slow else self.seconds + 1
-        if test := request["write_test"]:
-            from .client import fallback_seconds
-
-            # The write and the read each open a connection.
-            self.patience += 2 * fallback_seconds(test, self.seconds)
 
     def patroni_status(self, client: patroni.Patroni) -> HttpReply:
         """Returns Patroni's status. For a replica that does not stream, it also records what the node does to rejoin."""
@@ -190,6 +206,8 @@ class Probe:
         if backups := request["backups"]:
             queries["backups"] = lambda: self.sql(backups["port"], backups["sql"])
             queries["holder"] = lock_holder
+        if (when := request["repository"]) and (when == "always" or os.path.exists(REPOSITORY_SUSPECT)) and has_repository_check():
+            queries["repository"] = lambda: repository_fault(self.patience - 0.5)
         if tests := request["network"]:
             if vip and (port := tests["vip_port"]):
                 queries["vip_claimants"] = lambda: network.claimants(vip)

@@ -7,6 +7,7 @@ use serde::Serialize;
 use super::error::BackupError;
 use super::{info, nodes};
 use crate::cluster::Cluster;
+use crate::component::pgbackrest::PROGRAM;
 use crate::host::Output;
 use crate::message::{Message, Phrase, msg, phrase};
 
@@ -35,6 +36,8 @@ pub struct BackupSet {
     pub error: bool,
     /// The files with these errors, relative to the data directory.
     pub corrupt_files: Vec<String>,
+    /// Whether its manifest, or that of a backup that it depends on, is missing from the repository.
+    pub incomplete: bool,
 }
 
 impl BackupSet {
@@ -63,6 +66,7 @@ impl BackupSet {
             stored: info.repository.delta.or(info.repository.size).unwrap_or_default(),
             error: error.unwrap_or_default(),
             corrupt_files: Vec::new(),
+            incomplete: false,
         }
     }
 }
@@ -74,7 +78,14 @@ pub async fn list(cluster: &Cluster) -> Result<Vec<BackupSet>, BackupError> {
     let mut errors = Vec::new();
     for (node, output) in &outputs.by_node {
         match BackupSet::read(&output.stdout) {
-            Ok(sets) => return with_corrupt_files(cluster, &stanza, sets).await,
+            Ok(mut sets) => {
+                let incomplete = nodes::run_detached(cluster, READING, &[PROGRAM, "incomplete"]).await?;
+                let labels = incomplete.by_node.get(node).map(Output::text).unwrap_or_default();
+                for set in &mut sets {
+                    set.incomplete = labels.split_whitespace().any(|label| label == set.label);
+                }
+                return with_corrupt_files(cluster, &stanza, sets).await;
+            }
             Err(reason) => errors.push(msg!("{node}: {reason} {stderr}", stderr = output.errors().trim())),
         }
     }

@@ -15,7 +15,7 @@ const SEPARATOR: &str = "\t@";
 pub(super) struct Line<'a> {
     text: &'a str,
     /// The token, then its values.
-    fields: Vec<&'a str>,
+    pub(super) fields: Vec<&'a str>,
 }
 
 impl Line<'_> {

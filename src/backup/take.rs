@@ -7,8 +7,8 @@ use super::nodes;
 use super::script;
 use crate::cluster::{Cluster, NodeName};
 use crate::component::pgbackrest::{self, PROGRAM};
-use crate::health::{Database, Finding, Level};
-use crate::host::{Fleet, split_answers};
+use crate::health::{Database, Finding, Level, RepositoryFault, Told};
+use crate::host::{Fleet, Output, split_answers};
 use crate::message::{Message, Phrase, ToMessage, phrase};
 use crate::observe::psql;
 
@@ -22,7 +22,7 @@ pub const CHECKING: Phrase = phrase!("checking the backups");
 pub struct Taken {
     /// The leader, which took the backup.
     pub node: NodeName,
-    /// The requested type: `full` or `incr`.
+    /// The type that was taken: `full` or `incr`.
     pub kind: &'static str,
     /// The output of the backup script.
     pub report: Message,
@@ -44,6 +44,8 @@ pub async fn take(cluster: &Cluster, is_full: bool) -> Result<Taken, BackupError
     let kind = if is_full { "full" } else { "incr" };
     let outputs = nodes::run_detached(cluster, TAKING, &[PROGRAM, kind]).await?.successful(Task::Backup)?;
     let (node, output) = outputs.acting_node()?.ok_or(BackupError::NoLeader(Task::Backup))?;
+    let took_full = script::lines(&output).any(|line| line.fields == ["backup_done", "full"]);
+    let kind = if took_full { "full" } else { kind };
     // The archiver may not have recovered yet from a fault that this backup shows to be fixed.
     let (_, mut findings) = warnings(cluster).await?;
     findings.retain(|finding| [pgbackrest::CORRUPT, pgbackrest::EXPIRE].contains(&finding.id));
@@ -79,11 +81,24 @@ pub async fn warnings(cluster: &Cluster) -> Result<(Option<NodeName>, Vec<Findin
     let responded = outputs.iter().filter(|(_, output)| output.success() && !output.stdout.is_empty());
     let servers: Vec<(&NodeName, Database)> =
         responded.filter_map(|(node, output)| Some((node, Database::parse(&output.text()).ok()?))).collect();
-    let Some((leader, _)) = servers.iter().find(|(_, server)| !server.in_recovery) else {
+    let Some((leader, of_leader)) = servers.iter().find(|(_, server)| !server.in_recovery) else {
         return Ok((None, Vec::new()));
     };
     let archives = servers.iter().map(|(node, server)| (*node, &server.archive)).collect();
     let mut findings = pgbackrest::backup_findings(cluster, leader, &archives);
+    // The backup program of an earlier release has no such command.
+    let checks = nodes::run_detached(cluster, CHECKING, &["timeout", "60", PROGRAM, "health"]).await?.by_node;
+    let fault = |output: &Output| {
+        output
+            .text()
+            .trim_end_matches('\n')
+            .split_once(' ')
+            .and_then(|(token, value)| RepositoryFault::of(token, value))
+    };
+    let checks = checks.iter().filter(|(_, output)| output.success());
+    let results: Vec<_> = checks.map(|(node, output)| (node, Told::Ok(fault(output)))).collect();
+    let results = results.iter().map(|(node, result)| (*node, result)).collect();
+    findings.extend(pgbackrest::repository_findings(cluster, &of_leader.archive, &results));
     findings.retain(|finding| finding.level != Level::Ok);
     Ok((Some((*leader).clone()), findings))
 }

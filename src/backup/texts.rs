@@ -1,11 +1,17 @@
 //! The translatable form of the messages of `node/quorate_node/backup/texts.py`.
 
+use crate::component::pgbackrest;
+use crate::health::RepositoryFault;
 use crate::message::{Message, msg};
 
 /// Returns the message and the hint for a token and its values. The hint may be empty.
 pub(super) fn of(fields: &[&str]) -> Option<(Message, Message)> {
     let failure = backup_failure(fields).or_else(|| directory_failure(fields)).or_else(|| restore_failure(fields));
-    failure.or_else(|| timeline_failure(fields)).or_else(|| Some((notice(fields)?, Message::default())))
+    let fault = || match fields {
+        [token, value] => RepositoryFault::of(token, value).as_ref().map(pgbackrest::describe_fault),
+        _ => None,
+    };
+    failure.or_else(fault).or_else(|| timeline_failure(fields)).or_else(|| Some((notice(fields)?, Message::default())))
 }
 
 /// Progress and results.

@@ -3,10 +3,13 @@
 use std::collections::BTreeMap;
 
 use super::{checks, etcd, haproxy, nftables, patroni, postgresql};
-use crate::cluster::{Cluster, Endpoint, FirewallMode, Node, NodeRole, PROBE_ROLE, SecretName, Secrets, Tls};
+use crate::cluster::{
+    Cluster, Endpoint, FirewallMode, Node, NodeRole, PROBE_ROLE, Repository, SecretName, Secrets, Tls,
+};
 use crate::health::{Asked, OfDatabase};
 use crate::protocol::{
-    BackupQuery, EtcdQuery, HaproxyQuery, Login, NetworkTests, PresentedCertificate, ProbeRequest, WriteTest,
+    BackupQuery, EtcdQuery, HaproxyQuery, Login, NetworkTests, PresentedCertificate, ProbeRequest, RepositoryCheck,
+    WriteTest,
 };
 
 /// The default timeout of a single query, in seconds.
@@ -47,6 +50,13 @@ pub fn probe_request(cluster: &Cluster, node: &Node, secrets: &Secrets, asked: A
         // Without backups, this query still shows whether PostgreSQL accepts connections.
         backups: (asked.database == OfDatabase::Backups && has_database)
             .then(|| BackupQuery { port: cluster.port(Endpoint::Postgresql), sql: postgresql::state_query(cluster) }),
+        repository: cluster.backup.as_ref().filter(|_| has_database && asked.database != OfDatabase::Nothing).map(
+            |backup| {
+                // A bucket or an SFTP server needs several connections, for which `verify` does not wait.
+                let is_cheap = matches!(backup.repository, Repository::Folder(_));
+                if asked.network && is_cheap { RepositoryCheck::Always } else { RepositoryCheck::IfSuspect }
+            },
+        ),
         network: asked.network.then(|| NetworkTests {
             vip_port: cluster.vip_of(node).map(|_| cluster.port(Endpoint::Primary)),
             etcd_peers: peers.map(|other| cluster.address(Endpoint::EtcdPeer, other)).collect(),

@@ -127,6 +127,9 @@ pub struct Probe {
     /// SQL through the entry address, from the host that was asked for it.
     #[serde(default)]
     pub sql: Option<Told<Sql>>,
+    /// The first fault of the backup repository, if the node checked it.
+    #[serde(default)]
+    pub repository: Option<Told<Option<super::RepositoryFault>>>,
     /// The file systems of the WAL, the data directory and the tablespaces.
     #[serde(default)]
     pub file_systems: Option<Told<Vec<super::DatabaseDisk>>>,

@@ -30,6 +30,8 @@ pub struct ProbeRequest {
     pub database: Option<DatabaseQuery>,
     /// The query for the state of backups alone.
     pub backups: Option<BackupQuery>,
+    /// When the backup repository is checked.
+    pub repository: Option<RepositoryCheck>,
     /// The tests of the network between the hosts.
     pub network: Option<NetworkTests>,
     /// The certificates to check, by the name of the service.
@@ -97,6 +99,16 @@ pub struct BackupQuery {
     pub port: u16,
     /// The psql script.
     pub sql: String,
+}
+
+/// When a node checks the backup repository.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum RepositoryCheck {
+    /// In every probe.
+    Always,
+    /// Only if the last check of the backup timer found a fault.
+    IfSuspect,
 }
 
 /// Tests whether the VIP and the other etcd members are reachable, and which machines claim the VIP.

@@ -57,6 +57,8 @@ macro_rules! package {
 
 /// The modules for backups and WAL archiving. They run in a process of their own, so they are not sent with [`MODULES`].
 pub const BACKUP_MODULES: &[(&str, &str)] = package!("quorate_node.backup" in "quorate_node/backup":
+    "access",
+    "chain",
     "check",
     "gaps",
     "main",

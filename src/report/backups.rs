@@ -9,9 +9,9 @@ use crate::message::{msg, phrase};
 
 /// Returns the table, with how far back one can go.
 pub fn backups(sets: &[BackupSet], style: Style) -> String {
-    let Some(first) = sets.first() else {
+    if sets.is_empty() {
         return format!("{}\n", style.translate(msg!("There is no backup yet. Run `quorate backup now` to take one.")));
-    };
+    }
     let time = |seconds| timestamp(seconds).strftime("%F %T");
     let head = [
         phrase!("FINISHED (UTC)"),
@@ -36,6 +36,10 @@ pub fn backups(sets: &[BackupSet], style: Style) -> String {
             time(set.done),
             set.kind
         );
+        if set.incomplete {
+            let warning = msg!("this backup cannot be restored: it or a backup that it depends on was deleted");
+            let _ = writeln!(text, "  {}", style.warning(style.translate(warning)));
+        }
         if set.error {
             let warning = match set.corrupt_files.as_slice() {
                 [] => msg!("this backup has page checksum errors"),
@@ -44,10 +48,10 @@ pub fn backups(sets: &[BackupSet], style: Style) -> String {
             let _ = writeln!(text, "  {}", style.warning(style.translate(warning)));
         }
     }
-    let summary = msg!(
+    let summary = sets.iter().find(|set| !set.incomplete).map_or_else(|| msg!("No backup can be restored. Run `quorate backup now` to take a full backup."), |first| msg!(
         "The earliest recovery point is {time} UTC. Run `quorate backup check` to check the WAL archive for gaps, or `quorate restore --latest --rehearse` to test a restore.",
         time = time(first.done)
-    );
+    ));
     let _ = writeln!(text, "{}", style.lines(0, &style.translate(summary)).join("\n"));
     text
 }

@@ -10,7 +10,7 @@ use quorate::message::Language;
 use quorate::report::{Style, backups};
 use serde_json::json;
 
-use super::findings::{LEADER, Lab, SYNC};
+use super::findings::{ASYNC, LEADER, Lab, SYNC};
 
 /// Returns the backup warnings of `status`. Each node's answer has one `kind|age in seconds|text` row of `quorate.backup` per line.
 fn warnings(answers: &[(&str, &str)]) -> Vec<Finding> {
@@ -112,4 +112,79 @@ fn the_list_marks_backups_with_checksum_errors() {
     let shown = backups(&sets, Style::default());
     assert_eq!(shown.lines().position(|line| line.ends_with("checksum errors in base/5/16384")), Some(3), "{shown}");
     assert_eq!(shown.matches("checksum").count(), 1, "{shown}");
+}
+
+/// Returns the findings about the repository. `used` is the repository of the last backup.
+fn repository_findings(used: &str, results: &[(&str, serde_json::Value)]) -> Vec<Finding> {
+    let mut lab = Lab::healthy().set_on_all("/postgresql", &json!(null));
+    lab.cluster.backup = Some(crate::common::backup(Repository::Folder("/mnt/backup".into())));
+    let rows = format!(
+        "{}\n{}",
+        json!(["backup", "full", 60, "a"]),
+        json!(["backup", "repository", 60, format!("id {used}")])
+    );
+    lab = lab.set(LEADER, "/backups", json!({"ok": rows}));
+    for (node, result) in results {
+        lab = lab.set(node, "/repository", result.clone());
+    }
+    let mut findings = quorate::verify::status(&lab.cluster, &lab.probes()).findings;
+    findings.retain(|finding| finding.id == "backup.repository");
+    findings
+}
+
+#[test]
+fn a_fault_of_the_repository_is_reported_once_with_its_nodes() {
+    let denied = json!({"ok": ["path_not_writable", "/mnt/backup/archive/lab"]});
+    let results = [(LEADER, denied.clone()), (SYNC, denied), (ASYNC, json!({"error": "no response within 9 s"}))];
+    let findings = repository_findings("/mnt/backup", &results);
+    let texts: Vec<&str> = findings.iter().map(|finding| finding.text.english()).collect();
+    assert_eq!(
+        texts,
+        [
+            "on db01, db02, user postgres cannot write to /mnt/backup/archive/lab",
+            "on db03, could not read the backup repository: no response within 9 s"
+        ]
+    );
+    assert_eq!(finding_kind(findings[0].id).ends, Ends::Never);
+    assert_eq!(repository_findings("/mnt/backup", &[(LEADER, json!({"ok": null}))]), []);
+}
+
+#[test]
+fn a_new_repository_may_be_empty_until_its_first_backup() {
+    let empty = [(LEADER, json!({"ok": ["no_backups", "lab"]}))];
+    assert_eq!(repository_findings("/mnt/previous", &empty), []);
+    assert_eq!(repository_findings("/mnt/backup", &empty).len(), 1);
+}
+
+#[test]
+fn a_failed_rehearsal_is_a_warning_until_a_later_one_succeeds() {
+    let is_reported = |of_leader: serde_json::Value, of_other: serde_json::Value| {
+        let mut lab = Lab::healthy().set_on_all("/postgresql", &json!(null));
+        lab.cluster.backup = Some(crate::common::backup(Repository::Folder("/mnt/backup".into())));
+        for (node, row) in
+            [(LEADER, of_leader), (SYNC, json!(["rehearsal_failure", 600, "no file"])), (ASYNC, of_other)]
+        {
+            lab = lab.set(node, "/backups", json!({"ok": row.to_string()}));
+        }
+        let findings = quorate::verify::status(&lab.cluster, &lab.probes()).findings;
+        findings.iter().any(|finding| finding.id == "backup.rehearsal" && finding.text.english().ends_with("no file"))
+    };
+    let manual = |age: u32| json!(["backup", "tried", age, ""]);
+    let scheduled = |ok: bool| json!(["rehearsal", 60, json!({"ok": ok, "seconds": 5}).to_string()]);
+    assert!(is_reported(json!(["backup", "full", 5, "a"]), json!([])), "a new backup is not a test");
+    assert!(is_reported(manual(700), scheduled(false)));
+    assert!(!is_reported(manual(500), json!([])));
+    assert!(!is_reported(manual(700), scheduled(true)));
+}
+
+#[test]
+fn an_incomplete_backup_is_no_recovery_point() {
+    let set = |stop: u32| json!({"label": "a", "type": "full", "timestamp": {"start": 1, "stop": stop}, "info": {"size": 1, "repository": {}}});
+    let info = json!([{"status": {"code": 0}, "backup": [set(2), set(86_400)]}]);
+    let mut sets = BackupSet::read(info.to_string().as_bytes()).unwrap();
+    sets[0].incomplete = true;
+    let shown = backups(&sets, Style::default());
+    assert!(shown.contains("cannot be restored") && shown.contains("recovery point is 1970-01-02"), "{shown}");
+    sets[1].incomplete = true;
+    assert!(!backups(&sets, Style::default()).contains("recovery point"));
 }

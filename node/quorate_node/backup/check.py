@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 import threading
 
-from . import gaps, pgbackrest, repository, take, texts
+from . import access, chain, gaps, pgbackrest, repository, take, texts
 from .records import Records, role
 from .restore import directories, space
 from .texts import Refusal
@@ -23,13 +23,21 @@ def run_check(site: Site, settings: Settings, arguments: list[str]) -> int:
     own = role(site)
     if own is None:
         raise Refusal("no_postgresql")
+    # pgBackRest would wait for its archive timeout with these faults, and not name them. A missing mount has its own messages.
+    with repository.exit_if_hung(repository.RESPONSE_LIMIT):
+        if own.is_leader and (fault := next(access.local_faults(site), None)) and fault[0] != "not_mounted":
+            raise Refusal(*fault)
     if not own.is_leader:
         # A replica can become the leader.
         if not is_readable(site):
             raise Refusal("unreadable_repository", settings["repository"])
+        if fault := next(access.local_faults(site), None):
+            raise Refusal(*fault)
         print(texts.line("readable"), flush=True)
     elif own.is_archiving:
         check_archive(site, Records(site, settings["repository"]))
+        if pgbackrest.info(site, seconds=READ_LIMIT).backups and (fault := chain.first_fault(site, is_leader=True, is_thorough=True)):
+            raise Refusal(*fault)
     else:
         raise Refusal("archiving_off")
     directories.ensure_replaceable(site)

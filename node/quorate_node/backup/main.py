@@ -28,6 +28,8 @@ COMMANDS = {
     "incr": ("take", "run_requested"),
     "full": ("take", "run_requested"),
     "check": ("check", "run_check"),
+    "health": ("access", "run_health"),
+    "incomplete": ("chain", "run_incomplete"),
     "pgbackrest-push": ("push", "run_push"),
     "replica": ("replica", "run_replica"),
     "rehearse": ("rehearsal_schedule", "run_rehearse"),

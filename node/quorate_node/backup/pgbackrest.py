@@ -47,6 +47,8 @@ class Backup(NamedTuple):
     corrupt_files: list[str]
     # The LSN at which the backup ends. pgBackRest reports it since version 2.38.
     stop_lsn: int | None = None
+    # The labels of the backups that store some of its files.
+    references: tuple[str, ...] = ()
 
 
 class Info(NamedTuple):
@@ -58,6 +60,8 @@ class Info(NamedTuple):
     system_id: int | None
     archive_id: str | None
     newest_segment: str | None
+    # The description of the status.
+    message: str = ""
 
 
 def command(site: Site, *arguments: str, log_level: str = "error") -> list[str]:
@@ -119,7 +123,9 @@ def parse_info(text: str) -> Info:
         archive_id = f"{current['version']}-{current['id']}" if current else None
         newest = next((archive["max"] for archive in stanza.get("archive", []) if archive["id"] == archive_id), None)
         backups = [parse_backup(backup, clusters[backup["database"]["id"]]["system-id"]) for backup in stanza.get("backup", [])]
-        return Info(stanza["status"]["code"], backups, current["system-id"] if current else None, archive_id, newest)
+        # The repository's own status has the error, and the stanza's only its category.
+        message = (stanza.get("repo") or [stanza])[0]["status"].get("message", "").partition("\n")[0]
+        return Info(stanza["status"]["code"], backups, current["system-id"] if current else None, archive_id, newest, message)
     except (ValueError, LookupError, TypeError) as error:
         raise OSError(f"could not read the output of `pgbackrest info`: {error!r}") from None
 
@@ -136,6 +142,7 @@ def parse_backup(backup: dict[str, Any], system_id: int) -> Backup:
         tablespaces={tablespace["oid"]: tablespace["destination"] for tablespace in backup.get("tablespace") or []},
         corrupt_files=backup.get("error-list") or [],
         stop_lsn=wal.parse_lsn(stop) if (stop := (backup.get("lsn") or {}).get("stop")) else None,
+        references=tuple(backup.get("reference") or ()),
     )
 
 

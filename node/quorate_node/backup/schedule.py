@@ -8,7 +8,7 @@ import sys
 import time
 from datetime import datetime, timedelta
 
-from . import gaps, rescue, spool, take, texts, unarchived
+from . import access, gaps, repository, rescue, spool, take, texts, unarchived
 from .records import Records, Row, role
 from .sql import SqlError
 
@@ -22,6 +22,15 @@ FULL_INTERVAL = 6.5 * 86_400
 
 
 def run_due(site: Site, settings: Settings, arguments: list[str]) -> int:
+    try:
+        archive_and_back_up(site, settings)
+    finally:
+        with repository.exit_if_hung(repository.RESPONSE_LIMIT), contextlib.suppress(OSError):
+            access.update_suspicion(site)
+    return 0
+
+
+def archive_and_back_up(site: Site, settings: Settings) -> None:
     own, records = role(site), Records(site, settings["repository"])
     if own is None and spool.Postmaster(site).is_running():
         # The server is starting or stopping, and its role is unknown.
@@ -36,7 +45,6 @@ def run_due(site: Site, settings: Settings, arguments: list[str]) -> int:
         with take.backup_lock(site, wait=False) as is_held:
             if is_held:
                 back_up_if_due(site, records, settings["at"])
-    return 0
 
 
 def back_up_if_due(site: Site, records: Records, at: str) -> None:

@@ -8,7 +8,7 @@ import os
 import signal
 import sys
 
-from . import gaps, pgbackrest, repository, spool, texts
+from . import chain, gaps, pgbackrest, repository, spool, texts
 from .records import Records, role
 from .sql import SqlError
 from .texts import Refusal
@@ -89,7 +89,7 @@ def take(site: Site, records: Records, kind: str, is_requested: bool) -> None:
 
     handlers = {number: signal.signal(number, interrupt) for number in SIGNALS}
     try:
-        options = attempt(site, records, kind, is_requested)
+        kind, options = attempt(site, records, kind, is_requested)
     except repository.Locked:
         records.withdraw()
         return
@@ -105,8 +105,8 @@ def take(site: Site, records: Records, kind: str, is_requested: bool) -> None:
     expire(site, records, options)
 
 
-def attempt(site: Site, records: Records, kind: str, is_requested: bool) -> list[str]:
-    """Takes and records a backup. Returns the options that pgBackRest needs for this repository."""
+def attempt(site: Site, records: Records, kind: str, is_requested: bool) -> tuple[str, list[str]]:
+    """Takes and records a backup. Returns the type that it took, and the options that pgBackRest needs for this repository."""
     forever, known = float("inf"), records.marker()
     with repository.exit_if_hung(repository.RESPONSE_LIMIT, records.fail):
         marker = repository.identify(site, known, may_start_over=is_requested and kind == "full")
@@ -115,6 +115,10 @@ def attempt(site: Site, records: Records, kind: str, is_requested: bool) -> list
         options = repository.type_options(site)
     records.use_repository(marker)
     records.begin(kind, site.node)
+    with repository.exit_if_hung(repository.STALL_LIMIT, records.fail):
+        if kind != "full" and chain.is_damaged(site):
+            print("the newest backup is incomplete, so a full backup is taken", file=sys.stderr)
+            kind = "full"
     # With the automatic expiry, its error would become the exit code of a completed backup.
     arguments = [*options, f"--type={kind}", "--no-expire-auto", "backup"]
     repository.run(site, records.repository, *arguments, patience=forever if is_requested else 0)
@@ -125,10 +129,12 @@ def attempt(site: Site, records: Records, kind: str, is_requested: bool) -> list
     if corrupt:
         print(f"pgBackRest found page checksum errors in {', '.join(corrupt)}", file=sys.stderr)
     records.note_corrupt_files(site.node, corrupt)
+    # pgBackRest takes a full backup if there is none to build on.
+    kind = "full" if backup.kind == "full" else kind
     records.note(kind, backup.first_segment)
     records.clear_attempts()
     spool.forget_dropped(site, backup.first_segment)
-    return options
+    return kind, options
 
 
 def expire(site: Site, records: Records, options: list[str]) -> None:

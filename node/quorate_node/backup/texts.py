@@ -5,6 +5,11 @@ from __future__ import annotations
 import os
 import re
 
+CORRECT_ACCESS = (
+    "Correct the owner and mode of that path, and check that its file system is not read-only. Run pgBackRest only as user postgres."
+)
+BACK_UP = "Run `quorate backup now --full` to take a new backup, then find out what deleted the files."
+
 # A text is the primary message, followed by the hint if there is one. The numbers refer to the values.
 TEXTS = {
     # Backups.
@@ -58,6 +63,23 @@ TEXTS = {
     ),
     "interrupted": "the backup on {0} was interrupted",
     "not_read_back": "the backup finished, but pgBackRest could not read it back from {0}",
+    # Faults of the repository.
+    "stop_file": (
+        "`pgbackrest stop` has disabled backups and WAL archiving with the file {0}. Delete that file on the node to enable them again."
+    ),
+    "not_mounted": (
+        "{0} does not contain the backup repository of this cluster. Check the mount on the node. If the repository was emptied on "
+        "purpose, run `quorate backup now --full`."
+    ),
+    "not_readable": "user postgres cannot read {0}. " + CORRECT_ACCESS,
+    "path_not_writable": "user postgres cannot write to {0}. " + CORRECT_ACCESS,
+    "no_backups": "the backup repository has no backup of {0}. " + BACK_UP,
+    "repository_error": "could not read the backup repository: {0}. Correct the cause, then run `quorate backup check`.",
+    "backup_file_missing": "the newest backup cannot be restored: {0} is missing from the repository. " + BACK_UP,
+    "wal_missing": (
+        "WAL segment {0} is missing from the archive, so a restore cannot continue past it. Run `quorate backup check`. It archives the "
+        "segment again, or takes a new backup."
+    ),
     # Restores.
     "incomplete": (
         "warning: the archive extends to WAL segment {1}, but the segment after {0} is missing; the restored copy contains no changes "

@@ -23,9 +23,10 @@ SELECT pg_catalog.json_build_array('waiting', count(*), coalesce(date_part('epoc
 -- The node program adds the free space of its file systems: `archive_probe.py`.
 SELECT pg_catalog.json_build_array('data_directory', current_setting('data_directory')) WHERE NOT pg_catalog.pg_is_in_recovery();
 SELECT pg_catalog.json_build_array(kind, date_part('epoch', now() - modification)::bigint,
-        CASE kind WHEN 'rehearsal' THEN pg_catalog.pg_read_file(path, 0, 65536, true) END)
+        CASE WHEN kind LIKE 'rehearsal%' THEN pg_catalog.pg_read_file(path, 0, 65536, true) END)
     FROM (VALUES ('dropped', '/var/lib/pgbackrest/dropped'), ('scheduled', '/etc/systemd/system/quorate-rehearsal.timer'),
-        ('rehearsal', '/var/lib/pgbackrest/rehearsal-result.json')) files (kind, path), pg_catalog.pg_stat_file(path, true)
+        ('rehearsal', '/var/lib/pgbackrest/rehearsal-result.json'), ('rehearsal_failure', '/var/lib/pgbackrest/rehearsal-failure')) files (kind, path),
+        pg_catalog.pg_stat_file(path, true)
     WHERE modification IS NOT NULL;
 -- What restores have left beside the data.
 SELECT pg_catalog.json_build_array('left', CASE WHEN taken IS NULL THEN kind ELSE 'before-restore' END,

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{backlog, readiness};
+use super::{backlog, readiness, repository};
 use crate::cluster::{Cluster, NodeName};
 use crate::component::{Ends, FindingKind};
 use crate::health::{Archive, Evidence, Finding, Level, Probe, Scope, age};
@@ -29,6 +29,7 @@ pub(super) const KINDS: &[FindingKind] = &[
     FindingKind::new(backlog::DROPPED).ends(Ends::Never),
     FindingKind::new(readiness::REHEARSAL).ends(Ends::Never),
     FindingKind::new(readiness::SPACE).ends(Ends::Never),
+    FindingKind::new(repository::ID).ends(Ends::Never),
     FindingKind::new("backup.left").ends(Ends::Never),
 ];
 
@@ -50,7 +51,13 @@ pub(super) fn findings(evidence: &Evidence<'_>) -> Vec<Finding> {
         return Vec::new();
     }
     let archives = evidence.answers.iter().filter_map(|(node, probe)| Some((*node, told(probe)?))).collect();
-    evidence.leader.map_or_else(Vec::new, |leader| backup_findings(evidence.cluster, leader, &archives))
+    let Some(leader) = evidence.leader else { return Vec::new() };
+    let mut findings = backup_findings(evidence.cluster, leader, &archives);
+    if let Some(of_leader) = archives.get(leader) {
+        let results = evidence.answers.iter().filter_map(|(node, probe)| Some((*node, probe.repository.as_ref()?)));
+        findings.extend(repository::repository_findings(evidence.cluster, of_leader, &results.collect()));
+    }
+    findings
 }
 
 /// Returns the findings about backups, from each node's answer to [`question`](super::question). There are none without the leader's answer.
@@ -95,7 +102,7 @@ fn left<'a>(archives: impl Iterator<Item = (&'a NodeName, &'a Archive)>) -> Opti
 
 /// What a node says of the cluster's backups, if it was asked.
 pub(super) fn told(probe: &Probe) -> Option<&Archive> {
-    Some(&probe.postgresql.as_ref().or(probe.backups.as_ref())?.ok()?.archive)
+    Some(&probe.database()?.archive)
 }
 
 /// Returns how old the last good backup is, in seconds, by what the leader says.

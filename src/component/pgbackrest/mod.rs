@@ -6,6 +6,7 @@ mod health;
 mod program;
 mod readiness;
 mod rehearsal;
+mod repository;
 mod rules;
 mod switchover;
 
@@ -13,6 +14,7 @@ pub use backlog::archive_status;
 pub use health::{CORRUPT, EXPIRE, LAST, age_of_last, backup_findings};
 pub use program::abridged;
 pub use readiness::restore_space;
+pub use repository::{describe_fault, repository_findings};
 pub use switchover::{UNARCHIVED, long_backup, needs_wal, unarchived_wal};
 
 use crate::cluster::{Cluster, ComponentName, NodeRole, Repository};

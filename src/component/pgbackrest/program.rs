@@ -21,6 +21,7 @@ const DESCRIPTION: &str = "\
 #   due                   take a backup if one is due, and archive the WAL that PostgreSQL has left (quorate-backup.timer)
 #   incr, full            take an incremental or a full backup now, if this node is the leader
 #   check                 check that this node can read the repository; on the leader, also check the WAL archive
+#   health, incomplete    print the first fault of the repository, and the labels of the backups that cannot be restored
 #   pgbackrest-push PATH  archive one WAL file (PostgreSQL's archive_command)
 #   replica ...           create a replica's data directory from the repository (/etc/patroni/copy)
 #   rehearse ..., discard-rehearsal   as root: perform a restore rehearsal if one is due, and delete its copy (quorate-rehearsal.timer)

@@ -1,4 +1,4 @@
-//! The findings that say whether a restore would work: the free space for it, and the result of the scheduled rehearsal.
+//! The findings that say whether a restore would work: the free space for it, and the result of the last rehearsal.
 
 use std::collections::BTreeMap;
 
@@ -6,12 +6,12 @@ use serde::Deserialize;
 
 use crate::cluster::{Cluster, NodeName};
 use crate::component::parts;
-use crate::health::{Archive, ClusterState, FileSystem, Finding, age, size};
+use crate::health::{Archive, ClusterState, FileSystem, Finding, Note, age, size};
 use crate::message::{Message, msg};
 
 /// The id of the finding about the free space for a restore.
 pub(super) const SPACE: &str = "backup.restore_space";
-/// The id of the finding about scheduled rehearsals.
+/// The id of the finding about rehearsals.
 pub(super) const REHEARSAL: &str = "backup.rehearsal";
 
 /// The delay in seconds that a rehearsal may have, in addition to twice the duration of the previous one.
@@ -60,8 +60,32 @@ struct RehearsalResult {
     error: Option<String>,
 }
 
-/// Checks the newest result of a scheduled rehearsal on any node, if the inventory schedules rehearsals.
+/// Reports a failed rehearsal until a later one succeeds, whether an operator or the schedule started them.
 pub(super) fn rehearsal(cluster: &Cluster, archives: &BTreeMap<&NodeName, &Archive>) -> Option<Finding> {
+    let manual_success =
+        archives.values().filter_map(|archive| archive.notes.get("tried")).map(|note| note.seconds).min();
+    let is_ok = |file: &&Note| serde_json::from_str(&file.said).is_ok_and(|result: RehearsalResult| result.ok);
+    let scheduled_successes = archives.values().filter_map(|archive| archive.rehearsal.as_ref()).filter(is_ok);
+    let success = scheduled_successes.map(|file| file.seconds).chain(manual_success).min();
+    let failures = archives.iter().filter_map(|(node, archive)| Some((node, archive.rehearsal_failure.as_ref()?)));
+    match failures.min_by_key(|(_, file)| file.seconds) {
+        Some((node, file)) if success.is_none_or(|seconds| seconds > file.seconds) => {
+            let text =
+                msg!("the rehearsal on {node} failed {ago} ago: {error}", ago = age(file.seconds), error = file.said);
+            Some(Finding::degraded(REHEARSAL, "cluster", text).remedy(msg!(
+                "Correct the cause, then run `quorate restore --latest --rehearse`. The warning remains until a rehearsal succeeds."
+            )))
+        }
+        _ => scheduled(cluster, archives, manual_success),
+    }
+}
+
+/// Checks the newest result of a scheduled rehearsal on any node. `manual_success` is the age of the last successful test by an operator.
+fn scheduled(
+    cluster: &Cluster,
+    archives: &BTreeMap<&NodeName, &Archive>,
+    manual_success: Option<u64>,
+) -> Option<Finding> {
     let every = u64::from(cluster.backup.as_ref()?.rehearse_every?);
     let warning = |text: Message| {
         // A node that did not respond may have a newer result.
@@ -82,6 +106,13 @@ pub(super) fn rehearsal(cluster: &Cluster, archives: &BTreeMap<&NodeName, &Archi
     let ago = age(file.seconds);
     Some(match serde_json::from_str(&file.said) {
         Err(error) => warning(msg!("could not read the result of the scheduled rehearsal on {node}: {error}")),
+        Ok(RehearsalResult { ok: false, .. })
+            if manual_success.is_some_and(|seconds| seconds < file.seconds) && file.seconds <= every + GRACE =>
+        {
+            let text =
+                msg!("the scheduled rehearsal on {node} failed {ago} ago, but a later test of a restore succeeded");
+            Finding::ok(REHEARSAL, "cluster", text)
+        }
         Ok(RehearsalResult { ok: false, error, .. }) => warning(msg!(
             "the scheduled rehearsal on {node} failed {ago} ago: {error}",
             error = error.unwrap_or_default().replace(char::is_control, " ")

@@ -1,5 +1,6 @@
 //! Mistakes by hand that `verify`, `status` and the operations must report with their cause. Debian 13.
 
+mod backups;
 mod client;
 mod logs;
 mod resources;

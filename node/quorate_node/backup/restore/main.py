@@ -11,7 +11,7 @@ import subprocess
 import sys
 import time
 
-from .. import texts
+from .. import spool, texts
 from ..site import CONFIGURATION, Site, configured_bin_dir
 from ..texts import Refusal
 from . import recovery, steps
@@ -36,6 +36,14 @@ ConditionPathExists=!{HOLD}
 REHEARSAL_UNIT = "quorate-rehearsal.service"
 
 LOCK_SECONDS = 30
+
+# The error of the last rehearsal that an operator started and that failed. `quorate verify` reports it until a later one succeeds.
+REHEARSAL_FAILURE = "rehearsal-failure"
+# The refusals that concern the request or this node, and say nothing about the backups.
+UNTESTED = {
+    "ambiguous_time", "ambiguous_timeline", "busy", "copy_replaced", "has_tables", "no_backup", "no_backup_for_timeline", "no_space",
+    "no_timeline", "tablespaces_changed", "timeline_changed", "too_early",
+}  # fmt: skip
 
 
 @contextlib.contextmanager
@@ -120,7 +128,13 @@ def perform(site: Site, step: Step) -> object:
 
 def perform_locked(site: Site, step: Step) -> object:
     if step["kind"] == "prepare":
-        prepare(site, step)
+        try:
+            prepare(site, step)
+        except (Refusal, OSError) as error:
+            if step["purpose"] == "rehearsal" and not (isinstance(error, Refusal) and error.token in UNTESTED):
+                with contextlib.suppress(OSError):
+                    as_postgres(functools.partial(spool.write_text, f"{site.state}/{REHEARSAL_FAILURE}", str(error)))
+            raise
         return None
     if step["kind"] == "verify":
         return as_postgres(lambda: steps.verify(site, step["time"]))
