@@ -43,7 +43,7 @@ pub(crate) struct Approval {
 }
 
 /// The advisory checks, and one that only the operator can decide. Other checks that protect data, addresses or the quorum cannot be ignored.
-const IGNORABLE: [&str; 13] = [
+const IGNORABLE: [&str; 15] = [
     "memory.shared_buffers",
     "disk.space",
     "clock.offset",
@@ -52,10 +52,12 @@ const IGNORABLE: [&str; 13] = [
     "package.available",
     "change.lag",
     "change.slot_sync",
+    "change.collation",
     "change.roles",
     "change.extensions",
     "change.archive",
     "change.backup",
+    "change.startup",
     "change.dropped_proxy",
 ];
 

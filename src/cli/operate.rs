@@ -35,15 +35,18 @@ pub(crate) struct NodeByNode {
     ignore: Vec<String>,
 }
 
-/// The checks for conditions that make a switchover slow or disruptive, but not unsafe.
-pub(crate) const IGNORABLE: [&str; 7] = [
+/// The checks for conditions that make a switchover slow or disruptive, but lose no data.
+pub(crate) const IGNORABLE: [&str; 10] = [
     "change.transaction",
     "change.lag",
     "change.slot_sync",
+    "change.collation",
     "change.roles",
     "change.extensions",
     "change.archive",
     "change.backup",
+    "change.startup",
+    "change.route",
 ];
 
 impl NodeByNode {

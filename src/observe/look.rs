@@ -227,6 +227,7 @@ async fn look(
     if depth == Depth::Everything {
         probe::write_elsewhere(context, fleet, &mut probes).await;
     }
+    Box::pin(super::startup::follow_up(context, fleet, &hosts, &desired, &mut probes)).await;
     let cluster_state = verify::cluster_state(context.cluster, &probes);
     archive_mode::keep(context, &hosts, &cluster_state, &mut desired)?;
     // Some parameters follow the smallest host, which may be the absent one: they stay as they are.

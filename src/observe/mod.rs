@@ -24,6 +24,7 @@ mod renewal;
 mod retained;
 mod rollback;
 mod run_context;
+pub(crate) mod startup;
 mod surveys;
 mod tls;
 mod watch;

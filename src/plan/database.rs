@@ -9,6 +9,7 @@ use super::need::Needs;
 use super::running::Running;
 use super::{Action, ActionKind, Impact, Origin, Reason, SettingsChange, Situation, Switchover, UnloggedTables};
 use crate::cluster::{Cluster, ComponentName, Durability, Node, NodeName};
+use crate::component::checks::resources;
 use crate::component::patroni;
 use crate::component::postgresql::{self, ORDERED};
 use crate::health::{ClusterState, Database, Guc};
@@ -258,12 +259,17 @@ fn texts<'a>(texts: impl IntoIterator<Item = &'a String>) -> Vec<Reason> {
 }
 
 /// Who may take over from the leader: a synchronous standby if there is one, else any that streams; never one that may not lead. Of several it is
-/// the one that has the least to replay, by steps of 16 MiB, then the one with the highest `failover_priority`, and else the first of the inventory.
+/// one that would work as the leader, then the one that has the least to replay, by steps of 16 MiB, then the one with the highest
+/// `failover_priority`, and else the first of the inventory.
 pub fn candidate<'a>(cluster: &'a Cluster, cluster_state: &ClusterState, leader: &NodeName) -> Option<&'a NodeName> {
     let fit = |set: &BTreeSet<NodeName>| {
         let fits = |node: &&Node| node.name != *leader && !node.tags.nofailover && set.contains(&node.name);
         let behind = |node: &Node| cluster_state.lag.get(&node.name).copied().unwrap_or(u64::MAX) >> 24;
-        let rank = |node: &&Node| (behind(node), std::cmp::Reverse(node.tags.priority()));
+        let is_unfit = |node: &Node| {
+            !super::promotion_refusals(cluster_state, &node.name).is_empty()
+                || resources::collation_refusal(cluster_state, &node.name).is_some()
+        };
+        let rank = |node: &&Node| (is_unfit(node), behind(node), std::cmp::Reverse(node.tags.priority()));
         cluster.database_nodes().filter(fits).min_by_key(rank).map(|node| &node.name)
     };
     if cluster_state.synchronous.is_empty() { fit(&cluster_state.streaming) } else { fit(&cluster_state.synchronous) }

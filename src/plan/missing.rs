@@ -7,7 +7,7 @@ use super::{Action, ActionKind, HostView, Impact, ObservedNode, Origin, Reason, 
 use crate::cluster::NodeName;
 use crate::component::rules::Cost;
 use crate::component::{Account, DesiredNode, Directory, File, Program, Repository};
-use crate::health::ClusterState;
+use crate::health::{ClusterState, Obstacle};
 use crate::message::{Message, Phrase, ToMessage, msg, plural};
 
 /// What one node lacks, in the order in which it is brought.
@@ -35,6 +35,8 @@ pub struct NodePlan {
     pub booleans: Vec<String>,
     /// Paths that get the label of their place: what has another one, and what is brought where `SELinux` judges.
     pub labels: Vec<String>,
+    /// Whether `postgresql.base.conf` is restored.
+    pub restores_base_file: bool,
     /// Files to stage; each goes live with its component's action.
     pub files: Vec<File>,
 }
@@ -52,6 +54,7 @@ impl NodePlan {
             && within(&self.directories, &other.directories)
             && within(&self.programs, &other.programs)
             && within(&self.links, &other.links)
+            && self.restores_base_file <= other.restores_base_file
     }
 
     /// Returns the action that prepares the host, or `None` if the host needs no preparation.
@@ -88,6 +91,7 @@ impl NodePlan {
                 msg!("add build tools and a build account if this host has to build a program"),
             ),
             counted(links, plural!(links, "create {count} symbolic link", "create {count} symbolic links")),
+            self.restores_base_file.then(|| msg!("restore postgresql.base.conf, which is missing or includes itself")),
             counted(self.booleans.len(), msg!("enable SELinux booleans ({names})", names = self.booleans.join(", "))),
             counted(labels, plural!(labels, "set {count} SELinux label", "set {count} SELinux labels")),
         ]
@@ -167,6 +171,8 @@ pub(super) fn of(
     let database = cluster_state.databases.get(name);
     let state = |unit: &str| node.units.get(unit).cloned().unwrap_or_default();
     let mut plan = preparation(wanted, node);
+    let mut obstacles = cluster_state.obstacles.get(name).into_iter().flatten();
+    plan.restores_base_file = obstacles.any(|obstacle| matches!(obstacle, Obstacle::BaseFile { .. }));
     let (mut parts, mut refused) = (Needs::new(), Vec::new());
     let ours = wanted.services.iter().map(|service| (service, true));
     for (service, ours) in ours.chain(wanted.reload_only_services.iter().map(|service| (service, false))) {

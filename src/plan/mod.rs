@@ -55,7 +55,10 @@ pub use drill::PlannedDrill;
 pub use forecast::{Forecast, Forecasts, PackageUpgrade, PackageVersions, Transaction};
 pub use host::{HostView, Hosts, applied, left_out};
 pub use missing::{NodePlan, unclear};
-pub use operation::{Operation, named_candidate, no_candidate, not_ready, not_well, split_brain_risk};
+pub use operation::{
+    Operation, named_candidate, no_candidate, not_ready, not_well, promotion_refusals, runtime_refusals,
+    split_brain_risk,
+};
 pub use preflight::Preflight;
 pub use proof::proof;
 pub use questions::{

@@ -11,7 +11,7 @@ use crate::message::{Message, ToMessage, msg};
 mod guards;
 
 use guards::{candidate, is_last, needed, needed_role, no_failover, transaction, wrong_role};
-pub use guards::{named_candidate, no_candidate, not_ready, split_brain_risk};
+pub use guards::{named_candidate, no_candidate, not_ready, promotion_refusals, runtime_refusals, split_brain_risk};
 
 /// What is asked.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -236,6 +236,7 @@ fn complete_candidate(cluster: &Cluster, state: &ClusterState, leader: &NodeName
     }
     let complete = state.streaming.iter().filter(|name| !lacks(name));
     let complete = complete.filter(|name| candidate(cluster, state, leader, name).is_none());
+    let complete = complete.filter(|name| promotion_refusals(state, name).is_empty());
     let preferred = complete.min_by_key(|name| std::cmp::Reverse(cluster.node(name).map(|node| node.tags.priority())));
     preferred.or_else(|| super::candidate(cluster, state, leader)).cloned()
 }

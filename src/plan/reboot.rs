@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use super::operation::not_ready;
 use super::{Action, ActionKind, Impact, Origin, database};
 use crate::cluster::{Cluster, Durability, NodeName, NodeRole};
+use crate::component::checks::resources;
 use crate::component::{self, Ends, parts};
 use crate::health::{ClusterState, Finding, Level};
 use crate::message::{Message, ToMessage, msg};
@@ -120,6 +121,15 @@ pub fn lagging_replicas(cluster: &Cluster, state: &ClusterState) -> Vec<Finding>
     findings.filter(|finding| finding.id == "change.lag").collect()
 }
 
+/// Refuses to reboot the holder of the VIP if none of the other candidates could take it.
+fn stranded_vip(cluster: &Cluster, state: &ClusterState, name: &NodeName) -> Option<Finding> {
+    let others = cluster.vip_candidates().filter(|node| node.name != *name);
+    let obstacles: Vec<_> = others.map(|node| state.vip_obstacles(&node.name).next()).collect::<Option<_>>()?;
+    let first = obstacles.first().filter(|_| state.vip_holder.as_ref() == Some(name))?;
+    let text = msg!("no other node could take the VIP from {name}: {reason}", reason = first.text);
+    Some(Finding::down("change.route", name, text).remedy(first.remedy()))
+}
+
 /// Returns the refusals, except those that are among the `known` ones.
 pub(super) fn refusals(
     cluster: &Cluster,
@@ -136,6 +146,11 @@ pub(super) fn refusals(
     let mut refusals: Vec<Finding> =
         health.iter().filter(blocks).map(|finding| Finding { level: Level::Down, ..finding.clone() }).collect();
     refusals.extend(lagging_replicas(cluster, state));
+    // After the first host whose C library has changed, the other replicas remain good candidates.
+    if reboot.request.update {
+        refusals.extend(state.streaming.iter().filter_map(|name| resources::collation_refusal(state, name)));
+    }
+    refusals.extend(reboot.remaining().filter_map(|name| stranded_vip(cluster, state, name)));
     refusals.retain(|new| !known.iter().any(|old| old.id == new.id && old.subject == new.subject));
     for name in reboot.remaining() {
         if reboot.control_machine.as_ref() == Some(name) {

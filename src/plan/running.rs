@@ -10,6 +10,7 @@ use crate::cluster::{ComponentName, NodeName};
 use crate::component::postgresql::{Deviation, deviations, login_rules};
 use crate::component::rules::Cost;
 use crate::component::{changes, patroni};
+use crate::health::{Database, FileError, FileErrorEffect};
 use crate::message::msg;
 
 /// By node, all of it.
@@ -44,6 +45,9 @@ pub(super) fn of(situation: Situation<'_>, parts: &mut BTreeMap<NodeName, Needs>
             let text = msg!("PostgreSQL is running with {name} = {value}", name = one.name, value = one.running);
             need.takes(Cost::Reload, None, Reason::about(&one.name, text));
         }
+        if has_edited_file(situation, name, database) {
+            need.takes(Cost::Reload, None, msg!("a configuration file that Patroni writes was edited by hand"));
+        }
         // Patroni updates its `pending_restart` flag only when it reloads.
         if waits && found.iter().any(|one| one.by_system && database.needs_start(&one.name)) {
             need.takes(Cost::Reload, None, msg!("Patroni reports a pending restart"));
@@ -57,6 +61,25 @@ pub(super) fn of(situation: Situation<'_>, parts: &mut BTreeMap<NodeName, Needs>
         }
     }
     all
+}
+
+/// Returns whether a server reports an error that disappears when Patroni rewrites its files.
+fn has_edited_file(situation: Situation<'_>, name: &NodeName, database: &Database) -> bool {
+    let (state, Some(configuration)) = (situation.cluster_state, &database.configuration) else { return false };
+    let shared = state.settings.as_ref().and_then(|settings| settings.pointer("/postgresql/parameters"));
+    let is_written_by_patroni = |parameter: &String| {
+        shared.is_none_or(|shared| shared.get(parameter).is_some())
+            || situation.cluster.node(name).is_some_and(|node| node.has_own(parameter))
+    };
+    let is_edit = |error: &FileError| match error.effect {
+        FileErrorEffect::BlocksReload => true,
+        // Patroni reports the restarts that its own changes need.
+        FileErrorEffect::NeedsRestart if state.pending.contains(name) => false,
+        _ => !error.parameter.as_ref().is_some_and(is_written_by_patroni),
+    };
+    // `login_rules` compares pg_hba.conf.
+    configuration.access_error.as_ref().is_some_and(|error| error.file.as_deref() == Some("pg_ident.conf"))
+        || configuration.errors.iter().any(|error| error.is_in_main_file() && is_edit(error))
 }
 
 /// Returns the current and the new rules of `pg_hba.conf` for each node on which they differ. If PostgreSQL does not answer, the current

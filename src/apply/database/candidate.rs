@@ -10,7 +10,7 @@ use crate::cluster::NodeName;
 use crate::health::{ClusterState, Finding};
 use crate::message::msg;
 use crate::observe::probe::{self, Depth};
-use crate::plan::{self, Action};
+use crate::plan::{self, Action, Origin};
 use crate::verify;
 
 /// How long the candidate may stay unready without reducing its lag.
@@ -30,14 +30,20 @@ pub(super) async fn wait_until_ready(
 ) -> Result<NodeName, ApplyError> {
     let cluster = run.context.cluster;
     let until = msg!("a replica to be ready for the switchover");
+    let obstacles = state.obstacles.clone();
     // The caller's state has no slots, so it serves the first attempt only if the cluster has no permanent slots.
     let mut first_state = cluster.postgresql.slots.is_empty().then_some(state);
     let mut least_lag = u64::MAX;
     let last = poll(STALLED, Pace::Adaptive, async |timer| {
-        let state = match first_state.take() {
+        let mut state = match first_state.take() {
             Some(state) => state,
             None => state_with_slots(run).await,
         };
+        // The polled state has neither of these. `apply` has cleared the runtime state that it observed.
+        state.obstacles.clone_from(&obstacles);
+        if action.origin == Origin::Operator {
+            state.runtime.clone_from(&run.observation.cluster_state.runtime);
+        }
         if state.leader.as_ref().is_some_and(|now| now != leader) {
             return Err(ApplyError::Moved(msg!("{leader} is no longer the leader")));
         }
@@ -45,7 +51,10 @@ pub(super) async fn wait_until_ready(
             .or_else(|| plan::named_candidate(cluster, &state, action))
             .or_else(|| plan::candidate(cluster, &state, leader));
         let mut missing: Vec<Finding> = match candidate {
-            Some(candidate) => plan::not_ready(cluster, &state, leader, candidate),
+            Some(candidate) => {
+                [plan::not_ready(cluster, &state, leader, candidate), plan::promotion_refusals(&state, candidate)]
+                    .concat()
+            }
             None => vec![plan::no_candidate(leader)],
         };
         missing.retain(|finding| candidate.is_none() || !run.context.ignored.contains(finding.id));

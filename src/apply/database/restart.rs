@@ -6,6 +6,7 @@ use crate::apply::run::Run;
 use crate::apply::wait::health;
 use crate::cluster::NodeName;
 use crate::message::msg;
+use crate::observe::startup::current_obstacles;
 use crate::plan::{Action, Impact, Origin, Verb};
 
 /// Restarts PostgreSQL on one node, and rolls back the new parameters if it does not start.
@@ -20,6 +21,7 @@ pub(crate) async fn restart_database(run: &Run<'_>, action: &Action, node: &Node
         server::wait_for_pending_restart(run, node).await?;
     }
     let result = async {
+        server::ensure_can_start(run, &Box::pin(current_obstacles(run.context, run.fleet)).await, node)?;
         server::restart(run, node).await?;
         health::all_members_recovered(run, 90).await
     }

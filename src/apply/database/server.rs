@@ -9,6 +9,8 @@ use crate::apply::run::Run;
 use crate::apply::wait::progress::LONGEST_START;
 use crate::apply::wait::state;
 use crate::cluster::NodeName;
+use crate::component::checks::startup;
+use crate::health::{ClusterState, NodeEvent};
 use crate::host::{Command, Fleet};
 use crate::message::msg;
 use crate::protocol::PatroniOperation;
@@ -26,6 +28,17 @@ pub(super) async fn with_server_log(fleet: &Fleet, node: &NodeName, error: Apply
         failure.said = format!("{}\n{}", failure.said, output.text().trim_end());
     }
     ApplyError::Step(failure)
+}
+
+/// Fails if a node's PostgreSQL would not start again. Earlier actions of the run may have changed its files or its packages.
+pub(super) fn ensure_can_start(run: &Run<'_>, state: &ClusterState, node: &NodeName) -> Result<(), ApplyError> {
+    match startup::refusal_of(state, node, NodeEvent::Start) {
+        Some(refusal) if !run.context.ignored.contains(refusal.id) => {
+            let problem = msg!("PostgreSQL was not stopped: {reason}", reason = refusal.text);
+            Err(ApplyError::ServiceDefect { problem, hint: refusal.remedy })
+        }
+        _ => Ok(()),
+    }
 }
 
 /// Restarts PostgreSQL with Patroni's `POST /restart`.

@@ -11,6 +11,7 @@ use crate::apply::step::{last_lines, step, waiting_for};
 use crate::apply::wait::{health, state};
 use crate::apply::{call, record, service};
 use crate::cluster::{ComponentName, NodeName, NodeRole};
+use crate::component::checks::startup;
 use crate::component::{Gate, patroni, postgresql, rules};
 use crate::health::{Finding, Scope};
 use crate::host::journal::ActionState;
@@ -95,6 +96,11 @@ async fn unapplied_parameters(run: &Run<'_>) -> Vec<Finding> {
     });
     let mut missing = verify::silent(&probes);
     for (node, database) in verify::cluster_state(run.context.cluster, &probes).databases {
+        // A server that cannot reload applies no parameter at all.
+        if let Some(configuration) = database.configuration.as_ref().filter(|one| !one.can_reload()) {
+            missing.extend(startup::configuration_findings(&node, configuration));
+            continue;
+        }
         let own = |name: &str| run.context.cluster.node(&node).is_some_and(|node| node.has_own(name));
         for (name, value) in wanted.iter().filter(|(name, _)| !own(name) && !postgresql::is_in_nodes_files(name)) {
             let guc = database.parameters.get(*name).filter(|guc| !guc.postmaster && !guc.is_of_session());

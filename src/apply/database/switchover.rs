@@ -21,6 +21,7 @@ use crate::component::{patroni, postgresql};
 use crate::health::ClusterState;
 use crate::host::{Call, Command, Host};
 use crate::message::{Message, msg};
+use crate::observe::startup::current_obstacles;
 use crate::observe::{Event, Moved, RunContext, millis};
 use crate::plan::{Action, Origin, Verb};
 use crate::protocol::{OutageWriter, Password, PatroniOperation, Response};
@@ -127,7 +128,13 @@ async fn try_switchover(
     if !requested {
         server::wait_for_pending_restart(run, leader).await?;
     }
-    let candidate = candidate::wait_until_ready(run, action, leader, to, cluster_state.clone()).await?;
+    let current = Box::pin(current_obstacles(run.context, run.fleet)).await;
+    match server::ensure_can_start(run, &current, leader) {
+        Err(error) if !requested => return Err(settings::roll_back_parameters(run, action, leader, error).await),
+        result => result?,
+    }
+    let state = ClusterState { obstacles: current.obstacles, ..cluster_state.clone() };
+    let candidate = candidate::wait_until_ready(run, action, leader, to, state).await?;
     let gap_ms = switch_leader(run, leader, &candidate, &cluster_state).await?;
     let began = Instant::now();
     match health::all_members_recovered(run, 120).await {

@@ -13,7 +13,7 @@ use crate::apply::error::{self, ApplyError};
 use crate::apply::run::Run;
 use crate::apply::service;
 use crate::apply::step::{label, on_all, step};
-use crate::cluster::NodeRole;
+use crate::cluster::{ComponentName, NodeRole};
 use crate::component;
 use crate::host::{Command, Host};
 use crate::message::{ToMessage, msg, plural};
@@ -193,6 +193,11 @@ async fn install_programs(run: &Run<'_>, host: &Host, programs: &Programs) -> Re
             .flat_map(|folder| [folder.path, folder.owner, folder.group, format!("{:04o}", folder.mode)]);
         step(run.events, host, Command::new("make-folders", msg!("creating directories"), DIRECTORIES).args(args))
             .await?;
+    }
+    if let Some(seen) = run.observation.hosts.get(&host.name).filter(|_| plan.restores_base_file) {
+        let script = include_str!("restore-base-file.sh");
+        let command = Command::new("restore-base-file", msg!("restoring postgresql.base.conf"), script);
+        step(run.events, host, command.arg(seen.folder(ComponentName::Postgresql)).arg(&seen.programs)).await?;
     }
     // This comes last, because new files have the SELinux label of the directory in which they were created.
     let booleans = plan.booleans.into_iter().map(|name| ("boolean".to_owned(), name));

@@ -24,7 +24,7 @@ pub(crate) struct Reinit {
     #[command(flatten)]
     skip: Skip,
     /// Continue even if this preflight check fails (can be repeated)
-    #[arg(long, value_name = "CHECK", value_parser = ["change.candidate", "change.roles", "change.extensions"])]
+    #[arg(long, value_name = "CHECK", value_parser = ["change.candidate", "change.roles", "change.extensions", "change.startup"])]
     ignore: Vec<String>,
 }
 

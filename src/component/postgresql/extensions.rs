@@ -62,6 +62,14 @@ pub fn lost_by_promotion(name: &NodeName, node: &Database, leader: &Database) ->
         .collect()
 }
 
+/// Describes a library that `node` could not preload with the `ALTER SYSTEM` settings that a copy of the leader brings.
+pub fn lost_by_copy(name: &NodeName, node: &Database, leader: &Database) -> Option<Message> {
+    let (available, parameter) = (node.available.as_ref()?, "shared_preload_libraries");
+    let libraries = elements("session_preload_libraries", leader.system.get(parameter)?)?;
+    let library = libraries.iter().find_map(|library| lacked(available, library))?;
+    Some(msg!("{name} lacks the library {library}, which {parameter} loads"))
+}
+
 /// As [`lost_by_promotion`], for a node that first gets the packages of the inventory's extensions.
 pub fn lost_after_installation(cluster: &Cluster, name: &NodeName, node: &Database, leader: &Database) -> Vec<Message> {
     let (managed, already) = (cluster.postgresql.all_extensions(), missing(name, leader, leader));

@@ -25,7 +25,7 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 pub use deviation::{Deviation, deviations, login_rules, roles as wrong_roles};
-pub use extensions::{INSTALL as INSTALL_EXTENSION, lost_after_installation, lost_by_promotion};
+pub use extensions::{INSTALL as INSTALL_EXTENSION, lost_after_installation, lost_by_copy, lost_by_promotion};
 pub use locales::{changed_cluster_locale, changed_database_locales};
 pub use logins::{compare_passwords, explain_symptoms, failures as login_failures, replication_failure};
 pub use managed::{ExtensionUse, ManagedExtension, managed_extensions, retain_parameters, retained_extensions};
@@ -139,6 +139,7 @@ impl Health for Postgresql {
                 Some(Told::Error(_)) | None => {}
             }
         }
+        cluster_state.obstacles = super::checks::startup::obstacles(answers);
         let senders = cluster_state.databases.values().filter_map(|database| database.replication.sender_host.as_ref());
         let senders: Vec<IpAddr> = senders.filter_map(|host| host.parse().ok()).collect();
         let unreachable = cluster.database_nodes().filter(|node| !answers.contains_key(&node.name));

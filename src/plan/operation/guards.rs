@@ -3,8 +3,9 @@
 use std::collections::BTreeSet;
 
 use crate::cluster::{Cluster, NodeName, NodeRole};
+use crate::component::checks::{resources, startup};
 use crate::component::{parts, patroni, postgresql};
-use crate::health::{ClusterState, Database, Finding};
+use crate::health::{ClusterState, Database, Finding, NodeEvent};
 use crate::message::{Message, Phrase, ToMessage, msg, phrase};
 use crate::plan::Action;
 
@@ -253,7 +254,7 @@ pub fn named_candidate<'a>(cluster: &Cluster, state: &ClusterState, action: &'a 
     switchover.expected.as_ref().filter(|to| candidate(cluster, state, &switchover.from, to).is_none())
 }
 
-/// Returns what a replica must still catch up on before a switchover: WAL, and permanent slots.
+/// Returns what a replica must still catch up on before a switchover: WAL, permanent slots and collation versions.
 pub fn not_ready(cluster: &Cluster, state: &ClusterState, leader: &NodeName, to: &NodeName) -> Vec<Finding> {
     let lag = state.lag.get(to).filter(|lag| **lag > LAG).map(|lag| {
         let text = msg!(
@@ -271,7 +272,23 @@ pub fn not_ready(cluster: &Cluster, state: &ClusterState, leader: &NodeName, to:
         Finding::down("change.slot_sync", to, msg!("the permanent slot {name} is not synchronized to {to} yet"))
             .remedy(msg!("Wait until `quorate verify` reports `postgresql.slots` as ok."))
     });
-    lag.into_iter().chain(slots).collect()
+    lag.into_iter().chain(slots).chain(resources::collation_refusal(state, to)).collect()
+}
+
+/// Returns the state that was set by hand and would keep clients from writing to a promoted replica.
+pub fn runtime_refusals(state: &ClusterState, to: &NodeName) -> Vec<Finding> {
+    let route = state.routing_obstacles(to).next().map(|difference| {
+        let text = msg!("clients could not reach {to} as the leader: {reason}", reason = difference.text);
+        Finding::down("change.route", to, text).remedy(difference.remedy())
+    });
+    let replay = state.replay_obstacles(to).next();
+    let replay = replay.map(|paused| Finding::down("change.lag", to, paused.text.clone()).remedy(paused.remedy()));
+    route.into_iter().chain(replay).collect()
+}
+
+/// Returns why a replica would not work as the leader, however far it has caught up.
+pub fn promotion_refusals(state: &ClusterState, to: &NodeName) -> Vec<Finding> {
+    startup::refusal_of(state, to, NodeEvent::Promotion).into_iter().chain(runtime_refusals(state, to)).collect()
 }
 
 /// Reports a long transaction on the leader, which a switchover would abort.

@@ -191,6 +191,7 @@ fn members(state: &ClusterState) -> Value {
         api_in_the_clear: _,
         failsafe: _,
         databases: _,
+        obstacles: _,
         unresponsive_primaries: _,
         unreachable_primaries: _,
         runtime: _,
@@ -260,6 +261,8 @@ fn preparation(plan: &NodePlan) -> Value {
         booleans,
         labels,
         files,
+        // The reasons of the action describe this.
+        restores_base_file: _,
     } = plan;
     json!([
         [

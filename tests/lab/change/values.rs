@@ -115,8 +115,14 @@ pub(crate) fn cannot_start(stage: &mut Stage) {
             stage.set(&format!("postgresql.parameters.{key}"), value.clone());
         }
         let run = stage.run(&[APPLY, &["--ignore", "memory.shared_buffers"]].concat()).exits(10);
-        let replica = restarted_alone(stage, &before, leader);
-        assert!(run.err.contains(&replica), "{name}: the replica {replica} is not named:\n{}", run.err);
+        if parameters.get("shared_buffers").is_some() {
+            // The trial start finds this fault before the replica is stopped.
+            assert!(run.err.contains("PostgreSQL was not stopped"), "{name}: {}", run.err);
+            assert!(Processes::of(stage).restarted(&before).is_empty(), "{name}");
+        } else {
+            let replica = restarted_alone(stage, &before, leader);
+            assert!(run.err.contains(&replica), "{name}: the replica {replica} is not named:\n{}", run.err);
+        }
         stage.restore(remembered.clone());
         let verified = stage.run(&["verify", "--wait", if after == 0 { "300" } else { "10" }]).exits(after);
         assert!(after == 0 || verified.out.contains("WARN  patroni.pending_restart"), "{name}: {}", verified.out);

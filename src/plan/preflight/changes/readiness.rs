@@ -1,5 +1,7 @@
 //! Refuses a restart or a switchover that would expose a fault which open sessions hide, or interrupt a long backup.
 
+mod next_event;
+
 use crate::cluster::{Cluster, NodeName};
 use crate::component::{pgbackrest, postgresql};
 use crate::health::{ClusterState, Finding};
@@ -8,6 +10,11 @@ use crate::plan::{Action, Plan, Switchover, Verb};
 
 /// Returns the refusals for a plan.
 pub(super) fn refusals(cluster: &Cluster, plan: &Plan, state: &ClusterState) -> Vec<Finding> {
+    [of_leader(cluster, plan, state), next_event::refusals(cluster, plan, state)].concat()
+}
+
+/// Returns the refusals that follow from the leader's roles, extensions and backups.
+fn of_leader(cluster: &Cluster, plan: &Plan, state: &ClusterState) -> Vec<Finding> {
     let Some(leader) = state.leader.as_ref().and_then(|leader| state.databases.get(leader)) else { return Vec::new() };
     let has = |verb| plan.actions.iter().any(|action| action.verb() == verb);
     let failures: Vec<Message> = if has(Verb::Sql) {
@@ -39,9 +46,14 @@ pub(super) fn refusals(cluster: &Cluster, plan: &Plan, state: &ClusterState) -> 
         let finding = || Finding::down("change.extensions", name, Message::clauses(missing.clone()));
         (!missing.is_empty()).then(|| finding().remedy(postgresql::INSTALL_EXTENSION.to_message()))
     });
+    let copied = plan.actions.iter().filter(|action| action.verb() == Verb::Reinit).filter_map(Action::node);
+    let libraries = copied.filter_map(|name| {
+        let missing = postgresql::lost_by_copy(name, state.databases.get(name)?, leader)?;
+        Some(Finding::down("change.extensions", name, missing).remedy(postgresql::INSTALL_EXTENSION.to_message()))
+    });
     let from = plan.actions.iter().find_map(Action::switchover).map(|switchover| &switchover.from);
     let backup = from.and_then(|from| pgbackrest::long_backup(from, &leader.archive));
-    roles.into_iter().chain(extensions).chain(backup).collect()
+    roles.into_iter().chain(extensions).chain(libraries).chain(backup).collect()
 }
 
 /// Returns the nodes that a switchover may promote. If it names none, the choice is made when it starts.

@@ -1,1 +1,127 @@
 //! Whether each node could reload its configuration, start again and become the leader.
+
+use serde_json::{Value, json};
+
+use crate::change::scenario::parts;
+use crate::change::stage::{NODES, Stage};
+use crate::change::table::APPLY;
+use crate::harness::until;
+
+const DATA: &str = "/var/lib/postgresql/17/lab";
+const STARTED: &str = "SELECT pg_postmaster_start_time()";
+
+#[test]
+fn the_next_event() {
+    Stage::copy("next-event").play(parts![base_file, edited_files, alter_system, service_files, tablespace]);
+}
+
+#[track_caller]
+fn assert_says(text: &str, expected: &[&str]) {
+    for words in expected {
+        assert!(text.contains(words), "{words:?} is missing in:\n{text}");
+    }
+}
+
+/// Asserts that `verify` warns, and that its warnings contain these texts.
+#[track_caller]
+fn warns(stage: &Stage, expected: &[&str]) {
+    let run = stage.run(&["verify", "--json"]).exits(11);
+    let records = run.out.lines().map(|line| serde_json::from_str::<Value>(line).expect("JSON"));
+    let problems = records.filter(|record| record["id"].is_string() && record["level"] != "ok");
+    let line =
+        |record: Value| ["id", "text", "remedy"].map(|field| record[field].as_str().unwrap_or_default()).join(": ");
+    let found = problems.map(line).collect::<Vec<_>>().join("\n");
+    eprintln!("{found}");
+    assert_says(&found, expected);
+}
+
+#[track_caller]
+fn refused(stage: &Stage, command: &[&str], cause: &str) {
+    let run = stage.run(&[command, &["--yes"]].concat()).exits(5);
+    assert_says(&(run.out + &run.err), &["change.startup", cause]);
+}
+
+/// Returns the leader, the synchronous standby and the other replica.
+fn roles(stage: &Stage) -> [&'static str; 3] {
+    let leader = stage.leader();
+    let query = "SELECT application_name FROM pg_stat_replication WHERE sync_state = 'sync'";
+    let standby = until("a synchronous standby", || {
+        let name = stage.sql(leader, query)?;
+        NODES.into_iter().find(|node| *node == name)
+    });
+    [leader, standby, NODES.into_iter().find(|node| ![leader, standby].contains(node)).expect("a third node")]
+}
+
+/// The leader's file includes itself, and a replica's file is missing.
+fn base_file(stage: &mut Stage) {
+    let ([leader, standby, other], started) = (roles(stage), stage.everywhere(STARTED));
+    let file = format!("{DATA}/postgresql.base.conf");
+    let content = stage.root(leader, &format!("cat {file}; rm {file}; systemctl reload patroni"));
+    until("Patroni to recreate the file", || (stage.root(leader, &format!("ls {file} || true")) == file).then_some(()));
+    stage.root(other, &format!("rm {file}"));
+    let broken = |node: &str| format!("postgresql.configuration: PostgreSQL on {node} can neither reload nor start");
+    warns(stage, &[&broken(leader), &broken(other)]);
+    refused(stage, &["restart", standby], &format!("PostgreSQL on {leader} can neither"));
+    stage.set("postgresql.parameters.work_mem", json!("9MB"));
+    stage.run(APPLY).exits(0);
+    assert_eq!(stage.everywhere("SHOW work_mem"), ["9MB"; 3]);
+    assert_eq!(stage.root(leader, &format!("cat {file}")), content);
+    assert_eq!(stage.everywhere(STARTED), started);
+}
+
+/// `apply` repairs the files that Patroni writes, and refuses to change parameters while another file blocks reloads.
+fn edited_files(stage: &mut Stage) {
+    let [leader, _, other] = roles(stage);
+    stage.root(leader, &format!("echo 'no such syntax' >>{DATA}/postgresql.conf"));
+    stage.root(other, &format!("echo incomplete >>{DATA}/pg_ident.conf"));
+    warns(stage, &["cannot reload its configuration: syntax error", "pg_ident.conf, line"]);
+    stage.run(APPLY).exits(0);
+
+    let before = stage.remembered();
+    stage.root(other, &format!("echo 'wrok_mem = 1' >>{DATA}/postgresql.auto.conf"));
+    stage.set("postgresql.parameters.work_mem", json!("10MB"));
+    refused(stage, &["apply"], "wrok_mem: unrecognized configuration parameter");
+    stage.root(other, &format!("sed -i /wrok_mem/d {DATA}/postgresql.auto.conf"));
+    stage.restore(before);
+}
+
+/// A valid value needs a restart, and a missing library forbids one. A promotion leaves no warning.
+fn alter_system(stage: &mut Stage) {
+    let [leader, _, other] = roles(stage);
+    stage.sql(leader, "ALTER SYSTEM SET max_files_per_process = 500").expect("the setting");
+    stage.sql(other, "ALTER SYSTEM SET shared_preload_libraries = 'absent'").expect("the setting");
+    let pending = format!("postgresql.pending_restart: PostgreSQL on {leader} needs a restart to change max_files");
+    let missing = format!("PostgreSQL on {other} would fail to start: could not access file \"absent\"");
+    warns(stage, &[&pending, &missing]);
+    refused(stage, &["restart", other], &missing);
+    stage.sql(other, "ALTER SYSTEM RESET shared_preload_libraries").expect("the reset");
+    stage.run(&["restart", leader, "--yes"]).exits(0);
+    stage.sql(stage.leader(), "SELECT pg_reload_conf()").expect("a reload");
+    stage.wait_until_healthy();
+}
+
+fn service_files(stage: &mut Stage) {
+    let [_, _, other] = roles(stage);
+    let key = "/etc/patroni/tls/postgresql.pem";
+    stage.root(other, &format!("echo nonsense >>/etc/haproxy/haproxy.cfg; chmod o+r {key}"));
+    warns(stage, &["has group or world access", "/etc/haproxy/haproxy.cfg is invalid"]);
+    refused(stage, &["reboot", other], "unknown keyword 'nonsense'");
+    stage.run(APPLY).exits(0);
+}
+
+/// The directory of a new tablespace is missing on one replica, which stops.
+fn tablespace(stage: &mut Stage) {
+    const CREATE: &str = "install -d -o postgres -g postgres -m 0700 /srv/space";
+    let [leader, standby, other] = roles(stage);
+    for node in [leader, standby] {
+        stage.root(node, CREATE);
+    }
+    stage.sql(leader, "CREATE TABLESPACE space LOCATION '/srv/space'").expect("the tablespace");
+    until("the replica to stop", || stage.sql(other, "SELECT 1").is_none().then_some(()));
+    let missing = format!("tablespace in /srv/space, but on {other} that directory is missing");
+    warns(stage, &[&missing, CREATE]);
+    refused(stage, &["reinit", other], &missing);
+    stage.root(other, &format!("test -e {DATA}/global/pg_control && {CREATE}"));
+    stage.wait_until_healthy();
+    stage.sql(leader, "DROP TABLESPACE space").expect("the tablespace is empty");
+}
