@@ -71,7 +71,7 @@ class Startup(unittest.TestCase):
         self.append("postgresql.auto.conf", "work_mem = '9MB'\nwal_buffers = -1\nmy.own = 1\ndefault_text_search_config = 'public.app'")
         pid_file = (self.data / "postmaster.pid").read_text()
         self.assertEqual(self.obstacles(), [])
-        self.assertEqual(self.configuration(), {"access_error": None, "errors": []})
+        self.assertEqual(self.configuration(), {"access_error": None, "missing_library": None, "errors": []})
         self.assertEqual((self.data / "postmaster.pid").read_text(), pid_file)
 
     def test_each_error_has_its_effect(self):
@@ -103,6 +103,17 @@ class Startup(unittest.TestCase):
     def test_patroni_rewrites_its_own_file_before_a_start(self):
         self.append("postgresql.conf", "no such syntax")
         self.assertEqual((self.effects(), self.obstacles()), ([(None, "blocks_reload")], []))
+
+    def test_a_missing_main_file_is_named(self):
+        main = self.data / "postgresql.conf"
+        self.addCleanup((self.home / "away").rename, main)
+        main.rename(self.home / "away")
+        self.assertEqual([error["file"] for error in self.configuration()["errors"]], [str(main)])
+
+    def test_the_query_names_a_missing_library(self):
+        for libraries, missing in [("", None), ("plpgsql, /nonexistent/x", None), ('plpgsql, "absent"', "absent")]:
+            self.append("postgresql.auto.conf", f"shared_preload_libraries = '{libraries}'")
+            self.assertEqual(self.configuration()["missing_library"], missing)
 
     def test_a_missing_certificate_outlasts_a_copy(self):
         self.append("postgresql.conf", "ssl = 'on'\nssl_cert_file = '/nonexistent/server.crt'")

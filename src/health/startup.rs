@@ -25,6 +25,9 @@ pub struct Configuration {
     /// The first error in `pg_hba.conf` or `pg_ident.conf`. Patroni rewrites both before each reload and start.
     #[serde(default)]
     pub access_error: Option<FileError>,
+    /// A library that the files tell the server to preload, and that the host lacks.
+    #[serde(default)]
+    pub missing_library: Option<String>,
 }
 
 impl Configuration {
@@ -33,8 +36,13 @@ impl Configuration {
         !self.errors.iter().any(|error| error.prevents(NodeEvent::Reload))
     }
 
-    /// Returns whether the server would accept its configuration files at its next start.
+    /// Returns whether the server would accept its configuration files at its next start, and find its libraries.
     pub fn can_start(&self) -> bool {
+        self.missing_library.is_none() && self.has_valid_files()
+    }
+
+    /// Returns whether no error in the files would make the next start fail.
+    pub fn has_valid_files(&self) -> bool {
         !self.errors.iter().any(|error| error.prevents(NodeEvent::Start))
     }
 }

@@ -17,6 +17,7 @@ use crate::apply::service::{self, STOP_LIMIT};
 use crate::apply::step::step;
 use crate::apply::wait::{health, state};
 use crate::cluster::{ComponentName, NodeName, NodeRole};
+use crate::component::checks::startup;
 use crate::host::{Command, Host};
 use crate::message::msg;
 use crate::observe::{Observation, ObserveError, VipWrite, observe};
@@ -40,10 +41,12 @@ pub(crate) async fn reboot(
     request: &RebootRequest,
 ) -> Result<(), ApplyError> {
     let host = run.host(node)?;
+    check_programs(run, host).await?;
     States::of_all(run.fleet).await?.save(run, request, None).await?;
     Box::pin(move_duties(run, host, request)).await?;
     if Box::pin(os_update::update(run, host, request.update)).await? {
         // The update may have taken long, or damaged a service.
+        check_programs(run, host).await?;
         Box::pin(move_duties(run, host, request)).await?;
     }
     let check = Command::new("check-sshd", msg!("checking that sshd can start"), include_str!("check-sshd.sh"));
@@ -54,6 +57,17 @@ pub(crate) async fn reboot(
     Box::pin(shut_down(run, host)).await?;
     boot::wait(run, host, &before.boot_id, request.timeout_seconds).await?;
     Box::pin(verify(run, action)).await
+}
+
+/// Fails if a service of the host keeps running only because it was started before its program broke.
+async fn check_programs(run: &Run<'_>, host: &Host) -> Result<(), ApplyError> {
+    if run.context.ignored.contains(startup::REFUSAL) {
+        return Ok(());
+    }
+    let services = run.observation.desired.nodes.get(&host.name).into_iter().flat_map(|node| &node.services);
+    let title = msg!("checking that the services would start again");
+    let check = Command::new("check-programs", title, include_str!("check-programs.sh"));
+    step(run.events, host, check.args(services.map(|service| service.unit.as_str()))).await.map(drop)
 }
 
 /// Waits until the cluster is healthy and the replicas have caught up. After the last action, it removes the record of the reboot.

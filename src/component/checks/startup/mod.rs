@@ -66,7 +66,7 @@ fn obstacles_of(probe: &Probe, primary: Option<&Database>) -> Vec<Obstacle> {
         return found;
     }
     if let Some(configuration) = probe.database().and_then(|database| database.configuration.as_ref()) {
-        if !configuration.can_start() {
+        if !configuration.has_valid_files() {
             found.retain(|obstacle| !matches!(obstacle, Obstacle::Rejected { outlasts_copy: false, .. }));
         }
         found.extend(settings(configuration));
@@ -127,7 +127,14 @@ fn node_findings(name: &NodeName, obstacles: &[Obstacle]) -> Vec<Finding> {
 
 /// Returns the findings that need only the server's own view of its files.
 pub fn configuration_findings(name: &NodeName, configuration: &Configuration) -> Vec<Finding> {
-    node_findings(name, &settings(configuration).collect::<Vec<_>>())
+    let library = configuration.missing_library.as_ref().map(|library| {
+        let text = msg!(
+            "PostgreSQL on {name} would fail to start: the library {library} in shared_preload_libraries is missing"
+        );
+        let remedy = msg!("Install the library on {name}, or remove it from the parameter.");
+        Finding::degraded(STARTUP, name, text).naming([name]).remedy(remedy)
+    });
+    library.into_iter().chain(node_findings(name, &settings(configuration).collect::<Vec<_>>())).collect()
 }
 
 /// Refuses an operation for the obstacles of a node that `matters` selects.

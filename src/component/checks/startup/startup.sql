@@ -13,11 +13,18 @@ SELECT json_build_object('file', 'pg_hba.conf, pg_ident.conf', 'error', :'LAST_E
 -- Reading the files sets pending_restart in this session, also before a reload. The flag tells a valid value from an invalid one.
 WITH lines AS MATERIALIZED (SELECT * FROM pg_show_all_file_settings()),
     settings AS MATERIALIZED (SELECT lower(name) AS name, source, boot_val, pending_restart FROM pg_show_all_settings()),
-    -- A missing base file is no error of postgresql.conf, because Patroni would write the same line again.
-    errors AS (SELECT seqno, coalesce(base_file, sourcefile) AS sourcefile, CASE WHEN base_file IS NULL THEN sourceline END AS sourceline,
+    -- An error that names one of these two files belongs to that file, and not to the line that includes it.
+    errors AS (SELECT seqno, coalesce(named_file, sourcefile) AS sourcefile, CASE WHEN named_file IS NULL THEN sourceline END AS sourceline,
             error, setting, lower(coalesce(name, substring(error FROM '^parameter "(.*)" cannot be changed'))) AS name
-        FROM lines, substring(error FROM '"(.*/postgresql.base.conf)"') base_file WHERE error IS NOT NULL)
-SELECT json_build_array('configuration', json_build_object('access_error', :'access_error'::json, 'errors', ARRAY(
+        FROM lines, substring(error FROM '"(.*/postgresql(?:[.]base)?[.]conf)"') named_file WHERE error IS NOT NULL)
+SELECT json_build_array('configuration', json_build_object('access_error', :'access_error'::json, 'missing_library', (
+    -- `verify` has a trial start instead, which also follows paths.
+    SELECT library FROM (SELECT setting FROM lines WHERE lower(name) = 'shared_preload_libraries' ORDER BY seqno DESC LIMIT 1) list,
+        regexp_split_to_table(list.setting, ',') word, btrim(word, ' "') library, pg_config() c
+    WHERE c.name = 'PKGLIBDIR' AND current_setting('dynamic_library_path') = '$libdir' AND CASE WHEN library ~ '^[[:alnum:]_-]{1,200}$' THEN
+        (pg_stat_file(c.setting || '/' || library || '.so', true)).size IS NULL AND (pg_stat_file(c.setting || '/' || library, true)).size IS NULL END
+    LIMIT 1
+), 'errors', ARRAY(
     SELECT json_build_object('file', sourcefile, 'line', sourceline, 'parameter', name, 'error', error, 'effect', CASE
             WHEN NOT EXISTS (SELECT FROM lines WHERE applied) THEN 'blocks_reload'
             WHEN EXISTS (SELECT FROM settings s WHERE s.name = e.name AND pending_restart) THEN

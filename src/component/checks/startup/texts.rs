@@ -15,7 +15,7 @@ pub fn describe(node: &NodeName, obstacle: &Obstacle) -> (Message, Message) {
         Obstacle::Rejected { error, .. } => (
             msg!("PostgreSQL on {node} would fail to start: {error}"),
             msg!(
-                "Correct this before PostgreSQL stops. `quorate apply` restores the files and parameters that it manages, and `ALTER SYSTEM RESET` on {node} removes a value that was set by hand."
+                "Run `quorate apply` if the cause is a file or parameter that quorate manages. If a value came from `ALTER SYSTEM`, reset it, or delete its line in postgresql.auto.conf on {node}."
             ),
         ),
         Obstacle::Memory { huge_pages: true, available_mb, .. } => (

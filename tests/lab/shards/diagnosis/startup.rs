@@ -12,7 +12,17 @@ const STARTED: &str = "SELECT pg_postmaster_start_time()";
 
 #[test]
 fn the_next_event() {
-    Stage::copy("next-event").play(parts![base_file, edited_files, alter_system, service_files, tablespace]);
+    Stage::copy("next-event").play(parts![
+        base_file,
+        stopped_standby,
+        edited_files,
+        alter_system,
+        too_much_memory,
+        service_files,
+        lost_program,
+        tablespace,
+        copy
+    ]);
 }
 
 #[track_caller]
@@ -67,6 +77,50 @@ fn base_file(stage: &mut Stage) {
     assert_eq!(stage.everywhere("SHOW work_mem"), ["9MB"; 3]);
     assert_eq!(stage.root(leader, &format!("cat {file}")), content);
     assert_eq!(stage.everywhere(STARTED), started);
+}
+
+/// The leader cannot replace a standby that has stopped and cannot start, so commits wait until `apply` has restored both files.
+fn stopped_standby(stage: &mut Stage) {
+    let [leader, standby, _] = roles(stage);
+    for node in [leader, standby] {
+        stage.root(node, &format!("rm {DATA}/postgresql.base.conf"));
+    }
+    stage.root(standby, "systemctl restart patroni");
+    assert_says(&stage.run(&["verify"]).out, &[&format!("PostgreSQL on {leader} can neither")]);
+    stage.run(APPLY).exits(0);
+    stage.wait_until_healthy();
+}
+
+/// `apply` finds the fault before it stops the first replica, and rolls the parameter back.
+fn too_much_memory(stage: &mut Stage) {
+    let (before, started) = (stage.remembered(), stage.everywhere(STARTED));
+    stage.set("postgresql.parameters.shared_buffers", json!("900GB"));
+    let run = stage.run(&[APPLY, &["--ignore", "memory.shared_buffers"]].concat()).exits(10);
+    assert_says(&run.err, &["PostgreSQL was not stopped", "MB of shared memory"]);
+    stage.restore(before);
+    stage.wait_until_healthy();
+    assert_eq!(stage.everywhere(STARTED), started);
+}
+
+/// keepalived is the last of the services, so the programs of the others have passed the check.
+fn lost_program(stage: &mut Stage) {
+    let ([_, _, other], started) = (roles(stage), stage.everywhere(STARTED));
+    let program = stage.root(other, "readlink /proc/$(systemctl show -p MainPID --value keepalived)/exe");
+    stage.root(other, &format!("chmod a-x {program}"));
+    let run = stage.run(&["reboot", other, "--yes"]).exits(9);
+    assert_says(&run.err, &["keepalived.service would not start after the reboot"]);
+    stage.root(other, &format!("chmod a+x {program}"));
+    assert_eq!(stage.everywhere(STARTED), started);
+}
+
+/// A file that the leader cannot read would end the copy. A fault in the replica's own files is no reason to refuse one.
+fn copy(stage: &mut Stage) {
+    let [leader, _, other] = roles(stage);
+    stage.root(leader, &format!("install -m 0600 /dev/null {DATA}/notes"));
+    stage.sql(other, "ALTER SYSTEM SET shared_preload_libraries = 'absent'").expect("the setting");
+    refused(stage, &["reinit", other], &format!("cannot read {DATA}/notes on {leader}"));
+    stage.root(leader, &format!("rm {DATA}/notes"));
+    stage.run(&["reinit", other, "--yes"]).exits(0);
 }
 
 /// `apply` repairs the files that Patroni writes, and refuses to change parameters while another file blocks reloads.
