@@ -5,6 +5,7 @@ use super::packages_error::{PackageFailure, PackageProblem};
 use crate::artifact::ArtifactError;
 use crate::cluster::{NodeName, exit};
 use crate::component::RenderError;
+use crate::component::checks::logs;
 use crate::health::Finding;
 use crate::host::{HostError, RUN_AGAIN};
 use crate::message::{Message, ToMessage, impl_error, msg};
@@ -44,11 +45,11 @@ pub enum ApplyError {
     Packages(Box<PackageFailure>),
     /// A host was lost after the first change.
     Lost(HostError),
-    /// A wait timed out.
+    /// A wait timed out, or ended early because a daemon keeps failing.
     Gate {
         /// The awaited condition. It completes "waiting for".
         until: Message,
-        /// The time limit.
+        /// The time limit, or the time until the wait ended early.
         seconds: u64,
         /// The findings that were still failing.
         missing: Vec<Finding>,
@@ -122,6 +123,9 @@ impl ToMessage for ApplyError {
             Self::Step(failure) => failure.to_message(),
             Self::Packages(failure) => failure.to_message(),
             Self::Lost(error) | Self::Locked(error) => error.to_message(),
+            Self::Gate { until, seconds, missing, .. } if missing.iter().any(logs::is_persistent) => {
+                msg!("stopped waiting for {until} after {seconds} s, because a service keeps failing")
+            }
             Self::Gate { until, seconds, .. } => msg!("timed out after {seconds} s waiting for {until}"),
             Self::StillPaused(_) => msg!("could not disable maintenance mode safely"),
             Self::ServiceDefect { problem, .. } => problem.clone(),

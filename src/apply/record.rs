@@ -9,6 +9,7 @@ use super::error::ApplyError;
 use super::lock;
 use super::run::{self, Run};
 use super::step::{on_all, on_hosts, step};
+use super::wait::causes;
 use crate::cluster::{NodeName, NodeRole, sha256};
 use crate::component;
 use crate::host::journal::{self, ActionState, Record};
@@ -40,7 +41,10 @@ pub(super) async fn in_history<T>(
     work: impl Future<Output = Result<T, ApplyError>>,
 ) -> Result<T, ApplyError> {
     write_start(run, run_id, generation).await?;
-    let result = Box::pin(work).await;
+    let result = match Box::pin(work).await {
+        Err(error) => Err(Box::pin(causes::explain(run, error)).await),
+        done => done,
+    };
     write_end(run, run_id, &result).await?;
     result
 }

@@ -6,7 +6,7 @@ use serde_json::Value;
 use super::RunContext;
 use crate::cluster::{Cluster, Node, NodeName, NodeRole, Secrets};
 use crate::component::{self, postgresql};
-use crate::health::{Asked, Database, OfDatabase, Probe, Probes, Silence, Told};
+use crate::health::{Asked, Database, OfDatabase, OfLogs, Probe, Probes, Silence, Told};
 use crate::host::{Call, Fleet, Host, HostError, random_hex};
 use crate::message::{Message, ToMessage, msg};
 use crate::protocol::{Request, Response};
@@ -20,8 +20,10 @@ pub(crate) enum Depth {
     Database,
     /// The extensions and unlogged tables in each database, too.
     Contents,
-    /// All that there is to ask: the first database node writes a row through the entry address too.
+    /// All that a run asks: the first database node writes a row through the entry address too.
     Everything,
+    /// The repeated messages in PostgreSQL's log, too. They outlast their cause, so only `verify` asks for them.
+    Messages,
 }
 
 /// Returns a text that has not been written to the probe table before.
@@ -40,11 +42,12 @@ pub(crate) async fn ask(context: &RunContext<'_>, fleet: &Fleet, depth: Depth) -
 pub(crate) async fn ask_all(context: &RunContext<'_>, fleet: &Fleet, depth: Depth, units: bool) -> Probes {
     let database = if depth >= Depth::Database { OfDatabase::Everything } else { OfDatabase::Nothing };
     let (contents, network) = (depth >= Depth::Contents, depth >= Depth::Everything);
-    let token = token().filter(|_| depth == Depth::Everything);
+    let token = token().filter(|_| depth >= Depth::Everything);
+    let logs = if depth == Depth::Messages { OfLogs::Everything } else { OfLogs::Nothing };
     let writer = database_hosts(context, fleet).next().map(|host| &host.name);
     let queries = fleet.hosts().map(|host| {
         let token = token.as_deref().filter(|_| writer == Some(&host.name));
-        let asked = Asked { units, database, contents, network, token, ..Asked::default() };
+        let asked = Asked { logs, units, database, contents, network, token, ..Asked::default() };
         async move { (host.name.clone(), query(context, host, asked).await) }
     });
     let mut probes = left_out(fleet);
@@ -67,6 +70,13 @@ pub(crate) async fn ask_one(context: &RunContext<'_>, fleet: &Fleet, node: &Node
     let mut probes = left_out(fleet);
     probes.insert(node.clone(), query(context, host, Asked { units, ..Asked::default() }).await);
     probes
+}
+
+/// Queries the connected nodes for the failures in the logs of their daemons.
+pub(crate) async fn ask_failures(context: &RunContext<'_>, fleet: &Fleet) -> Probes {
+    let asked = Asked { logs: OfLogs::Failures, ..Asked::default() };
+    let queries = fleet.hosts().map(|host| async move { (host.name.clone(), query(context, host, asked).await) });
+    join_all(queries).await.into_iter().collect()
 }
 
 /// Queries the state of the backups on one node. Returns `None` if its PostgreSQL does not respond.

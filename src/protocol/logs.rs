@@ -2,9 +2,11 @@
 
 use serde::{Deserialize, Serialize};
 
-/// The request.
+/// Selects what is read from the logs of a host.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LogQuery {
-    /// Unused.
-    pub unused: bool,
+    /// The host's services. The log of each one that does not work is searched for the cause.
+    pub services: Vec<String>,
+    /// Whether PostgreSQL's log is searched for repeated messages about the server.
+    pub messages: bool,
 }

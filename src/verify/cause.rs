@@ -1,6 +1,7 @@
 //! Puts what follows from one fault behind it: a host that is down, or a service that does not run, shows in ten other checks too.
 
 use crate::cluster::{Cluster, ComponentName, NodeName};
+use crate::component::checks::logs;
 use crate::component::{self, FindingKind, Names};
 use crate::health::{Finding, Level};
 use crate::message::Message;
@@ -11,6 +12,8 @@ struct RootCause {
     node: String,
     /// The service that does not run; none: the host is silent.
     service: Option<ComponentName>,
+    /// Whether the fault also shows in the cheap queries of a health check, which read no log.
+    is_always_known: bool,
 }
 
 impl RootCause {
@@ -19,16 +22,22 @@ impl RootCause {
         let service = match finding.id {
             _ if finding.level == Level::Ok => return None,
             "host.answers" => None,
-            "units" => Some(super::services().find(|one| finding.unit.as_ref() == Some(&one.unit()))?),
+            "postgresql.tablespaces" => Some(ComponentName::Postgresql),
+            logs::FAILURE if finding.unit.is_none() => Some(ComponentName::Postgresql),
+            "units" | logs::FAILURE => Some(super::services().find(|one| finding.unit.as_ref() == Some(&one.unit()))?),
             _ => return None,
         };
-        Some(Self { node: finding.subject.clone(), service })
+        Some(Self {
+            node: finding.subject.clone(),
+            service,
+            is_always_known: matches!(finding.id, "host.answers" | "units"),
+        })
     }
 
     /// Returns whether the fault shows in findings of that kind.
     fn shows_in(&self, kind: FindingKind) -> bool {
         match self.service {
-            Some(service) => component::of(service).symptoms.contains(&kind.id),
+            Some(service) => logs::symptoms(service).contains(&kind.id),
             None => kind.shows_silence,
         }
     }
@@ -39,8 +48,10 @@ pub fn fold(cluster: &Cluster, findings: Vec<Finding>) -> Vec<Finding> {
     let (mut rest, mut sorted): (Vec<Option<Finding>>, Vec<Finding>) =
         (findings.into_iter().map(Some).collect(), Vec::new());
     let faults: Vec<RootCause> = rest.iter().flatten().filter_map(RootCause::of).collect();
-    let at_fault = |name: &NodeName| faults.iter().any(|fault| fault.node == name.as_str());
     let follows = |finding: &Finding, fault: &RootCause| {
+        // A run excuses what follows from a skipped host. A line in another node's log must not widen that excuse.
+        let counts = |other: &&RootCause| other.is_always_known || fault.service.is_some();
+        let at_fault = |name: &NodeName| faults.iter().filter(counts).any(|other| other.node == name.as_str());
         let names = |name: &str| finding.nodes.contains(name) || finding.subject == name;
         let others = cluster.nodes.iter().any(|other| !at_fault(&other.name) && names(other.name.as_str()));
         let kind = component::finding_kind(finding.id);

@@ -75,6 +75,7 @@ pub fn judge(cluster: &Cluster, wanted: Wanted<'_>, probes: &Probes, scope: Scop
     if scope >= Scope::Everything {
         findings.extend(component::checks::findings(&evidence));
         findings.extend(units::findings(cluster, &answers, &silenced));
+        component::checks::logs::explain_symptoms(&evidence, &mut findings);
         component::postgresql::explain_symptoms(&evidence, &mut findings);
     }
     findings

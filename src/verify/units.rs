@@ -3,9 +3,10 @@
 use std::collections::BTreeSet;
 
 use crate::cluster::{Cluster, NodeName};
+use crate::component::checks::logs;
 use crate::component::{pgbackrest, store};
-use crate::health::{Answers, Finding, Told};
-use crate::message::{ToMessage, msg};
+use crate::health::{Answers, DaemonFailure, FailureMode, Finding, Told, age};
+use crate::message::{Message, ToMessage, msg};
 
 /// Judges the services of all nodes that answer; `silent` are those that do not.
 pub(super) fn findings(cluster: &Cluster, answers: &Answers<'_>, silent: &BTreeSet<&NodeName>) -> Vec<Finding> {
@@ -31,12 +32,9 @@ pub(super) fn findings(cluster: &Cluster, answers: &Answers<'_>, silent: &BTreeS
                 let finding = Finding::degraded(ID, name, text).remedy(pgbackrest::FINISH_RESTORE.to_message());
                 wrong.push(Finding { unit: Some(unit.clone()), ..finding });
             } else if state.active != "active" {
-                let service = unit.trim_end_matches(".service");
-                let remedy = msg!(
-                    "Run `quorate apply{without}` to start the service. To see why it stopped, run `journalctl -u {service} -n 50 --no-pager` on the node."
-                );
+                let (text, remedy) =
+                    not_running(name, unit, &state.active, logs::failure_of_unit(probe, unit), &without);
                 let remedy = store::remedy_for_stopped(unit, cluster, answers).unwrap_or(remedy);
-                let text = msg!("{unit} is not running ({state})", state = state.active);
                 let finding = Finding::degraded(ID, name, text).remedy(remedy);
                 wrong.push(Finding { unit: Some(unit.clone()), ..finding });
             } else if state.enabled != "enabled" {
@@ -55,4 +53,29 @@ pub(super) fn findings(cluster: &Cluster, answers: &Answers<'_>, silent: &BTreeS
     } else {
         Finding::ok(ID, "cluster", msg!("all services are running and enabled on {nodes}", nodes = told.join(", ")))
     }]
+}
+
+/// Returns the text and the hint for a unit that is not running.
+fn not_running(
+    node: &NodeName,
+    unit: &str,
+    state: &str,
+    failure: Option<&DaemonFailure>,
+    without: &str,
+) -> (Message, Message) {
+    let service = unit.trim_end_matches(".service");
+    let last_resort = msg!(
+        "Run `quorate apply{without}` to start the service. To see why it stopped, run `journalctl -u {service} -n 50 --no-pager` on the node."
+    );
+    let Some(DaemonFailure { service, kind, quote, .. }) = failure else {
+        return (msg!("{unit} is not running ({state})"), last_resort);
+    };
+    if *kind == FailureMode::Stopped {
+        let age = age(quote.age_ms / 1000);
+        let text = msg!("{unit} is not running ({state}): it was stopped on request {age} ago");
+        return (text, msg!("Run `quorate apply{without}` to start the service."));
+    }
+    let start = msg!("If the service then stays down, run `quorate apply{without}`.");
+    let remedy = logs::hint(*service, node, quote).map_or(last_resort, |hint| Message::sentences([hint, start]));
+    (msg!("{unit} is not running ({state}): {line}", line = quote.line), remedy)
 }

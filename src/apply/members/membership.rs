@@ -7,7 +7,7 @@ use crate::apply::error::ApplyError;
 use crate::apply::run::Run;
 use crate::apply::service::{self, STOP_LIMIT};
 use crate::apply::step::{step, waiting_for};
-use crate::apply::wait::{health, logs, state};
+use crate::apply::wait::{causes, health, logs, state};
 use crate::cluster::{ComponentName, Endpoint, Node, NodeName, NodeRole};
 use crate::component::{self, Gate, Moment};
 use crate::health::{ClusterState, Finding};
@@ -156,6 +156,7 @@ async fn wait_for_join(run: &Run<'_>, node: &NodeName, other: &NodeName) -> Resu
     let missing = vec![Finding::degraded("etcd.peers", node, text).remedy(remedy)];
     let journal = logs::of_host(run.host(node)?, ComponentName::Etcd.as_str()).await;
     let failed = ApplyError::Gate { until: joined, seconds: ETCD_LIMIT.as_secs(), missing, journal };
+    let failed = Box::pin(causes::explain(run, failed)).await;
     if alone {
         return Err(failed);
     }

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use super::causes::{self, FailureWatch};
 use super::progress::Progress;
 use super::{logs, rejoin, state};
 use crate::apply::error::ApplyError;
@@ -51,6 +52,7 @@ impl Check<'_> {
 
     async fn poll_until_passed(&self, run: &Run<'_>, until: &Message) -> Result<Vec<Finding>, ApplyError> {
         let mut progress = Progress::new();
+        let mut failures = FailureWatch::new();
         let mut woken = None;
         // Only the first attempt queries a single node. Its response cannot show that HAProxy is right to exclude a lagging
         // replica, because the lag is calculated from the responses of the leader and the replica.
@@ -64,11 +66,12 @@ impl Check<'_> {
             let is_new = |finding: &&Finding| {
                 !self.is_preexisting(finding) && !self.is_caused_by_unhealthy_replicas(finding, &findings)
             };
-            let new: Vec<&Finding> = missing.iter().filter(is_new).collect();
+            let new: Vec<Finding> = missing.iter().filter(is_new).cloned().collect();
             if missing.is_empty() || (new.is_empty() && timer.elapsed() > grace) {
                 return Ok(Attempt::Done(Ok(findings)));
             }
             ensure_hosts_held(run.fleet, until)?;
+            Box::pin(failures.check(run, until, &new)).await?;
             let awaited = |name: &NodeName| {
                 new.iter().any(|finding| finding.nodes.is_empty() || finding.nodes.contains(name.as_str()))
             };
@@ -92,7 +95,8 @@ impl Check<'_> {
             Err(missing) => {
                 let missing = rejoin::with_reasons(run, missing).await;
                 let journal = logs::of_all_hosts(run, self.unit).await;
-                Err(ApplyError::Gate { until: until.clone(), seconds: self.gate.seconds, missing, journal })
+                let error = ApplyError::Gate { until: until.clone(), seconds: self.gate.seconds, missing, journal };
+                Err(Box::pin(causes::explain(run, error)).await)
             }
         }
     }

@@ -55,7 +55,10 @@ pub(crate) fn pending_findings(observation: &Observation) -> &'static [&'static 
 /// Returns the findings from before the run if the plan restarts nothing. Such a fault may be unrelated and last for hours.
 fn tolerated_faults(observation: &Observation) -> &[Finding] {
     let reloads = observation.plan.actions.iter().all(|action| {
-        matches!(action.verb(), Verb::Sql | Verb::Write | Verb::Reload | Verb::Unmanage | Verb::CreateExtensions)
+        matches!(
+            action.verb(),
+            Verb::Sql | Verb::Clear | Verb::Write | Verb::Reload | Verb::Unmanage | Verb::CreateExtensions
+        )
     });
     if reloads { &observation.health } else { &[] }
 }

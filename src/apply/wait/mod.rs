@@ -1,5 +1,6 @@
 //! Waits for the cluster to reach a state.
 
+pub(super) mod causes;
 pub(super) mod gate;
 pub(super) mod health;
 pub(super) mod logs;

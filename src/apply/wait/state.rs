@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 
+use super::causes;
 use crate::apply::call;
 use crate::apply::error::ApplyError;
 use crate::apply::poll::{Attempt, Pace, poll};
@@ -82,7 +83,9 @@ pub(crate) async fn wait_until_clear(
         }
         Ok(Attempt::done_if(result.is_ok(), result))
     });
-    last.await?.map_err(|missing| ApplyError::Gate { until, seconds: limit.as_secs(), missing, journal: String::new() })
+    let Err(missing) = last.await? else { return Ok(()) };
+    let error = ApplyError::Gate { until, seconds: limit.as_secs(), missing, journal: String::new() };
+    Err(Box::pin(causes::explain(run, error)).await)
 }
 
 /// Queries the cluster until its state meets `condition`. On timeout, returns the last state.

@@ -123,7 +123,7 @@ fn open(cluster: &Cluster, answers: &Answers<'_>, leader: Option<&NodeName>) -> 
     let reported = |text: &str| errors.values().any(|error| error.contains(text));
     let remedy = if NO_FREE_CONNECTION.into_iter().any(reported) {
         msg!(
-            "Run `quorate psql -- -c 'SELECT usename, state, count(*) FROM pg_stat_activity GROUP BY 1, 2'` to see which roles use the connections. A restart would disconnect all clients."
+            "See `postgresql.connections` for the client that has the most sessions. A restart would disconnect all clients."
         )
     } else if let Some((_, parameter)) = LOGIN_TIMEOUTS.into_iter().find(|(error, _)| reported(error)) {
         remove_timeout(cluster, parameter)

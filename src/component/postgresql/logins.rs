@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use super::Object;
 use crate::cluster::{Cluster, NodeName, PROBE_ROLE, REPLICATION_ROLE, REWIND_ROLE, SUPERUSER, SecretName, Secrets};
+use crate::component::checks::logs;
 use crate::health::{Database, Evidence, Finding, Level};
 use crate::message::{Message, msg};
 
@@ -84,7 +85,8 @@ pub fn explain_symptoms(evidence: &Evidence<'_>, findings: &mut [Finding]) {
     let replication = replication_failure(evidence.cluster, leader);
     let probe = role_failure(evidence.cluster, leader, PROBE_ROLE);
     for finding in findings.iter_mut().filter(|finding| finding.level != Level::Ok) {
-        if let Some(cause) = replication.as_ref().filter(|_| OF_REPLICATION.contains(&finding.id)) {
+        let is_of_replication = OF_REPLICATION.contains(&finding.id) || logs::is_rejected_replica(evidence, finding);
+        if let Some(cause) = replication.as_ref().filter(|_| is_of_replication) {
             finding.remedy = msg!("The cause is that {cause}. Run `quorate apply` to repair the role.");
         } else if let Some(cause) = probe.as_ref().filter(|_| finding.id == "sql.write") {
             // Applications have other roles, so this does not show that they are down.

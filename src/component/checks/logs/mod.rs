@@ -1,17 +1,80 @@
-//! What the logs of the daemons report.
+//! What the logs of the daemons report: why a daemon fails, and which messages PostgreSQL keeps repeating.
 
-use crate::cluster::{Cluster, Node};
-use crate::component::FindingKind;
-use crate::health::{Asked, Evidence, Finding};
+mod failure;
+mod hint;
+mod streak;
+
+pub use failure::{
+    explain_symptoms, failure_finding, failure_of_unit, failures, is_rejected_replica, is_symptom, symptoms,
+};
+pub use hint::hint;
+pub use streak::{Streaks, is_persistent};
+
+use crate::cluster::{Cluster, ComponentName, Node, NodeName, NodeRole};
+use crate::component::{self, Ends, FindingKind};
+use crate::health::{Asked, Cause, Evidence, Finding, Logs, OfDatabase, OfLogs, Probe, RepeatedMessage, age};
+use crate::message::{Message, msg};
 use crate::protocol::LogQuery;
 
-pub(super) const KINDS: &[FindingKind] = &[];
+/// The id of the finding that quotes why a daemon fails.
+pub const FAILURE: &str = "service.failure";
+const MESSAGES: &str = "postgresql.log";
+
+// The health checks of a run wait for the symptoms of a failure instead.
+pub(super) const KINDS: &[FindingKind] =
+    &[FindingKind::new(FAILURE).ends(Ends::Never), FindingKind::new(MESSAGES).ends(Ends::Never)];
 
 /// Returns the query for a node, if `asked` selects it.
-pub(in crate::component) const fn query(_: &Cluster, _: &Node, _: Asked<'_>) -> Option<LogQuery> {
-    None
+pub(in crate::component) fn query(_: &Cluster, node: &Node, asked: Asked<'_>) -> Option<LogQuery> {
+    let services = component::services().map(|(name, _)| name).filter(|name| node.runs(*name));
+    (asked.logs != OfLogs::Nothing || asked.database != OfDatabase::Nothing).then(|| LogQuery {
+        services: services.map(|name| name.to_string()).collect(),
+        messages: asked.logs == OfLogs::Everything && node.has_role(NodeRole::Database),
+    })
 }
 
-pub(super) const fn findings(_: &Evidence<'_>) -> Vec<Finding> {
-    Vec::new()
+pub(super) fn findings(evidence: &Evidence<'_>) -> Vec<Finding> {
+    let messages = evidence.answers.iter().filter_map(|(name, probe)| messages(evidence.cluster, name, logs(probe)?));
+    failure::findings(evidence).into_iter().chain(messages).collect()
+}
+
+fn logs(probe: &Probe) -> Option<&Logs> {
+    probe.logs.as_ref()?.ok()
+}
+
+/// Reports the messages that one server keeps repeating.
+fn messages(cluster: &Cluster, node: &NodeName, logs: &Logs) -> Option<Finding> {
+    // `backup.archive` has the current state of archiving, and the finding of a failure has its line.
+    let is_reported_elsewhere = |message: &&RepeatedMessage| {
+        (message.quote.cause == Cause::Archive && cluster.backup.is_some())
+            || logs.failures.iter().any(|failure| {
+                failure.service == ComponentName::Postgresql && failure.quote.cause == message.quote.cause
+            })
+    };
+    let messages: Vec<&RepeatedMessage> = logs.messages.iter().filter(|one| !is_reported_elsewhere(one)).collect();
+    let describe = |message: &&RepeatedMessage| {
+        msg!(
+            "{line} ({times} times, last {age} ago)",
+            line = message.quote.line,
+            times = message.count,
+            age = age(message.quote.age_ms / 1000)
+        )
+    };
+    let known = messages.iter().find_map(|message| match message.quote.cause {
+        Cause::Diverged => Some(msg!(
+            "A replication client needs WAL that {node} has removed. Find it in the details of the message, and give it a new copy."
+        )),
+        // That hint is for the cluster's own roles. Here the login is that of a subscription or an extension.
+        Cause::Authentication => None,
+        _ => hint(ComponentName::Postgresql, node, &message.quote),
+    });
+    let remedy = known.unwrap_or_else(|| {
+        msg!("Run `quorate logs {node} postgresql --level warning` to see the details of the message.")
+    });
+    let clears = msg!("This warning clears within 4 minutes after the last message.");
+    let lines = Message::clauses(messages.iter().map(describe));
+    (!messages.is_empty()).then(|| {
+        Finding::degraded(MESSAGES, node, msg!("PostgreSQL on {node} keeps logging: {lines}"))
+            .remedy(Message::sentences([remedy, clears]))
+    })
 }
