@@ -26,7 +26,7 @@ CAUSES = {
     "diverged": "has already been removed|in this server's history|is not a child of|forked off|is behind recovery timeline"
     "|could not find previous wal record|does not contain minimum recovery point|is ahead of the wal flush position",
     "missing_file": "no such file or directory|does not exist.|unable to find configuration file|no configuration file|invalid config path"
-    "|is not a regular non-executable file",
+    "|is not a regular non-executable file|config files missing",
     "certificate": "x509:|bad certificate|certificate verify failed|certificate has expired"
     "|certificate file|private key|sslerror|tls: failed",
     "other_cluster": "system id mismatch|system identifier differs|cluster id mismatch|files are incompatible with server",
@@ -36,7 +36,8 @@ CAUSES = {
     "|failed to open database|max entry size limit exceeded",
     "configuration": "contains errors|syntax error|configuration parameter|invalid value|outside the valid range|could not load pg_hba"
     "|could not load /|pg_hba.conf|yaml.|configparseerror|parsing [|config : |in configuration|unknown keyword|permanent error config"
-    "|verify flags|flag provided but not defined|insufficient parameter settings|must be less than|requires wal_level|(/etc/keepalived/",
+    "|verify flags|flag provided but not defined|insufficient parameter settings|must be less than|requires wal_level|(/etc/keepalived/"
+    "|status=6/notconfigured",
     "killed": "signal 9|status=9/kill",
     "crash": "terminated by signal|code=dumped|code=killed",
     "archive": "archive command failed|archiving write-ahead log file",
@@ -77,8 +78,9 @@ def masked(text: str, is_postgresql: bool) -> str:
     shown, position = "", 0
     for match in QUOTED.finditer(text):
         before, value = text[: match.start()], match[match.lastindex or 0]
-        is_keyword = before.endswith("keyword ") and re.fullmatch(r"[a-z_-]{1,24}", value)
-        if before.endswith(": ") and is_postgresql or not (is_keyword or NAMED.search(before) or HARMLESS.fullmatch(value)):
+        is_syntax = before.endswith("keyword ") or text.startswith(" section", match.end())
+        is_keyword = is_syntax and re.fullmatch(r"[a-z_-]{1,24}", value)
+        if (is_postgresql and before.endswith(": ")) or not (is_keyword or NAMED.search(before) or HARMLESS.fullmatch(value)):
             shown += text[position : match.start()] + "…"
             position = len(text) if is_postgresql else match.end()
             if is_postgresql:

@@ -27,15 +27,19 @@ PATRONI_HEADER = re.compile(r"^\S+ [\d:]+,\d+ (?=[A-Z]+: )")
 EXCEPTION = re.compile(r"[\w.]+(?:Error|Exception|Failed)\b")
 FATAL = re.compile(rf"(?:CRITICAL|fatal|panic|fatal error): |\[ALERT\]|\S+ Failed at step |{EXCEPTION.pattern}")
 ROUTINE = re.compile(r"\s|$|(?:INFO|DEBUG|info|debug): |\[NOTICE\]|<\d>|Traceback|During handling|The above|goroutine |Stopp|Start")
+# keepalived's lines have no level.
+KEEPALIVED_ERROR = re.compile(r"(?i)^(?!.*script).*\b(?:missing|error|invalid|unable|cannot|can't|failed|unknown|doesn't exist)\b")
 # These errors also occur in a healthy service, or during each stop.
 HARMLESS = re.compile(
     r"exited with code 143|has no server available|Exiting Master|All workers exited|/etc/iproute2|'requestline'|ConnectionResetError"
-    r"|BrokenPipeError|SSLEOFError|Exception happened during processing"
+    r"|BrokenPipeError|SSLEOFError|Exception happened during processing|\.s\.PGSQL\.\d+\W+ failed"
 )
 
 # The messages that end a failure of PostgreSQL, and those that begin another attempt.
 RECOVERED = re.compile(r"database system is ready to accept|INFO: (?:replica has been created|no action\. I am .* the leader)")
-RETRIED = re.compile(r"starting PostgreSQL|INFO: (?:starting (?:as|primary)|doing crash recovery|trying to bootstrap|running pg_rewind)")
+RETRIED = re.compile(
+    r"starting PostgreSQL|INFO: (?:starting (?:as|primary)|doing crash recovery|trying to bootstrap|running pg_rewind|Removing data dir)"
+)
 
 STREAM_ERROR = re.compile(
     r"(?:streaming replication receiver .*)?could not connect to the primary|could not (?:start WAL streaming|receive data from WAL stream)"
@@ -44,7 +48,9 @@ STREAM_ERROR = re.compile(
 SHUTDOWN = re.compile(r"terminating |the database system is |could not send end-of-streaming|could not restore file .* signal (?:3|15)\b")
 CHILD_KILLED = re.compile(r"[\w \"-]+ \(PID \d+\) was terminated by signal")
 PROGRAM_ERROR = re.compile(r"(?:pg_basebackup|pg_rewind|pg_controldata|initdb): (?:error|fatal): |postgres: |\S+: error while loading")
-PATRONI_ERROR = re.compile(rf"ERROR: |INFO: (?:data dir|PAUSE: postgres is not running)|{EXCEPTION.pattern}")
+PATRONI_VERDICT = re.compile(r"INFO: (?:data dir|PAUSE: postgres is not running)")
+# Patroni's errors with other causes are about its connections to etcd and to the other members.
+LOCAL_CAUSES = ("no_space", "disk", "permission", "missing_file", "memory")
 # An earlier message has the reason for these.
 SUMMARY = re.compile(r"contains errors$|could not create any|^could not load \S+$|by signal 6|no socket created")
 
@@ -126,8 +132,8 @@ def decisive(service: str, entries: list[Entry]) -> Entry | None:
     for index, entry in enumerate(entries):
         if is_complaint(entry):
             is_fatal, is_known = bool(FATAL.match(entry.text)), classify(entry.text)[0] not in ("unknown", "unreachable")
-            # keepalived's lines have no level, and etcd warns all the time.
-            if is_fatal or is_known or not (service == "keepalived" and "Keepalived" in entry.process or entry.text.startswith("warn")):
+            is_error = KEEPALIVED_ERROR.search(entry.text) if entry.process.startswith("Keepalived") else not entry.text.startswith("warn")
+            if is_fatal or is_known or is_error:
                 is_first_best = service != "patroni" and (is_fatal or is_known)
                 ranked.append((is_fatal, is_known, -index if is_first_best else index))
     if not ranked:
@@ -143,8 +149,9 @@ def decisive(service: str, entries: list[Entry]) -> Entry | None:
 def is_fatal_to_server(entry: Entry) -> bool:
     """Returns whether an entry reports that PostgreSQL cannot start, or has crashed."""
     if entry.origin == "program":
-        is_known = PATRONI_ERROR.match(entry.text) and classify(entry.text)[0] not in ("unknown", "unreachable")
-        return bool(is_known or PROGRAM_ERROR.match(entry.text)) and not HARMLESS.search(entry.text)
+        if entry.text.startswith("ERROR: ") or EXCEPTION.match(entry.text):
+            return age(entry) < 2 * RECENT_SECONDS and classify(entry.text)[0] in LOCAL_CAUSES and not HARMLESS.search(entry.text)
+        return bool(PATRONI_VERDICT.match(entry.text) or PROGRAM_ERROR.match(entry.text))
     if entry.severity == "LOG":
         return entry.origin != "session" and bool(CHILD_KILLED.match(entry.text))
     if entry.severity != "FATAL" or entry.origin == "session" or SHUTDOWN.match(entry.text) or STREAM_ERROR.match(entry.text):

@@ -41,7 +41,7 @@ ROUTINE = (
     r"(?:terminating|canceling) |the database system is |.*could not connect to the primary"
     r"|could not (?:send|receive) .*(?:WAL stream|primary)"
     r"|could not start WAL streaming|highest timeline |lost connection to parallel|postmaster exited|recovery is in progress"
-    r"|could not restore file .* signal|replication slot \S+ is active"
+    r"|could not restore file .* signal|replication slot \S+ is active|specified neither "
     r'|database .* (?:must be vacuumed|has a collation version mismatch)'
 )
 

@@ -68,6 +68,12 @@ class Units(unittest.TestCase):
                 "[ALERT] (9) : cannot bind (Address already in use)",
             ),
             (
+                "keepalived",
+                ["Running on Linux 6.1", "Config files missing '/etc/keepalived/keepalived.conf'.", "Stopped Keepalived v2.3.4"],
+                "missing_file",
+                "Config files missing '/etc/keepalived/keepalived.conf'.",
+            ),
+            (
                 "patroni",
                 ["Traceback (most recent call last):", "    import yaml", "ModuleNotFoundError: No module named 'yaml'"],
                 "library",
@@ -141,6 +147,14 @@ class Postgresql(WithDirectory):
         self.assertEqual(self.failure(failed)[1], "tablespace")
         self.assertIsNone(self.failure([*failed, (50, server("LOG:  starting PostgreSQL 17.2"))]))
         self.assertIsNone(self.failure([*failed, (1, server("LOG:  database system is ready to accept connections"))]))
+
+    def test_patroni_is_quoted_only_for_what_keeps_postgresql_down(self):
+        self.assertEqual(self.failure([(1, "PermissionError: [Errno 13] Permission denied: '/d/postgresql.conf'")])[1], "permission")
+        for text in [
+            'psycopg.OperationalError: connection to server on socket "/run/.s.PGSQL.5432" failed: No such file or directory',
+            patroni("ERROR: Request to server https://192.0.2.1:2379 failed: certificate verify failed"),
+        ]:
+            self.assertIsNone(self.failure([(1, text)]))
 
     def test_only_a_repeated_and_recent_error_explains_why_a_replica_does_not_stream(self):
         error = server('FATAL:  could not connect to the primary server: FATAL:  password authentication failed for user "replicator"')
