@@ -13,7 +13,7 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from .messages import PostgresqlRequest, Response, Server, UnlockLogins, WriteTest, WriteTestResult
+    from .messages import PostgresqlRequest, Response, UnlockLogins
 
 # `apply` records the interpreter of Patroni and the directory of PostgreSQL's programs here.
 PROGRAMS_RECORD = "/var/lib/quorate/probing"
@@ -27,8 +27,6 @@ DATABASES_PER_PSQL = 20
 PSQL_CONNECTION_FAILED = 2
 
 AS_POSTGRES = ["setpriv", "--reuid=postgres", "--regid=postgres", "--init-groups"]
-
-IDENTIFY = "SELECT pg_is_in_recovery(), host(inet_server_addr()), current_setting('server_version');\n"
 
 # On a reload, Patroni writes its files, signals the server, and queries it a second later. A server with an error in its configuration
 # files may keep its previous load time. Patroni before 3.2 has no separate heartbeat connection.
@@ -169,61 +167,3 @@ def perform(request: PostgresqlRequest, seconds: int) -> Response:
     if operation["primary_only"] and server.query("SELECT pg_is_in_recovery()") != "f":
         return "skipped"
     return {"rows": server.execute(operation["script"])}
-
-
-def fallback_seconds(test: WriteTest, seconds: int) -> int:
-    """Returns the time that one connection may spend on unreachable entry hosts. More than two would exceed the request's time limit."""
-    return min(len(test["hosts"]) - 1, 2) * max(2, seconds)
-
-
-def run_as_client(test: WriteTest, port: int, script: str, seconds: int) -> list[str]:
-    """Runs a script through the entry address, and returns the lines of its output. The password is passed in a file that has no name."""
-    certificate = test["certificate"] or ""
-    target = (
-        f"host={','.join(test['hosts'])} port={port} dbname=postgres user={test['user']} connect_timeout={max(2, seconds)} "
-        f"application_name='quorate verify' sslcert='{certificate}' sslkey='{certificate}'"
-    )
-    with open(os.memfd_create("pgpass"), "w", encoding="utf-8") as passfile:
-        os.fchmod(passfile.fileno(), 0o600)
-        password = test["password"].replace("\\", "\\\\").replace(":", "\\:")
-        print(f"*:*:*:*:{password}", file=passfile, flush=True)
-        # Any machine could answer at that address, so the password is never sent as plain text.
-        environment = {"PGPASSFILE": f"/proc/self/fd/{passfile.fileno()}", "PGREQUIREAUTH": "scram-sha-256"}
-        command = [psql_path(), "-XAtq", "--set=ON_ERROR_STOP=1", "-d", target]
-        return process.run(command, 3 * seconds + fallback_seconds(test, seconds), script, environment, (passfile.fileno(),)).splitlines()
-
-
-def parse_server(row: str) -> Server:
-    in_recovery, address, version = row.split("|")
-    return {"in_recovery": in_recovery == "t", "address": address, "version": version}
-
-
-def test_write(test: WriteTest, seconds: int) -> WriteTestResult:
-    """Writes a row through the primary port, and reads it through the replica port. quorate generates the token in hexadecimal."""
-    started = time.monotonic()
-    write = (
-        f"{IDENTIFY}SELECT pg_is_in_recovery() AS replica \\gset\n\\if :replica\n\\q\n\\endif\n"
-        f"SET statement_timeout = {seconds * 1000};\n"
-        f"INSERT INTO quorate.probe (id, token, at) VALUES (1, '{test['token']}', now())"
-        " ON CONFLICT (id) DO UPDATE SET token = excluded.token, at = excluded.at RETURNING at;\n"
-    )
-    rows = run_as_client(test, test["primary_port"], write, seconds)
-    result: WriteTestResult = {"primary": parse_server(rows[0])}
-    if result["primary"]["in_recovery"]:
-        return result
-    result["write_ms"] = int((time.monotonic() - started) * 1000)
-    # Another run may have overwritten the row. A replica that has the later row has replayed this one too.
-    read = f"{IDENTIFY}SELECT at >= '{rows[1]}' FROM quorate.probe WHERE id = 1;\n"
-    started = time.monotonic()
-    while True:
-        try:
-            rows = run_as_client(test, test["replica_port"], read, seconds)
-        except OSError as error:
-            result["read_error"] = str(error)
-            break
-        result["replica"], result["seen"] = parse_server(rows[0]), rows[1:] == ["t"]
-        if result["seen"] or time.monotonic() - started > seconds:
-            break
-        time.sleep(0.05)
-    result["read_ms"] = int((time.monotonic() - started) * 1000)
-    return result

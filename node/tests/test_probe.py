@@ -133,7 +133,7 @@ class ProbeTest(TestCase):
             "data_directories": [self.directory, self.path("missing")],
             "units": [],
             "tcp_retries": False,
-            **dict.fromkeys(["database", "backups", "network", "write_test"]),
+            **dict.fromkeys(["database", "backups", "network", "write_test", "client", "logs", "repository", "runtime", "startup"]),
             "certificates": {},
         }
         validate(self.request, messages.ProbeRequest)
@@ -216,17 +216,3 @@ class ProbeTest(TestCase):
             [json.loads(row) for row in rows.splitlines()[1:]],
             [["scanned", "postgresql:///%61"], ["scan_failed", "b", "FATAL: no"], ["scanned", "postgresql:///%63"]],
         )
-
-    def test_the_write_test_passes_its_password_in_a_file_and_reports_a_failed_read(self):
-        self.psql(f"""cd {self.directory}; cat "$PGPASSFILE" >passfile; {{ echo "$@"; env; }} >visible
-            case $input in *INSERT*) printf 'f|127.0.0.1|17.2\\ntime\\n' ;; *) echo 'no replica' >&2; exit 2 ;; esac""")
-        test = {"hosts": ["127.0.0.1", "127.0.0.2"], "primary_port": 1, "replica_port": 2, "user": "probe"}
-        test |= {"certificate": None, "token": "ab"}
-        result = postgresql.test_write({**test, "password": "se:cr\\et-word"}, PATIENCE)
-        validate(result, messages.WriteTestResult)
-        self.assertEqual((result["primary"]["in_recovery"], result["read_error"], result.get("seen")), (False, "no replica", None))
-        with open(self.path("passfile")) as passfile, open(self.path("visible"), errors="replace") as visible:
-            self.assertEqual(passfile.read(), "*:*:*:*:se\\:cr\\\\et-word\n")
-            arguments = visible.read()
-        self.assertFalse("et-word" in arguments)
-        self.assertTrue("host=127.0.0.1,127.0.0.2 port=2 " in arguments)

@@ -1,17 +1,74 @@
 //! Whether an ordinary client can log in and commit.
 
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 
-/// The result of `client.py`.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+use super::Server;
+
+/// The logins of one node through the entry address: the result of `client.py`.
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 pub struct ClientResult {
-    /// Unused.
-    pub unused: bool,
+    /// The login through the port for writes.
+    pub write: LoginAttempt,
+    /// The login through the port for reads.
+    pub read: LoginAttempt,
 }
 
-/// The result of `commits.sql`.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+/// The result of a login as an ordinary role. Each failure has the text of its error.
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum LoginAttempt {
+    /// This server ran a query.
+    Served(Server),
+    /// PostgreSQL refused the session, for a reason that applies to other roles too.
+    Refused(String),
+    /// No PostgreSQL server responded. The fault may be in the network of the node that tried.
+    Unreachable(String),
+    /// The test's own role, database or certificate is at fault, so other clients may still be served.
+    Untested(String),
+}
+
+/// What a primary knows about whether a commit would succeed: the result of `commits.sql`.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 pub struct Commits {
-    /// Unused.
-    pub unused: bool,
+    /// The server-wide value of `default_transaction_read_only`.
+    pub read_only: bool,
+    /// The databases in which `ALTER DATABASE` has turned that parameter on.
+    pub read_only_databases: Vec<String>,
+    /// The server-wide value of `synchronous_commit`, in lower case.
+    pub synchronous_commit: String,
+    /// `synchronous_standby_names`.
+    pub standby_names: String,
+    /// Whether `ALTER SYSTEM` has set it, so that Patroni cannot change it.
+    pub standby_names_are_pinned: bool,
+    /// The standbys that are synchronous, or candidates for the quorum.
+    pub standbys: Vec<SynchronousStandby>,
+    /// The number of sessions that wait for a standby, if the oldest one still waited after another second. Otherwise 0.
+    pub waiting: u64,
+}
+
+/// A synchronous standby. Its progress is measured only while sessions wait, and is otherwise assumed.
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+pub struct SynchronousStandby {
+    /// Its `application_name`.
+    pub name: String,
+    /// Whether it has flushed more WAL during that second, or had flushed all.
+    pub flushes: bool,
+    /// The same for the replay of WAL.
+    pub replays: bool,
+}
+
+impl Commits {
+    /// Returns the number of standbys that must confirm a synchronous commit.
+    pub fn standbys_needed(&self) -> usize {
+        let names = self.standby_names.trim();
+        // A quoted name may contain a parenthesis.
+        let prefix = names.split_once('(').filter(|(prefix, _)| !prefix.contains('"'));
+        let count = prefix.and_then(|(prefix, _)| prefix.split_whitespace().next_back()?.parse().ok());
+        count.unwrap_or(usize::from(!names.is_empty()))
+    }
+
+    /// Returns whether commits wait for the standbys, unless a session chooses otherwise.
+    pub fn are_synchronous(&self) -> bool {
+        !["local", "off", "false", "no", "0"].contains(&self.synchronous_commit.as_str())
+    }
 }

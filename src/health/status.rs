@@ -22,9 +22,9 @@ pub struct Status {
     pub writes: Route,
     /// Where clients that only read are led to.
     pub reads: Route,
-    /// Whether each commit waits for a standby, and there is none.
+    /// Why the leader cannot commit, if a reason is known.
     #[serde(skip)]
-    pub commits_wait: bool,
+    pub blocked_commits: Option<Phrase>,
     /// Whether new clients are let in, if a server said so.
     pub lets_in: Option<bool>,
     /// How many more hosts may be lost, whichever they are, before clients can't write any more. Below 0, something is missing already.
@@ -38,6 +38,9 @@ pub struct Status {
     /// The use of resources on each database node that responded.
     #[serde(skip)]
     pub resources: std::collections::BTreeMap<NodeName, super::Resources>,
+    /// The file system of each node's WAL.
+    #[serde(skip)]
+    pub wal_disks: BTreeMap<NodeName, super::DatabaseDisk>,
     /// Whether every node has the default roles.
     #[serde(skip)]
     pub has_default_roles: bool,
@@ -53,12 +56,17 @@ pub struct Status {
 }
 
 impl Status {
-    /// Returns whether clients that write are led to a node that says it leads; `None` if a silent one may be it.
-    pub fn takes_writes(&self) -> Option<bool> {
+    /// Returns whether a new client can log in through the write port and commit; `None` if that is unknown.
+    pub const fn takes_writes(&self) -> Option<bool> {
+        self.writes.served
+    }
+
+    /// Returns whether HAProxy routes the write port to a running leader; `None` if that may be a host that did not respond.
+    pub fn routes_to_leader(&self) -> Option<bool> {
         let led = self.writes.nodes.as_ref()?;
         let leads = |node: &NodeStatus| node.role == Some(Role::Leader) && node.works && led.contains(&node.node);
         if self.nodes.iter().any(leads) {
-            return Some(!self.commits_wait);
+            return Some(true);
         }
         (!self.is_cut_off() && self.silent_leader().is_none()).then_some(false)
     }
@@ -106,6 +114,8 @@ pub struct Route {
     pub address: String,
     /// The nodes that it routes to, according to the HAProxy that clients reach.
     pub nodes: Option<Vec<NodeName>>,
+    /// Whether an ordinary role could log in through it, and on the write port could also commit. `None` if the test could not tell.
+    pub served: Option<bool>,
 }
 
 /// A node in a [`Status`].

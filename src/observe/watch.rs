@@ -1,17 +1,22 @@
 //! Asks the hosts of a cluster again and again, each for itself: one that is down or slow holds up nobody else's answer.
 //!
-//! The queries need no secret and no survey of the host.
+//! The queries need no secret and no survey of the host. One database node also logs in through the entry address. If that does not show
+//! that clients are served, further nodes try.
 
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use tokio::sync::Notify;
 use tokio::sync::mpsc::{Receiver, Sender, channel};
 use tokio::task::JoinSet;
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 
 use super::probe::{call, probe_silence, read, silence};
 use crate::cluster::{Cluster, Node, NodeName, NodeRole, Secrets};
-use crate::health::{Asked, OfDatabase, Probe, Probes, Silence};
+use crate::component::checks::client;
+use crate::health::{Asked, OfDatabase, Probe, Probes, Silence, answers};
 use crate::host::{Call, Host, HostError};
 use crate::message::msg;
 use crate::protocol::Response;
@@ -19,7 +24,27 @@ use crate::protocol::Response;
 /// The shortest time that a connected host gets to answer. A single query on the host gets half of that time.
 const SHORTEST_ANSWER_TIMEOUT: Duration = Duration::from_secs(4);
 
-type Answer = (NodeName, Result<Probe, Silence>);
+/// One result of a host.
+struct Answer {
+    node: NodeName,
+    result: Result<Probe, Silence>,
+    /// Whether the query included the login through the entry address.
+    has_login: bool,
+}
+
+/// Controls whether the queries of a node include the login.
+#[derive(Default)]
+struct LoginSwitch {
+    is_on: AtomicBool,
+    /// Starts the next query without the usual pause.
+    turned_on: Notify,
+}
+
+impl LoginSwitch {
+    fn is_on(&self) -> bool {
+        self.is_on.load(Ordering::Relaxed)
+    }
+}
 
 /// The error of the first host whose state has an unsupported format.
 type Refusal = Arc<OnceLock<HostError>>;
@@ -29,6 +54,10 @@ pub struct Watch {
     answers: Receiver<Answer>,
     probes: Probes,
     nodes: usize,
+    /// The switch of each database node.
+    logins: BTreeMap<NodeName, Arc<LoginSwitch>>,
+    /// The node whose first login is still outstanding.
+    awaited: Option<NodeName>,
     refusal: Refusal,
     _tasks: JoinSet<()>,
 }
@@ -39,25 +68,72 @@ impl Watch {
         let (told, answers) = channel(cluster.nodes.len().max(1));
         let (mut tasks, refusal) = (JoinSet::new(), Refusal::default());
         let limit = u32::try_from(patience.max(SHORTEST_ANSWER_TIMEOUT).as_secs() / 2).ok();
+        // The last node is the least likely to hold the VIP.
+        let first_login = cluster.database_nodes().last().map(|node| &node.name);
+        let mut logins = BTreeMap::new();
         for node in &cluster.nodes {
-            let asked = Asked { units: true, database: OfDatabase::Backups, limit, ..Asked::default() };
-            // `query` enforces the timeout; the command's own limit must not be shorter.
-            let question =
-                call(cluster, node, &Secrets::default(), asked).timeout(patience + SHORTEST_ANSWER_TIMEOUT * 2);
-            tasks.spawn(follow(node.clone(), question, patience, every, told.clone(), Arc::clone(&refusal)));
+            let questions = [false, true].map(|login| {
+                let asked = Asked { units: true, database: OfDatabase::Backups, limit, login, ..Asked::default() };
+                // `query` enforces the timeout; the command's own limit must not be shorter.
+                call(cluster, node, &Secrets::default(), asked).timeout(patience + SHORTEST_ANSWER_TIMEOUT * 2)
+            });
+            let login =
+                Arc::new(LoginSwitch { is_on: (first_login == Some(&node.name)).into(), ..LoginSwitch::default() });
+            if node.has_role(NodeRole::Database) {
+                logins.insert(node.name.clone(), Arc::clone(&login));
+            }
+            tasks.spawn(follow(node.clone(), questions, login, patience, every, told.clone(), Arc::clone(&refusal)));
         }
-        Self { answers, probes: Probes::new(), nodes: cluster.nodes.len(), refusal, _tasks: tasks }
+        Self {
+            answers,
+            probes: Probes::new(),
+            nodes: cluster.nodes.len(),
+            logins,
+            awaited: None,
+            refusal,
+            _tasks: tasks,
+        }
     }
 
     /// Waits for the next answer, and at first until every host has given one, or was given up. Returns the last one of each.
     pub async fn next(&mut self) -> &Probes {
-        while let Some((name, answer)) = self.answers.recv().await {
-            self.probes.insert(name, answer);
-            if self.probes.len() >= self.nodes {
-                break;
-            }
-        }
+        while self.receive().await && self.probes.len() < self.nodes {}
         &self.probes
+    }
+
+    /// As [`Watch::next`], but also waits until no further node has to try the login.
+    pub async fn complete(&mut self) -> &Probes {
+        while self.receive().await && (self.probes.len() < self.nodes || self.awaited.is_some()) {}
+        &self.probes
+    }
+
+    /// Records one answer. Returns false if no more will come.
+    async fn receive(&mut self) -> bool {
+        let Some(Answer { node, result, has_login }) = self.answers.recv().await else { return false };
+        self.awaited.take_if(|awaited| *awaited == node && (has_login || result.is_err()));
+        self.probes.insert(node, result);
+        if self.probes.len() >= self.nodes && self.awaited.is_none() {
+            self.switch_logins();
+        }
+        true
+    }
+
+    /// Keeps only a node whose login is conclusive. Without one, it adds nodes until two that do not hold the VIP have tried.
+    fn switch_logins(&mut self) {
+        let answers = answers(&self.probes);
+        let responding = self.logins.iter().filter_map(|(name, login)| Some((name, login, *answers.get(name)?)));
+        let (on, off): (Vec<_>, Vec<_>) = responding.partition(|(_, login, _)| login.is_on());
+        if let Some((kept, ..)) = on.iter().find(|(.., probe)| client::is_conclusive(probe)) {
+            for (name, login) in &self.logins {
+                login.is_on.store(name == *kept, Ordering::Relaxed);
+            }
+        } else if on.iter().filter(|(.., probe)| !client::holds_vip(probe)).count() < 2
+            && let Some((name, login, _)) = off.into_iter().max_by_key(|(.., probe)| !client::holds_vip(probe))
+        {
+            login.is_on.store(true, Ordering::Relaxed);
+            login.turned_on.notify_one();
+            self.awaited = Some(name.clone());
+        }
     }
 
     /// Checks that the answers so far describe the cluster.
@@ -72,7 +148,8 @@ impl Watch {
 /// Asks one host until nobody listens any more.
 async fn follow(
     node: Node,
-    question: Call,
+    [without_login, with_login]: [Call; 2],
+    login: Arc<LoginSwitch>,
     patience: Duration,
     every: Duration,
     told: Sender<Answer>,
@@ -80,11 +157,13 @@ async fn follow(
 ) {
     let mut host = None;
     loop {
-        let answer = ask(&node, &question, patience, &mut host, &refusal).await;
-        if told.send((node.name.clone(), answer)).await.is_err() {
+        let has_login = login.is_on();
+        let question = if has_login { &with_login } else { &without_login };
+        let result = ask(&node, question, patience, &mut host, &refusal).await;
+        if told.send(Answer { node: node.name.clone(), result, has_login }).await.is_err() {
             return;
         }
-        sleep(every).await;
+        let _ = timeout(every, login.turned_on.notified()).await;
     }
 }
 

@@ -97,8 +97,15 @@ const READS: Phrase = phrase!("reads");
 /// Returns the headline: the availability of reads and writes, and the number of host failures that the cluster tolerates.
 pub(super) fn summary(status: &Status) -> Message {
     let cluster = &status.cluster;
+    let is_shut = status.lets_in == Some(false) && status.blocked_commits.is_none();
+    if is_shut && status.routes_to_leader() == Some(true) {
+        return msg!("{cluster} is serving existing sessions, but NEW CONNECTIONS are queued or rejected");
+    }
     let Some(writes) = status.takes_writes() else {
         return match status.silent_leader().filter(|_| !status.is_cut_off()) {
+            _ if status.routes_to_leader() == Some(true) => {
+                msg!("{cluster}: status unknown; it has a leader, but the write port could not be tested")
+            }
             Some(node) => msg!("{cluster}: status unknown; writes are routed to {node}, which did not respond"),
             None if status.nodes.iter().all(|node| !node.answers) => {
                 msg!("{cluster}: status unknown; no host responded")
@@ -115,26 +122,23 @@ pub(super) fn summary(status: &Status) -> Message {
             None => msg!("{cluster}: status unknown; could not determine which node HAProxy routes to"),
         };
     };
-    let reads = status.reads.nodes.as_ref().is_some_and(|nodes| !nodes.is_empty());
-    let state = match (writes, reads) {
-        (true, true) => msg!("{cluster} is serving writes and reads"),
-        (true, false) => msg!("{cluster} is serving writes, but no node serves the read port"),
-        (false, true) => msg!("{cluster} is serving reads, but NO WRITES"),
-        (false, false) => msg!("{cluster} is DOWN"),
+    let state = match (writes, status.reads.served) {
+        (true, Some(true)) => msg!("{cluster} is serving writes and reads"),
+        (true, Some(false)) => msg!("{cluster} is serving writes, but no node serves the read port"),
+        (true, None) => msg!("{cluster} is serving writes, but the read port could not be tested"),
+        (false, Some(true)) => msg!("{cluster} is serving reads, but NO WRITES"),
+        (false, Some(false)) => msg!("{cluster} is DOWN"),
+        (false, None) => msg!("{cluster} is serving NO WRITES, and the read port could not be tested"),
     };
-    if writes && status.lets_in == Some(false) {
-        return msg!("{cluster} is serving existing sessions, but NEW CONNECTIONS are queued or rejected");
-    }
     let reason = status.limited_by;
     let detail = match status.can_lose.unwrap_or_default() {
-        _ if status.commits_wait => msg!("commits are blocked, because there is no synchronous standby"),
         ..0 if !writes => reason.to_message(),
         _ if !writes => Message::default(),
         ..0 => msg!("writes MAY STOP at any moment: {reason}"),
         0 => msg!("it cannot tolerate a host failure: {reason}"),
         hosts => plural!(hosts, "it can tolerate {count} host failure", "it can tolerate {count} host failures"),
     };
-    Message::clauses([state, detail])
+    Message::clauses([state, status.blocked_commits.map_or(detail, |reason| reason.to_message())])
 }
 
 /// What was found, with whom it is about if its text does not say that.

@@ -5,18 +5,32 @@ use std::collections::BTreeSet;
 use crate::cluster::{Cluster, ComponentName, Durability, NodeRole};
 use crate::component;
 use crate::health::{Answers, ClusterState, Level, LossEffect, NodeStatus, Role, Status};
+use crate::message::phrase;
 
-/// Sets `if_lost` for each host that responded, if the cluster is known to serve writes.
-pub(super) fn fill(cluster: &Cluster, answers: &Answers<'_>, state: &ClusterState, status: &mut Status) {
+/// Sets `if_lost` for each host that responded, if the cluster is known to serve writes. `leader_reloads` is false if the
+/// leader cannot reload its configuration.
+pub(super) fn fill(
+    cluster: &Cluster,
+    answers: &Answers<'_>,
+    state: &ClusterState,
+    leader_reloads: bool,
+    status: &mut Status,
+) {
     if status.takes_writes() != Some(true) || status.is_cut_off() {
         return;
     }
     let patroni = component::of(ComponentName::Patroni).service;
     let tolerance = patroni.and_then(|patroni| patroni.failure_tolerance(cluster, answers, state));
     let can_fail_over = tolerance.is_some_and(|(hosts, _)| hosts > 0) && !state.voters.full;
-    let forecast = Forecast { cluster, state, status, can_fail_over };
+    let forecast = Forecast { cluster, state, status, can_fail_over, leader_reloads };
     let effects: Vec<_> = status.nodes.iter().map(|node| node.answers.then(|| forecast.effects(node))).collect();
     status.nodes.iter_mut().zip(effects).for_each(|(node, effects)| node.if_lost = effects);
+    let stops_writes =
+        |node: &NodeStatus| node.if_lost.iter().flatten().any(|effect| *effect == LossEffect::WritesStop);
+    if !leader_reloads && status.can_lose > Some(0) && status.nodes.iter().any(stops_writes) {
+        status.can_lose = Some(0);
+        status.limited_by = phrase!("the leader cannot reload its configuration to replace a synchronous standby");
+    }
 }
 
 /// Returns whether clients can enter through a proxy other than `lost`. With a VIP, that proxy must also run keepalived.
@@ -39,6 +53,8 @@ struct Forecast<'a> {
     status: &'a Status,
     /// Whether Patroni would promote a replica that can then commit, provided that etcd has a quorum.
     can_fail_over: bool,
+    /// Whether the leader would take a new `synchronous_standby_names`.
+    leader_reloads: bool,
 }
 
 impl Forecast<'_> {
@@ -84,7 +100,7 @@ impl Forecast<'_> {
                         && self.cluster.node(&node.node).is_some_and(|node| !node.tags.nosync)
                 };
                 let is_blocked = self.cluster.durability == Durability::SyncStrict && !others().any(is_eligible);
-                Some(if is_blocked || self.state.voters.full {
+                Some(if is_blocked || self.state.voters.full || !self.leader_reloads {
                     LossEffect::WritesStop
                 } else {
                     LossEffect::StandbyChanges

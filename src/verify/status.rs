@@ -3,16 +3,18 @@
 use std::cmp::Reverse;
 
 use super::loss;
-use crate::cluster::{Cluster, ComponentName, Durability, Endpoint, EntryAddress, Node, NodeRole};
+use crate::cluster::{Cluster, ComponentName, Durability, Endpoint, EntryAddress, Node, NodeName, NodeRole};
+use crate::component::checks::client;
 use crate::component::traits::ServiceStatus;
 use crate::component::{self, haproxy, patroni, pgbackrest};
 use crate::health::{
-    Answers, Clients, ClusterState, Doing, Finding, Level, NodeStatus, Probe, Probes, Role, Route, Routes, Scope,
-    Service, Status, Told, Verdict, Wanted, answers,
+    Answers, CONNECTIONS, Clients, ClusterState, Configuration, Doing, Finding, Level, NodeStatus, Probe, Probes, Role,
+    Route, Routes, Scope, Service, Status, Told, Verdict, WAL_DISK, Wanted, answers,
 };
 use crate::message::{Phrase, ToMessage, msg, phrase};
 
 /// Findings about what is not asked here: settings need the secrets and the hosts' facts, and a row is written by `verify` alone.
+/// [`add_logins`] reports the two ports instead.
 const NOT_ASKED: [&str; 3] = ["patroni.settings", "sql.read", "sql.write"];
 
 /// What to do first where most hosts are silent.
@@ -34,26 +36,32 @@ pub fn status(cluster: &Cluster, probes: &Probes) -> Status {
     let routes = client_routes(cluster, &answers);
     let mut nodes: Vec<NodeStatus> =
         cluster.nodes.iter().map(|node| node_status(cluster, node, &answers, &state, routes.as_ref())).collect();
-    let may_reboot: Vec<bool> = nodes.iter().map(|node| may_reboot(cluster, &state, &nodes, node)).collect();
+    let configuration = |name: &NodeName| answers.get(name)?.database()?.configuration.as_ref();
+    // Patroni replaces a synchronous standby by a reload of the leader.
+    let leader_reloads = state.leader.as_ref().and_then(configuration).is_none_or(Configuration::can_reload);
+    let is_safe = |node: &NodeStatus| {
+        leader_reloads
+            && configuration(&node.node).is_none_or(Configuration::can_start)
+            && may_reboot(cluster, &state, &nodes, node)
+    };
+    let may_reboot: Vec<bool> = nodes.iter().map(is_safe).collect();
     nodes.iter_mut().zip(may_reboot).for_each(|(node, may)| node.may_reboot = may);
     let left = component::services().filter_map(|(_, service)| service.failure_tolerance(cluster, &answers, &state));
     let least = left.min_by_key(|(hosts, _)| *hosts).filter(|_| !answers.is_empty());
     let route = |endpoint, to: fn(&Routes<'_>, &str) -> bool| {
         let names = cluster.nodes.iter().map(|node| &node.name);
         let led = |routes: &Routes<'_>| names.filter(|name| to(routes, name.as_str())).cloned().collect();
-        Route { address: entry_address(cluster, endpoint), nodes: routes.as_ref().map(led) }
+        Route { address: entry_address(cluster, endpoint), nodes: routes.as_ref().map(led), served: None }
     };
     let findings = findings(cluster, probes, full(&nodes));
-    // The leader lists a standby that is silent here as well.
-    let strict = cluster.durability == Durability::SyncStrict;
     let shut = |finding: &Finding| finding.level == Level::Down && component::finding_kind(finding.id).shuts_out;
     let mut status = Status {
         cluster: cluster.name.clone(),
-        level: Verdict::of(&findings).level(),
+        level: Level::Ok,
         run: answers.values().find_map(|probe| serde_json::from_str(probe.holder.ok()?).ok()),
         writes: route(Endpoint::Primary, |routes, name| routes.primary.contains(&name)),
         reads: route(Endpoint::Replicas, |routes, name| routes.replicas.contains(&name)),
-        commits_wait: strict && state.leader.is_some() && state.streaming.is_empty(),
+        blocked_commits: blocked_commits(cluster, &answers, &state),
         lets_in: (!answers.is_empty()).then(|| !findings.iter().any(shut)),
         can_lose: least.map(|(hosts, _)| hosts),
         limited_by: least.map_or(Phrase::EMPTY, |(_, why)| why),
@@ -63,18 +71,61 @@ pub fn status(cluster: &Cluster, probes: &Probes) -> Status {
             .iter()
             .filter_map(|(name, probe)| Some(((*name).clone(), probe.database()?.resources.clone()?)))
             .collect(),
+        wal_disks: component::checks::resources::wal_disks(&answers),
         has_default_roles: cluster.has_default_roles(),
         services: super::services().filter(|service| cluster.running(*service).next().is_some()).collect(),
         nodes,
         findings,
     };
-    loss::fill(cluster, &answers, &state, &mut status);
-    let takes_writes = status.takes_writes();
-    if answers.is_empty() || takes_writes == Some(false) {
-        status.level = Level::Down;
-    }
-    advise(&mut status, probes, takes_writes == Some(false) && state.paused);
+    add_logins(cluster, &answers, &state, &mut status);
+    loss::fill(cluster, &answers, &state, leader_reloads, &mut status);
+    let is_down = answers.is_empty() || status.takes_writes() == Some(false);
+    status.level = if is_down { Level::Down } else { Verdict::of(&status.findings).level() };
+    let lacks_leader = status.routes_to_leader() == Some(false);
+    advise(&mut status, probes, lacks_leader && state.paused);
     status
+}
+
+/// Returns why the leader cannot commit, if a reason is known.
+fn blocked_commits(cluster: &Cluster, answers: &Answers<'_>, state: &ClusterState) -> Option<Phrase> {
+    let leader = answers.get(state.leader.as_ref()?).and_then(|probe| probe.database());
+    // Patroni knows this even if PostgreSQL accepts no session. The leader also lists a standby that did not respond here.
+    let lacks_standby = cluster.durability == Durability::SyncStrict && state.streaming.is_empty();
+    leader.and_then(client::blocked_commits).or(lacks_standby.then_some(client::NO_STANDBY))
+}
+
+/// Decides whether each port serves clients. A login is judged only if HAProxy has a server for it; other findings report the rest.
+fn add_logins(cluster: &Cluster, answers: &Answers<'_>, state: &ClusterState, status: &mut Status) {
+    let mut verdicts = Vec::new();
+    status.writes.served = match status.routes_to_leader() {
+        Some(true) if status.blocked_commits.is_some() => Some(false),
+        Some(true) => {
+            let leader = state.leader.as_ref().and_then(|leader| answers.get(leader)?.database());
+            let verdict = client::write_login(cluster, answers, &status.writes, leader);
+            let served = verdict.served;
+            if served == Some(false) {
+                status.lets_in = Some(false);
+            }
+            verdicts.push(verdict);
+            served
+        }
+        other => other,
+    };
+    status.reads.served = match status.reads.nodes.as_deref() {
+        Some([]) => Some(false),
+        Some(_) => {
+            let verdict = client::read_login(cluster, answers, &status.reads);
+            let served = verdict.served;
+            verdicts.push(verdict);
+            served
+        }
+        None => None,
+    };
+    for verdict in verdicts {
+        let cause = status.findings.iter().find(|finding| verdict.is_full && finding.id == CONNECTIONS);
+        let follows = cause.map(|cause| format!("{} {}", cause.id, cause.subject));
+        status.findings.extend(verdict.finding.map(|finding| Finding { follows, ..finding }));
+    }
 }
 
 /// Puts the finding first that leads to the next step, and takes care that this step makes nothing worse. `paused`: nobody takes over for that.
@@ -135,9 +186,9 @@ fn place(finding: &Finding, paused: bool) -> u8 {
     match finding.id {
         _ if finding.follows.is_some() => 5,
         "patroni.flags" if paused => 0,
-        "units" if finding.unit.is_some() => 1,
+        id if id == "service.failure" || (id == "units" && finding.unit.is_some()) => 1,
         "host.answers" => 2,
-        "host.room" => 3,
+        "host.room" | WAL_DISK => 3,
         _ => 4,
     }
 }

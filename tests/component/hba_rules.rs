@@ -308,8 +308,8 @@ fn own_rules_follow_the_roles() {
             let hosts = addresses.filter_map(|address| address.strip_prefix("192.168.13.")?.strip_suffix("/32"));
             hosts.collect::<Vec<_>>().join(" ")
         };
-        assert_eq!([hosts("replicator"), hosts("rewind_user")], [databases; 2]);
-        assert_eq!([hosts("quorate_probe"), hosts("all")], [clients; 2]);
+        assert_eq!(hosts("replicator"), databases);
+        assert_eq!([hosts("rewind_user"), hosts("quorate_probe"), hosts("all")], [clients; 3]);
     }
     // Removing a proxy is not a loss of access for clients.
     let lines = |roles| postgresql::hba(&shaped(roles, "vip: none"));

@@ -71,7 +71,7 @@ pub(crate) fn a_colleague_without_secrets_sees_what_is_wrong() {
             .then(|| node(&told, "role", &"leader".into()))?
     });
     assert_ne!(new, leader);
-    status(&["--format", "nagios", "--timeout", "15"]).exits(1);
+    until("the new leader can commit", || (status(&["--format", "nagios", "--timeout", "15"]).code == 1).then_some(()));
     lab.line(&leader, true);
     lab.wait_until_healthy();
     lab.down();

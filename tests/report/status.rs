@@ -8,6 +8,7 @@ use quorate::message::{Language, Message, msg};
 use quorate::report::{Style, changes, conventional_metrics, nagios, page, prometheus, status};
 use serde_json::json;
 
+use crate::verify::client::commits_row;
 use crate::verify::findings::{ASYNC, ETCD, LEADER, Lab, PATRONI, SYNC};
 
 /// The answers, some hosts silent.
@@ -33,6 +34,7 @@ fn healthy() -> Lab {
     let lab = Lab::healthy().set_on_all("/disks", &json!({"ok": [[59, 100]]}));
     // What is not asked.
     let lab = lab.set_on_all("/postgresql", &json!(null)).set_on_all("/sql", &json!(null));
+    let lab = lab.set(LEADER, "/backups", json!({"ok": commits_row(&json!({}))}));
     let rows = lab.raw[LEADER].pointer("/haproxy/ok").unwrap().as_array().unwrap().len();
     (0..rows).fold(lab, |lab, at| lab.set_on_all(&format!("/haproxy/ok/{at}/lastchg"), &json!("7400")))
 }
@@ -84,7 +86,8 @@ fn backups_are_on_the_screen_and_what_is_wrong_with_them() {
         ("backup|full|200000|a", "\nbackup  the last backup is 2 d old\n", Some("backup.last")),
         ("archiver|true|0001", "no backup yet", Some("backup.last")),
     ] {
-        lab = lab.set(LEADER, "/backups", json!({"ok": json!(rows.split('|').collect::<Vec<_>>()).to_string()}));
+        let rows = commits_row(&json!({})) + &json!(rows.split('|').collect::<Vec<_>>()).to_string();
+        lab = lab.set(LEADER, "/backups", json!({"ok": rows}));
         let look = look(&lab, &[]);
         let text = status(&look, Style::default());
         assert!(text.contains(shown), "{text}");

@@ -37,7 +37,9 @@ fn healthy(cluster: &Cluster) -> Probes {
         }
         if node.has_role(NodeRole::Database) {
             (probe.patroni, probe.patroni_cluster) = (full.patroni, full.patroni_cluster);
-            probe.patroni_config = full.patroni_config;
+            (probe.patroni_config, probe.client) = (full.patroni_config, full.client);
+            let commits = full.postgresql.and_then(|database| database.ok()?.commits.clone());
+            probe.backups = Some(Told::Ok(quorate::health::Database { commits, ..Default::default() }));
         }
         if node.has_role(NodeRole::Proxy) {
             probe.haproxy = full.haproxy;

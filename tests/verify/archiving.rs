@@ -20,7 +20,11 @@ fn status(keys: &str, answers: &[(&str, &str)]) -> Status {
     let mut lab = Lab::healthy().set_on_all("/postgresql", &json!(null)).set_on_all("/sql", &json!(null));
     lab.cluster.backup = crate::common::with_backup(&format!("repository: /mnt/backup, {keys}")).backup;
     for (node, text) in answers {
-        lab = lab.set(node, "/backups", json!({"ok": rows(&format!("backup|full|60|\n{text}"))}));
+        lab = lab.set(
+            node,
+            "/backups",
+            json!({"ok": super::client::commits_row(&json!({})) + &rows(&format!("backup|full|60|\n{text}"))}),
+        );
     }
     quorate::verify::status(&lab.cluster, &lab.probes())
 }

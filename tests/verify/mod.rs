@@ -3,7 +3,7 @@
 mod applications;
 mod archiving;
 mod backup_health;
-mod client;
+pub(crate) mod client;
 pub(crate) mod findings;
 mod logs;
 mod replication;

@@ -96,7 +96,7 @@ pub(crate) fn run(context: &Context, verb: &Status) -> Result<ExitCode, Failure>
 fn look(context: &Context, cluster: &Cluster, patience: Duration) -> Result<Look, Failure> {
     let ask = async {
         let mut watch = Watch::start(cluster, patience, patience);
-        let look = verify::status(cluster, watch.next().await);
+        let look = verify::status(cluster, watch.complete().await);
         watch.check_format().map_err(quorate::observe::ObserveError::from)?;
         Ok::<_, Failure>(look)
     };

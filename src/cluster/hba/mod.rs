@@ -141,8 +141,9 @@ impl Cluster {
         for (node, network) in self.connecting_nodes() {
             if node.has_role(NodeRole::Database) {
                 rules.push(rule(kind, replicated, REPLICATION_ROLE, Some(&network), method));
-                rules.push(rule(kind, "postgres", REWIND_ROLE, Some(&network), method));
             }
+            // `status` logs in as this role through HAProxy.
+            rules.push(rule(kind, "postgres", REWIND_ROLE, Some(&network), method));
             rules.push(rule(kind, "postgres", PROBE_ROLE, Some(&network), method));
         }
         if certified {

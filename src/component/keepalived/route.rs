@@ -2,28 +2,10 @@
 
 use std::net::{IpAddr, SocketAddr};
 
-use crate::cluster::{Cluster, EntryAddress, Node, NodeName};
-use crate::component::parts;
+use crate::cluster::{Cluster, Node, NodeName};
+use crate::component::checks::client::hints;
 use crate::health::{Answers, Finding, Sql, Told};
-use crate::message::{Message, Phrase, ToMessage, msg, phrase};
-
-const CHECK_ROUTES: Phrase = phrase!(
-    "On a node, run `journalctl -u haproxy -n 20 --no-pager` to see which backend server went down, and `patronictl list` to see the leader."
-);
-
-/// Returns the hint for a test that failed or reached the wrong server.
-fn routes_hint(cluster: &Cluster) -> Message {
-    match &cluster.entry {
-        EntryAddress::Balancer(balancer) => msg!(
-            "Check that the load balancer {balancer} forwards HAProxy's ports to {proxies}, and that the database nodes can connect to it. On a proxy, run `journalctl -u haproxy -n 20 --no-pager` to see which backend server went down.",
-            proxies = parts::listed(cluster.proxies().map(|node| &node.name))
-        ),
-        _ if cluster.has_default_roles() => CHECK_ROUTES.to_message(),
-        _ => msg!(
-            "On a proxy, run `journalctl -u haproxy -n 20 --no-pager` to see which backend server went down. Run `quorate status` to see the leader."
-        ),
-    }
-}
+use crate::message::msg;
 
 /// Returns the tested hosts with a port, in the form of a libpq host list.
 fn entry_address(cluster: &Cluster, port: u16) -> String {
@@ -54,7 +36,7 @@ pub(super) fn sql(cluster: &Cluster, answers: &Answers<'_>, leader: Option<&Node
         Told::Ok(sql) => sql,
         Told::Error(error) => {
             let text = msg!("could not write through {address}: {error}");
-            return vec![Finding::down(ID, "cluster", text).remedy(routes_hint(cluster))];
+            return vec![Finding::down(ID, "cluster", text).remedy(hints::failure(cluster, error))];
         }
     };
     let node = name_of(cluster, &sql.primary.address);
@@ -62,10 +44,11 @@ pub(super) fn sql(cluster: &Cluster, answers: &Answers<'_>, leader: Option<&Node
         || leader.and_then(address_of).is_some_and(|leader| sql.primary.address.parse::<IpAddr>() != Ok(leader))
     {
         Finding::down(ID, "cluster", msg!("{address} routes to {node}, which is not the leader"))
-            .remedy(routes_hint(cluster))
+            .remedy(hints::routes(cluster))
     } else if let Some((name, Told::Error(error))) = tried().find(|(_, told)| told.ok().is_none()) {
         let text = msg!("{address} routes to {node}, but the test write from {name} failed: {error}");
-        Finding::degraded(ID, name, text).remedy(msg!("Check `ip -br addr` and `ip route` on {name}."))
+        let hint = hints::refusal(error).unwrap_or_else(|| msg!("Check `ip -br addr` and `ip route` on {name}."));
+        Finding::degraded(ID, name, text).remedy(hint)
     } else {
         let took = sql.write_ms.unwrap_or_default();
         Finding::ok(ID, "cluster", msg!("{address} routes to the leader {node}; a test row was written in {took} ms"))
@@ -83,7 +66,7 @@ fn read(cluster: &Cluster, sql: &Sql, leader: Option<&NodeName>) -> Finding {
     const ID: &str = "sql.read";
     let address = entry_address(cluster, cluster.haproxy.replica_port);
     let degraded =
-        |fault: &str, text| Finding::degraded(ID, "cluster", text).with_faults([fault]).remedy(routes_hint(cluster));
+        |fault: &str, text| Finding::degraded(ID, "cluster", text).with_faults([fault]).remedy(hints::routes(cluster));
     let is_offered = |node: &Node| Some(&node.name) != leader && !node.tags.noloadbalance;
     let replicas: Vec<&NodeName> =
         cluster.database_nodes().filter(|node| is_offered(node)).map(|node| &node.name).collect();
@@ -95,7 +78,9 @@ fn read(cluster: &Cluster, sql: &Sql, leader: Option<&NodeName>) -> Finding {
         );
     }
     if let Some(error) = &sql.read_error {
-        return degraded("error", msg!("could not read through {address}: {error}")).explained_by(replicas);
+        return degraded("error", msg!("could not read through {address}: {error}"))
+            .explained_by(replicas)
+            .remedy(hints::failure(cluster, error));
     }
     let Some(server) = &sql.replica else {
         let text = if cluster.vip().is_some() {

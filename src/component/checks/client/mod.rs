@@ -1,19 +1,36 @@
 //! Whether an ordinary client can log in and commit.
 
-use crate::cluster::{Cluster, Node};
-use crate::component::FindingKind;
+mod commits;
+pub(in crate::component) mod hints;
+mod login;
+
+pub use commits::{NO_STANDBY, blocked_commits};
+pub use login::{LoginVerdict, holds_vip, is_conclusive, read_login, write_login};
+
+use crate::cluster::{Cluster, Endpoint, Node, NodeRole};
+use crate::component::{Ends, FindingKind, patroni};
 use crate::health::{Asked, Evidence, Finding};
 use crate::protocol::ClientQuery;
 
-pub(super) const KINDS: &[FindingKind] = &[];
+// A run does not wait for this finding, because it already waits for a real commit in `sql.write`.
+pub(super) const KINDS: &[FindingKind] = &[FindingKind::new(commits::ID).ends(Ends::Never)];
 
 pub(super) const SQL: &str = include_str!("commits.sql");
 
 /// Returns the query for a node, if `asked` selects it.
-pub(in crate::component) const fn query(_: &Cluster, _: &Node, _: Asked<'_>) -> Option<ClientQuery> {
-    None
+pub(in crate::component) fn query(cluster: &Cluster, node: &Node, asked: Asked<'_>) -> Option<ClientQuery> {
+    (asked.login && node.has_role(NodeRole::Database)).then(|| ClientQuery {
+        hosts: cluster.entry_addresses(),
+        primary_port: cluster.port(Endpoint::Primary),
+        replica_port: cluster.port(Endpoint::Replicas),
+        patroni_configuration: patroni::CONFIGURATION.to_owned(),
+    })
 }
 
-pub(super) const fn findings(_: &Evidence<'_>) -> Vec<Finding> {
-    Vec::new()
+pub(super) fn findings(evidence: &Evidence<'_>) -> Vec<Finding> {
+    evidence
+        .leader
+        .and_then(|leader| commits::finding(evidence.cluster, evidence.answers, leader))
+        .into_iter()
+        .collect()
 }
