@@ -8,8 +8,8 @@ use crate::component::checks::client;
 use crate::component::traits::ServiceStatus;
 use crate::component::{self, haproxy, patroni, pgbackrest};
 use crate::health::{
-    Answers, CONNECTIONS, Clients, ClusterState, Configuration, Doing, Finding, Level, NodeStatus, Probe, Probes, Role,
-    Route, Routes, Scope, Service, Status, Told, Verdict, WAL_DISK, Wanted, answers,
+    Answers, CONNECTIONS, Clients, ClusterState, Configuration, Database, Doing, Finding, Level, NodeStatus, Probe,
+    Probes, Role, Route, Routes, Scope, Service, Status, Told, Verdict, WAL_DISK, Wanted, answers,
 };
 use crate::message::{Phrase, ToMessage, msg, phrase};
 
@@ -86,11 +86,19 @@ pub fn status(cluster: &Cluster, probes: &Probes) -> Status {
     status
 }
 
+/// Returns the answer of the leader's PostgreSQL. Without etcd, the members cannot name the leader, but its own Patroni still reports the role.
+fn leader_database<'a>(answers: &Answers<'a>, state: &ClusterState) -> Option<&'a Database> {
+    let leads = |probe: &&Probe| patroni::own(probe).is_some_and(|own| own.role == Role::Leader && own.works());
+    let agreed = state.leader.as_ref().and_then(|leader| answers.get(leader).copied());
+    agreed.or_else(|| answers.values().copied().find(leads))?.database()
+}
+
 /// Returns why the leader cannot commit, if a reason is known.
 fn blocked_commits(cluster: &Cluster, answers: &Answers<'_>, state: &ClusterState) -> Option<Phrase> {
-    let leader = answers.get(state.leader.as_ref()?).and_then(|probe| probe.database());
+    let leader = leader_database(answers, state);
     // Patroni knows this even if PostgreSQL accepts no session. The leader also lists a standby that did not respond here.
-    let lacks_standby = cluster.durability == Durability::SyncStrict && state.streaming.is_empty();
+    let lacks_standby =
+        cluster.durability == Durability::SyncStrict && state.leader.is_some() && state.streaming.is_empty();
     leader.and_then(client::blocked_commits).or(lacks_standby.then_some(client::NO_STANDBY))
 }
 
@@ -100,7 +108,7 @@ fn add_logins(cluster: &Cluster, answers: &Answers<'_>, state: &ClusterState, st
     status.writes.served = match status.routes_to_leader() {
         Some(true) if status.blocked_commits.is_some() => Some(false),
         Some(true) => {
-            let leader = state.leader.as_ref().and_then(|leader| answers.get(leader)?.database());
+            let leader = leader_database(answers, state);
             let verdict = client::write_login(cluster, answers, &status.writes, leader);
             let served = verdict.served;
             if served == Some(false) {
