@@ -89,8 +89,8 @@ fn connection_slots(stage: &mut Stage) {
     let leader = stage.leader();
     let other = NODES.into_iter().find(|node| *node != leader).expect("a replica");
     let job = |node, target: &str| Background::start(stage.by_account(node, "postgres", HOLD_CONNECTIONS, target));
-    let ordinary =
-        format!("host={} user=lab dbname=lab password={}", stage.address(leader), stage.secret_of("role_lab"));
+    let password = stage.secret_of("role_lab").replace('\\', "\\\\").replace('\'', "\\'");
+    let ordinary = format!("host={} user=lab dbname=lab password='{password}'", stage.address(leader));
 
     let held = job(other, &ordinary);
     let address = format!("from {}", stage.address(other));
