@@ -35,6 +35,36 @@ const STATUS: &[Alert] = &[
         "quorate_node_disk_used_ratio{CLUSTER} > 0.9",
         "A data disk of {{ $labels.node }} is more than 90% full.",
     ),
+    warning(
+        "QuorateVacuumBehind",
+        5,
+        "quorate_resource_status{CLUSTER,finding=\"postgresql.wraparound\"} == 1",
+        "VACUUM is blocked, or is far behind with freezing old rows.",
+    ),
+    critical(
+        "QuorateWraparoundImminent",
+        1,
+        "quorate_resource_status{CLUSTER,finding=\"postgresql.wraparound\"} == 2",
+        "PostgreSQL is about to stop writes to prevent a wraparound.",
+    ),
+    warning(
+        "QuorateConnectionsLow",
+        5,
+        "quorate_resource_status{CLUSTER,finding=\"postgresql.connections\"} > 0",
+        "A node has few or no free connection slots.",
+    ),
+    warning(
+        "QuorateWalDiskLow",
+        5,
+        "quorate_resource_status{CLUSTER,finding=\"postgresql.wal_disk\"} > 0",
+        "A disk of the database lacks space or inodes, or is read-only.",
+    ),
+    warning(
+        "QuorateCollationMismatch",
+        5,
+        "quorate_resource_status{CLUSTER,finding=\"postgresql.collation\"} > 0",
+        "A collation version differs from that of the indexes.",
+    ),
     // The metric disappears together with its file or its exporter, and the other rules of this list then fall silent.
     warning(
         "QuorateStatusStale",

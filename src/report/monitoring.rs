@@ -5,8 +5,11 @@ use std::fmt::{Display, Write as _};
 use super::Style;
 use super::findings::subject;
 use super::status::{summary, told};
-use crate::cluster::NodeRole;
-use crate::health::{ArchiveStatus, Clients, Level, LossEffect, NodeStatus, Role, Status};
+use crate::cluster::{NodeName, NodeRole};
+use crate::health::{
+    ArchiveStatus, COLLATION, CONNECTIONS, Clients, DatabaseDisk, Level, LossEffect, NodeStatus, Resources, Role,
+    Status, WAL_DISK, WRAPAROUND,
+};
 
 /// Returns the metrics in Prometheus's text format. What nobody could tell has no sample.
 pub fn prometheus(status: &Status) -> String {
@@ -30,7 +33,7 @@ pub fn prometheus(status: &Status) -> String {
     whole("failures", "Number of findings at level FAIL; at least 1 while the cluster is down.", Some(failures));
     whole(
         "takes_writes",
-        "Whether HAProxy routes writes to a leader that can commit them.",
+        "Whether a client could log in through the write port, and the leader can commit.",
         status.takes_writes().map(usize::from),
     );
     whole(
@@ -132,7 +135,48 @@ pub fn conventional_metrics(status: &Status, now: i64) -> String {
         })
     });
     gauge("service_up", "Whether a service on a node is healthy.", services.collect());
+    resources(status, &mut gauge);
     text
+}
+
+/// Passes the metrics of the resources that run out to `gauge`.
+fn resources(status: &Status, gauge: &mut impl FnMut(&str, &str, Vec<(String, String)>)) {
+    let sample = |node: &NodeName, value: u64| (format!(",node=\"{node}\""), value.to_string());
+    let mut each = |name: &str, help: &str, value: fn(&Resources) -> Option<u64>| {
+        let samples = status.resources.iter().filter_map(|(node, resources)| Some(sample(node, value(resources)?)));
+        gauge(name, help, samples.collect());
+    };
+    each("transaction_id_age", "Age of the oldest unfrozen transaction ID.", |all| Some(all.transaction_ids.used));
+    each("multixact_id_age", "Age of the oldest multixact ID.", |all| Some(all.multixact_ids.used));
+    each("connections_used", "Number of client sessions.", |all| Some(all.connections.used));
+    each("connections_limit", "max_connections without the reserved slots.", |all| Some(all.connections.limit));
+    each("collation_mismatch_databases", "Number of databases with an outdated collation version.", |all| {
+        all.stale_databases.as_ref()?.len().try_into().ok()
+    });
+    let mut each = |name: &str, help: &str, value: fn(&DatabaseDisk) -> Option<u64>| {
+        gauge(
+            name,
+            help,
+            status.wal_disks.iter().filter_map(|(node, disk)| Some(sample(node, value(disk)?))).collect(),
+        );
+    };
+    each("wal_size_bytes", "Size of the WAL segments in pg_wal.", |disk| Some(disk.wal?.bytes));
+    each("wal_disk_free_bytes", "Free space on the file system of pg_wal.", |disk| Some(disk.space.free));
+    each("wal_disk_size_bytes", "Size of the file system of pg_wal.", |disk| Some(disk.space.total));
+    // The alert rules use these levels, because some thresholds depend on PostgreSQL's parameters.
+    let has_leader =
+        status.nodes.iter().any(|node| node.role == Some(Role::Leader) && status.resources.contains_key(&node.node));
+    let checks = [
+        (WRAPAROUND, has_leader),
+        (CONNECTIONS, !status.resources.is_empty()),
+        (WAL_DISK, !status.wal_disks.is_empty()),
+        (COLLATION, has_leader),
+    ];
+    let levels = checks.into_iter().filter_map(|(id, is_known)| {
+        let worst = status.findings.iter().filter(|finding| finding.id == id).map(|finding| finding.level).max();
+        Some((format!(",finding=\"{id}\""), level(worst.or(is_known.then_some(Level::Ok))?).to_string()))
+    });
+    gauge("resource_status", "Level of the finding about a resource: 0 = ok, 1 = WARN, 2 = FAIL.", levels.collect());
 }
 
 /// Appends a sample for each role of each node.

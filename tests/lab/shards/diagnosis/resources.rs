@@ -28,7 +28,7 @@ fn reports(stage: &Stage, command: &str, id: &str, level: &str, words: &[&str]) 
         let findings = stage.run(&[command, "--json"]).records("finding");
         let found = findings.iter().filter(|finding| finding["id"] == id && finding["level"] == level);
         let text: Vec<String> = found.map(ToString::to_string).collect();
-        eprintln!("{command}: {text:?}");
+        eprintln!("{command}: {}", text.join("\n"));
         text.iter().any(|text| words.iter().all(|word| text.contains(word))).then_some(())
     });
 }
@@ -54,8 +54,19 @@ fn collation_versions(stage: &mut Stage) {
     all_report(stage, ID, "degraded", &["database sorted has the collation version 1.2", "REINDEX"]);
     let printed = stage.run(&["verify", "--json"]).exits(11).out;
     assert!(printed.contains("de-x-icu") && !printed.contains("fr-x-icu"), "only a collation in use counts: {printed}");
+    // A standby that does not replay the repair stands in for one with another library.
+    let query = "SELECT application_name FROM pg_stat_replication WHERE sync_state = 'sync'";
+    let standby = &stage.sql(leader, query).expect("a synchronous standby");
+    stage.wait_for_replay();
+    stage.sql(standby, "SELECT pg_wal_replay_pause()").expect("a standby");
     sql("sorted", "REINDEX DATABASE");
     sql("sorted", r#"ALTER DATABASE sorted REFRESH COLLATION VERSION; ALTER COLLATION "de-x-icu" REFRESH VERSION"#);
+    reports(stage, "status", ID, "degraded", &[&format!("{standby} may sort text differently")]);
+    for command in [&["switchover", "--to", standby, "--yes"][..], &["reboot", "--update", "--yes"]] {
+        let refused = stage.run(command).exits(5);
+        assert!(format!("{}{}", refused.out, refused.err).contains("change.collation"), "{}", refused.shown());
+    }
+    stage.sql(standby, "SELECT pg_wal_replay_resume()").expect("a standby");
     reports(stage, "verify", ID, "ok", &[]);
     sql("postgres", "DROP DATABASE sorted WITH (FORCE)");
 }
