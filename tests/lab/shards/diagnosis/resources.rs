@@ -54,11 +54,13 @@ fn collation_versions(stage: &mut Stage) {
     all_report(stage, ID, "degraded", &["database sorted has the collation version 1.2", "REINDEX"]);
     let printed = stage.run(&["verify", "--json"]).exits(11).out;
     assert!(printed.contains("de-x-icu") && !printed.contains("fr-x-icu"), "only a collation in use counts: {printed}");
-    // A standby that does not replay the repair stands in for one with another library.
+    // A standby that does not replay the repair stands in for one with another library. Patroni would resume a paused replay.
     let query = "SELECT application_name FROM pg_stat_replication WHERE sync_state = 'sync'";
     let standby = &stage.sql(leader, query).expect("a synchronous standby");
+    let _pause = stage.safety().pause();
     stage.wait_for_replay();
-    stage.sql(standby, "SELECT pg_wal_replay_pause()").expect("a standby");
+    let replay = stage.sql(standby, "SELECT pid FROM pg_stat_activity WHERE backend_type = 'startup'").expect("a PID");
+    stage.root(standby, &format!("kill -STOP {replay}"));
     sql("sorted", "REINDEX DATABASE");
     sql("sorted", r#"ALTER DATABASE sorted REFRESH COLLATION VERSION; ALTER COLLATION "de-x-icu" REFRESH VERSION"#);
     reports(stage, "status", ID, "degraded", &[&format!("{standby} may sort text differently")]);
@@ -66,7 +68,7 @@ fn collation_versions(stage: &mut Stage) {
         let refused = stage.run(command).exits(5);
         assert!(format!("{}{}", refused.out, refused.err).contains("change.collation"), "{}", refused.shown());
     }
-    stage.sql(standby, "SELECT pg_wal_replay_resume()").expect("a standby");
+    stage.root(standby, &format!("kill -CONT {replay}"));
     reports(stage, "verify", ID, "ok", &[]);
     sql("postgres", "DROP DATABASE sorted WITH (FORCE)");
 }
