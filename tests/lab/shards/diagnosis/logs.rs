@@ -103,7 +103,13 @@ fn broken_services(stage: &mut Stage) {
     stage.wait_until_healthy();
     // The failures above are still in the journal.
     stage.root(node, "systemctl stop haproxy");
-    reported(stage, "verify", node, "haproxy.service is not running (inactive): it was stopped", "`quorate apply`");
+    reported(
+        stage,
+        "verify",
+        node,
+        "haproxy.service is not running (inactive): it was stopped",
+        "to start the service",
+    );
     stage.root(node, "systemctl start haproxy");
     stage.wait_until_healthy();
 }
@@ -116,7 +122,7 @@ fn hopeless_wait(stage: &mut Stage) {
         ("patroni", &format!("{DATA}/pg_logical/replorigin_checkpoint")),
     ] {
         stage.root(node, &format!("systemctl stop {unit}; chmod 000 {file}"));
-        let run = stage.run(&["apply", "--yes"]);
+        let run = stage.run(APPLY);
         eprintln!("{}", run.err);
         let said = run.err.to_lowercase();
         assert!(run.code != 0 && said.contains("because a service keeps failing"), "{}", run.err);
