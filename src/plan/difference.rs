@@ -6,7 +6,7 @@ use serde::Serialize;
 use serde_json::Value;
 use similar::{ChangeTag, TextDiff};
 
-use super::{Action, Entry, HBA_FILE, HBA_KEY, HostView, Hosts, ObservedNode, Plan, Verb, host};
+use super::{Action, Entry, HBA_FILE, HBA_KEY, HostView, Hosts, ObservedNode, Plan, Verb, host, runtime};
 use crate::cluster::{ComponentName, NodeName, Secrets};
 use crate::component::{File, changes, masking};
 use crate::message::Message;
@@ -158,31 +158,9 @@ impl Difference {
             },
             path: change.path.clone(),
         });
-        let running = plan.running.iter().flat_map(|(node, found)| {
-            found.iter().map(|one| RunningDifference {
-                node: node.clone(),
-                component: ComponentName::Postgresql,
-                name: one.name.clone(),
-                from: one.running.clone(),
-                to: one.wanted.clone(),
-                by_system: one.by_system,
-                remedy: None,
-            })
-        });
-        let runtime = plan.runtime.iter().map(|one| RunningDifference {
-            node: one.node.clone(),
-            component: one.component,
-            name: one.name.clone(),
-            from: Message::verbatim(&one.found),
-            to: Message::verbatim(&one.wanted),
-            by_system: false,
-            remedy: one.is_manual().then(|| one.remedy()),
-        });
-        let mut running: Vec<RunningDifference> = running.chain(runtime).collect();
-        running.sort_by(|one, other| (&one.node, one.component).cmp(&(&other.node, other.component)));
         let made = |name: &String| host::applied(hosts).is_some_and(|last| last.roles.contains_key(name));
         let objects = plan.roles.iter().map(|name| ObjectDifference { name: name.clone(), new: !made(name) });
-        let (settings, objects) = (settings.collect(), objects.collect());
+        let (settings, running, objects) = (settings.collect(), runtime::running_differences(plan), objects.collect());
         Self { files, settings, running, objects, hba, derived: plan.derived.clone() }
     }
 

@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 
 use super::need::{Need, Needs};
-use super::{Action, ActionKind, Impact, Origin, Reason, SettingsChange, Situation};
+use super::{Action, ActionKind, Impact, Origin, Plan, Reason, RunningDifference, SettingsChange, Situation};
 use crate::cluster::{ComponentName, NodeName};
 use crate::component::haproxy;
 use crate::component::rules::Cost;
 use crate::health::{RuntimeDifference, RuntimeRepair};
-use crate::message::msg;
+use crate::message::{Message, msg};
 
 /// Returns the differences, except those that a change of the dynamic configuration already describes.
 pub(super) fn differences(situation: Situation<'_>, settings: &SettingsChange) -> Vec<RuntimeDifference> {
@@ -40,6 +40,33 @@ pub(super) fn actions(
         }
     }
     daemons.into_iter().map(|((component, node), found)| clear(node, component, &found)).collect()
+}
+
+/// Returns the values of all running daemons for `quorate diff`, by node and daemon.
+pub(super) fn running_differences(plan: &Plan) -> Vec<RunningDifference> {
+    let running = plan.running.iter().flat_map(|(node, found)| {
+        found.iter().map(|one| RunningDifference {
+            node: node.clone(),
+            component: ComponentName::Postgresql,
+            name: one.name.clone(),
+            from: one.running.clone(),
+            to: one.wanted.clone(),
+            by_system: one.by_system,
+            remedy: None,
+        })
+    });
+    let runtime = plan.runtime.iter().map(|one| RunningDifference {
+        node: one.node.clone(),
+        component: one.component,
+        name: one.name.clone(),
+        from: Message::verbatim(&one.found),
+        to: Message::verbatim(&one.wanted),
+        by_system: false,
+        remedy: one.is_manual().then(|| one.remedy()),
+    });
+    let mut running: Vec<RunningDifference> = running.chain(runtime).collect();
+    running.sort_by(|one, other| (&one.node, one.component).cmp(&(&other.node, other.component)));
+    running
 }
 
 pub(super) fn reason(difference: &RuntimeDifference) -> Reason {

@@ -4,7 +4,7 @@
 
 use quorate::component::{haproxy, patroni};
 use quorate::health::{ClusterState, Level};
-use quorate::plan::{ActionKind, Difference, Impact, Plan};
+use quorate::plan::{ActionKind, Difference, Impact, Plan, runtime_refusals};
 use quorate::verify::cluster_state;
 use serde_json::{Value, json};
 
@@ -87,9 +87,11 @@ fn haproxy_is_cleared_before_a_switchover_and_never_loads_an_edited_file() {
     let mut pending = look(&lab);
     pending.cluster_state.pending.insert(name(LEADER));
     assert_eq!(ids(&pending.plan()), ["db01/haproxy/clear", "db01/postgresql/switchover"]);
-    let edited = look(&lab).has(LEADER, |_, node| {
+    let mut edited = look(&lab).has(LEADER, |_, node| {
         node.sums.insert(haproxy::CONFIGURATION.to_owned(), "edited".to_owned());
     });
+    let live = edited.live.get_mut(&name(LEADER)).unwrap().get_mut(haproxy::CONFIGURATION).unwrap();
+    *live = live.replace("retries 2", "retries 9");
     assert_eq!(ids(&edited.plan()), ["db01/haproxy/reload"]);
 }
 
@@ -97,7 +99,7 @@ fn haproxy_is_cleared_before_a_switchover_and_never_loads_an_edited_file() {
 fn a_paused_replay_is_shown_and_left_to_the_operator() {
     let lab = Lab::healthy().set(SYNC, "/patroni/ok/body/xlog/paused", json!(true));
     assert_reports(&lab, "pg_wal_replay_resume()");
-    assert_eq!(state(&lab).replay_obstacles(&name(SYNC)).count(), 1);
+    assert_eq!(runtime_refusals(&state(&lab), &name(SYNC))[0].id, "change.lag");
     let look = look(&lab);
     let difference = Difference::of(&look.plan(), &look.hosts(), &look.secrets);
     assert!(look.plan().is_empty() && difference.running[0].remedy.is_some() && difference.by_hand() == 0);

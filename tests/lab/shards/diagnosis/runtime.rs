@@ -88,6 +88,8 @@ fn haproxy_maintenance(stage: &mut Stage) {
     }
     let running = stage.run(&["diff", "--json"]).exits(0).records("running");
     assert_eq!((&running[0]["component"], &running[0]["from"]), (&json!("haproxy"), &json!("MAINT")));
+    let refused = stage.run(&["switchover", "--yes"]).exits(5);
+    assert!(refused.err.contains(&text), "{}", refused.err);
     apply_clears(stage);
     stage.run(&["switchover", "--yes"]).exits(0);
     stage.writer().good();
@@ -164,6 +166,8 @@ fn patroni_actions_and_settings(stage: &mut Stage) {
 
 fn patroni_manual_states(stage: &mut Stage) {
     let (leader, standby) = (stage.leader(), standby(stage));
+    // Outside maintenance mode, Patroni resumes the replay of PostgreSQL 14 and later itself.
+    stage.run(&["pause"]).exits(0);
     stage.sql(&standby, "SELECT pg_wal_replay_pause()").expect("a replica");
     let slot = json!({"slots": {"by_hand": {"type": "physical"}}});
     assert_eq!(stage.patroni(leader, "PATCH", "/config", Some(&slot)).0, 200);
@@ -172,6 +176,8 @@ fn patroni_manual_states(stage: &mut Stage) {
     let shown = stage.run(&["plan", "--json"]).exits(0);
     assert!(shown.records("action").is_empty() && shown.out.contains("pg_wal_replay_resume"), "{}", shown.out);
     follow_hints(stage, &findings, "patroni.runtime");
+    assert_eq!(stage.sql(&standby, "SELECT pg_is_wal_replay_paused()").as_deref(), Some("f"));
+    stage.run(&["resume"]).exits(0);
     let drop_slot =
         "SELECT count(pg_drop_replication_slot(slot_name)) FROM pg_replication_slots WHERE slot_name = 'by_hand'";
     until("the slot to be dropped", || (stage.everywhere(drop_slot) == ["0"; 3]).then_some(()));
@@ -200,6 +206,8 @@ fn keepalived_backups(stage: &mut Stage) {
     stage.root(backups[0], "echo 1 >/run/quorate-haproxy-stopped");
     stage.root(backups[1], "systemctl kill --signal=STOP keepalived");
     reported(stage, &[("vip.runtime", "is in the state FAULT"), ("vip.runtime", "was stopped by a signal")]);
+    let refused = stage.run(&["reboot", holder, "--yes"]).exits(5);
+    assert!(refused.err.contains("no other node could take the VIP"), "{}", refused.err);
     apply_clears(stage);
     assert_eq!(stage.holders(), [holder]);
 }
