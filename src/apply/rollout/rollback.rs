@@ -7,7 +7,7 @@ use crate::apply::database::settings;
 use crate::apply::error::ApplyError;
 use crate::apply::run::Run;
 use crate::apply::step::step;
-use crate::apply::wait::health;
+use crate::apply::wait::{causes, health};
 use crate::cluster::{ComponentName, Identifier};
 use crate::component::{self, Moment, patroni};
 use crate::host::{self, Host};
@@ -25,6 +25,8 @@ pub(super) async fn roll_back(
         // The host is unreachable, and rolls back on its timer.
         return error;
     }
+    // The rollback removes the cause, so it is read first.
+    let error = Box::pin(causes::explain(run, error)).await;
     if update.component == ComponentName::Patroni {
         // Patroni cannot apply its previous file while a parameter of the node prevents its login.
         let nodes = run.context.cluster.nodes.iter().filter(|node| update.parts.contains_key(&node.name));
