@@ -119,8 +119,16 @@ class ClientQuery(TypedDict):
     unused: bool
 
 
+class FileCheck(TypedDict):
+    path: str
+    account: str
+    command: list[str]
+
+
 class StartupQuery(TypedDict):
-    unused: bool
+    server: bool
+    tablespaces: list[str]
+    files: list[FileCheck]
 
 
 class RuntimeQuery(TypedDict):
