@@ -116,7 +116,10 @@ class WriteTest(TypedDict):
 
 
 class ClientQuery(TypedDict):
-    unused: bool
+    hosts: list[str]
+    primary_port: int
+    replica_port: int
+    patroni_configuration: str
 
 
 class FileCheck(TypedDict):
@@ -131,8 +134,17 @@ class StartupQuery(TypedDict):
     files: list[FileCheck]
 
 
+class EtcdUsersQuery(TypedDict):
+    url: str
+    socket: str
+    name: str
+
+
 class RuntimeQuery(TypedDict):
-    unused: bool
+    services: list[str]
+    haproxy_socket: Optional[str]
+    vip: Optional[str]
+    etcd: Optional[EtcdUsersQuery]
 
 
 class LogQuery(TypedDict):
@@ -165,6 +177,45 @@ class HttpReply(TypedDict):
     status: int
     text: str
     secure: bool
+
+
+class StoppedProcess(TypedDict):
+    service: str
+    program: str
+    pid: int
+
+
+class HaproxySetting(TypedDict):
+    proxy: Optional[str]
+    server: Optional[str]
+    name: str
+    found: str
+    wanted: str
+
+
+class Vrrp(TypedDict):
+    state: str
+    has_vip: bool
+    priority: int
+    configured_priority: Optional[int]
+    raised_files: list[str]
+    script_fails: bool
+
+
+class EtcdUsers(TypedDict):
+    users: list[str]
+    roles: list[str]
+    granted_roles: list[str]
+    permissions: list[str]
+
+
+class Runtime(TypedDict):
+    stopped: list[StoppedProcess]
+    haproxy_has_settled: bool
+    haproxy: Optional[list[HaproxySetting]]
+    vrrp: Optional[Vrrp]
+    patroni_tags: Optional[dict[str, str]]
+    etcd_users: Optional[EtcdUsers]
 
 
 class Claimants(TypedDict):

@@ -950,8 +950,11 @@ fn a_certificate_that_is_refused_is_named_with_its_cause() {
 #[test]
 fn the_hint_for_a_rejected_connection_follows_the_error_of_postgresql() {
     for (error, hint) in [
-        ("FATAL:  sorry, too many clients already", "pg_stat_activity"),
-        ("FATAL:  remaining connection slots are reserved for roles with the SUPERUSER attribute", "pg_stat_activity"),
+        ("FATAL:  sorry, too many clients already", "postgresql.connections"),
+        (
+            "FATAL:  remaining connection slots are reserved for roles with the SUPERUSER attribute",
+            "postgresql.connections",
+        ),
         ("FATAL:  terminating connection due to transaction timeout", "The timeout transaction_timeout is too short"),
         ("FATAL:  could not access file \"pg_failover_slots\": No such file or directory", "journalctl -u patroni"),
     ] {
