@@ -138,7 +138,7 @@ fn first_part(cluster: &Cluster, plan: &Plan, renewal: Renewal, asked_both_ways:
 pub async fn verify(context: &RunContext<'_>, fleet: &Fleet) -> Result<Vec<Finding>, ObserveError> {
     let (events, _received) = Events::channel();
     let (observation, _) =
-        look(context, fleet, &events, Depth::Everything, Unfit::Skipped, &PackageVersions::new()).await?;
+        look(context, fleet, &events, Depth::Messages, Unfit::Skipped, &PackageVersions::new()).await?;
     let mut findings = observation.findings(context);
     super::release::accept_pending_changes(context, fleet, &observation, &mut findings).await;
     // Only `verify` reports this: it is no fault of the running cluster, so it must not change the result of `apply`.
@@ -224,7 +224,7 @@ async fn look(
     with_units(context.cluster, &mut probes, &hosts);
     probes.extend(unreadable);
     probes.extend(absent.iter().map(|(name, error)| (name.clone(), Err(probe::silence(error)))));
-    if depth == Depth::Everything {
+    if depth >= Depth::Everything {
         probe::write_elsewhere(context, fleet, &mut probes).await;
     }
     Box::pin(super::startup::follow_up(context, fleet, &hosts, &desired, &mut probes)).await;

@@ -353,11 +353,9 @@ fn etcd_members_that_are_not_the_inventorys() {
         Degraded,
         "db02 lists",
     )]);
-    Lab::healthy().set_on_all(&format!("{member}/isLearner"), &json!(true)).finds(&[(
-        "etcd.members",
-        Degraded,
-        "a learner (a non-voting member)",
-    )]);
+    Lab::healthy()
+        .set_on_all(&format!("{member}/isLearner"), &json!(true))
+        .finds(&[("etcd.members", Degraded, "a learner (a non-voting member)"), ("etcd.runtime", Degraded, "learner")]);
     // A member that was added and never started has no name yet.
     Lab::healthy().set_on_all(&format!("{member}/name"), &json!("")).finds(&[(
         "etcd.members",

@@ -8,6 +8,7 @@ use crate::apply::poll::{Attempt, Pace, ensure_hosts_held, poll};
 use crate::apply::run::Run;
 use crate::apply::service::STOP_LIMIT;
 use crate::apply::step::{step, waiting_for};
+use crate::apply::wait::causes::FailureWatch;
 use crate::apply::wait::progress::Progress;
 use crate::apply::wait::{health, logs, rejoin, state};
 use crate::cluster::{ComponentName, NodeName};
@@ -75,6 +76,8 @@ async fn wait_for_copy(run: &Run<'_>, node: &NodeName, previous_start: Option<&s
     let until = msg!("{node} to copy the data and start streaming");
     let is_this_node = |name: &str| name == node.as_str();
     let mut progress = Progress::new();
+    let mut failures = FailureWatch::new();
+    let unfinished = [Finding::degraded("patroni.replicas", node, msg!("the copy from the leader has not finished"))];
     let wait = async {
         let streams = poll(STALL_LIMIT, Pace::Millis(500), async |timer| {
             let state = state::query(run).await;
@@ -84,6 +87,7 @@ async fn wait_for_copy(run: &Run<'_>, node: &NodeName, previous_start: Option<&s
                 return Ok(Attempt::Done(true));
             }
             ensure_hosts_held(run.fleet, &until)?;
+            Box::pin(failures.check(run, &until, &unfinished)).await?;
             if progress.update(&state, |name| name == node) {
                 timer.extend();
             }
@@ -97,7 +101,7 @@ async fn wait_for_copy(run: &Run<'_>, node: &NodeName, previous_start: Option<&s
             return Ok(());
         }
         let mut missing = rejoin::failures(run, is_this_node).await;
-        missing.push(Finding::degraded("patroni.replicas", node, msg!("the copy from the leader has not finished")));
+        missing.extend_from_slice(&unfinished);
         let journal = logs::of_host(run.host(node)?, ComponentName::Patroni.as_str()).await;
         Err(ApplyError::Gate { until: until.clone(), seconds: STALL_LIMIT.as_secs(), missing, journal })
     };

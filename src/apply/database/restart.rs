@@ -3,7 +3,7 @@
 use super::{server, settings, switchover};
 use crate::apply::error::ApplyError;
 use crate::apply::run::Run;
-use crate::apply::wait::health;
+use crate::apply::wait::{causes, health};
 use crate::cluster::NodeName;
 use crate::message::msg;
 use crate::observe::startup::current_obstacles;
@@ -28,7 +28,7 @@ pub(crate) async fn restart_database(run: &Run<'_>, action: &Action, node: &Node
     .await;
     match result {
         Ok(()) => Ok(()),
-        Err(error) if requested => Err(server::with_server_log(run.fleet, node, error).await),
+        Err(error) if requested => Err(Box::pin(causes::explain(run, error)).await),
         Err(error) => Err(settings::roll_back_parameters(run, action, node, error).await),
     }
 }

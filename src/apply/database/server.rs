@@ -11,24 +11,11 @@ use crate::apply::wait::state;
 use crate::cluster::NodeName;
 use crate::component::checks::startup;
 use crate::health::{ClusterState, NodeEvent};
-use crate::host::{Command, Fleet};
 use crate::message::msg;
 use crate::protocol::PatroniOperation;
 
 /// How long the leader's PostgreSQL may take to start again before Patroni fails over.
 const LEADER_START_LIMIT: Duration = Duration::from_secs(300);
-
-/// Adds PostgreSQL's recent errors to a failed step, because Patroni does not report the cause.
-pub(super) async fn with_server_log(fleet: &Fleet, node: &NodeName, error: ApplyError) -> ApplyError {
-    let ApplyError::Step(mut failure) = error else { return error };
-    let script = r"journalctl -u patroni --since '-90s' -o cat --no-pager | grep -E 'FATAL|PANIC|HINT|DETAIL' | grep -v 'terminating connection' | tail -n 4";
-    if let Some(host) = fleet.host(node)
-        && let Ok(output) = host.run(&Command::new("log", msg!("reading errors from the PostgreSQL log"), script)).await
-    {
-        failure.said = format!("{}\n{}", failure.said, output.text().trim_end());
-    }
-    ApplyError::Step(failure)
-}
 
 /// Fails if a node's PostgreSQL would not start again. Earlier actions of the run may have changed its files or its packages.
 pub(super) fn ensure_can_start(run: &Run<'_>, state: &ClusterState, node: &NodeName) -> Result<(), ApplyError> {

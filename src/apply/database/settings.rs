@@ -8,7 +8,7 @@ use super::{server, sql};
 use crate::apply::error::ApplyError;
 use crate::apply::run::Run;
 use crate::apply::step::{last_lines, step, waiting_for};
-use crate::apply::wait::{health, state};
+use crate::apply::wait::{causes, health, state};
 use crate::apply::{call, record, service};
 use crate::cluster::{ComponentName, NodeName, NodeRole};
 use crate::component::checks::startup;
@@ -187,7 +187,7 @@ pub(super) async fn roll_back_parameters(
     if matches!(error, ApplyError::Lost(_)) {
         return error;
     }
-    let error = server::with_server_log(run.fleet, node, error).await;
+    let error = Box::pin(causes::explain(run, error)).await;
     match restore_node_parameters(run, node).await {
         Ok(()) => roll_back_patch(run, &action.id, error).await,
         Err(again) => ApplyError::RollbackFailed {
