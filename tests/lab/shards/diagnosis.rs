@@ -2,6 +2,7 @@
 
 mod backups;
 mod client;
+mod healthy;
 mod logs;
 mod resources;
 mod runtime;

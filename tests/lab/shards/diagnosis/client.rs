@@ -143,8 +143,8 @@ fn leader_cannot_reload(stage: &mut Stage) {
 }
 
 fn no_free_connection(stage: &mut Stage) {
-    let target =
-        format!("host={} user=lab dbname=lab password={}", stage.address(stage.leader()), stage.secret_of("role_lab"));
+    let password = stage.secret_of("role_lab").replace('\\', "\\\\").replace('\'', "\\'");
+    let target = format!("host={} user=lab dbname=lab password='{password}'", stage.address(stage.leader()));
     let words = Stage::python(HOLD_ALL_SLOTS, &target);
     let job = Background::start(stage.beside("db01", &words.each_ref().map(String::as_str)));
     until("a refused login", || status(stage, &["--json"]).out.contains("SQLSTATE 53300").then_some(()));
