@@ -143,6 +143,7 @@ class EtcdUsersQuery(TypedDict):
 class RuntimeQuery(TypedDict):
     services: list[str]
     haproxy_socket: Optional[str]
+    servers: list[str]
     vip: Optional[str]
     etcd: Optional[EtcdUsersQuery]
 
@@ -212,6 +213,7 @@ class EtcdUsers(TypedDict):
 class Runtime(TypedDict):
     stopped: list[StoppedProcess]
     haproxy_has_settled: bool
+    unreachable_servers: list[str]
     haproxy: Optional[list[HaproxySetting]]
     vrrp: Optional[Vrrp]
     patroni_tags: Optional[dict[str, str]]

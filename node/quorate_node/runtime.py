@@ -37,6 +37,9 @@ SETTLING_SECONDS = 10
 
 DUMP_SECONDS = 1
 
+# The kernel repeats a lost connection request after one second.
+CONNECT_SECONDS = 1.5
+
 # One service that does not respond must not hide the state of the others. Other findings report it.
 UNKNOWN = (OSError, LookupError, ValueError)
 
@@ -138,6 +141,15 @@ def etcd_users(query: EtcdUsersQuery, seconds: int) -> EtcdUsers:
     }
 
 
+def is_reachable(address: str) -> bool:
+    """PostgreSQL does not log a connection that ends without sending anything."""
+    try:
+        network.connect(network.split_address(address), CONNECT_SECONDS).close()
+    except OSError:
+        return False
+    return True
+
+
 def collect(query: RuntimeQuery, seconds: int) -> Runtime:
     """Returns the state of the services on this host. A part is None if it is unknown."""
     units = {service: list(processes(service)) for service in query["services"]}
@@ -150,6 +162,7 @@ def collect(query: RuntimeQuery, seconds: int) -> Runtime:
         ],
         "haproxy_has_settled": any(process.age >= SETTLING_SECONDS for process in units.get("haproxy", [])),
         "haproxy": None,
+        "unreachable_servers": [address for address in query["servers"] if not is_reachable(address)],
         "vrrp": None,
         "patroni_tags": None,
         "etcd_users": None,

@@ -201,6 +201,9 @@ def file_obstacles(data: str) -> Iterator[Record]:
             yield {"kind": "lost", "path": os.readlink(path)}
         elif not os.access(path, os.R_OK | os.W_OK) and os.path.exists(path):
             yield {"kind": "unwritable", "path": path}
+    # A start renames this file before the server is ready. If it is still there, the next start would replay WAL from that backup.
+    if read(f"{data}/postmaster.pid").split()[-1:] == ["ready"] and os.path.exists(label := f"{data}/backup_label"):
+        yield {"kind": "backup_label", "path": label}
     for path in (f"{data}/{name}" for name in names if name not in directories and name not in WRITTEN_FILES):
         if not os.access(path, os.R_OK) and os.path.exists(path) and not os.path.islink(path):
             yield {"kind": "unreadable", "path": path}

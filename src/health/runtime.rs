@@ -16,6 +16,9 @@ pub struct Runtime {
     pub haproxy_has_settled: bool,
     /// The settings of the running HAProxy that differ from its configuration file.
     pub haproxy: Option<Vec<HaproxySetting>>,
+    /// The addresses of the PostgreSQL servers to which this proxy cannot connect.
+    #[serde(default)]
+    pub unreachable_servers: Vec<String>,
     /// keepalived's view of the VIP.
     pub vrrp: Option<Vrrp>,
     /// The tags in `patroni.yml`.

@@ -145,6 +145,8 @@ pub enum Obstacle {
     Unwritable { path: String },
     /// The server cannot read a foreign file in its data directory.
     Unreadable { path: String },
+    /// A running server has a `backup_label` file.
+    BackupLabel { path: String },
     /// The target of a link to the WAL or to a tablespace has lost its files.
     Lost { path: String },
     /// The directory of one of the leader's tablespaces is unusable. With `can_create`, a copy would create it.
@@ -168,7 +170,7 @@ impl Obstacle {
                 event.needs_start() || event == if *outlasts_copy { Reinit } else { ServeCopy }
             }
             Self::Unwritable { path } => event.needs_start() || (event == Reload && path.ends_with("/postgresql.conf")),
-            Self::Memory { .. } | Self::Directory { .. } => event.needs_start(),
+            Self::Memory { .. } | Self::Directory { .. } | Self::BackupLabel { .. } => event.needs_start(),
             Self::Lost { .. } => event.needs_start() || event == ServeCopy,
             Self::Unreadable { .. } => event == ServeCopy,
             Self::Tablespace { can_create, .. } => event == Promotion || (event == Reinit && !can_create),

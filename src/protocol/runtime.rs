@@ -11,6 +11,8 @@ pub struct RuntimeQuery {
     pub services: Vec<String>,
     /// HAProxy's admin socket, if the host is a proxy.
     pub haproxy_socket: Option<String>,
+    /// The addresses of the PostgreSQL servers, if the host is a proxy.
+    pub servers: Vec<String>,
     /// The VIP, if the host can hold it.
     pub vip: Option<IpAddr>,
     /// The query for etcd's users.

@@ -2,6 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "a fixture that does not fit has failed")]
 
+use quorate::cluster::Endpoint;
 use quorate::component::{haproxy, patroni};
 use quorate::health::{ClusterState, Level};
 use quorate::plan::{ActionKind, Difference, Impact, Plan, runtime_refusals};
@@ -184,4 +185,14 @@ fn a_changed_peer_url_gets_the_command_with_the_hexadecimal_id() {
     let member = json!({"ID": "255", "name": SYNC, "peerURLs": ["https://192.0.2.99:2380"]});
     let lab = Lab::healthy().set_on_all("/etcd_members/ok/body/members/0", &member);
     assert_reports(&lab, "etcdctl member update ff --peer-urls=https://");
+}
+
+#[test]
+fn a_running_server_that_a_proxy_cannot_reach_is_no_candidate() {
+    let healthy = Lab::healthy();
+    let address = healthy.cluster.address(Endpoint::Postgresql, healthy.cluster.node(&name(SYNC)).unwrap());
+    let lab = with_runtime(healthy, LEADER, &json!({"unreachable_servers": [address]}));
+    assert_reports(&lab, "HAProxy on db01 cannot connect to PostgreSQL on db02");
+    assert_eq!([SYNC, ASYNC].map(|node| state(&lab).routing_obstacles(&name(node)).count()), [1, 0]);
+    assert_eq!(problems(&lab.set(SYNC, "/postgresql", json!({"error": "not running"}))), "");
 }

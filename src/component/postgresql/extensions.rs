@@ -14,6 +14,9 @@ pub const INSTALL: Phrase = phrase!(
     "Install the package that provides the extension or library on that node, in the same version as on the other nodes."
 );
 
+/// The libraries that PostgreSQL loads on demand, without an entry that the query of a database would list.
+const OWN_LIBRARIES: [&str; 4] = ["dict_snowball", "libpqwalreceiver", "pgoutput", "plpgsql"];
+
 /// Describes each extension and library that the leader's data needs and `node` lacks, by its name.
 fn missing(name: &NodeName, node: &Database, leader: &Database) -> BTreeMap<String, Message> {
     let Some(available) = &node.available else { return BTreeMap::new() };
@@ -37,6 +40,10 @@ fn missing(name: &NodeName, node: &Database, leader: &Database) -> BTreeMap<Stri
             let text = || msg!("{name} lacks the library {library}, which database {database} uses");
             found.entry(library).or_insert_with(text);
         }
+    }
+    let is_on_leader = |library: &&str| leader.available.as_ref().is_some_and(|own| lacked(own, library).is_none());
+    for library in OWN_LIBRARIES.into_iter().filter(is_on_leader).filter_map(|library| lacked(available, library)) {
+        found.entry(library).or_insert_with(|| msg!("{name} lacks the library {library}, which is part of PostgreSQL"));
     }
     let preloaded = preloaded(node, leader);
     for (library, parameter) in preloaded.iter().filter_map(|(library, by)| Some((lacked(available, library)?, by))) {

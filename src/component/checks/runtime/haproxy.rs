@@ -1,15 +1,33 @@
-//! The changes that were made through HAProxy's runtime API. A reload clears all of them.
+//! The changes that were made through HAProxy's runtime API, which a reload clears, and the servers that a proxy cannot reach.
 
 use super::{difference, runtime};
-use crate::cluster::{Cluster, ComponentName, NodeName};
+use crate::cluster::{Cluster, ComponentName, Endpoint, NodeName};
 use crate::component::haproxy::PRIMARY;
-use crate::health::{HaproxySetting, Prevented, Probe, RuntimeDifference, RuntimeRepair};
+use crate::health::{Answers, HaproxySetting, Prevented, Probe, RuntimeDifference, RuntimeRepair};
 use crate::message::msg;
 
 pub(super) fn differences(cluster: &Cluster, node: &NodeName, probe: &Probe) -> Vec<RuntimeDifference> {
     let compared = runtime(probe).and_then(|runtime| runtime.haproxy.clone());
     let settings = compared.unwrap_or_else(|| in_maintenance(cluster, probe));
     settings.iter().map(|setting| describe(node, setting)).collect()
+}
+
+/// Reports the running servers to which a proxy cannot connect. HAProxy's health checks miss that, because they use Patroni's port.
+pub(super) fn blocked_servers(cluster: &Cluster, proxy: &NodeName, answers: &Answers<'_>) -> Vec<RuntimeDifference> {
+    let Some(of_proxy) = answers.get(proxy).and_then(|probe| runtime(probe)) else { return Vec::new() };
+    let running =
+        cluster.database_nodes().filter(|node| answers.get(&node.name).is_some_and(|probe| probe.database().is_some()));
+    let blocked = running.filter_map(|node| {
+        let (server, address) = (&node.name, cluster.address(Endpoint::Postgresql, node));
+        of_proxy.unreachable_servers.contains(&address).then(|| {
+            let text = msg!("HAProxy on {proxy} cannot connect to PostgreSQL on {server} at {address}");
+            let hint = msg!("Check the firewall rules of {proxy} and {server}, and the network between them.");
+            let setting = [&format!("connection to {server}"), "blocked", "open"];
+            let found = difference(proxy, ComponentName::Haproxy, setting, text, RuntimeRepair::Manual(hint));
+            RuntimeDifference { prevents: Some(Prevented::RoutingTo(server.to_string())), ..found }
+        })
+    });
+    blocked.collect()
 }
 
 /// Returns the nodes that `show stat` lists in maintenance on the write port. `status` has no other information.

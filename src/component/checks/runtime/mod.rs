@@ -43,9 +43,11 @@ pub(in crate::component) fn query(cluster: &Cluster, node: &Node, asked: Asked<'
         && cluster.tls != Tls::Off
         && cluster.voters().next().is_some_and(|first| first.name == node.name);
     let services = component::services().map(|(name, _)| name).filter(|name| node.runs(*name));
+    let servers = cluster.database_nodes().filter(|_| node.has_role(NodeRole::Proxy));
     asked.contents.then(|| RuntimeQuery {
         services: services.map(|name| name.as_str().to_owned()).collect(),
         haproxy_socket: node.has_role(NodeRole::Proxy).then(|| component::haproxy::SOCKET.to_owned()),
+        servers: servers.map(|server| cluster.address(Endpoint::Postgresql, server)).collect(),
         vip: cluster.vip_of(node).map(|vip| vip.address),
         etcd: asks_etcd.then(|| EtcdUsersQuery {
             url: cluster.url(Endpoint::EtcdClient, node),
@@ -100,6 +102,7 @@ fn differences(cluster: &Cluster, answers: &Answers<'_>) -> Vec<RuntimeDifferenc
         found.extend(stopped_processes(node, probe));
         found.extend(patroni::differences(cluster, node, probe));
         found.extend(haproxy::differences(cluster, node, probe));
+        found.extend(haproxy::blocked_servers(cluster, node, answers));
         found.extend(keepalived::differences(cluster, node, answers));
     }
     found

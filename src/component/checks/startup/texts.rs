@@ -44,6 +44,12 @@ pub fn describe(node: &NodeName, obstacle: &Obstacle) -> (Message, Message) {
             ),
             msg!("Move the file out of the data directory."),
         ),
+        Obstacle::BackupLabel { path } => (
+            msg!("PostgreSQL on {node} could fail to start, because {path} marks the running server as a backup"),
+            msg!(
+                "If another tool is taking an exclusive backup, wait for it. Otherwise, move the file out of the data directory."
+            ),
+        ),
         Obstacle::Lost { path } => (
             msg!(
                 "the WAL or tablespace files in {path} on {node} are missing, or the user postgres cannot access them"

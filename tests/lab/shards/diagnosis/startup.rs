@@ -19,6 +19,7 @@ fn the_next_event() {
         alter_system,
         too_much_memory,
         service_files,
+        hidden_on_the_standby,
         lost_program,
         tablespace,
         copy
@@ -161,6 +162,32 @@ fn service_files(stage: &mut Stage) {
     warns(stage, &["has group or world access", "/etc/haproxy/haproxy.cfg is invalid"]);
     refused(stage, &["reboot", other], "unknown keyword 'nonsense'");
     stage.run(APPLY).exits(0);
+}
+
+/// Mistakes that the running standby does not notice: its sessions stay open, and it reads these files only at a start.
+fn hidden_on_the_standby(stage: &mut Stage) {
+    let [_, standby, _] = roles(stage);
+    let (label, key) = ("/var/lib/postgresql/17/lab/backup_label", "/etc/patroni/tls/postgresql.pem");
+    stage.root(standby, &format!("echo stale >{label}; cp -a {key} /root/key; openssl genpkey -algorithm RSA >{key}"));
+    warns(stage, &["backup_label marks the running server", "could not load server certificate file"]);
+    refused(stage, &["restart", standby], label);
+    stage.root(standby, &format!("rm {label}; cp -a /root/key {key}"));
+
+    let library = "/usr/lib/postgresql/17/lib/plpgsql.so";
+    stage.root(standby, &format!("mv {library} /root/library"));
+    warns(stage, &["lacks the library plpgsql"]);
+    stage.run(&["switchover", "--to", standby, "--yes"]).exits(5);
+    stage.root(standby, &format!("mv /root/library {library}"));
+
+    let rule = "iifname != lo tcp dport 5432 ct state new reject with tcp reset";
+    stage.root(
+        standby,
+        &format!("nft 'table inet hand {{ chain input {{ type filter hook input priority 0; {rule}; }}; }}'"),
+    );
+    warns(stage, &[&format!("cannot connect to PostgreSQL on {standby}")]);
+    let run = stage.run(&["switchover", "--to", standby, "--yes"]).exits(5);
+    assert_says(&(run.out + &run.err), &["change.route"]);
+    stage.root(standby, "nft delete table inet hand");
 }
 
 /// The directory of a new tablespace is missing on one replica, which stops.
