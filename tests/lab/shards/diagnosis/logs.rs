@@ -142,10 +142,12 @@ fn full_wal_disk(stage: &mut Stage) {
              mv {DATA}/pg_wal /srv/wal/ && ln -s /srv/wal/pg_wal {DATA}/pg_wal && systemctl start patroni"
         ),
     );
-    stage.wait_until_healthy();
+    stage.wait_for_replay();
+    // The derived limits for the WAL follow the smaller disk.
+    stage.run(APPLY).exits(0);
     stage.switch_over_to(node);
     stage.root(node, "cat /dev/zero >/srv/wal/ballast; true");
-    let fill = "DO 'BEGIN FOR i IN 1..30 LOOP PERFORM pg_logical_emit_message(false, ''lab'', ''''); PERFORM pg_switch_wal(); END LOOP; END'";
+    let fill = "DO 'BEGIN FOR i IN 1..99 LOOP PERFORM pg_logical_emit_message(false, ''lab'', ''''); PERFORM pg_switch_wal(); END LOOP; END'";
     assert_eq!(stage.sql(node, fill), None, "the disk is full");
     for command in ["status", "verify"] {
         reported(stage, command, node, "No space left on device", "Free up space");
