@@ -25,7 +25,8 @@ SYSTEMD_ERROR = re.compile(r"Dependency failed for |\S+ (?:Failed to (?!kill)|\S
 
 PATRONI_HEADER = re.compile(r"^\S+ [\d:]+,\d+ (?=[A-Z]+: )")
 EXCEPTION = re.compile(r"[\w.]+(?:Error|Exception|Failed)\b")
-FATAL = re.compile(rf"(?:CRITICAL|fatal|panic|fatal error): |\[ALERT\]|\S+ Failed at step |{EXCEPTION.pattern}")
+# etcd logs the reason for which it stops itself as a warning.
+FATAL = re.compile(rf"(?:CRITICAL|fatal|panic|fatal error|warn: server error): |\[ALERT\]|\S+ Failed at step |{EXCEPTION.pattern}")
 ROUTINE = re.compile(r"\s|$|(?:INFO|DEBUG|info|debug): |\[NOTICE\]|<\d>|Traceback|During handling|The above|goroutine |Stopp|Start")
 # keepalived's lines have no level.
 KEEPALIVED_ERROR = re.compile(r"(?i)^(?!.*script).*\b(?:missing|error|invalid|unable|cannot|can't|failed|unknown|doesn't exist)\b")

@@ -32,7 +32,6 @@ CHECKS = ("client", "runtime", "startup")
 # Exists once a run of `apply` has completed on this host.
 CURRENT_GENERATION = "/var/lib/quorate/generations/current"
 
-BACKUP_PROGRAM = "/usr/local/sbin/quorate-backup"
 # `backup/access.py` maintains this file.
 REPOSITORY_SUSPECT = "/var/lib/pgbackrest/repository-suspect"
 
@@ -71,21 +70,16 @@ def firewall_state(rules_file: str, seconds: float) -> str:
     return "loaded" if "table inet quorate\n" in process.run(["nft", "list", "tables"], seconds) else "gone"
 
 
-def repository_fault(seconds: float) -> list[str] | None:
+def repository_fault(seconds: float) -> object:
     """Returns the kind and the subject of the first fault. Only a process of postgres can test its access to a mounted directory."""
-    from .postgresql import AS_POSTGRES
+    from .backup import access, site
+    from .startup import as_account
 
-    output = process.run([*AS_POSTGRES, BACKUP_PROGRAM, "health"], seconds).rstrip("\n")
-    return output.split(" ", 1) if output else None
+    def check() -> dict[str, object]:
+        return {"fault": access.first_fault(site.Site(node="", bin_dir=""), is_thorough=False)}
 
-
-def has_repository_check() -> bool:
-    """Returns False until `apply` has installed a backup program with that command. Its first lines list the commands."""
-    try:
-        with open(BACKUP_PROGRAM, "rb") as program:
-            return b"\n#   health" in program.read(2048)
-    except OSError:
-        return False
+    # A node that `apply` has not set up yet is reported as a pending change.
+    return as_account("postgres", check, int(seconds))["fault"] if os.path.exists(site.CONFIGURATION) else None
 
 
 def run_check(name: str, query: object, seconds: int) -> object:
@@ -206,7 +200,7 @@ class Probe:
         if backups := request["backups"]:
             queries["backups"] = lambda: self.sql(backups["port"], backups["sql"])
             queries["holder"] = lock_holder
-        if (when := request["repository"]) and (when == "always" or os.path.exists(REPOSITORY_SUSPECT)) and has_repository_check():
+        if (when := request["repository"]) and (when == "always" or os.path.exists(REPOSITORY_SUSPECT)):
             queries["repository"] = lambda: repository_fault(self.patience - 0.5)
         if tests := request["network"]:
             if vip and (port := tests["vip_port"]):

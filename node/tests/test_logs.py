@@ -62,6 +62,15 @@ class Units(unittest.TestCase):
                 f"fatal: failed: {bind}",
             ),
             (
+                "etcd",
+                [
+                    '{"level":"warn","msg":"server error","error":"the member has been permanently removed from the cluster"}',
+                    '{"level":"fatal","msg":"listener failed","error":"server is stopping"}',
+                ],
+                "unknown",
+                "warn: server error: the member has been permanently removed from the cluster",
+            ),
+            (
                 "haproxy",
                 ["[NOTICE]   (9) : version", "[ALERT]    (9) : cannot bind (Address already in use)", "[ALERT]    (9) : Exiting."],
                 "address_in_use",

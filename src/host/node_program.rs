@@ -8,7 +8,7 @@ use flate2::write::ZlibEncoder;
 
 use super::Command;
 use crate::message::msg;
-use crate::protocol::sources::{LOADER, MODULES};
+use crate::protocol::sources::{LOADER, MODULES, REPOSITORY_MODULES};
 
 /// The exit code of `start-node.sh` on a host without Python 3.9 or later.
 pub(super) const NO_PYTHON: i32 = 94;
@@ -29,7 +29,7 @@ start(modules, sys.argv[3])"#;
 
 /// The loader, then the name and the source of each module, separated by NUL and compressed.
 static SOURCES: LazyLock<Arc<Vec<u8>>> = LazyLock::new(|| {
-    let modules = MODULES.iter().flat_map(|(name, source)| [*name, source]);
+    let modules = MODULES.iter().chain(REPOSITORY_MODULES).flat_map(|(name, source)| [*name, source]);
     let parts: Vec<&str> = [LOADER, "quorate_node", ""].into_iter().chain(modules).collect();
     let mut encoder = ZlibEncoder::new(Vec::new(), Compression::new(3));
     // Writing to memory cannot fail.

@@ -81,6 +81,15 @@ pub const BACKUP_MODULES: &[(&str, &str)] = package!("quorate_node.backup" in "q
     "wal",
 );
 
+/// The part of [`BACKUP_MODULES`] with which the probe checks the repository. It is sent with [`MODULES`].
+pub const REPOSITORY_MODULES: &[(&str, &str)] = package!("quorate_node.backup" in "quorate_node/backup":
+    "access",
+    "chain",
+    "pgbackrest",
+    "site",
+    "wal",
+);
+
 /// The modules for restores. They need [`BACKUP_MODULES`].
 pub const RESTORE_MODULES: &[(&str, &str)] = package!("quorate_node.backup.restore" in "quorate_node/backup/restore":
     "directories",

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-from dataclasses import dataclass
 
 SEGMENT = re.compile(r"[0-9A-F]{24}")
 
@@ -36,12 +35,21 @@ def history_name(timeline: int) -> str:
     return f"{timeline:08X}.history"
 
 
-@dataclass(frozen=True)
 class Position:
     """A place in the WAL. Positions have no order of their own, because two timelines use the same LSNs. `History` compares them."""
 
-    timeline: int
-    lsn: int
+    # Importing `dataclasses` would slow down every `verify`.
+    def __init__(self, timeline: int, lsn: int) -> None:
+        self.timeline, self.lsn = timeline, lsn
+
+    def __eq__(self, other: object) -> bool:
+        return isinstance(other, Position) and vars(self) == vars(other)
+
+    def __hash__(self) -> int:
+        return hash((self.timeline, self.lsn))
+
+    def __repr__(self) -> str:
+        return f"Position({self.timeline}, {format_lsn(self.lsn)})"
 
 
 def segment_start(name: str, segment_bytes: int) -> Position:
