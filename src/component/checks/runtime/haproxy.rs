@@ -22,7 +22,7 @@ pub(super) fn blocked_servers(cluster: &Cluster, proxy: &NodeName, answers: &Ans
         of_proxy.unreachable_servers.contains(&address).then(|| {
             let text = msg!("HAProxy on {proxy} cannot connect to PostgreSQL on {server} at {address}");
             let hint = msg!("Check the firewall rules of {proxy} and {server}, and the network between them.");
-            let setting = [&format!("connection to {server}"), "blocked", "open"];
+            let setting = [&format!("server {PRIMARY}/{server} connection"), "blocked", "open"];
             let found = difference(proxy, ComponentName::Haproxy, setting, text, RuntimeRepair::Manual(hint));
             RuntimeDifference { prevents: Some(Prevented::RoutingTo(server.to_string())), ..found }
         })
