@@ -94,7 +94,8 @@ class PostgresqlTest(TestCase):
     def until(self, condition):
         deadline = time.monotonic() + PATIENCE
         while not condition():
-            self.assertLess(time.monotonic(), deadline)
+            if time.monotonic() > deadline:
+                raise TimeoutError("the server did not reach the expected state")
             time.sleep(0.05)
 
     def attempt(self, username="ordinary", password=PASSWORD, hosts=("127.0.0.1",), **more):
