@@ -1,4 +1,4 @@
-"""What the logs of the daemons report. A log is searched for a failure only if its daemon does not work."""
+"""Reads failures and repeated messages from the daemons' logs. A log is searched for a failure only if its daemon does not work."""
 
 from __future__ import annotations
 

@@ -27,7 +27,7 @@ pub enum LoginAttempt {
     Untested(String),
 }
 
-/// What a primary knows about whether a commit would succeed: the result of `commits.sql`.
+/// The state of a primary that decides whether a commit would succeed: the result of `commits.sql`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 pub struct Commits {
     /// The server-wide value of `default_transaction_read_only`.

@@ -58,7 +58,7 @@ pub struct ClusterState {
     pub unresponsive_primaries: BTreeSet<NodeName>,
     /// The nodes whose host did not respond, but from which a replica is streaming.
     pub unreachable_primaries: BTreeSet<NodeName>,
-    /// What would keep a node from reloading its configuration, starting again, being promoted or being copied.
+    /// The faults that would keep a node from reloading its configuration, starting again, being promoted or being copied.
     pub obstacles: BTreeMap<NodeName, Vec<super::Obstacle>>,
     /// The nodes without the role `postgresql`. Patroni never lists them.
     pub without_database: BTreeSet<NodeName>,

@@ -1,10 +1,10 @@
-//! What the logs of the daemons report.
+//! The failures and repeated messages in the daemons' logs.
 
 use serde::Deserialize;
 
 use crate::cluster::ComponentName;
 
-/// What is read from the logs of the daemons.
+/// The parts of the daemons' logs that a probe reads.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum OfLogs {
     /// Nothing, unless PostgreSQL is queried. That query includes [`OfLogs::Failures`].
@@ -30,7 +30,7 @@ pub struct Logs {
 pub struct Quote {
     /// The text.
     pub line: String,
-    /// What it reports.
+    /// The cause that the line reports.
     pub cause: Cause,
     /// The file or directory that it names. It has no character that a shell would interpret.
     pub path: Option<String>,
@@ -77,7 +77,7 @@ pub struct RepeatedMessage {
     pub quote: Quote,
 }
 
-/// What a line of a log reports. `log_causes.py` has the phrases of each cause.
+/// The cause that a line of a log reports. `log_causes.py` has the phrases of each cause.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Cause {

@@ -155,7 +155,7 @@ pub enum OfDatabase {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 #[allow(clippy::struct_excessive_bools, reason = "independent selections")]
 pub struct Asked<'a> {
-    /// What is read from the logs of the daemons.
+    /// The parts of the daemons' logs that a probe reads.
     pub logs: OfLogs,
     /// Whether systemd is asked for the units' states.
     pub units: bool,

@@ -136,7 +136,7 @@ pub struct Probe {
     /// The client sessions according to the process titles. They are listed only if the SQL query failed.
     #[serde(default)]
     pub sessions: Option<Told<Vec<super::SessionGroup>>>,
-    /// What the logs of the daemons report.
+    /// The failures and repeated messages in the daemons' logs.
     #[serde(default)]
     pub logs: Option<Told<super::Logs>>,
     /// The state of the daemons that was set by hand.

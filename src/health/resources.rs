@@ -86,7 +86,7 @@ pub struct Age {
 /// Something that keeps `VACUUM` from freezing old rows.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 pub struct HorizonHolder {
-    /// What it is.
+    /// The kind of holder.
     pub kind: HorizonHolderKind,
     /// The identifier of the prepared transaction, the PID of the session, or the name of the slot or standby.
     pub name: String,

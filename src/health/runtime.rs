@@ -100,7 +100,7 @@ pub struct RuntimeDifference {
     pub text: Message,
     /// How it is cleared.
     pub repair: RuntimeRepair,
-    /// What it would prevent.
+    /// The event that this difference would prevent.
     pub prevents: Option<Prevented>,
 }
 

@@ -7,7 +7,7 @@ use serde::Deserialize;
 /// The result of `startup.py`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 pub struct Startup {
-    /// What the host has found.
+    /// The obstacles that the host has found.
     pub obstacles: Vec<Obstacle>,
     /// The directories of the tablespaces that its server has, if it has PostgreSQL.
     #[serde(default)]
@@ -102,7 +102,7 @@ impl FileError {
     }
 }
 
-/// What a node has to do during an operation.
+/// An event on a node during an operation, such as a start or a promotion.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum NodeEvent {
     /// PostgreSQL reloads its configuration.

@@ -86,7 +86,7 @@ pub struct RunningDifference {
     pub to: Message,
     /// Whether `ALTER SYSTEM` set it.
     pub by_system: bool,
-    /// What the operator must do, if `apply` does not clear it.
+    /// The hint for the operator, if `apply` does not clear this difference.
     pub remedy: Option<Message>,
 }
 

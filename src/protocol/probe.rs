@@ -38,7 +38,7 @@ pub struct ProbeRequest {
     pub certificates: BTreeMap<String, PresentedCertificate>,
     /// A write and a read through the entry address.
     pub write_test: Option<WriteTest>,
-    /// What the logs of the daemons report.
+    /// The failures and repeated messages in the daemons' logs.
     pub logs: Option<super::LogQuery>,
     /// The state of the daemons that was set by hand.
     pub runtime: Option<super::RuntimeQuery>,

@@ -1,4 +1,4 @@
-//! What to do about each cause in a log.
+//! The hint for each cause in a log.
 
 use crate::cluster::{ComponentName, NodeName};
 use crate::health::{Cause, Quote};

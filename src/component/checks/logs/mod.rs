@@ -1,4 +1,4 @@
-//! What the logs of the daemons report: why a daemon fails, and which messages PostgreSQL keeps repeating.
+//! The findings from the daemons' logs: the cause of a failure, and the messages that PostgreSQL keeps repeating.
 
 mod failure;
 mod hint;
