@@ -15,7 +15,7 @@
 # target is only reported. A lost row, two writable nodes or a cluster that does not recover fails the benchmark.
 #
 # The baseline runs on the same lab, with the same drills and client. $baseline_settings and benches/baseline/ give it the article's
-# (docs/reference/article.md) timings, health checks and VRRP preemption. It has no before_stop script, no redispatch and no
+# (design/article.md) timings, health checks and VRRP preemption. It has no before_stop script, no redispatch and no
 # failsafe mode, and quorate cannot route its clients early. It differs from the article as follows:
 # - The versions, systemd units, PostgreSQL parameters, etcd settings and TLS are quorate's, as in the other measurement.
 # - The durability is `sync` in both measurements. The article's strict mode would also wait for a standby after each promotion.

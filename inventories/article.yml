@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=../schema/quorate.schema.json
-# The cluster from docs/reference/article.md (PostgreSQL 13, HAProxy 2.2). Unsafe or obsolete parameters are corrected.
+# The cluster from design/article.md (PostgreSQL 13, HAProxy 2.2). Unsafe or obsolete parameters are corrected.
 cluster: postgres-cluster
 nodes:
   - {name: postgresql-patroni01, address: 192.168.13.45}

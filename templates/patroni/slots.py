@@ -5,7 +5,7 @@ Usage: slots.py DATA_DIRECTORY SOCKET_PATH [PATRONI_VERSION]
 
 quorate tells Patroni to ignore all unknown slots, so that it never drops a slot of a user. This program does the
 cleanup that is still needed, and protects the primary from the slots of absent members. On PostgreSQL 17 and later it
-also keeps logical consumers from getting ahead of the standbys. docs/design/replication-slots.md explains each task.
+also keeps logical consumers from getting ahead of the standbys. design/replication-slots.md explains each task.
 
 The program reads Patroni's configuration file and its local copy of the dynamic configuration. It does not contact other
 nodes. It needs only Python 3.9 and the standard library.

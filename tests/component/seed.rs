@@ -1,4 +1,4 @@
-//! The article's faults, by their numbers in docs/reference/article.md: each test finds its fault in the article's own files and none in
+//! The article's faults, by their numbers in design/article.md: each test finds its fault in the article's own files and none in
 //! what is rendered, for every node on every operating system.
 
 #![allow(clippy::unwrap_used, reason = "a test that can't render has failed")]
@@ -383,7 +383,7 @@ fn f17_etcd_can_have_a_disk_of_its_own() {
 
 #[test]
 fn every_fault_has_its_line_and_the_tests_it_names() {
-    let text = include_str!("../../docs/reference/article.md");
+    let text = include_str!("../../design/article.md");
     let tests = concat!(
         include_str!("seed.rs"),
         include_str!("values.rs"),
@@ -400,7 +400,7 @@ fn every_fault_has_its_line_and_the_tests_it_names() {
         for word in cells[5].split(|c: char| !c.is_ascii_alphanumeric() && c != '_').filter(|word| {
             word.contains('_') || (word.len() == 3 && word.starts_with('f') && word[1..].parse::<u32>().is_ok())
         }) {
-            assert!(tests.contains(word), "docs/reference/article.md names {word}, which is no test");
+            assert!(tests.contains(word), "design/article.md names {word}, which is no test");
         }
     }
 }

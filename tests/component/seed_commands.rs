@@ -1,5 +1,5 @@
 //! The article's commands against what quorate does on RHEL 8 and 9: every path, package and unit of its RHEL branch is held, or
-//! docs/reference/article.md says why it is none of ours.
+//! design/article.md says why it is none of ours.
 
 #![allow(clippy::unwrap_used, reason = "a test that can't render has failed")]
 
@@ -10,7 +10,7 @@ use quorate::platform::{self, Platform};
 use crate::common;
 
 const COMMANDS: &str = include_str!("seed/commands.txt");
-const DOCUMENT: &str = include_str!("../../docs/reference/article.md");
+const DOCUMENT: &str = include_str!("../../design/article.md");
 
 /// One node on RHEL, with the article's PostgreSQL.
 struct World {
@@ -157,12 +157,9 @@ fn every_command_of_the_article_has_its_line_and_its_proof() {
     let mut proven = 0;
     for command in COMMANDS.lines() {
         let line = DOCUMENT.lines().find(|line| line.starts_with(&format!("| `{command}` |")));
-        let said = line
-            .unwrap_or_else(|| panic!("docs/reference/article.md has no line for `{command}`"))
-            .split('|')
-            .nth(2)
-            .unwrap();
-        assert!(said.trim().len() > 3, "docs/reference/article.md says nothing about `{command}`");
+        let said =
+            line.unwrap_or_else(|| panic!("design/article.md has no line for `{command}`")).split('|').nth(2).unwrap();
+        assert!(said.trim().len() > 3, "design/article.md says nothing about `{command}`");
         let proof = PROOFS.iter().filter(|(start, _)| command.starts_with(start)).max_by_key(|(start, _)| start.len());
         let (_, proof) = proof.unwrap_or_else(|| panic!("`{command}` has no proof here"));
         for world in &worlds {

@@ -27,12 +27,14 @@ fn the_japanese_page_has_every_finding() {
     }
 }
 
-/// Returns the Markdown files of the manual and of the repository's top directory.
+/// Returns the Markdown files of the manual, of the design and of the repository's top directory.
 fn pages() -> Vec<PathBuf> {
     let top = std::fs::read_dir(".").unwrap().map(|entry| entry.unwrap().path());
     let mut pages: Vec<PathBuf> =
         top.filter(|path| path.extension().is_some_and(|extension| extension == "md")).collect();
-    super::modules::walk(Path::new("docs"), "md", &mut pages);
+    for directory in ["docs", "design"] {
+        super::modules::walk(Path::new(directory), "md", &mut pages);
+    }
     pages.iter().map(|page| page.canonicalize().unwrap()).collect()
 }
 
@@ -97,7 +99,7 @@ fn the_table_of_contents_lists_every_page() {
 #[test]
 fn every_page_that_the_source_code_names_exists() {
     for source in super::modules::sources() {
-        for (start, _) in source.whole.match_indices("docs/") {
+        for (start, _) in source.whole.match_indices("docs/").chain(source.whole.match_indices("design/")) {
             let mut words = source.whole[start..].split(|c: char| !c.is_ascii_alphanumeric() && !"/-_.".contains(c));
             let path = Path::new(words.next().unwrap().trim_end_matches('.'));
             let is_page = path.extension().is_some_and(|extension| extension == "md");

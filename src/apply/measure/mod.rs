@@ -1,4 +1,4 @@
-//! Measures what a client experiences during a failure drill. `docs/design/drill-measurement.md` describes the method.
+//! Measures what a client experiences during a failure drill. `design/drill-measurement.md` describes the method.
 //!
 //! `recorder.rs` and `rows.rs` talk to the hosts. The other files are pure: they turn the samples into a `Measurement`.
 

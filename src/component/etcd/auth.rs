@@ -1,6 +1,6 @@
 //! etcd's users: `patroni`, who may use the cluster's own keys and nothing else, and `root`, who has no password.
 //!
-//! Why they are made like this: `docs/design/security.md`.
+//! Why they are made like this: `design/security.md`.
 
 use serde_json::Value;
 
