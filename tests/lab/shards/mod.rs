@@ -13,6 +13,7 @@ mod etcd;
 mod failover;
 mod install;
 mod interruptions;
+mod mistakes;
 mod release;
 mod restore;
 mod rhel;

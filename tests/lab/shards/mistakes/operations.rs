@@ -1,0 +1,1 @@
+//! Operations that an operator expects to work.

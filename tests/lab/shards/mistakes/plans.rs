@@ -1,0 +1,1 @@
+//! Plans for ordinary changes.

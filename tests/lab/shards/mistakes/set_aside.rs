@@ -1,0 +1,1 @@
+//! Data that quorate set aside.
