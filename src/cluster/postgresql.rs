@@ -169,6 +169,8 @@ pub struct Database {
     pub locale_provider: Option<LocaleProvider>,
     /// The role that owns it.
     pub owner: ObjectName,
+    /// The roles that are granted CONNECT, besides the owner. Without the key, no privilege is granted.
+    pub connect: Option<Vec<ObjectName>>,
     /// The extensions to create in it.
     pub extensions: Vec<String>,
     /// The tablespace in which it is created. Without one, its tablespace is not checked.

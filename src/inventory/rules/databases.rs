@@ -55,20 +55,24 @@ pub(super) fn check(context: &mut Context<'_>) {
     }
     let known: Vec<&str> = roles.iter().map(|(name, _)| name.as_str()).chain([SUPERUSER]).collect();
     let exists: BTreeSet<&str> = known.iter().copied().collect();
-    for (index, (owner, span)) in owners.iter().filter(|(owner, _)| !exists.contains(owner.as_str())).enumerate() {
+    let unknown_owners = owners.iter().filter(|(owner, _)| !exists.contains(owner.as_str())).map(|(owner, span)| {
+        let title = msg!("the database owner `{owner}` is not listed in `postgresql.roles`");
+        let problem = Diagnostic::new(Code::UNKNOWN_OWNER, *span, title)
+            .why(msg!("The owner must exist before the database is created."));
+        (owner.as_str(), problem, msg!("Add the role to `postgresql.roles`, or remove `owner`."))
+    });
+    let grantees = list(postgresql, "databases").iter().flat_map(|database| list(Some(database), "connect"));
+    let unknown_grantees = grantees.filter_map(|grantee| {
+        let role = grantee.text().filter(|role| !exists.contains(role))?;
+        let title = msg!("the role `{role}` in `connect` is not listed in `postgresql.roles`");
+        let help = msg!("Add the role to `postgresql.roles`, or remove it from `connect`.");
+        Some((role, Diagnostic::new(Code::UNKNOWN_OWNER, grantee.span, title), help))
+    });
+    for (index, (name, problem, help)) in unknown_owners.chain(unknown_grantees).enumerate() {
         let suggest =
-            || known.iter().copied().find(|role| role.eq_ignore_ascii_case(owner)).or_else(|| closest(owner, &known));
+            || known.iter().copied().find(|role| role.eq_ignore_ascii_case(name)).or_else(|| closest(name, &known));
         let close = (index < MOST_SUGGESTIONS).then(suggest).flatten();
         let close = close.map(|close| msg!("Did you mean `{close}`?", close = show(close)));
-        let help = msg!("Add the role to `postgresql.roles`, or remove `owner`.");
-        context.report(
-            Diagnostic::new(
-                Code::UNKNOWN_OWNER,
-                *span,
-                msg!("the database owner `{owner}` is not listed in `postgresql.roles`"),
-            )
-            .why(msg!("The owner must exist before the database is created."))
-            .help(Message::sentences(close.into_iter().chain([help]))),
-        );
+        context.report(problem.help(Message::sentences(close.into_iter().chain([help]))));
     }
 }

@@ -193,6 +193,12 @@ keys!(Database {
         "app",
         "The owner of the database: `postgres` or a role from `postgresql.roles`.",
     ),
+    connect: optional(
+        Kind::List(&Kind::Text(Word::Object)),
+        "(not managed)",
+        "[app]",
+        "The roles that quorate grants `CONNECT` on the database, besides its owner. They need it if you revoke `CONNECT` from `PUBLIC`. A role that you remove from this list loses the grant.",
+    ),
     extensions: optional(
         Kind::List(&Kind::Text(Word::Extension)),
         "[]",
