@@ -15,6 +15,7 @@ use super::{
 
 /// One cluster: the inventory, read and checked.
 #[derive(Debug, Clone)]
+#[expect(clippy::struct_excessive_bools, reason = "one inventory key and three independent transitions")]
 pub struct Cluster {
     /// Patroni's scope, etcd's token.
     pub name: ClusterName,
@@ -22,6 +23,8 @@ pub struct Cluster {
     pub nodes: Vec<Node>,
     /// How clients connect.
     pub entry: EntryAddress,
+    /// Whether a plan that removes protection needs `--remove-protection`.
+    pub protect: bool,
     /// What a commit waits for.
     pub durability: Durability,
     /// What is encrypted, and who shows a certificate.

@@ -45,6 +45,7 @@ pub(super) fn cluster(root: &Value, file: &Path) -> Option<Cluster> {
         name: read(root, "cluster").or_else(|| ClusterName::new("unnamed").ok())?,
         nodes,
         entry,
+        protect: field(root, INVENTORY, "protect")?,
         durability: field(root, INVENTORY, "durability")?,
         tls: field(root, INVENTORY, "tls")?,
         tls_origin: if get(root, "tls").is_some() { TlsOrigin::Inventory } else { TlsOrigin::Default },

@@ -61,6 +61,13 @@ pub(in crate::inventory) const INVENTORY: &[Field] = &[
         "The SSH settings for all nodes. A node's own `ssh` section overrides individual keys.",
     ),
     optional(
+        "protect",
+        Kind::Bool,
+        "no",
+        "yes",
+        "Makes `apply` and `rollback` refuse a plan that disables or weakens backups, TLS, the firewall or the durability of commits, unless you pass `--remove-protection`. Removing the key needs that option too. `quorate init` sets it.",
+    ),
+    optional(
         "durability",
         choice!(Durability),
         "sync",
