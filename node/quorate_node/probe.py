@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 PATRONI_HELPERS = ["quorate-slots.service", "quorate-api-guard.service"]
 
 # The modules with a function `collect`. Each has a field in the request and in the result, and is compiled only if it is requested.
-CHECKS = ("client", "runtime", "startup")
+CHECKS = ("client", "runtime", "set_aside", "startup")
 
 # Exists once a run of `apply` has completed on this host.
 CURRENT_GENERATION = "/var/lib/quorate/generations/current"

@@ -3,6 +3,7 @@
 use super::script::Errors;
 use crate::apply::ApplyError;
 use crate::cluster::{NodeName, exit};
+use crate::health::SetAsideData;
 use crate::host::HostError;
 use crate::message::{Message, Phrase, ToMessage, impl_error, msg, phrase};
 use crate::observe::ObserveError;
@@ -51,7 +52,8 @@ impl ScriptFailure {
         let summary = match self.task {
             Task::Backup => msg!("backup failed on {node}"),
             Task::Check => msg!("backup check failed on {node}"),
-            Task::Restore | Task::RestoreInPlace | Task::Undo => msg!("could not restore on {node}"),
+            Task::Restore | Task::RestoreInPlace => msg!("could not restore on {node}"),
+            Task::Undo => msg!("could not undo the restore on {node}"),
             Task::CleanUp => msg!("could not clean up the restored copy on {node}"),
             Task::Forget => msg!("could not delete the data from before the restore on {node}"),
         };
@@ -64,7 +66,7 @@ impl ScriptFailure {
     fn hint(&self) -> Option<Message> {
         match &self.errors.known {
             Some((_, hint)) if !hint.is_empty() => Some(hint.clone()),
-            _ if !self.task.is_restore() => Some(RUN_AGAIN.to_message()),
+            _ if !self.task.is_restore() || self.task == Task::Forget => Some(RUN_AGAIN.to_message()),
             _ if self.task == Task::Restore && self.errors.detail.is_some() => Some(msg!(
                 "Correct the problem shown above, then run the command again; it reuses the files that are already restored. To delete them instead, run `quorate restore --cancel`."
             )),
@@ -141,6 +143,14 @@ pub enum BackupError {
     FutureTime(String),
     /// No node has data from before a restore.
     NothingToUndo,
+    /// The data from before a restore is in these paths on a node without the role `postgresql`.
+    UndoWithoutRole(NodeName, String),
+    /// These paths have only a replica's data from before a restore, or the rest of an interrupted deletion.
+    UnusableUndo(NodeName, String),
+    /// A host could not list the data that was set aside, for this reason.
+    UnknownData(NodeName, Message),
+    /// Data still exists after its deletion.
+    NotDeleted(NodeName, SetAsideData),
     /// A node that the restore needs is unreachable.
     Unreachable(NodeName),
     /// The node of a rehearsal does not have the role `postgresql`.
@@ -189,6 +199,14 @@ impl ToMessage for BackupError {
             Self::InvalidTime(time) => msg!("{time} is not a valid time", time = format!("{time:?}")),
             Self::FutureTime(time) => msg!("recovery target {time} is in the future", time = format!("{time:?}")),
             Self::NothingToUndo => msg!("there is nothing to undo: no node has data from before a restore"),
+            Self::UndoWithoutRole(node, paths) => msg!(
+                "cannot undo the restore: the data from before it is in {paths} on {node}, which no longer has the role `postgresql`"
+            ),
+            Self::UnusableUndo(node, paths) => {
+                msg!("cannot undo the restore: the data in {paths} on {node} is incomplete, or belonged to a replica")
+            }
+            Self::UnknownData(node, reason) => msg!("could not list the data that was set aside on {node}: {reason}"),
+            Self::NotDeleted(node, data) => msg!("could not delete {paths} on {node}", paths = data.paths.join(", ")),
             Self::Unreachable(node) => msg!("could not restore: {node} is unreachable"),
             Self::NotDatabaseNode(node) => msg!("{node} is not a database node"),
             Self::OtherRestore(other) => other.message(),
@@ -263,7 +281,13 @@ impl BackupError {
             Self::Script(failure) if failure.task == Task::RestoreInPlace => {
                 failure.hint().into_iter().chain([STILL_STOPPED.to_message()]).collect()
             }
-            Self::Unreachable(_) => vec![RUN_AGAIN.to_message()],
+            Self::Unreachable(_) | Self::UnknownData(..) => vec![RUN_AGAIN.to_message()],
+            Self::UndoWithoutRole(node, _) => vec![msg!(
+                "Give {node} the role `postgresql` again and run `quorate apply`, then run `quorate switchover --to {node}` and repeat the command. To delete the data instead, run `quorate restore --forget`."
+            )],
+            Self::NotDeleted(node, _) => vec![msg!(
+                "If the inventory has changes for {node}, run `quorate apply` first. Then run the command again."
+            )],
             Self::NotDatabaseNode(_) => vec![msg!("Choose a node that has the role `postgresql` in the inventory.")],
             Self::OtherRestore(other) => vec![other.hint()],
             Self::NotLeader(node) => vec![msg!(
@@ -287,7 +311,7 @@ impl BackupError {
             Self::FutureTime(_) => {
                 vec![msg!("Choose a time at least a few seconds in the past, and check the UTC offset.")]
             }
-            Self::NothingToUndo => {
+            Self::NothingToUndo | Self::UnusableUndo(..) => {
                 vec![msg!("Use `quorate restore --time TIME` to restore to any time that the backups cover.")]
             }
             Self::Inspection(..) => vec![RUN_AGAIN.to_message(), unchanged()],

@@ -8,6 +8,7 @@ mod list;
 mod nodes;
 mod restore;
 mod script;
+mod set_aside;
 mod take;
 mod target;
 mod texts;
@@ -17,9 +18,11 @@ pub use inspection::{Checks, INSPECTING, Inspection, PreparedTransaction, QueryR
 pub use list::{BackupSet, READING, list};
 pub use nodes::TIME_LIMIT;
 pub use restore::{
-    CHECKING_DATA, DISCARDING, FORGETTING, InvalidatedSlot, KEEPING, KeptCopy, LISTING_SLOTS, Order, RestoredCopy,
-    Start, cancel, forget, invalidated_slots, locate, plan_in_place, restore_copy, restore_in_place,
+    CHECKING_DATA, Canceled, DISCARDING, FORGETTING, InvalidatedSlot, KEEPING, KeptCopy, LISTING_SLOTS, Order,
+    RestoredCopy, Start, cancel, explain_missing_undo, forget, invalidated_slots, locate, plan_in_place, restore_copy,
+    restore_in_place,
 };
+pub use set_aside::{FINDING, set_aside_on};
 pub use take::{CHECKING, Checked, TAKING, Taken, check, take, warnings};
 pub use target::Target;
 

@@ -7,9 +7,10 @@ use crate::cluster::{
     Cluster, Endpoint, FirewallMode, Node, NodeRole, PROBE_ROLE, Repository, SecretName, Secrets, Tls,
 };
 use crate::health::{Asked, OfDatabase};
+use crate::platform::POSTGRES_HOMES;
 use crate::protocol::{
     BackupQuery, EtcdQuery, HaproxyQuery, Login, NetworkTests, PresentedCertificate, ProbeRequest, RepositoryCheck,
-    WriteTest,
+    SetAsideQuery, WriteTest,
 };
 
 /// The default timeout of a single query, in seconds.
@@ -67,6 +68,14 @@ pub fn probe_request(cluster: &Cluster, node: &Node, secrets: &Secrets, asked: A
         startup: checks::startup::query(cluster, node, asked),
         runtime: checks::runtime::query(cluster, node, asked),
         logs: checks::logs::query(cluster, node, asked),
+        set_aside: asked.set_aside.then(|| SetAsideQuery {
+            cluster: cluster.name.as_str().to_owned(),
+            data_directory: cluster.postgresql.data_dir.as_ref().map(|directory| directory.display().to_string()),
+            postgres_homes: POSTGRES_HOMES.map(str::to_owned).to_vec(),
+            wal_directory: cluster.postgresql.wal_directory(),
+            tablespaces: cluster.postgresql.tablespace_locations(),
+            etcd_directory: etcd::folder(cluster),
+        }),
         write_test: token.zip(secrets.get(&SecretName::Probe)).map(|(token, password)| WriteTest {
             hosts: cluster.entry_addresses(),
             primary_port: cluster.port(Endpoint::Primary),

@@ -18,6 +18,7 @@ mod replication;
 mod repository;
 mod resources;
 mod runtime;
+mod set_aside;
 mod startup;
 mod status;
 mod storage;
@@ -41,6 +42,7 @@ pub use replication::{Rejoin, RejoinFailure, Replication, SlotClient, SlotState}
 pub use repository::{RepositoryFault, RepositoryFaultKind};
 pub use resources::*;
 pub use runtime::*;
+pub use set_aside::{KeptData, SetAside, SetAsideData, SetAsideKind};
 pub use startup::*;
 pub use status::{Clients, Doing, LossEffect, NodeStatus, Role, Route, Routes, Run, Service, Status};
 pub use storage::{ExistingTablespace, Storage, StorageContent, StorageDirectory};
@@ -167,6 +169,8 @@ pub struct Asked<'a> {
     pub network: bool,
     /// Whether a database node logs in through the entry address, without a secret of the control machine.
     pub login: bool,
+    /// Whether the data that was set aside is listed.
+    pub set_aside: bool,
     /// Seconds that each single question may take, if that is less than a gate gives.
     pub limit: Option<u32>,
     /// A text to write and read through the entry address. Only a database node does that.

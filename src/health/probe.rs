@@ -148,6 +148,9 @@ pub struct Probe {
     /// Whether an ordinary client can log in and commit.
     #[serde(default)]
     pub client: Option<Told<super::ClientResult>>,
+    /// The data that quorate or Patroni has set aside.
+    #[serde(default)]
+    pub set_aside: Option<Told<super::SetAside>>,
 }
 
 impl Probe {

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use super::{ArchiveStatus, Finding, Level};
+use super::{ArchiveStatus, Finding, KeptData, Level};
 use crate::cluster::{ClusterName, ComponentName, NodeName, NodeRole};
 use crate::message::{Phrase, phrase};
 
@@ -153,6 +153,11 @@ pub struct NodeStatus {
     /// What the loss of the host would cause now; empty if it has no effect. `None` if the host did not respond, or if the cluster is
     /// not known to serve writes.
     pub if_lost: Option<Vec<LossEffect>>,
+    /// The data that was set aside on the host; `None` if that is unknown.
+    pub set_aside: Option<Vec<KeptData>>,
+    /// The error of the query for that data, on a host that responded.
+    #[serde(skip)]
+    pub set_aside_error: Option<String>,
 }
 
 impl NodeStatus {

@@ -74,7 +74,10 @@ async fn ask(
     let question = |host: &Host| {
         let seen = hosts.get(&host.name)?;
         let platform = platform::of(&seen.facts.as_ref()?.os).ok()?;
-        let args = plan::leftovers_args(cluster, desired.nodes.get(&host.name)?, &seen.folders, platform);
+        // A node that has lost a role keeps its data at the same path as the nodes that have the role.
+        let others = hosts.values().flat_map(|other| other.folders.clone());
+        let folders = others.chain(seen.folders.clone()).collect();
+        let args = plan::leftovers_args(cluster, desired.nodes.get(&host.name)?, &folders, platform);
         // Sizes of data are counted for as long as a look may take.
         let command =
             Command::new("leftovers", msg!("finding the cluster's files, services and data"), plan::leftovers_script())

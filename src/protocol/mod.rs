@@ -22,7 +22,7 @@ pub use measure::{
 };
 pub use probe::{
     BackupQuery, DatabaseQuery, EtcdQuery, HaproxyQuery, Login, NetworkTests, PresentedCertificate, ProbeRequest,
-    RepositoryCheck, WriteTest,
+    RepositoryCheck, SetAsideQuery, WriteTest,
 };
 pub use restore::{
     CopyState, ReplicationSlot, RestorePurpose, RestoreStage, RestoreState, RestoreStep, Restored, ServerRole, Verified,

@@ -46,6 +46,26 @@ pub struct ProbeRequest {
     pub startup: Option<super::StartupQuery>,
     /// Whether an ordinary client can log in and commit.
     pub client: Option<super::ClientQuery>,
+    /// The data that quorate or Patroni has set aside.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub set_aside: Option<SetAsideQuery>,
+}
+
+/// The places where a host can have data of the cluster, whatever its roles are now.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SetAsideQuery {
+    /// The name of the cluster.
+    pub cluster: String,
+    /// `postgresql.data_dir`, if the inventory sets it.
+    pub data_directory: Option<String>,
+    /// The directories that contain the default data directory on the supported operating systems.
+    pub postgres_homes: Vec<String>,
+    /// `postgresql.wal_dir`.
+    pub wal_directory: Option<String>,
+    /// The locations of the tablespaces in the inventory.
+    pub tablespaces: Vec<String>,
+    /// `etcd.data_dir`.
+    pub etcd_directory: String,
 }
 
 /// The location of an etcd member.

@@ -38,6 +38,7 @@ pub const MODULES: &[(&str, &str)] = modules![
     "rest",
     "runtime",
     "serve",
+    "set_aside",
     "shell",
     "startup",
     "systemd",

@@ -8,7 +8,7 @@ use super::findings::{rows, to_do};
 use super::removal::size;
 use super::{Style, plain, topology};
 use crate::cluster::NodeRole;
-use crate::health::{ArchiveStatus, Clients, Finding, Level, NodeStatus, Role, Route, Status, age, trend};
+use crate::health::{Clients, Finding, KeptData, Level, NodeStatus, Role, Route, Status, age, trend};
 use crate::message::{Message, Phrase, ToMessage, msg, phrase, plural};
 
 /// The columns of a screen that does not say.
@@ -20,7 +20,10 @@ const INDENT: usize = 6;
 /// What leaves the table first where the screen is narrow.
 const SPARED: [Column; 4] = [Column::Disk, Column::Timeline, Column::Clients, Column::Since];
 
-/// The screen. For three nodes it has 20 lines at most.
+/// The findings that say that WAL does not reach the archive.
+const ARCHIVE_FAULTS: [&str; 3] = ["backup.archive", "backup.dropped", "backup.repository"];
+
+/// The screen. For three nodes it has 20 lines at most, plus those about data that was set aside.
 pub fn status(status: &Status, style: Style) -> String {
     let style = Style { width: Some(style.width.unwrap_or(SCREEN)), ..style };
     let mut text = String::new();
@@ -64,12 +67,29 @@ pub(super) fn places(status: &Status) -> Vec<(Phrase, Message)> {
         .chain([(WRITES, route(&status.writes)), (READS, route(&status.reads)), (phrase!("reboot"), reboot)])
         .chain(topology::losses(status).map(|text| (phrase!("loss"), text)))
         .chain(backup)
-        .chain(status.archive.and_then(backlog).map(|text| (phrase!("archive"), text)))
+        .chain(backlog(status).map(|text| (phrase!("archive"), text)))
+        .chain(set_aside(status).into_iter().map(|text| (phrase!("set aside"), text)))
         .collect()
 }
 
+/// Describes the data that was set aside. A list that may be incomplete says so.
+fn set_aside(status: &Status) -> Vec<Message> {
+    let kept = status.nodes.iter().flat_map(|node| node.set_aside.iter().flatten());
+    let mut lines: Vec<Message> = kept.map(KeptData::text).collect();
+    let has_data = !lines.is_empty();
+    for node in &status.nodes {
+        if let Some(error) = &node.set_aside_error {
+            lines.push(msg!("unknown on {node}: {error}", node = node.node));
+        } else if has_data && !node.answers {
+            lines.push(msg!("unknown on {node}, which did not respond", node = node.node));
+        }
+    }
+    lines.iter().map(|line| line.map_verbatim(&plain)).collect()
+}
+
 /// Describes the archive backlog, unless it is empty.
-fn backlog(archive: ArchiveStatus) -> Option<Message> {
+fn backlog(status: &Status) -> Option<Message> {
+    let archive = status.archive?;
     let mut text = Vec::new();
     if archive.segments > 0 {
         text.push(plural!(
@@ -88,7 +108,10 @@ fn backlog(archive: ArchiveStatus) -> Option<Message> {
             "{count} segments are waiting on a former leader"
         ));
     }
-    (!text.is_empty()).then(|| Message::clauses(text))
+    // A backlog that needs attention is also a finding, with its remedy.
+    let is_harmless = !archive.failing && !status.findings.iter().any(|finding| ARCHIVE_FAULTS.contains(&finding.id));
+    let verdict = is_harmless.then(|| msg!("this WAL is archived automatically, so no action is needed"));
+    (!text.is_empty()).then(|| Message::clauses(text.into_iter().chain(verdict)))
 }
 
 const WRITES: Phrase = phrase!("writes");

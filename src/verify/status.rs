@@ -250,6 +250,7 @@ fn node_status(
     };
     // A router that was restarted knows less of the past than the others.
     let since = answers.values().filter_map(|probe| haproxy::routes(cluster, probe)?.since.get(name).copied()).max();
+    let set_aside = probe.and_then(|probe| probe.set_aside.as_ref());
     NodeStatus {
         node: node.name.clone(),
         roles: node.roles.clone(),
@@ -266,6 +267,11 @@ fn node_status(
         since_seconds: since,
         may_reboot: false,
         if_lost: None,
+        set_aside: set_aside.and_then(Told::ok).map(|found| found.unused(node)),
+        set_aside_error: match set_aside {
+            Some(Told::Error(error)) => Some(error.clone()),
+            Some(Told::Ok(_)) | None => None,
+        },
     }
 }
 

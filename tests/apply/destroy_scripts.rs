@@ -226,3 +226,50 @@ fn the_timers_of_an_interrupted_run_are_stopped_with_their_service() {
         "{stopped}"
     );
 }
+
+#[test]
+fn a_former_role_leaves_data_but_another_installation_stays() {
+    let root = tempfile::tempdir().unwrap();
+    let root = root.path().canonicalize().unwrap();
+    let (data, etcd, wal) = (database(&root), root.join("etcd"), root.join("disk/pg_wal"));
+    for folder in
+        ["memory", "etcd/removed", "data.before-restore", "data.failed/pg_tblspc", "space.failed", "disk/pg_wal.kept-1"]
+    {
+        fs::create_dir_all(root.join(folder)).unwrap();
+    }
+    symlink(root.join("space.failed"), root.join("data.failed/pg_tblspc/16400")).unwrap();
+    fs::write(root.join("memory/cluster"), "ha\n").unwrap();
+    let script = leftovers_script().replace("memory=/var/lib/quorate", &format!("memory={}/memory", path(&root)));
+    let args =
+        ["postgresql", path(&data), "etcd", path(&etcd), "wal", path(&wal), "former", "postgresql", "former", "etcd"];
+    let found = || {
+        let data = Leftovers::parse(&shell(&script, &args).stdout);
+        let relative = |one: &FoundData| one.path.replace(&format!("{}/", path(&root)), "");
+        data.unwrap().data.iter().map(relative).collect::<Vec<_>>().join(" ")
+    };
+    assert_eq!(found(), "data.before-restore disk/pg_wal.kept-1");
+    fs::write(data.join("postgresql.conf"), "cluster_name = 'ha'\n").unwrap();
+    fs::write(root.join("memory/made"), format!("folder {}\n", path(&etcd))).unwrap();
+    let all =
+        "etcd space.failed data.failed data.before-restore disk/pg_wal.kept-1 space/PG_15_202209061 data/pg_wal data";
+    assert_eq!(found(), all);
+}
+
+#[test]
+fn data_that_was_set_aside_is_deleted_unless_a_server_uses_it() {
+    let script =
+        concat!(include_str!("../../src/apply/account.sh"), include_str!("../../src/backup/delete-set-aside.sh"));
+    let root = tempfile::tempdir().unwrap();
+    database(root.path());
+    let (data, wal, me) = (root.path().join("real/data"), root.path().join("wal"), me());
+    let args = [me.as_str(), path(&wal), path(&data)];
+    let mut server = Command::new("sleep").arg("600").current_dir(&data).spawn().unwrap();
+    fs::write(data.join("postmaster.pid"), format!("{}\n", server.id())).unwrap();
+    let output = shell(script, &args);
+    server.kill().unwrap();
+    server.wait().unwrap();
+    refused(&output, "PostgreSQL is still running");
+    assert!(data.join("PG_VERSION").exists() && wal.exists());
+    assert!(shell(script, &args).status.success());
+    assert!(!data.exists() && !wal.exists() && root.path().join("space/mine.txt").exists());
+}

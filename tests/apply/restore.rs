@@ -2,7 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "a test that can't be set up has failed")]
 
-use quorate::backup::{self, BackupError, Order, Target};
+use quorate::backup::{self, BackupError, Canceled, Order, Target};
 use quorate::host::Holder;
 use quorate::host::journal::Record;
 use quorate::observe::{Events, Operator};
@@ -48,10 +48,10 @@ fn restore(bench: &Bench, world: &Shared, purpose: RestorePurpose) -> bool {
     succeeded
 }
 
-fn cancel(bench: &Bench, world: &Shared) -> Result<bool, BackupError> {
+fn cancel(bench: &Bench, world: &Shared) -> Result<Canceled, BackupError> {
     bench.within(world, async |_| {
         let mut fleet = world.fleet();
-        let result = backup::cancel(&bench.operator, &mut fleet, &Events::channel().0).await;
+        let result = backup::cancel(&bench.cluster, &bench.operator, &mut fleet, &Events::channel().0).await;
         fleet.close().await;
         result
     })
@@ -146,14 +146,15 @@ fn is_deletion(command: &quorate::host::Command) -> bool {
 
 fn forget(world: &Shared, is_locked: bool) -> Result<(), BackupError> {
     let operator = Operator { command: "restore --forget".to_owned(), ..operator("aki") };
-    Bench::new().within(world, async |_| {
+    let bench = Bench::new();
+    bench.within(world, async |_| {
         let mut other = world.fleet();
         if is_locked {
             other.lock(&Holder::new("1", "ken", "ws2", "2026-12-01T05:03:00Z", "apply").unwrap()).await.unwrap();
         }
-        let result = backup::forget(&operator, &mut world.fleet()).await;
+        let result = backup::forget(&bench.cluster, &operator, &mut world.fleet()).await;
         other.close().await;
-        result
+        result.map(|deleted| assert_eq!(deleted, [], "these hosts have nothing to delete"))
     })
 }
 
@@ -190,6 +191,16 @@ fn forget_deletes_only_under_the_lock_and_is_recorded() {
 }
 
 #[test]
+fn a_host_that_cannot_list_its_data_is_not_taken_for_empty() {
+    let (bench, world) = (Bench::new(), Bench::installed());
+    world.with(|world| world.timeouts.extend([("set_aside", 0.0)]));
+    let undo = bench.within(&world, async |_| backup::explain_missing_undo(&bench.cluster, &world.fleet()).await);
+    for error in [undo, forget(&world, false).unwrap_err(), cancel(&bench, &world).unwrap_err()] {
+        assert!(matches!(error, BackupError::UnknownData(..)), "{error}");
+    }
+}
+
+#[test]
 fn a_restore_uses_only_the_database_nodes_and_one_voter() {
     for purpose in [RestorePurpose::Replace, RestorePurpose::InPlace] {
         let bench = Bench::of(crate::common::shaped(crate::common::DEDICATED, "vip: none"));
@@ -197,7 +208,7 @@ fn a_restore_uses_only_the_database_nodes_and_one_voter() {
         let succeeded = restore(&bench, &world, purpose);
         assert_eq!(world.with(|world| world.violations.clone()), Vec::<String>::new());
         assert!(succeeded && nodes(&world)[0].data == Some(Data::Restored), "{purpose:?}");
-        assert!(!cancel(&bench, &world).unwrap());
+        assert_eq!(cancel(&bench, &world).unwrap(), Canceled::Nothing);
     }
 }
 

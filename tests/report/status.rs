@@ -481,3 +481,56 @@ fn the_japanese_table_keeps_all_columns_on_80_columns() {
         "{screen}"
     );
 }
+
+/// The answer of a host that has these kinds of data, each with whether it is in use.
+fn set_aside(kinds: &[(&str, bool)]) -> serde_json::Value {
+    let entry = |(kind, is_in_use): &(&str, bool)| json!({"kind": kind, "paths": [format!("/pg/{kind}"), "/wal/it's"], "is_in_use": is_in_use});
+    json!({"ok": {"has_restore_program": true, "data": kinds.iter().map(entry).collect::<Vec<_>>()}})
+}
+
+#[test]
+fn data_that_was_set_aside_is_listed_with_its_command() {
+    let wide = Style { width: Some(300), ..Style::default() };
+    let lab = healthy().set_on_all("/set_aside", &set_aside(&[("postgresql", true), ("etcd", false)]));
+    assert_eq!(status(&look(&lab, &[]), wide), status(&look(&healthy(), &[]), wide));
+    assert_eq!(json!(look(&lab, &[]).nodes[0])["set_aside"], json!([]));
+
+    let kinds = [("before_restore", false), ("orphaned_wal", false), ("unarchived_wal", true)];
+    let lab = lab.set(LEADER, "/set_aside", set_aside(&kinds));
+    assert_eq!(look(&lab, &[]).level, Level::Ok);
+    let look = look(&lab.set(SYNC, "/set_aside", json!({"error": "Input/output error"})), &[ASYNC]);
+    let screen = status(&look, wide);
+    let lines: Vec<&str> = screen.lines().filter_map(|line| line.strip_prefix("set aside  ")).collect();
+    assert_eq!(
+        lines,
+        [
+            "db01 keeps the data from before a restore in /pg/before_restore, /wal/it's; to delete it, run `quorate restore --forget`",
+            r"db01 keeps the WAL of a lost data directory in /pg/orphaned_wal; to delete it, run `rm -rf /pg/orphaned_wal '/wal/it'\''s'` as root on db01",
+            "db01 keeps WAL that has not been archived in /pg/unarchived_wal, /wal/it's; it is deleted automatically once it is archived",
+            "unknown on db02: Input/output error",
+            "unknown on db03, which did not respond",
+        ]
+    );
+    assert!(look.nodes[1..].iter().all(|node| json!(node)["set_aside"].is_null()));
+}
+
+#[test]
+fn the_data_of_a_role_is_listed_once_the_node_has_lost_the_role() {
+    use quorate::cluster::NodeRole::{Database, Voter};
+    use quorate::health::{KeptData, SetAside};
+    let found = |is_in_use| -> SetAside {
+        let answer = set_aside(&[("before_restore", false), ("postgresql", is_in_use), ("etcd", true)]);
+        serde_json::from_value(answer["ok"].clone()).unwrap()
+    };
+    let shown = |kept: Vec<KeptData>| json!(kept.iter().map(|data| (data.kind, data.runs_on_host)).collect::<Vec<_>>());
+    let mut node = healthy().cluster.nodes[0].clone();
+    let with_role = json!([["before_restore", false], ["postgresql", true]]);
+    assert_eq!(shown(found(true).after_removal(&node, Some(Database))), with_role);
+    // `restore --forget` cannot reach a host that has left the inventory.
+    let everything = json!([["before_restore", true], ["postgresql", true], ["etcd", true]]);
+    assert_eq!(shown(found(true).after_removal(&node, None)), everything);
+    node.roles = [Voter].into();
+    assert_eq!(shown(found(false).unused(&node)), with_role);
+    // An outdated inventory must not lead to the deletion of a running database.
+    assert_eq!(shown(found(true).unused(&node)), json!([["before_restore", false]]));
+}

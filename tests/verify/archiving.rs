@@ -46,7 +46,8 @@ fn the_backlog_is_on_the_screen_in_json_and_in_the_metrics() {
     );
     let screen = quorate::report::status(&status, Style { width: Some(300), ..Style::default() });
     let line = "archive  100 WAL segments (1600 MiB) are waiting to be archived, the oldest for 50 s; \
-                the backlog is growing by 800 MiB per minute; 3 segments are waiting on a former leader";
+                the backlog is growing by 800 MiB per minute; 3 segments are waiting on a former leader; \
+                this WAL is archived automatically, so no action is needed";
     assert!(screen.contains(line), "{screen}");
     let metrics = prometheus(&status);
     let value = |name: &str| {

@@ -47,8 +47,7 @@ pub(crate) async fn replace_data(run: &Run<'_>, leader: &NodeName, moment: &str)
     // Another restore may have run since the copy was made. No service is stopped yet.
     perform(run, &all, CHECKING, &RestoreStep::CheckReplaceable).await?;
     let verify = RestoreStep::Verify { time: time.clone() };
-    let verified: Verified =
-        query(run, leader, phrase!("checking the restored copy and WAL archiving"), &verify).await?;
+    let verified: Verified = query(run, leader, phrase!("checking the new data and WAL archiving"), &verify).await?;
     if !verified.is_in_place {
         sql::checkpoint(run, leader).await?;
     }
@@ -70,13 +69,12 @@ pub(crate) async fn replace_data(run: &Run<'_>, leader: &NodeName, moment: &str)
         let pending = postgresql::pending_tablespaces(run.context.cluster, &run.observation.cluster_state);
         let named = roles.keys().filter(|key| !pending.contains(*key)).cloned().collect();
         let roles_sql = postgresql::roles_sql(roles, &named).expose().to_owned().into();
-        perform(run, &[leader], phrase!("promoting the restored copy"), &RestoreStep::Promote { time, roles_sql })
+        perform(run, &[leader], phrase!("ending recovery of the new data"), &RestoreStep::Promote { time, roles_sql })
             .await?;
         // After this step only the leader has data, so an interrupted run cannot leave a mix of previous and restored data.
         perform(run, &replicas, phrase!("moving the replica's data directory aside"), &RestoreStep::Empty).await?;
         client::delete_keys(run, &client::voter(run, Some(leader))?.name, &STALE_KEYS).await?;
-        perform(run, &[leader], phrase!("replacing the data directory with the restored copy"), &RestoreStep::Swap)
-            .await
+        perform(run, &[leader], phrase!("switching to the new data directory"), &RestoreStep::Swap).await
     };
     if let Err(error) = replaced.await {
         patroni_unit(run, &all, STARTING, UnitAction::Start).await?;
@@ -86,7 +84,8 @@ pub(crate) async fn replace_data(run: &Run<'_>, leader: &NodeName, moment: &str)
         perform(run, &all, phrase!("allowing Patroni to start"), &RestoreStep::Release).await?;
     }
     patroni_unit(run, &[leader], STARTING, UnitAction::Start).await?;
-    let leads = Gate::new(phrase!("the restored node to become the leader"), Scope::Leader, &["patroni.leader"], 300);
+    let leads =
+        Gate::new(phrase!("the node with the new data to become the leader"), Scope::Leader, &["patroni.leader"], 300);
     health::wait_for(run, leads, ComponentName::Patroni.as_str()).await?;
     // Each replica copies the whole database, and may lack the free space for two copies.
     perform(run, &replicas, phrase!("deleting the replica's previous data"), &RestoreStep::Forget).await?;
@@ -101,7 +100,7 @@ pub(crate) async fn start_backup(run: &Run<'_>, leader: &NodeName) -> Result<(),
     let request = Request::Systemd { unit: "quorate-backup.service".to_owned(), action: UnitAction::StartInBackground };
     call::perform(run.events, run.host(leader)?, Call::new(msg!("starting a backup in the background"), request))
         .await?;
-    let begun = Gate::new(phrase!("the first backup to start"), Scope::Everything, &["backup.last"], 30);
+    let begun = Gate::new(phrase!("a backup of the new data to start"), Scope::Everything, &["backup.last"], 30);
     health::wait_for(run, begun, "").await
 }
 

@@ -52,7 +52,12 @@ pub async fn restore_copy(
 ) -> Result<RestoredCopy, BackupError> {
     let leader = start.leader.as_ref().and_then(|leader| fleet.host(leader)).filter(|_| order.target != Target::Undo);
     let host = steps::host(fleet, &start.node)?;
-    prepare(events, host, leader, phrase!("restoring a copy while the cluster keeps running"), order).await?;
+    let title = if order.target == Target::Undo {
+        phrase!("opening the data from before the last restore while the cluster keeps running")
+    } else {
+        phrase!("restoring a copy while the cluster keeps running")
+    };
+    prepare(events, host, leader, title, order).await?;
     let copy = describe(host, order).await?;
     if let Some(leader) = leader {
         // The note is informational, and the leader may have changed during the restore.
@@ -116,6 +121,11 @@ pub(super) async fn delete(host: &Host) -> Result<(), BackupError> {
 }
 
 impl RestoredCopy {
+    /// Returns whether the copy is the data from before the last restore.
+    pub fn is_undo(&self) -> bool {
+        self.order.target == Target::Undo
+    }
+
     /// Runs the checks and the `--show` query on the temporary server.
     pub async fn inspect(&self, cluster: &Cluster, checks: &Checks<'_>) -> Result<Inspection, BackupError> {
         inspection::run(cluster, &self.node, checks).await
@@ -136,11 +146,16 @@ impl RestoredCopy {
     }
 
     /// Deletes the copy. It does nothing if the copy belongs to another run by now, or if that run is replacing the data with it.
-    pub async fn discard(&self, fleet: &Fleet) -> Result<(), BackupError> {
+    /// Returns whether files were deleted: the data of an undo is moved back instead.
+    pub async fn discard(&self, fleet: &Fleet) -> Result<bool, BackupError> {
         let host = steps::host(fleet, &self.node)?;
         let node = steps::read(host, Task::CleanUp).await?;
         let is_replacing = self.order.purpose != RestorePurpose::Rehearsal && node.state.role == ServerRole::Stopped;
         let is_own = node.state.copy.as_ref().is_none_or(|copy| self.order.matches(copy) && !is_replacing);
-        if is_own && node.running_job().is_none() { delete(host).await } else { Ok(()) }
+        if !is_own || node.running_job().is_some() {
+            return Ok(false);
+        }
+        delete(host).await?;
+        Ok(!self.is_undo())
     }
 }

@@ -19,7 +19,7 @@ mod slots;
 mod steps;
 
 pub use choice::{Order, Start, locate};
-pub use cleanup::{cancel, forget};
+pub use cleanup::{Canceled, cancel, explain_missing_undo, forget};
 pub use copy::{KeptCopy, RestoredCopy, restore_copy};
 pub use in_place::{plan_in_place, restore_in_place};
 pub use slots::{InvalidatedSlot, LISTING_SLOTS, invalidated_slots};

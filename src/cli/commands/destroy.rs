@@ -227,6 +227,8 @@ impl Job<'_> {
         let cluster = &cluster.name;
         if removal.is_empty() {
             context.say(msg!("nothing to do: cluster {cluster} is not installed on any reachable host"));
+        } else if done.changed && !unreachable.is_empty() {
+            context.say(msg!("cluster {cluster} was removed from the reachable hosts only"));
         } else if done.changed {
             context.say(msg!("cluster {cluster} was removed"));
         }

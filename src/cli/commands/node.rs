@@ -3,9 +3,12 @@
 use std::collections::BTreeSet;
 use std::process::ExitCode;
 
+use quorate::backup;
 use quorate::cluster::{Cluster, InvalidName, NodeName, NodeRole};
+use quorate::health::{KeptData, SetAsideKind};
 use quorate::message::{Message, msg, phrase};
 use quorate::plan::Operation;
+use serde_json::json;
 
 use crate::cli::context::Context;
 use crate::cli::failure::Failure;
@@ -71,7 +74,8 @@ fn remove_role(context: &Context, cluster: &Cluster, verb: &Remove, role: NodeRo
     let node = Context::node_of(cluster, name)?;
     let words = format!("node remove {node} --role {role}");
     let (operation, ignored, skip) = (Operation::RemoveRole(node.clone(), role), BTreeSet::new(), &verb.skip);
-    let code = operate::run(context, &Request { words: &words, operation, yes: verb.yes, ignored, skip })?;
+    let request = Request { words: &words, operation, yes: verb.yes, ignored, skip };
+    let code = remove(context, cluster, &request, &BTreeSet::from([node.clone()]), Some(role))?;
     let keeps_a_role = cluster.node(&node).is_some_and(|node| node.roles.iter().any(|other| *other != role));
     context.hint(if keeps_a_role {
         msg!("In the inventory, set the `roles` of {node} to a list without `{role}`, then run `quorate apply`.")
@@ -79,6 +83,49 @@ fn remove_role(context: &Context, cluster: &Cluster, verb: &Remove, role: NodeRo
         edit_inventory(node.as_str())
     });
     Ok(code)
+}
+
+/// Removes the nodes, or `only` one role, and names the data that stays on their hosts.
+fn remove(
+    context: &Context,
+    cluster: &Cluster,
+    request: &Request<'_>,
+    nodes: &BTreeSet<NodeName>,
+    only: Option<NodeRole>,
+) -> Result<ExitCode, Failure> {
+    let (mut kept, mut unknown) = (Vec::new(), Vec::new());
+    for name in nodes {
+        let listed = context.step(backup::FINDING, async { Ok::<_, Failure>(kept_data(cluster, name, only).await) })?;
+        match listed {
+            Some(data) => kept.extend(data),
+            None => unknown.push(name),
+        }
+    }
+    let ends_undo = |data: &&KeptData| {
+        let loses_database = cluster.has_role(&data.node, NodeRole::Database) && only != Some(NodeRole::Voter);
+        loses_database && data.kind == SetAsideKind::BeforeRestore
+    };
+    for data in kept.iter().filter(ends_undo) {
+        context.warning(msg!(
+            "{node} has the data from before a restore; `quorate restore --undo` can use it only while {node} runs PostgreSQL",
+            node = data.node
+        ));
+    }
+    let fields = vec![("set_aside", json!(kept)), ("set_aside_unknown", json!(unknown))];
+    let code = operate::run_with_fields(context, request, fields)?;
+    for data in &kept {
+        context.remark(data.text());
+    }
+    for node in unknown {
+        context.remark(msg!("no data was deleted on {node}, and quorate could not list the data that stays there"));
+    }
+    Ok(code)
+}
+
+/// Returns the data that will stay on a host; `None` if that is unknown. A lost host must not prevent its removal.
+async fn kept_data(cluster: &Cluster, name: &NodeName, only: Option<NodeRole>) -> Option<Vec<KeptData>> {
+    let node = cluster.node(name)?;
+    Some(backup::set_aside_on(cluster, node).await.ok()?.after_removal(node, only))
 }
 
 /// Returns the hint for nodes that have been removed from the cluster, but are still in the inventory.
@@ -89,7 +136,7 @@ fn edit_inventory(names: &str) -> Message {
 /// Changes which nodes belong to the cluster.
 pub(crate) fn run(context: &Context, verb: &Node) -> Result<ExitCode, Failure> {
     let Node::Remove(verb) = verb;
-    let cluster = context.cluster()?;
+    let cluster = context.cluster_to_ask()?;
     if let Some(role) = verb.role {
         return remove_role(context, &cluster, verb, role);
     }
@@ -103,8 +150,9 @@ pub(crate) fn run(context: &Context, verb: &Node) -> Result<ExitCode, Failure> {
     let names = nodes.iter().map(NodeName::as_str).collect::<Vec<_>>().join(" ");
     let words = format!("node remove {names}");
     let listed = nodes.iter().any(|name| cluster.node(name).is_some());
-    let (operation, ignored, skip) = (Operation::Remove(nodes), BTreeSet::new(), &verb.skip);
-    let code = operate::run(context, &Request { words: &words, operation, yes: verb.yes, ignored, skip })?;
+    let (operation, ignored, skip) = (Operation::Remove(nodes.clone()), BTreeSet::new(), &verb.skip);
+    let request = Request { words: &words, operation, yes: verb.yes, ignored, skip };
+    let code = remove(context, &cluster, &request, &nodes, None)?;
     if listed {
         context.hint(edit_inventory(&names));
     } else {

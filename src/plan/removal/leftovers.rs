@@ -200,11 +200,14 @@ pub fn args(cluster: &Cluster, node: &DesiredNode, data: &DataFolders, platform:
     for endpoint in [Endpoint::Primary, Endpoint::Replicas] {
         push("port", &cluster.port(endpoint).to_string());
     }
-    if let Some(target) = cluster.postgresql.wal_target().filter(|_| has_role(crate::cluster::NodeRole::Database)) {
+    if let Some(target) = cluster.postgresql.wal_target() {
         push("wal", &target);
     }
     for (component, folder) in data {
         push(component.as_str(), folder);
+        if !component.role().is_none_or(has_role) {
+            push("former", component.as_str());
+        }
     }
     args
 }

@@ -1,6 +1,6 @@
 # Arguments: kind, value, kind, value …: the files and units that a node may hold of ours, its two data folders, files that scripts of ours
-# or daemons of ours make, and the ports that clients come to. Reads only.
-files= units= scripts= traces= alone= ports= postgresql= etcd= wal=
+# or daemons of ours make, and the ports that clients come to. Reads only. `former` names a data directory whose role the node does not have.
+files= units= scripts= traces= alone= ports= postgresql= etcd= wal= former=''
 while [ $# -gt 1 ]; do
     case $2 in *\'*) word=$(printf "%s" "$2" | sed "s/'/'\\\\''/g") ;; *) word=$2 ;; esac
     case $1 in
@@ -13,6 +13,7 @@ while [ $# -gt 1 ]; do
     postgresql) postgresql=$2 ;;
     etcd) etcd=$2 ;;
     wal) wal=$2 ;;
+    former) former="$former $2" ;;
     esac
     shift 2
 done
@@ -84,12 +85,27 @@ line() {
 has_wal_dir() {
     if [ -e /etc/patroni/storage ]; then grep -qxF "wal_dir=${wal%/*}" /etc/patroni/storage; else remembered | grep -qx /etc/patroni/storage; fi
 }
+# On a host without the role, a directory at the same path may belong to another installation.
+is_former() { case $former in *"$1"*) return 0 ;; esac; return 1; }
+was_made() { grep -qsxF -- "$1" "$memory/made"; }
+owns_etcd() { ! is_former etcd || was_made "folder $etcd" || was_made 'account etcd'; }
+owns_postgresql() {
+    ! is_former postgresql || was_made "folder $postgresql" ||
+        { [ -f "$postgresql/postgresql.conf" ] && grep -qxF "cluster_name = '$(cat "$memory/cluster")'" "$postgresql/postgresql.conf"; }
+}
+# node/quorate_node/set_aside.py lists the same directories for `quorate status`.
 data() {
-    if [ -d "$etcd" ]; then
-        if [ -d "$etcd/member" ]; then line etcd yes "$etcd"; else line etcd no "$etcd"; fi
+    if [ -d "$etcd" ] && owns_etcd; then
+        if [ -d "$etcd/member" ] || [ -d "$etcd/removed" ] || [ -d "$etcd/before-recovery" ]; then line etcd yes "$etcd"; else line etcd no "$etcd"; fi
     fi
-    # What Patroni put aside when the making of a database failed, and what a restore did.
-    for failed in "$postgresql".failed* "$postgresql".restored "$postgresql".restore-state "$postgresql".before-restore; do [ ! -d "$failed" ] || line failed yes "$failed"; done
+    # Patroni renames the tablespaces together with a data directory that it could not initialize or delete.
+    if owns_postgresql; then
+        for link in "$postgresql".failed*/pg_tblspc/*; do
+            location=$(readlink -f -- "$link") || continue
+            case $location in *.failed) line failed yes "$location" ;; esac
+        done
+        for failed in "$postgresql".failed*; do [ ! -d "$failed" ] || line failed yes "$failed"; done
+    fi
     for link in "$postgresql".restored/pg_tblspc/* "$postgresql".before-restore/pg_tblspc/* "$postgresql"/pg_tblspc/*; do
         [ ! -L "$link" ] || readlink -f -- "$link"
     done | sort -u | while IFS= read -r location; do
@@ -97,6 +113,8 @@ data() {
             [ ! -d "$location/$held" ] || line failed yes "$location/$held"
         done
     done
+    # These directories are deleted after their tablespaces, so that an interrupted run still finds the links.
+    for failed in "$postgresql".restored "$postgresql".restore-state "$postgresql".before-restore; do [ ! -d "$failed" ] || line failed yes "$failed"; done
     # The WAL that a former leader has kept for the archive.
     for kept_wal in "$postgresql".unarchived-wal /var/lib/pgbackrest/unarchived-wal; do [ ! -d "$kept_wal" ] || line wal yes "$kept_wal"; done
     # The contents of postgresql.wal_dir, on a host on which it was applied. The WAL of a complete data directory follows below.
@@ -104,8 +122,11 @@ data() {
         for kept_wal in "$wal" "$wal".kept-* "$wal".orphaned "$wal".failed; do
             [ -f "$postgresql/PG_VERSION" ] && [ "$(readlink -- "$postgresql/pg_wal")" = "$kept_wal" ] || line wal yes "$kept_wal"
         done
+    elif [ -n "$wal" ] && is_former postgresql; then
+        for kept_wal in "$wal".kept-* "$wal".orphaned; do line wal yes "$kept_wal"; done
+        ! owns_postgresql || line wal yes "$wal.failed"
     fi
-    [ -d "$postgresql" ] || return 0
+    [ -d "$postgresql" ] && owns_postgresql || return 0
     # A file and nothing else: root would wait for ever for a pipe that somebody put there.
     if [ ! -f "$postgresql/PG_VERSION" ]; then
         # A copy that was cut off may not have it yet.

@@ -154,7 +154,8 @@ class Directories:
         elif os.path.exists(self.copy):
             self.delete_unplanned_tablespaces(plan["locations"] if plan else [])
             remove_tree(self.copy)
-        for location in plan["locations"] if plan else []:
+        # A live location can have the directory without a plan, if pg_rewind has copied it under its former name.
+        for location in {*(plan["locations"] if plan else []), *tablespaces(self.data).values()}:
             remove_tree(f"{location}/{COPY_HOLDING}")
         remove_file(self.taken)
         remove_tree(self.state)

@@ -60,7 +60,7 @@ struct What {
     /// Undo the last restore: replace the current data with the data from before that restore
     #[arg(long)]
     undo: bool,
-    /// Delete the data from before the last restore, which is kept on the node that was the leader
+    /// Delete the data from before the last restore, and any unused restored copy, on all hosts
     #[arg(long)]
     forget: bool,
     /// Stop an unfinished restore, and delete its restored files
@@ -152,7 +152,9 @@ impl CheckOptions {
 
 /// Runs `restore`.
 pub(crate) fn run(context: &Context, verb: &Restore) -> Result<ExitCode, Failure> {
-    let cluster = super::backup::with_backups(context)?;
+    // The data of a restore stays on the hosts when backups are disabled.
+    let only_deletes = verb.what.forget || verb.what.cancel;
+    let cluster = if only_deletes { context.cluster_to_ask()? } else { super::backup::with_backups(context)? };
     context.begin_json("restore")?;
     let (target, mut words) = match &verb.what.time {
         Some(time) => (Target::time(time)?, format!("restore --time '{time}'")),

@@ -12,9 +12,13 @@ use crate::cli::output;
 /// Prints the time of the restored copy, and the notes about it.
 pub(super) fn show_copy(
     context: &Context,
-    RestoredCopy { node, time, timeline, other_timelines, notes, .. }: &RestoredCopy,
+    copy @ RestoredCopy { node, time, timeline, other_timelines, notes, .. }: &RestoredCopy,
 ) -> Result<(), Failure> {
-    context.remark(msg!("restored a copy on {node} as of {time}"));
+    context.remark(if copy.is_undo() {
+        msg!("the undo returns to the data that {node} has kept since {time}; no backup is restored")
+    } else {
+        msg!("restored a copy on {node} as of {time}")
+    });
     for note in notes {
         context.remark(note);
     }

@@ -3,13 +3,15 @@
 use std::collections::BTreeSet;
 use std::process::ExitCode;
 
-use quorate::backup::{self, BackupError, Checks, InvalidatedSlot, Order, RestorePurpose, RestoredCopy, Start, Target};
+use quorate::backup::{
+    self, BackupError, Canceled, Checks, InvalidatedSlot, Order, RestorePurpose, RestoredCopy, Start, Target,
+};
 use quorate::cluster::{Cluster, NodeName, exit};
 use quorate::host::{Fleet, HostError, connect_all};
 use quorate::message::{Message, Phrase, ToMessage, msg};
 use quorate::observe::{Events, Operator};
 use quorate::plan::Operation;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::{results, slots};
 use crate::cli::context::Context;
@@ -43,7 +45,11 @@ impl<'a> Session<'a> {
     pub(super) fn restore(&self, order: &Order, checks: &Checks<'_>) -> Result<ExitCode, Failure> {
         let is_rehearsal = order.purpose == RestorePurpose::Rehearsal;
         let needs = if is_rehearsal { Needs::Reachable } else { Needs::All };
-        let start = self.step(backup::CHECKING_DATA, needs, async |fleet| backup::locate(fleet, order).await)?;
+        let start =
+            self.step(backup::CHECKING_DATA, needs, async |fleet| match backup::locate(fleet, order).await {
+                Err(BackupError::NothingToUndo) => Err(backup::explain_missing_undo(self.cluster, fleet).await),
+                other => other,
+            })?;
         if !is_rehearsal && order.target != Target::Undo && !start.is_stopped {
             operate::preflight(
                 self.context,
@@ -58,11 +64,14 @@ impl<'a> Session<'a> {
         let discard = || self.step(backup::DISCARDING, Needs::Reachable, async |fleet| copy.discard(fleet).await);
         if is_rehearsal {
             let inspected = self.inspect(&copy, checks, &[]);
-            inspected.and(discard())?;
-            self.context.remark(msg!(
-                "the restore test succeeded; the restored copy was deleted, and the cluster's data was not changed"
-            ));
-            return self.succeeded(false);
+            self.context.remark(if inspected.and(discard())? {
+                msg!(
+                    "the restore test succeeded; the restored copy was deleted, and the cluster's data was not changed"
+                )
+            } else {
+                msg!("the restore test succeeded, and the cluster's data was not changed")
+            });
+            return self.succeeded(false, None);
         }
         let replaced = self.invalidated_slots(order, &copy.node).and_then(|slots| {
             self.inspect(&copy, checks, &slots)?;
@@ -133,23 +142,33 @@ impl<'a> Session<'a> {
         self.confirm(msg!("To stop the restore and delete its restored files, type the cluster name:"))?;
         let operator = self.operator()?;
         let canceled = progress::follow(self.context, "restore", async |events| {
-            Ok(self.connected(Needs::All, async |fleet| backup::cancel(&operator, fleet, events).await).await?)
+            let cancel = async |fleet: &mut Fleet| backup::cancel(self.cluster, &operator, fleet, events).await;
+            Ok(self.connected(Needs::All, cancel).await?)
         });
-        let (was_restoring, _) = canceled?;
-        self.context.remark(if was_restoring {
-            msg!("the restore was canceled, and its restored files were deleted")
-        } else {
-            msg!("no restore is in progress")
+        let (canceled, _) = canceled?;
+        self.context.remark(match canceled {
+            Canceled::Restore => msg!("the restore was canceled, and its restored files were deleted"),
+            Canceled::Undo => msg!("the undo was canceled; the data from before the last restore is still kept"),
+            Canceled::Nothing => msg!("no restore is in progress"),
         });
-        self.succeeded(was_restoring)
+        self.succeeded(canceled != Canceled::Nothing, None)
     }
 
     pub(super) fn forget(&self) -> Result<ExitCode, Failure> {
         self.confirm(msg!("To delete the data from before the last restore permanently, type the cluster name:"))?;
         let operator = self.operator()?;
-        self.step(backup::FORGETTING, Needs::All, async |fleet| backup::forget(&operator, fleet).await)?;
-        self.context.remark(msg!("no data from before a restore remains on the nodes"));
-        self.succeeded(true)
+        let deleted = self
+            .step(backup::FORGETTING, Needs::All, async |fleet| backup::forget(self.cluster, &operator, fleet).await)?;
+        for (node, path) in &deleted {
+            self.context.remark(msg!("deleted {path} on {node}"));
+        }
+        self.context.remark(if deleted.is_empty() {
+            msg!("nothing to do: no node has data from before a restore")
+        } else {
+            msg!("no data from before a restore remains on the nodes")
+        });
+        let records = deleted.iter().map(|(node, path)| json!({"node": node, "path": path}));
+        self.succeeded(!deleted.is_empty(), Some(records.collect()))
     }
 
     fn inspect(&self, copy: &RestoredCopy, checks: &Checks<'_>, slots: &[InvalidatedSlot]) -> Result<(), Failure> {
@@ -235,7 +254,7 @@ impl<'a> Session<'a> {
         fleet.close().await;
         match result {
             // The missing node may be one of those that did not respond.
-            Err(BackupError::NoLeader(_) | BackupError::NothingToUndo | BackupError::Unreachable(_))
+            Err(BackupError::NoLeader(_) | BackupError::UnknownData(..) | BackupError::Unreachable(_))
                 if !unreachable.is_empty() =>
             {
                 Err(unreachable.into())
@@ -245,9 +264,12 @@ impl<'a> Session<'a> {
     }
 
     /// Ends a run that did not replace the data.
-    fn succeeded(&self, changed: bool) -> Result<ExitCode, Failure> {
+    fn succeeded(&self, changed: bool, deleted: Option<Value>) -> Result<ExitCode, Failure> {
         if self.context.json {
-            let result = json!({"exit": 0, "changed": changed, "findings": []});
+            let mut result = json!({"exit": 0, "changed": changed, "findings": []});
+            if let Some(deleted) = deleted {
+                result["deleted"] = deleted;
+            }
             self.context.json_lines("restore")?.record("result", &result)?;
         }
         Ok(ExitCode::SUCCESS)
