@@ -13,6 +13,7 @@ mod build;
 mod code;
 mod diagnostic;
 mod encoding;
+mod flat;
 mod format;
 mod hba;
 mod limits;
@@ -39,6 +40,7 @@ use std::path::Path;
 pub use addresses::Resolver;
 pub use code::Code;
 pub use diagnostic::{Diagnostics, Finding};
+pub use flat::{cluster_settings, flatten, is_local_key};
 pub use loader::{
     load, load_for, load_former, load_text, load_with_warnings, read_secrets, read_secrets_with_warnings,
     read_sudo_password, read_text, resolve, with_new_secrets,
