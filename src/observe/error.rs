@@ -1,5 +1,7 @@
 //! Why a look gave nothing to go on with. Nothing was changed by then.
 
+use std::collections::BTreeSet;
+
 use crate::cluster::exit;
 use crate::component::RenderError;
 use crate::health::{Finding, Level};
@@ -38,7 +40,7 @@ impl ToMessage for ObserveError {
             }
             Self::Render(error) => error.to_message(),
             Self::Refused(findings) => plural!(
-                findings.iter().filter(|finding| finding.level == Level::Down).count(),
+                failed_checks(findings),
                 "{count} preflight check failed; nothing was changed",
                 "{count} preflight checks failed; nothing was changed"
             ),
@@ -50,6 +52,13 @@ impl ToMessage for ObserveError {
 }
 
 impl_error!(ObserveError);
+
+/// Counts the failed checks as the table of findings shows them: the same failure on several hosts is one line.
+fn failed_checks(findings: &[Finding]) -> usize {
+    let failed = findings.iter().filter(|finding| finding.level == Level::Down && finding.follows.is_none());
+    let lines = failed.map(|finding| (finding.id, finding.text.english(), finding.remedy.english()));
+    lines.collect::<BTreeSet<_>>().len().max(1)
+}
 
 impl From<RenderError> for ObserveError {
     fn from(error: RenderError) -> Self {

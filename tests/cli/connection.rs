@@ -100,6 +100,7 @@ fn a_role_or_database_that_cannot_be_used_is_refused() {
         (&["connection", "nobody"][..], "these roles: app, report"),
         (&["connection", "group"], "`login: no`"),
         (&["connection", "report"], "`--database`: shop, "),
+        (&["connection", "report"], "choose the database that role `report` connects to"),
         (&["connection", "app", "-d", ""], "the name is empty"),
     ] {
         let (_, err) = project.run(args, 2);

@@ -353,6 +353,36 @@ fn a_mounted_disk_is_not_taken_for_somebodys_data() {
     assert!(foreign.text.english().contains("does not belong to this cluster"), "{foreign:?}");
 }
 
+#[test]
+fn the_data_of_a_former_replica_is_not_called_foreign() {
+    let cluster = common::cluster(3);
+    let sums = [(quorate::component::etcd::CONFIGURATION.to_owned(), String::new())].into();
+    let witness = ObservedNode {
+        owner: Some(cluster.name.to_string()),
+        applied: Some(quorate::plan::Applied { sums, ..Default::default() }),
+        data: ["/srv/etcd", "/srv/pg"].map(str::to_owned).into(),
+        ..ObservedNode::default()
+    };
+    let found = findings(&cluster, &host(), &[("db01".to_owned(), witness)].into());
+    let (database, store) = (&found["data.postgresql"], &found["data.etcd"]);
+    assert_eq!((database.level, store.level), (Level::Down, Level::Ok));
+    assert_eq!(
+        database.text.english(),
+        "the inventory adds the role `postgresql` to this node, but /srv/pg already contains data"
+    );
+}
+
+#[test]
+fn a_refusal_counts_the_lines_of_its_table() {
+    let fail = |id, node| Finding::down(id, node, quorate::message::Message::verbatim("wrong"));
+    let findings = [("net.vip", "db01"), ("net.vip", "db02"), ("net.vip", "db03"), ("disk.space", "db01")];
+    let findings: Vec<Finding> = findings.into_iter().map(|(id, node)| fail(id, node)).collect();
+    let table = quorate::report::table(&findings, false, quorate::report::Style::default());
+    assert_eq!(table.matches("FAIL").count(), 2, "{table}");
+    let error = quorate::observe::ObserveError::Refused(findings);
+    assert_eq!(error.to_string(), "2 preflight checks failed; nothing was changed");
+}
+
 /// A host is seldom new: accounts, limits and clusters that were there before are told with what to do.
 #[test]
 fn what_a_host_was_before_is_told() {

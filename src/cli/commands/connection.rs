@@ -175,7 +175,7 @@ fn database(
             msg!("Pass one of these databases to `--database`: {databases}.", databases = listed.join(", "))
         }
     };
-    Err(Failure::usage(msg!("role `{name}` does not own exactly one database", name = role.as_str()), hint))
+    Err(Failure::usage(msg!("choose the database that role `{name}` connects to", name = role.as_str()), hint))
 }
 
 /// Returns the client's TLS settings. Writes the CA file unless the user has named one.

@@ -3,8 +3,13 @@
 use crate::cluster::{ComponentName, Node, NodeName, NodeRole};
 use crate::component::{self, DataFolders, etcd};
 use crate::health::{Finding, Voters};
-use crate::message::{Message, msg, plural};
+use crate::message::{Message, Phrase, ToMessage, msg, phrase, plural};
 use crate::plan::{HostView, Preflight, shape};
+
+/// The hint for a directory that is in the way.
+pub(super) const MOVE_DATA_AWAY: Phrase = phrase!(
+    "Move the data away manually, or set another directory in the inventory. `quorate apply` never deletes data."
+);
 
 impl Preflight<'_> {
     /// Data that is there already and is not this cluster's.
@@ -35,8 +40,7 @@ impl Preflight<'_> {
                 Finding::down(id, &node.name, msg!("{folder} is a mount point and contains `lost+found`"))
                     .remedy(msg!("A data directory must be empty at first. Set a subdirectory such as {folder}/data in the inventory."))
             } else if seen.data.contains(folder) && !ours {
-                Finding::down(id, &node.name, msg!("{folder} contains data that does not belong to this cluster"))
-                    .remedy(msg!("Move the data away manually, or set another directory in the inventory. `quorate apply` never deletes data."))
+                self.unmanaged_data(id, node, *component, folder)
             } else {
                 Finding::ok(id, &node.name, msg!("the {component} data directory contains no data from outside this cluster", component = component.title()))
             });
@@ -81,6 +85,29 @@ impl Preflight<'_> {
             ))
         });
         findings
+    }
+
+    /// Refuses a data directory that is not empty. A host of this cluster that gains a role may have had that role before.
+    pub(super) fn unmanaged_data(
+        &self,
+        id: &'static str,
+        node: &Node,
+        component: ComponentName,
+        folder: &str,
+    ) -> Finding {
+        let state = self.hosts.get(&node.name).and_then(|host| host.state.as_ref());
+        let gains_role = state.is_some_and(|state| {
+            state.owner.as_deref() == Some(self.cluster.name.as_str()) && !shape::owns(self.cluster, state, component)
+        });
+        let move_away = MOVE_DATA_AWAY.to_message();
+        let Some(role) = component.role().filter(|_| gains_role) else {
+            let text = msg!("{folder} contains data that does not belong to this cluster");
+            return Finding::down(id, &node.name, text).remedy(move_away);
+        };
+        let text = msg!("the inventory adds the role `{role}` to this node, but {folder} already contains data");
+        let former =
+            msg!("If the node had this role before, the data is its outdated copy, and the node will get a new one.");
+        Finding::down(id, &node.name, text).remedy(Message::sentences([former, move_away]))
     }
 
     /// Returns the component that runs a unit on a node. The masked units are the distribution's PostgreSQL services.

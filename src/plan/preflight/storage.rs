@@ -4,7 +4,7 @@ use crate::cluster::{ComponentName, Node, NodeName, NodeRole, ParameterValue};
 use crate::component::Candidate;
 use crate::component::postgresql::Object;
 use crate::health::{Database, Finding, StorageContent, StorageDirectory};
-use crate::message::{Message, msg};
+use crate::message::{Message, ToMessage, msg};
 use crate::plan::{Preflight, shape};
 
 const MOUNT: &str = "disk.mount";
@@ -61,13 +61,11 @@ impl Preflight<'_> {
             StorageContent::Database
                 if !shape::owns(self.cluster, state, ComponentName::Postgresql) || self.is_new_location(path) =>
             {
-                msg!("{folder} contains data that does not belong to this cluster", folder = path)
+                return Some(self.unmanaged_data(CONTENT, node, ComponentName::Postgresql, path));
             }
             StorageContent::Database | StorageContent::Empty => return None,
         };
-        Some(Finding::down(CONTENT, &node.name, text).remedy(msg!(
-            "Move the data away manually, or set another directory in the inventory. `quorate apply` never deletes data."
-        )))
+        Some(Finding::down(CONTENT, &node.name, text).remedy(super::data::MOVE_DATA_AWAY.to_message()))
     }
 
     fn primary_server(&self) -> Option<&Database> {
