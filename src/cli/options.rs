@@ -28,6 +28,9 @@ pub(super) struct Global {
     /// Print JSON lines on standard output
     #[arg(long, global = true)]
     pub(super) json: bool,
+    // A script may pass `--yes` to every command. A command that asks declares an option of the same name, which replaces this one.
+    #[arg(id = "yes", short = 'y', long = "yes", global = true, hide = true)]
+    _yes: bool,
 }
 
 #[derive(Debug, Clone, Copy, ValueEnum)]

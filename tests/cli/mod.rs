@@ -6,3 +6,4 @@ mod drill;
 mod json_records;
 mod lab_program;
 mod remedies;
+mod yes;
