@@ -10,6 +10,7 @@ mod cli;
 mod compat;
 mod component;
 mod inventory;
+mod observe;
 mod plan;
 mod platform;
 mod project;

@@ -13,6 +13,7 @@ use quorate::report::{Invocation, JsonLines, Progress, Style, columns, plain};
 use super::diagnostics::Warnings;
 use super::failure::{Failure, no_terminal};
 use super::options::{Color, Global};
+use super::outdated::Comparison;
 use super::output::{self, Stdout};
 use super::{signals, terminal};
 
@@ -31,6 +32,7 @@ pub(crate) struct Context {
     pub(super) invocation: &'static Invocation,
     pub(super) lines: RefCell<Option<JsonLines<Stdout>>>,
     pub(super) warnings: RefCell<Warnings>,
+    pub(super) comparison: Comparison,
     pub(super) purpose: Purpose,
 }
 
@@ -60,6 +62,7 @@ impl Context {
             invocation,
             lines: RefCell::new(None),
             warnings: RefCell::default(),
+            comparison: Comparison::default(),
             purpose,
         }
     }
@@ -108,7 +111,10 @@ impl Context {
         step: impl ToMessage,
         work: impl Future<Output = Result<T, E>>,
     ) -> Result<T, Failure> {
-        signals::block_on(async { self.watched(step, Box::pin(work)).await.map_err(Into::into) })
+        let result = signals::block_on(async { self.watched(step, Box::pin(work)).await.map_err(Into::into) });
+        // The progress line would have overwritten the warning.
+        self.show_outdated();
+        result
     }
 
     /// Shows `step` on a terminal while `work` runs.
@@ -141,8 +147,10 @@ impl Context {
         output::print_hint(self.err, &self.err.translate(message));
     }
 
-    /// Prints the command to run next.
+    /// Prints the command to run next, unless it would use an outdated inventory.
     pub(crate) fn next(&self, words: &str) {
-        output::note(&self.err.translate(msg!("next: {command}", command = self.command(words))));
+        if self.outdated().is_none() {
+            output::note(&self.err.translate(msg!("next: {command}", command = self.command(words))));
+        }
     }
 }

@@ -7,7 +7,7 @@ use clap::error::{ContextKind, ContextValue, Error, ErrorKind};
 use quorate::message::{Message, Phrase, ToMessage, msg, phrase};
 
 /// Verbs that change nothing on hosts. A misspelling leads to no other: what is new is not guessed until it stands here.
-const CHANGE_NOTHING: [&str; 18] = [
+const CHANGE_NOTHING: [&str; 19] = [
     "bundle",
     "certs",
     "check",
@@ -17,6 +17,7 @@ const CHANGE_NOTHING: [&str; 18] = [
     "explain",
     "history",
     "init",
+    "inventory",
     "list",
     "logs",
     "monitoring",
@@ -66,6 +67,10 @@ const VERBS: &[(&[&str], Phrase)] = &[
         phrase!(
             "Set the new value or version in the inventory, then run `quorate plan` to see the impact. For a minor version of PostgreSQL, use `quorate upgrade`."
         ),
+    ),
+    (
+        &["show-config", "export", "pull"],
+        phrase!("Run `quorate inventory` to print the inventory that the cluster has now."),
     ),
     (&["reload"], phrase!("Run `quorate apply`. It reloads only the services whose configuration has changed.")),
     (

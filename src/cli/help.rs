@@ -11,7 +11,10 @@ mod tests;
 const GROUPS: &[CommandGroup] = &[
     (phrase!("Prepare an inventory"), &["init", "secrets", "certs", "sudoers", "render", "bundle"]),
     (phrase!("Install and change a cluster"), &["check", "diff", "plan", "apply", "rollback", "destroy"]),
-    (phrase!("Inspect a cluster"), &["status", "verify", "monitoring", "logs", "history", "connection", "psql", "ssh"]),
+    (
+        phrase!("Inspect a cluster"),
+        &["status", "verify", "monitoring", "logs", "history", "inventory", "connection", "psql", "ssh"],
+    ),
     (
         phrase!("Maintain a cluster"),
         &["switchover", "restart", "upgrade", "reboot", "pause", "resume", "node", "drill"],

@@ -30,6 +30,9 @@ impl Context {
         for warning in self.warnings.borrow_mut().unwritten() {
             lines.record("warning", warning).with_context(unwritten)?;
         }
+        if let Some(outdated) = self.unwritten_outdated() {
+            lines.record("outdated", &outdated).with_context(unwritten)?;
+        }
         Ok(lines)
     }
 

@@ -101,18 +101,20 @@ pub(crate) fn run_with_fields(
     request: &Request<'_>,
     fields: Vec<(&str, Value)>,
 ) -> Result<ExitCode, Failure> {
-    let input = RunInput::read(context, request.words, request.ignored.clone())?;
+    let mut input = RunInput::read(context, request.words, request.ignored.clone())?;
+    input.skip = request.skip.clone();
     let run = input.run_context();
-    let (outcome, progress) = progress::follow(context, request.verb(), async |events| {
+    let (mut outcome, progress) = progress::follow(context, request.verb(), async |events| {
         if let Operation::Reboot(reboot) = &request.operation {
             apply::wait_for_rebooting_host(&input.cluster, events, &reboot.request).await;
         }
-        let mut fleet = request.skip.fleet(&input.cluster).await?;
+        let mut fleet = input.connect(context).await?;
         let approve = async |observation: &Observation| ask(context, request, &run, observation).await;
         let outcome = apply::operate(&run, &mut fleet, events, &request.operation, approve).await;
         fleet.close().await;
         outcome.map_err(|error| failed(context, request, error).redacted(&input.secrets))
     })?;
+    context.withhold_remedies(&mut outcome.findings);
     let code = Verdict::of(&outcome.findings).level().exit_code();
     if context.json {
         let mut result = json!({"exit": code, "changed": outcome.changed, "findings": outcome.findings});
@@ -143,6 +145,7 @@ pub(crate) fn preflight(context: &Context, request: &Request<'_>) -> Result<(), 
     let (events, _received) = Events::channel();
     let work = async {
         let mut fleet = request.skip.fleet(&input.cluster).await?;
+        context.compare_inventory(&fleet).await;
         let declined = async |_: &Observation| Err(ApplyError::Declined);
         let outcome = apply::operate(&run, &mut fleet, &events, &request.operation, declined).await;
         fleet.close().await;

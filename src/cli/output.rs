@@ -1,6 +1,6 @@
 //! Writes to standard output and standard error.
 
-use std::io::Write as _;
+use std::io::{IsTerminal as _, Write as _};
 use std::sync::OnceLock;
 
 use quorate::cluster::exit;
@@ -34,8 +34,17 @@ pub(super) fn error_style() -> Style {
 /// Writes to standard output.
 pub(crate) fn print(text: &str) {
     let (style, _) = STREAMS.get().copied().unwrap_or_default();
+    write(&style.harmless(text));
+}
+
+/// Writes a file's text to standard output. Its control characters are replaced only on a terminal.
+pub(crate) fn print_exactly(text: &str) {
+    if std::io::stdout().is_terminal() { print(text) } else { write(text) }
+}
+
+fn write(text: &str) {
     let mut out = Stdout::new();
-    if let Err(error) = out.write_all(style.harmless(text).as_bytes()).and_then(|()| out.flush()) {
+    if let Err(error) = out.write_all(text.as_bytes()).and_then(|()| out.flush()) {
         let _ = WRITE_ERROR.set(error);
     }
 }
@@ -78,7 +87,9 @@ pub(super) fn wrapped(style: Style, text: &str) {
 /// Prints the failure on standard error.
 pub(super) fn print_failure(failure: &Failure, style: Style) {
     if !failure.findings.is_empty() {
-        note(table(&failure.findings, false, style).trim_end());
+        // The error below counts the problems, so the table's own last line with the totals is left out.
+        let table = table(&failure.findings, false, style);
+        table.trim_end().rsplit_once('\n').inspect(|(rows, _totals)| note(rows));
     }
     if let Some(diagnostics) = failure.diagnostics() {
         print_diagnostics(diagnostics, style);

@@ -7,6 +7,7 @@ use quorate::apply::{self, ApplyError};
 use quorate::artifact::{Bundle, Catalogue, Store};
 use quorate::cluster::{Cluster, Secrets};
 use quorate::component::Templates;
+use quorate::host::Fleet;
 use quorate::inventory;
 use quorate::message::{Message, Phrase, msg, phrase};
 use quorate::observe::{Events, Observation, Operator, RunContext, VipWrite};
@@ -14,7 +15,7 @@ use quorate::observe::{Events, Observation, Operator, RunContext, VipWrite};
 use super::context::Context;
 use super::failure::Failure;
 use super::skip::Skip;
-use super::sudo;
+use super::{outdated, sudo};
 
 /// The step that is shown while a command collects the state of the hosts.
 pub(super) const CHECKING_HOSTS: Phrase = phrase!("checking all hosts");
@@ -39,11 +40,26 @@ impl RunInput {
     pub(crate) fn read(context: &Context, command: &str, ignored: BTreeSet<String>) -> Result<Self, Failure> {
         let text = inventory::read_text(&context.inventory)?;
         let cluster = context.cluster_of(&text)?;
-        Self::of(context, &text, cluster, command, ignored)
+        if ignored.contains(outdated::CHECK) {
+            context.accept_outdated();
+        }
+        Self::new(context, &text, cluster, command, ignored)
     }
 
-    /// Like [`Self::read`], for an inventory that is already parsed. The hosts store `text` with the generation.
+    /// Like [`Self::read`], for another inventory than the file, which may therefore be outdated. The hosts store `text` with the
+    /// generation.
     pub(crate) fn of(
+        context: &Context,
+        text: &str,
+        cluster: Cluster,
+        command: &str,
+        ignored: BTreeSet<String>,
+    ) -> Result<Self, Failure> {
+        context.accept_outdated();
+        Self::new(context, text, cluster, command, ignored)
+    }
+
+    fn new(
         context: &Context,
         text: &str,
         mut cluster: Cluster,
@@ -56,7 +72,7 @@ impl RunInput {
             templates: context.templates()?,
             catalogue: catalogue(&cluster)?,
             store: store()?,
-            operator: operator(command, text),
+            operator: Operator { file: context.inventory_path(), ..operator(command, text) },
             cluster,
             ignored,
             bundle: None,
@@ -87,10 +103,19 @@ impl RunInput {
         self.catalogue.replaced().iter().map(note).collect()
     }
 
+    /// Connects to the hosts, and warns if the inventory is outdated.
+    pub(crate) async fn connect(&self, context: &Context) -> Result<Fleet, Failure> {
+        let fleet = self.skip.fleet(&self.cluster).await?;
+        context.compare_inventory(&fleet).await;
+        context.show_outdated();
+        Ok(fleet)
+    }
+
     /// Collects the state of the hosts and computes the plan, without changing anything.
     pub(crate) fn preview(&self, context: &Context) -> Result<Observation, Failure> {
         context.step(CHECKING_HOSTS, async {
             let fleet = self.skip.fleet(&self.cluster).await?;
+            context.compare_inventory(&fleet).await;
             let (events, _received) = Events::channel();
             let observation = apply::preview(&self.run_context(), &fleet, &events, VipWrite::Untested).await;
             fleet.close().await;
@@ -122,6 +147,7 @@ pub(crate) fn operator(command: &str, inventory: &str) -> Operator {
         machine: text("/proc/sys/kernel/hostname").unwrap_or_else(|| "unknown".to_owned()),
         command: command.to_owned(),
         inventory: inventory.to_owned(),
+        file: String::new(),
     }
 }
 

@@ -72,6 +72,7 @@ impl Host {
     /// The same with ssh's socket in a folder that is there.
     async fn within(folder: Arc<Folder>, node: &Node, limit: Duration) -> Result<Self, HostError> {
         let transport = connect(node, folder.path(), limit).await?;
+        super::reach::note_login(node);
         let host = Self::new(node.name.clone(), transport).with_roles(node.roles.clone());
         Ok(Self { ssh: Some(Arc::new((node.clone(), folder))), ..host })
     }

@@ -26,6 +26,15 @@ flush "$all"
 # From here on this generation says what was set.
 rm -f /var/lib/quorate/begun /var/lib/quorate/written
 rm -rf "$all"/.old-*
-(cd "$all" && printf '%s\n' [0-9]*) | sort -rn | tail -n "+$((kept + 1))" | while read -r old; do
-    [ "$old" = "$number" ] || rm -rf "${all:?}/$old"
+cd "$all" || exit 1
+after_newest() { printf '%s\n' [0-9]* | sort -rn | tail -n "+$(($1 + 1))"; }
+# An older generation keeps only its inventory and its record, so that an outdated copy of the inventory is recognized. The checksums
+# of the roles' passwords are useless without the salt.
+for old in $(after_newest "$kept"); do
+    [ "$old" != "$number" ] || continue
+    mkdir -p earlier && rm -rf "earlier/$old" && mv "$old" earlier/ && sed -i 's/"salt":"[^"]*"/"salt":""/' "earlier/$old/record.json"
+    rm -rf "$old"
 done
+cd earlier 2>/dev/null || exit 0
+# shellcheck disable=SC2046 # a list of numbers
+rm -rf ./*/files ./*/sums ./*/dcs.json $(after_newest $((50 - kept)))

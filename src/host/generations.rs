@@ -28,8 +28,9 @@ pub struct Generation {
     pub sums: BTreeMap<String, String>,
 }
 
-/// Writes a generation from the live files at `paths` and makes it the current one, then drops all but the newest five. Either
-/// all of it is there afterwards, or nothing is. The same number again replaces it.
+/// Writes a generation from the live files at `paths` and makes it the current one, and keeps the newest five. Of the 45 before
+/// them, only the inventory and the record are kept. Either the whole generation is written, or nothing is. Writing the same
+/// number again replaces it.
 pub fn write(
     number: u32,
     record: &str,

@@ -1,12 +1,13 @@
 //! Connects to the hosts that a command needs: all of them, or all except those that the operator allows it to skip.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use super::error::HostError;
 use super::fleet::Fleet;
 use super::frame::Command;
-use crate::cluster::{Cluster, NodeName, NodeRole};
+use crate::cluster::{Cluster, Node, NodeName, NodeRole};
 use crate::message::msg;
 
 /// Writes one byte to the disk and flushes it.
@@ -14,6 +15,18 @@ const TEST_WRITE: &str =
     "file=$(mktemp /var/lib/quorate-try-XXXXXX) && echo >$file && flush $file; code=$?; rm -f $file; exit $code";
 
 const TEST_WRITE_LIMIT: Duration = Duration::from_secs(5);
+
+static REACHED: Mutex<BTreeMap<NodeName, Node>> = Mutex::new(BTreeMap::new());
+
+/// Records that a node has accepted a login.
+pub(super) fn note_login(node: &Node) {
+    REACHED.lock().unwrap_or_else(PoisonError::into_inner).insert(node.name.clone(), node.clone());
+}
+
+/// Returns the nodes that have accepted a login of this process.
+pub fn reached_nodes() -> Vec<Node> {
+    REACHED.lock().unwrap_or_else(PoisonError::into_inner).values().cloned().collect()
+}
 
 /// Why [`connect_skipping`] failed.
 #[derive(Debug)]

@@ -37,4 +37,6 @@ pub struct Operator {
     pub command: String,
     /// The inventory's text, kept with each generation.
     pub inventory: String,
+    /// The absolute path of the inventory file. It distinguishes two copies of one user.
+    pub file: String,
 }

@@ -304,6 +304,7 @@ pub(crate) fn operator(user: &str) -> Operator {
         machine: "ws1".to_owned(),
         command: "apply".to_owned(),
         inventory: "cluster: ha\n".to_owned(),
+        file: "/home/ops/quorate.yml".to_owned(),
     }
 }
 

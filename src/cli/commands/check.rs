@@ -24,12 +24,14 @@ pub(crate) fn run(context: &Context, _: &Check) -> Result<ExitCode, Failure> {
     let run = input.run_context();
     let look = async {
         let fleet = quorate::host::connect_all(&input.cluster).await?;
+        context.compare_inventory(&fleet).await;
         let (events, _received) = Events::channel();
         let findings = Box::pin(apply::check(&run, &fleet, &events)).await;
         fleet.close().await;
         findings.map_err(Failure::from)
     };
-    let findings = context.step(CHECKING_HOSTS, look)?;
+    let mut findings = context.step(CHECKING_HOSTS, look)?;
+    context.withhold_remedies(&mut findings);
     if context.json {
         let mut lines = context.json_lines("check")?;
         for finding in &findings {

@@ -126,7 +126,7 @@ fn run_drills(context: &Context, verb: &Run) -> Result<ExitCode, Failure> {
     let input = RunInput::read(context, &words, verb.ignore.iter().cloned().collect())?;
     let run = input.run_context();
     let (outcome, _) = progress::follow(context, "drill run", async |events| {
-        let mut fleet = input.skip.fleet(&input.cluster).await?;
+        let mut fleet = input.connect(context).await?;
         let approve = async |planned: &[PlannedDrill], skipped: &[UntestedDrill]| {
             ask(context, verb, input.cluster.name.as_str(), planned, skipped).await
         };

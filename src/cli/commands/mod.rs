@@ -14,6 +14,7 @@ mod failover;
 mod generate;
 mod history;
 mod init;
+mod inventory;
 mod lab;
 mod logs;
 mod monitoring;
@@ -119,6 +120,8 @@ pub(super) enum Command {
     Logs(logs::Logs),
     /// List the runs that changed the cluster, with user, time and result
     History(history::History),
+    /// Print the inventory that the cluster has now, or an earlier one
+    Inventory(inventory::Inventory),
     /// Return to an earlier generation (a previously applied inventory)
     Rollback(rollback::Rollback),
     /// Uninstall the cluster and delete its data
@@ -181,6 +184,7 @@ impl Command {
             Self::Ssh(verb) => ssh::run(context, &verb),
             Self::Logs(verb) => logs::run(context, &verb),
             Self::History(verb) => history::run(context, &verb),
+            Self::Inventory(verb) => inventory::run(context, &verb),
             Self::Rollback(verb) => rollback::run(context, &verb),
             Self::Destroy(verb) => destroy::run(context, &verb),
             Self::Unlock(verb) => unlock::run(context, &verb),

@@ -27,8 +27,11 @@ pub(crate) fn run(context: &Context, verb: &Verify) -> Result<ExitCode, Failure>
     let input = RunInput::read(context, "verify", BTreeSet::new())?;
     let run = input.run_context();
     let what = if verb.wait.is_some() { phrase!("waiting for the cluster to be healthy") } else { CHECKING_HOSTS };
-    let findings =
-        context.step(what, observe::wait_until_healthy(&run, Duration::from_secs(verb.wait.unwrap_or(0))))?;
+    let findings = context.step(what, async {
+        let mut findings = observe::wait_until_healthy(&run, Duration::from_secs(verb.wait.unwrap_or(0))).await?;
+        context.review_remedies(&mut findings).await;
+        Ok::<_, Failure>(findings)
+    })?;
     let verdict = Verdict::of(&findings);
     if context.json {
         let mut lines = context.json_lines("verify")?;

@@ -1,0 +1,4 @@
+//! The inventories that the hosts store, and their comparison with the operator's file.
+
+mod inventories;
+mod outdated;
