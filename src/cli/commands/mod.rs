@@ -60,7 +60,7 @@ pub(super) enum Command {
     Sudoers,
     /// Print the JSON Schema of the inventory, for editors
     Schema,
-    /// Write the configuration files of all nodes to a local directory
+    /// Validate the inventory offline, and write the configuration files of all nodes
     Render(render::Render),
     /// Run the preflight checks on all hosts (changes nothing)
     Check(check::Check),
