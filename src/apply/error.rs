@@ -239,7 +239,7 @@ impl ApplyError {
                 msg!("Review the changes with `quorate plan`, then approve them with `--yes` or `--max-impact CLASS`.")
             }
             Self::OtherSecrets => msg!(
-                "This is probably not the secrets file that the cluster was installed with. Use the original secrets file. To change the passwords intentionally, add `--rotate-secrets`."
+                "This is probably not the secrets file that the cluster was installed with. Use the original secrets file, or run `quorate secrets recover` if it is lost. To change the passwords intentionally, add `--rotate-secrets`."
             ),
             Self::RolledBack { .. } => msg!(
                 "Fix the cause in the inventory, then run `quorate apply` again. Actions that completed before the failure remain in effect."

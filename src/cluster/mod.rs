@@ -24,6 +24,7 @@ mod network;
 mod postgresql;
 mod predefined_roles;
 pub mod quantity;
+mod recovered;
 mod roles;
 mod secret;
 pub mod settings;
@@ -55,6 +56,7 @@ pub use postgresql::{
     REPLICATION_ROLE, REWIND_ROLE, Role, SUPERUSER, elements,
 };
 pub use predefined_roles::PREDEFINED_ROLES;
+pub use recovered::{RecoveredKeys, UNKNOWN_PASSWORD};
 pub use secret::{Secret, SecretName, SecretSource, Secrets, without_private_keys};
 pub use settings::{Cluster, Durability, InstallMethod, Node, ReplicaBalance, Ssh, Sudo, Tags, Watchdog};
 pub use shell::{shell_path, shell_word};

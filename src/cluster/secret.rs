@@ -64,6 +64,8 @@ pub enum SecretName {
     Certificates,
     /// What they were made from before, while a cluster goes from the one to the other.
     FormerCertificates,
+    /// The secret that replaces recovered certificates once the user confirms that the clients have its CA.
+    NextCertificates,
     /// Patroni's password in the DCS. It follows from [`Self::Certificates`], and is read from nowhere.
     Dcs,
     /// The password of a role that the inventory creates.
@@ -108,6 +110,7 @@ impl SecretName {
             Self::Probe => "probe".to_owned(),
             Self::Certificates => "certificates".to_owned(),
             Self::FormerCertificates => "certificates_former".to_owned(),
+            Self::NextCertificates => "certificates_next".to_owned(),
             Self::Dcs => "dcs".to_owned(),
             Self::Role(name) => format!("role_{name}"),
             Self::Backup => "backup_passphrase".to_owned(),
@@ -155,7 +158,9 @@ impl Secrets {
     /// Adds or replaces one, and what follows from it.
     pub fn insert(&mut self, name: SecretName, secret: Secret) {
         if name == SecretName::Certificates {
-            let password = super::sha256(format!("quorate dcs password {}", secret.expose()).as_bytes());
+            let recovered = super::RecoveredKeys::decode(secret.expose()).and_then(|keys| keys.dcs_password);
+            let password = recovered
+                .unwrap_or_else(|| super::sha256(format!("quorate dcs password {}", secret.expose()).as_bytes()));
             self.0.insert(SecretName::Dcs, Secret::new(password));
         }
         self.0.insert(name, secret);

@@ -1,6 +1,8 @@
 //! The cluster's own keys and certificates. All of them follow from one secret, as files follow from the inventory: the same bytes in every run,
 //! nothing to keep, and a difference on a host shows like any other.
 //!
+//! After `quorate secrets recover`, the secret contains the keys themselves ([`RecoveredKeys`]), and they take precedence.
+//!
 //! Only the certificate of etcd's user `root` has a common name: etcd takes that of a client, and of its own certificate, for the name of a user.
 
 use std::collections::BTreeMap;
@@ -9,23 +11,25 @@ use std::sync::{Mutex, PoisonError};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use p256::ecdsa::signature::Signer as _;
-use p256::ecdsa::{Signature, SigningKey};
-use p256::pkcs8::{EncodePrivateKey as _, LineEnding};
 use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyIdMethod,
-    KeyUsagePurpose, PublicKeyData, SanType, SerialNumber, SignatureAlgorithm, date_time_ymd,
+    KeyUsagePurpose, SanType, SerialNumber, date_time_ymd,
 };
 use sha2::{Digest as _, Sha256};
 
+use super::derived_key::Key;
 use super::inputs::{NodeInputs, RenderError};
-use crate::cluster::{Cluster, EntryAddress, Renewal, SecretName, Secrets, words};
+use crate::cluster::{Cluster, EntryAddress, Node, NodeName, RecoveredKeys, Renewal, SecretName, Secrets, words};
 
 /// The years in which certificates are valid, from the first day of one to that of the other. A new secret makes new ones.
 const VALID: (i32, i32) = (2025, 2055);
 
 /// The use of the key that another authority certifies.
-const REQUESTED: &str = "requested";
+pub(super) const REQUESTED: &str = "requested";
+/// The use of the key that signs etcd's tokens.
+pub(super) const TOKENS: &str = "tokens";
+/// The use of the key for an SFTP repository.
+pub(super) const BACKUP: &str = "backup";
 
 words! {
     /// The purpose of a certificate. Its word is stored in the certificate as the organizational unit.
@@ -53,6 +57,11 @@ impl Purpose {
         }
     }
 
+    /// Returns the name of a node's certificate, from which its key is derived.
+    pub(super) fn of_node(self, node: &NodeName) -> String {
+        format!("{} {node}", self.as_str())
+    }
+
     fn usages(self) -> Vec<ExtendedKeyUsagePurpose> {
         let (server, client) = (ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth);
         match self {
@@ -68,12 +77,17 @@ impl Purpose {
 /// # Errors
 /// [`RenderError::SecretMissing`].
 pub fn authority(cluster: &Cluster, secrets: &Secrets) -> Result<String, RenderError> {
-    let of = |name| {
-        let secret = secret(secrets, &name)?;
-        once(format!("{} {secret}", cluster.name), || Authority::new(cluster, secret).certificate())
-    };
+    let of = |name| authority_of(cluster, secret(secrets, &name)?);
     let own = of(SecretName::Certificates)?;
     Ok(if cluster.renewal == Renewal::Done { own } else { own + &of(SecretName::FormerCertificates)? })
+}
+
+/// Returns the CA certificate of one secret, in PEM.
+pub fn authority_of(cluster: &Cluster, secret: &str) -> Result<String, RenderError> {
+    once(format!("{} {secret}", cluster.name), || match RecoveredKeys::decode(secret) {
+        Some(recovered) => Ok(recovered.authority),
+        None => Authority::new(cluster, secret).certificate(),
+    })
 }
 
 /// A node's certificate with its key behind it, in PEM: one file, so that both go live at once.
@@ -82,23 +96,65 @@ pub fn authority(cluster: &Cluster, secrets: &Secrets) -> Result<String, RenderE
 /// [`RenderError::SecretMissing`].
 pub fn of_node(node: &NodeInputs<'_>, purpose: Purpose) -> Result<String, RenderError> {
     let cluster = node.inputs.cluster;
-    let mut addresses = vec![node.node.address, Ipv4Addr::LOCALHOST.into()];
-    let mut names = vec![node.node.name.as_str(), "localhost"];
-    add_missing(&mut names, node.node.dns_name.as_deref());
+    let (names, addresses) = subject(cluster, node.node, purpose);
+    let (name, secret) = (purpose.of_node(&node.node.name), issuing_secret(cluster, node.inputs.secrets)?);
+    once(format!("{} {name} {names:?} {addresses:?} {secret}", cluster.name), || {
+        // A certificate that is not among the recovered ones gets an issuer that no node trusts. `needs_lost_key` prevents its use.
+        match RecoveredKeys::decode(secret).and_then(|mut recovered| recovered.certificates.remove(&name)) {
+            Some(pem) => Ok(pem),
+            None => Authority::new(cluster, secret).issue(purpose, &name, alternative_names(&names, &addresses)?),
+        }
+    })
+}
+
+/// Returns the secret whose certificates the nodes present.
+fn issuing_secret<'a>(cluster: &Cluster, secrets: &'a Secrets) -> Result<&'a str, RenderError> {
+    let is_former = cluster.renewal == Renewal::Trusted;
+    secret(secrets, if is_former { &SecretName::FormerCertificates } else { &SecretName::Certificates })
+}
+
+/// Returns whether a node needs a certificate that the recovered CA would have to sign.
+pub fn needs_lost_key(cluster: &Cluster, secrets: &Secrets, node: &Node, purpose: Purpose) -> bool {
+    let Some(recovered) = issuing_secret(cluster, secrets).ok().and_then(RecoveredKeys::decode) else { return false };
+    let pem = recovered.certificates.get(&purpose.of_node(&node.name));
+    if cluster.renewal == Renewal::Trusted {
+        // The next stage issues all certificates again. Until then, the services only need to reach each other.
+        return pem.is_none() && purpose != Purpose::EtcdRoot;
+    }
+    let (names, addresses) = subject(cluster, node, purpose);
+    let addresses = addresses.into_iter().map(|address| match address {
+        IpAddr::V4(address) => address.octets().to_vec(),
+        IpAddr::V6(address) => address.octets().to_vec(),
+    });
+    // DER writes a subject alternative name as its tag (RFC 5280), its length and its value.
+    let encoded = |tag: u8, value: Vec<u8>| [vec![tag, u8::try_from(value.len()).unwrap_or_default()], value].concat();
+    let names = names.into_iter().filter(|name| name.len() < 128).map(|name| encoded(0x82, name.into()));
+    let mut wanted = names.chain(addresses.map(|address| encoded(0x87, address)));
+    !pem.is_some_and(|pem| wanted.all(|name| contains_der(pem, &name)))
+}
+
+/// Returns whether the first certificate of a PEM text contains these bytes.
+fn contains_der(pem: &str, bytes: &[u8]) -> bool {
+    let lines = pem.lines().take_while(|line| !line.starts_with("-----END"));
+    let body: String = lines.filter(|line| !line.starts_with('-')).collect();
+    STANDARD.decode(body).unwrap_or_default().windows(bytes.len()).any(|window| window == bytes)
+}
+
+/// Returns the DNS names and the addresses in a node's certificate.
+fn subject<'a>(cluster: &'a Cluster, node: &'a Node, purpose: Purpose) -> (Vec<&'a str>, Vec<IpAddr>) {
+    if purpose == Purpose::EtcdClient {
+        // etcd accepts a certificate on its peer port, where no role applies, if it names the client's address or no address at all.
+        return (Vec::new(), vec![Ipv4Addr::UNSPECIFIED.into()]);
+    }
+    let mut addresses = vec![node.address, Ipv4Addr::LOCALHOST.into()];
+    let mut names = vec![node.name.as_str(), "localhost"];
+    add_missing(&mut names, node.dns_name.as_deref());
     if purpose == Purpose::Postgresql {
         let (entry_names, entry_addresses) = entry(cluster);
-        names.extend(entry_names.into_iter().filter(|name| Some(*name) != node.node.dns_name.as_deref()));
-        addresses.extend(entry_addresses.into_iter().filter(|address| *address != node.node.address));
+        names.extend(entry_names.into_iter().filter(|name| Some(*name) != node.dns_name.as_deref()));
+        addresses.extend(entry_addresses.into_iter().filter(|address| *address != node.address));
     }
-    if purpose == Purpose::EtcdClient {
-        // etcd takes for a member, whom no role limits, whoever comes from an address that their certificate names, or names none.
-        (names, addresses) = (Vec::new(), vec![Ipv4Addr::UNSPECIFIED.into()]);
-    }
-    let former = cluster.renewal == Renewal::Trusted;
-    let secret_name = if former { SecretName::FormerCertificates } else { SecretName::Certificates };
-    let (name, secret) = (node.node.name.as_str(), secret(node.inputs.secrets, &secret_name)?);
-    let question = format!("{} {purpose:?} {name} {names:?} {addresses:?} {secret}", cluster.name);
-    once(question, || Authority::new(cluster, secret).issue(purpose, name, alternative_names(&names, &addresses)?))
+    (names, addresses)
 }
 
 /// Returns the DNS names and the addresses that clients connect to.
@@ -128,7 +184,7 @@ fn add_missing<T: PartialEq>(list: &mut Vec<T>, item: Option<T>) {
 /// [`RenderError::SecretMissing`].
 pub fn token_key(secrets: &Secrets) -> Result<String, RenderError> {
     let secret = secret(secrets, &SecretName::Certificates)?;
-    once(format!("tokens {secret}"), || Key::of(secret, "tokens").pem())
+    once(format!("tokens {secret}"), || Key::of(secret, TOKENS).pem())
 }
 
 /// Returns the request by which another authority makes PostgreSQL's certificate, in PEM: one for the entry address and all database nodes.
@@ -164,10 +220,7 @@ pub fn request(cluster: &Cluster, secrets: &Secrets) -> Result<String, RenderErr
 /// [`RenderError::SecretMissing`].
 pub fn with_key(chain: &str, secrets: &Secrets) -> Result<String, RenderError> {
     let mut certificates: Vec<&str> = chain.split_inclusive("-----END CERTIFICATE-----\n").collect();
-    let certifies = |certificate: &str, key: &Key| {
-        let body: String = certificate.lines().filter(|line| !line.starts_with('-')).collect();
-        STANDARD.decode(body).unwrap_or_default().windows(key.point.len()).any(|bytes| bytes == key.point)
-    };
+    let certifies = |certificate: &str, key: &Key| contains_der(certificate, &key.point);
     let former = secrets.get(&SecretName::FormerCertificates).map(|secret| Key::of(secret.expose(), REQUESTED));
     let key = match former {
         Some(key) if certificates.iter().any(|certificate| certifies(certificate, &key)) => key,
@@ -201,8 +254,13 @@ pub fn authorized_key(cluster: &Cluster, secrets: &Secrets) -> Result<String, Re
     Ok(format!("ecdsa-sha2-nistp256 {key} quorate-{}", cluster.name))
 }
 
+/// Returns the private key of a secret for one use, in PEM.
+pub(super) fn private_key(secret: &str, usage: &str) -> Option<String> {
+    Key::of(secret, usage).pem().ok()
+}
+
 fn login_key(secrets: &Secrets) -> Result<Key, RenderError> {
-    Ok(Key::of(secret(secrets, &SecretName::BackupKey)?, "backup"))
+    Ok(Key::of(secret(secrets, &SecretName::BackupKey)?, BACKUP))
 }
 
 fn secret<'a>(secrets: &'a Secrets, name: &SecretName) -> Result<&'a str, RenderError> {
@@ -246,7 +304,7 @@ impl<'a> Authority<'a> {
     }
 
     fn issue(&self, purpose: Purpose, name: &str, names: Vec<SanType>) -> Result<String, rcgen::Error> {
-        let key = Key::of(self.secret, &format!("{} {name}", purpose.as_str()));
+        let key = Key::of(self.secret, name);
         let mut params = params(self.name, &key);
         params.distinguished_name.push(DnType::OrganizationalUnitName, purpose.as_str());
         if purpose == Purpose::EtcdRoot {
@@ -273,43 +331,4 @@ fn params(cluster: &str, key: &Key) -> CertificateParams {
     params.serial_number = Some(SerialNumber::from(serial));
     params.key_identifier_method = KeyIdMethod::PreSpecified(id.to_vec());
     params
-}
-
-/// A key whose signatures are the same for the same text (RFC 6979).
-struct Key {
-    private: SigningKey,
-    point: Vec<u8>,
-}
-
-impl Key {
-    /// Returns the key for a use. One in 2^32 numbers is none of a key; then the next one is.
-    fn of(secret: &str, usage: &str) -> Self {
-        let number = |count: u32| Sha256::digest(format!("quorate {usage} {count} {secret}"));
-        let mut keys = (0..).filter_map(|count| SigningKey::from_slice(&number(count)).ok());
-        let private = keys.next().unwrap_or_else(|| unreachable!("there is no end of numbers"));
-        let point = private.verifying_key().to_sec1_point(false).as_bytes().to_vec();
-        Self { private, point }
-    }
-
-    fn pem(&self) -> Result<String, rcgen::Error> {
-        let text = self.private.to_pkcs8_pem(LineEnding::LF);
-        text.map(|text| text.to_string()).map_err(|_| rcgen::Error::CouldNotParseKeyPair)
-    }
-}
-
-impl PublicKeyData for Key {
-    fn der_bytes(&self) -> &[u8] {
-        &self.point
-    }
-
-    fn algorithm(&self) -> &'static SignatureAlgorithm {
-        &rcgen::PKCS_ECDSA_P256_SHA256
-    }
-}
-
-impl rcgen::SigningKey for Key {
-    fn sign(&self, text: &[u8]) -> Result<Vec<u8>, rcgen::Error> {
-        let signature: Signature = self.private.sign(text);
-        Ok(signature.to_der().as_bytes().to_vec())
-    }
 }

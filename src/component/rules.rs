@@ -110,6 +110,9 @@ pub enum ClientEffect {
 /// The row by which a service takes only those who show a certificate.
 pub const DEMANDS_CERTIFICATES: &str = "etcd.tls";
 
+/// The refusal of a certificate that a recovered CA would have to sign. It has no row, because it depends on the secrets.
+pub const LOST_KEY: &str = "certificates.lost_key";
+
 /// The row of the ports that clients connect to.
 pub const CLIENTS_PORTS: &str = "haproxy.ports";
 

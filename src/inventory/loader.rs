@@ -16,7 +16,7 @@ use super::encoding::{UNDECODED, decode};
 use super::limits::FILE_BYTES;
 use super::secret_error::{SecretError, WHOLE_FILE, check_the_path, how_to_read};
 use super::secrets_edit;
-use super::secrets_file::{self, Lookup, Malformed};
+use super::secrets_file::{self, Lookup};
 use super::tree::Span;
 use crate::cluster::{Cluster, Secret, SecretName, SecretSource, Secrets, Tls, TlsOrigin};
 use crate::message::{Message, msg, phrase};
@@ -155,23 +155,25 @@ pub fn read_secrets_with_warnings(cluster: &mut Cluster) -> Result<(Secrets, Dia
     Ok((secrets, warnings))
 }
 
+/// Reads a secret that has a source of its own. Returns `None` for one that is in the secrets file.
+pub(super) fn read_source(key: &str, source: &SecretSource) -> Result<Option<Secret>, SecretError> {
+    let (value, origin) = match source {
+        SecretSource::SecretsFile => return Ok(None),
+        SecretSource::File(path) => (read_file(key, path, 0o007)?, Message::verbatim(path.display())),
+        SecretSource::EnvFile(variable) => (read_variable(key, variable)?, msg!("the file that ${variable} names")),
+        SecretSource::Command(words) => (run(key, words)?, msg!("the output of its command")),
+    };
+    fit(key, origin, value).map(Some)
+}
+
 fn read_all(cluster: &Cluster, may_predate_tls: bool) -> Result<(Secrets, Diagnostics), SecretError> {
     let mut secrets = Secrets::default();
     let mut from_file = Vec::new();
     for (name, source) in secrets_file::sources(cluster) {
-        let key = name.key();
-        let (value, origin) = match source {
-            SecretSource::SecretsFile => {
-                from_file.push(name);
-                continue;
-            }
-            SecretSource::File(path) => (read_file(&key, path, 0o007)?, Message::verbatim(path.display())),
-            SecretSource::EnvFile(variable) => {
-                (read_variable(&key, variable)?, msg!("the file that ${variable} names"))
-            }
-            SecretSource::Command(words) => (run(&key, words)?, msg!("the output of its command")),
-        };
-        secrets.insert(name, fit(&key, origin, value)?);
+        match read_source(&name.key(), source)? {
+            Some(value) => secrets.insert(name, value),
+            None => from_file.push(name),
+        }
     }
     if from_file.is_empty() {
         return Ok((secrets, Diagnostics::new(&cluster.secrets_file, "", Vec::new())));
@@ -191,7 +193,8 @@ fn read_all(cluster: &Cluster, may_predate_tls: bool) -> Result<(Secrets, Diagno
         let unused_line = warnings.iter().map(|warning| warning.primary.span.line).min();
         return Err(SecretError::Missing { file, keys: missing, unused_line });
     }
-    from_file.extend(lookup.get(&former.key()).is_some().then_some(former));
+    from_file
+        .extend([former, SecretName::NextCertificates].into_iter().filter(|name| lookup.get(&name.key()).is_some()));
     for name in from_file {
         let key = name.key();
         let value = lookup.required(&key).map_err(|malformed| malformed.in_file(&file))?.to_owned();
@@ -209,11 +212,12 @@ pub fn with_new_secrets(path: &Path, keys: &[String]) -> Result<Vec<u8>, SecretE
     let bytes = read_bytes(WHOLE_FILE, path, 0o077)?;
     let before = Lookup::parse(&decode(&bytes)).map_err(|malformed| malformed.in_file(path))?;
     let values = keys.iter().map(|key| Ok((key.clone(), secrets_file::random()?))).collect::<Result<Vec<_>, _>>()?;
-    secrets_edit::with_values(&bytes, &before, &values).ok_or_else(|| {
-        let line = keys.iter().find_map(|key| before.line_of(key)).unwrap_or(1);
-        let problem = msg!("cannot update the secrets file, because it does not have one secret per line");
-        Malformed { span: Span::point(line, 0), code: Code::SYNTAX, problem }.in_file(path)
-    })
+    let mut values: Vec<(&str, &str)> = values.iter().map(|(key, value)| (key.as_str(), value.as_str())).collect();
+    let (certificates, former) = (SecretName::Certificates.key(), SecretName::FormerCertificates.key());
+    values.extend(before.get(&certificates).filter(|_| keys.contains(&certificates)).map(|old| (former.as_str(), old)));
+    let edits =
+        values.into_iter().map(|(key, value)| secrets_edit::Edit { key, value: Some(value), keeps_line: false });
+    secrets_edit::with_edits(path, &bytes, &before, &edits.collect::<Vec<_>>())
 }
 
 /// Reads the operator's own password for sudo; none where the inventory names no source of it and the secrets file has none.
@@ -239,7 +243,7 @@ pub fn read_sudo_password(cluster: &Cluster) -> Result<Option<Secret>, SecretErr
 }
 
 /// Reads the secrets file, or what stands for it, and says which it was.
-fn all_secrets(cluster: &Cluster) -> Result<(Lookup, PathBuf), SecretError> {
+pub(super) fn all_secrets(cluster: &Cluster) -> Result<(Lookup, PathBuf), SecretError> {
     let (text, file) = match cluster.secrets_command.first() {
         // The name is used like a path, so it is the same in every language.
         Some(program) => (run(WHOLE_FILE, &cluster.secrets_command)?, format!("{program} (stdout)").into()),
@@ -257,7 +261,7 @@ fn read_file(key: &str, path: &Path, others: u32) -> Result<String, SecretError>
     Ok(text.strip_prefix('\u{feff}').unwrap_or(&text).to_owned())
 }
 
-fn read_bytes(key: &str, path: &Path, others: u32) -> Result<Vec<u8>, SecretError> {
+pub(super) fn read_bytes(key: &str, path: &Path, others: u32) -> Result<Vec<u8>, SecretError> {
     let unreadable = |cause, help| SecretError::File { key: key.to_owned(), file: path.to_owned(), cause, help };
     let wrong = |error: std::io::Error| unreadable(cause(&error), how_to_read(key, path, error.kind()));
     let metadata = fs::metadata(path).map_err(wrong)?;
@@ -300,7 +304,7 @@ fn run(key: &str, words: &[String]) -> Result<String, SecretError> {
 }
 
 /// Takes a value over, without the one line break at its end that editors and commands leave there.
-fn fit(key: &str, origin: Message, mut value: String) -> Result<Secret, SecretError> {
+pub(super) fn fit(key: &str, origin: Message, mut value: String) -> Result<Secret, SecretError> {
     if value.ends_with('\n') {
         value.pop();
         if value.ends_with('\r') {

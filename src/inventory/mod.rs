@@ -29,6 +29,7 @@ mod secret_words;
 mod secrets_change;
 mod secrets_edit;
 mod secrets_file;
+mod secrets_recovery;
 mod starter;
 mod syntax;
 mod text;
@@ -51,6 +52,9 @@ pub use secret_error::SecretError;
 pub use secrets_change::{complete_rotation_hint, keys_to_add, keys_to_rotate};
 pub use secrets_edit::quoted_secret_key;
 pub use secrets_file::{keys_of_secrets_file, new_secrets, new_secrets_file, placeholder_secrets};
+pub use secrets_recovery::{
+    RemainingSecrets, random_secret, remaining_secrets, with_next_authority, with_recovered_secrets,
+};
 pub use starter::{Hosts, Login, balancer_host, starter};
 
 use crate::cluster::Cluster;

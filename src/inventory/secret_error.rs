@@ -156,7 +156,7 @@ impl SecretError {
             ),
             Self::Missing { .. } => {
                 msg!(
-                    "Run `quorate secrets add` to generate random values for the missing secrets, or add each one to the secrets file as `KEY: \"…\"`."
+                    "Run `quorate secrets add` to generate random values for the missing secrets, or add each one to the secrets file as `KEY: \"…\"`. If the cluster already uses such a secret, run `quorate secrets recover` instead."
                 )
             }
             Self::Variable { variable, .. } => {
@@ -202,7 +202,7 @@ pub(super) fn how_to_read(key: &str, path: &Path, cause: std::io::ErrorKind) -> 
             msg!("Run quorate as the owner of the file, or ask the owner for your own copy (mode 0600).")
         }
         std::io::ErrorKind::NotFound if key == WHOLE_FILE => msg!(
-            "If the cluster is already installed, get the secrets file from the person who installed the cluster, because a new file would change all passwords. For a new cluster, create an empty file with `install -m 600 /dev/null {path}` and run `quorate secrets add`. If the file is in another place, set `secrets: {{file: PATH}}` in the inventory.",
+            "If the cluster is already installed, get the secrets file from the person who installed the cluster, because a new file would change all passwords. If the file is lost, run `quorate secrets recover`. For a new cluster, create an empty file with `install -m 600 /dev/null {path}` and run `quorate secrets add`. If the file is in another place, set `secrets: {{file: PATH}}` in the inventory.",
             path = shell_path(path)
         ),
         _ => msg!(

@@ -39,6 +39,13 @@ pub fn keys_to_rotate(cluster: &Cluster, requested: &[String]) -> Result<Vec<Str
         read_secrets_with_warnings(&mut cluster.clone())?;
     } else if read_secrets(cluster)?.get(&SecretName::FormerCertificates).is_some() {
         return refuse(msg!("a certificate rotation is already in progress"), complete_rotation_hint(cluster));
+    } else if read_secrets(cluster)?.get(&SecretName::NextCertificates).is_some() {
+        return refuse(
+            msg!("`quorate secrets recover` has already created the next CA"),
+            msg!(
+                "Give the output of `quorate certs ca` to all clients that verify the server certificate, then run `quorate certs confirm`."
+            ),
+        );
     }
     // The file can also have keys that this inventory does not use.
     let used = keys_of_secrets_file(cluster);

@@ -2,10 +2,14 @@
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
+use std::path::Path;
 
+use super::code::Code;
 use super::encoding::{decode, detect, encode, raw_lines};
-use super::secrets_file::Lookup;
-use crate::cluster::SecretName;
+use super::secret_error::SecretError;
+use super::secrets_file::{Lookup, Malformed};
+use super::tree::Span;
+use crate::message::msg;
 
 /// Returns a key as YAML: in double quotes, unless it is a plain word.
 pub fn quoted_secret_key(key: &str) -> String {
@@ -27,24 +31,42 @@ fn double_quoted(text: &str, ascii: bool) -> String {
     quoted + "\""
 }
 
-/// Returns the content of a secrets file in which the given keys have the given values. A replaced `certificates` secret is kept as
-/// `certificates_former`.
+/// A change of one key.
+pub(super) struct Edit<'a> {
+    pub(super) key: &'a str,
+    /// The new value. `None` removes the key.
+    pub(super) value: Option<&'a str>,
+    /// Whether the old line stays as a comment.
+    pub(super) keeps_line: bool,
+}
+
+/// Returns the content of the secrets file at `path` after the edits.
 ///
-/// Returns `None` if the file does not have one secret per line, so that changing a line would change other secrets too.
-pub(super) fn with_values(file: &[u8], before: &Lookup, values: &[(String, String)]) -> Option<Vec<u8>> {
-    let mut values: Vec<(&str, &str)> = values.iter().map(|(key, value)| (key.as_str(), value.as_str())).collect();
-    let (certificates, former) = (SecretName::Certificates.key(), SecretName::FormerCertificates.key());
-    if values.iter().any(|(key, _)| *key == certificates) {
-        values.extend(before.get(&certificates).map(|old| (former.as_str(), old)));
+/// Fails if the file does not have one secret per line, so that changing a line would change other secrets too.
+pub(super) fn with_edits(
+    path: &Path,
+    file: &[u8],
+    before: &Lookup,
+    edits: &[Edit<'_>],
+) -> Result<Vec<u8>, SecretError> {
+    let mut expected: BTreeMap<&str, &str> = before.iter().collect();
+    for edit in edits {
+        match edit.value {
+            Some(value) => expected.insert(edit.key, value),
+            None => expected.remove(edit.key),
+        };
     }
-    let expected: BTreeMap<&str, &str> = before.iter().chain(values.iter().copied()).collect();
     let reads_back = |new: &Vec<u8>| {
         Lookup::parse(&decode(new)).is_ok_and(|after| after.iter().eq(expected.iter().map(|(k, v)| (*k, *v))))
     };
-    [false, true].into_iter().filter_map(|ascii| edited(file, before, &values, ascii)).find(reads_back)
+    [false, true].into_iter().filter_map(|ascii| edited(file, before, edits, ascii)).find(reads_back).ok_or_else(|| {
+        let line = edits.iter().find_map(|edit| before.line_of(edit.key)).unwrap_or(1);
+        let problem = msg!("cannot update the secrets file, because it does not have one secret per line");
+        Malformed { span: Span::point(line, 0), code: Code::SYNTAX, problem }.in_file(path)
+    })
 }
 
-fn edited(file: &[u8], before: &Lookup, values: &[(&str, &str)], ascii: bool) -> Option<Vec<u8>> {
+fn edited(file: &[u8], before: &Lookup, edits: &[Edit<'_>], ascii: bool) -> Option<Vec<u8>> {
     let (text, encoding) = (decode(file), detect(file));
     let line_end = if text.contains("\r\n") { "\r\n" } else { "\n" };
     let indent = " ".repeat(before.indent());
@@ -55,13 +77,15 @@ fn edited(file: &[u8], before: &Lookup, values: &[(&str, &str)], ascii: bool) ->
     let mut lines: Vec<Vec<u8>> = raw_lines(file, encoding).into_iter().map(<[u8]>::to_vec).collect();
     let mut ends_in_a_line = !text.trim_start_matches('\u{feff}').is_empty() && !text.ends_with('\n');
     let mut added = String::new();
-    for (key, value) in values {
+    for &Edit { key, value, keeps_line } in edits {
+        let new = value.map(|value| line(key, value)).unwrap_or_default();
         let Some(number) = before.line_of(key) else {
-            added.push_str(&line(key, value));
+            added.push_str(&new);
             continue;
         };
         let mark = if number == 1 && text.starts_with('\u{feff}') { "\u{feff}" } else { "" };
-        *lines.get_mut(number.checked_sub(1)?)? = encode(&format!("{mark}{}", line(key, value)), encoding)?;
+        let old = before.get(key).filter(|_| keeps_line).map(|old| format!("# {}", line(key, old))).unwrap_or_default();
+        *lines.get_mut(number.checked_sub(1)?)? = encode(&format!("{mark}{old}{new}"), encoding)?;
         ends_in_a_line &= number < lines.len();
     }
     if ends_in_a_line && !added.is_empty() {

@@ -10,7 +10,9 @@ use super::schema::closest;
 use super::secret_error::SecretError;
 use super::secrets_edit::quoted_secret_key;
 use super::tree::{self, Anchors, Node, Span, show};
-use crate::cluster::{Cluster, Repository, S3Credentials, Secret, SecretName, SecretSource, Secrets};
+use crate::cluster::{
+    Cluster, RecoveredKeys, Repository, S3Credentials, Secret, SecretName, SecretSource, Secrets, UNKNOWN_PASSWORD,
+};
 use crate::message::{Message, Phrase, msg, phrase};
 
 /// The text of a new secrets file with 256 random bits for each name. Write it with mode 0600.
@@ -95,6 +97,14 @@ pub(super) fn without_tls() -> Diagnostic {
 
 /// Why a value is not fit to be a secret: it must survive every file that it is written to.
 pub(super) fn unfit(key: &str, value: &str) -> Option<Phrase> {
+    let derives_keys = [SecretName::Certificates, SecretName::FormerCertificates, SecretName::BackupKey];
+    if RecoveredKeys::is_marked(value) && derives_keys.iter().any(|name| name.key() == key) {
+        let damaged = phrase!("the recovered value is incomplete; run `quorate secrets recover` again");
+        return RecoveredKeys::decode(value).is_none().then_some(damaged);
+    }
+    if value == UNKNOWN_PASSWORD && key.starts_with(&SecretName::Role(String::new()).key()) {
+        return None;
+    }
     match value.len() {
         // A certificate or a public key allows offline guessing of the secret that it is derived from.
         1..32 if [SecretName::Certificates.key(), SecretName::BackupKey.key()].iter().any(|made| key == made) => {
@@ -217,7 +227,8 @@ impl Lookup {
         /// Each suggestion compares the key with all known keys.
         const MOST_SUGGESTIONS: usize = 5;
         let names = sources(cluster).into_iter().map(|(name, _)| name);
-        let names = names.chain(SecretName::of_section()).chain([SecretName::FormerCertificates]);
+        let names =
+            names.chain(SecretName::of_section()).chain([SecretName::FormerCertificates, SecretName::NextCertificates]);
         let keys: BTreeSet<String> = names.map(|name| name.key()).collect();
         let known: Vec<&str> = keys.iter().map(String::as_str).collect();
         let unused = self.0.iter().filter(|(key, _)| !keys.contains(*key));

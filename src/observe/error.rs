@@ -99,7 +99,7 @@ impl ObserveError {
                 "Run `quorate secrets add` to generate the secret. To install a cluster without TLS, set `tls: off` in the inventory."
             )],
             Self::LostCertificates => vec![msg!(
-                "Use the secrets file with which TLS was enabled. A newly generated secret would not match the certificates on the nodes."
+                "Use the secrets file with which TLS was enabled, or run `quorate secrets recover` if it is lost. A newly generated secret would not match the certificates on the nodes."
             )],
             Self::Unreadable(_) => vec![REPORT.to_message()],
         }

@@ -102,6 +102,8 @@ pub(crate) async fn observe_with(
     if observation.detour.is_none() && observation.plan.refused.is_empty() {
         observation.plan.refused = renewal::refusals(&observation);
     }
+    let unsigned = renewal::lost_key_refusals(context, part.as_ref().unwrap_or(context.cluster), &observation);
+    observation.plan.refused.extend(unsigned);
     observation.plan.refused.extend(unfit);
     observation.part = part;
     if absent.is_empty() { Ok(observation) } else { Err(ObserveError::Hosts(absent.into_values().collect())) }

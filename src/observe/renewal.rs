@@ -2,8 +2,9 @@
 
 use super::{Observation, ObserveError, RunContext};
 use crate::cluster::{Cluster, ComponentName, NodeName, Renewal, SERVER_CERTIFICATE, Secret, SecretName, Tls};
+use crate::component::certificates::{self, Purpose};
 use crate::component::{self, DesiredNode, File, Inputs, rules};
-use crate::message::{Phrase, msg};
+use crate::message::{Phrase, msg, phrase};
 use crate::plan::Refusal;
 
 /// Returns what comes next, by what lies on the nodes: a run that ended half-way is gone on with.
@@ -77,9 +78,39 @@ pub(super) fn refusals(observation: &Observation) -> Vec<Refusal> {
         };
         (differs(true) && differs(false)).then(|| Refusal {
             node: name.clone(),
-            key: msg!("certificates derived from a different secret"),
+            key: msg!("the secret `certificates` is not the one that the cluster uses"),
             rule: rules::OTHER_AUTHORITY,
             instead: rule.map_or(Phrase::EMPTY, |rule| rule.effect),
+            by_way_of: None,
+        })
+    };
+    observation.desired.nodes.iter().filter_map(refusal).collect()
+}
+
+/// Refuses a certificate that the recovered CA would have to sign. `cluster` is the configuration of the planned stage.
+pub(super) fn lost_key_refusals(
+    context: &RunContext<'_>,
+    cluster: &Cluster,
+    observation: &Observation,
+) -> Vec<Refusal> {
+    let instead = if cluster.renewal == Renewal::Trusted {
+        phrase!(
+            "Replace the CA first: run `quorate apply` with the nodes and roles that the cluster has now. If this host was down during the recovery, run `quorate secrets recover` again."
+        )
+    } else {
+        phrase!(
+            "Replace the CA first: give the output of `quorate certs ca` to the clients, then run `quorate certs confirm` and `quorate apply`. If this host was down during the recovery, run `quorate secrets recover` again."
+        )
+    };
+    let refusal = |(name, wanted): (&NodeName, &DesiredNode)| {
+        let node = cluster.node(name).filter(|_| observation.state(name).is_some())?;
+        let mut purposes =
+            Purpose::ALL.into_iter().filter(|purpose| wanted.files.iter().any(|file| file.path == purpose.path()));
+        purposes.any(|purpose| certificates::needs_lost_key(cluster, context.secrets, node, purpose)).then(|| Refusal {
+            node: name.clone(),
+            key: msg!("this node needs a new certificate, but the private key of the recovered CA is lost"),
+            rule: rules::LOST_KEY,
+            instead,
             by_way_of: None,
         })
     };

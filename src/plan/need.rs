@@ -76,8 +76,11 @@ impl Need {
         }
         let mut keep_date = true;
         for (key, rule) in rows {
-            let rule = rule
-                .filter(|rule| rule.cost != Cost::Refused || refuse(Message::verbatim(format!("{name}: {key}")), rule));
+            let change = || match name {
+                "ca.pem" => msg!("the secret `certificates` is not the one that the cluster uses"),
+                _ => msg!("`{key}` in {name}"),
+            };
+            let rule = rule.filter(|rule| rule.cost != Cost::Refused || refuse(change(), rule));
             let cost = rule.map_or_else(|| usual(file), |rule| rule.cost);
             match cost {
                 Cost::Inert | Cost::Refused => {}

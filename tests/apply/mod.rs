@@ -17,6 +17,7 @@ mod host_away;
 mod leave;
 mod operations;
 mod promotion;
+mod recovered_secrets;
 mod restore;
 mod rollback;
 mod secrets;

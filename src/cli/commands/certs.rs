@@ -22,9 +22,11 @@ pub(crate) enum Certs {
     Request,
     /// List the certificates on all nodes with purpose, days left, issuer and serial number
     Status,
+    /// After `secrets recover`, confirm that the clients have the new CA, so that the next `apply` starts to use it
+    Confirm,
 }
 
-/// Runs one of them; none changes anything.
+/// Runs one of them; none changes a host.
 pub(crate) fn run(context: &Context, verb: &Certs) -> Result<ExitCode, Failure> {
     let cluster = context.cluster()?;
     if cluster.tls == Tls::Off {
@@ -37,6 +39,7 @@ pub(crate) fn run(context: &Context, verb: &Certs) -> Result<ExitCode, Failure> 
         Certs::Ca => authority(context, &cluster),
         Certs::Request => request(context, &cluster),
         Certs::Status => status(context, &cluster),
+        Certs::Confirm => confirm(context, &cluster),
     }
 }
 
@@ -45,7 +48,18 @@ pub(super) fn client_ca(cluster: &Cluster, secrets: &Secrets) -> Result<String, 
     // Clients get both before the nodes show certificates of the new one.
     let former = secrets.get(&SecretName::FormerCertificates).is_some();
     let cluster = Cluster { renewal: if former { Renewal::Shown } else { Renewal::Done }, ..cluster.clone() };
-    certificates::authority(&cluster, secrets).map_err(|error| Failure::bug(msg!("{error}")))
+    let next =
+        secrets.get(&SecretName::NextCertificates).map(|next| certificates::authority_of(&cluster, next.expose()));
+    let all = next.into_iter().chain([certificates::authority(&cluster, secrets)]);
+    all.collect::<Result<String, _>>().map_err(|error| Failure::bug(msg!("{error}")))
+}
+
+/// Starts the rotation from a recovered CA to the next one.
+fn confirm(context: &Context, cluster: &Cluster) -> Result<ExitCode, Failure> {
+    super::secrets::store(&cluster.secrets_file, &inventory::with_next_authority(cluster)?)?;
+    context.remark(msg!("confirmed the new CA in {file}", file = cluster.secrets_file.display()));
+    super::secrets::explain_rotation(context, cluster);
+    super::secrets::result(context, cluster, &[SecretName::Certificates.key()])
 }
 
 /// Prints what clients need.

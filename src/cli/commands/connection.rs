@@ -89,6 +89,14 @@ pub(crate) fn run(context: &Context, verb: &Connection) -> Result<ExitCode, Fail
         database,
         user,
     };
+    if settings.password.as_ref().is_some_and(Secret::hides_password) {
+        return Err(Failure::usage(
+            msg!("the secrets file does not have the password of role `{role}` in plain text", role = settings.user),
+            msg!(
+                "If an application still has such a password, enter it with `quorate secrets edit`. To set a new one, run `quorate secrets rotate KEY`."
+            ),
+        ));
+    }
     if context.json {
         return context.result(&serde_json::json!({
             "uri": settings.uri(),

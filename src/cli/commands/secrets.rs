@@ -1,6 +1,9 @@
 //! `quorate secrets`.
 
-use std::path::{Path, PathBuf};
+mod recover;
+
+use std::os::unix::fs::DirBuilderExt as _;
+use std::path::Path;
 use std::process::ExitCode;
 
 use quorate::cluster::{Cluster, Secret, SecretName, TlsOrigin};
@@ -21,6 +24,8 @@ pub(crate) enum Secrets {
     Rotate(Rotate),
     /// Edit the secrets with your editor or the `secrets.edit` command of the inventory, then validate them
     Edit,
+    /// Rebuild a lost secrets file from the hosts (changes nothing on the hosts)
+    Recover,
 }
 
 /// Options of `secrets add`.
@@ -55,6 +60,7 @@ pub(crate) fn run(context: &Context, verb: &Secrets) -> Result<ExitCode, Failure
         Secrets::Add(verb) => add(context, verb),
         Secrets::Rotate(verb) => rotate(context, verb),
         Secrets::Edit => edit(context),
+        Secrets::Recover => recover::run(context),
     }
 }
 
@@ -105,10 +111,7 @@ fn rotate(context: &Context, verb: &Rotate) -> Result<ExitCode, Failure> {
     remind_of_backup_key(context, &keys);
     if keys.contains(&SecretName::Certificates.key()) {
         context.hint(msg!("Before you apply this change, distribute the output of `quorate certs ca` to all clients that verify the server certificate."));
-        if cluster.server_certificate.is_some() {
-            context.hint(msg!("The private key of `server_certificate` changes too. Keep `certificates_former` until your CA has signed the new request from `quorate certs request`."));
-        }
-        context.hint(inventory::complete_rotation_hint(&cluster));
+        explain_rotation(context, &cluster);
         return result(context, &cluster, &keys);
     }
     let command = context.command(if verb.all { "apply --rotate-secrets" } else { "apply" });
@@ -117,17 +120,28 @@ fn rotate(context: &Context, verb: &Rotate) -> Result<ExitCode, Failure> {
     result(context, &cluster, &keys)
 }
 
-/// Writes random values for the keys. The file is replaced atomically, so that a failed write loses no secret.
+/// Prints the remaining steps of a certificate rotation.
+pub(super) fn explain_rotation(context: &Context, cluster: &Cluster) {
+    if cluster.server_certificate.is_some() {
+        context.hint(msg!("The private key of `server_certificate` changes too. Keep `certificates_former` until your CA has signed the new request from `quorate certs request`."));
+    }
+    context.hint(inventory::complete_rotation_hint(cluster));
+}
+
+/// Writes random values for the keys.
 fn write_new_values(path: &Path, keys: &[String]) -> Result<(), Failure> {
-    let failed = |error: std::io::Error| Failure::unwritable(path, &error);
-    // If the file is a symbolic link, its target is replaced.
-    let target: PathBuf = path.canonicalize().map_err(failed)?;
-    let content = inventory::with_new_secrets(&target, keys)?;
-    files::replace(&target, &content).map_err(failed)
+    store(path, &inventory::with_new_secrets(path, keys)?)
+}
+
+/// Replaces the secrets file atomically, so that a failed write loses no secret. For a symbolic link, its target is replaced.
+pub(super) fn store(path: &Path, content: &[u8]) -> Result<(), Failure> {
+    let target = path.canonicalize().unwrap_or_else(|_| path.to_owned());
+    let directory = std::fs::DirBuilder::new().recursive(true).mode(0o700).create(files::directory(&target));
+    directory.and_then(|()| files::replace(&target, content)).map_err(|error| Failure::unwritable(path, &error))
 }
 
 /// Ends a `secrets` command. The result names the keys that have a new value, and never a value.
-fn result(context: &Context, cluster: &Cluster, keys: &[String]) -> Result<ExitCode, Failure> {
+pub(super) fn result(context: &Context, cluster: &Cluster, keys: &[String]) -> Result<ExitCode, Failure> {
     context.result(&json!({"secrets_file": cluster.secrets_file.to_string_lossy(), "keys": keys}))
 }
 

@@ -12,7 +12,7 @@ use crate::component::{DesiredNode, patroni};
 use crate::health::{Answers, Login};
 
 /// The key that members sign their tokens with.
-pub(super) const TOKEN_KEY: &str = "/etc/etcd/tls/token.key";
+pub(in crate::component) const TOKEN_KEY: &str = "/etc/etcd/tls/token.key";
 /// The certificate by which `etcdctl` is the user `root`, with its key.
 pub(super) const ROOT_CERTIFICATE: &str = Purpose::EtcdRoot.path();
 

@@ -13,6 +13,7 @@ use std::net::Ipv4Addr;
 
 use serde::Serialize;
 
+pub(super) use auth::TOKEN_KEY;
 pub use auth::{can_log_in, has_users, prevents_auth};
 pub(super) use releases::upgrade_hint;
 pub use version_change::{before_version_change, intermediate_release, version_change_refusal};

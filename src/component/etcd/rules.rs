@@ -42,7 +42,7 @@ pub(super) const RULES: &[Rule] = &[
         &[],
         Refused,
         hint(phrase!(
-            "Add the previous value of `certificates` to the secrets file under the name `certificates_former`. Otherwise etcd members with certificates from different CAs would reject each other."
+            "Add the previous value of `certificates` to the secrets file under the name `certificates_former`. Otherwise etcd members with certificates from different CAs would reject each other. If that value is lost, run `quorate secrets recover`."
         )),
     ),
     rule("etcd.certificate", File("/etc/etcd/tls/etcd.pem"), &[], Write, NOTHING),

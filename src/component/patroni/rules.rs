@@ -71,7 +71,7 @@ pub(super) const RULES: &[Rule] = &[
         &[],
         Refused,
         hint(phrase!(
-            "Add the previous value of `certificates` to the secrets file under the name `certificates_former`. Otherwise etcd would reject Patroni's certificate from the new CA."
+            "Add the previous value of `certificates` to the secrets file under the name `certificates_former`. Otherwise etcd would reject Patroni's certificate from the new CA. If that value is lost, run `quorate secrets recover`."
         )),
     ),
     rule("patroni.client", File("/etc/patroni/tls/etcd.pem"), &[], Reload, NOTHING),

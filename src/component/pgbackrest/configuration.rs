@@ -15,7 +15,7 @@ use crate::component::templates::Templates;
 use crate::component::{certificates, parts};
 
 /// The private key for an SFTP server.
-pub(super) const KEY: &str = "/etc/pgbackrest/sftp.key";
+pub(in crate::component) const KEY: &str = "/etc/pgbackrest/sftp.key";
 /// The CA certificates for an S3 endpoint.
 pub(super) const CA_FILE: &str = "/etc/pgbackrest/s3-ca.crt";
 /// A day, in seconds.

@@ -11,6 +11,7 @@ mod rules;
 mod switchover;
 
 pub use backlog::archive_status;
+pub(super) use configuration::KEY as SFTP_KEY;
 pub use health::{CORRUPT, EXPIRE, LAST, age_of_last, backup_findings};
 pub use program::abridged;
 pub use readiness::restore_space;

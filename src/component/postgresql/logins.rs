@@ -21,7 +21,9 @@ pub fn compare_passwords(secrets: &Secrets, database: &mut Database) {
     for (role, verifier) in std::mem::take(&mut database.verifiers) {
         let own = OWN_ROLES.into_iter().find(|(name, _)| *name == role).map(|(_, secret)| secret);
         let secret = secrets.get(&own.unwrap_or_else(|| SecretName::Role(role.clone())));
-        if secret.is_some_and(|secret| !verifier.accepts(secret.expose())) {
+        if secret.is_some_and(|secret| {
+            secret.expose() != crate::cluster::UNKNOWN_PASSWORD && !verifier.accepts(secret.expose())
+        }) {
             database.wrong_passwords.insert(role);
         }
     }

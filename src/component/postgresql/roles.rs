@@ -8,7 +8,7 @@ use super::locales;
 use super::memberships;
 use super::sessions::{SESSION_LIMITS, exemptions};
 use super::sql::{array, identifier, literal};
-use crate::cluster::{PROBE_ROLE, REPLICATION_ROLE, REWIND_ROLE, SUPERUSER, SecretName, elements};
+use crate::cluster::{PROBE_ROLE, REPLICATION_ROLE, REWIND_ROLE, SUPERUSER, SecretName, UNKNOWN_PASSWORD, elements};
 use crate::component::desired::Content;
 use crate::component::inputs::{Inputs, RenderError};
 
@@ -190,8 +190,10 @@ fn create_role(name: &str, login: &str) -> String {
 
 /// Creates a role if it does not exist, and sets its attributes and its password.
 fn role(name: &str, options: &str, password: &str) -> String {
-    let (create, quoted, password) = (create_role(name, "LOGIN"), identifier(name), literal(password));
-    format!("{create}ALTER ROLE {quoted} WITH LOGIN NOSUPERUSER {options} PASSWORD {password};\n{}", unlocked(name))
+    let (create, quoted) = (create_role(name, "LOGIN"), identifier(name));
+    let password =
+        if password == UNKNOWN_PASSWORD { String::new() } else { format!(" PASSWORD {}", literal(password)) };
+    format!("{create}ALTER ROLE {quoted} WITH LOGIN NOSUPERUSER {options}{password};\n{}", unlocked(name))
 }
 
 /// Creates a role without login if it does not exist, and sets its attributes.

@@ -20,7 +20,10 @@ impl Preflight<'_> {
         let is_away = node.has_role(NodeRole::Voter)
             && serving.is_some_and(|serving| !serving.is_empty() && !serving.contains(&node.name));
         // A disk of before, perhaps from an image: its store would have forgotten how it voted.
-        let is_older = is_away && refused.iter().all(|refusal| refusal.node == node.name);
+        let is_older = is_away
+            && refused
+                .iter()
+                .all(|refusal| refusal.node == node.name && refusal.rule != crate::component::rules::LOST_KEY);
         here.map(|refusal| {
             let text = msg!("cannot apply this change to an existing cluster: {change}", change = refusal.key);
             Finding::down("change.refused", &node.name, text).remedy(if is_older {
