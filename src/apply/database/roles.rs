@@ -9,7 +9,7 @@ use crate::apply::error::ApplyError;
 use crate::apply::run::Run;
 use crate::apply::wait::health;
 use crate::apply::{call, record};
-use crate::cluster::NodeRole;
+use crate::cluster::{NodeRole, REPLICATION_ROLE, REWIND_ROLE};
 use crate::component::postgresql;
 use crate::host::Host;
 use crate::message::msg;
@@ -31,6 +31,18 @@ pub(crate) async fn apply_roles(run: &Run<'_>) -> Result<(), ApplyError> {
         health::leader_elected(run).await?;
     }
     Err(ApplyError::Moved(msg!("could not create the roles and databases because the leader kept changing")))
+}
+
+/// Updates the roles early if the replicas that were just started may have a password that the leader does not know yet. They could
+/// not stream, and the run would never reach the roles.
+pub(crate) async fn admit_started_replicas(run: &Run<'_>) -> Result<(), ApplyError> {
+    let plan = &run.observation.plan;
+    let changes = |role: &&str| plan.roles.contains(&postgresql::Object::Role(role).key());
+    if plan.bootstrap.is_some() || ![REPLICATION_ROLE, REWIND_ROLE].iter().any(changes) {
+        return Ok(());
+    }
+    health::leader_elected(run).await?;
+    apply_roles(run).await
 }
 
 /// Runs the statements for the named roles and databases on one host. Returns whether the host was the leader.

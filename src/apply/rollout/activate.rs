@@ -113,6 +113,9 @@ async fn verify_started(run: &Run<'_>, done: &Action, next: Option<&Action>) -> 
     // A failed backup stops only the run that sets backups up, and not one that adds a node or restarts a timer.
     let had_backups = name == ComponentName::Pgbackrest
         && run.observation.states().any(|state| state.sums.contains_key(component::pgbackrest::PROGRAM));
+    if name == ComponentName::Patroni {
+        roles::admit_started_replicas(run).await?;
+    }
     if let Some(gate) = component::of(name).rollout.gate_after_start().filter(|_| !had_backups) {
         health::wait_for(run, gate, name.as_str()).await?;
     }

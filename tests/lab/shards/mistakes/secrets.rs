@@ -12,7 +12,14 @@ use crate::safety::PASSWORD;
 
 #[test]
 fn lost_secrets_file() {
-    Stage::copy("lost-secrets").play(parts![recovered, switchover, new_ca, rotation, restore]);
+    Stage::copy("lost-secrets").play(parts![
+        recovered,
+        switchover,
+        new_ca,
+        rotation,
+        restore,
+        reinstalled_with_other_secrets
+    ]);
 }
 
 /// Runs a command that changes the secrets file, and continues with the changed file.
@@ -113,4 +120,17 @@ fn restore(stage: &mut Stage) {
     assert_eq!(stage.sql(stage.leader(), "SELECT answer FROM before_the_loss").as_deref(), Some("42"));
     stage.wait_until_healthy();
     assert!(connects(stage, "/run/both-ca.pem"));
+}
+
+/// The replicas start with a password that the leader does not know yet, and etcd's data has the login of another CA.
+fn reinstalled_with_other_secrets(stage: &mut Stage) {
+    let _pause = stage.safety().pause();
+    stage.run(&["destroy", "--keep-data", "--confirm", "lab"]).exits(0);
+    for key in ["superuser", "replication", "rewind", "restapi", "certificates"] {
+        stage.secret(key, &format!("the-secret-{key}-of-the-reinstalled-cluster"));
+    }
+    stage.run(&["apply", "--yes", "--rotate-secrets"]).exits(0);
+    stage.wait_until_healthy();
+    distribute_ca(stage, "/run/reinstalled-ca.pem");
+    assert!(connects(stage, "/run/reinstalled-ca.pem"));
 }
