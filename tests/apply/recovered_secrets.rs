@@ -28,8 +28,10 @@ impl Site {
     fn new(keys: &str) -> Self {
         let directory = tempfile::tempdir().unwrap();
         let cluster = common::shaped(common::SEPARATE_PROXIES, &format!("vip: 192.168.13.48\n{keys}"));
-        let mut bench = Bench::of(Cluster { secrets_file: directory.path().join("secrets.yml"), ..cluster });
+        let mut bench = Bench::new();
+        bench.cluster = Cluster { secrets_file: directory.path().join("secrets.yml"), ..cluster };
         bench.secrets = inventory::placeholder_secrets(&bench.cluster).unwrap();
+        bench.dcs = bench.fill();
         Self { bench, _directory: directory }
     }
 

@@ -66,7 +66,7 @@ pub(super) fn run(context: &Context) -> Result<ExitCode, Failure> {
     super::remind_of_backup_key(context, &replaced);
     let next = SecretName::NextCertificates;
     if outcomes.contains_key(&next) || remaining.known.get(&next).is_some() {
-        context.hint(msg!("The old CA stays in use, but it cannot sign new certificates. Give the output of `quorate certs ca` to all clients that verify the server certificate, then run `quorate certs confirm`."));
+        context.hint(msg!("The old CA stays in use, but it cannot sign a certificate for a new or replaced host. Give the output of `quorate certs ca` to all clients that verify the server certificate, then run `quorate certs confirm`."));
     }
     if !written.is_empty() {
         context.next("apply");
