@@ -203,7 +203,11 @@ impl Secrets {
         let index = self.1.get_or_init(|| {
             let mut index = Index { forms: std::collections::HashMap::new(), starts: [false; 256] };
             // Each value as it is, and as YAML and SQL write it between single quotes.
-            let values = self.0.values().map(Secret::expose).filter(|value| value.len() >= 8);
+            let values = self
+                .0
+                .values()
+                .map(Secret::expose)
+                .filter(|value| value.len() >= 8 && *value != super::UNKNOWN_PASSWORD);
             let forms: std::collections::BTreeSet<String> =
                 values.flat_map(|value| [value.to_owned(), value.replace('\'', "''")]).collect();
             for form in forms {

@@ -8,7 +8,8 @@ use std::os::unix::fs::PermissionsExt as _;
 
 use quorate::cluster::{Cluster, Secret, SecretName, Secrets, Tls, TlsOrigin, UNKNOWN_PASSWORD};
 use quorate::component::recovery::{self, Held, Outcome};
-use quorate::component::{Desired, certificates, patroni};
+use quorate::component::{Desired, certificates, patroni, postgresql};
+use quorate::health::{Database, Verifier};
 use quorate::inventory;
 
 use crate::common;
@@ -212,4 +213,18 @@ fn a_truncated_value_is_an_error() {
     let error = inventory::read_secrets(&site.bench.cluster).unwrap_err().to_string();
     assert!(error.contains("the recovered value is incomplete"), "{error}");
     assert_eq!(site.recover(&held), ["certificates"]);
+}
+
+#[test]
+fn a_verifier_in_the_secrets_file_is_compared_after_its_redaction() {
+    let mut secrets = Secrets::default();
+    for (role, value) in [("same", VERIFIER), ("changed", VERIFIER), ("unknown", UNKNOWN_PASSWORD)] {
+        secrets.insert(SecretName::Role(role.to_owned()), Secret::new(value.to_owned()));
+    }
+    let other = VERIFIER.replace("4096", "4097");
+    let stored = [("same", VERIFIER), ("changed", other.as_str()), ("unknown", other.as_str())];
+    let verifiers = stored.map(|(role, stored)| (role.to_owned(), Verifier::new(secrets.redact(stored))));
+    let mut database = Database { verifiers: verifiers.into(), ..Database::default() };
+    postgresql::compare_passwords(&secrets, &mut database);
+    assert_eq!(Vec::from_iter(database.wrong_passwords), ["changed"]);
 }

@@ -3,9 +3,12 @@
 use std::collections::BTreeMap;
 
 use super::Object;
-use crate::cluster::{Cluster, NodeName, PROBE_ROLE, REPLICATION_ROLE, REWIND_ROLE, SUPERUSER, SecretName, Secrets};
+use crate::cluster::{
+    Cluster, NodeName, PROBE_ROLE, REPLICATION_ROLE, REWIND_ROLE, SUPERUSER, Secret, SecretName, Secrets,
+    UNKNOWN_PASSWORD,
+};
 use crate::component::checks::logs;
-use crate::health::{Database, Evidence, Finding, Level};
+use crate::health::{Database, Evidence, Finding, Level, Verifier};
 use crate::message::{Message, msg};
 
 /// The cluster's own roles and their secrets.
@@ -21,9 +24,13 @@ pub fn compare_passwords(secrets: &Secrets, database: &mut Database) {
     for (role, verifier) in std::mem::take(&mut database.verifiers) {
         let own = OWN_ROLES.into_iter().find(|(name, _)| *name == role).map(|(_, secret)| secret);
         let secret = secrets.get(&own.unwrap_or_else(|| SecretName::Role(role.clone())));
-        if secret.is_some_and(|secret| {
-            secret.expose() != crate::cluster::UNKNOWN_PASSWORD && !verifier.accepts(secret.expose())
-        }) {
+        // A secret that is itself the stored verifier has been redacted in the server's answer.
+        let matches = |secret: &Secret| {
+            secret.expose() == UNKNOWN_PASSWORD
+                || (secret.hides_password() && verifier == Verifier::new(secrets.redact(secret.expose())))
+                || verifier.accepts(secret.expose())
+        };
+        if secret.is_some_and(|secret| !matches(secret)) {
             database.wrong_passwords.insert(role);
         }
     }
