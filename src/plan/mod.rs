@@ -6,6 +6,7 @@
 mod action;
 mod auth;
 mod chunked_requests;
+mod cold_start;
 mod database;
 mod description;
 mod difference;
@@ -214,6 +215,7 @@ impl Plan {
         plan.actions.extend(retired::actions(situation));
         plan.actions.extend(auth::actions(&plan, situation, origin));
 
+        plan.refused.extend(cold_start::refusals(situation));
         plan.actions = phases::order(&plan.actions, situation, &plan.settings);
         plan
     }

@@ -84,7 +84,7 @@ impl<'a> Situation<'a> {
     }
 
     /// Returns whether the last generation applied the current definition of a role or database.
-    fn role_was_applied(self, name: &str) -> bool {
+    pub(super) fn role_was_applied(self, name: &str) -> bool {
         applied(self.hosts).zip(self.desired.roles.get(name)).is_some_and(|(applied, statements)| {
             applied.roles.get(name) == Some(&role_mark(&applied.salt, statements.expose()))
         })

@@ -228,3 +228,24 @@ fn a_verifier_in_the_secrets_file_is_compared_after_its_redaction() {
     postgresql::compare_passwords(&secrets, &mut database);
     assert_eq!(Vec::from_iter(database.wrong_passwords), ["changed"]);
 }
+
+#[test]
+fn a_stopped_cluster_is_not_started_with_a_new_replication_password() {
+    let (mut bench, world) = (Bench::new(), Bench::installed());
+    world.with(|world| {
+        for node in &bench.cluster.nodes {
+            world.stop(&node.name, "patroni.service");
+        }
+        world.pass(60.0);
+    });
+    let previous = bench.secrets.clone();
+    bench.secrets.insert(SecretName::Replication, Secret::new("another-password".to_owned()));
+    let ran = bench.run(&world);
+    assert!(
+        ran.code() == 5 && format!("{:?}", ran.outcome).contains("no leader that could set it"),
+        "{:?}",
+        ran.outcome
+    );
+    bench.secrets = previous;
+    assert_eq!(bench.run(&world).code(), 0);
+}

@@ -18,7 +18,7 @@ fn lost_secrets_file() {
         new_ca,
         rotation,
         restore,
-        reinstalled_with_other_secrets
+        reinstalled_with_another_ca
     ]);
 }
 
@@ -96,13 +96,20 @@ fn new_ca(stage: &mut Stage) {
     for node in NODES {
         assert_eq!(stage.root(node, "grep -c BEGIN.CERTIFICATE /etc/etcd/tls/ca.pem"), "1");
     }
-    let (inventory, mut secrets) = stage.remembered();
-    secrets.remove("certificates_former").expect("the recovered certificates");
-    stage.restore((inventory, secrets));
+    forget_former_ca(stage);
     stage.run(&["plan"]).exits(0);
 }
 
+fn forget_former_ca(stage: &mut Stage) {
+    let (inventory, mut secrets) = stage.remembered();
+    secrets.remove("certificates_former").expect("the recovered certificates");
+    stage.restore((inventory, secrets));
+}
+
+/// A stopped replica starts with the new passwords, which the leader must get first.
 fn rotation(stage: &mut Stage) {
+    let leader = stage.leader();
+    stage.root(NODES.into_iter().find(|node| *node != leader).expect("a replica"), "systemctl stop patroni");
     let keys = ["superuser", "replication", "rewind", "restapi", "role_app"];
     edit_secrets(stage, &[&["secrets", "rotate"], &keys[..]].concat(), false);
     stage.run(&["apply", "--yes", "--rotate-secrets"]).exits(0);
@@ -122,14 +129,14 @@ fn restore(stage: &mut Stage) {
     assert!(connects(stage, "/run/both-ca.pem"));
 }
 
-/// The replicas start with a password that the leader does not know yet, and etcd's data has the login of another CA.
-fn reinstalled_with_other_secrets(stage: &mut Stage) {
+/// The way out if the CA cannot be replaced node by node. etcd's data still has the login of the previous CA.
+fn reinstalled_with_another_ca(stage: &mut Stage) {
     let _pause = stage.safety().pause();
+    edit_secrets(stage, &["secrets", "recover"], true);
     stage.run(&["destroy", "--keep-data", "--confirm", "lab"]).exits(0);
-    for key in ["superuser", "replication", "rewind", "restapi", "certificates"] {
-        stage.secret(key, &format!("the-secret-{key}-of-the-reinstalled-cluster"));
-    }
-    stage.run(&["apply", "--yes", "--rotate-secrets"]).exits(0);
+    edit_secrets(stage, &["certs", "confirm"], false);
+    forget_former_ca(stage);
+    stage.run(APPLY).exits(0);
     stage.wait_until_healthy();
     distribute_ca(stage, "/run/reinstalled-ca.pem");
     assert!(connects(stage, "/run/reinstalled-ca.pem"));
