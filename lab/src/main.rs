@@ -85,6 +85,9 @@ struct Global {
     /// Print the result as JSON lines on standard output
     #[arg(long, global = true)]
     json: bool,
+    // No lab command asks for a confirmation, but a script may pass `--yes` to every command.
+    #[arg(id = "yes", short = 'y', long = "yes", global = true, hide = true)]
+    _yes: bool,
 }
 
 /// The exit code of a wrong command line.

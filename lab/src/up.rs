@@ -258,7 +258,7 @@ fn clear_remains(lab: &Lab, node: &LabNode) -> Result<(), Error> {
 }
 
 /// Waits until the host's boot is finished and it answers over ssh; systemd's word for how it went.
-fn wait_ready(lab: &Lab, node: &LabNode) -> Result<String, Error> {
+fn wait_ready(lab: &Lab, node: &LabNode) -> Result<Message, Error> {
     let start = Instant::now();
     let mut seen = msg!("systemd has not started");
     let mut started = false;
@@ -299,16 +299,26 @@ fn wait_ready(lab: &Lab, node: &LabNode) -> Result<String, Error> {
 }
 
 /// Asks the host's systemd over ssh; what stands in the way, if it gives no final answer.
-fn ask(lab: &Lab, node: &LabNode) -> Result<String, Message> {
+fn ask(lab: &Lab, node: &LabNode) -> Result<Message, Message> {
     let config = ssh::config(&lab.name);
     let config = config.to_string_lossy();
     let options = ["-F", &config, "-o", "BatchMode=yes", "-o", "ConnectTimeout=5", "-o", "ControlPath=none"];
-    // Its exit status tells `degraded` apart, which is good enough here; the word on its output tells more.
-    let question = [node.name.as_str(), "timeout 60 systemctl is-system-running --wait || true"];
+    let is_partial = lab.nodes.iter().any(|other| ps::status(lab, other).state == HostState::Down);
+    let seconds = if is_partial { 15 } else { 60 };
+    // The first command prints nothing if it times out, and fails for `degraded`.
+    let script = format!("timeout {seconds} systemctl is-system-running --wait; systemctl list-jobs --no-legend; true");
+    let question = [node.name.as_str(), &script];
     let answer = program::run(phrase!("querying systemd over SSH"), "ssh", &[&options[..], &question[..]].concat());
-    let word = answer.map_err(|error| error.to_message())?.trim().to_owned();
-    if matches!(word.as_str(), "running" | "degraded") {
-        Ok(word)
+    let answer = answer.map_err(|error| error.to_message())?;
+    let lines: Vec<Vec<&str>> = answer.lines().map(|line| line.split_whitespace().collect()).collect();
+    let word = if let Some([word]) = lines.first().map(Vec::as_slice) { *word } else { "starting" };
+    let running_jobs =
+        lines.iter().filter_map(|line| if let [_, unit, _, "running"] = line[..] { Some(unit) } else { None });
+    if matches!(word, "running" | "degraded") {
+        Ok(Message::verbatim(word))
+    } else if running_jobs.eq(["etcd.service"]) {
+        // The start of etcd, and with it the boot, ends only when enough other members are up.
+        Ok(msg!("etcd is waiting for a quorum"))
     } else {
         Err(msg!("systemd reports the state `{word}`"))
     }
