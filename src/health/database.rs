@@ -42,6 +42,8 @@ pub struct Database {
     pub closed: BTreeSet<String>,
     /// The databases whose owner lacks the CONNECT privilege.
     pub closed_to_owner: BTreeSet<String>,
+    /// The databases that were asked for and do not grant CONNECT to PUBLIC, each with the roles that have the privilege.
+    pub restricted: BTreeMap<String, BTreeSet<String>>,
     /// The databases that an interrupted `DROP DATABASE` left invalid.
     pub invalid: BTreeSet<String>,
     /// The prepared transactions, if there are any.
@@ -153,6 +155,7 @@ impl Database {
                 "lacks_privileges" => _ = database.lacks_privileges.insert(field()),
                 "closed" => _ = database.closed.insert(field()),
                 "closed_to_owner" => _ = database.closed_to_owner.insert(field()),
+                "restricted" => _ = database.restricted.insert(field(), serde_json::from_str(&field())?),
                 "invalid" => _ = database.invalid.insert(field()),
                 "prepared" => {
                     let mut number = || field().parse().unwrap_or(0);
@@ -202,6 +205,11 @@ impl Database {
             }
             Err(error) => drop(self.contents.failed.insert(name, error.to_string())),
         }
+    }
+
+    /// Returns whether a role other than a superuser has the CONNECT privilege on a database.
+    pub fn may_connect(&self, role: &str, database: &str) -> bool {
+        self.restricted.get(database).is_none_or(|roles| roles.contains(role))
     }
 
     /// Whether only a start of the server takes a new value of this parameter over.

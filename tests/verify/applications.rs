@@ -110,3 +110,77 @@ fn another_database_or_alarm_is_another_fault() {
         assert!(finding("a").has_same_faults(&finding("a")) && !finding("a").has_same_faults(&finding("b")), "{id}");
     }
 }
+
+/// Returns a healthy cluster with these keys under `postgresql`, whose leader reports these further rows.
+fn with_inventory(section: &str, rows: &[Value]) -> Lab {
+    let text = format!("{}postgresql: {{{section}}}\n", include_str!("../inventories/valid/minimal.yml"));
+    let wanted = quorate::inventory::parse(&text, "/nowhere/ha.yml".as_ref()).unwrap().postgresql;
+    let roles = wanted.roles.iter().map(|role| {
+        json!(["role", role.name.as_str(), role.login, role.login, false, role.replication, false, false, false])
+    });
+    let mut lab = with_rows(Lab::healthy(), LEADER, &[roles.collect(), rows.to_vec()].concat());
+    lab.cluster.postgresql = wanted;
+    lab
+}
+
+#[test]
+fn a_role_that_cannot_connect_to_its_database_is_reported() {
+    const READER: &str = "{name: r, member_of: [pg_read_all_data]}";
+    const READER_BY_GROUP: &str = "{name: r, member_of: [g]}, {name: g, login: no, member_of: [pg_read_all_data]}";
+    const CLIENTS: &str = "{name: r, replication: yes}, {name: barman, replication: yes}";
+    const SLOT: &str = ", parameters: {wal_level: logical}, slots: [{name: s, database: shop}]";
+    const RULE: &str = ", hba: [host shop r 10.0.0.0/8 scram-sha-256]";
+    // The roles, the rest of the list of databases after `shop`, other keys, the role that has CONNECT, and the result.
+    for (roles, databases, keys, holder, is_reported) in [
+        (READER, "}, {name: open}", "", "postgres", true),
+        (READER, "}, {name: open}", "", "r", false),
+        (READER_BY_GROUP, "}, {name: open}", "", "postgres", true),
+        (READER, ", connect: []}, {name: open}", "", "postgres", false),
+        (READER, ", connect: []}", "", "postgres", true),
+        (CLIENTS, "}", SLOT, "postgres", true),
+        (CLIENTS, "}", SLOT, "barman", false),
+        (CLIENTS, "}", "", "postgres", false),
+        ("{name: r}", "}, {name: open}", RULE, "postgres", true),
+        ("{name: r}", "}, {name: open}", "", "postgres", false),
+        ("{name: r}", "}", "", "postgres", true),
+        ("{name: r}", ", connect: []}", "", "postgres", false),
+        ("{name: r, member_of: [pg_monitor]}", "}", "", "postgres", false),
+        // `postgresql.roles` reports this one, because `apply` repairs it.
+        (READER, ", connect: [r]}", "", "postgres", false),
+    ] {
+        let section = format!("roles: [{roles}], databases: [{{name: shop{databases}]{keys}");
+        let findings = with_inventory(&section, &[json!(["restricted", "shop", [holder]])]).judged();
+        let found = findings.iter().find(|finding| finding.id == "postgresql.connect");
+        let names_both = found.map(|finding| finding.text.english().contains("r lacks the CONNECT privilege on shop"));
+        assert_eq!(names_both, is_reported.then_some(true), "{section} with CONNECT for {holder}: {found:?}");
+    }
+}
+
+#[test]
+fn only_the_key_connect_makes_apply_grant_the_privilege() {
+    for (key, is_drift) in [("", false), (", connect: [r]", true)] {
+        let section = format!("roles: [{{name: r, member_of: [pg_read_all_data]}}], databases: [{{name: shop{key}}}]");
+        let lab =
+            with_inventory(&section, &[json!(["database", "shop", "postgres"]), json!(["restricted", "shop", []])]);
+        let state = quorate::verify::cluster_state(&lab.cluster, &lab.probes());
+        let leader = &state.databases[&NodeName::new(LEADER).unwrap()];
+        let wrong = quorate::component::postgresql::wrong_roles(&lab.cluster, leader);
+        assert_eq!(wrong.contains_key("database shop"), is_drift, "{wrong:?}");
+    }
+}
+
+#[test]
+fn status_reports_a_database_that_accepts_no_connections() {
+    for (closed, is_reported) in [("shop", true), ("template0", false)] {
+        let lab = with_inventory("databases: [{name: shop}]", &[json!(["closed", closed])]);
+        let mut probes = lab.probes();
+        // `status` runs only the shared query.
+        for probe in probes.values_mut().flatten() {
+            probe.backups = probe.postgresql.take();
+        }
+        let status = quorate::verify::status(&lab.cluster, &probes);
+        let found = status.findings.iter().find(|finding| finding.id == "postgresql.roles");
+        let text = found.map(|finding| finding.text.english());
+        assert_eq!(text, is_reported.then_some("database shop does not accept connections"));
+    }
+}

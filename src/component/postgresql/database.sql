@@ -49,8 +49,18 @@ SELECT json_build_array('lacks_privileges', rolname) FROM pg_authid WHERE rolnam
         WHEN 'quorate_probe' THEN coalesce(has_schema_privilege(oid, to_regnamespace('quorate'), 'USAGE') AND (
             SELECT bool_and(has_table_privilege(pg_authid.oid, to_regclass('quorate.probe'), name)) FROM unnest(ARRAY['SELECT', 'INSERT', 'UPDATE']) name), false)
         ELSE true END);
-SELECT json_build_array(CASE WHEN datconnlimit = -2 THEN 'invalid' WHEN datconnlimit = 0 OR NOT datallowconn THEN 'closed' ELSE 'closed_to_owner' END, datname)
-    FROM pg_database WHERE datconnlimit IN (-2, 0) OR NOT datallowconn OR NOT has_database_privilege(datdba, oid, 'CONNECT');
+SELECT json_build_array(CASE WHEN datconnlimit = -2 THEN 'invalid' ELSE 'closed_to_owner' END, datname)
+    FROM pg_database WHERE datconnlimit = -2 OR NOT has_database_privilege(datdba, oid, 'CONNECT');
+-- The roles that can connect to a database without CONNECT for PUBLIC. Testing every role in every database would take too long,
+-- and so would the JIT compilation that the estimated cost triggers with many databases.
+SET jit = off;
+SELECT json_build_array('restricted', datname, ARRAY(
+        WITH RECURSIVE holder (id) AS (
+            SELECT grantee FROM aclexplode(datacl) WHERE privilege_type = 'CONNECT'
+            UNION SELECT member FROM pg_auth_members JOIN holder ON roleid = id)
+        SELECT pg_get_userbyid(id) FROM holder WHERE has_database_privilege(id, d.oid, 'CONNECT')))
+    FROM pg_database d WHERE datname = ANY (:'databases') AND NOT has_database_privilege('public', oid, 'CONNECT');
+RESET jit;
 -- The columns of the locale provider differ between the versions.
 SELECT json_build_array('locale', datname, pg_encoding_to_char(encoding), datcollate, datctype,
         CASE j ->> 'datlocprovider' WHEN 'i' THEN 'icu' WHEN 'b' THEN 'builtin' ELSE 'libc' END, coalesce(j ->> 'datlocale', j ->> 'daticulocale'))

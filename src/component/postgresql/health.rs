@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::deviation::{deviations, login_lines, roles};
-use super::{databases, extensions, sessions, slots};
+use super::{Object, access, databases, extensions, logins, sessions, slots};
 use crate::cluster::{Cluster, NodeName, NodeRole};
 use crate::component::{Ends, FindingKind, Names, hints, parts, patroni};
 use crate::health::{Answers, Database, Evidence, Finding, Scope, Told, Wanted};
@@ -18,6 +18,7 @@ pub(super) const KINDS: &[FindingKind] = &[
     FindingKind::new(slots::RETENTION).ends(Ends::Never),
     FindingKind::new(slots::cleanup::STRANDED).ends(Ends::ByItself),
     FindingKind::new(extensions::ID).ends(Ends::Never),
+    FindingKind::new(access::ID).ends(Ends::Never),
     FindingKind::new(databases::UNUSABLE).ends(Ends::Never),
     FindingKind::new(databases::PREPARED).ends(Ends::Never),
     FindingKind::new("host.tcp").ends(Ends::Never),
@@ -51,20 +52,22 @@ pub(super) fn findings(evidence: &Evidence<'_>) -> Vec<Finding> {
         answers.iter().filter_map(|(name, probe)| Some((*name, probe.postgresql.as_ref()?.ok()?))).collect();
     let silent = open(cluster, answers, leader);
     let Some(best) = leader.and_then(|leader| told.get(leader)).or_else(|| told.values().next()) else {
-        return silent.into_iter().collect();
+        let leader = leader.and_then(|leader| answers.get(leader)?.database());
+        return silent.into_iter().chain(leader.and_then(|leader| closed_databases(cluster, leader))).collect();
     };
     let judged = [
         primary(&told),
         parameters(cluster, wanted, answers, &told),
         sessions::judge(cluster, wanted, best, leader),
         hba(wanted, &told),
-        role_findings(cluster, best),
+        role_findings(&roles(cluster, best)),
     ];
     let of_slots = slots::permanent(cluster, &told, leader).into_iter().chain(slots::retention(cluster, &told));
     let of_contents = extensions::findings(&told, best).into_iter().chain(databases::findings(best));
     silent
         .into_iter()
         .chain(judged)
+        .chain(access::finding(cluster, best))
         .chain(of_contents)
         .chain(program(&told))
         .chain(of_slots)
@@ -252,9 +255,17 @@ fn hba(wanted: Wanted<'_>, told: &BTreeMap<&NodeName, &Database>) -> Finding {
     ))
 }
 
-fn role_findings(cluster: &Cluster, database: &Database) -> Finding {
+/// Reports the databases that accept no connections. The query of `status` shows no other fault of a role or database.
+fn closed_databases(cluster: &Cluster, leader: &Database) -> Option<Finding> {
+    let names = cluster.postgresql.databases.iter().map(|database| database.name.as_str());
+    let closed = names.filter(|name| leader.closed.contains(*name));
+    let all: BTreeMap<_, _> = closed.map(|name| (Object::Database(name).key(), logins::closed(name))).collect();
+    (!all.is_empty()).then(|| role_findings(&all))
+}
+
+/// Summarizes the faults of roles and databases, which are given by [`Object::key`].
+fn role_findings(all: &BTreeMap<String, Message>) -> Finding {
     const ID: &str = "postgresql.roles";
-    let all = roles(cluster, database);
     let mut wrong: Vec<Message> = all.values().take(NAMED).cloned().collect();
     wrong.extend((all.len() > NAMED).then(|| {
         plural!(all.len() - NAMED, "{count} more role or database differs", "{count} more roles or databases differ")

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::Object;
+use super::{Object, access};
 use crate::cluster::{
     Cluster, NodeName, PROBE_ROLE, REPLICATION_ROLE, REWIND_ROLE, SUPERUSER, Secret, SecretName, Secrets,
     UNKNOWN_PASSWORD,
@@ -46,12 +46,19 @@ pub fn failures(cluster: &Cluster, database: &Database) -> BTreeMap<String, Mess
     for wanted in &cluster.postgresql.databases {
         let name = wanted.name.as_str();
         if database.closed.contains(name) {
-            found.insert(Object::Database(name).key(), msg!("database {name} does not accept connections"));
+            found.insert(Object::Database(name).key(), closed(name));
         } else if database.closed_to_owner.contains(name) {
             found.insert(Object::Database(name).key(), msg!("database {name} does not grant CONNECT to its owner"));
+        } else if let Some(text) = access::missing_grants(wanted, database) {
+            found.insert(Object::Database(name).key(), text);
         }
     }
     found
+}
+
+/// Describes a database that has `ALLOW_CONNECTIONS false` or a connection limit of 0.
+pub(super) fn closed(name: &str) -> Message {
+    msg!("database {name} does not accept connections")
 }
 
 /// Describes a role that has NOLOGIN, an expired password or a connection limit of 0.

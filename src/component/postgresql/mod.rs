@@ -1,5 +1,6 @@
 //! PostgreSQL: its parameters and host rules (both reach it through Patroni), its packages and masked units, its roles.
 
+mod access;
 mod databases;
 mod defaults;
 mod deviation;

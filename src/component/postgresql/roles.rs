@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 
 use super::Object;
+use super::access;
 use super::locales;
 use super::memberships;
 use super::sessions::{SESSION_LIMITS, exemptions};
@@ -71,10 +72,11 @@ pub fn roles(inputs: Inputs) -> Result<BTreeMap<String, Content>, RenderError> {
         // CREATE DATABASE can't stand in a block of code: psql runs the statement that the query returns.
         let sql = format!(
             "SELECT {}{locale} WHERE NOT EXISTS (SELECT FROM pg_database WHERE datname = {})\n\\gexec\n\
-             ALTER DATABASE {quoted} OWNER TO {owner};\n{}",
+             ALTER DATABASE {quoted} OWNER TO {owner};\n{}{}",
             literal(&format!("CREATE DATABASE {quoted} OWNER {owner}{}", super::tablespaces::clause(database))),
             literal(name),
-            own("DATABASE", name, &database.parameters)
+            own("DATABASE", name, &database.parameters),
+            access::grants(database)
         );
         roles.insert(Object::Database(name).key(), Content::new(sql));
     }
@@ -113,7 +115,8 @@ pub fn roles_sql(roles: &BTreeMap<String, Content>, named: &BTreeSet<String>) ->
         .partition(|(key, _)| matches!(Object::from_key(key), Some(Object::Database(_))));
     sql.push_str(&memberships::ordered(roles.into_iter().map(|(_, content)| content.expose()), named));
     sql.extend(databases.into_iter().map(|(_, content)| content.expose()));
-    sql.push_str(&reopened(named));
+    let databases = array(named.iter().filter_map(|key| Object::from_key(key)?.database()));
+    sql.extend([access::revocations(&databases), reopened(&databases)]);
     let named: Vec<String> = named.iter().map(|name| literal(name)).collect();
     let former = format!("FROM quorate.given WHERE at < :'began' AND kind || ' ' || name IN ({})", named.join(", "));
     // Others may have been let write to all tables, so no statement stands there. An extension's parameter has a name of two parts.
@@ -138,9 +141,8 @@ fn replication_roles(named: &BTreeSet<String>) -> String {
     sql
 }
 
-/// Lets the owners of the named databases connect again. Other connection limits and privileges are not changed.
-fn reopened(named: &BTreeSet<String>) -> String {
-    let databases = array(named.iter().filter_map(|key| Object::from_key(key)?.database()));
+/// Lets the owners of the databases in an array constant connect again. Other connection limits and privileges are not changed.
+fn reopened(databases: &str) -> String {
     let repairs = [
         ("format('ALTER DATABASE %I ALLOW_CONNECTIONS true', datname)", "NOT datallowconn"),
         ("format('ALTER DATABASE %I CONNECTION LIMIT -1', datname)", "datconnlimit = 0"),

@@ -1,0 +1,143 @@
+//! The CONNECT privilege on the databases of the inventory.
+//!
+//! quorate grants it only to the owner and to the roles in `connect`. If other keys suggest that a role needs a database, a missing
+//! privilege is reported and not granted, because a DBA may have revoked it on purpose.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::sql::{identifier, literal};
+use crate::cluster::hba::Name;
+use crate::cluster::{self, Cluster, ObjectName, Role, SUPERUSER};
+use crate::health::{Database, Finding};
+use crate::message::{Message, msg};
+
+pub(super) const ID: &str = "postgresql.connect";
+
+/// The predefined roles that give access to the tables of every database.
+const ALL_DATA: [&str; 2] = ["pg_read_all_data", "pg_write_all_data"];
+
+/// The number of roles that one finding names.
+const NAMED: usize = 10;
+
+/// Returns the SQL that grants CONNECT to the roles in `connect`, and records the grants. It is empty without that key.
+pub(super) fn grants(database: &cluster::Database) -> String {
+    let name = database.name.as_str();
+    let grant = |role: &str| {
+        format!(
+            "GRANT CONNECT ON DATABASE {} TO {};\n\
+             INSERT INTO quorate.given VALUES ('connect', {}, {}, clock_timestamp())\n\
+             ON CONFLICT (kind, name, parameter) DO UPDATE SET at = excluded.at;\n",
+            identifier(name),
+            identifier(role),
+            literal(name),
+            literal(role)
+        )
+    };
+    listed(database).collect::<BTreeSet<_>>().into_iter().map(grant).collect()
+}
+
+/// Returns the SQL that revokes the recorded grants which this run has not repeated. `databases` is an array constant.
+pub(super) fn revocations(databases: &str) -> String {
+    let former = format!("FROM quorate.given WHERE at < :'began' AND kind = 'connect' AND name = ANY ({databases})");
+    format!(
+        "SELECT format('REVOKE CONNECT ON DATABASE %I FROM %I', name, parameter) {former}\n\
+         AND parameter IN (SELECT rolname FROM pg_roles JOIN pg_database ON datname = name AND datdba <> pg_roles.oid)\n\\gexec\n\
+         DELETE {former};\n"
+    )
+}
+
+fn listed(database: &cluster::Database) -> impl Iterator<Item = &str> {
+    database.connect.iter().flatten().map(ObjectName::as_str)
+}
+
+/// Describes the roles in `connect` that lack the privilege. `quorate apply` grants it.
+pub(super) fn missing_grants(wanted: &cluster::Database, leader: &Database) -> Option<Message> {
+    let name = wanted.name.as_str();
+    let roles: Vec<&str> =
+        listed(wanted).filter(|role| *role != SUPERUSER && !leader.may_connect(role, name)).take(NAMED).collect();
+    (!roles.is_empty()).then(|| msg!("database {name} does not grant CONNECT to {roles}", roles = roles.join(", ")))
+}
+
+/// Reports the roles that cannot connect to a database which they seem to need, and that `quorate apply` does not repair.
+pub(super) fn finding(cluster: &Cluster, leader: &Database) -> Option<Finding> {
+    if leader.restricted.is_empty() {
+        return None;
+    }
+    let postgresql = &cluster.postgresql;
+    let roles: BTreeMap<&str, &Role> = postgresql.roles.iter().map(|role| (role.name.as_str(), role)).collect();
+    let named = named_databases(cluster, leader);
+    let databases: BTreeMap<&str, &cluster::Database> =
+        postgresql.databases.iter().map(|database| (database.name.as_str(), database)).collect();
+    let (mut texts, mut faults) = (Vec::new(), Vec::new());
+    for (&name, role) in roles.iter().filter(|(name, role)| role.login && leader.roles.contains_key(**name)) {
+        let groups = with_groups(name, &roles);
+        let is_granted = |database: &cluster::Database| {
+            groups.contains(database.owner.as_str()) || listed(database).any(|role| groups.contains(role))
+        };
+        let mut needed = named.get(name).cloned().unwrap_or_default();
+        let has_database =
+            || postgresql.databases.iter().any(|one| is_granted(one) || leader.may_connect(name, one.name.as_str()));
+        // A role with other predefined roles or with these attributes may need only the database `postgres`, or its own.
+        let has_other_purpose =
+            role.replication || role.createdb || role.createrole || groups.iter().any(|group| group.starts_with("pg_"));
+        let has_all_data = ALL_DATA.iter().any(|group| groups.contains(group));
+        if has_all_data && !has_database() {
+            needed.extend(databases.keys().map(ToString::to_string));
+        } else if has_all_data || (needed.is_empty() && !has_other_purpose && !has_database()) {
+            let unlisted = databases.iter().filter(|(_, database)| database.connect.is_none());
+            needed.extend(unlisted.map(|(database, _)| (*database).to_owned()));
+        }
+        needed.retain(|database| {
+            !leader.may_connect(name, database) && !databases.get(database.as_str()).is_some_and(|one| is_granted(one))
+        });
+        if !needed.is_empty() {
+            let shown = needed.iter().take(NAMED).map(String::as_str).collect::<Vec<_>>().join(", ");
+            texts.push(msg!("role {name} lacks the CONNECT privilege on {databases}", databases = shown));
+            faults.push(format!("{name}/{shown}"));
+        }
+    }
+    (!texts.is_empty()).then(|| {
+        Finding::degraded(ID, "cluster", Message::clauses(texts.into_iter().take(NAMED))).with_faults(faults).remedy(msg!(
+            "Add the role to `connect` of the database in `postgresql.databases` and run `quorate apply`, or run GRANT CONNECT yourself. If the role must not connect, set `connect` without it (`connect: []` is valid), and remove any `hba` rule that names both."
+        ))
+    })
+}
+
+/// Returns the databases that the inventory names for each role: in a `pg_hba.conf` rule, or as the database of a logical slot.
+fn named_databases(cluster: &Cluster, leader: &Database) -> BTreeMap<String, BTreeSet<String>> {
+    let postgresql = &cluster.postgresql;
+    let mut named: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
+    for rule in postgresql.hba.iter().filter(|rule| !rule.rejects()) {
+        for role in rule.roles() {
+            let Name::Exact(role) = role else { continue };
+            let databases = rule.databases().into_iter().filter_map(|database| match database {
+                Name::Exact(name) => Some(name),
+                Name::SameUser => Some(role.clone()),
+                Name::All | Name::Replication | Name::Pattern(_) => None,
+            });
+            named.entry(role.clone()).or_default().extend(databases);
+        }
+    }
+    // The inventory does not name the client of a slot, so one replication role that can connect is enough.
+    let clients = postgresql.roles.iter().filter(|role| role.login && role.replication).map(|role| role.name.as_str());
+    for database in postgresql.slots.iter().filter_map(|slot| Some(slot.decoding.as_ref()?.database.as_str())) {
+        if !clients.clone().any(|role| leader.may_connect(role, database)) {
+            for role in clients.clone() {
+                named.entry(role.to_owned()).or_default().insert(database.to_owned());
+            }
+        }
+    }
+    named
+}
+
+/// Returns a role, and the roles whose privileges it inherits according to the inventory.
+fn with_groups<'a>(role: &'a str, roles: &BTreeMap<&str, &'a Role>) -> BTreeSet<&'a str> {
+    let (mut found, mut open) = (BTreeSet::new(), vec![role]);
+    while let Some(name) = open.pop() {
+        if let Some(&role) = roles.get(name).filter(|_| !found.contains(name)) {
+            open.extend(role.member_of.iter().map(ObjectName::as_str));
+        }
+        found.insert(name);
+    }
+    found
+}
