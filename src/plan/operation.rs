@@ -8,7 +8,7 @@ use crate::component::{patroni, postgresql};
 use crate::health::{ClusterState, Finding, Level};
 use crate::message::{Message, ToMessage, msg};
 
-mod guards;
+pub(super) mod guards;
 
 use guards::{candidate, is_last, needed, needed_role, no_failover, transaction, wrong_role};
 pub use guards::{named_candidate, no_candidate, not_ready, promotion_refusals, runtime_refusals, split_brain_risk};
@@ -95,11 +95,7 @@ impl Operation {
         match self {
             Self::Recover(_) | Self::Resume | Self::Failover(_) | Self::RestoreInPlace(..) => Vec::new(),
             Self::Switchover(Some(to)) if to == leader => Vec::new(),
-            Self::Switchover(to) => {
-                let to = to.clone().or_else(|| complete_candidate(cluster, cluster_state, leader));
-                let expected = to.as_ref().or_else(|| super::candidate(cluster, cluster_state, leader));
-                vec![database::switchover(cluster, cluster_state, leader, to.as_ref(), expected, Origin::Operator)]
-            }
+            Self::Switchover(to) => vec![switchover(cluster, cluster_state, leader, to.as_ref())],
             Self::Restart(nodes) => {
                 let asked = |name: &&NodeName| nodes.is_empty() || nodes.contains(*name);
                 let names = || cluster.database_nodes().map(|node| &node.name).filter(asked);
@@ -172,7 +168,10 @@ impl Operation {
             Self::Pause | Self::Resume | Self::RestoreInPlace(..) => return Vec::new(),
             Self::Reinit(node) if node == leader => {
                 let text = msg!("cannot reinitialize {node}: it is the leader");
-                return vec![Finding::down("change.leader", node, text).remedy(guards::SWITCH_OVER_FIRST.to_message())];
+                return vec![
+                    Finding::down("change.leader", node, text)
+                        .remedy(guards::change_leader_first(cluster_state, leader)),
+                ];
             }
             Self::Reinit(node) if is_last(cluster_state, leader, node) => {
                 let text = msg!(
@@ -225,6 +224,22 @@ impl Operation {
     }
 }
 
+/// Returns the switchover to the named replica, or to the best candidate.
+fn switchover(cluster: &Cluster, state: &ClusterState, leader: &NodeName, named: Option<&NodeName>) -> Action {
+    let to = named.cloned().or_else(|| complete_candidate(cluster, state, leader));
+    let expected = to.as_ref().or_else(|| super::candidate(cluster, state, leader));
+    let action = database::switchover(cluster, state, leader, to.as_ref(), expected, Origin::Operator);
+    match named.filter(|node| guards::lacks_synchronous_role(state, node)) {
+        None => action,
+        Some(node) if cluster.durability == Durability::Quorum => {
+            action.because(msg!("waits until Patroni has made {node} a quorum standby"))
+        }
+        Some(node) => action.because(msg!(
+            "first makes {node} a synchronous standby by raising synchronous_node_count, which is reset after the switchover"
+        )),
+    }
+}
+
 /// Chooses the candidate in advance if a replica lacks a library, so that the switchover cannot promote that replica by chance.
 fn complete_candidate(cluster: &Cluster, state: &ClusterState, leader: &NodeName) -> Option<NodeName> {
     let of_leader = state.databases.get(leader)?;
@@ -235,7 +250,7 @@ fn complete_candidate(cluster: &Cluster, state: &ClusterState, leader: &NodeName
         return None;
     }
     let complete = state.streaming.iter().filter(|name| !lacks(name));
-    let complete = complete.filter(|name| candidate(cluster, state, leader, name).is_none());
+    let complete = complete.filter(|name| guards::is_eligible(cluster, state, leader, name));
     let complete = complete.filter(|name| promotion_refusals(state, name).is_empty());
     let preferred = complete.min_by_key(|name| std::cmp::Reverse(cluster.node(name).map(|node| node.tags.priority())));
     preferred.or_else(|| super::candidate(cluster, state, leader)).cloned()
@@ -282,9 +297,7 @@ fn restore(cluster: &Cluster, leader: &NodeName, moment: &str) -> Action {
     } else {
         msg!("reads and writes stop for a few seconds, and each replica is unavailable until it has been reinitialized")
     };
-    let lost = msg!(
-        "changes made after {moment} are removed from the database, but the previous data directory is kept on {leader}"
-    );
+    let lost = msg!("the database returns to its state at {moment}; the data that this replaces is kept on {leader}");
     action.effect(Message::clauses([away, lost]))
 }
 

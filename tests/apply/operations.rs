@@ -31,6 +31,7 @@ fn state() -> ClusterState {
         leader: Some(name("db01")),
         streaming: [name("db02"), name("db03")].into(),
         synchronous: [name("db02")].into(),
+        members: ["db01", "db02", "db03"].map(name).into(),
         ..ClusterState::default()
     }
 }
@@ -67,7 +68,7 @@ fn a_moment_at_which_it_would_harm_is_refused() {
         (&anyone, state(), none.clone()),
         (&to("db02"), state(), none.clone()),
         (&to("db01"), state(), none.clone()),
-        (&to("db03"), state(), (vec!["change.candidate"], "db03 is not a synchronous standby")),
+        (&to("db03"), state(), none.clone()),
         (&to("db03"), changed(|state| state.synchronous.clear()), none.clone()),
         (
             &to("db03"),
@@ -475,6 +476,82 @@ fn a_switchover_that_breaks_anywhere_is_no_trouble_to_the_next(sweep: Sweep) {
     }
 }
 sweep!(a_switchover_that_breaks_anywhere_is_no_trouble_to_the_next);
+
+fn synchronous_count(world: &Shared) -> Option<u64> {
+    world.with(|world| world.dcs["synchronous_node_count"].as_u64())
+}
+
+#[test]
+fn a_switchover_makes_an_asynchronous_replica_synchronous_first() {
+    let (bench, world) = (Bench::new(), Bench::installed());
+    let reasons = |node: &str| to(node).actions(&bench.cluster, &state()).remove(0).why;
+    assert!(reasons("db02").is_empty() && reasons("db03")[0].to_string().contains("synchronous_node_count"));
+    well(&bench.operate(&world, &to("db03")));
+    assert_eq!((leader(&world).as_str(), synchronous_count(&world)), ("db03", Some(1)));
+    assert_eq!(world.with(|world| world.members[&name("db02")].restarts), 0);
+    assert!(bench.plan(&world).unwrap().is_empty());
+}
+
+#[test]
+fn a_replica_with_the_nosync_tag_is_refused() {
+    let mut cluster = common::cluster(3);
+    cluster.nodes[2].tags.nosync = true;
+    let found = to("db03").refusals(&cluster, &state(), &[]);
+    assert!(matches!(&found[..], [one] if one.text.english().contains("`nosync`")), "{found:?}");
+    let asynchronous = ClusterState { synchronous: BTreeSet::new(), ..state() };
+    assert!(to("db03").refusals(&cluster, &asynchronous, &[]).is_empty());
+}
+
+/// A run that can still reach a host resets the count. After a killed run, `apply` does.
+fn a_raised_synchronous_count_does_not_remain(sweep: Sweep) {
+    let bench = Bench::new();
+    let whole = Bench::installed();
+    well(&bench.operate(&whole, &to("db03")));
+    for (at, id) in sweep.select(whole.ids(0).into_iter().enumerate()) {
+        for fault in [Fault::Dead, Fault::Code(1)] {
+            let world = Bench::installed();
+            world.with(|world| world.fault = Some((at, fault)));
+            let code = bench.operate(&world, &to("db03")).code();
+            let after = format!("{fault:?} at command {at}, {id:?}, exit code {code}");
+            world.with(|world| {
+                world.assert_fault_fired();
+                world.pass(40.0);
+            });
+            if synchronous_count(&world) != Some(1) {
+                assert_eq!(fault, Fault::Dead, "{after}");
+                let refusal = bench.operate(&world, &Operation::Switchover(None)).outcome.unwrap_err();
+                let names_apply = |finding: &Finding| finding.remedy.english().contains("quorate apply");
+                assert!(refusal.findings().iter().any(names_apply), "{after}: {refusal:?}");
+                assert_eq!(bench.run(&world).code(), 0, "{after}");
+            }
+            well(&bench.operate(&world, &to("db03")));
+            assert_eq!((leader(&world).as_str(), synchronous_count(&world)), ("db03", Some(1)), "{after}");
+            world.with(|world| assert!(world.switchovers == 1 && world.violations.is_empty(), "{after}"));
+        }
+    }
+}
+sweep!(a_raised_synchronous_count_does_not_remain);
+
+#[test]
+fn no_hint_advises_a_switchover_from_a_leader_that_does_not_respond() {
+    let mut state = state();
+    state.members.remove(&name("db01"));
+    state.streaming.clear();
+    state.voters.serving = ["db02", "db03"].map(name).into();
+    for (paused, hint) in [(false, "wait for the automatic failover"), (true, "maintenance mode prevents a failover")] {
+        state.paused = paused;
+        for operation in [
+            Operation::Remove([name("db01")].into()),
+            Operation::RemoveRole(name("db01"), quorate::cluster::NodeRole::Database),
+            Operation::Reinit(name("db01")),
+            Operation::Failover(name("db02")),
+        ] {
+            let (ids, text) = refused(&operation, &state, &[]);
+            assert_eq!(ids, ["change.leader"], "{operation:?}: {text}");
+            assert!(text.contains(hint) && !text.contains("switchover"), "{operation:?}: {text}");
+        }
+    }
+}
 
 #[test]
 fn only_the_actions_of_an_operation_count_as_requested() {

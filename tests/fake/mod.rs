@@ -110,6 +110,8 @@ pub(crate) struct World {
     vip_free_since: f64,
     timeline: u32,
     pub(crate) sync: Option<NodeName>,
+    /// The further synchronous standbys, while `synchronous_node_count` is above 1.
+    more_sync: Vec<NodeName>,
     /// Every command that arrived, in order.
     pub(crate) seen: Vec<(NodeName, Command)>,
     /// How many commands a host runs now, and the most that it ever ran at once.
@@ -285,6 +287,7 @@ impl Shared {
             vip_free_since: 0.0,
             timeline: 1,
             sync: None,
+            more_sync: Vec::new(),
             seen: Vec::new(),
             fault: None,
             dead: false,

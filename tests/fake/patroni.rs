@@ -207,6 +207,13 @@ impl World {
         } else if !self.sync.as_ref().is_some_and(|name| self.streams(name)) {
             self.sync = self.members.keys().find(|name| self.streams(name)).cloned();
         }
+        let count = usize::try_from(self.dcs["synchronous_node_count"].as_u64().unwrap_or(1)).unwrap();
+        let others = self.members.keys().filter(|name| self.sync.as_ref().is_some_and(|sync| sync != *name));
+        self.more_sync = others.filter(|name| self.streams(name)).take(count - 1).cloned().collect();
+    }
+
+    pub(super) fn is_synchronous(&self, name: &NodeName) -> bool {
+        self.sync.as_ref().is_some_and(|sync| sync == name || self.more_sync.contains(name))
     }
 
     fn look_at(&mut self, name: &NodeName) {

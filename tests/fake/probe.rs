@@ -39,6 +39,7 @@ impl World {
         }
         let refused = json!({"error": "connection refused"});
         let mut told = json!({"sql": Value::Null});
+        told["set_aside"] = json!({"ok": {"has_restore_program": true, "data": []}});
         if request.vip.is_some() {
             told["vip"] = json!({"ok": self.vip.as_ref() == Some(name)});
         }
@@ -170,7 +171,7 @@ impl World {
             .map(|(node, member)| {
                 let leads = self.leader.as_ref() == Some(node) && self.is_locked();
                 let state = self.state(node);
-                let role = match (leads, self.sync.as_ref() == Some(node)) {
+                let role = match (leads, self.is_synchronous(node)) {
                     (true, _) => "leader",
                     (_, true) => "sync_standby",
                     _ => "replica",

@@ -24,7 +24,7 @@ impl World {
             match pair[0].as_str() {
                 "file" => paths.push(word),
                 "unit" => add("units", unit(machine, &word)),
-                "script" | "trace" | "alone" | "port" => {}
+                "script" | "trace" | "alone" | "port" | "former" => {}
                 kind if machine.holds_data(&word) => {
                     let owner = if kind == "etcd" { "etcd" } else { "postgres" };
                     add("data", format!("{kind}\tyes\t{owner}\t4096\t1795386908\tyes\t{word}\t{word}\n"));

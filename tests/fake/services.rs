@@ -117,6 +117,11 @@ impl World {
                 assert!(self.leader.as_ref() != Some(&node), "the leader's data is deleted");
                 http(self.restart_postgresql(&node))
             }
+            PatroniOperation::Switchover { candidate, .. }
+                if self.sync.is_some() && !self.is_synchronous(&NodeName::new(candidate).unwrap()) =>
+            {
+                http((412, "candidate name does not match with sync_standby".to_owned(), 0.0))
+            }
             PatroniOperation::Switchover { leader, candidate, .. } => http(self.change_leader(leader, candidate)),
             PatroniOperation::Failover { candidate } => {
                 self.lock_expired = 0.0..0.0;

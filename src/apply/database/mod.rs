@@ -14,3 +14,4 @@ pub(super) mod server;
 pub(super) mod settings;
 pub(super) mod sql;
 pub(super) mod switchover;
+mod synchronous;

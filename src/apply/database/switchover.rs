@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::{backlog, candidate, promotion, server, settings, sql};
+use super::{backlog, candidate, promotion, server, settings, sql, synchronous};
 use crate::apply::call::{self, MARGIN, SWITCHOVER_LIMIT};
 use crate::apply::error::ApplyError;
 use crate::apply::failure::{FailureKind, StepFailure};
@@ -135,7 +135,13 @@ async fn try_switchover(
     }
     let state = ClusterState { obstacles: current.obstacles, ..cluster_state.clone() };
     let candidate = candidate::wait_until_ready(run, action, leader, to, state).await?;
-    let gap_ms = switch_leader(run, leader, &candidate, &cluster_state).await?;
+    sql::checkpoint(run, leader).await?;
+    let switch = Box::pin(switch_leader(run, leader, &candidate, &cluster_state));
+    // A candidate that quorate has chosen is a synchronous standby already.
+    let gap_ms = match to {
+        Some(to) => Box::pin(synchronous::while_synchronous(run, leader, to, switch)).await?,
+        None => switch.await?,
+    };
     let began = Instant::now();
     match health::all_members_recovered(run, 120).await {
         Err(error) if requested => Err(error),
@@ -157,7 +163,6 @@ async fn switch_leader(
     cluster_state: &ClusterState,
 ) -> Result<Option<u64>, ApplyError> {
     let host = run.host(leader)?;
-    sql::checkpoint(run, leader).await?;
     let promoted = run.host(candidate)?;
     for (host, script) in [(promoted, CHECK_TIMELINES), (host, ALLOW_FAST_STOP)] {
         step(run.events, host, Command::new("mark-handover", msg!("preparing the switchover"), script)).await?;

@@ -275,6 +275,11 @@ fn sync(cluster: &Cluster, members: &[Member]) -> Finding {
                 "{count} synchronous standby is streaming (expected: {wanted})",
                 "{count} synchronous standbys are streaming (expected: {wanted})"
             );
+            if found > wanted {
+                // An interrupted `switchover --to` leaves a higher count.
+                let remedy = msg!("Run `quorate apply` to reset synchronous_node_count to the inventory's value.");
+                return Finding::degraded(ID, "cluster", text).remedy(remedy);
+            }
             Finding::degraded(ID, "cluster", text).remedy(msg!("Make sure that a replica is streaming; Patroni then makes it a synchronous standby. Without a synchronous standby, commits are stored only on the leader (`durability: sync`) or are blocked (`sync-strict`)."))
         }
         Durability::Quorum => {

@@ -6,7 +6,7 @@ use crate::cluster::{Cluster, NodeName, NodeRole};
 use crate::component::checks::{resources, startup};
 use crate::component::{parts, patroni, postgresql};
 use crate::health::{ClusterState, Database, Finding, NodeEvent};
-use crate::message::{Message, Phrase, ToMessage, msg, phrase};
+use crate::message::{Message, msg};
 use crate::plan::Action;
 
 /// The largest lag of a candidate, in bytes. Writes stop while it replays this much.
@@ -14,8 +14,28 @@ const LAG: u64 = patroni::NEAR;
 /// The age in seconds above which an open transaction refuses a switchover.
 const TRANSACTION: u64 = 15;
 
-/// The hint for an operation that cannot be done on the leader.
-pub(super) const SWITCH_OVER_FIRST: Phrase = phrase!("Run `quorate switchover` first to make another node the leader.");
+/// Returns the hint for a leader whose Patroni does not respond. The other members list it until its lock expires, and a switchover
+/// away from it is impossible.
+pub(in crate::plan) fn silent_leader_hint(state: &ClusterState, leader: &NodeName) -> Option<Message> {
+    if state.members.contains(leader) {
+        return None;
+    }
+    Some(if state.paused {
+        msg!(
+            "The leader {leader} does not respond, and maintenance mode prevents a failover. Run `quorate status` to see the next step."
+        )
+    } else {
+        msg!(
+            "The leader {leader} does not respond. If it has failed, wait for the automatic failover until `quorate status` shows the new leader, then repeat the command. Otherwise, restore SSH access to the host."
+        )
+    })
+}
+
+/// Returns the hint for an operation that cannot be done on the leader.
+pub(super) fn change_leader_first(state: &ClusterState, leader: &NodeName) -> Message {
+    silent_leader_hint(state, leader)
+        .unwrap_or_else(|| msg!("Run `quorate switchover` first to make another node the leader."))
+}
 
 /// Returns whether a node is the only streaming replica.
 pub(super) fn is_last(state: &ClusterState, leader: &NodeName, node: &NodeName) -> bool {
@@ -35,6 +55,9 @@ pub(super) fn no_failover(cluster: &Cluster, state: &ClusterState, node: &NodeNa
         return refuse("change.quorum", msg!("cannot promote a replica while etcd has no quorum"), remedy);
     }
     if let Some(leader) = state.leader.as_ref().filter(|leader| *leader != node) {
+        if let Some(remedy) = silent_leader_hint(state, leader) {
+            return refuse("change.leader", msg!("{leader} still holds the leader lock"), remedy);
+        }
         let remedy = msg!("Run `quorate switchover --to {node}` to change the leader without losing data.");
         return refuse("change.leader", msg!("no failover is needed: {leader} is the leader"), remedy);
     }
@@ -174,7 +197,8 @@ fn no_replica(
     let mut stay = replicas.clone().filter(|name| !nodes.contains(*name));
     let has_others = stay.clone().next().is_some();
     let is_only_and_down = replicas.count() == 1 && !has_others && state.streaming.is_disjoint(nodes);
-    if is_only_and_down || stay.any(|name| state.streaming.contains(name)) {
+    // Removing the leader is refused anyway, and no replica streams from a leader that has failed.
+    if nodes.contains(leader) || is_only_and_down || stay.any(|name| state.streaming.contains(name)) {
         return None;
     }
     let text = msg!("no streaming replica would remain for a failover from {leader}");
@@ -201,7 +225,7 @@ fn stays(cluster: &Cluster, state: &ClusterState, leader: &NodeName, name: &Node
     let (ours, listed) = (cluster.node(name).is_some(), state.listed.contains_key(name.as_str()));
     if name == leader {
         let text = msg!("cannot remove {name}: it is the leader");
-        return Some(Finding::down("change.leader", name, text).remedy(SWITCH_OVER_FIRST.to_message()));
+        return Some(Finding::down("change.leader", name, text).remedy(change_leader_first(state, leader)));
     }
     if !ours && !listed && !state.voters.others.contains(name.as_str()) && !state.voters.unstarted {
         let nodes = parts::listed(cluster.nodes.iter().map(|node| &node.name));
@@ -240,18 +264,27 @@ pub(super) fn candidate(cluster: &Cluster, state: &ClusterState, leader: &NodeNa
     if !state.streaming.contains(to) {
         return Some(refuse(msg!("{to} is not streaming from {leader}")));
     }
-    (!state.synchronous.is_empty() && !state.synchronous.contains(to)).then(|| {
-        let restart =
-            fits.map(|node| msg!("Run `quorate restart {node}` to make Patroni choose another synchronous standby."));
-        refuse(msg!("{to} is not a synchronous standby and may be missing commits")).remedy(restart.unwrap_or_default())
+    (lacks_synchronous_role(state, to) && cluster.node(to).is_some_and(|node| node.tags.nosync)).then(|| {
+        refuse(msg!("{to} has the `nosync` tag, and Patroni switches over only to a synchronous standby"))
+            .remedy(msg!("Choose another replica, or remove the tag from the inventory and run `quorate apply`."))
     })
+}
+
+/// Returns whether a replica must become a synchronous standby before Patroni switches over to it.
+pub(super) fn lacks_synchronous_role(state: &ClusterState, node: &NodeName) -> bool {
+    !state.synchronous.is_empty() && !state.synchronous.contains(node)
+}
+
+/// Returns whether quorate may choose a replica. Only a replica that the operator has named is made a synchronous standby first.
+pub(super) fn is_eligible(cluster: &Cluster, state: &ClusterState, leader: &NodeName, node: &NodeName) -> bool {
+    !lacks_synchronous_role(state, node) && candidate(cluster, state, leader, node).is_none()
 }
 
 /// Returns the standby that a planned switchover names, if it can still be promoted. It takes precedence over a new choice,
 /// because under load the standby with the least lag changes from one second to the next.
 pub fn named_candidate<'a>(cluster: &Cluster, state: &ClusterState, action: &'a Action) -> Option<&'a NodeName> {
     let switchover = action.switchover()?;
-    switchover.expected.as_ref().filter(|to| candidate(cluster, state, &switchover.from, to).is_none())
+    switchover.expected.as_ref().filter(|to| is_eligible(cluster, state, &switchover.from, to))
 }
 
 /// Returns what a replica must still catch up on before a switchover: WAL, permanent slots and collation versions.

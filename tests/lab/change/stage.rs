@@ -300,6 +300,12 @@ impl Stage {
         self.pids = self.lab.pids();
     }
 
+    /// Boots one host. Other hosts that are off stay off.
+    pub(crate) fn boot_host(&mut self, node: &str) {
+        self.lab.boot_host(node);
+        self.pids = self.lab.pids();
+    }
+
     /// Switches a host off as by its power switch: it has no time to say so to anybody, nor to end the command.
     pub(crate) fn switch_off(&self, node: &str) {
         let _ = Run::of(&mut self.inside(node, &["systemctl", "poweroff", "-ff"]));
@@ -401,14 +407,9 @@ impl Stage {
         until("the VIP on another host", || (self.holder() != leader).then_some(leader))
     }
 
-    /// Switches over to a replica, after making it the synchronous standby.
+    /// Switches over to a replica.
     #[track_caller]
     pub(crate) fn switch_over_to(&self, node: &str) {
-        let query = "SELECT application_name FROM pg_stat_replication WHERE sync_state = 'sync'";
-        let standby = until("a synchronous standby", || self.sql(self.leader(), query).filter(|name| !name.is_empty()));
-        if standby != node {
-            self.run(&["restart", &standby, "--yes"]).exits(0);
-        }
         self.run(&["switchover", "--to", node, "--yes"]).exits(0);
     }
 
