@@ -74,6 +74,8 @@ pub(crate) fn run(context: &Context, verb: &Destroy) -> Result<ExitCode, Failure
     let job = Job { context, input: &input, verb, words };
     let result = progress::follow(context, "destroy", async |events| {
         let (mut fleet, unreachable) = job.fleet().await?;
+        context.compare_inventory(&fleet).await;
+        context.show_outdated();
         let done = job.work(&mut fleet, events).await;
         fleet.close().await;
         Ok((done?, unreachable))

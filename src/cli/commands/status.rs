@@ -66,7 +66,7 @@ pub(crate) fn run(context: &Context, verb: &Status) -> Result<ExitCode, Failure>
     if verb.watch {
         return live(context, &context.cluster_to_ask()?, Duration::from_secs(verb.timeout));
     }
-    let look = context.cluster_to_ask().and_then(|cluster| look(context, &cluster, Duration::from_secs(verb.timeout)));
+    let look = context.cluster_to_ask().and_then(|cluster| look(context, &cluster, verb));
     match verb.format {
         Some(Format::Nagios) => {
             let (text, code) = look.map_or_else(|failure| (unknown(&failure), UNKNOWN), |look| nagios(&look));
@@ -93,11 +93,16 @@ pub(crate) fn run(context: &Context, verb: &Status) -> Result<ExitCode, Failure>
     }
 }
 
-fn look(context: &Context, cluster: &Cluster, patience: Duration) -> Result<Look, Failure> {
+fn look(context: &Context, cluster: &Cluster, verb: &Status) -> Result<Look, Failure> {
+    let patience = Duration::from_secs(verb.timeout);
+    let shows_hints = !matches!(verb.format, Some(Format::Prometheus | Format::Nagios));
     let ask = async {
         let mut watch = Watch::start(cluster, patience, patience);
-        let look = verify::status(cluster, watch.complete().await);
+        let mut look = verify::status(cluster, watch.complete().await);
         watch.check_format().map_err(quorate::observe::ObserveError::from)?;
+        if shows_hints {
+            context.review_remedies(&mut look.findings).await;
+        }
         Ok::<_, Failure>(look)
     };
     context.step(CHECKING_HOSTS, ask)
@@ -115,11 +120,12 @@ fn live(context: &Context, cluster: &Cluster, patience: Duration) -> Result<Exit
         let (mut last, mut past): (Option<Look>, Vec<String>) = (None, Vec::new());
         Screen::draw(&context.out.translate(msg!("checking all hosts; press q to quit")), context.out);
         loop {
-            let look = tokio::select! {
+            let mut look = tokio::select! {
                 probes = watch.next() => verify::status(cluster, probes),
                 () = screen.left() => return Ok(ExitCode::SUCCESS),
             };
             watch.check_format().map_err(quorate::observe::ObserveError::from)?;
+            context.review_remedies(&mut look.findings).await;
             let now = Timestamp::now().strftime("%T").to_string();
             let news = last.iter().flat_map(|last| changes(last, &look));
             past.extend(news.map(|change| format!("{now}  {}", context.out.translate(change))));
