@@ -78,6 +78,8 @@ pub enum ApplyError {
     Declined,
     /// The passwords of all internal roles would change without `--rotate-secrets`; nothing was changed.
     OtherSecrets,
+    /// The plan removes these kinds of protection from a protected cluster without `--remove-protection`; nothing was changed.
+    RemovesProtection(Message),
     /// A signal stopped the run between two actions.
     Stopped(u8),
     /// A change failed and was rolled back.
@@ -136,6 +138,9 @@ impl ToMessage for ApplyError {
             Self::OtherSecrets => {
                 unchanged(msg!("refusing to change the passwords of all of the cluster's internal roles at once"))
             }
+            Self::RemovesProtection(kinds) => unchanged(msg!(
+                "refusing to remove protection ({kinds}), because `protect: true` is set for this cluster"
+            )),
             Self::Stopped(_) => msg!("stopped by a signal; no action was left half done"),
             Self::RolledBack { action, place, cause } => because(
                 msg!("{action} failed and was rolled back ({place}); the remaining actions were not run"),
@@ -185,7 +190,11 @@ impl ApplyError {
     pub fn exit_code(&self) -> u8 {
         match self {
             Self::Observe(error) => error.exit_code(),
-            Self::NotApproved(_) | Self::Declined | Self::OtherSecrets | Self::Unsuited(_) => exit::REFUSED,
+            Self::NotApproved(_)
+            | Self::Declined
+            | Self::OtherSecrets
+            | Self::RemovesProtection(_)
+            | Self::Unsuited(_) => exit::REFUSED,
             Self::Locked(_) | Self::Stale(_) => exit::LOCKED,
             Self::Artifact(_) => exit::ARTIFACT,
             Self::Build { .. } | Self::Unfit(_) | Self::Archive { .. } | Self::Check(_) => exit::BUILD,
@@ -240,6 +249,9 @@ impl ApplyError {
             }
             Self::OtherSecrets => msg!(
                 "This is probably not the secrets file that the cluster was installed with. Use the original secrets file, or run `quorate secrets recover` if it is lost. To change the passwords intentionally, add `--rotate-secrets`."
+            ),
+            Self::RemovesProtection(_) => msg!(
+                "Check that this is the current inventory of the cluster. To remove the protection intentionally, add `--remove-protection`."
             ),
             Self::RolledBack { .. } => msg!(
                 "Fix the cause in the inventory, then run `quorate apply` again. Actions that completed before the failure remain in effect."

@@ -17,6 +17,7 @@ use super::{lock, other_runs, record, service};
 use crate::health::{Finding, Level, Verdict};
 use crate::host::Fleet;
 use crate::observe::{Event, Events, Observation, RunContext, VipWrite};
+use crate::plan::{InventoryValues, applied};
 
 /// Brings a cluster to the state that the inventory describes. `approve` receives the observation and its plan before anything is
 /// changed, and may refuse it.
@@ -29,13 +30,33 @@ pub async fn apply(
     events: &Events,
     approve: impl AsyncFnOnce(&Observation) -> Result<(), ApplyError>,
 ) -> Result<Outcome, ApplyError> {
+    Box::pin(apply_stage(context, fleet, events, |_| None, approve)).await
+}
+
+/// Runs one stage of a change. See [`Options::read_inventory`] for `read_inventory`.
+async fn apply_stage(
+    context: &RunContext<'_>,
+    fleet: &mut Fleet,
+    events: &Events,
+    read_inventory: fn(&str) -> Option<InventoryValues>,
+    approve: impl AsyncFnOnce(&Observation) -> Result<(), ApplyError>,
+) -> Result<Outcome, ApplyError> {
     let approved = observe(context, fleet, events).await?;
     // A change that takes several runs, such as an upgrade through an intermediate version, is planned one part at a time.
     let part = approved.part.clone();
     let context = &RunContext { cluster: part.as_ref().unwrap_or(context.cluster), ..*context };
     check_preconditions(context, fleet, &approved).await?;
     if approved.plan.is_empty() {
-        return Box::pin(verify_unchanged(context, fleet, events, approved)).await;
+        let was_protected = approved.situation(context).was_protected();
+        let new = &context.operator.inventory;
+        let former = applied(&approved.hosts).map(|applied| &applied.inventory).filter(|former| *former != new);
+        let is_edited = was_protected != context.cluster.protect
+            || former.is_some_and(|former| read_inventory(former) != read_inventory(new));
+        // An edit can remove protection without any action, such as the key `protect` itself.
+        if is_edited {
+            approve(&approved).await?;
+        }
+        return Box::pin(verify_unchanged(context, fleet, events, approved, is_edited)).await;
     }
     lock::wait_for_approval(fleet, events, approved.plan.actions.len(), approve(&approved)).await?;
     backlog::drain_before_plan(&Run { context, fleet, events, observation: &approved }).await?;
@@ -66,6 +87,8 @@ pub struct Options {
     pub one_stage: bool,
     /// Once the change is complete, delete old passwords and keys from the earlier generations.
     pub forget_old: bool,
+    /// Converts the text of an inventory to its values. An inventory with other values is recorded even if its plan is empty.
+    pub read_inventory: fn(&str) -> Option<InventoryValues>,
 }
 
 /// Repeats [`apply`] until a change with several stages is complete, or its next stage needs a host that was skipped.
@@ -77,7 +100,7 @@ pub async fn apply_stages(
     approve: impl AsyncFn(&Observation) -> Result<(), ApplyError>,
 ) -> Result<Outcome, ApplyError> {
     loop {
-        let outcome = Box::pin(apply(context, fleet, events, &approve)).await?;
+        let outcome = Box::pin(apply_stage(context, fleet, events, options.read_inventory, &approve)).await?;
         if options.one_stage || !outcome.goes_on || !outcome.changed {
             if options.forget_old && outcome.is_complete() {
                 record::forget_old(context.operator, fleet, events).await?;
@@ -190,19 +213,21 @@ async fn verify(run: &Run<'_>) -> Result<Vec<Finding>, ApplyError> {
     health::all_checks_pass(run).await
 }
 
-/// Verifies a cluster that needs no change. Records a generation if an earlier run was interrupted after its last change.
+/// Verifies a cluster that needs no change. Records a generation if an earlier run was interrupted after its last change, or if the
+/// inventory `is_edited` in values that need no action.
 async fn verify_unchanged(
     context: &RunContext<'_>,
     fleet: &mut Fleet,
     events: &Events,
     mut observation: Observation,
+    is_edited: bool,
 ) -> Result<Outcome, ApplyError> {
     events.send(Event::Phase { name: "verify" });
     health::refresh_after_transient_faults(context, fleet, &mut observation, events).await;
     let findings = observation.findings(context);
     events.send(Event::Judged { findings: findings.clone() });
     let mut generation = None;
-    if Verdict::of(&findings).level() == Level::Ok && !observation.is_kept() {
+    if Verdict::of(&findings).level() == Level::Ok && (is_edited || !observation.is_kept()) {
         let recorded = lock::with_lock(context.operator, fleet, async |fleet, run_id| {
             other_runs::ensure_none_since(fleet, &observation).await?;
             let run = Run { context, fleet, events, observation: &observation };

@@ -168,12 +168,14 @@ pub(super) async fn write_generation(run: &Run<'_>, run_id: &str) -> Result<u32,
             "at": at,
             "who": format!("{}@{}", operator.user, operator.machine),
             "command": operator.command,
+            "file": operator.file,
             "quorate": env!("CARGO_PKG_VERSION"),
             "build": env!("QUORATE_VERSION"),
             "versions": versions,
             "salt": salt,
             "roles": roles,
             "extensions": desired.extensions,
+            "protect": run.context.cluster.protect,
         })
     };
     on_all(run.fleet, |host| {

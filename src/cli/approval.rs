@@ -6,9 +6,9 @@ use clap::builder::PossibleValuesParser;
 use quorate::apply::ApplyError;
 use quorate::cluster::NodeName;
 use quorate::component::Sensitive;
-use quorate::message::{Message, msg};
+use quorate::message::{Message, ToMessage, msg};
 use quorate::observe::Observation;
-use quorate::plan::{self, Impact, Plan, Summary};
+use quorate::plan::{self, Explanation, Impact, Plan, Summary};
 
 use super::context::Context;
 use super::skip::Skip;
@@ -28,6 +28,7 @@ pub(crate) struct Limits {
 
 /// The limits of a run, and the options that approve it.
 #[derive(Debug, clap::Args)]
+#[expect(clippy::struct_excessive_bools, reason = "each is an independent option")]
 pub(crate) struct Approval {
     #[command(flatten)]
     pub(crate) limits: Limits,
@@ -37,13 +38,16 @@ pub(crate) struct Approval {
     /// Allow all internal passwords of the cluster to change at once; without this option, such a change is refused because it suggests a wrong secrets file
     #[arg(long)]
     rotate_secrets: bool,
+    /// Allow a plan that disables or weakens backups, TLS, the firewall or durability, although `protect: true` is set
+    #[arg(long)]
+    remove_protection: bool,
     /// After a successful run, delete old passwords and keys from the copies of earlier configurations that the hosts keep
     #[arg(long, conflicts_with = "skip_unreachable")]
     pub(crate) forget_old: bool,
 }
 
 /// The advisory checks, and one that only the operator can decide. Other checks that protect data, addresses or the quorum cannot be ignored.
-const IGNORABLE: [&str; 15] = [
+const IGNORABLE: [&str; 16] = [
     "memory.shared_buffers",
     "disk.space",
     "clock.offset",
@@ -59,6 +63,7 @@ const IGNORABLE: [&str; 15] = [
     "change.backup",
     "change.startup",
     "change.dropped_proxy",
+    "inventory.outdated",
 ];
 
 impl Limits {
@@ -86,14 +91,19 @@ impl Approval {
     }
 
     /// Approves or refuses a plan. At a terminal, every change needs a confirmation. Without one, an impact above `reload` needs an
-    /// option. A saved plan is already approved.
+    /// option. A saved plan is already approved, except for the removal of protection.
     pub(crate) async fn ask(
         &self,
         context: &Context,
         observation: &Observation,
+        explanation: &Explanation,
         saved: bool,
     ) -> Result<(), ApplyError> {
         let plan = &observation.plan;
+        if explanation.needs_option() && !self.remove_protection {
+            let kinds: BTreeSet<_> = explanation.losses.iter().map(|loss| loss.kind).collect();
+            return Err(ApplyError::RemovesProtection(Message::list(kinds.into_iter().map(Message::verbatim))));
+        }
         if let Some(above) = self.limits.above(plan) {
             return Err(ApplyError::NotApproved(above));
         }
@@ -105,8 +115,11 @@ impl Approval {
             return Ok(());
         }
         let summary = Summary::of(&plan.actions);
-        let questions =
-            [question(plan, summary)].into_iter().chain(sensitive.iter().map(|change| msg!("{change}. Are you sure?")));
+        // The losses include every reduction of durability.
+        let others = sensitive.iter().filter(|change| !matches!(change, Sensitive::Durability(_)));
+        let risks = explanation.losses.iter().map(|loss| loss.text.clone()).chain(others.map(ToMessage::to_message));
+        let questions: Vec<Message> =
+            [question(plan, summary)].into_iter().chain(risks.map(|change| msg!("{change}. Are you sure?"))).collect();
         for question in questions {
             match context.confirm(&question).await {
                 Some(false) => return Err(ApplyError::Declined),

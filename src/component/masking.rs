@@ -18,8 +18,17 @@ const WORDS: [&str; 9] =
 /// The same in a rule of `pg_hba.conf`, where a role may be named `author`.
 const HBA_WORDS: [&str; 2] = ["ldapbindpasswd", "radiussecret"];
 /// Words that only look like them.
-const HARMLESS: [&str; 7] =
-    ["etcd_auth_token", "_encryption", "_cert_auth", "_cluster_token", "authentication_timeout", "pgpass", "passfile"];
+const HARMLESS: [&str; 9] = [
+    "servers that pass",
+    "server passes",
+    "etcd_auth_token",
+    "_encryption",
+    "_cert_auth",
+    "_cluster_token",
+    "authentication_timeout",
+    "pgpass",
+    "passfile",
+];
 /// A value that is shorter may be an ordinary word elsewhere.
 const SHORTEST: usize = 6;
 

@@ -20,7 +20,7 @@ pub enum Sensitive {
     UnloggedTables(usize),
     /// The cluster itself logs in with another password: the role.
     Password(&'static str),
-    /// Clients may log in with another password: the role.
+    /// Clients must log in with another password: the role.
     Login(String),
 }
 
@@ -52,7 +52,7 @@ impl ToMessage for Sensitive {
             ),
             Self::Password(role) => msg!("the password of the cluster's internal role `{role}` changes"),
             Self::Login(role) => {
-                msg!("the role `{role}` is altered: if its password changes, clients need the new password to connect")
+                msg!("new connections as `{role}` need the new password; the old password stops working at once")
             }
         }
     }

@@ -2,7 +2,9 @@
 
 use super::{Action, ActionKind, Impact, Verb};
 use crate::cluster::ComponentName;
+use crate::component::pgbackrest;
 use crate::component::postgresql::Object;
+use crate::component::rules::{self, ClientEffect};
 use crate::message::{Message, ToMessage, msg};
 
 impl Action {
@@ -47,9 +49,19 @@ impl Action {
             Verb::Stop => msg!("stop {component}"),
             Verb::Leave => msg!("remove the node"),
             Verb::Recover => msg!("force a new {component} cluster"),
-            Verb::Restore => msg!("restore from backup"),
-            Verb::Remove => msg!("remove obsolete files"),
+            Verb::Restore => msg!("replace the data on all nodes"),
+            Verb::Remove if self.has_file(pgbackrest::CONFIGURATION) => msg!("stop backups"),
+            Verb::Remove => msg!("remove unused files"),
         }
+    }
+
+    /// Returns whether clients must use another address or port after the action.
+    pub fn changes_entry_address(&self) -> bool {
+        rules::all().any(|rule| rule.clients == ClientEffect::MustChange && self.rules.contains(&rule.id))
+    }
+
+    fn has_file(&self, path: &str) -> bool {
+        self.parts().values().flat_map(|part| &part.files).any(|file| file.path == path)
     }
 }
 
@@ -62,9 +74,7 @@ impl Impact {
             Self::RestartReplica => msg!("some sessions may be terminated"),
             Self::Switchover => msg!("sessions may be terminated and must then reconnect"),
             Self::RestartLeader => msg!("all sessions on the leader are terminated"),
-            Self::Outage => msg!(
-                "clients lose their connections until the change is complete; if the VIP or a port changes, they must use the new one"
-            ),
+            Self::Outage => msg!("clients lose their connections until the change is complete"),
             Self::DestroysData => msg!("data can be lost permanently"),
         }
     }

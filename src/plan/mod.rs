@@ -11,6 +11,8 @@ mod database;
 mod description;
 mod difference;
 mod drill;
+mod edits;
+mod explanation;
 mod extensions;
 mod forecast;
 mod host;
@@ -21,6 +23,7 @@ mod patch;
 mod phases;
 mod preflight;
 mod proof;
+mod protection;
 mod questions;
 mod reason;
 mod reboot;
@@ -53,6 +56,8 @@ pub use database::candidate;
 pub use description::object_label;
 pub use difference::{Cause, Difference, FileDifference, ObjectDifference, RunningDifference, SettingDifference};
 pub use drill::PlannedDrill;
+pub use edits::InventoryValues;
+pub use explanation::Explanation;
 pub use forecast::{Forecast, Forecasts, PackageUpgrade, PackageVersions, Transaction};
 pub use host::{HostView, Hosts, applied, left_out};
 pub use missing::{NodePlan, unclear};
@@ -62,6 +67,7 @@ pub use operation::{
 };
 pub use preflight::Preflight;
 pub use proof::proof;
+pub use protection::{Protection, ProtectionLoss};
 pub use questions::{
     Applied, Begun, Entry, LiveFiles, ObservedNode, UnitState, live_files, live_script, role_mark, state_args,
     state_script, survey_args, survey_script,
@@ -98,6 +104,8 @@ pub struct Plan {
     pub settings: SettingsChange,
     /// The roles and databases to create or update.
     pub roles: BTreeSet<String>,
+    /// The application roles whose password on the leader differs from their secret.
+    pub new_passwords: BTreeSet<String>,
     /// The values of each running PostgreSQL that differ from its configuration.
     pub running: BTreeMap<NodeName, Vec<Deviation>>,
     /// The state of the other running daemons that the inventory does not describe. It includes what only an operator can clear.
@@ -187,6 +195,7 @@ impl Plan {
             bootstrap: situation.bootstrap(),
             settings: situation.settings(),
             roles: situation.roles(),
+            new_passwords: situation.new_passwords(),
             hba: running::hba(situation),
             without_vip: situation.cluster.vip().is_none(),
             ..Self::default()

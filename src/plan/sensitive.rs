@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use super::{Hosts, Plan, applied};
+use super::{Hosts, Plan};
 use crate::cluster::ComponentName;
 use crate::cluster::hba::access_losses;
-use crate::component::{self, Sensitive, changes, postgresql};
+use crate::component::{self, Sensitive, changes};
 
 /// Returns such changes of a running cluster, each once however many nodes it is on.
 pub fn sensitive(plan: &Plan, hosts: &Hosts) -> BTreeSet<Sensitive> {
@@ -32,13 +32,6 @@ pub fn sensitive(plan: &Plan, hosts: &Hosts) -> BTreeSet<Sensitive> {
     found.extend(losses.map(|loss| if plan.without_vip { loss.without_vip() } else { loss }).map(Sensitive::Access));
     let emptied = plan.actions.iter().filter_map(|action| action.switchover()?.unlogged.as_ref());
     found.extend(emptied.map(|tables| Sensitive::UnloggedTables(tables.count)));
-    // Of a role only a mark is kept: which part of it changes, nobody knows.
-    let applied = |name: &&String| applied(hosts).is_some_and(|last| last.roles.contains_key(*name));
-    let roles = plan.roles.iter().filter(applied).filter_map(|key| match postgresql::Object::from_key(key)? {
-        postgresql::Object::Role(name) => Some(name),
-        postgresql::Object::Database(_) | postgresql::Object::Tablespace(_) => None,
-    });
-    let of_clients = roles.filter(|role| !postgresql::is_own_role(role));
-    found.extend(of_clients.map(|role| Sensitive::Login(role.to_owned())));
+    found.extend(plan.new_passwords.iter().cloned().map(Sensitive::Login));
     found
 }

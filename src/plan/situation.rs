@@ -7,8 +7,8 @@ use super::{
     object_label, role_mark, shape,
 };
 use crate::cluster::{Cluster, ComponentName, NodeName, NodeRole};
-use crate::component::{Desired, patroni, rules};
-use crate::health::ClusterState;
+use crate::component::{Desired, patroni, postgresql, rules};
+use crate::health::{ClusterState, Database};
 use crate::message::{Phrase, ToMessage, msg};
 
 /// The inputs of a plan.
@@ -90,15 +90,24 @@ impl<'a> Situation<'a> {
         })
     }
 
+    /// Returns the state of the leader's PostgreSQL, if it answered.
+    pub(super) fn leader_database(self) -> Option<&'a Database> {
+        self.cluster_state.databases.get(self.cluster_state.leader.as_ref()?)
+    }
+
+    /// Returns the application roles whose password on the leader differs from their secret.
+    pub(super) fn new_passwords(self) -> BTreeSet<String> {
+        let roles = self.leader_database().into_iter().flat_map(|leader| &leader.wrong_passwords);
+        roles.filter(|role| !postgresql::is_own_role(role)).cloned().collect()
+    }
+
     /// Returns the roles and databases to create or update: their definition has changed, an interrupted run began to change them, or
     /// they were changed manually. A new database needs all of them.
     pub(super) fn roles(self) -> BTreeSet<String> {
         let begun = |name: &String| self.states().any(|node| node.begun.iter().any(|one| one.roles.contains(name)));
         let is_new = self.bootstrap().is_some();
-        let database = self.cluster_state.leader.as_ref().and_then(|leader| self.cluster_state.databases.get(leader));
-        let changed = database
-            .map(|database| crate::component::postgresql::wrong_roles(self.cluster, database))
-            .unwrap_or_default();
+        let changed =
+            self.leader_database().map(|database| postgresql::wrong_roles(self.cluster, database)).unwrap_or_default();
         let differs =
             |name: &&String| is_new || begun(name) || !self.role_was_applied(name) || changed.contains_key(*name);
         self.desired.roles.keys().filter(differs).cloned().collect()

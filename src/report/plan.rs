@@ -1,4 +1,4 @@
-//! A plan for people: what is installed, the actions in their order with what changes and what clients notice, and the sum.
+//! Formats a plan: the protection that it removes, its changes and their effect on applications, the actions, and the totals.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
@@ -11,21 +11,21 @@ use crate::cluster::{ComponentName, NodeRole};
 use crate::message::{Message, Phrase, ToMessage, msg, phrase, plural};
 use crate::observe::{Observation, RunContext};
 use crate::plan::{
-    Action, Detour, Difference, FileDifference, HBA_FILE, HBA_KEY, HostView, Impact, Reason, Summary, Verb, sensitive,
+    Action, Cause, Detour, Difference, Explanation, FileDifference, HBA_FILE, HBA_KEY, HostView, Impact, Reason,
+    Summary, Verb, sensitive,
 };
 
-/// How many changes of an action are shown.
-const CHANGES: usize = 12;
 /// The headings of the columns.
 const HEAD: [Phrase; 4] = [phrase!("ACTION"), phrase!("ON"), phrase!("IMPACT"), phrase!("ID")];
 /// Where the lines below an action begin.
 const INDENT: usize = 6;
 
-/// The whole of it.
-pub fn plan(context: &RunContext<'_>, observation: &Observation, style: Style) -> String {
+/// Returns the text of a plan.
+pub fn plan(context: &RunContext<'_>, observation: &Observation, explanation: &Explanation, style: Style) -> String {
     let plan = &observation.plan;
     let difference = Difference::of(plan, &observation.hosts, context.secrets);
     let mut text = String::new();
+    warn_of_losses(&mut text, explanation, style);
     if plan.bootstrap.is_some() {
         for line in installed(context, observation) {
             paragraph(&mut text, 2, &line, style, |line| line);
@@ -34,10 +34,13 @@ pub fn plan(context: &RunContext<'_>, observation: &Observation, style: Style) -
     }
     if let Some(detour) = observation.detour {
         paragraph(&mut text, 2, &stage(detour), style, |line| line);
+        text.push('\n');
     }
+    section(&mut text, &msg!("Changes"), &explanation.changes, style);
+    section(&mut text, &msg!("What applications notice"), &explanation.effects, style);
     let mut rows: Vec<Row<'_>> = Vec::new();
     for action in &plan.actions {
-        let row = Row::of(action, &difference);
+        let row = Row::of(action, &difference, explanation);
         match rows.last_mut() {
             Some(last) if last.is_like(&row) => last.places.extend(row.places),
             _ => rows.push(row),
@@ -56,29 +59,53 @@ pub fn plan(context: &RunContext<'_>, observation: &Observation, style: Style) -
             _ => style.bad(impact),
         };
         let _ = writeln!(text, "{}", columns.line(cells, impact, |id| style.faint(id)));
-        // Every changed setting is shown, because a new release can change many defaults at once.
-        let limit = if matches!(row.verb, Verb::Patch | Verb::Unmanage) { usize::MAX } else { CHANGES };
-        for change in row.access.iter().chain(row.changes.iter().take(limit)) {
+        for change in row.access.iter().chain(&row.changes) {
             paragraph(&mut text, INDENT, change, style, |line| line);
-        }
-        if let Some(more) = row.changes.len().checked_sub(limit).filter(|more| *more > 0) {
-            // `diff` compares with the inventory's file, which a rollback leaves as it is.
-            let more = if context.operator.command.starts_with("rollback") {
-                msg!("and {more} more")
-            } else {
-                msg!("and {more} more; `quorate diff` shows all changes")
-            };
-            paragraph(&mut text, INDENT, &more, style, |line| line);
         }
         if row.noticed {
             paragraph(&mut text, INDENT, row.effect, style, |line| style.faint(line));
         }
     }
-    for note in sensitive(plan, &observation.hosts) {
+    // An explanation already includes these notes.
+    for note in sensitive(plan, &observation.hosts).into_iter().filter(|_| explanation.effects.is_empty()) {
         paragraph(&mut text, 2, &msg!("note: {note}"), style, |line| style.warning(line));
     }
     paragraph(&mut text, 0, &sum(&plan.actions), style, |line| style.strong(line));
     text
+}
+
+/// Adds the warning about removed protection.
+fn warn_of_losses(text: &mut String, explanation: &Explanation, style: Style) {
+    if explanation.losses.is_empty() {
+        return;
+    }
+    let heading = if explanation.needs_option() {
+        msg!("WARNING: this plan removes protection, and is refused without `--remove-protection`")
+    } else {
+        msg!("WARNING: this plan removes protection")
+    };
+    paragraph(text, 0, &heading, style, |line| style.bad(line));
+    for loss in &explanation.losses {
+        item(text, &loss.text, style);
+    }
+    text.push('\n');
+}
+
+/// Adds a heading with its sentences, if there are any.
+fn section(text: &mut String, heading: &Message, sentences: &[Message], style: Style) {
+    if sentences.is_empty() {
+        return;
+    }
+    paragraph(text, 0, heading, style, |line| style.strong(line));
+    for sentence in sentences {
+        item(text, sentence, style);
+    }
+    text.push('\n');
+}
+
+/// Adds a sentence whose further lines are indented more deeply.
+fn item(text: &mut String, sentence: &Message, style: Style) {
+    let _ = writeln!(text, "{}", style.hanging(4, &format!("  {}", plain(&style.translate(sentence)))));
 }
 
 /// Describes the first stage of a change that needs several.
@@ -184,7 +211,6 @@ struct Row<'a> {
     /// The action's id without its node.
     id: &'a str,
     description: Message,
-    verb: Verb,
     places: Vec<Message>,
     impact: Impact,
     effect: &'a Message,
@@ -195,17 +221,16 @@ struct Row<'a> {
 }
 
 impl<'a> Row<'a> {
-    fn of(action: &'a Action, difference: &Difference) -> Self {
+    fn of(action: &'a Action, difference: &Difference, explanation: &Explanation) -> Self {
         Self {
             id: action.id.split_once('/').map_or(&action.id, |(_, id)| id),
             description: action.description(),
-            verb: action.verb(),
             places: vec![action.node().map_or_else(|| msg!("cluster"), Message::verbatim)],
             impact: action.impact,
             effect: &action.effect,
-            noticed: action.is_noticed(),
-            access: access(action, difference),
-            changes: changes(action, difference),
+            noticed: action.is_noticed() && !explanation.effects.contains(&action.effect),
+            access: access(action, difference, explanation),
+            changes: changes(action, difference, explanation),
         }
     }
 
@@ -221,25 +246,30 @@ impl<'a> Row<'a> {
 }
 
 /// Returns the rules of `pg_hba.conf` and the entries of HAProxy's allowlist that an action adds or removes.
-fn access(action: &Action, difference: &Difference) -> Vec<Message> {
+fn access(action: &Action, difference: &Difference, explanation: &Explanation) -> Vec<Message> {
     let rules = difference.hba_of(action);
     let mut lines: Vec<Message> =
         rules.iter().filter_map(|one| items(HBA_FILE, &one.from, &one.to)).flatten().collect();
     for file in difference.files_of(action) {
-        let keys = file.keys.iter().filter(|(name, _)| controls_access(name) && (rules.is_empty() || *name != HBA_KEY));
+        let is_explained = explanation.lists_allowed_clients && file.cause == Cause::Inventory;
+        let is_shown = |name: &str| if name == HBA_KEY { rules.is_empty() } else { !is_explained };
+        let keys = file.keys.iter().filter(|(name, _)| controls_access(name) && is_shown(name));
         let changes = keys.flat_map(|(name, values)| key(name, values));
         lines.extend(changes.map(|change| Reason::in_file(name(file), change).to_message()));
     }
     lines
 }
 
-/// Returns the lines for the settings in the DCS.
+/// Returns the lines for Patroni's own settings in the DCS. The explanation lists the parameters of PostgreSQL.
 fn settings(action: &Action, difference: &Difference) -> Vec<Message> {
     let mut lines = Vec::new();
     for (setting, value) in difference.settings.iter().zip(difference.values(action)) {
-        let key = setting.path.strip_prefix("postgresql.parameters.").unwrap_or(&setting.path);
+        let key = &setting.path;
+        if key.starts_with("postgresql.parameters.") {
+            continue;
+        }
         let change = arrow(setting.from.as_deref().unwrap_or_default(), setting.to.as_deref().unwrap_or_default());
-        let line = || vec![derived(msg!("{key} {change}"), value.derived)];
+        let line = || vec![msg!("{key} {change}")];
         lines.extend(items(key, &value.from, &value.to).unwrap_or_else(line));
         if setting.path == HBA_KEY {
             lines.push(msg!(
@@ -250,8 +280,8 @@ fn settings(action: &Action, difference: &Difference) -> Vec<Message> {
     lines
 }
 
-/// What an action is about, a line each: what is wrong with a service, and what changes in files and settings.
-fn changes(action: &Action, difference: &Difference) -> Vec<Message> {
+/// Returns the reasons of an action, and the names of its files. `quorate diff` shows the lines of the files.
+fn changes(action: &Action, difference: &Difference, explanation: &Explanation) -> Vec<Message> {
     if action.verb() == Verb::Patch {
         return settings(action, difference);
     }
@@ -259,7 +289,7 @@ fn changes(action: &Action, difference: &Difference) -> Vec<Message> {
     let shown: BTreeSet<&str> =
         files.iter().filter(|file| file.created || !file.keys.is_empty()).map(|file| name(file)).collect();
     let others = action.why.iter().filter(|why| why.file.as_deref().is_none_or(|file| !shown.contains(file)));
-    let others = others.map(ToMessage::to_message);
+    let others = others.map(ToMessage::to_message).filter(|why| !explanation.changes.contains(why));
     let mut lines: Vec<Message> = match action.verb() {
         Verb::Unmanage | Verb::Prepare | Verb::Recover => others.collect(),
         Verb::Sql | Verb::CreateExtensions | Verb::UpdateExtensions | Verb::RestartDatabase | Verb::Switchover => {
@@ -270,22 +300,19 @@ fn changes(action: &Action, difference: &Difference) -> Vec<Message> {
     lines.retain(|line| !line.is_empty());
     let new: BTreeSet<&str> = files.iter().filter(|file| file.created).map(|file| name(file)).collect();
     if !new.is_empty() {
-        let (count, files) = (new.len(), new.into_iter().collect::<Vec<_>>().join(", "));
+        let (count, files) = (new.len(), new.iter().copied().collect::<Vec<_>>().join(", "));
         lines.push(plural!(count, "new file: {files}", "new files: {files}"));
     }
-    for file in files.into_iter().filter(|file| !file.created) {
-        for (changed, values) in file.keys.iter().filter(|(changed, _)| !controls_access(changed)) {
-            let is_derived = difference.is_derived(changed, values);
-            let line = |change: Message| derived(Reason::in_file(name(file), change).to_message(), is_derived);
-            lines.extend(key(changed, values).into_iter().map(line));
-        }
+    let changed: Vec<&str> = shown.difference(&new).copied().collect();
+    if !changed.is_empty() {
+        lines.push(plural!(
+            changed.len(),
+            "changed file: {files}",
+            "changed files: {files}",
+            files = changed.join(", ")
+        ));
     }
     lines
-}
-
-/// Marks a change whose new value quorate chose.
-fn derived(change: Message, is_derived: bool) -> Message {
-    if is_derived { msg!("{change} (derived)") } else { change }
 }
 
 fn name(file: &FileDifference) -> &str {
@@ -297,6 +324,9 @@ fn sum(actions: &[Action]) -> Message {
     let affects_clients = actions.iter().any(|action| action.impact == summary.impact && action.affects_clients);
     let meaning = match summary.impact {
         Impact::RestartReplica if !affects_clients => msg!("services restart without interrupting clients"),
+        Impact::Outage if actions.iter().any(Action::changes_entry_address) => {
+            msg!("clients must use the new address or port")
+        }
         impact => impact.description(),
     };
     let counts = Message::list([

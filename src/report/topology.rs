@@ -6,7 +6,8 @@ use crate::message::{Message, msg};
 /// Lists the roles of the nodes, unless all have the default roles.
 pub(super) fn roles(status: &Status) -> Option<Message> {
     let roles = |node: &NodeStatus| Some(Message::list(node.roles.iter().map(Message::verbatim)));
-    grouped(status, roles).filter(|_| !status.has_default_roles)
+    // The text has only names, and is easier to scan with ASCII punctuation in every language.
+    grouped(status, roles).filter(|_| !status.has_default_roles).map(|text| Message::verbatim(text.english()))
 }
 
 /// Lists what the loss of each host would cause, for the hosts for which that is known.

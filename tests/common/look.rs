@@ -103,7 +103,7 @@ impl Look {
             roles,
             salt: SALT.to_owned(),
             extensions: desired.extensions.clone(),
-            sums: BTreeMap::new(),
+            ..Applied::default()
         };
         let nodes = desired
             .nodes

@@ -8,8 +8,9 @@ use quorate::artifact::{Bundle, Catalogue, Recipe, Store};
 use quorate::cluster::{Cluster, Facts, Identifier, NodeName, ParameterValue, Secrets};
 use quorate::component::{Desired, Inputs, Templates, desired};
 use quorate::health::{Finding, Survey};
+use quorate::inventory::cluster_settings;
 use quorate::observe::{Event, Events, Observation, ObserveError, Operator, RunContext, VipWrite, observe, verify};
-use quorate::plan::{DataFate, Operation, Plan};
+use quorate::plan::{DataFate, Explanation, Operation, Plan};
 use quorate::report::{self, Style};
 use serde_json::Value;
 
@@ -134,7 +135,9 @@ impl Bench {
     pub(crate) fn shown_as(&self, world: &Shared, style: Style) -> String {
         self.within(world, async |setting| {
             let seen = observe(setting, &world.fleet(), &Events::channel().0, VipWrite::Untested).await.unwrap();
-            report::plan(setting, &seen, style)
+            let (situation, text) = (seen.situation(setting), &setting.operator.inventory);
+            let explanation = Explanation::of(situation, &seen.plan, setting.secrets, text, cluster_settings);
+            report::plan(setting, &seen, &explanation, style)
         })
     }
 

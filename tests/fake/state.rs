@@ -78,6 +78,7 @@ pub(super) fn state(machine: &Machine, args: &[String], clock: f64) -> String {
         sections.insert("applied", sums.join("\n"));
         sections.insert("settings", kept.settings.clone());
         sections.insert("record", kept.record.clone());
+        sections.insert("inventory", kept.inventory.clone());
     }
     words + &sections.into_iter().map(|(name, body)| section(name, body.trim_end())).collect::<String>()
 }

@@ -125,12 +125,12 @@ fn the_plan_shows_each_rule_that_changes() {
     let world = with_rules(&[shop, author, reject]).install();
     let removed = with_rules(&[shop, author]).shown(&world, None);
     assert_eq!(lines(&removed, "pg_hba.conf:"), [format!("pg_hba.conf: - {reject}")], "{removed}");
-    assert!(!removed.contains("note:"), "{removed}");
+    assert!(!removed.contains("reject clients") && !removed.contains("be rejected"), "{removed}");
     let moved = with_rules(&[author, reject, shop]).shown(&world, None);
     assert_eq!(lines(&moved, "pg_hba.conf:"), ["-", "+"].map(|sign| format!("pg_hba.conf: {sign} {shop} (moved)")));
     assert_eq!(
-        lines(&moved, "note:"),
-        [format!("note: the pg_hba.conf rule `{reject}` will reject clients that can currently connect")]
+        lines(&moved, "will reject"),
+        [format!("the pg_hba.conf rule `{reject}` will reject clients that can currently connect")]
     );
     let many: Vec<String> = (0..30).map(|n| format!("host author{n} all all reject")).collect();
     let added = with_rules(&many.iter().map(String::as_str).collect::<Vec<_>>()).shown(&world, None);
@@ -197,10 +197,9 @@ fn derived_values_are_marked() {
     });
     let text = bench.shown(&Bench::installed(), None);
     assert!(lines(&text, "max_connections 200 → 40").iter().any(|line| line.ends_with("40")), "{text}");
-    for word in ["work_mem", "maxconn"] {
-        let found = lines(&text, word);
-        assert!(!found.is_empty() && found.iter().all(|line| line.ends_with(" (derived)")), "{text}");
-    }
+    let found = lines(&text, "work_mem");
+    assert!(!found.is_empty() && found.iter().all(|line| line.ends_with(" (derived)")), "{text}");
+    assert!(text.contains("changed file: haproxy.cfg") && !text.contains("maxconn"), "{text}");
 }
 
 #[test]

@@ -50,10 +50,9 @@ fn what_is_hard_to_take_back_is_named_by_itself() {
         bench.secrets.insert(name, Secret::new("another-password".to_owned()));
     }
     let text = bench.shown(&world, None);
-    let notes: Vec<&str> = text.lines().filter(|line| line.starts_with("  note: ")).collect();
-    assert!(notes[0].contains("synchronous_mode true → false"), "{text}");
-    assert!(notes[1].contains(" one ") && notes[1].contains("direct connections"), "{text}");
-    assert_eq!(notes.iter().filter(|note| note.starts_with("  note: the password of ")).count(), 3, "{text}");
+    assert!(text.starts_with("WARNING: this plan removes protection\n  disables synchronous replication"), "{text}");
+    assert!(text.lines().any(|line| line.contains(" one ") && line.contains("direct connections")), "{text}");
+    assert_eq!(text.lines().filter(|line| line.starts_with("  the password of ")).count(), 3, "{text}");
     assert!(!text.contains("another-password"));
 }
 

@@ -93,7 +93,7 @@ pub(crate) fn drive(
     } else {
         input.skip.nothing_to_do(context, outcome.goes_on);
         if let Some(generation) = outcome.generation {
-            context.remark(msg!("recorded the current state as configuration generation {generation}, because an earlier run stopped before recording it"));
+            context.remark(msg!("recorded the current state as configuration generation {generation}"));
         }
     }
     if saved.is_some() && outcome.goes_on {
@@ -132,12 +132,19 @@ async fn perform(
         for note in input.replaced() {
             context.remark(note);
         }
-        plan_output::show_before_approval(context, &run, observation);
-        approval.ask(context, observation, saved.is_some()).await
+        let explanation = plan_output::explain(input, observation);
+        if !observation.plan.is_empty() || !explanation.losses.is_empty() {
+            plan_output::show_explained(context, &run, observation, &explanation);
+        }
+        approval.ask(context, observation, &explanation, saved.is_some()).await
     };
     // A saved plan approves only its own stage.
-    let options = apply::Options { one_stage: saved.is_some(), forget_old: approval.forget_old };
-    let mut fleet = input.skip.fleet(&input.cluster).await?;
+    let options = apply::Options {
+        one_stage: saved.is_some(),
+        forget_old: approval.forget_old,
+        read_inventory: quorate::inventory::cluster_settings,
+    };
+    let mut fleet = input.connect(context).await?;
     let outcome = apply::apply_stages(&run, &mut fleet, events, options, approve).await;
     fleet.close().await;
     outcome.map_err(|error| Failure::from(error).redacted(&input.secrets))

@@ -61,17 +61,20 @@ pub(crate) fn run(context: &Context, verb: &Plan) -> Result<ExitCode, Failure> {
     let observation = input.preview(context)?;
     observation.permitted(&input.run_context()).map_err(|error| Failure::from(error).redacted(&input.secrets))?;
     let plan = &observation.plan;
-    plan_output::show(context, &input, &observation)?;
+    // A plan that removes protection may come from the wrong file, so no command to apply it is suggested.
+    let suggests_apply = plan_output::show(context, &input, &observation)?.losses.is_empty();
     if let Some(file) = &verb.output {
         let text = saved(&input, &observation, &random_hex::<16>()?).text();
         files::replace(file, text.as_bytes()).map_err(|error| Failure::unwritable(file, &error))?;
         context.remark(msg!("saved the plan to {file}", file = file.display()));
-        context.next(&format!("apply {}", shell_path(file)));
+        if suggests_apply {
+            context.next(&format!("apply {}", shell_path(file)));
+        }
     }
     if let Some(above) = verb.limits.above(plan) {
         return Err(ApplyError::NotApproved(above).into());
     }
-    if verb.output.is_none() && !context.json && !plan.is_empty() {
+    if suggests_apply && verb.output.is_none() && !context.json && !plan.is_empty() {
         let all = Sensitive::is_every_password(&plan::sensitive(plan, &observation.hosts));
         context.next(if all { "apply --rotate-secrets" } else { "apply" });
     }

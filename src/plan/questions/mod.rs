@@ -1,14 +1,14 @@
 //! What a look asks a host, and what its answers say: the scripts that run there, each beside the code that reads it.
 
+mod applied;
 mod live;
 pub(super) mod sections;
 mod state;
 mod storage;
 mod survey;
 
+pub use applied::Applied;
 pub use live::{LiveFiles, parse as live_files, script as live_script};
 pub(super) use state::identity;
-pub use state::{
-    Applied, Begun, Entry, ObservedNode, UnitState, args as state_args, role_mark, script as state_script,
-};
+pub use state::{Begun, Entry, ObservedNode, UnitState, args as state_args, role_mark, script as state_script};
 pub use survey::{args as survey_args, script as survey_script};

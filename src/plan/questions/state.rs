@@ -5,12 +5,13 @@ use std::fmt::Write as _;
 
 use serde_json::Value;
 
+use super::applied::{Applied, applied};
 use super::sections;
 use crate::cluster::{read_sha256sum, sha256};
 use crate::component::parts::is_own_drop_in;
 use crate::component::patroni::{CONFIGURATION, ENABLED_LINK};
 use crate::component::pgbackrest::HOLD;
-use crate::component::{DataFolders, DesiredNode, File};
+use crate::component::{DataFolders, DesiredNode};
 
 /// The link to the generation that is current.
 const CURRENT: &str = "/var/lib/quorate/generations/current";
@@ -107,34 +108,6 @@ pub struct ObservedNode {
     pub written: BTreeSet<String>,
     /// The size of its journal: another run that changed something has made it grow. Empty if there is none.
     pub journal: String,
-}
-
-/// What a generation keeps of itself: the state that was proven last.
-#[derive(Debug, Clone, PartialEq, Default)]
-pub struct Applied {
-    /// Its number.
-    pub generation: u32,
-    /// The sum of the inventory towards which it is a step, if a change went on from it: the next step takes its number too.
-    pub step: Option<String>,
-    /// The version and commit of the quorate that recorded it. Earlier releases did not record this.
-    pub build: Option<String>,
-    /// Sums of the files, by path.
-    pub sums: BTreeMap<String, String>,
-    /// Patroni's settings in the DCS, as we wanted them.
-    pub settings: Value,
-    /// Marks of roles and databases: see [`role_mark`].
-    pub roles: BTreeMap<String, String>,
-    /// What the marks were made with.
-    pub salt: String,
-    /// The extensions that quorate managed or retained.
-    pub extensions: Vec<crate::component::postgresql::ManagedExtension>,
-}
-
-impl Applied {
-    /// Returns whether a file was applied with that content.
-    pub fn has(&self, file: &File) -> bool {
-        self.sums.get(&file.path) == Some(&file.content.sha256())
-    }
 }
 
 /// A change of the settings in the DCS, or of roles, as a run writes it down before it makes it.
@@ -339,22 +312,6 @@ fn processes<'a>(
             program.clone()
         };
     }
-}
-
-/// The generation that is current; `None` where there is none, or none that can be read.
-fn applied<'a>(text: &impl Fn(&str) -> &'a str, generation: Option<&str>) -> Option<Applied> {
-    let record: Value = serde_json::from_str(text("record")).ok()?;
-    let roles = record.get("roles").and_then(Value::as_object).into_iter().flatten();
-    Some(Applied {
-        generation: generation?.rsplit('/').next()?.parse().ok()?,
-        step: record.get("step").and_then(Value::as_str).map(str::to_owned),
-        build: record.get("build").and_then(Value::as_str).map(str::to_owned),
-        sums: read_sha256sum(text("applied")),
-        settings: serde_json::from_str(text("settings")).ok()?,
-        roles: roles.filter_map(|(name, mark)| Some((name.clone(), mark.as_str()?.to_owned()))).collect(),
-        extensions: serde_json::from_value(record.get("extensions").cloned().unwrap_or_default()).unwrap_or_default(),
-        salt: record.get("salt").and_then(Value::as_str).unwrap_or_default().to_owned(),
-    })
 }
 
 /// `reloaded/x.service` or `restart/x.service`, and when it was made.

@@ -56,7 +56,7 @@ mislabelled() { restorecon -n -v -i "$@" | sed -n 's/^Would relabel \(.*\) from 
 off() { for b; do case $(getsebool "$b") in *' on') ;; *) echo "$b" ;; esac; done; }
 clocks
 # shellcheck disable=SC2086,SC2154 # a list of words, from the lines before this script
-files $kept
+files $kept inventory /var/lib/quorate/generations/current/inventory.yml
 # Beside what is asked for: when we last made a unit reload, since when a restart of it is due, what a change under way replaced, and
 # the journal, which grows with every run that changes something here.
 also='/run/quorate/reloaded/* /run/quorate/restart/* /var/lib/quorate/undo/* /var/lib/quorate/journal'

@@ -150,10 +150,11 @@ fn observed(node: &ObservedNode) -> Value {
     };
     let entries: BTreeMap<_, _> = entries.iter().map(|(path, found)| (path, entry(found))).collect();
     let units: BTreeMap<_, _> = units.iter().map(|(name, found)| (name, unit(found))).collect();
-    let applied =
-        applied.as_ref().map(|Applied { generation, step, build, sums, settings, roles, salt, extensions: _ }| {
+    let applied = applied.as_ref().map(
+        |Applied { generation, step, build, sums, settings, roles, salt, extensions: _, inventory: _, protect: _ }| {
             json!([generation, step, build, sums, settings, roles, salt])
-        });
+        },
+    );
     json!([
         [entries, units],
         [sums, programs, links, identity],
@@ -234,6 +235,7 @@ fn changes(plan: &Plan) -> Value {
         refused: _,
         // The reasons of the actions describe these.
         runtime: _,
+        new_passwords: _,
     } = plan;
     let SettingsChange { patch, undo, changes: _ } = settings;
     let deviation =

@@ -80,7 +80,9 @@ pub(crate) fn gets_the_new_defaults() {
         "hot_standby_feedback",
         "wal_sender_timeout",
     ];
-    for change in settings.into_iter().chain(["OOMPolicy", "thread_pool_size", "quorate-release"]) {
+    let diff = stage.run(&["diff"]).out;
+    assert!(diff.contains("OOMPolicy") && diff.contains("thread_pool_size"), "{diff}");
+    for change in settings.into_iter().chain(["quorate-release"]) {
         assert!(plan.contains(change), "the plan does not show {change}:\n{plan}");
     }
 

@@ -1,0 +1,107 @@
+//! Describes the effect of a whole plan on applications: first on their open sessions, then on new connections.
+
+use std::collections::BTreeMap;
+
+use super::distinct;
+use crate::component::Sensitive;
+use crate::component::rules::CLIENTS_PORTS;
+use crate::message::{Message, ToMessage, msg};
+use crate::plan::edits::Edits;
+use crate::plan::protection::{PARAMETERS, disables_tls, turns_synchronous_mode};
+use crate::plan::{Action, ActionKind, Impact, Origin, Plan, Situation, Verb, sensitive};
+
+/// Returns at least one sentence. `of_objects` are the effects of the changed roles and databases.
+pub(super) fn describe(situation: Situation<'_>, plan: &Plan, edits: &Edits, of_objects: Vec<Message>) -> Vec<Message> {
+    let interruptions = interruptions(situation, plan);
+    let mut others = new_ports(edits);
+    others.extend(of_objects);
+    others.extend(sensitive(plan, situation.hosts).iter().filter_map(|change| match change {
+        Sensitive::Durability(_) | Sensitive::Password(_) => None,
+        _ => Some(change.to_message()),
+    }));
+    if disables_tls(situation) {
+        others.push(msg!(
+            "clients that require TLS (sslmode=require, verify-ca or verify-full) can no longer connect; other clients connect without encryption"
+        ));
+    }
+    others.extend(turns_synchronous_mode(plan).map(|is_on| {
+        if is_on {
+            msg!("each commit waits for a standby, so commits take longer")
+        } else {
+            msg!("commits no longer wait for a standby, so the latest commits can be missing after a failover")
+        }
+    }));
+    let reloads =
+        plan.actions.iter().filter(|action| action.is_noticed() && action.affects_clients && !interrupts(action));
+    others.extend(reloads.map(|action| action.effect.clone()));
+
+    let changes_parameters =
+        plan.settings.changes.iter().any(|change| {
+            change.path.starts_with(PARAMETERS) && (change.drift || !plan.derived.contains(&change.path))
+        }) || edits.all.iter().any(|edit| edit.key.contains("parameters."));
+    let revives = |action: &Action| matches!(action.kind, ActionKind::Start(_)) && action.origin == Origin::Repair;
+    let is_impaired = situation.cluster_state.leader.is_none() || plan.actions.iter().any(revives);
+    let sessions = match (interruptions.is_empty(), others.is_empty()) {
+        (false, _) => interruptions,
+        (true, _) if is_impaired => vec![msg!("no session is terminated")],
+        (true, false) => vec![msg!("open sessions stay connected, and writes continue")],
+        (true, true) if changes_parameters => {
+            vec![msg!("nothing but the new parameter values: open sessions stay connected, and writes continue")]
+        }
+        (true, true) => vec![msg!("nothing: open sessions stay connected, and writes continue")],
+    };
+    distinct([sessions, others].concat())
+}
+
+/// Returns whether an action can terminate sessions or stop writes. The old HAProxy process keeps its sessions after a reload, even if
+/// the ports change.
+fn interrupts(action: &Action) -> bool {
+    let only_moves_port = action.verb() == Verb::Reload && action.rules.contains(&CLIENTS_PORTS);
+    let is_harmless = action.impact == Impact::RestartReplica && !action.affects_clients;
+    action.impact > Impact::Reload && !is_harmless && !only_moves_port
+}
+
+/// Describes the actions that terminate sessions or stop writes, the most disruptive first.
+fn interruptions(situation: Situation<'_>, plan: &Plan) -> Vec<Message> {
+    let haproxy = &situation.cluster.haproxy;
+    let mut by_effect: BTreeMap<(Impact, Message), Vec<Message>> = BTreeMap::new();
+    for action in plan.actions.iter().filter(|action| interrupts(action)) {
+        let (effect, node) = match (action.verb(), action.impact) {
+            (Verb::RestartDatabase, Impact::RestartLeader) | (Verb::Switchover, _) => (
+                msg!(
+                    "writes stop for a few seconds; all sessions on the leader (port {port}) are terminated and must reconnect",
+                    port = haproxy.primary_port
+                ),
+                None,
+            ),
+            (Verb::RestartDatabase, Impact::RestartReplica) => (
+                msg!(
+                    "sessions on each replica that restarts (port {port}) are terminated and must reconnect",
+                    port = haproxy.replica_port
+                ),
+                None,
+            ),
+            _ => (action.effect.clone(), action.node()),
+        };
+        by_effect.entry((action.impact, effect)).or_default().extend(node.map(Message::verbatim));
+    }
+    let sentence = |((_, effect), nodes): ((Impact, Message), Vec<Message>)| {
+        if nodes.is_empty() {
+            effect
+        } else {
+            msg!("{object}: {change}", object = Message::list(nodes), change = effect)
+        }
+    };
+    by_effect.into_iter().rev().map(sentence).collect()
+}
+
+/// Names the client ports that change.
+fn new_ports(edits: &Edits) -> Vec<Message> {
+    let ports = |key: &str| edits.get(key).and_then(|edit| edit.from.as_deref().zip(edit.to.as_deref()));
+    let primary = ports("haproxy.primary_port")
+        .map(|(from, to)| msg!("new connections to the leader must use port {to}; port {from} no longer routes to it"));
+    let replicas = ports("haproxy.replica_port").map(|(from, to)| {
+        msg!("new connections to the replicas must use port {to}; port {from} no longer routes to them")
+    });
+    primary.into_iter().chain(replicas).collect()
+}

@@ -1,0 +1,220 @@
+//! A plan names its changes in the terms of the inventory, and reports the protection that it removes.
+
+#![allow(clippy::unwrap_used, reason = "a test that can't be set up has failed")]
+#![allow(clippy::result_large_err, reason = "the approval callback returns the error type of a run")]
+
+use std::path::Path;
+
+use quorate::apply::ApplyError;
+use quorate::cluster::{Cluster, Secret, SecretName};
+use quorate::component::haproxy;
+use quorate::inventory::{self, cluster_settings, flatten};
+use quorate::message::Message;
+use quorate::plan::{Difference, Explanation, Protection, Situation};
+use quorate::report::{self, Style};
+use serde_json::json;
+
+use crate::common::look::{LEADER, Look, name};
+use crate::fake::bench::Bench;
+
+const BACKUP: &str = "backup: {repository: /mnt/backup}";
+const SHOP: &str = "postgresql: {roles: [app], databases: [{name: shop, owner: app}]}";
+
+/// Returns the inventory of three nodes with further keys.
+fn text(keys: &str) -> String {
+    let nodes: Vec<String> = (1..=3).map(|n| format!("{{name: db0{n}, address: 192.168.13.{}}}", 44 + n)).collect();
+    format!("cluster: ha\nnodes: [{}]\nvip: 192.168.13.48\n{keys}\n", nodes.join(", "))
+}
+
+fn parsed(keys: &str) -> Cluster {
+    inventory::parse(&text(keys), Path::new("/nowhere/ha.yml")).unwrap()
+}
+
+/// Returns a cluster that has the inventory `from`, and is to get the inventory `to`.
+fn changing(from: &str, to: &str) -> Look {
+    let mut look = Look::of(parsed(from));
+    for node in look.nodes.values_mut() {
+        let applied = node.applied.as_mut().unwrap();
+        (applied.inventory, applied.protect, applied.sums) = (text(from), look.cluster.protect, node.sums.clone());
+    }
+    look.wants(|look| {
+        look.cluster = parsed(to);
+        look.secrets = crate::common::secrets(&look.cluster);
+    })
+}
+
+fn explain(look: &Look, to: &str) -> Explanation {
+    let Look { cluster, desired, cluster_state, .. } = look;
+    let situation = Situation { cluster, desired, hosts: &look.hosts(), cluster_state };
+    Explanation::of(situation, &look.plan(), &look.secrets, &text(to), cluster_settings)
+}
+
+fn between(from: &str, to: &str) -> Explanation {
+    explain(&changing(from, to), to)
+}
+
+fn english(sentences: &[Message]) -> Vec<&str> {
+    sentences.iter().map(Message::english).collect()
+}
+
+fn bench(keys: &str) -> Bench {
+    let mut bench = Bench::of(parsed(keys));
+    bench.operator.inventory = text(keys);
+    bench
+}
+
+#[test]
+fn spellings_and_defaults_are_not_changes() {
+    let written = "tls: ALLOW\nfirewall: {mode: manage}\nhaproxy: {timeout_client: 28800}\netcd: {auth: yes}";
+    assert_eq!(flatten(&text(written)), flatten(&text("")));
+    let local = "ssh: {user: aki}\nsecrets: {file: mine.yml}\npostgresql: {roles: [{name: a, password: {file: a}}]}";
+    assert_eq!(cluster_settings(&text(local)), cluster_settings(&text("postgresql: {roles: [a]}")));
+    let damaged = flatten(&text("tls: false\nfuture: 1\nhaproxy: {primary_port: many}")).unwrap();
+    assert_eq!(damaged["tls"], "off");
+    assert_eq!(flatten("{"), None);
+}
+
+#[test]
+fn every_key_has_a_sentence() {
+    let role = |keys: &str| format!("postgresql: {{roles: [{{name: 'a.b]', {keys}}}]}}");
+    for (from, to, expected) in [
+        ("", "haproxy: {timeout_client: 22min}", "haproxy.timeout_client 8h → 22min"),
+        ("", "postgresql: {parameters: {work_mem: 16MB}}", "work_mem 4MB → 16MB"),
+        ("", "monitoring: {allow_from: 10.0.0.9}", "enables metrics (adds 10.0.0.9 to `monitoring.allow_from`)"),
+        ("", BACKUP, "enables backups: WAL archiving and a daily backup at 01:30 to /mnt/backup"),
+        (BACKUP, "", "disables backups"),
+        ("tls: off", "", "enables TLS (tls off → allow)"),
+        ("", "firewall: close", "enables the firewall (firewall.mode manage → close)"),
+        ("", "postgresql: {slots: [barman]}", "adds barman to `postgresql.slots`"),
+        ("", "postgresql: {hba: [local a a peer]}", "adds the pg_hba.conf rule `local a a peer`"),
+        ("", SHOP, "creates database shop"),
+        (SHOP, "", "role app is no longer managed and is not dropped"),
+        (&role("createdb: no"), &role("createdb: yes"), "role a.b]: createdb off → on"),
+    ] {
+        let explanation = between(from, to);
+        assert!(english(&explanation.changes).contains(&expected), "{to}: {explanation:?}");
+    }
+}
+
+#[test]
+fn a_password_in_a_rule_is_masked() {
+    let rule = |password: &str| {
+        let options = format!("ldapserver=a ldapbasedn=b ldapbinddn=c ldapbindpasswd={password}");
+        text(&format!("postgresql: {{hba: ['host a a samenet ldap {options}']}}"))
+    };
+    let mut look = changing("", "");
+    for applied in look.nodes.values_mut().filter_map(|node| node.applied.as_mut()) {
+        applied.inventory = rule("canary-one");
+    }
+    assert!(!format!("{:?}", explain(&look, "")).contains("canary"));
+}
+
+#[test]
+fn each_way_to_remove_protection_is_reported() {
+    use Protection::{Backups, Durability, Firewall, Protect, Tls};
+    let parameters = |keys: &str| format!("durability: async\npostgresql: {{parameters: {{{keys}}}}}");
+    let role = |keys: &str| format!("durability: async\npostgresql: {{roles: [{{name: a, parameters: {{{keys}}}}}]}}");
+    let archive = parameters("archive_mode: on, archive_command: 'wal-g wal-push %p'");
+    for (from, to, kind) in [
+        (BACKUP, "", Backups),
+        (BACKUP, "backup: {repository: /mnt/backup, keep: 2d}", Backups),
+        (BACKUP, "backup: {repository: /mnt/backup, archive_queue_max: 1GB}", Backups),
+        (&archive, "durability: async", Backups),
+        ("", "tls: off", Tls),
+        ("tls: require", "", Tls),
+        ("firewall: close", "", Firewall),
+        ("firewall: close", "firewall: {mode: close, allow_from: 0.0.0.0/0}", Firewall),
+        ("haproxy: {allow_from: 10.0.0.0/8}", "", Firewall),
+        ("", "durability: async", Durability),
+        ("durability: sync-strict", "durability: quorum", Durability),
+        ("patroni: {synchronous_node_count: 2}", "", Durability),
+        ("durability: async", &parameters("synchronous_commit: off"), Durability),
+        (&role(""), &role("synchronous_commit: off"), Durability),
+        ("protect: true", "", Protect),
+    ] {
+        let explanation = between(from, to);
+        assert_eq!(explanation.losses.iter().map(|loss| loss.kind).collect::<Vec<_>>(), [kind], "{from} → {to}");
+        assert_eq!(explanation.needs_option(), kind == Protect, "{from} → {to}");
+        assert_eq!(between(to, from).losses, [], "{to} → {from}");
+    }
+    for harmless in ["durability: quorum", "firewall: leave", "postgresql: {parameters: {archive_mode: off}}"] {
+        assert_eq!(between("", harmless).losses, [], "{harmless}");
+    }
+}
+
+#[test]
+fn the_key_counts_in_the_inventory_and_in_the_cluster() {
+    let protected = format!("protect: true\n{BACKUP}");
+    assert!(between(&protected, "").needs_option() && between(BACKUP, "protect: true").needs_option());
+    assert!(!between(&protected, &format!("{protected}\ntls: require")).needs_option());
+}
+
+#[test]
+fn an_unreadable_former_inventory_hides_no_loss() {
+    let to = "tls: off\ndurability: async";
+    let mut look = changing(&format!("protect: true\nfirewall: close\n{BACKUP}"), to);
+    look.nodes.values_mut().filter_map(|node| node.applied.as_mut()).for_each(|applied| applied.inventory.clear());
+    assert_eq!(explain(&look, to).losses.iter().map(|loss| loss.kind).collect::<Vec<_>>(), Protection::ALL);
+}
+
+#[test]
+fn the_key_is_recorded_without_an_action_and_its_removal_needs_approval() {
+    let world = bench("").install();
+    assert_eq!(bench("protect: true").run(&world).outcome.unwrap().generation, Some(2));
+    assert_eq!(bench("protect: true").run(&world).outcome.unwrap().generation, None);
+    assert_eq!(bench("").run_if(&world, |_| Err(ApplyError::Declined)).code(), 5);
+    assert!(bench("").shown(&world, None).starts_with("WARNING: this plan removes protection, and is refused"));
+    assert_eq!(bench("").run(&world).outcome.unwrap().generation, Some(3));
+}
+
+#[test]
+fn only_a_changed_password_is_announced() {
+    let limited = "postgresql: {roles: [{name: app, connection_limit: 5}], databases: [{name: shop, owner: app}]}";
+    let on_leader = |look: &mut Look, is_wrong: bool| {
+        let leader = look.cluster_state.databases.get_mut(&name(LEADER)).unwrap();
+        leader.roles.insert("app".to_owned(), vec![true, true, false, false, false, false, false]);
+        leader.wrong_passwords.extend(is_wrong.then(|| "app".to_owned()));
+    };
+    let mut look = changing(SHOP, limited);
+    on_leader(&mut look, false);
+    assert!(!format!("{:?}", explain(&look, limited)).contains("password"));
+    let secret = Secret::new("another-password".to_owned());
+    let mut look = changing(SHOP, SHOP).wants(|look| look.secrets.insert(SecretName::Role("app".to_owned()), secret));
+    on_leader(&mut look, true);
+    let explanation = explain(&look, SHOP);
+    assert!(english(&explanation.changes).contains(&"changes the password of app: clients need the new one"));
+    assert!(english(&explanation.effects).concat().contains("the old password stops working"), "{explanation:?}");
+}
+
+#[test]
+fn manual_changes_are_named() {
+    let mut look = changing(SHOP, SHOP);
+    let leader = look.cluster_state.databases.get_mut(&name(LEADER)).unwrap();
+    leader.databases.insert("shop".to_owned(), "app".to_owned());
+    leader.closed.insert("shop".to_owned());
+    leader.roles.insert("app".to_owned(), vec![true, true, true, false, false, false, false]);
+    look.cluster_state.settings.as_mut().unwrap()["ttl"] = json!(99);
+    let look = look.has("db02", |_, node| {
+        node.sums.remove(haproxy::CONFIGURATION);
+        node.entries.remove(haproxy::CONFIGURATION);
+    });
+    assert_eq!(
+        english(&explain(&look, SHOP).changes),
+        [
+            "reverts a manual change of the dynamic configuration: ttl 99 → 30",
+            "allows connections to shop again",
+            "corrects this difference: role app has the SUPERUSER attribute, which the inventory does not grant",
+            "restores haproxy.cfg on db02, which was deleted",
+        ]
+    );
+}
+
+#[test]
+fn the_lines_of_files_are_left_to_diff() {
+    let monitoring = "monitoring: {allow_from: 10.0.0.9}";
+    let plan = bench(monitoring).shown(&bench("").install(), None);
+    assert!(plan.lines().all(|line| line.len() < 160) && plan.contains("\n  nothing: open sessions"), "{plan}");
+    let look = changing("", monitoring);
+    let diff = report::diff(&Difference::of(&look.plan(), &look.hosts(), &look.secrets), Style::default());
+    assert!(diff.contains("servers that pass their health check") && diff.contains("srv_conn"), "{diff}");
+}
