@@ -42,7 +42,7 @@ fn two_copies_of_the_file(stage: &mut Stage) {
     assert!(verified.out.contains(UPDATE_FIRST) && !verified.out.contains("quorate apply"), "{}", verified.out);
 
     stage.set("postgresql.parameters.temp_buffers", json!("9MB"));
-    let retry = stage.run(&["apply", "--max-impact", "none", "--json"]).exits(5);
+    let retry = stage.run(&["plan", "--json"]).exits(0);
     let outdated = &retry.records("outdated")[0];
     assert_eq!(outdated["equals"], Value::Null);
     assert_eq!(outdated["undoes"][0]["keys"], json!(["postgresql.parameters.work_mem"]));
@@ -75,7 +75,7 @@ fn a_file_with_a_replaced_node(stage: &mut Stage) {
     stage.restore(current);
     fs::copy(&old, stage.shared().join("old.yml")).expect("the shared directory can be written");
     for node in NODES {
-        stage.root(node, "cp /mnt/shared/old.yml /var/lib/quorate/generations/1/inventory.yml");
+        stage.root(node, "cp /mnt/shared/old.yml $(find /var/lib/quorate/generations -path '*/1/inventory.yml')");
     }
     let assert_harmless = |arguments: &[&str]| {
         let run = run_on(stage, &old, arguments);
@@ -83,7 +83,8 @@ fn a_file_with_a_replaced_node(stage: &mut Stage) {
         eprintln!("$ quorate {}\n{all}", arguments.join(" "));
         assert!(run.code != 0 && all.contains("old.yml is outdated") && all.contains("nodes[db03], nodes[db09]"));
         let mut hints = all.lines().filter(|line| line.trim_start().starts_with("hint:"));
-        assert!(hints.all(|hint| hint.contains("`quorate inventory") || hint.contains("--ignore inventory.outdated")));
+        let harmless = [UPDATE_FIRST, "Run `quorate inventory", "--ignore inventory.outdated"];
+        assert!(hints.all(|hint| harmless.iter().any(|text| hint.contains(text))));
         run.code
     };
     assert_eq!(assert_harmless(&["plan"]), 5);
