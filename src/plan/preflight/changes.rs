@@ -9,6 +9,7 @@ use crate::cluster::{Cluster, ComponentName, Node, NodeName, NodeRole, Version};
 use crate::component::{patroni, pgbackrest, rules};
 use crate::health::{ClusterState, Finding};
 use crate::message::{Message, ToMessage, msg};
+use crate::plan::operation::guards::silent_leader_hint;
 use crate::plan::{Action, ActionKind, HostView, Origin, Part, Plan, Preflight, Verb, shape};
 
 impl Preflight<'_> {
@@ -297,5 +298,10 @@ fn needed(
         Some(_) => return None,
     };
     let text = msg!("{name} is unreachable and cannot be skipped: {why}");
-    Some(Finding::down("host.answers", name, text).remedy(msg!("Make the host reachable first.")))
+    let leader = cluster_state.leader.as_ref().filter(|leader| *leader == name);
+    let remedy = leader.and_then(|leader| silent_leader_hint(cluster_state, leader));
+    Some(
+        Finding::down("host.answers", name, text)
+            .remedy(remedy.unwrap_or_else(|| msg!("Make the host reachable first."))),
+    )
 }
