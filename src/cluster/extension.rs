@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::{Postgresql, elements};
+use crate::message::{Message, msg};
 
 /// The parameter that lists the libraries which the server loads when it starts.
 pub const PRELOAD: &str = "shared_preload_libraries";
@@ -59,6 +60,24 @@ impl Extension {
     /// Returns the name of the extension whose package contains this one.
     pub fn provider(name: &str) -> &str {
         if PARTS_OF_POSTGIS.contains(&name) { "postgis" } else { name }
+    }
+
+    /// Returns whether every platform knows the separate package of an extension.
+    pub fn has_known_package(name: &str) -> bool {
+        PACKAGED.contains(&Self::provider(name))
+    }
+
+    /// Returns a warning if the name of the package contains another major version of PostgreSQL, as in `postgresql-17-hypopg`,
+    /// `postgresql-plperl-17`, `postgresql17-plperl` or `hypopg_17`.
+    pub fn other_major_version(&self, version: u16) -> Option<Message> {
+        let package = self.package.as_deref()?;
+        let major = |word: &str| word.parse::<u16>().ok().filter(|major| (10..=29).contains(major));
+        let named = match package.split_once("postgresql") {
+            Some((_, rest)) => rest.split(['-', '_']).find_map(major),
+            None => package.split('-').find_map(|word| major(word.rsplit_once('_')?.1)),
+        };
+        let named = named.filter(|named| *named != version)?;
+        Some(msg!("the package {package} is for PostgreSQL {named}, but the cluster has PostgreSQL {version}"))
     }
 
     /// Returns whether a value of [`PRELOAD`] lists a library.

@@ -6,7 +6,7 @@ use std::rc::Rc;
 
 use super::diagnostic::{Code, Diagnostic};
 use super::rules::unusable;
-use super::schema::{Host, Shaper};
+use super::schema::{Host, Shaper, entry_choices, is_switch_word};
 use super::tree::Span;
 use super::value::{Data, Value, get, list, read};
 use crate::message::{Message, msg};
@@ -50,7 +50,8 @@ pub(super) fn resolve(root: &mut Value, resolver: Resolver<'_>, shaper: &mut Sha
                     entries.retain(|(key, ..)| *key != "address");
                 }
                 shaper.refused.insert(one.path);
-                shaper.problems.push(*problem);
+                let is_switch = one.node.is_none() && matches!(&one.host, Host::Name(name) if is_switch_word(name));
+                shaper.problems.push(if is_switch { problem.help(entry_choices()) } else { *problem });
             }
         }
     }

@@ -150,17 +150,17 @@ fn joined<const COUNT: usize>(groups: [Option<&Value>; COUNT]) -> Value {
         Data::Section(entries) => Some(entries.clone()),
         _ => None,
     });
-    Value { data: Data::Section(entries.flatten().collect()), span: Span::START }
+    Value { data: Data::Section(entries.flatten().collect()), span: Span::START, is_quoted: false }
 }
 
 /// A group with one key.
 fn group(key: &'static str, value: Value) -> Value {
-    Value { data: Data::Section(vec![(key, Span::START, value)]), span: Span::START }
+    Value { data: Data::Section(vec![(key, Span::START, value)]), span: Span::START, is_quoted: false }
 }
 
 /// A group with one key, whose value follows from other keys.
 fn one<T: 'static>(key: &'static str, value: T) -> Value {
-    group(key, Value { data: Data::One(String::new(), Rc::new(value)), span: Span::START })
+    group(key, Value { data: Data::One(String::new(), Rc::new(value)), span: Span::START, is_quoted: false })
 }
 
 impl Take for SecretSource {

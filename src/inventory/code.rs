@@ -95,6 +95,8 @@ codes! {
         phrase!("A data directory must be a dedicated directory with an absolute path that does not contain `..`. It must not be a system directory. No path may be empty or begin with `-`.");
     UNRESOLVED = 214, phrase!("the DNS name does not resolve to one usable address"),
         phrase!("quorate resolves the names of the nodes and the VIP on the control machine each time it reads the inventory. Each name needs exactly one address in the address family of the cluster. The configuration files contain only addresses, so a failover does not depend on DNS. If DNS is unavailable, write the addresses in the inventory, or add the names to /etc/hosts on the control machine.");
+    MISREAD = 215, phrase!("the value does not have the effect that it suggests"),
+        phrase!("The value is valid, but its author probably meant something else. Examples are `false` as a host name, a network without its prefix length, and a module that is not preloaded. An installed cluster may already use the value, so quorate keeps its meaning. This is a warning.");
 
     VOTERS = 301, phrase!("the number of etcd voters is not three or five"),
         phrase!("Every node with the role `etcd` is a voter, and a node without `roles` has that role. etcd needs a majority of its voters for a quorum. Two voters tolerate no failure, and four tolerate only one, the same as three. With more than five, each etcd write waits for more members. Two database nodes need a third node with `roles: [etcd]` as a witness.");

@@ -50,6 +50,9 @@ fn check_address(written: &str) -> Result<(), Message> {
     let (first, mask) =
         address.split_once(['/', ' ']).map_or((address.as_str(), None), |(first, mask)| (first, Some(mask)));
     match (first.parse::<IpAddr>(), mask) {
+        (Ok(ip), None) if ip.is_unspecified() => {
+            Err(msg!("`{ip}` has no prefix length; write {ip}/0 for all addresses"))
+        }
         (Ok(ip), None) => {
             let prefix = full_prefix(ip);
             Err(msg!("`{ip}` has no prefix length; write {ip}/{prefix} for a single address"))

@@ -41,7 +41,8 @@ fn check(entry: &Entry, path: &str) -> Result<Parameter, Diagnostic> {
         return Err(Diagnostic::new(Code::NO_VALUE, span, msg!("`{path}` has no value"))
             .help(msg!("Write a value after the colon (`''` for an empty string), or remove the key.")));
     }
-    let Node::Scalar { text, plain } = &entry.value.node else {
+    let joined = joined(name, &entry.value.node);
+    let Node::Scalar { text, plain } = joined.as_ref().unwrap_or(&entry.value.node) else {
         let title = msg!("`{path}` must be a single value, not {found}", found = entry.value.kind());
         return Err(Diagnostic::new(Code::PARAMETER_VALUE, span, title)
             .why(msg!("PostgreSQL expects a list as one comma-separated string."))
@@ -74,6 +75,17 @@ fn check(entry: &Entry, path: &str) -> Result<Parameter, Diagnostic> {
     }
     let value = super::rules::plain(name, text).unwrap_or_else(|| value(text, *plain));
     Ok(Parameter { name: identifier, name_span: entry.key_span, value, span, is_quoted: !plain })
+}
+
+/// Joins a YAML list of plain words, if the parameter takes a comma-separated list.
+fn joined(name: &str, node: &Node) -> Option<Node> {
+    const LISTS: [&str; 6] =
+        ["datestyle", "log_destination", "pgaudit.log", "search_path", "temp_tablespaces", "unix_socket_directories"];
+    let Node::List(items) = node else { return None };
+    let is_word = |text: &&str| text.chars().all(|c| c.is_ascii_alphanumeric() || "_-./$".contains(c));
+    let words: Option<Vec<&str>> = items.iter().map(|item| item.text().filter(is_word)).collect();
+    let is_list = LISTS.contains(&name) || name.ends_with("_preload_libraries");
+    words.filter(|_| is_list).map(|words| Node::Scalar { text: words.join(", "), plain: false })
 }
 
 /// The value that YAML means, so that text passes byte by byte.

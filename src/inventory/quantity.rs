@@ -15,38 +15,45 @@ pub(super) struct Wrong {
 /// Microseconds, which durations are counted in.
 const SECOND: i64 = 1_000_000;
 
-/// A size in bytes.
+/// A number as a fraction: `1.5` is 15 and 10.
+type Decimal = (i64, i64);
+
+/// A size in bytes. As in PostgreSQL, a fraction of a byte is dropped.
 pub(super) fn bytes(text: &str) -> Result<i64, Wrong> {
-    let (number, unit) = split(text)?;
+    let ((number, divisor), unit) = split(text)?;
     let lower = unit.to_ascii_lowercase().replace("ib", "b");
     let is_unit = |name: &str| [lower.clone(), format!("{lower}b")].contains(&name.to_ascii_lowercase());
     let factor = SIZES.iter().find(|(name, _)| is_unit(name)).map(|(_, factor)| *factor);
-    scaled(text, number, unit, factor, msg!("Write a whole number with the unit kB, MB, GB or TB."))
+    let help = msg!("Write a whole number with the unit kB, MB, GB or TB.");
+    if divisor > 1 && factor == Some(1) {
+        return Err(Wrong { reason: msg!("fractions are not allowed"), help });
+    }
+    Ok(scaled(number, unit, factor, help)? / divisor)
 }
 
 /// A duration in seconds.
 pub(super) fn seconds(text: &str) -> Result<i64, Wrong> {
-    let (number, unit) = split(text)?;
+    let ((number, divisor), unit) = split(text)?;
     let lower = unit.to_ascii_lowercase();
-    let unit = match lower.as_str() {
-        "sec" | "secs" | "second" | "seconds" => "s",
-        "mins" | "minute" | "minutes" => "min",
-        "hr" | "hrs" | "hour" | "hours" => "h",
-        "day" | "days" => "d",
-        "w" | "week" | "weeks" => return scaled(text, number, unit, Some(7 * 86_400), Message::default()),
-        "ms" if number % 1000 == 0 => return Ok(number / 1000),
-        other => other,
+    let (unit, times) = match lower.as_str() {
+        "" | "sec" | "secs" | "second" | "seconds" => ("s", 1),
+        "mins" | "minute" | "minutes" => ("min", 1),
+        "hr" | "hrs" | "hour" | "hours" => ("h", 1),
+        "day" | "days" => ("d", 1),
+        "w" | "week" | "weeks" => ("d", 7),
+        other => (other, 1),
     };
-    if unit == "ms" {
+    if unit == "m" && divisor == 1 {
+        let help = msg!("For minutes, write `{number}min`. For months, write a number of days, such as `90d`.");
+        return Err(Wrong { reason: msg!("the unit `m` could mean minutes or months"), help });
+    }
+    let factor = DURATIONS.iter().find(|(name, _)| *name == unit).map(|(_, size)| size * times);
+    let microseconds = scaled(number, unit, factor, msg!("Write a whole number with the unit s, min, h or d."))?;
+    if microseconds % divisor != 0 || microseconds / divisor % SECOND != 0 {
         let help = msg!("Write a whole number of seconds.");
         return Err(Wrong { reason: msg!("fractions of a second are not allowed"), help });
     }
-    if unit == "m" {
-        let help = msg!("For minutes, write `{number}min`.");
-        return Err(Wrong { reason: msg!("the unit `m` could mean minutes or months"), help });
-    }
-    let factor = DURATIONS.iter().find(|(name, size)| *name == unit && *size >= SECOND).map(|(_, size)| size / SECOND);
-    scaled(text, number, unit, factor, msg!("Write a whole number with the unit s, min, h or d."))
+    Ok(microseconds / divisor / SECOND)
 }
 
 /// A whole number.
@@ -69,20 +76,24 @@ fn too_large() -> Wrong {
     wrong(msg!("the number is too large"))
 }
 
-fn split(text: &str) -> Result<(i64, &str), Wrong> {
-    let end = text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len());
-    let Some((digits, unit)) = text.split_at_checked(end).filter(|(digits, _)| !digits.is_empty()) else {
+fn split(text: &str) -> Result<(Decimal, &str), Wrong> {
+    let digits = |text: &str| text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len());
+    let (whole, rest) = text.split_at(digits(text));
+    if whole.is_empty() {
         return Err(wrong(msg!("the value does not begin with a digit")));
-    };
-    if digits.len() > 1 && digits.starts_with('0') {
+    }
+    if whole.len() > 1 && whole.starts_with('0') {
         return Err(wrong(msg!("the number has a leading 0")));
     }
-    let number = digits.parse().map_err(|_| too_large())?;
-    Ok((number, unit.strip_prefix(' ').unwrap_or(unit)))
+    // Three digits after the dot could be a group of thousands, as in `1.024MB`.
+    let decimals = rest.strip_prefix('.').filter(|decimals| matches!(digits(decimals), 1 | 2));
+    let (fraction, unit) = decimals.map_or(("", rest), |decimals| decimals.split_at(digits(decimals)));
+    let number = format!("{whole}{fraction}").parse().map_err(|_| too_large())?;
+    let divisor = fraction.bytes().fold(1, |divisor, _| divisor * 10);
+    Ok(((number, divisor), unit.strip_prefix(' ').unwrap_or(unit)))
 }
 
-fn scaled(text: &str, number: i64, unit: &str, factor: Option<i64>, help: Message) -> Result<i64, Wrong> {
-    let factor = if text.bytes().all(|byte| byte.is_ascii_digit()) { Some(1) } else { factor };
+fn scaled(number: i64, unit: &str, factor: Option<i64>, help: Message) -> Result<i64, Wrong> {
     let Some(factor) = factor else {
         let reason = if unit.starts_with('.') {
             msg!("fractions are not allowed")
@@ -124,10 +135,10 @@ mod tests {
         for (text, number) in [("30s", 30), ("15min", 900), ("8h", 28_800), ("1d", 86_400), ("45", 45)] {
             assert_eq!(seconds(text), Ok(number), "{text}");
         }
-        for bad in ["", "MB", "1.5GB", "9999999999999GB", "99999999999999999999", "-1", "1 0", "０", "010"] {
+        for bad in ["", "MB", "1.5", "1.024GB", "9999999999999GB", "99999999999999999999", "-1", "1 0", "０", "010"] {
             assert!(bytes(bad).is_err() && seconds(bad).is_err(), "{bad:?} was accepted");
         }
-        assert_eq!(seconds("5m").unwrap_err().help.english(), "For minutes, write `5min`.");
+        assert!(seconds("5m").unwrap_err().help.english().starts_with("For minutes, write `5min`."));
         assert_eq!(
             (show_seconds(28_800), show_bytes(2 << 30), show_seconds(90)),
             ("8h".into(), "2GB".into(), "90s".into())

@@ -8,6 +8,9 @@ use crate::message::{Message, msg};
 /// Characters that are reported one by one.
 const MOST: usize = 20;
 
+/// The commas that people put between the items of a list.
+pub(super) const COMMAS: [char; 3] = [',', '，', '、'];
+
 /// Whether a character is invisible and changes what a reader sees or what a program reads.
 pub(super) fn is_forbidden(c: char) -> bool {
     (c.is_control() && !matches!(c, '\n' | '\r' | '\t'))
@@ -41,6 +44,12 @@ pub(super) fn narrow(c: char) -> Option<char> {
         '−' => Some('-'),
         _ => (c.is_whitespace() && !c.is_ascii()).then_some(' '),
     }
+}
+
+/// Returns the ASCII form of a text that has full-width characters.
+pub(super) fn narrowed(text: &str) -> Option<String> {
+    let is_wide = |c: char| narrow(c).is_some_and(|ascii| ascii != ' ');
+    text.contains(is_wide).then(|| text.chars().map(|c| narrow(c).unwrap_or(c)).collect())
 }
 
 /// Explains a character that looks like a separator to a reader, but that YAML has made part of an unquoted value.

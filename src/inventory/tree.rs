@@ -1,6 +1,8 @@
-//! YAML text to a tree in which every value knows its place. The only file that knows the YAML parser.
+//! YAML text to a tree in which every value knows its place. The only module that knows the YAML parser.
 //!
 //! Aliases and merge keys are expanded here, within [`limits`]. An error in an aliased list or mapping points at its anchor.
+
+mod tabs;
 
 use std::collections::BTreeMap;
 
@@ -168,7 +170,8 @@ pub(super) fn read(text: &str, anchors: Anchors, problems: &mut Vec<Diagnostic>)
     let anchored = (anchors == Anchors::Expand).then(BTreeMap::new);
     let mut reader =
         Reader { stack: Vec::new(), root: None, document: Span::START, anchored, values: 0, bytes: 0, problems };
-    let mut parser = Parser::new_from_str(text);
+    let spaced = tabs::after_colons_as_spaces(text);
+    let mut parser = Parser::new_from_str(&spaced);
     while let Some(event) = parser.next_event() {
         let result = match event {
             Ok((event, span)) => reader.event(event, Span::from_yaml(span)),

@@ -23,6 +23,8 @@ pub(super) struct Value {
     pub(super) data: Data,
     /// Where it stands.
     pub(super) span: Span,
+    /// Whether it is a single value in quotes.
+    pub(super) is_quoted: bool,
 }
 
 /// What a value can be.

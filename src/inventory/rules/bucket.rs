@@ -6,6 +6,7 @@ use super::certificate::certificates;
 use super::{Context, Look};
 use crate::cluster::{CaFile, Cluster, S3Credentials, UriStyle};
 use crate::inventory::diagnostic::Code;
+use crate::inventory::schema::without_bucket_in_host;
 use crate::message::{Message, msg};
 
 /// Reads the certificates of `backup.s3.ca_file` into the cluster. [`check`] reports a file that cannot be read.
@@ -31,6 +32,14 @@ pub(super) fn check(context: &mut Context<'_>) {
         }
         return;
     };
+    if let Some(meant) = without_bucket_in_host(&bucket.endpoint, &format!("{}{}", bucket.name, bucket.path)) {
+        let title = msg!("the bucket of this URL is read as `{name}`", name = bucket.name);
+        let problem = context
+            .about(Code::MISREAD, &["backup.repository"], title)
+            .why(msg!("quorate reads `s3://ENDPOINT/BUCKET/PATH`, but this host name already contains a bucket."))
+            .help(msg!("Write `{meant}`. For an installed cluster, this changes the backup repository, so review `quorate plan` first."));
+        context.report(problem.warning());
+    }
     if bucket.name.contains('.') {
         let title = msg!("pgBackRest does not accept a bucket name that contains a dot");
         let help = msg!("Use a bucket without dots in its name. Backups to this bucket will fail.");

@@ -1,6 +1,7 @@
 //! Extensions: each one must be known or declared, and the parameters must not prevent it from working.
 
 use super::Context;
+use super::modules::not_an_extension;
 use crate::cluster::{CRON, CRON_DATABASE, Extension, NodeRole, PRELOAD};
 use crate::inventory::diagnostic::{Code, Diagnostic};
 use crate::inventory::schema::closest;
@@ -42,8 +43,15 @@ pub(super) fn check(context: &mut Context<'_>) {
 fn unknown(context: &mut Context<'_>, entries: &[(String, Span)], of_databases: &[Names]) {
     let mut known: Vec<&str> = Extension::known().collect();
     known.extend(entries.iter().map(|(name, _)| name.as_str()));
-    let unknown = of_databases.iter().flatten().filter(|(name, _)| !known.contains(&name.as_str()));
-    for (index, (name, span)) in unknown.enumerate() {
+    let mut unknown = Vec::new();
+    for (name, span) in of_databases.iter().flatten() {
+        let is_known = known.contains(&name.as_str());
+        match not_an_extension(name, *span) {
+            Some(problem) => context.report(if is_known { problem.warning() } else { problem }),
+            None => unknown.extend((!is_known).then_some((name, span))),
+        }
+    }
+    for (index, (name, span)) in unknown.into_iter().enumerate() {
         let close = (index < MOST_SUGGESTIONS).then(|| closest(name, &known)).flatten();
         let close = close.map(|close| msg!("Did you mean `{close}`?"));
         let help =

@@ -15,6 +15,8 @@ mod hba;
 mod locales;
 mod lockout;
 mod memberships;
+mod misread;
+mod modules;
 mod monitoring;
 mod network;
 mod nodes;
@@ -80,6 +82,8 @@ pub(super) fn check(root: &Value, cluster: &Cluster, refused: &BTreeSet<String>,
         locales::check,
         databases::check,
         extensions::check,
+        modules::check,
+        misread::check,
         slots::check,
         storage::check,
         secrets::check,

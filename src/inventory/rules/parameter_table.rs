@@ -88,7 +88,8 @@ pub(super) fn names() -> impl Iterator<Item = &'static str> {
 /// The advice for a parameter that has no alternative.
 pub(super) const REMOVE: Phrase = phrase!("Remove the parameter.");
 
-const RECOVERY_TARGET: Phrase =
+/// The reason why the recovery target cannot be set.
+pub(super) const RECOVERY_TARGET: Phrase =
     phrase!("Patroni manages the recovery settings, so that each replica follows the leader's timeline.");
 const TRIGGER_FILE: Phrase =
     phrase!("Only Patroni may promote a replica. A trigger file could create a second leader.");

@@ -2,12 +2,16 @@
 
 use std::collections::BTreeSet;
 
-use super::parameter_table::{CLUSTER_WIDE, Kind, MINIMUM, OWNED, REMOVE, REPLACED, UNITS, names, rows};
+use super::parameter_table::{
+    CLUSTER_WIDE, Kind, MINIMUM, OWNED, RECOVERY_TARGET, REMOVE, REPLACED, UNITS, names, rows,
+};
 use super::parameter_value::judge;
 use super::{Context, lockout};
+use crate::cluster::quantity::whole;
 use crate::cluster::{Durability, NodeRole, ParameterValue, Tls};
 use crate::inventory::diagnostic::{Code, Diagnostic};
 use crate::inventory::parameter::Parameter;
+use crate::inventory::schema::is_switch_word;
 use crate::inventory::text::narrow;
 use crate::inventory::tree::show;
 use crate::inventory::value::{get, list, parameters};
@@ -60,6 +64,7 @@ pub(super) fn check(context: &mut Context<'_>) {
             // That one role need not wait for a standby is its own matter.
             .or_else(|| promise(context, parameter).filter(|_| !of_session))
             .or_else(|| misspelt(parameter, whose, &names, &mut guesses))
+            .or_else(|| ineffective(parameter, whose, &names))
             .or_else(
                 || if of_session { lockout::of_session(parameter) } else { lockout::of_server(context, parameter) },
             );
@@ -306,7 +311,7 @@ fn unit(parameter: &Parameter, whose: Whose) -> Option<Diagnostic> {
     )
 }
 
-/// A name that PostgreSQL doesn't know, close to one that it does. Others pass: this list may be older than PostgreSQL.
+/// A name that PostgreSQL doesn't know, close to one that it does. Others get a warning: this list may be older than PostgreSQL.
 fn misspelt(parameter: &Parameter, whose: Whose, known: &BTreeSet<&str>, guesses: &mut usize) -> Option<Diagnostic> {
     // Comparing names takes time; nobody writes so many that this list doesn't know.
     const MOST: usize = 20;
@@ -322,6 +327,33 @@ fn misspelt(parameter: &Parameter, whose: Whose, known: &BTreeSet<&str>, guesses
             .why(whose.fate())
             .help(msg!("Did you mean `{close}`?")),
     )
+}
+
+/// Warns about a parameter that Patroni drops or replaces, and about a delayed replica.
+fn ineffective(parameter: &Parameter, whose: Whose, known: &BTreeSet<&str>) -> Option<Diagnostic> {
+    let (name, value) = (parameter.name.as_str(), &parameter.value);
+    let (title, why) = match name {
+        "recovery_min_apply_delay" if whole(&value.to_string(), "ms") != Some(0) => (
+            msg!("quorate does not support delayed replicas"),
+            msg!(
+                "Patroni applies the delay, but `quorate verify` reports it as replication lag, and HAProxy can route reads to the replica unless it has the tag `noloadbalance`."
+            ),
+        ),
+        "recovery_target_inclusive" => (msg!("Patroni discards the parameter `{name}`"), RECOVERY_TARGET.to_message()),
+        "wal_keep_size" if value.bytes_of_megabytes().is_some_and(|bytes| bytes < 16 << 20) => (
+            msg!("`{name}` is {number}, but Patroni's minimum is {least}", number = value, least = "16MB"),
+            msg!("Patroni would log a warning and use its default of {default} instead.", default = "128MB"),
+        ),
+        _ if name.ends_with("_preload_libraries") && is_switch_word(&value.to_string()) => (
+            msg!("`{text}` is read as a name, and turns nothing on or off", text = value),
+            msg!("PostgreSQL fails if it cannot find a library that it must preload."),
+        ),
+        _ if !name.contains('.') && !known.contains(name) => {
+            (msg!("`{name}` is not a known PostgreSQL parameter"), whose.fate())
+        }
+        _ => return None,
+    };
+    Some(Diagnostic::new(Code::MISREAD, parameter.name_span, title).why(why).help(REMOVE.to_message()).warning())
 }
 
 /// Settings that would silently take back what `durability` promises.

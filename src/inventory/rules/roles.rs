@@ -18,6 +18,7 @@ pub(super) fn check(context: &mut Context<'_>) {
         voters(context, count(NodeRole::Voter));
         database_nodes(context, count(NodeRole::Database));
         proxies(context, &nodes);
+        default_roles_beside_proxies(context, &nodes);
     }
     for node in &nodes {
         combination(context, node);
@@ -113,6 +114,22 @@ fn proxies(context: &mut Context<'_>, nodes: &[WrittenNode<'_>]) {
         _ => return,
     };
     context.report(problem);
+}
+
+/// Warns if the cluster has dedicated proxies, but other nodes are proxies too because they have no `roles`.
+fn default_roles_beside_proxies(context: &mut Context<'_>, nodes: &[WrittenNode<'_>]) {
+    let is_dedicated = |node: &&WrittenNode<'_>| {
+        node.has_role(NodeRole::Proxy) && !node.has_role(NodeRole::Database) && !node.has_role(NodeRole::Voter)
+    };
+    let defaults: Vec<_> = nodes.iter().filter(|node| get(Some(node.value), "roles").is_none()).collect();
+    let (Some(proxy), Some(first)) = (nodes.iter().find(is_dedicated), defaults.first()) else { return };
+    let names: Vec<&str> = defaults.iter().map(|node| node.name.as_str()).collect();
+    let title = msg!("HAProxy also runs on the nodes without `roles`: {names}", names = names.join(", "));
+    let problem = Diagnostic::new(Code::MISREAD, first.roles_span(), title)
+        .also(proxy.roles_span(), msg!("a dedicated proxy"))
+        .why(msg!("A node without `roles` has all roles. If the cluster has a VIP, such a node can also hold it, and by default the first node has the highest priority."))
+        .help(msg!("To use only the dedicated proxies, give these nodes `roles: [etcd, postgresql]`. To keep HAProxy on them, list all of their roles."));
+    context.report(problem.warning());
 }
 
 fn add_proxy(has_vip: bool) -> Message {

@@ -37,7 +37,7 @@ pub(super) fn check(context: &mut Context<'_>) {
 }
 
 fn source(value: Option<&Value>, path: &str, context: &Context<'_>, found: &mut Vec<Diagnostic>) {
-    let Some(Value { data: Data::Section(entries), span }) = value else { return };
+    let Some(Value { data: Data::Section(entries), span, .. }) = value else { return };
     if !context.known(&[path]) {
         return;
     }

@@ -2,10 +2,12 @@
 
 use similar::get_close_matches;
 
-use super::{INVENTORY, Kind, foreign};
+use super::kind::{is_off_word, is_switch_word};
+use super::{Field, INVENTORY, Kind, foreign, unsupported};
 use crate::cluster::SecretName;
 use crate::inventory::diagnostic::{Code, Diagnostic};
-use crate::inventory::tree::Span;
+use crate::inventory::text::narrowed;
+use crate::inventory::tree::{Entry, Span};
 use crate::message::{Message, msg};
 
 /// Returns the error for a secret in the inventory. No message contains its value.
@@ -40,20 +42,56 @@ pub(super) fn literal_secret(span: Span, path: &str) -> Diagnostic {
         .help(Message::sentences([to_secrets_file, source, change]))
 }
 
-/// Returns the hint for an unknown key. `close` is the most similar of the `known` keys.
-pub(super) fn unknown_key(key: &str, close: Option<&str>, known: &[&str], is_top_level: bool) -> Message {
+/// Returns the hint for the unknown key at `path`. `close` is the most similar key of the `fields`.
+pub(super) fn unknown_key(entry: &Entry, close: Option<&str>, fields: &[Field], path: &str) -> Message {
+    let (key, known) = (entry.key.as_str(), fields.iter().map(|field| field.key).collect::<Vec<_>>());
     if key.chars().any(|c| c.is_whitespace() && !c.is_ascii()) {
         return msg!("The key contains a non-ASCII space, such as a full-width space (U+3000). Use ASCII spaces.");
     }
-    let specific = foreign::instead_of(key)
-        .or_else(|| close.map(did_you_mean))
+    // Another text is not repeated, because it may be a misplaced password.
+    if let Some(ascii) = narrowed(key).filter(|ascii| known.contains(&ascii.as_str())) {
+        return msg!("The key contains full-width characters. Write `{ascii}`.");
+    }
+    // For `postgresql.roles[0].nologin`, the section is `roles`.
+    let section = path.rsplit('.').nth(1).and_then(|section| section.split('[').next()).unwrap_or_default();
+    let is_reversed = |close: &&str| negated(&key.to_ascii_lowercase()).is_some() && negated(close).is_none();
+    let specific = unsupported::feature(section, key)
+        .or_else(|| foreign::instead_of(key))
+        .or_else(|| opposite(entry, fields))
+        .or_else(|| close.filter(|close| !is_reversed(close)).map(did_you_mean))
         .or_else(|| foreign::parameter(key))
         .or_else(|| elsewhere(key));
     specific.unwrap_or_else(|| {
+        let tags = (section == "tags").then(|| msg!("quorate does not support other tags of Patroni, or custom tags."));
         let valid = msg!("Valid keys here: {keys}.", keys = known.join(", "));
-        let anchors = is_top_level.then(|| msg!("A top-level key that only holds YAML anchors must begin with `x-`."));
-        Message::sentences([valid].into_iter().chain(anchors))
+        let anchors =
+            section.is_empty().then(|| msg!("A top-level key that only holds YAML anchors must begin with `x-`."));
+        Message::sentences([valid].into_iter().chain(tags).chain(anchors))
     })
+}
+
+/// Returns the rest of a key that begins with a negation: `login` for `nologin`, `no_login` and `disable_login`.
+fn negated(key: &str) -> Option<&str> {
+    let rest = ["not_", "non_", "no", "disable", "without", "skip"].iter().find_map(|word| key.strip_prefix(word))?;
+    Some(rest.trim_start_matches(['_', '-', ' '])).filter(|_| !key.starts_with("nod"))
+}
+
+/// Returns the hint for a key that means the opposite of a Boolean key, as `nologin` and `failover` do.
+fn opposite(entry: &Entry, fields: &[Field]) -> Option<Message> {
+    let written = entry.value.text().filter(|text| is_switch_word(text))?;
+    let key = entry.key.to_ascii_lowercase();
+    let positive = ["allow_", "can_", "enable_"].iter().find_map(|word| key.strip_prefix(word)).unwrap_or(&key);
+    let is_opposite = |known: &&str| match (negated(&key), negated(known)) {
+        (Some(rest), None) => closest(rest, &[*known]).is_some(),
+        (None, Some(rest)) => positive.get(..1) == rest.get(..1) && closest(positive, &[rest]).is_some(),
+        _ => false,
+    };
+    let switches = fields.iter().filter(|field| matches!(field.kind, Kind::Bool)).map(|field| field.key);
+    // `nocreaterole` also resembles `createdb`.
+    let candidates: Vec<&str> = switches.filter(is_opposite).collect();
+    let known = closest(negated(&key).unwrap_or(&key), &candidates).or(candidates.first().copied())?;
+    let value = if is_off_word(written) { "yes" } else { "no" };
+    Some(msg!("Write `{known}: {value}` instead. `{known}` has the opposite meaning of this key."))
 }
 
 /// Returns the hint that suggests a similar word.

@@ -10,7 +10,8 @@ use crate::inventory::tree::{self, Anchors, Entry, Node, Tree};
 /// Returns the keys and values of a valid inventory. Aliases are expanded, `x-` keys are dropped, and relative paths are joined to
 /// `directory`. Returns `None` if the text is not YAML.
 pub fn document(text: &str, directory: &Path) -> Option<Value> {
-    let root = tree::read(text, Anchors::Expand, &mut Vec::new())?;
+    let mut root = tree::read(text, Anchors::Expand, &mut Vec::new())?;
+    super::normalize::respell(&mut root, &mut Vec::new());
     Some(convert(&root, &Kind::Section(INVENTORY), directory))
 }
 
@@ -18,7 +19,6 @@ fn convert(tree: &Tree, kind: &Kind, directory: &Path) -> Value {
     match (&tree.node, kind) {
         _ if tree.is_empty() => Value::Null,
         (Node::List(items), Kind::List(item)) => items.iter().map(|one| convert(one, item, directory)).collect(),
-        (_, Kind::List(item)) => convert(tree, item, directory),
         (Node::List(items), _) => items.iter().map(|one| convert(one, kind, directory)).collect(),
         (Node::Map(entries), Kind::Section(fields) | Kind::Short(_, fields)) => section(entries, fields, directory),
         (Node::Map(entries), _) => {

@@ -58,7 +58,7 @@ pub(in crate::inventory) const INVENTORY: &[Field] = &[
     section(
         "ssh",
         SSH_DEFAULTS,
-        "The SSH settings for all nodes. A node's own `ssh` section overrides individual keys.",
+        "The SSH settings for all nodes, with the keys of `nodes[].ssh` except `host`. A node's own `ssh` section overrides individual keys.",
     ),
     optional(
         "protect",

@@ -84,7 +84,24 @@ const KEYS: &[(&[&str], Phrase)] = &[
         &["in_role", "in_roles", "grants", "privileges"],
         phrase!("List the memberships of a role in `member_of`. For other privileges, run `GRANT` in `quorate psql`."),
     ),
-    (&["synchronous_mode", "synchronous_mode_strict"], phrase!("Set `durability: sync` or `durability: sync-strict`.")),
+    (
+        &["synchronous_mode", "synchronous_mode_strict"],
+        phrase!(
+            "Set `durability` instead: `async` for `synchronous_mode: off`, `sync` for `on`, `sync-strict` for the strict mode, or `quorum`."
+        ),
+    ),
+    (
+        &["nofailover", "noloadbalance", "nosync", "clonefrom", "failover_priority"],
+        phrase!("Write Patroni's tags under the `tags` of a node."),
+    ),
+    (
+        &["use_pg_rewind", "use_slots", "listen", "connect_address", "bin_dir", "check_timeline"],
+        phrase!("Delete this key. quorate sets it in Patroni's configuration."),
+    ),
+    (
+        &["endpoint", "bucket"],
+        phrase!("Write the endpoint and the bucket in `backup.repository`, as `s3://ENDPOINT/BUCKET/PATH`."),
+    ),
 ];
 
 /// Returns what to write instead of a key that other tools have.

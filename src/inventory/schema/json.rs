@@ -50,10 +50,9 @@ fn of(kind: &Kind) -> Value {
             let scalar = fields.iter().find(|field| field.key == *key).map_or(json!({}), |field| of(&field.kind));
             json!({ "oneOf": [scalar, object(fields)] })
         }
-        Kind::List(item @ Kind::Text(Word::Network | Word::Protection)) => {
-            json!({ "anyOf": [{ "type": "array", "items": of(item) }, of(item)] })
-        }
-        Kind::List(item) => json!({ "type": "array", "items": of(item) }),
+        Kind::List(item @ Kind::Section(_)) => json!({ "type": "array", "items": of(item) }),
+        // One text may hold several items with commas between them.
+        Kind::List(item) => json!({ "type": ["array", "string"], "items": of(item) }),
         Kind::Parameters => json!({
             "type": "object",
             "propertyNames": { "pattern": "^[A-Za-z_][A-Za-z0-9_$]*(\\.[A-Za-z_][A-Za-z0-9_$]*)?$" },
@@ -62,9 +61,9 @@ fn of(kind: &Kind) -> Value {
         Kind::Bool => json!({ "enum": [true, false, "on", "off", "yes", "no", "true", "false"] }),
         Kind::Integer(min, max) => quantity(*min, *max, "^[0-9]+$"),
         Kind::Seconds(min, max) => {
-            quantity(*min, *max, "^[0-9]+ ?(ms|s|secs?|seconds?|mins?|minutes?|h|hrs?|hours?|d|days?|w|weeks?)?$")
+            quantity(*min, *max, "^[0-9.]+ ?(us|ms|s|secs?|seconds?|m|mins?|minutes?|h|hrs?|hours?|d|days?|w|weeks?)?$")
         }
-        Kind::Bytes(min, max) => quantity(*min, *max, "^[0-9]+ ?([kKMGT]i?)?B?$"),
+        Kind::Bytes(min, max) => quantity(*min, *max, "^[0-9.]+ ?([kKMGT]i?)?B?$"),
         Kind::Choice(choices, _) => json!({ "enum": choices }),
         // YAML reads 3.5 as a number; the inventory reads the text that stands there.
         Kind::Text(Word::Version) => json!({

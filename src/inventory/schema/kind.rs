@@ -7,11 +7,11 @@ use std::rc::Rc;
 use super::advice::did_you_mean;
 use super::fields::{DAY, MAJOR_VERSIONS};
 use super::words::Refusal;
-use super::{Word, closest};
+use super::{Word, closest, unsupported};
 use crate::inventory::diagnostic::Code;
 use crate::inventory::quantity::{self, Wrong};
 use crate::inventory::syntax::write_this;
-use crate::inventory::text::narrow;
+use crate::inventory::text::narrowed;
 use crate::inventory::tree::{Span, show};
 use crate::inventory::value::{Data, Take, Typed, Value, get};
 use crate::message::{Message, Phrase, ToMessage, msg};
@@ -116,7 +116,7 @@ impl Field {
     fn value(&self) -> Option<Value> {
         let text = Some(self.default).filter(|text| !text.starts_with('('))?;
         let read = self.kind.read(text, self.key, Path::new("")).ok()??;
-        Some(Value { data: Data::One(text.to_owned(), read), span: Span::START })
+        Some(Value { data: Data::One(text.to_owned(), read), span: Span::START, is_quoted: false })
     }
 }
 
@@ -144,17 +144,40 @@ pub(super) const fn section(key: &'static str, fields: &'static [Field], doc: &'
 impl Kind {
     /// Reads the single value of the key at `path`; `None` if it takes none. Relative paths start at `folder`.
     pub(super) fn read(&self, text: &str, path: &str, folder: &Path) -> Result<Option<Typed>, Refusal> {
+        self.read_as_written(text, path, folder).map_err(|refusal| {
+            let Some(ascii) = narrowed(text).filter(|ascii| self.read_as_written(ascii, path, folder).is_ok()) else {
+                return refusal;
+            };
+            let reason = invalid(path, &msg!("the value contains full-width characters"));
+            // Free text is not repeated, because it may be a misplaced password.
+            let help = match self {
+                Self::Text(_) => msg!("Delete the non-ASCII character, or replace it with its ASCII equivalent."),
+                _ => write_this(&show(&ascii)),
+            };
+            Refusal { reason, help: Some(help), ..refusal }
+        })
+    }
+
+    fn read_as_written(&self, text: &str, path: &str, folder: &Path) -> Result<Option<Typed>, Refusal> {
         let read: Typed = match self {
             Self::Section(_) | Self::Short(..) | Self::List(_) | Self::Parameters => return Ok(None),
             Self::Bool => Rc::new(switch(text).ok_or_else(|| {
                 let help = msg!("Write `on` or `off`. `yes`, `no`, `true` and `false` are also accepted.");
                 not_a_choice(text, path, help)
             })?),
-            Self::Integer(min, max) => Rc::new(self.within(text, path, quantity::integer(text), *min..=*max)?),
-            Self::Seconds(min, max) => Rc::new(self.within(text, path, quantity::seconds(text), *min..=*max)?),
+            Self::Integer(min, max) => {
+                let digits = text.strip_suffix("ms").filter(|_| path.ends_with("_ms")).map_or(text, str::trim_end);
+                Rc::new(self.within(text, path, quantity::integer(digits), *min..=*max)?)
+            }
+            Self::Seconds(min, max) => {
+                // HAProxy writes minutes as `m`. The unit could mean months only for a key that allows more than a month.
+                let number = text.strip_suffix('m').filter(|number| !number.contains(char::is_alphabetic));
+                let minutes = number.filter(|_| *max <= 30 * DAY).map(|number| format!("{number}min"));
+                Rc::new(self.within(text, path, quantity::seconds(minutes.as_deref().unwrap_or(text)), *min..=*max)?)
+            }
             Self::Bytes(min, max) => Rc::new(self.within(text, path, quantity::bytes(text), *min..=*max)?),
             Self::Choice(choices, read) => choose(text, *read).ok_or_else(|| {
-                let close = closest(text, choices).map(did_you_mean);
+                let close = closest(text, choices).map(did_you_mean).or_else(|| unsupported::feature("", text));
                 not_a_choice(text, path, Message::sentences(close.into_iter().chain([self.how_to_write(path)])))
             })?,
             Self::Text(word) => word
@@ -190,6 +213,10 @@ impl Kind {
         let is_bare = text.bytes().all(|byte| byte.is_ascii_digit());
         let in_seconds = |advice| Message::sentences([msg!("Without a unit, the value is in seconds."), advice]);
         let help = match self {
+            _ if number < 1 && path.ends_with(".failover_priority") => {
+                msg!("For a node that is never promoted, write `nofailover: yes` instead.")
+            }
+            _ if number == -1 && path.ends_with(".connection_limit") => msg!("For no limit, delete the key."),
             Self::Seconds(least, _) if is_bare && *least >= DAY && limits.contains(&number.saturating_mul(DAY)) => {
                 in_seconds(msg!("If you mean days, write `{number}d`."))
             }
@@ -204,15 +231,8 @@ impl Kind {
         Err(Refusal { code: Code::OUT_OF_RANGE, reason, help: Some(help) })
     }
 
-    /// Recognizes the common reasons why a text is not a number.
+    /// Recognizes a minor version where a major version belongs.
     fn cause(&self, text: &str, limits: &RangeInclusive<i64>) -> Option<Wrong> {
-        if text.chars().any(|c| narrow(c).is_some_and(|ascii| ascii.is_ascii_alphanumeric())) {
-            let ascii: String = text.chars().map(|c| narrow(c).unwrap_or(c)).collect();
-            return Some(Wrong {
-                reason: msg!("the value contains full-width characters"),
-                help: write_this(&show(&ascii)),
-            });
-        }
         let major = text.split_once('.')?.0.parse::<i64>().ok()?;
         (matches!(self, Self::Integer(..)) && *limits == MAJOR_VERSIONS).then(|| Wrong {
             reason: msg!("a minor version cannot be specified"),
@@ -282,6 +302,9 @@ impl Kind {
 
     /// Returns the hint for a required key that is missing.
     pub(super) fn how_to_write_required(&self, field: &Field) -> Message {
+        if field.key == "vip" {
+            return super::entry_choices();
+        }
         if field.example.is_empty() {
             return self.how_to_write(field.key);
         }
@@ -301,16 +324,28 @@ impl Kind {
 /// Reads a word of an enum in any case. Tools that rewrite YAML turn `off` into `false`.
 fn choose(text: &str, read: fn(&str) -> Option<Typed>) -> Option<Typed> {
     read(text)
-        .or_else(|| read(&text.to_ascii_lowercase()))
+        .or_else(|| read(&text.to_ascii_lowercase().replace('_', "-")))
         .or_else(|| read("off").filter(|_| switch(text) == Some(false)))
 }
 
 pub(super) fn switch(text: &str) -> Option<bool> {
     match text.to_ascii_lowercase().as_str() {
-        "on" | "yes" | "true" => Some(true),
-        "off" | "no" | "false" => Some(false),
+        "on" | "yes" | "true" | "1" => Some(true),
+        "off" | "no" | "false" | "0" => Some(false),
         _ => None,
     }
+}
+
+/// Returns whether a text is a word that turns something off, such as `false` or `none`.
+pub(super) fn is_off_word(text: &str) -> bool {
+    ["off", "no", "false", "none", "null", "nil", "disable", "disabled"]
+        .iter()
+        .any(|word| word.eq_ignore_ascii_case(text))
+}
+
+/// Returns whether a text is a word that turns something on or off.
+pub(in crate::inventory) fn is_switch_word(text: &str) -> bool {
+    is_off_word(text) || ["on", "yes", "true", "enable", "enabled"].iter().any(|word| word.eq_ignore_ascii_case(text))
 }
 
 fn not_a_choice(text: &str, path: &str, help: Message) -> Refusal {

@@ -40,10 +40,20 @@ impl fmt::Display for Host {
 /// Reads an address, or a network with its prefix length. Returns it with an IPv6 address in its canonical spelling.
 pub(super) fn network(text: &str) -> Result<String, Refusal> {
     let (written, suffix) = text.split_at(text.find('/').unwrap_or(text.len()));
+    // HAProxy and pg_hba.conf also take a netmask.
+    let mask = suffix.get(1..).and_then(|mask| mask.parse::<Ipv4Addr>().ok()).map(u32::from);
+    let mask = mask.filter(|mask| mask.leading_ones() == mask.count_ones() && !written.contains(':'));
+    let suffix = mask.map_or_else(|| suffix.to_owned(), |mask| format!("/{}", mask.leading_ones()));
     let canonical = literal(written).map(|address| format!("{address}{suffix}")).unwrap_or_default();
     let Ok(network) = canonical.parse::<Network>() else {
         let help = msg!("Write an address such as `192.168.13.10`, or a network such as `10.1.0.0/16`.");
-        let help = if text.contains(':') { ipv6_help() } else { help };
+        let help = match text {
+            "all" | "any" | "*" => {
+                msg!("To allow every address, write `{address}/0`.", address = Ipv4Addr::UNSPECIFIED)
+            }
+            _ if text.contains(':') => ipv6_help(),
+            _ => help,
+        };
         return refuse(Code::ADDRESS, msg!("expected an IP address or network"), help);
     };
     let first = Network { address: network.first(), ..network };
@@ -118,11 +128,22 @@ fn address(text: &str) -> Result<IpAddr, Refusal> {
     refuse(Code::ADDRESS, reason, help)
 }
 
+/// Returns the hint that lists the three kinds of entry address.
+pub(in crate::inventory) fn entry_choices() -> Message {
+    msg!(
+        "Write `vip: ADDRESS`. For a cluster without a VIP, write `balancer: HOST` for your own load balancer, or `vip: none` if clients list all proxies."
+    )
+}
+
+/// Returns the hint for a `balancer` that is meant to be off.
+pub(in crate::inventory) fn without_balancer() -> Message {
+    msg!("For a cluster without a load balancer and without a VIP, write only `vip: none`.")
+}
+
 /// Reads the IP address or DNS name of a load balancer. Returns an address in its canonical spelling, without brackets.
 pub(in crate::inventory) fn balancer(text: &str) -> Result<String, Refusal> {
     if text.eq_ignore_ascii_case(NoVip::WORD) {
-        let help = msg!("For a cluster without a load balancer and without a VIP, write only `vip: none`.");
-        return refuse(Code::NAME, msg!("`none` is not a host name"), help);
+        return refuse(Code::NAME, msg!("`none` is not a host name"), without_balancer());
     }
     if text.contains('/') || has_port(text) {
         let help = msg!("Write only the IP address or DNS name. The load balancer must use the same ports as HAProxy.");

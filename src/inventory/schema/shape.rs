@@ -6,9 +6,9 @@ use std::path::PathBuf;
 use std::rc::Rc;
 
 use super::advice::{self, closest};
-use super::kind::switch;
+use super::kind::{is_off_word, switch};
 use super::words::Refusal;
-use super::{Field, Kind, Word};
+use super::{Field, Kind, Word, entry_choices, unsupported};
 use crate::inventory::diagnostic::{Code, Diagnostic};
 use crate::inventory::secret_words::{is_secret_key, is_secret_parameter};
 use crate::inventory::text::swallowed_separator;
@@ -39,7 +39,8 @@ impl Shaper {
         if data.is_none() || (self.problems.len() > before && !matches!(kind, Kind::Section(_) | Kind::Short(..))) {
             self.refused.insert(path.to_owned());
         }
-        data.map(|data| Value { data, span: tree.span })
+        let is_quoted = matches!(tree.node, Node::Scalar { plain: false, .. });
+        data.map(|data| Value { data, span: tree.span, is_quoted })
     }
 
     fn data(&mut self, tree: &Tree, kind: &Kind, path: &str) -> Option<Data> {
@@ -59,10 +60,15 @@ impl Shaper {
         }
         match (kind, &tree.node) {
             (_, _) if tree.is_empty() && !matches!(kind, Kind::Section(_) | Kind::Parameters) => {
-                self.problems.push(
-                    Diagnostic::new(Code::NO_VALUE, tree.span, msg!("`{path}` has no value"))
-                        .help(msg!("Write a value after the colon, or delete the key to use the default. Quote `null`, `~` and text that begins with `#`.")),
-                );
+                let help = if matches!(path, "vip" | "vip.address" | "balancer") {
+                    entry_choices()
+                } else {
+                    msg!(
+                        "Write a value after the colon, or delete the key to use the default. Quote `null`, `~` and text that begins with `#`."
+                    )
+                };
+                self.problems
+                    .push(Diagnostic::new(Code::NO_VALUE, tree.span, msg!("`{path}` has no value")).help(help));
                 None
             }
             (Kind::Section(fields) | Kind::Short(_, fields), Node::Map(entries)) => {
@@ -76,10 +82,9 @@ impl Shaper {
             (_, Node::Scalar { text, .. }) if path == "vip" && text.eq_ignore_ascii_case(NoVip::WORD) => {
                 Some(Data::One(text.clone(), Rc::new(NoVip)))
             }
-            (_, Node::Scalar { text, .. }) if path == "vip" && switch(text) == Some(false) => {
+            (_, Node::Scalar { text, .. }) if path == "vip" && (text.is_empty() || switch(text) == Some(false)) => {
                 let title = msg!("invalid value `{value}` for `{path}`", value = show(text));
-                let help = msg!("For a cluster without a VIP, write `vip: none`.");
-                self.problems.push(Diagnostic::new(Code::ADDRESS, tree.span, title).help(help));
+                self.problems.push(Diagnostic::new(Code::ADDRESS, tree.span, title).help(entry_choices()));
                 None
             }
             (Kind::Short(key, fields), Node::Scalar { .. }) => {
@@ -95,9 +100,6 @@ impl Shaper {
                 let help = msg!("List only the nodes of one cluster.");
                 self.problems.push(Diagnostic::new(Code::TOO_DEEP, tree.span, title).help(help));
                 None
-            }
-            (Kind::List(item @ Kind::Text(Word::Network | Word::Protection)), Node::Scalar { .. }) => {
-                Some(Data::List(vec![self.value(tree, item, &format!("{path}[0]"))?]))
             }
             (Kind::List(item), Node::List(items)) => Some(Data::List(
                 items
@@ -158,7 +160,10 @@ impl Shaper {
         } else {
             msg!("`{path}` must be {expected}, not {found}")
         };
-        self.problems.push(Diagnostic::new(Code::WRONG_TYPE, tree.span, title).help(kind.how_to_write(key)));
+        // `haproxy: false` gets the same answer as `haproxy: {enabled: false}`.
+        let disabled = tree.text().filter(|text| is_off_word(text)).and_then(|_| unsupported::feature(path, "enabled"));
+        let help = disabled.unwrap_or_else(|| kind.how_to_write(key));
+        self.problems.push(Diagnostic::new(Code::WRONG_TYPE, tree.span, title).help(help));
         None
     }
 
@@ -228,7 +233,7 @@ impl Shaper {
             self.problems.push(advice::literal_secret(entry.value.extent(), path));
             return;
         }
-        let help = advice::unknown_key(&entry.key, close, &known, !path.contains('.'));
+        let help = advice::unknown_key(entry, close, fields, path);
         let key = show(&entry.key);
         let title = match path.rsplit_once('.') {
             Some((section, _)) => msg!("unknown key `{key}` in `{section}`"),

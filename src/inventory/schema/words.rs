@@ -133,14 +133,15 @@ impl Word {
     /// The regular expression for editors; the reader itself is stricter in places.
     pub(super) fn pattern(self) -> Option<&'static str> {
         Some(match self {
-            Self::Cluster | Self::Namespace | Self::Region => "^[A-Za-z0-9][A-Za-z0-9_-]{0,62}$",
+            Self::Cluster | Self::Region => "^[A-Za-z0-9][A-Za-z0-9_-]{0,62}$",
+            Self::Namespace => "^/?[A-Za-z0-9][A-Za-z0-9_-]{0,62}/?$",
             Self::Node => "^[A-Za-z0-9][A-Za-z0-9_.-]{0,62}$",
             Self::Identifier => "^[a-z_][a-z0-9_$]{0,62}$",
             Self::Object => "^.{1,63}$",
             Self::Extension | Self::Package => "^[A-Za-z0-9_][A-Za-z0-9_.+-]{0,127}$",
             Self::Interface => "^[A-Za-z0-9][A-Za-z0-9_.@-]{0,14}$",
             Self::Address => "^([A-Za-z0-9][A-Za-z0-9.-]{0,252}|\\[?[0-9A-Fa-f:.]+\\]?)(/[0-9]{1,3})?$",
-            Self::Network => "^\\[?[0-9A-Fa-f:.]+\\]?(/[0-9]{1,3})?$",
+            Self::Network => "^\\[?[0-9A-Fa-f:.]+\\]?(/[0-9.]{1,15})?$",
             Self::Domain => "^[A-Za-z0-9][A-Za-z0-9.-]{0,252}$",
             Self::Balancer => "^([A-Za-z0-9][A-Za-z0-9.-]{0,252}|\\[?[0-9A-Fa-f:.]+\\]?)$",
             Self::Version => "^[vV]?[0-9]+(\\.[0-9]+){0,2}$",
@@ -191,7 +192,11 @@ impl Word {
                 ),
             ),
             Self::Namespace => {
-                name(Namespace::new(text), phrase!("Use letters, digits, `-` and `_`, without slashes."))
+                // Patroni ignores the slashes at both ends, and its default is `/service/`.
+                name(
+                    Namespace::new(text.trim_matches('/')),
+                    phrase!("Use letters, digits, `-` and `_`, without slashes."),
+                )
             }
             Self::Extension => Ok(Rc::new(extensions::extension(text)?)),
             Self::Address => Ok(Rc::new(network::host(text)?)),

@@ -1,0 +1,74 @@
+//! Answers the keys of features that quorate does not support.
+
+use crate::message::{Message, Phrase, ToMessage, phrase};
+
+const POOLER: Phrase = phrase!(
+    "quorate does not support PgBouncer or another connection pooler. Use a pool in the application, or run your own pooler in front of HAProxy."
+);
+const OTHER_STORE: Phrase = phrase!(
+    "quorate does not support an existing etcd cluster or another DCS, such as Consul or ZooKeeper. It installs its own etcd on the nodes with the role `etcd`."
+);
+const WITHOUT_HAPROXY: Phrase =
+    phrase!("quorate does not support a cluster without HAProxy. To choose its hosts, give them the role `haproxy`.");
+const WITHOUT_BACKUP: Phrase = phrase!("For a cluster without backups, delete the whole `backup` section.");
+const WITHOUT_KEEPALIVED: Phrase = phrase!("For a cluster without a VIP, write `vip: none`.");
+
+/// A section (empty for any), keys with spaces between them, and the answer. `pgbouncer` also stands for `pgbouncer_port`.
+const FEATURES: &[(&str, &str, Phrase)] = &[
+    ("", "pgbouncer pgpool pgcat odyssey pooler pool_mode", POOLER),
+    ("", "etcd3 etcd_hosts external_etcd consul zookeeper exhibitor kubernetes raft dcs_type dcs_exists", OTHER_STORE),
+    ("etcd", "host hosts endpoint endpoints url urls srv external existing members servers enabled", OTHER_STORE),
+    ("", "with_haproxy use_haproxy no_haproxy haproxy_enabled", WITHOUT_HAPROXY),
+    ("haproxy", "enable enabled disable disabled", WITHOUT_HAPROXY),
+    ("backup", "enable enabled disable disabled", WITHOUT_BACKUP),
+    ("keepalived", "enable enabled disable disabled", WITHOUT_KEEPALIVED),
+    (
+        "",
+        "standby_cluster patroni_standby_cluster standby_leader replica_cluster",
+        phrase!("quorate does not support standby clusters. Every replica streams from the leader of its own cluster."),
+    ),
+    (
+        "",
+        "replicatefrom replicate_from upstream cascade nostream",
+        phrase!(
+            "quorate does not support cascading replicas, or replicas that only read the WAL archive. Every replica streams from the leader."
+        ),
+    ),
+    (
+        "",
+        "recovery_conf recovery_min_apply_delay apply_delay delay delayed",
+        phrase!(
+            "quorate does not support delayed replicas or your own recovery settings. To return to an earlier time, set `backup` and use `quorate restore`."
+        ),
+    ),
+    (
+        "",
+        "wal_g walg wal_e barman pg_probackup",
+        phrase!("quorate does not support backup tools other than pgBackRest, which the `backup` section configures."),
+    ),
+    (
+        "",
+        "citus vip_manager callbacks pg_ident sync_priority create_replica_methods post_init post_bootstrap",
+        phrase!("quorate does not support this feature, so the inventory has no key for it."),
+    ),
+    (
+        "roles",
+        "superuser nosuperuser inherit noinherit bypassrls nobypassrls valid_until",
+        phrase!(
+            "The inventory does not support this role attribute. A new role has PostgreSQL's defaults: NOSUPERUSER, NOBYPASSRLS, INHERIT and no expiry."
+        ),
+    ),
+    (
+        "roles",
+        "options role_attr_flags attributes flags",
+        phrase!("Write each attribute of a role as a key, such as `createdb: yes` or `login: no`."),
+    ),
+];
+
+/// Returns the answer to a key of a section, such as `etcd` or `roles`.
+pub(super) fn feature(section: &str, key: &str) -> Option<Message> {
+    let key = key.to_ascii_lowercase().replace('-', "_");
+    let is_key = |word: &str| key.strip_prefix(word).is_some_and(|rest| rest.is_empty() || rest.starts_with('_'));
+    let mut rows = FEATURES.iter().filter(|(place, ..)| place.is_empty() || *place == section);
+    rows.find(|(_, keys, _)| keys.split(' ').any(is_key)).map(|(.., answer)| answer.to_message())
+}

@@ -1,0 +1,7 @@
+# A cluster that is meant to have no VIP.
+cluster: shop
+nodes:
+  - {name: db01, address: 192.0.2.11}
+  - {name: db02, address: 192.0.2.12}
+  - {name: db03, address: 192.0.2.13}
+vip: null

@@ -1,0 +1,10 @@
+# Renaming this key to `login` would reverse its meaning.
+cluster: shop
+nodes:
+  - {name: db01, address: 192.0.2.11}
+  - {name: db02, address: 192.0.2.12}
+  - {name: db03, address: 192.0.2.13}
+vip: 192.0.2.10
+postgresql:
+  roles:
+    - {name: editors, nologin: true}

@@ -1,0 +1,10 @@
+# The URL of a bucket, as the AWS command line takes it.
+cluster: shop
+nodes:
+  - {name: db01, address: 192.0.2.11}
+  - {name: db02, address: 192.0.2.12}
+  - {name: db03, address: 192.0.2.13}
+vip: 192.0.2.10
+backup:
+  repository: s3://shop-backups/prod
+  s3: {region: eu-central-1}

@@ -1,0 +1,9 @@
+# Two networks without the brackets of a list.
+cluster: shop
+nodes:
+  - {name: db01, address: 192.0.2.11}
+  - {name: db02, address: 192.0.2.12}
+  - {name: db03, address: 192.0.2.13}
+vip: 192.0.2.10
+haproxy:
+  allow_from: 10.1.0.0/16, 10.2.0.0/16

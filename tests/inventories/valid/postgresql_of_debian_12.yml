@@ -1,0 +1,9 @@
+# Debian 12 has this version, and Debian 13 does not.
+cluster: shop
+nodes:
+  - {name: db01, address: 192.0.2.11}
+  - {name: db02, address: 192.0.2.12}
+  - {name: db03, address: 192.0.2.13}
+vip: 192.0.2.10
+postgresql:
+  version: 15

@@ -1,0 +1,7 @@
+# One value for a list.
+cluster: shop
+vip: 192.0.2.10
+nodes:
+  - {name: db01, address: 192.0.2.11}
+  - {name: db02, address: 192.0.2.12}
+  - {name: db03, address: 192.0.2.13, roles: etcd}
