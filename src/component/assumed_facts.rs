@@ -14,10 +14,24 @@ pub struct AssumedFacts {
     pub assumptions: Vec<Message>,
 }
 
+impl AssumedFacts {
+    /// Assumes another operating system on every node.
+    #[must_use]
+    pub fn on(mut self, os: &Os) -> Self {
+        for facts in self.facts.values_mut() {
+            facts.os.clone_from(os);
+        }
+        if let Some(first) = self.assumptions.first_mut() {
+            *first = msg!("operating system: {os} on x86-64, without firewalld, ufw and SELinux");
+        }
+        self
+    }
+}
+
 /// The facts of a plain Debian 13 host with 4 GiB of memory and 40 GiB of disk, without firewalld and `SELinux`. What the inventory says is not assumed.
 pub fn assumed_facts(cluster: &Cluster) -> AssumedFacts {
     let mut assumptions = vec![
-        msg!("operating system: Debian 13 on x86-64 (determines paths, versions and packages)"),
+        msg!("operating system: Debian 13 on x86-64 (determines paths, versions and packages; use `--os` to override)"),
         msg!("memory: 4 GiB on every node (determines PostgreSQL's memory parameters)"),
         msg!("PostgreSQL data disk: 40 GB on every node (determines the WAL size limits)"),
     ];

@@ -6,6 +6,7 @@
 #![expect(clippy::expect_used, reason = "a test fails by panicking")]
 
 mod addresses;
+mod as_written;
 mod causes;
 mod corpus;
 mod encodings;

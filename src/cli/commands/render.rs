@@ -6,8 +6,10 @@ use std::path::{Component, Path, PathBuf};
 use std::process::ExitCode;
 
 use quorate::artifact::Recipe;
-use quorate::component::{self, Inputs};
+use quorate::cluster::{Cluster, Os, OsFamily, Version};
+use quorate::component::{self, AssumedFacts, Inputs, RenderError};
 use quorate::message::{Message, ToMessage, msg, phrase};
+use quorate::platform::{self, UnsupportedOs};
 
 use crate::cli::context::Context;
 use crate::cli::failure::Failure;
@@ -15,6 +17,7 @@ use crate::cli::{output, run_input};
 
 /// Options of `render`.
 #[derive(Debug, clap::Args)]
+#[command(after_help = phrase!("This command is the offline validator of the inventory: it reports all errors and warnings, and contacts no host. It assumes Debian 13 (see --os) on x86-64, with 4 GiB of memory, a data disk of 40 GB, and no firewalld, ufw or SELinux. `quorate check` examines the real hosts.").english())]
 pub(crate) struct Render {
     /// Write the files to this directory, as `DIR/NODE/PATH`
     #[arg(short, long, value_name = "DIR")]
@@ -22,10 +25,45 @@ pub(crate) struct Render {
     /// Write the real secrets instead of `(secret)`, in files that only you can read
     #[arg(long)]
     with_secrets: bool,
+    /// Assume this operating system instead of Debian 13, such as `debian-12`, `ubuntu-24.04`, `rhel-9` or `rocky-9`
+    #[arg(long, value_name = "SYSTEM")]
+    os: Option<String>,
+}
+
+/// Reads the value of `--os`: the `ID` and the `VERSION_ID` of /etc/os-release, with or without a separator.
+fn operating_system(text: &str) -> Result<Os, Failure> {
+    let read = || {
+        let (name, release) = text.split_at(text.find(|c: char| c.is_ascii_digit())?);
+        let (family, id) = match name.trim_end_matches(['-', '_', ':', ' ']).to_ascii_lowercase().as_str() {
+            id @ ("debian" | "ubuntu") => (OsFamily::Debian, id.to_owned()),
+            id @ ("rhel" | "rocky" | "almalinux" | "centos" | "ol") => (OsFamily::Rhel, id.to_owned()),
+            "el" | "alma" | "oracle" => (OsFamily::Rhel, "rhel".to_owned()),
+            _ => return None,
+        };
+        // The minor releases of RHEL 8 differ in their Python, and 8.10 is the last one.
+        let version = Version::parse(if release == "8" { "8.10" } else { release }).ok()?;
+        Some(Os { family, id, version }).filter(|os| platform::of(os).is_ok() && platform::needed_release(os).is_none())
+    };
+    read().ok_or_else(|| {
+        let error = UnsupportedOs { os: text.to_owned(), known: platform::KNOWN };
+        Failure::usage(error.to_message(), msg!("Write the name and the release, as in `--os ubuntu-24.04`."))
+    })
+}
+
+/// Warns about extension packages that do not fit the default PostgreSQL version. The inventory's rules cover an explicit version.
+fn check_packages(context: &Context, cluster: &Cluster, assumed: &AssumedFacts) {
+    let postgresql = &cluster.postgresql;
+    let platform = assumed.facts.values().next().and_then(|facts| platform::of(&facts.os).ok());
+    let default = platform.and_then(|platform| platform.postgresql_versions(postgresql.packages).first());
+    let Some(&version) = default.filter(|_| postgresql.version.is_none()) else { return };
+    for warning in postgresql.extensions.iter().filter_map(|extension| extension.other_major_version(version)) {
+        context.warning(warning);
+    }
 }
 
 /// Writes every file of every node.
 pub(crate) fn run(context: &Context, verb: &Render) -> Result<ExitCode, Failure> {
+    let os = verb.os.as_deref().map(operating_system).transpose()?;
     let mut cluster = context.cluster()?;
     let secrets = match context.checked_secrets(&mut cluster) {
         Err(failure) if !verb.with_secrets => {
@@ -38,9 +76,22 @@ pub(crate) fn run(context: &Context, verb: &Render) -> Result<ExitCode, Failure>
         read => read?,
     };
     let templates = context.templates()?;
-    let assumed = component::assumed_facts(&cluster);
+    let mut assumed = component::assumed_facts(&cluster);
+    if let Some(os) = &os {
+        assumed = assumed.on(os);
+    }
+    check_packages(context, &cluster, &assumed);
     let inputs = Inputs { cluster: &cluster, facts: &assumed.facts, secrets: &secrets };
-    let desired = component::desired(&inputs, &templates).map_err(quorate::observe::ObserveError::from)?;
+    let desired = component::desired(&inputs, &templates).map_err(|error| {
+        let depends_on_os = os.is_none() && matches!(error, RenderError::NotOffered { .. });
+        let mut failure = Failure::from(quorate::observe::ObserveError::from(error));
+        if depends_on_os {
+            failure
+                .hints
+                .insert(0, msg!("If the hosts do not run Debian 13, name their system, as in `--os debian-12`."));
+        }
+        failure
+    })?;
     let mut written = BTreeSet::new();
     for (name, node) in &desired.nodes {
         for file in &node.files {
