@@ -38,6 +38,9 @@ struct Row {
     example: String,
 }
 
+/// One key of each kind whose value is the source of a secret.
+const SOURCES: [&str; 3] = ["postgresql.roles[].password", "artifacts.proxy_login", "secrets.superuser"];
+
 /// The rows of the reference's tables.
 fn rows() -> Vec<Row> {
     let mut group = String::new();
@@ -49,12 +52,17 @@ fn rows() -> Vec<Row> {
             let cells: Vec<&str> = cells.split(" | ").collect();
             let [key, _, default, example, _] = cells.as_slice() else { panic!("five cells: {line}") };
             let key = key.trim_end_matches('`');
-            let path = if group.is_empty() { key.to_owned() } else { format!("{group}.{key}") };
-            rows.push(Row {
-                path,
+            // Two tables describe the keys of several groups.
+            let groups = match group.as_str() {
+                "Secret sources" => SOURCES.to_vec(),
+                "nodes[].ssh" if key != "host" => vec!["nodes[].ssh", "ssh"],
+                group => vec![group],
+            };
+            rows.extend(groups.into_iter().map(|group| Row {
+                path: if group.is_empty() { key.to_owned() } else { format!("{group}.{key}") },
                 default: default.trim_matches('`').to_owned(),
                 example: example.trim_matches('`').to_owned(),
-            });
+            }));
         }
     }
     rows

@@ -4,7 +4,8 @@ use std::fmt::Write as _;
 
 use textwrap::{WordSeparator, WordSplitter};
 
-use super::{Field, INVENTORY, Kind};
+use super::secrets::SOURCE;
+use super::{Field, INVENTORY, Kind, Word};
 use crate::inventory::limits;
 use crate::message::ToMessage;
 
@@ -44,12 +45,16 @@ each common topology.
 |---|---|
 | Boolean | `on` or `off`; `yes`, `no`, `true` and `false` are also accepted |
 | Size | `512kB`, `16MB`, `2GB` (multiples of 1024), or a number of bytes |
-| Duration | `30s`, `15min`, `8h`, `1d`, or a number of seconds |
+| Duration | `30s`, `15min`, `1.5h`, `1d`, or a number of seconds; `m` means minutes, except for a key that allows more than 30 days |
+| List | `[a, b]`, a single value, or text with commas or line breaks between the items; entries with a `name` may also be a mapping from names to entries, like Patroni's `slots` |
 | Path | A relative path starts at the directory of the inventory |
 
 Numbers and Boolean values may be quoted. An unknown key is an error, and templates such as
 `{{ name }}` are not expanded. [Changes](changes.md) lists the impact of changing each key on a
 running cluster.
+
+Some names from Patroni, etcd, HAProxy and keepalived are also accepted, such as `scope`,
+`patroni.ttl`, `postgresql.pg_hba` and `haproxy.maxconn`.
 
 ## Names
 
@@ -86,12 +91,28 @@ encoding.
     );
     size_limits(&mut out);
     // Writing to a String can't fail.
-    let _ = writeln!(out, "## Top-level keys\n");
-    table(&mut out, INVENTORY);
+    let _ =
+        writeln!(out, "## Top-level keys\n\nA key that only holds other keys has its own section below, and no row.\n");
+    let mut described = Vec::new();
+    table(&mut out, INVENTORY, "", &mut described);
     for field in INVENTORY {
-        groups(&mut out, field, field.key);
+        groups(&mut out, field, field.key, &mut described);
     }
+    out.push_str("## Secret sources\n\nA source is a mapping with exactly one of these keys.\n\n");
+    table(&mut out, SOURCE, "", &mut described);
     out
+}
+
+/// The long descriptions that the page already has, each with the path of its key.
+type Described = Vec<(String, String)>;
+
+fn is_source(kind: &Kind) -> bool {
+    matches!(kind, Kind::Section(fields) if fields.iter().any(|field| field.key == "env_file"))
+}
+
+/// Returns whether a key only holds other keys. Its description is then under its heading, and it has no row.
+fn is_section(field: &Field) -> bool {
+    matches!(field.kind, Kind::Section(_)) && !is_source(&field.kind)
 }
 
 fn size_limits(out: &mut String) {
@@ -119,23 +140,30 @@ databases, each with up to three parameters.
 }
 
 /// A table for every group below a key.
-fn groups(out: &mut String, field: &Field, path: &str) {
+fn groups(out: &mut String, field: &Field, path: &str, described: &mut Described) {
     let (fields, path) = match field.kind {
+        _ if is_source(&field.kind) => return,
         Kind::Section(fields) | Kind::Short(_, fields) => (fields, path.to_owned()),
         Kind::List(Kind::Section(fields) | Kind::Short(_, fields)) => (*fields, format!("{path}[]")),
         _ => return,
     };
     let _ = writeln!(out, "## `{path}`\n");
-    paragraph(out, field.doc.to_message().english());
-    table(out, fields);
+    if is_section(field) {
+        paragraph(out, field.doc.to_message().english());
+    }
+    // The description of `ssh` refers to the table of `nodes[].ssh`.
+    if path != "ssh" {
+        table(out, fields, &path, described);
+    }
     for field in fields {
-        groups(out, field, &format!("{path}.{}", field.key));
+        groups(out, field, &format!("{path}.{}", field.key), described);
     }
 }
 
-fn table(out: &mut String, fields: &[Field]) {
+fn table(out: &mut String, fields: &[Field], path: &str, described: &mut Described) {
     out.push_str("| Key | Type | Default | Example | Description |\n|---|---|---|---|---|\n");
-    for field in fields {
+    let mut paragraphs = String::new();
+    for field in fields.iter().filter(|field| !is_section(field)) {
         let default = match field.default {
             _ if field.key == "vip" => "**required** without `balancer`".to_owned(),
             _ if field.required => "**required**".to_owned(),
@@ -144,18 +172,20 @@ fn table(out: &mut String, fields: &[Field]) {
             text => format!("`{text}`"),
         };
         let example = if field.example.is_empty() { String::new() } else { format!("`{}`", field.example) };
-        let doc = field.doc.to_message();
-        let (doc, _) = parted(doc.english());
-        let _ = writeln!(out, "| `{}` | {} | {default} | {example} | {doc} |", field.key, takes(&field.kind));
-    }
-    out.push('\n');
-    for field in fields {
-        let doc = field.doc.to_message();
-        let (_, rest) = parted(doc.english());
+        let mut doc = field.doc.to_message().english().to_owned();
+        if let Some((_, first)) = described.iter().find(|(text, _)| *text == doc) {
+            doc = format!("See `{first}`.");
+        } else if doc.len() > CELL {
+            described.push((doc.clone(), format!("{path}.{}", field.key)));
+        }
+        let (cell, rest) = parted(&doc);
+        let _ = writeln!(out, "| `{}` | {} | {default} | {example} | {cell} |", field.key, takes(&field.kind));
         if !rest.is_empty() {
-            paragraph(out, &format!("**`{}`.** {rest}", field.key));
+            paragraph(&mut paragraphs, &format!("**`{}`.** {rest}", field.key));
         }
     }
+    out.push('\n');
+    out.push_str(&paragraphs);
 }
 
 /// Splits a text that is too long for a cell after its first sentence.
@@ -176,13 +206,21 @@ fn paragraph(out: &mut String, text: &str) {
 }
 
 fn takes(kind: &Kind) -> String {
+    let what = kind.what();
+    let name = what.english().trim_start_matches("an ").trim_start_matches("a ");
     match kind {
+        _ if is_source(kind) => "[source](#secret-sources)".to_owned(),
+        Kind::Bool => "Boolean".to_owned(),
+        Kind::Integer(1, 65_535) => "port".to_owned(),
         Kind::Integer(min, max) if min == max => min.to_string(),
-        Kind::Integer(min, max) | Kind::Seconds(min, max) | Kind::Bytes(min, max) => {
-            format!("{}, {} to {}", kind.what().english(), kind.number(*min), kind.number(*max))
+        Kind::Integer(min, max) => format!("{min} to {max}"),
+        Kind::Seconds(min, max) | Kind::Bytes(min, max) => {
+            format!("{name}, {} to {}", kind.number(*min), kind.number(*max))
         }
         Kind::Choice(choices, _) => choices.iter().map(|choice| format!("`{choice}`")).collect::<Vec<_>>().join(", "),
-        Kind::List(item) => format!("a list; each item is {}", item.what().english()),
-        kind => kind.what().english().to_owned(),
+        Kind::Short(key, _) => format!("`{key}` or mapping"),
+        Kind::List(item) => format!("list: {}", takes(item)),
+        Kind::Text(Word::Object) => "[name](#names)".to_owned(),
+        _ => name.to_owned(),
     }
 }
