@@ -99,7 +99,7 @@ generate_shared_files() {
     env -i "$quorate" schema >"$shared/quorate/quorate.schema.json"
     env -i "$quorate" man --output "$shared/man/man1"
     gzip -9n "$shared"/man/man1/*.1
-    cp -R LICENSE ./*.md docs "$shared/doc/quorate/"
+    cp -R LICENSE ./*.md docs design "$shared/doc/quorate/"
     # A toolchain from rustup has the notices of the standard library and its dependencies.
     notices=$(rustc --print sysroot)/share/doc/rust/COPYRIGHT-library.html
     [ ! -f "$notices" ] || cp "$notices" "$shared/doc/quorate/COPYRIGHT-rust-library.html"
