@@ -153,7 +153,20 @@ class LogQuery(TypedDict):
     messages: bool
 
 
-class ProbeRequest(TypedDict):
+class SetAsideQuery(TypedDict):
+    cluster: str
+    data_directory: Optional[str]
+    postgres_homes: list[str]
+    wal_directory: Optional[str]
+    tablespaces: list[str]
+    etcd_directory: str
+
+
+class OptionalProbeQueries(TypedDict, total=False):
+    set_aside: SetAsideQuery
+
+
+class ProbeRequest(OptionalProbeQueries):
     seconds: int
     etcd: Optional[EtcdQuery]
     patroni_url: Optional[str]

@@ -477,7 +477,7 @@ fn a_cluster_that_is_down_has_at_least_one_failure() {
 fn the_japanese_table_keeps_all_columns_on_80_columns() {
     let screen = status(&look(&healthy(), &[]), Style { language: Language::Japanese, ..Style::default() });
     assert!(
-        ["ノード", "TL", "遅延", "振り分け", "ディスク", "経過"].iter().all(|head| screen.contains(head)),
+        ["ノード", "TL", "遅延", "振り分け", "ディスク", "切替から"].iter().all(|head| screen.contains(head)),
         "{screen}"
     );
 }
