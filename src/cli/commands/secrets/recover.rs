@@ -84,6 +84,7 @@ pub(super) fn run(context: &Context) -> Result<ExitCode, Failure> {
 fn read_hosts(context: &Context, cluster: &Cluster) -> Result<Held, Failure> {
     let (held, errors) = context.step(msg!("reading the secrets on the hosts"), async {
         let (fleet, unreachable) = Fleet::connect(cluster).await?;
+        context.compare_inventory(&fleet).await;
         let (held, mut errors) = observe::held_secrets(cluster, &fleet).await;
         fleet.close().await;
         errors.extend(unreachable.into_values());
