@@ -10,10 +10,10 @@ use quorate::message::{Language, Message, ToMessage, msg, phrase};
 use quorate::observe::Event;
 use quorate::report::{Invocation, JsonLines, Progress, Style, columns, plain};
 
+use super::comparison::Comparison;
 use super::diagnostics::Warnings;
 use super::failure::{Failure, no_terminal};
 use super::options::{Color, Global};
-use super::outdated::Comparison;
 use super::output::{self, Stdout};
 use super::{signals, terminal};
 

@@ -4,6 +4,7 @@
 
 mod approval;
 mod commands;
+mod comparison;
 mod context;
 mod diagnostics;
 mod failure;

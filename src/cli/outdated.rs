@@ -3,8 +3,6 @@
 //! A command that plans a change compares the file with the stored generations as soon as it has connected. Any other command does so
 //! only if it has a problem to report, so that it costs nothing on a healthy cluster.
 
-use std::cell::{Cell, OnceCell};
-
 use jiff::Timestamp;
 use quorate::cluster::{ClusterName, exit};
 use quorate::health::{Finding, Level};
@@ -18,25 +16,12 @@ use super::context::Context;
 use super::failure::Failure;
 use super::{output, run_input, signals};
 
-/// The value of `--ignore` that turns the comparison off.
-pub(super) const CHECK: &str = "inventory.outdated";
-
 /// The number of keys that the warning lists for one generation.
 const LISTED_KEYS: usize = 8;
 
 /// Replaces the hints that were derived from an outdated inventory.
 const UPDATE_FIRST: Phrase =
     phrase!("Update the outdated inventory first. `quorate inventory` prints the current one.");
-
-/// The comparison of the inventory file with the stored generations. A command makes it at most once.
-#[derive(Debug, Default)]
-pub(super) struct Comparison {
-    /// The cluster name and the text of the file.
-    pub(super) file: OnceCell<(ClusterName, String)>,
-    result: OnceCell<Option<Outdated>>,
-    is_shown: Cell<bool>,
-    is_written: Cell<bool>,
-}
 
 /// The fields of the JSON record `outdated`.
 #[derive(Serialize)]

@@ -15,7 +15,7 @@ use quorate::observe::{Events, Observation, Operator, RunContext, VipWrite};
 use super::context::Context;
 use super::failure::Failure;
 use super::skip::Skip;
-use super::{outdated, sudo};
+use super::{comparison, sudo};
 
 /// The step that is shown while a command collects the state of the hosts.
 pub(super) const CHECKING_HOSTS: Phrase = phrase!("checking all hosts");
@@ -40,7 +40,7 @@ impl RunInput {
     pub(crate) fn read(context: &Context, command: &str, ignored: BTreeSet<String>) -> Result<Self, Failure> {
         let text = inventory::read_text(&context.inventory)?;
         let cluster = context.cluster_of(&text)?;
-        if ignored.contains(outdated::CHECK) {
+        if ignored.contains(comparison::CHECK) {
             context.accept_outdated();
         }
         Self::new(context, &text, cluster, command, ignored)

@@ -59,7 +59,7 @@ const TYPES: [(&str, &str); 18] = [
     ("status", "Status"),
     ("certificate", "Certificate"),
     ("action", "ActionRecord"),
-    ("summary", "Summary"),
+    ("summary", "SummaryRecord"),
     ("running", "RunningDifference"),
     ("object", "ObjectDifference"),
     ("moved", "Moved"),
