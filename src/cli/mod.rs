@@ -24,6 +24,7 @@ mod plan_output;
 mod progress;
 mod run_input;
 mod screen;
+mod secrets_file;
 mod signals;
 mod skip;
 mod sudo;

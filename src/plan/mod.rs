@@ -67,7 +67,7 @@ pub use operation::{
 };
 pub use preflight::Preflight;
 pub use proof::proof;
-pub use protection::{Protection, ProtectionLoss};
+pub use protection::{ProtectionKind, ProtectionLoss};
 pub use questions::{
     Applied, Begun, Entry, LiveFiles, ObservedNode, UnitState, live_files, live_script, role_mark, state_args,
     state_script, survey_args, survey_script,

@@ -16,7 +16,7 @@ use crate::message::{Message, msg};
 words! {
     /// A kind of protection.
     #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-    pub enum Protection {
+    pub enum ProtectionKind {
         /// Backups and the WAL archive.
         Backups = "backups",
         /// The encryption of connections.
@@ -34,18 +34,18 @@ words! {
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub struct ProtectionLoss {
     /// Its kind.
-    pub kind: Protection,
+    pub kind: ProtectionKind,
     /// The change and its consequence.
     pub text: Message,
 }
 
 /// The parameters whose values are ranked: the name, the kind, the default, and the values from the safest to the least safe.
-const RANKED: [(&str, Protection, &str, &[&str]); 5] = [
-    ("synchronous_commit", Protection::Durability, "on", &["remote_apply", "on", "remote_write", "local", "off"]),
-    ("fsync", Protection::Durability, "on", &["on", "off"]),
-    ("full_page_writes", Protection::Durability, "on", &["on", "off"]),
-    ("ssl", Protection::Tls, "off", &["on", "off"]),
-    ("ssl_min_protocol_version", Protection::Tls, "tlsv1.2", &["tlsv1.3", "tlsv1.2", "tlsv1.1", "tlsv1"]),
+const RANKED: [(&str, ProtectionKind, &str, &[&str]); 5] = [
+    ("synchronous_commit", ProtectionKind::Durability, "on", &["remote_apply", "on", "remote_write", "local", "off"]),
+    ("fsync", ProtectionKind::Durability, "on", &["on", "off"]),
+    ("full_page_writes", ProtectionKind::Durability, "on", &["on", "off"]),
+    ("ssl", ProtectionKind::Tls, "off", &["on", "off"]),
+    ("ssl_min_protocol_version", ProtectionKind::Tls, "tlsv1.2", &["tlsv1.3", "tlsv1.2", "tlsv1.1", "tlsv1"]),
 ];
 
 /// The prefix of a parameter in Patroni's file and in its dynamic configuration.
@@ -67,13 +67,13 @@ pub(super) fn losses(
 ) -> Vec<ProtectionLoss> {
     let mut found = Vec::new();
     let mut add = |kind, texts: Vec<Message>| found.extend(texts.into_iter().map(|text| ProtectionLoss { kind, text }));
-    add(Protection::Backups, backups(situation, plan, difference, edits));
-    add(Protection::Tls, tls(situation, edits));
-    add(Protection::Firewall, firewall(situation, edits));
-    add(Protection::Durability, replication(situation, plan));
+    add(ProtectionKind::Backups, backups(situation, plan, difference, edits));
+    add(ProtectionKind::Tls, tls(situation, edits));
+    add(ProtectionKind::Firewall, firewall(situation, edits));
+    add(ProtectionKind::Durability, replication(situation, plan));
     if situation.was_protected() && !situation.cluster.protect {
         let text = msg!("removes `protect: true`: `quorate apply` no longer refuses plans that remove protection");
-        add(Protection::Protect, vec![text]);
+        add(ProtectionKind::Protect, vec![text]);
     }
     // The parameter `ssl` follows the key `tls`.
     let follows_key = |one: &ParameterChange| one.name == "ssl" && disables_tls(situation);
@@ -295,7 +295,7 @@ fn weaker_value(change: &ParameterChange) -> Option<ProtectionLoss> {
         Some(object) => msg!("{object}: {change}", change = setting),
         None => setting,
     };
-    let text = if kind == Protection::Tls {
+    let text = if kind == ProtectionKind::Tls {
         msg!("weakens TLS ({setting})")
     } else {
         msg!("reduces durability ({setting}): a crash or failover can lose committed transactions")

@@ -94,7 +94,8 @@ impl Invocation {
         match option {
             "-i" | "--templates" => true,
             "--skip-unreachable" if !value.is_empty() => {
-                let is_accepted = is_one_of(arguments, &SKIP_NODES) || arguments.get(1) == Some(&"recover");
+                let is_accepted = is_one_of(arguments, &SKIP_NODES)
+                    || matches!(arguments, [group, "recover", ..] if *group != "secrets");
                 // After `node remove` or a recovery, `apply` runs with another inventory or with repaired hosts.
                 let hosts_change = current.len() > 1 && is_one_of(arguments, &CHANGES);
                 // These options and arguments are refused together with `--skip-unreachable`.

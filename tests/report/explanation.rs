@@ -10,7 +10,7 @@ use quorate::cluster::{Cluster, Secret, SecretName};
 use quorate::component::haproxy;
 use quorate::inventory::{self, cluster_settings, flatten};
 use quorate::message::Message;
-use quorate::plan::{Difference, Explanation, Protection, Situation};
+use quorate::plan::{Difference, Explanation, ProtectionKind, Situation};
 use quorate::report::{self, Style};
 use serde_json::json;
 
@@ -111,7 +111,7 @@ fn a_password_in_a_rule_is_masked() {
 
 #[test]
 fn each_way_to_remove_protection_is_reported() {
-    use Protection::{Backups, Durability, Firewall, Protect, Tls};
+    use ProtectionKind::{Backups, Durability, Firewall, Protect, Tls};
     let parameters = |keys: &str| format!("durability: async\npostgresql: {{parameters: {{{keys}}}}}");
     let role = |keys: &str| format!("durability: async\npostgresql: {{roles: [{{name: a, parameters: {{{keys}}}}}]}}");
     let archive = parameters("archive_mode: on, archive_command: 'wal-g wal-push %p'");
@@ -154,7 +154,7 @@ fn an_unreadable_former_inventory_hides_no_loss() {
     let to = "tls: off\ndurability: async";
     let mut look = changing(&format!("protect: true\nfirewall: close\n{BACKUP}"), to);
     look.nodes.values_mut().filter_map(|node| node.applied.as_mut()).for_each(|applied| applied.inventory.clear());
-    assert_eq!(explain(&look, to).losses.iter().map(|loss| loss.kind).collect::<Vec<_>>(), Protection::ALL);
+    assert_eq!(explain(&look, to).losses.iter().map(|loss| loss.kind).collect::<Vec<_>>(), ProtectionKind::ALL);
 }
 
 #[test]

@@ -11,7 +11,7 @@ use quorate::{inventory, observe, report};
 
 use crate::cli::context::Context;
 use crate::cli::failure::Failure;
-use crate::cli::{output, sudo};
+use crate::cli::{output, secrets_file, sudo};
 
 /// Verbs of `certs`.
 #[derive(Debug, clap::Subcommand)]
@@ -56,10 +56,10 @@ pub(super) fn client_ca(cluster: &Cluster, secrets: &Secrets) -> Result<String, 
 
 /// Starts the rotation from a recovered CA to the next one.
 fn confirm(context: &Context, cluster: &Cluster) -> Result<ExitCode, Failure> {
-    super::secrets::store(&cluster.secrets_file, &inventory::with_next_authority(cluster)?)?;
+    secrets_file::store(&cluster.secrets_file, &inventory::with_next_authority(cluster)?)?;
     context.remark(msg!("confirmed the new CA in {file}", file = cluster.secrets_file.display()));
-    super::secrets::explain_rotation(context, cluster);
-    super::secrets::result(context, cluster, &[SecretName::Certificates.key()])
+    secrets_file::explain_rotation(context, cluster);
+    secrets_file::result(context, cluster, &[SecretName::Certificates.key()])
 }
 
 /// Prints what clients need.

@@ -2,18 +2,16 @@
 
 mod recover;
 
-use std::os::unix::fs::DirBuilderExt as _;
 use std::path::Path;
 use std::process::ExitCode;
 
-use quorate::cluster::{Cluster, Secret, SecretName, TlsOrigin};
+use quorate::cluster::{Secret, SecretName, TlsOrigin};
 use quorate::inventory;
 use quorate::message::msg;
-use serde_json::json;
 
 use crate::cli::context::Context;
 use crate::cli::failure::Failure;
-use crate::cli::files;
+use crate::cli::secrets_file::{explain_rotation, remind_of_backup_key, result, store};
 
 /// Verbs of `secrets`.
 #[derive(Debug, clap::Subcommand)]
@@ -45,13 +43,6 @@ pub(crate) struct Rotate {
     /// Rotate the internal passwords of the cluster and the passwords of all roles
     #[arg(long, conflicts_with = "keys")]
     all: bool,
-}
-
-/// Reminds the user to install the new public key on the SFTP server, if that key changes.
-fn remind_of_backup_key(context: &Context, keys: &[String]) {
-    if keys.contains(&SecretName::BackupKey.key()) {
-        context.hint(msg!("Before you apply this change, add the output of `quorate backup key` to authorized_keys on the SFTP server."));
-    }
 }
 
 /// Changes the secrets file.
@@ -120,29 +111,9 @@ fn rotate(context: &Context, verb: &Rotate) -> Result<ExitCode, Failure> {
     result(context, &cluster, &keys)
 }
 
-/// Prints the remaining steps of a certificate rotation.
-pub(super) fn explain_rotation(context: &Context, cluster: &Cluster) {
-    if cluster.server_certificate.is_some() {
-        context.hint(msg!("The private key of `server_certificate` changes too. Keep `certificates_former` until your CA has signed the new request from `quorate certs request`."));
-    }
-    context.hint(inventory::complete_rotation_hint(cluster));
-}
-
 /// Writes random values for the keys.
 fn write_new_values(path: &Path, keys: &[String]) -> Result<(), Failure> {
     store(path, &inventory::with_new_secrets(path, keys)?)
-}
-
-/// Replaces the secrets file atomically, so that a failed write loses no secret. For a symbolic link, its target is replaced.
-pub(super) fn store(path: &Path, content: &[u8]) -> Result<(), Failure> {
-    let target = path.canonicalize().unwrap_or_else(|_| path.to_owned());
-    let directory = std::fs::DirBuilder::new().recursive(true).mode(0o700).create(files::directory(&target));
-    directory.and_then(|()| files::replace(&target, content)).map_err(|error| Failure::unwritable(path, &error))
-}
-
-/// Ends a `secrets` command. The result names the keys that have a new value, and never a value.
-pub(super) fn result(context: &Context, cluster: &Cluster, keys: &[String]) -> Result<ExitCode, Failure> {
-    context.result(&json!({"secrets_file": cluster.secrets_file.to_string_lossy(), "keys": keys}))
 }
 
 /// Adds missing keys to the secrets file, and keeps the rest of the file unchanged.

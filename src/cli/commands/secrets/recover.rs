@@ -12,6 +12,7 @@ use serde_json::json;
 
 use crate::cli::context::Context;
 use crate::cli::failure::Failure;
+use crate::cli::secrets_file;
 
 type Outcomes = BTreeMap<SecretName, Outcome>;
 
@@ -63,7 +64,7 @@ pub(super) fn run(context: &Context) -> Result<ExitCode, Failure> {
             keys = elsewhere.join(", ")
         ));
     }
-    super::remind_of_backup_key(context, &replaced);
+    secrets_file::remind_of_backup_key(context, &replaced);
     let next = SecretName::NextCertificates;
     if outcomes.contains_key(&next) || remaining.known.get(&next).is_some() {
         context.hint(msg!("The old CA stays in use, but it cannot sign a certificate for a new or replaced host. Give the output of `quorate certs ca` to all clients that verify the server certificate, then run `quorate certs confirm`."));
@@ -130,7 +131,7 @@ fn write(cluster: &Cluster, outcomes: &Outcomes) -> Result<Vec<String>, Failure>
     }
     if !values.is_empty() {
         let path = &cluster.secrets_file;
-        super::store(path, &inventory::with_recovered_secrets(path, &values)?)?;
+        secrets_file::store(path, &inventory::with_recovered_secrets(path, &values)?)?;
     }
     Ok(values.into_iter().map(|(key, _)| key).collect())
 }
