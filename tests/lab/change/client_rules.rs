@@ -73,6 +73,8 @@ pub(crate) fn edited_by_hand(stage: &mut Stage) {
     assert_eq!(planned(stage), ["cluster/patroni/patch"]);
     let applied = stage.run(&["apply", "--yes"]).exits(0);
     assert!(applied.err.contains("have no effect") && !applied.err.contains("note:"), "{}", applied.err);
+    // The plan has this sentence only if no client loses access.
+    assert!(applied.err.contains("nothing but the new parameter values"), "{}", applied.err);
     assert_eq!(stage.everywhere(STARTED), started);
     assert_eq!(planned(stage), Vec::<String>::new());
 }

@@ -14,10 +14,11 @@ pub(super) fn all(bench: &Bench) {
     what_the_inventory_has_wrong(bench);
 }
 
-/// Demands exactly these failed findings (`id subject`), and these words, of an `apply` that is refused.
+/// Requires that `apply` is refused with exactly these failed findings (`id subject`) and these words. `failures` is the count in the
+/// error message, where the same failure on several hosts counts once.
 #[track_caller]
-fn refused(bench: &Bench, inventory: &Path, expected: &[&str], said: &[&str]) {
-    let reasons = format!("{} preflight check", expected.len());
+fn refused(bench: &Bench, inventory: &Path, failures: usize, expected: &[&str], said: &[&str]) {
+    let reasons = format!("{failures} preflight check");
     let said: Vec<String> = [&[reasons.as_str(), "nothing was changed"], said].concat().into_iter().map(json).collect();
     let said: Vec<&str> = said.iter().map(String::as_str).collect();
     let run = bench.refuses(inventory, &["apply", "--json"], 5, &said);
@@ -61,6 +62,7 @@ fn what_is_there_already(bench: &Bench) {
     refused(
         bench,
         &variant.inventory(),
+        4,
         &["net.ports db01", "data.postgresql db02", "data.etcd db03", "net.vip db01", "net.vip db02", "net.vip db03"],
         &[
             "port 5432 is needed for PostgreSQL, but is in use by perl (PID ",
@@ -100,6 +102,7 @@ fn what_belongs_to_others(bench: &Bench) {
     refused(
         bench,
         &variant.inventory(),
+        3,
         &["data.owner db01", "units.conflict db02", "disk.space db03"],
         &[
             "the host belongs to the cluster billing,",
@@ -121,6 +124,7 @@ fn two_releases(bench: &Bench) {
     refused(
         bench,
         &variant.inventory(),
+        1,
         &["os.mixed cluster"],
         &[
             "the nodes run different operating systems or architectures: ",
@@ -139,6 +143,7 @@ fn what_the_inventory_has_wrong(bench: &Bench) {
     refused(
         bench,
         &interface.inventory(),
+        1,
         &["net.interface db02"],
         &["has no network interface ens192 with an IPv4 address (available: eth0", "Set `interface: eth0`"],
     );
@@ -148,6 +153,7 @@ fn what_the_inventory_has_wrong(bench: &Bench) {
     refused(
         bench,
         &subnet.inventory(),
+        1,
         &["net.interface db01", "net.interface db02", "net.interface db03"],
         &["no network interface is in the same subnet as the VIP 192.168.99.48", "Choose a VIP in the nodes' subnet"],
     );
@@ -158,6 +164,7 @@ fn what_the_inventory_has_wrong(bench: &Bench) {
     refused(
         bench,
         &address.inventory(),
+        1,
         &["net.address db02"],
         &[
             "does not have the address 192.168.13.99; its addresses are 192.168.13.46",
