@@ -61,11 +61,15 @@ fn another_certificate(stage: &Stage) {
     until("clients notice", || (!well()).then_some(()));
     stage.run(APPLY).exits(0);
     until("clients are back", || well().then_some(()));
-    // Without any, Patroni's REST API does not come back from a reload, and would take Patroni along at the next one.
-    stage.root(stage.leader(), ": >/etc/patroni/tls/postgresql.pem; systemctl reload patroni");
-    until("clients notice", || (!well()).then_some(()));
-    assert!(stage.run(&["plan"]).out.contains("Patroni's REST API does not respond"));
+    // Patroni and PostgreSQL reject an empty file and keep the certificate that they have loaded, so only `plan` shows the damage.
+    let leader = stage.leader();
+    stage.root(leader, ": >/etc/patroni/tls/postgresql.pem; systemctl reload patroni");
+    let rejected = "journalctl -u patroni --no-pager | grep 'SSL configuration was not reloaded' || true";
+    until("PostgreSQL rejects the file", || (!stage.root(leader, rejected).is_empty()).then_some(()));
+    assert!(well());
+    assert!(stage.run(&["plan"]).out.contains("postgresql.pem"));
     stage.run(APPLY).exits(0);
+    stage.root(leader, "openssl x509 -noout -in /etc/patroni/tls/postgresql.pem");
     until("clients are back", || well().then_some(()));
 }
 
