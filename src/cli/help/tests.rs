@@ -77,6 +77,8 @@ fn example_commands_parse_and_are_never_wrapped() {
                         if index % 2 == 1 { vec![part] } else { part.split_whitespace().collect() }
                     },
                 );
+                // The rest of a pipeline or a redirection is for the shell.
+                let words = words.take_while(|word| !["|", ">"].contains(word));
                 if let Err(error) = Cli::command().try_get_matches_from(words) {
                     panic!("{example}\n{error}");
                 }

@@ -22,7 +22,7 @@ pub struct Applied {
     pub settings: Value,
     /// Marks of roles and databases: see [`role_mark`].
     pub roles: BTreeMap<String, String>,
-    /// What the marks were made with.
+    /// The salt of the role marks.
     pub salt: String,
     /// The extensions that quorate managed or retained.
     pub extensions: Vec<crate::component::postgresql::ManagedExtension>,
