@@ -2,7 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot be set up has failed")]
 
-use quorate::cluster::NodeName;
+use quorate::cluster::{NodeName, Secret, SecretName};
 use quorate::observe::Event;
 use quorate::plan::Operation;
 
@@ -91,4 +91,16 @@ fn a_slow_shutdown_does_not_roll_back_the_parameters_of_a_leader_that_restarts_i
     world.with(|world| world.slow = Some((Slow::Shutdown, 600.0)));
     let ran = changed(|cluster| set(cluster, "max_connections", 50)).run(&world);
     assert_eq!((ran.code(), world.with(|world| world.leader_restarts)), (0, 1), "{:?}", ran.outcome);
+}
+
+#[test]
+fn a_new_replication_password_waits_for_a_leader_in_crash_recovery() {
+    let (mut bench, world) = (Bench::new(), Bench::installed());
+    world.with(|world| {
+        world.stop(&NodeName::new("db03").unwrap(), "patroni.service");
+        world.leader_recovery = Some(300.0);
+    });
+    bench.secrets.insert(SecretName::Replication, Secret::new("another-password".to_owned()));
+    let ran = bench.run(&world);
+    assert_eq!((ran.code(), world.with(|world| world.leader_recovery)), (0, None), "{:?}", ran.outcome);
 }

@@ -136,6 +136,8 @@ pub(crate) struct World {
     pub(crate) overloaded: Option<(NodeName, f64)>,
     /// The stage of the next change of leader or restart that takes long, and its duration.
     pub(crate) slow: Option<(Slow, f64)>,
+    /// How many seconds of crash recovery the leader begins when a Patroni starts.
+    pub(crate) leader_recovery: Option<f64>,
     /// The member that is promoted instead of the requested one.
     pub(crate) wins_election: Option<&'static str>,
     promotion: Option<promotion::Promotion>,
@@ -298,6 +300,7 @@ impl Shared {
             stale: Vec::new(),
             rewind_error: None,
             slow: None,
+            leader_recovery: None,
             wins_election: None,
             promotion: None,
             lock_expired: 0.0..0.0,

@@ -158,6 +158,9 @@ impl World {
         if creates && self.leader.is_none() {
             (self.leader, self.dcs) = (Some(name.clone()), self.first_settings.clone());
         }
+        if let (Some(leader), Some(seconds)) = (&self.leader, self.leader_recovery.take()) {
+            self.members.get_mut(leader).unwrap().away_until = self.clock + seconds;
+        }
         self.patroni_reads(name);
         if self.leader.is_some() && !self.members[name].joined() {
             let running = self.effective(name);

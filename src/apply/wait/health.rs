@@ -73,10 +73,10 @@ pub(crate) async fn all_members_recovered(run: &Run<'_>, seconds: u64) -> Result
     wait_for(run, patroni::all_well(seconds).patient(), ComponentName::Patroni.as_str()).await
 }
 
-/// Waits until the cluster has a leader.
+/// Waits until the cluster has a leader. Time spent in crash recovery or replaying WAL does not count toward the limit.
 pub(crate) async fn leader_elected(run: &Run<'_>) -> Result<(), ApplyError> {
     let elected = Gate::new(phrase!("the cluster to have a leader"), Scope::Leader, &["patroni.leader"], 60);
-    wait_for(run, elected, ComponentName::Patroni.as_str()).await
+    wait_for(run, elected.patient(), ComponentName::Patroni.as_str()).await
 }
 
 /// Waits until a node holds the VIP, after keepalived has stopped on another one.
