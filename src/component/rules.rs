@@ -140,6 +140,9 @@ pub const SHOWN: &str = "patroni.shown";
 /// The row by which members of two authorities are kept from each other.
 pub const OTHER_AUTHORITY: &str = "etcd.authority";
 
+/// The rule that refuses the same change for Patroni.
+pub const OTHER_AUTHORITY_FOR_PATRONI: &str = "patroni.authority";
+
 /// What most changes do to clients.
 pub const NOTHING: Effect = Effect { text: phrase!("clients are not affected"), noticed: false, has_details: false };
 

@@ -76,11 +76,13 @@ impl Need {
         }
         let mut keep_date = true;
         for (key, rule) in rows {
-            let change = || match name {
-                "ca.pem" => msg!("the secret `certificates` is not the one that the cluster uses"),
+            let change = |rule: &Rule| match rule.id {
+                rules::OTHER_AUTHORITY | rules::OTHER_AUTHORITY_FOR_PATRONI => {
+                    msg!("the secret `certificates` is not the one that the cluster uses")
+                }
                 _ => msg!("`{key}` in {name}"),
             };
-            let rule = rule.filter(|rule| rule.cost != Cost::Refused || refuse(change(), rule));
+            let rule = rule.filter(|rule| rule.cost != Cost::Refused || refuse(change(rule), rule));
             let cost = rule.map_or_else(|| usual(file), |rule| rule.cost);
             match cost {
                 Cost::Inert | Cost::Refused => {}

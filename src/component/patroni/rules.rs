@@ -9,7 +9,8 @@ use crate::cluster::SERVER_CERTIFICATE;
 use crate::component::rules::Cost::{Patch, Refused, Reload, RestartPaused, Write};
 use crate::component::rules::Place::{File, Program, Settings};
 use crate::component::rules::{
-    CLIENTS, ClientEffect, Effect, LOGS_IN, NEW_LIMIT, NOTHING, Rule, SHOWN, TURNS_API, hint, noticed, rule, unnoticed,
+    CLIENTS, ClientEffect, Effect, LOGS_IN, NEW_LIMIT, NOTHING, OTHER_AUTHORITY_FOR_PATRONI, Rule, SHOWN, TURNS_API,
+    hint, noticed, rule, unnoticed,
 };
 use crate::message::phrase;
 
@@ -66,7 +67,7 @@ pub(super) const RULES: &[Rule] = &[
     rule("patroni.store", File(CONFIGURATION), &["etcd3", "etcd"], RestartPaused, PAUSED),
     rule("patroni.trusted", File("/etc/patroni/tls/ca.pem"), &["second certificate"], Reload, NOTHING),
     rule(
-        "patroni.authority",
+        OTHER_AUTHORITY_FOR_PATRONI,
         File("/etc/patroni/tls/ca.pem"),
         &[],
         Refused,
