@@ -2,6 +2,7 @@
 # This commit against an older one, in turn on the same machine.
 #
 #   benches/compare.sh COMMIT [PART…]
+#   benches/compare.sh - [PART…]         measures only this commit
 #
 # Parts: size, cold, cached, look, setting, rolling, many, changes; all of them unless some are named. Each program has a lab of its own and installs its
 # cluster there itself; this commit makes both labs, and only the one that is measured runs. Each figure is a row of its own: what, whose,
@@ -12,13 +13,15 @@ set -eu
 cd "$(dirname "$0")/.."
 . benches/lib.sh
 [ $# -gt 0 ] || die "name the older commit"
-commit=$(git rev-parse --short "$1^{commit}")
+commit=- programs=new
+[ "$1" = - ] || commit=$(git rev-parse --short "$1^{commit}") programs="old new"
 shift
 [ $# -gt 0 ] || set -- size cold cached look setting rolling many changes
 runs=${RUNS:-12}
 [ "$(id -u)" = 0 ] || die "the lab needs root"
 unset INVENTORY QUORATE
 new=$PWD old=$PWD/target/older/$commit
+[ "$commit" != - ] || old=$new
 [ -d "$old" ] || { git clone -q . "$old" && git -C "$old" -c advice.detachedHead=false checkout -q "$commit"; }
 for source in "$old" "$new"; do
     [ "${BUILT:-}" = yes ] || (cd "$source" && cargo build --release --locked --quiet) || die "no release build of $source"
@@ -46,7 +49,7 @@ of() {
 
 # Runs a part for both in turn, so that a busy moment of the machine hits both.
 both() {
-    for whose in old new; do
+    for whose in $programs; do
         of "$whose"
         "$@"
     done
@@ -238,7 +241,7 @@ for part; do
         setting) turns "$runs" setting ;;
         rolling) turns $((runs / 3)) rolling ;;
         changes)
-            for whose in old new; do
+            for whose in $programs; do
                 of "$whose"
                 cluster
                 changes
