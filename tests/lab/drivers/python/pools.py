@@ -3,6 +3,7 @@
 ../../change/drivers.rs says what it reads and tells.
 """
 import asyncio
+import logging
 import os
 import sys
 import threading
@@ -18,6 +19,8 @@ INSERT = "INSERT INTO pooled (worker) VALUES "
 ADVISED = sys.argv[2] == "advised"
 # What libpq does about a server that vanished without a word: part of the connection string.
 LIBPQ = "?connect_timeout=5&keepalives_idle=5&keepalives_interval=2&keepalives_count=3"
+# asyncpg logs a traceback for each failed attempt to refill its pool, and the test takes a traceback for a crash.
+logging.getLogger("asyncpg").setLevel(logging.CRITICAL)
 
 
 def tell(worker, outcome):
