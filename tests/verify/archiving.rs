@@ -106,9 +106,12 @@ fn only_a_growing_backlog_has_a_forecast() {
 }
 
 #[test]
-fn the_first_backup_does_not_hide_a_lasting_backlog() {
-    let first = |oldest: u64| {
-        let text = format!("backup|began|900|full\narchiver|true|01\nwaiting|9|{oldest}|SEGMENT|1|0");
+fn the_first_backup_hides_only_a_young_and_harmless_backlog() {
+    let first = |oldest: u64, free_megabytes: u64| {
+        let text = format!(
+            "backup|began|900|full\narchiver|true|01\nwaiting|9|{oldest}|SEGMENT|1|0\nwal_free|{}",
+            free_megabytes << 20
+        );
         let database = Database::parse(&rows(&text)).unwrap();
         let cluster = crate::common::with_backup("repository: /mnt/backup");
         let leader = &cluster.nodes[0].name;
@@ -116,7 +119,7 @@ fn the_first_backup_does_not_hide_a_lasting_backlog() {
             quorate::component::pgbackrest::backup_findings(&cluster, leader, &[(leader, &database.archive)].into());
         findings.iter().any(|finding| finding.id == "backup.archive")
     };
-    assert_eq!((first(30), first(800)), (false, true));
+    assert_eq!([first(30, 3000), first(800, 3000), first(30, 300)], [false, true, true]);
 }
 
 #[test]

@@ -41,6 +41,11 @@ fn forecast(cluster: &Cluster, archive: &Archive) -> Option<Forecast> {
     })
 }
 
+/// Returns whether the backlog will fill the disk before a warning about its age could help.
+pub(super) fn is_imminent(cluster: &Cluster, archive: &Archive) -> bool {
+    matches!(forecast(cluster, archive), Some(Forecast::DiskFull { seconds, .. }) if seconds < 2 * LASTING)
+}
+
 /// Returns the backlog for `quorate status`.
 pub fn archive_status(cluster: &Cluster, leader: &NodeName, answers: &Answers<'_>) -> Option<ArchiveStatus> {
     let archive = told(answers.get(leader)?)?;

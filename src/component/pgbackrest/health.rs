@@ -64,11 +64,11 @@ pub(super) fn findings(evidence: &Evidence<'_>) -> Vec<Finding> {
 pub fn backup_findings(cluster: &Cluster, leader: &NodeName, archives: &BTreeMap<&NodeName, &Archive>) -> Vec<Finding> {
     let Some(of_leader) = archives.get(leader) else { return Vec::new() };
     let backup = last(of_leader, leader);
-    // The archiver fails until the first backup has created the stanza, so only a lasting backlog is reported then.
+    // The archiver fails until the first backup has created the stanza, so only a lasting or dangerous backlog is reported then.
     let is_starting = good(of_leader).is_none() && backup.level == Level::Ok && !backlog::is_lasting(of_leader);
     let archive = backlog::of_leader(cluster, leader, of_leader);
     let mut findings = vec![backup];
-    findings.extend((!is_starting || archive.level == Level::Down).then_some(archive));
+    findings.extend((!is_starting || backlog::is_imminent(cluster, of_leader)).then_some(archive));
     findings.extend(failed_expiry(of_leader));
     findings.extend(backlog::of_nodes(leader, archives));
     findings.extend(readiness::rehearsal(cluster, archives));
