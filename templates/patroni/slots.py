@@ -44,8 +44,9 @@ BYTES_PER_SECOND = 4 << 20
 SHORT_READ_BYTES = 32 << 20
 # Names are written into SQL, so only the characters that PostgreSQL allows in a slot name are accepted.
 SLOT_NAME = re.compile(r"[a-z0-9_]{1,63}")
-# Limits that the inventory sets for applications must not apply to this program.
-SESSION_OPTIONS = "-c search_path=pg_catalog -c lock_timeout=0 -c log_statement=none -c client_encoding=UTF8"
+# Limits that the inventory sets for applications must not apply to this program. PostgreSQL would log five lines for each
+# advance of a logical slot, and this program logs its own errors.
+SESSION_OPTIONS = "-c search_path=pg_catalog -c lock_timeout=0 -c log_statement=none -c log_min_messages=fatal -c client_encoding=UTF8"
 PATRONI_CONFIGURATION = Path("/etc/patroni/patroni.yml")
 NOFAILOVER = re.compile(rb"(?im)^ +nofailover: *(true|yes|on)\b")
 # `quorate verify` reports the service as stuck if this file is old.
