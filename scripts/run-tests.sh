@@ -5,6 +5,7 @@
 #   scripts/run-tests.sh sweeps [TEXT]…     the slow offline tests, which are marked as ignored
 #   scripts/run-tests.sh lab [TEXT]…        the lab tests (root)
 #   scripts/run-tests.sh bench [TEXT]…      the benchmarks in benches/outages.rs (root)
+#   scripts/run-tests.sh soak               the sequence that SEED and STEPS or FILE select (root)
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -13,11 +14,12 @@ die() { echo "run-tests: $*" >&2; exit 2; }
 case ${1:-} in
 offline) options=(--profile default) ;;
 sweeps) options=(--profile default --run-ignored only) ;;
-lab | bench)
+lab | bench | soak)
     ((EUID == 0)) || die "the lab boots systemd containers: run this as root"
     options=(--profile "$1")
+    [[ $1 != soak ]] || options+=(--no-capture)
     ;;
-*) die "usage: scripts/run-tests.sh offline|sweeps|lab|bench [TEXT]…" ;;
+*) die "usage: scripts/run-tests.sh offline|sweeps|lab|bench|soak [TEXT]…" ;;
 esac
 shift
 

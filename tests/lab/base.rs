@@ -17,6 +17,13 @@ use crate::install;
 /// The file in a base's directory that identifies the binary that completed it.
 const COMPLETED_BY: &str = "completed-by";
 
+/// Installs the packages without Debian's own database cluster.
+const INSTALL_PACKAGES: &str = "set -e; export DEBIAN_FRONTEND=noninteractive
+    install='apt-get install -qy --no-install-recommends'
+    apt-get -q update; $install postgresql-common
+    echo 'create_main_cluster = false' >>/etc/postgresql-common/createcluster.conf
+    $install postgresql-17 pgbackrest python3 libpcre2-posix3";
+
 /// Returns the other build that installed the bases, if `QUORATE_LAB_BASE_BINARY` names one. Each copy is then updated with `apply`.
 fn base_binary() -> Option<PathBuf> {
     std::env::var_os("QUORATE_LAB_BASE_BINARY").map(PathBuf::from)
@@ -33,6 +40,8 @@ pub(crate) enum Base {
     Older,
     /// The default installation of the previous release. A copy is not updated.
     Previous,
+    /// Six hosts with only Debian's packages of PostgreSQL and pgBackRest. Every binary can use them.
+    Packages,
 }
 
 impl Base {
@@ -43,6 +52,7 @@ impl Base {
             Self::Current => "base",
             Self::Vacated => "vacated",
             Self::Older => "older",
+            Self::Packages => "packages",
         }
     }
 
@@ -58,11 +68,11 @@ impl Base {
         let metadata = fs::metadata(self.installer()).expect("the binary exists");
         let identity = format!("{:?} {}", metadata.modified().expect("a modification time"), metadata.len());
         let marker = Lab::directory_of(self.name()).join(COMPLETED_BY);
-        if fs::read_to_string(&marker).is_ok_and(|recorded| recorded == identity) {
+        if fs::read_to_string(&marker).is_ok_and(|recorded| recorded == identity || matches!(self, Self::Packages)) {
             return;
         }
         assert!(
-            base_binary().is_none() || matches!(self, Self::Previous),
+            base_binary().is_none() || matches!(self, Self::Previous | Self::Packages),
             "QUORATE_LAB_BASE_BINARY has not installed the lab `{}`",
             self.name()
         );
@@ -70,9 +80,9 @@ impl Base {
         fs::write(marker, identity).expect("the lab's directory can be written");
     }
 
-    /// Boots a copy. If it has a cluster, waits until that is healthy, and starts the safety checks.
+    /// Returns a copy that is shut down.
     #[track_caller]
-    pub(crate) fn copy(self, name: &str) -> Lab {
+    pub(crate) fn stopped_copy(self, name: &str) -> Lab {
         self.ensure();
         let lab = {
             // The lab program refuses concurrent commands on one lab.
@@ -80,8 +90,15 @@ impl Base {
             Lab::copy(self.name(), name)
         };
         fs::remove_file(lab.folder().join(COMPLETED_BY)).expect("the lab's directory can be written");
+        lab
+    }
+
+    /// Boots a copy. If it has a cluster, waits until that is healthy, and starts the safety checks.
+    #[track_caller]
+    pub(crate) fn copy(self, name: &str) -> Lab {
+        let lab = self.stopped_copy(name);
         lab.boot();
-        if !matches!(self, Self::Vacated) {
+        if !matches!(self, Self::Vacated | Self::Packages) {
             Run::of(Command::new(self.installer()).args(VERIFY).arg("-i").arg(lab.inventory())).exits(0);
             if base_binary().is_some() && !matches!(self, Self::Previous) {
                 lab.verb(&["apply", "--yes"]).exits(0);
@@ -106,6 +123,16 @@ impl Base {
                 stage.run_previous(&["apply", "--yes"]).exits(0);
                 stage.watch();
                 stage.into_lab()
+            }
+            Self::Packages => {
+                let lab = Lab::fresh(self.name(), &["--nodes", "6"]);
+                std::thread::scope(|threads| {
+                    for host in lab.nodes() {
+                        let lab = &lab;
+                        threads.spawn(move || lab.root(&host, INSTALL_PACKAGES).exits(0));
+                    }
+                });
+                lab
             }
             Self::Vacated => {
                 let lab = Self::Current.copy(self.name());

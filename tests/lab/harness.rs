@@ -274,7 +274,7 @@ impl Lab {
     }
 
     /// Returns a shell command as root on a host. It does not use SSH, so it works if SSH is broken. It fails on a host that is down.
-    fn shell(&self, node: &str, script: &str) -> Command {
+    pub(crate) fn shell(&self, node: &str, script: &str) -> Command {
         let pid = self.pids().remove(node).unwrap_or_else(|| "0".to_owned());
         let mut command = Command::new("nsenter");
         command.args(["-t", &pid, "-a", "env", "-i"]).args(ENVIRONMENT).args(["sh", "-c", script]);

@@ -1,7 +1,7 @@
 //! The lab tests: the real binary against real systemd hosts. They need root, and `scripts/test.sh` runs them with cargo-nextest.
 //!
 //! `shards/` lists the tests, `safety/` has the invariants that they all check, and `base.rs` has the labs that they start from.
-//! The other modules have the scenarios.
+//! `soak/` runs random sequences, and the other modules have the scenarios.
 
 #![allow(
     clippy::expect_used,
@@ -33,6 +33,7 @@ mod safety;
 mod self_test;
 mod shards;
 mod smoke;
+mod soak;
 mod status;
 mod topology;
 mod ubuntu;

@@ -132,6 +132,10 @@ impl Stage {
         self.lab
     }
 
+    pub(crate) fn lab(&self) -> &Lab {
+        &self.lab
+    }
+
     /// The folder of this test.
     pub(crate) fn work(&self) -> &Path {
         self.work.path()

@@ -1,13 +1,15 @@
 //! A production workload for lab tests: pgbench, a bulk load, a throttled replication link, a logical subscriber, a slow reader and a long
 //! transaction. Each part can be used alone. [`Workload`] runs them together.
 //!
-//! The clients run in the lab's network with the programs of db01, so they continue when a host is cut off.
+//! The clients run in the lab's network, so they continue when a host is cut off.
 
 use std::collections::BTreeSet;
 use std::os::unix::process::CommandExt as _;
+use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
 use serde_json::json;
+use tempfile::TempDir;
 
 use super::stage::{NODES, Stage, VIP};
 use crate::harness::{Run, fed, until};
@@ -15,7 +17,7 @@ use crate::harness::{Run, fed, until};
 /// The permanent slot of the subscriber.
 pub(crate) const SLOT: &str = "orders";
 
-/// A shell script that runs until it is dropped, and for at most an hour.
+/// A shell script that runs until it is dropped, and for at most two hours.
 pub(crate) struct Background(Child);
 
 impl Background {
@@ -43,21 +45,25 @@ impl Drop for Background {
     }
 }
 
-/// Returns a shell script whose PostgreSQL programs connect as `lab` through port 5000 of the VIP.
+/// Returns a shell script with the PostgreSQL programs of db01, which connect as `lab` through port 5000 of the VIP.
 pub(crate) fn client(stage: &Stage, script: &str) -> Command {
-    let environment = [
-        format!("PGHOST={VIP}"),
-        "PGPORT=5000".to_owned(),
-        "PGUSER=lab".to_owned(),
-        "PGDATABASE=lab".to_owned(),
-        "PGCONNECT_TIMEOUT=30".to_owned(),
-        format!("PGPASSWORD={}", stage.secret_of("role_lab")),
-    ];
-    let script = format!("PATH=$(echo /usr/lib/postgresql/*/bin):$PATH\n{script}");
-    let mut words = vec!["env"];
-    words.extend(environment.iter().map(String::as_str));
-    words.extend(["timeout", "--foreground", "3600", "bash", "-c", &script]);
-    stage.beside("db01", &words)
+    let words = client_words(stage, VIP, script);
+    stage.beside("db01", &words.iter().map(String::as_str).collect::<Vec<_>>())
+}
+
+/// Returns such a script with this machine's programs and the writers' entry address. It does not depend on any host.
+pub(crate) fn remote_client(stage: &Stage, script: &str) -> Command {
+    let words = client_words(stage, &stage.safety().entry().hosts.join(","), script);
+    stage.outside(Path::new("/"), &words.iter().map(String::as_str).collect::<Vec<_>>())
+}
+
+fn client_words(stage: &Stage, hosts: &str, script: &str) -> Vec<String> {
+    let (hosts, password) = (format!("PGHOST={hosts}"), format!("PGPASSWORD={}", stage.secret_of("role_lab")));
+    let environment =
+        ["LC_ALL=C", &hosts, "PGPORT=5000", "PGUSER=lab", "PGDATABASE=lab", "PGCONNECT_TIMEOUT=30", &password];
+    let script = format!("PATH=$(ls -dv /usr/lib/postgresql/*/bin | tail -n 1):$PATH\n{script}");
+    let words = [&["env"], &environment[..], &["timeout", "--foreground", "7200", "bash", "-c", &script]].concat();
+    words.into_iter().map(str::to_owned).collect()
 }
 
 /// Starts such a script in the background.
@@ -112,8 +118,16 @@ pub(crate) fn bulk_load(stage: &Stage, megabytes: u32) -> Background {
 
 /// A PostgreSQL server outside the cluster that subscribes to the table of the numbered writer.
 pub(crate) struct Subscriber {
-    _server: Background,
-    directory: String,
+    server: Background,
+    directory: TempDir,
+}
+
+/// Each process of a server is in a process group of its own, so only the postmaster can end them all.
+impl Drop for Subscriber {
+    fn drop(&mut self) {
+        self.server.signal("QUIT");
+        let _ = self.server.0.wait();
+    }
 }
 
 impl Subscriber {
@@ -127,36 +141,52 @@ impl Subscriber {
     /// Starts the server and subscribes. The inventory must have been applied, and the publication `written` must be older than the slot.
     #[track_caller]
     pub(crate) fn start(stage: &Stage) -> Self {
-        let directory = stage.root("db01", "setpriv --reuid=postgres mktemp -d -p /var/tmp");
+        let directory = tempfile::tempdir().expect("a temporary directory");
         let as_postgres = "setpriv --reuid=postgres --regid=postgres --clear-groups";
-        let server = background(
-            stage,
-            &format!(
-                "cd /; {as_postgres} initdb -N -A trust -U lab {directory} >/dev/null &&
-                exec {as_postgres} postgres -D {directory} -k {directory} -h '' -c fsync=off -c shared_buffers=16MB \
-                -c wal_receiver_timeout=10s -c wal_retrieve_retry_interval=1s 2>{directory}.log"
-            ),
+        let script = format!(
+            "cd {directory}; chown postgres .; {as_postgres} initdb -N -A trust -U lab data >/dev/null &&
+            exec {as_postgres} postgres -D data -k $PWD -h '' -c fsync=off -c shared_buffers=16MB \
+            -c wal_receiver_timeout=10s -c wal_retrieve_retry_interval=1s 2>log",
+            directory = directory.path().display()
         );
-        let subscriber = Self { _server: server, directory };
-        let table = "CREATE TABLE ledger (id bigint PRIMARY KEY)";
-        until("the subscriber", || subscriber.sql(stage, table));
-        // The password comes from the server's environment.
-        let subscribe = format!(
-            "CREATE SUBSCRIPTION {SLOT} CONNECTION 'host={VIP} port=5000 user=lab dbname=lab' PUBLICATION written \
-             WITH (create_slot = false, copy_data = false)"
-        );
-        subscriber.sql(stage, &subscribe).expect("a subscription");
+        let subscriber = Self { server: Background::start(remote_client(stage, &script)), directory };
+        until("the subscriber", || subscriber.sql(stage, "CREATE TABLE ledger (id bigint PRIMARY KEY)"));
+        subscriber.subscribe(stage);
         subscriber
     }
 
+    /// Creates the subscription. It receives the rows from the slot's position on.
+    #[track_caller]
+    pub(crate) fn subscribe(&self, stage: &Stage) {
+        // The password comes from the server's environment.
+        let subscribe = format!(
+            "CREATE SUBSCRIPTION {SLOT} CONNECTION 'host={hosts} port=5000 user=lab dbname=lab' PUBLICATION written \
+             WITH (create_slot = false, copy_data = false)",
+            hosts = stage.safety().entry().hosts.join(",")
+        );
+        self.sql(stage, &subscribe).expect("a subscription");
+    }
+
+    /// Drops the subscription and its rows, but not the slot.
+    #[track_caller]
+    pub(crate) fn unsubscribe(&self, stage: &Stage) {
+        let alter = format!("ALTER SUBSCRIPTION {SLOT}");
+        let script =
+            format!("{alter} DISABLE; {alter} SET (slot_name = NONE); DROP SUBSCRIPTION {SLOT}; TRUNCATE ledger");
+        self.sql(stage, &script).expect("a subscription");
+    }
+
     /// Returns the server's log.
-    pub(crate) fn log(&self, stage: &Stage) -> String {
-        stage.root("db01", &format!("cat {}.log", self.directory))
+    pub(crate) fn log(&self) -> String {
+        std::fs::read_to_string(self.directory.path().join("log")).expect("the subscriber's log")
     }
 
     pub(crate) fn sql(&self, stage: &Stage, statement: &str) -> Option<String> {
         let run = fed(
-            &mut client(stage, &format!("psql -XAtq -v ON_ERROR_STOP=1 -h {} -d postgres", self.directory)),
+            &mut remote_client(
+                stage,
+                &format!("psql -XAtq -v ON_ERROR_STOP=1 -h {} -d postgres", self.directory.path().display()),
+            ),
             statement,
         );
         (run.code == 0).then_some(run.out)

@@ -1,6 +1,7 @@
-//! Evaluates the logs of the clients. No rule depends on how long anything took.
+//! Evaluates the logs of the clients. No rule depends on how long anything took, unless a test allows an overlap of two leaders.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 /// A commit that a server has acknowledged.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -46,9 +47,9 @@ pub(super) fn lost_rows(commits: &[Commit], rows: &BTreeSet<u64>, timeline: u32,
     lost.map(|commit| commit.row).collect()
 }
 
-/// Returns two commits which prove that two servers accepted writes at the same time: the second was sent after the first was
-/// acknowledged, but its server was not on a newer timeline.
-pub(super) fn concurrent_leaders(commits: &[Commit]) -> Option<[&Commit; 2]> {
+/// Returns two commits which prove that two servers accepted writes at the same time: the second was sent more than `overlap` after
+/// the first was acknowledged, but its server was not on a newer timeline.
+pub(super) fn concurrent_leaders(commits: &[Commit], overlap: Duration) -> Option<[&Commit; 2]> {
     // The first acknowledgment of each server on each timeline is enough.
     let mut by_time: Vec<&Commit> = commits.iter().collect();
     by_time.sort_by_key(|commit| commit.acknowledged_ms);
@@ -56,7 +57,9 @@ pub(super) fn concurrent_leaders(commits: &[Commit]) -> Option<[&Commit; 2]> {
     by_time.retain(|commit| seen.insert((&commit.server, commit.timeline)));
     by_time.into_iter().find_map(|first| {
         let is_stale = |second: &&Commit| {
-            second.server != first.server && second.timeline <= first.timeline && second.sent_ms > first.acknowledged_ms
+            second.server != first.server
+                && second.timeline <= first.timeline
+                && Duration::from_millis(second.sent_ms) > Duration::from_millis(first.acknowledged_ms) + overlap
         };
         Some([first, commits.iter().find(is_stale)?])
     })
@@ -94,12 +97,16 @@ mod tests {
 
     #[test]
     fn a_former_leader_that_still_acknowledges_is_found() {
-        let found = |log: &[&str]| concurrent_leaders(&commits(log)).map(|pair| pair.map(|commit| commit.row));
+        let found =
+            |log: &[&str]| concurrent_leaders(&commits(log), Duration::ZERO).map(|pair| pair.map(|commit| commit.row));
         assert_eq!(found(&["11 1 acked a 1 10", "21 2 acked b 2 20", "31 3 acked a 3 30"]), None);
         // The acknowledgment of the second row was only slow.
         assert_eq!(found(&["21 1 acked b 2 20", "90 2 acked a 1 10"]), None);
         assert_eq!(found(&["11 1 acked a 1 10", "21 2 acked b 2 20", "31 3 acked a 1 30"]), Some([2, 3]));
         assert_eq!(found(&["11 1 acked a 2 10", "21 2 acked b 2 20"]), Some([1, 2]));
+        let overlapping = commits(&["11 1 acked b 2 10", "31 2 acked a 1 30"]);
+        let is_found = |overlap| concurrent_leaders(&overlapping, Duration::from_millis(overlap)).is_some();
+        assert_eq!([18, 19].map(is_found), [true, false]);
     }
 
     #[test]

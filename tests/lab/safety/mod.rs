@@ -14,6 +14,7 @@ pub(crate) mod proof;
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 pub(crate) use client::{Client, Mark, Mode, PASSWORD, ROLE, Target};
 pub(crate) use invariants::AllowedLoss;
@@ -48,6 +49,10 @@ struct State {
     /// The servers that the probe connects to.
     servers: Option<Target>,
     allowed_loss: AllowedLoss,
+    /// The acknowledged rows whose loss has been accepted.
+    accepted: BTreeSet<u64>,
+    /// How long a former leader may still acknowledge commits.
+    allowed_overlap: Duration,
 }
 
 impl Safety {
@@ -65,8 +70,15 @@ impl Safety {
         );
         let (leader, _) = until("a primary", || newest_primary(lab));
         lab.psql(&leader, "postgres", &setup).exits(0);
-        let state =
-            State { entry, writers: Vec::new(), probes: Vec::new(), servers: None, allowed_loss: AllowedLoss::None };
+        let state = State {
+            entry,
+            writers: Vec::new(),
+            probes: Vec::new(),
+            servers: None,
+            allowed_loss: AllowedLoss::None,
+            accepted: BTreeSet::new(),
+            allowed_overlap: Duration::ZERO,
+        };
         let safety = Self { lab: lab.name().to_owned(), state: Mutex::new(state) };
         safety.start_clients();
         safety
@@ -133,6 +145,27 @@ impl Safety {
         self.state().allowed_loss = loss;
     }
 
+    /// Accepts that a former leader acknowledges commits for this long after the new one has begun to.
+    pub(crate) fn allow_overlap(&self, overlap: Duration) {
+        self.state().allowed_overlap = overlap;
+    }
+
+    /// Accepts the loss of exactly those acknowledged rows that the leader lacks now.
+    #[track_caller]
+    pub(crate) fn accept_missing_rows(&self, lab: &Lab) {
+        let mut state = self.state();
+        let lines: Vec<String> =
+            state.writers.iter().flatten().flat_map(|writer| writer.lines(Mark::default())).collect();
+        let commits: Vec<Commit> = lines.iter().filter_map(|line| Commit::parse(line)).collect();
+        let (rows, timeline) = until("a primary", || read_ledger(lab));
+        state.accepted = invariants::lost_rows(&commits, &rows, timeline, AllowedLoss::None).into_iter().collect();
+    }
+
+    /// Returns the entry address of the writers.
+    pub(crate) fn entry(&self) -> Target {
+        self.state().entry.clone()
+    }
+
     /// Returns the writer that keeps its session. A pause replaces it.
     pub(crate) fn writer(&self) -> Arc<Client> {
         Arc::clone(&self.state().writers.last().expect("a writer")[0])
@@ -157,7 +190,7 @@ impl Safety {
                 violations.push(format!("a writer has crashed: {:?}", lines.last()));
             }
             let period: Vec<Commit> = lines.iter().filter_map(|line| Commit::parse(line)).collect();
-            if let Some(pair) = invariants::concurrent_leaders(&period) {
+            if let Some(pair) = invariants::concurrent_leaders(&period, state.allowed_overlap) {
                 violations.push(format!("two servers acknowledged commits at the same time: {pair:?}"));
             }
             commits.extend(period);
@@ -175,7 +208,8 @@ impl Safety {
             violations.push("could not check for lost rows, because no primary has the table".to_owned());
             return violations;
         };
-        let lost = invariants::lost_rows(&commits, &rows, timeline, state.allowed_loss);
+        let mut lost = invariants::lost_rows(&commits, &rows, timeline, state.allowed_loss);
+        lost.retain(|row| !state.accepted.contains(row));
         if let Some(first) = lost.first() {
             violations.push(format!(
                 "{} of {} acknowledged rows are lost, the first is {first}",

@@ -19,5 +19,6 @@ mod restore;
 mod rhel;
 mod security;
 mod sequences;
+mod soak;
 mod topology;
 mod workload;

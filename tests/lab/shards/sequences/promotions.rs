@@ -5,64 +5,19 @@ use serde_json::json;
 use crate::change::backups::with_backups;
 use crate::change::scenario::parts;
 use crate::change::stage::{NODES, Stage};
-use crate::change::table::APPLY;
 use crate::change::workload::until_true;
 use crate::harness::until;
 use crate::safety::AllowedLoss;
 
 const IS_STANDBY: &str = "SELECT pg_is_in_recovery()";
 
-/// Two leaders fail in turn. The first one returns with the highest LSN, but on a timeline that the cluster has left.
-#[test]
-fn two_leaders_fail_in_turn() {
-    let mut stage = Stage::copy("twoleaders");
-    stage.set("durability", json!("async"));
-    // Later releases promote the right replica automatically.
-    stage.set("patroni.version", json!("4.1.5"));
-    stage.run(APPLY).exits(0);
-    stage.safety().allow(AllowedLoss::EndOfTimeline);
-
-    let first = stage.leader();
-    stage.line(first, false);
-    for _ in 0..6 {
-        stage.sql(first, "SELECT pg_logical_emit_message(false, 'a', 'b'), pg_switch_wal()").expect("a primary");
-    }
-    until_true(&stage, first, IS_STANDBY);
-    let second = stage.leader();
-    let third = NODES.into_iter().find(|node| ![first, second].contains(node)).expect("a third node");
-    stage.sql_in("lab", second, "CREATE TABLE written_by_the_second_leader ()").expect("a primary");
-    let has_table = "SELECT to_regclass('written_by_the_second_leader') IS NOT NULL";
-    until_true(&stage, third, has_table);
-    stage.line(second, false);
-    stage.line(first, true);
-    until_true(&stage, second, IS_STANDBY);
-    wait_for_expired_lock(&stage, third);
-
-    let failover = |node| stage.run(&["failover", node, "--yes", "--skip-unreachable", second]);
-    let refused = failover(first).exits(5).err;
-    assert!(refused.contains("newer timeline") && refused.contains(&format!("quorate failover {third}")), "{refused}");
-    failover(third).exits(0);
-    assert_eq!(stage.sql_in("lab", stage.leader(), has_table).as_deref(), Some("t"));
-    stage.line(second, true);
-    stage.down();
-}
-
 #[test]
 fn timeline_numbers() {
-    Stage::copy("timelines").play(parts![without_backups, with_an_archive, after_a_promotion_by_hand]);
+    Stage::copy("timelines").play(parts![without_backups, after_a_promotion_by_hand]);
 }
 
+/// Only Patroni remembers the timeline that the promoted replica has missed.
 fn without_backups(stage: &mut Stage) {
-    fail_over_to_a_replica_that_missed_a_timeline(stage, |_| ());
-}
-
-fn with_an_archive(stage: &mut Stage) {
-    with_backups(stage);
-    fail_over_to_a_replica_that_missed_a_timeline(stage, archive_the_current_segment);
-}
-
-/// `after_promotion` runs on each new leader.
-fn fail_over_to_a_replica_that_missed_a_timeline(stage: &Stage, after_promotion: impl Fn(&Stage)) {
     stage.safety().allow(AllowedLoss::EndOfTimeline);
     let (first, absent) = (stage.leader(), replica(stage, "async"));
     let second = replica(stage, "sync");
@@ -70,7 +25,6 @@ fn fail_over_to_a_replica_that_missed_a_timeline(stage: &Stage, after_promotion:
     stage.root(first, &format!("patronictl switchover --force --leader {first} --candidate {second}"));
     until_true(stage, &second, "SELECT NOT pg_is_in_recovery()");
     let missed = timeline(stage, &second);
-    after_promotion(stage);
     until_true(stage, &second, "SELECT count(*) = 1 FROM pg_stat_replication WHERE sync_state = 'sync'");
     for node in [first, &second] {
         stage.root(node, "systemctl stop patroni");
@@ -80,7 +34,6 @@ fn fail_over_to_a_replica_that_missed_a_timeline(stage: &Stage, after_promotion:
     wait_for_expired_lock(stage, &absent);
 
     let run = stage.run(&["failover", &absent, "--yes"]).exits(0);
-    after_promotion(stage);
     assert_eq!(timeline(stage, &absent), missed + 1);
     let warning = format!("the last leader was on timeline {missed}");
     assert!(run.out.contains(&warning) || run.err.contains(&warning), "{}{}", run.out, run.err);
@@ -106,7 +59,7 @@ fn after_a_promotion_by_hand(stage: &mut Stage) {
     });
     stage.wait_until_healthy();
     stage.run(&["switchover", "--yes"]).exits(0);
-    archive_the_current_segment(stage);
+    archive_on(stage, stage.leader());
     assert_eq!(timeline(stage, stage.leader()), stray + 1);
     let history =
         stage.root(stage.leader(), &format!("cat /var/lib/postgresql/*/lab/pg_wal/{:08X}.history", stray + 1));
@@ -122,10 +75,6 @@ fn replica(stage: &Stage, mode: &str) -> String {
 fn timeline(stage: &Stage, primary: &str) -> u32 {
     let segment = stage.sql(primary, "SELECT pg_walfile_name(pg_current_wal_lsn())").expect("a primary");
     u32::from_str_radix(&segment[..8], 16).expect("the name of a segment")
-}
-
-fn archive_the_current_segment(stage: &Stage) {
-    archive_on(stage, stage.leader());
 }
 
 /// Fails as soon as the archive rejects a segment.

@@ -95,7 +95,7 @@ fn replicate(stage: &Stage, subscriber: &Subscriber, id: u32) {
 /// Writes a row, and requires that the subscriber gets errors about its slot instead of moving past that row.
 #[track_caller]
 fn expect_blocked(stage: &Stage, subscriber: &Subscriber, id: u32) {
-    let errors = || subscriber.log(stage).matches(&format!("replication slot \"{SLOT}\"")).count();
+    let errors = || subscriber.log().matches(&format!("replication slot \"{SLOT}\"")).count();
     let before = errors();
     sql(stage, &format!("INSERT INTO orders VALUES ({id})"));
     let written = sql(stage, "SELECT pg_current_wal_flush_lsn()");

@@ -31,21 +31,6 @@ fn isolate(stage: &Stage, leader: &str) -> String {
     log_since(stage, leader, &cursor)
 }
 
-/// The launcher of `pg_cron` waits for the synchronous standby, and ignores the request to shut down meanwhile.
-#[test]
-fn pg_cron_job_on_an_isolated_leader() {
-    let mut stage = Stage::copy("cronjob");
-    stage.set("postgresql.databases.1.extensions", json!(["pg_cron"]));
-    stage.run(APPLY).exits(0);
-    let leader = stage.leader();
-    stage.sql_in("app", leader, "SELECT cron.schedule('1 seconds', 'SELECT 1')").expect("pg_cron");
-    until("a job", || stage.sql_in("app", leader, "TABLE cron.job_run_details").filter(|runs| !runs.is_empty()));
-    let log = isolate(&stage, leader);
-    let (_, remaining) = log.split_once(ESCALATION).expect("an escalation");
-    assert!(remaining.contains("pg_cron launcher"), "{remaining}");
-    stage.down();
-}
-
 #[test]
 fn slow_and_blocked_shutdowns() {
     Stage::copy("shutdowns").play(parts![

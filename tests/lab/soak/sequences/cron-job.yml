@@ -1,0 +1,14 @@
+# The launcher of pg_cron waits for the synchronous standby of an isolated leader, and ignores the request to shut down meanwhile.
+cluster:
+  shape: three
+  durability: sync
+  preset: fast
+  settings: {postgresql.databases.0.extensions: [pg_cron]}
+steps:
+  - {do: sql, node: leader, statement: "SELECT cron.schedule('1 seconds', 'SELECT 1')"}
+  - {do: until, node: leader, query: "SELECT count(*) > 0 FROM cron.job_run_details"}
+  - {do: name, node: leader, as: former}
+  - {do: cut, node: former}
+  - {do: wait, seconds: 45}
+  - {do: recover}
+  - {do: shell, node: former, script: "journalctl -u patroni | grep -A 9 'Forcing an immediate shutdown' | grep 'pg_cron launcher'"}
