@@ -41,3 +41,8 @@ fn pg_cron_job_on_an_isolated_leader() {
 fn restore_with_a_subscriber() {
     regression("subscriber");
 }
+
+#[test]
+fn reinit_from_the_repository() {
+    regression("restored-copy");
+}
