@@ -13,11 +13,20 @@ const IS_STANDBY: &str = "SELECT pg_is_in_recovery()";
 
 #[test]
 fn timeline_numbers() {
-    Stage::copy("timelines").play(parts![without_backups, after_a_promotion_by_hand]);
+    Stage::copy("timelines").play(parts![without_backups, with_an_archive, after_a_promotion_by_hand]);
 }
 
-/// Only Patroni remembers the timeline that the promoted replica has missed.
 fn without_backups(stage: &mut Stage) {
+    fail_over_to_a_replica_that_missed_a_timeline(stage, |_| ());
+}
+
+fn with_an_archive(stage: &mut Stage) {
+    with_backups(stage);
+    fail_over_to_a_replica_that_missed_a_timeline(stage, archive_the_current_segment);
+}
+
+/// `after_promotion` runs on each new leader.
+fn fail_over_to_a_replica_that_missed_a_timeline(stage: &Stage, after_promotion: impl Fn(&Stage)) {
     stage.safety().allow(AllowedLoss::EndOfTimeline);
     let (first, absent) = (stage.leader(), replica(stage, "async"));
     let second = replica(stage, "sync");
@@ -25,6 +34,7 @@ fn without_backups(stage: &mut Stage) {
     stage.root(first, &format!("patronictl switchover --force --leader {first} --candidate {second}"));
     until_true(stage, &second, "SELECT NOT pg_is_in_recovery()");
     let missed = timeline(stage, &second);
+    after_promotion(stage);
     until_true(stage, &second, "SELECT count(*) = 1 FROM pg_stat_replication WHERE sync_state = 'sync'");
     for node in [first, &second] {
         stage.root(node, "systemctl stop patroni");
@@ -34,6 +44,7 @@ fn without_backups(stage: &mut Stage) {
     wait_for_expired_lock(stage, &absent);
 
     let run = stage.run(&["failover", &absent, "--yes"]).exits(0);
+    after_promotion(stage);
     assert_eq!(timeline(stage, &absent), missed + 1);
     let warning = format!("the last leader was on timeline {missed}");
     assert!(run.out.contains(&warning) || run.err.contains(&warning), "{}{}", run.out, run.err);
@@ -59,7 +70,7 @@ fn after_a_promotion_by_hand(stage: &mut Stage) {
     });
     stage.wait_until_healthy();
     stage.run(&["switchover", "--yes"]).exits(0);
-    archive_on(stage, stage.leader());
+    archive_the_current_segment(stage);
     assert_eq!(timeline(stage, stage.leader()), stray + 1);
     let history =
         stage.root(stage.leader(), &format!("cat /var/lib/postgresql/*/lab/pg_wal/{:08X}.history", stray + 1));
@@ -75,6 +86,10 @@ fn replica(stage: &Stage, mode: &str) -> String {
 fn timeline(stage: &Stage, primary: &str) -> u32 {
     let segment = stage.sql(primary, "SELECT pg_walfile_name(pg_current_wal_lsn())").expect("a primary");
     u32::from_str_radix(&segment[..8], 16).expect("the name of a segment")
+}
+
+fn archive_the_current_segment(stage: &Stage) {
+    archive_on(stage, stage.leader());
 }
 
 /// Fails as soon as the archive rejects a segment.
