@@ -7,4 +7,4 @@ python=python3
 if python3.9 -c '' 2>/dev/null; then python=python3.9; fi
 (cd node && "$python" -B -m unittest)
 # In one process, the tests share their parsed templates and catalogs. A snapshot that differs fails, and is not rewritten.
-INSTA_UPDATE=no scripts/cargo.sh test --quiet --no-fail-fast -- --skip shards:: --skip benchmarks::
+INSTA_UPDATE=no scripts/cargo.sh test --quiet --no-fail-fast -- --skip shards:: --skip benchmarks:: --skip soak::requested
