@@ -5,11 +5,47 @@ use serde_json::json;
 use crate::change::backups::with_backups;
 use crate::change::scenario::parts;
 use crate::change::stage::{NODES, Stage};
+use crate::change::table::APPLY;
 use crate::change::workload::until_true;
 use crate::harness::until;
 use crate::safety::AllowedLoss;
 
 const IS_STANDBY: &str = "SELECT pg_is_in_recovery()";
+
+/// Two leaders fail in turn. The first one returns with the highest LSN, but on a timeline that the cluster has left.
+#[test]
+fn two_leaders_fail_in_turn() {
+    let mut stage = Stage::copy("twoleaders");
+    stage.set("durability", json!("async"));
+    // Later releases promote the right replica automatically.
+    stage.set("patroni.version", json!("4.1.5"));
+    stage.run(APPLY).exits(0);
+    stage.safety().allow(AllowedLoss::EndOfTimeline);
+
+    let first = stage.leader();
+    stage.line(first, false);
+    for _ in 0..6 {
+        stage.sql(first, "SELECT pg_logical_emit_message(false, 'a', 'b'), pg_switch_wal()").expect("a primary");
+    }
+    until_true(&stage, first, IS_STANDBY);
+    let second = stage.leader();
+    let third = NODES.into_iter().find(|node| ![first, second].contains(node)).expect("a third node");
+    stage.sql_in("lab", second, "CREATE TABLE written_by_the_second_leader ()").expect("a primary");
+    let has_table = "SELECT to_regclass('written_by_the_second_leader') IS NOT NULL";
+    until_true(&stage, third, has_table);
+    stage.line(second, false);
+    stage.line(first, true);
+    until_true(&stage, second, IS_STANDBY);
+    wait_for_expired_lock(&stage, third);
+
+    let failover = |node| stage.run(&["failover", node, "--yes", "--skip-unreachable", second]);
+    let refused = failover(first).exits(5).err;
+    assert!(refused.contains("newer timeline") && refused.contains(&format!("quorate failover {third}")), "{refused}");
+    failover(third).exits(0);
+    assert_eq!(stage.sql_in("lab", stage.leader(), has_table).as_deref(), Some("t"));
+    stage.line(second, true);
+    stage.down();
+}
 
 #[test]
 fn timeline_numbers() {

@@ -43,6 +43,20 @@ fn create_manual_slot(stage: &Stage, node: &str) {
     stage.sql(node, "SELECT pg_create_physical_replication_slot('manual', true)").expect("a slot");
 }
 
+#[test]
+fn tagged_leader_then_switchover() {
+    let mut stage = Stage::copy("tagged");
+    let former = stage.leader();
+    create_manual_slot(&stage, former);
+    tag(&mut stage, former);
+    let applied = stage.run(APPLY);
+    stage.run(&["switchover", "--yes"]).exits(0);
+    vacuum_is_unblocked(&stage);
+    until("the release of the slots", || (slot_names(&stage, former) == "manual").then_some(()));
+    assert!(applied.exits(11).out.contains("has the tag `nofailover`"));
+    stage.down();
+}
+
 /// The previous release leaves slots on a tagged former leader. The subscriber and the writer lose no row when `apply` releases them.
 #[test]
 fn update_releases_stranded_slots() {
