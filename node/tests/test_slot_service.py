@@ -1,4 +1,4 @@
-"""The slots that templates/patroni/slots.py decides to drop. The lab tests run the program against PostgreSQL."""
+"""The decisions of templates/patroni/slots.py. The lab tests run the program against PostgreSQL."""
 
 import importlib.util
 import sys
@@ -16,14 +16,15 @@ DATABASES = {"db02": None, "barman": None, "manual": None, "cdc": "app", "quorat
 
 
 class Recorder(service.Maintainer):
-    """Records the dropped slots, and sends no statement."""
+    """Records the dropped slots and the statements, and sends none."""
 
     def __init__(self, data, version):
         super().__init__(Path(data), "", version)
         self.dropped = set()
+        self.statements = []
 
-    def execute(self, *arguments, **options):
-        pass
+    def execute(self, statement, *arguments, **options):
+        self.statements.append(statement)
 
     def drop(self, server, slot, reason):
         self.dropped.add(slot.name)
@@ -32,14 +33,14 @@ class Recorder(service.Maintainer):
         """Runs the tasks of one round, and returns the slots that were dropped so far."""
         fields = {"pid": None, "streaming": False, "lost": False, "failover": True, "xmin": 0, "catalog_xmin": 0, **changed}
         slots = {name: service.Slot(name, database, restart=1, position=1, **fields) for name, database in databases.items()}
-        server = service.Server(standby, standby and streaming, 1, 0, 1000, "", None, slots)
+        server = service.Server(standby, standby and streaming, 1, 0, 1000, "", None, slots, promoted_at=500)
         configuration = service.Configuration.parse(dynamic, f"tags:\n  nofailover: {str(nofailover).lower()}\n".encode())
         for task in self.tasks(server, configuration).values():
             task()
         return self.dropped
 
 
-class DroppedSlots(unittest.TestCase):
+class Decisions(unittest.TestCase):
     def recorder(self, version="4.1.5"):
         directory = tempfile.TemporaryDirectory()
         self.addCleanup(directory.cleanup)
@@ -68,3 +69,11 @@ class DroppedSlots(unittest.TestCase):
 
     def test_an_invalid_mirror_without_its_original_stays(self):
         self.assertEqual(self.recorder().play(standby=False, databases={"quorate_cdc": "app"}, lost=True), set())
+
+    def test_only_the_first_request_after_a_promotion_can_show_skipped_changes(self):
+        for was_standby, requests, expected in [(True, [None, 501, 600], 1), (True, [None, 500, 600], 0), (False, [600], 0)]:
+            recorder = self.recorder()
+            recorder.play(standby=was_standby)
+            for requested in requests:
+                recorder.play(standby=False, requested=requested)
+            self.assertEqual(sum("origin_create('quorate_skipped_cdc')" in statement for statement in recorder.statements), expected)

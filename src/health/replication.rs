@@ -9,6 +9,9 @@ use serde::Deserialize;
 pub struct Replication {
     /// The slots that are not temporary, by name.
     pub slots: BTreeMap<String, SlotState>,
+    /// The logical slots whose clients have skipped changes after a failover, as `quorate-slots.service` has recorded.
+    #[serde(default)]
+    pub skipping_clients: Vec<String>,
     /// The seconds since `quorate-slots.service` last had no failing task. `None` if it does not run, or writes no heartbeat.
     pub slot_heartbeat_age: Option<i64>,
     /// The start of the oldest segment in `pg_wal`. Only a primary with an inactive physical slot reports it.

@@ -5,7 +5,8 @@ Usage: slots.py DATA_DIRECTORY SOCKET_PATH [PATRONI_VERSION]
 
 quorate tells Patroni to ignore all unknown slots, so that it never drops a slot of a user. This program does the
 cleanup that is still needed, and protects the primary from the slots of absent members. On PostgreSQL 17 and later it
-also keeps logical consumers from getting ahead of the standbys. design/replication-slots.md explains each task.
+also keeps logical consumers from getting ahead of the standbys. It records a consumer that was ahead at a promotion.
+design/replication-slots.md explains each task.
 
 The program reads Patroni's configuration file and its local copy of the dynamic configuration. It does not contact other
 nodes. It needs only Python 3.9 and the standard library.
@@ -51,12 +52,15 @@ PATRONI_CONFIGURATION = Path("/etc/patroni/patroni.yml")
 NOFAILOVER = re.compile(rb"(?im)^ +nofailover: *(true|yes|on)\b")
 # `quorate verify` reports the service as stuck if this file is old.
 HEARTBEAT = Path("/run/quorate-slots/heartbeat")
+# `quorate verify` reports each replication origin with this prefix. The rest of its name is the name of a slot.
+SKIPPED_PREFIX = "quorate_skipped_"
 
 STATE_QUERY = """
 SELECT json_build_object(
     'standby', pg_is_in_recovery(),
     'streaming', EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming'),
     'position', CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_flush_lsn() END - '0/0',
+    'promoted_at', pg_last_wal_replay_lsn() - '0/0',
     'wal_keep_size', pg_size_bytes(current_setting('wal_keep_size')),
     'next_xid', pg_snapshot_xmax(pg_current_snapshot())::text::numeric,
     'synchronous', current_setting('synchronous_standby_names'),
@@ -64,6 +68,8 @@ SELECT json_build_object(
     'slots', (SELECT coalesce(json_agg(json_build_object(
         'name', s.slot_name, 'database', s.database, 'pid', s.active_pid,
         'streaming', coalesce(r.state = 'streaming', false),
+        'requested', (SELECT substring(query FROM '(?i) LOGICAL +([0-9A-F]{1,8}/[0-9A-F]{1,8})')::pg_lsn - '0/0'
+            FROM pg_stat_activity a WHERE a.pid = r.pid),
         'lost', coalesce(s.wal_status = 'lost', false),
         'failover', coalesce((to_jsonb(s) ->> 'failover')::bool, false),
         'xmin', coalesce(s.xmin::text::bigint, 0), 'catalog_xmin', coalesce(s.catalog_xmin::text::bigint, 0),
@@ -160,6 +166,8 @@ class Slot:
     catalog_xmin: int
     restart: int
     position: int
+    # The position in the START_REPLICATION command of a connected logical consumer.
+    requested: int | None = None
 
 
 @dataclass(frozen=True)
@@ -175,6 +183,8 @@ class Server:
     synchronous: str
     awaited: str | None
     slots: dict[str, Slot]
+    # On a primary, the position at which it was promoted.
+    promoted_at: int | None = None
 
     @classmethod
     def parse(cls, text: str) -> Server:
@@ -258,6 +268,10 @@ class Maintainer:
         self.inactive_since: dict[str, float] = {}
         # The users' slots that followed their mirror while this server was a standby.
         self.followers: set[str] = set()
+        # The users' slots whose consumers have not connected since this server was a standby.
+        self.unconnected: set[str] = set()
+        # The slots whose consumers have skipped changes, until that is recorded.
+        self.skipped: set[str] = set()
         self.threads = ThreadPoolExecutor(max_workers=256)
         self.running: dict[str, Future[None]] = {}
         self.errors: dict[str, str] = {}
@@ -333,6 +347,28 @@ class Maintainer:
         else:
             self.follow(mirror, slot)
 
+    def check_consumers(self, server: Server, configuration: Configuration) -> None:
+        """Notices a consumer whose first request after a promotion is for a position that only the former leader had reached."""
+        if server.standby:
+            self.unconnected = {name for name, kind in configuration.kinds.items() if kind is Kind.USER}
+            return
+        for name in self.unconnected & server.slots.keys():
+            slot = server.slots[name]
+            if slot.requested is None:
+                continue
+            self.unconnected.discard(name)
+            if server.promoted_at is not None and slot.requested > server.promoted_at:
+                log(f"The consumer of replication slot {name} skips the changes from {lsn(server.promoted_at)} to {lsn(slot.requested)}")
+                self.skipped.add(name)
+
+    def record_skipped(self) -> None:
+        """Creates a replication origin for each such consumer. It is replicated, so it outlasts the next change of leader."""
+        for name in sorted(self.skipped):
+            origin = f"'{SKIPPED_PREFIX}{name}'"
+            create = f"SELECT pg_replication_origin_create({origin}) WHERE pg_replication_origin_oid({origin}) IS NULL"
+            self.execute(f"SET synchronous_commit = local; {create}")
+            self.skipped.discard(name)
+
     def limit_member(self, server: Server, slot: Slot) -> None:
         """Keeps the slot of an absent member from blocking VACUUM or filling the disk."""
         if slot.pid is not None:
@@ -403,6 +439,9 @@ class Maintainer:
             "the awaited standbys": partial(self.await_standbys, server, configuration),
             "the retired slots": partial(self.drop_retired, server, configuration),
         }
+        self.check_consumers(server, configuration)
+        if self.skipped and not server.standby:
+            tasks["the skipped changes"] = self.record_skipped
         self.followers.intersection_update(configuration.mirrors)
         for name, mirror in configuration.mirrors.items():
             if mirror in server.slots and not (server.standby and configuration.nofailover):
@@ -450,7 +489,7 @@ class Maintainer:
                         dynamic = json.loads((self.data / "patroni.dynamic.json").read_text())
                         configuration = Configuration.parse(dynamic, PATRONI_CONFIGURATION.read_bytes())
                         self.run_round(connection, configuration)
-                        time.sleep(1 if configuration.mirrors else 5)
+                        time.sleep(1 if Kind.USER in configuration.kinds.values() else 5)
             except (OSError, ServerError, ValueError) as error:
                 self.record_error("the server's state", error)
                 time.sleep(2)

@@ -151,6 +151,13 @@ fn an_old_horizon_is_reported_on_any_node() {
 }
 
 #[test]
+fn a_client_that_has_skipped_changes_is_reported_once() {
+    let recorded = |lab, node| with_replication(lab, node, json!({"slots": {}, "skipping_clients": ["orders"]}));
+    let lab = [LEADER, SYNC, ASYNC].into_iter().fold(Lab::healthy(), recorded);
+    lab.finds(&[("postgresql.skipped_changes", Degraded, "the client of the replication slot orders")]);
+}
+
+#[test]
 fn a_stuck_slot_service_is_reported() {
     let with_age = |age: i64| with_replication(Lab::healthy(), SYNC, json!({"slots": {}, "slot_heartbeat_age": age}));
     with_age(5).finds(&[]);

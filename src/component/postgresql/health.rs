@@ -16,6 +16,7 @@ pub(super) const KINDS: &[FindingKind] = &[
     FindingKind::new("tls.certificates").ends(Ends::Never),
     FindingKind::new(slots::PERMANENT).ends(Ends::ByItself),
     FindingKind::new(slots::RETENTION).ends(Ends::Never),
+    FindingKind::new(slots::SKIPPED).ends(Ends::Never),
     FindingKind::new(slots::cleanup::STRANDED).ends(Ends::ByItself),
     FindingKind::new(extensions::ID).ends(Ends::Never),
     FindingKind::new(access::ID).ends(Ends::Never),
@@ -71,6 +72,7 @@ pub(super) fn findings(evidence: &Evidence<'_>) -> Vec<Finding> {
         .chain(of_contents)
         .chain(program(&told))
         .chain(of_slots)
+        .chain(slots::skipped_changes(&told))
         .chain(slots::cleanup::findings(cluster, answers, &told))
         .chain(dead_peers(cluster, evidence.answers))
         .collect()

@@ -13,6 +13,8 @@ use crate::message::{Message, msg};
 pub(super) const PERMANENT: &str = "postgresql.slots";
 /// The id of the finding about slots that retain too much WAL.
 pub(super) const RETENTION: &str = "postgresql.retention";
+/// The id of the finding about logical clients that were ahead of a promoted replica.
+pub(super) const SKIPPED: &str = "postgresql.skipped_changes";
 
 /// The parameter that makes failover slots wait for the standbys.
 const AWAITED: &str = "synchronized_standby_slots";
@@ -179,6 +181,22 @@ pub(super) fn retention(cluster: &Cluster, databases: &BTreeMap<&NodeName, &Data
                 continue;
             };
             findings.push(Finding::degraded(RETENTION, node, text).remedy(remedy));
+        }
+    }
+    findings
+}
+
+/// Reports the logical clients that have skipped changes after a failover. The record is replicated, so only the primary's counts.
+pub(super) fn skipped_changes(databases: &BTreeMap<&NodeName, &Database>) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    for (node, database) in databases.iter().filter(|(_, database)| !database.in_recovery) {
+        for name in &database.replication.skipping_clients {
+            let text = msg!(
+                "the client of the replication slot {name} has changes that were lost in a failover, and has skipped the new leader's first changes"
+            );
+            let clear = format!("`SELECT pg_replication_origin_drop('quorate_skipped_{name}')`");
+            let remedy = msg!("Initialize the slot's client again. Then run {clear} on {node} to clear this warning.");
+            findings.push(Finding::degraded(SKIPPED, node, text).remedy(remedy));
         }
     }
     findings

@@ -13,7 +13,6 @@ fn two_leaders_fail_in_turn() {
 }
 
 #[test]
-#[ignore = "fails: after a failover that loses commits, the logical subscriber skips rows (docs/guides/replication-slots.md)"]
 fn failover_to_a_replica_that_missed_a_timeline() {
     regression("missed-timeline");
 }

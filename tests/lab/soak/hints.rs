@@ -18,13 +18,14 @@ pub(super) enum Hint {
 }
 
 impl Hint {
-    /// Returns whether the command drops this replication slot.
-    pub(super) fn drops_slot(&self, name: &str) -> bool {
+    /// Returns whether the command belongs to a hint that says to initialize the client of this slot again.
+    pub(super) fn resets_client(&self, name: &str) -> bool {
         let text = match self {
             Self::Quorate(words) => &words.join(" "),
             Self::Shell { script: text, .. } | Self::Sql { statement: text, .. } => text,
         };
-        text.contains("pg_drop_replication_slot") && text.contains(&format!("'{name}'"))
+        text.contains(&format!("'quorate_skipped_{name}'"))
+            || (text.contains("pg_drop_replication_slot") && text.contains(&format!("'{name}'")))
     }
 }
 

@@ -47,8 +47,8 @@ impl Load {
         }
     }
 
-    /// Requires that the subscriber catches up with the leader, and has all its rows.
-    pub(super) fn check_subscriber(&self, stage: &Stage, leader: &str) {
+    /// Requires that the subscriber catches up with the leader. Returns the rows that it lacks.
+    pub(super) fn skipped_rows(&self, stage: &Stage, leader: &str) -> Vec<u64> {
         let query = format!("SELECT id FROM ledger WHERE id > {}", self.subscribed_after.expect("a subscription"));
         let rows = |text: String| text.lines().filter_map(|line| line.parse().ok()).collect::<BTreeSet<u64>>();
         let expected = rows(sql(stage.lab(), leader, 60, &query).expect("the leader of a green cluster"));
@@ -61,10 +61,7 @@ impl Load {
             Invariant::Subscriber
                 .violated(format!("it does not catch up: {:#?}", log.lines().rev().take(6).collect::<Vec<_>>()));
         };
-        let skipped: Vec<&u64> = expected.difference(&received).collect();
-        if let Some(first) = skipped.first() {
-            Invariant::Subscriber.violated(format!("it has skipped {} rows, the first is {first}", skipped.len()));
-        }
+        expected.difference(&received).copied().collect()
     }
 }
 

@@ -10,9 +10,9 @@ use crate::harness::{DEADLINE, Run, poll, until};
 impl Soak {
     /// The switchover comes last, because it could repair what the other checks look for.
     pub(super) fn check_promises(&mut self, moment: Option<usize>) {
-        let leader = self.leader();
         self.check_clients();
-        self.load.check_subscriber(&self.stage, &leader);
+        self.check_subscriber();
+        let leader = self.leader();
         self.check_slots(&leader);
         self.rehearse(moment);
 
@@ -35,6 +35,18 @@ impl Soak {
             if run.code != 0 {
                 Invariant::Clients.violated(format!("`{script}` exited with {}: {}", run.code, run.err));
             }
+        }
+    }
+
+    /// A subscriber can skip rows only when it reconnects, which may be after the last `verify`. So `verify` runs once more.
+    fn check_subscriber(&mut self) {
+        let mut skipped = self.load.skipped_rows(&self.stage, &self.leader());
+        if !skipped.is_empty() && self.verify().code != 0 {
+            self.recover();
+            skipped = self.load.skipped_rows(&self.stage, &self.leader());
+        }
+        if let Some(first) = skipped.first() {
+            Invariant::Subscriber.violated(format!("it has skipped {} rows, the first is {first}", skipped.len()));
         }
     }
 

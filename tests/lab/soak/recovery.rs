@@ -49,7 +49,7 @@ impl Soak {
         safety.allow(self.usual_loss);
     }
 
-    fn verify(&self) -> Run {
+    pub(super) fn verify(&self) -> Run {
         let mut verify = Invocation::start(&self.stage, &["verify", "--wait", "20"].map(str::to_owned));
         verify.wait(Duration::from_secs(600));
         let run = verify.finish("verify", &self.log);
@@ -84,7 +84,7 @@ impl Soak {
 
     /// Runs a printed command. Returns the commands that it prints in turn.
     fn follow(&mut self, hint: &Hint, is_last_attempt: bool) -> Vec<Hint> {
-        if hint.drops_slot(SLOT) {
+        if hint.resets_client(SLOT) {
             self.load.unsubscribe(&self.stage);
         }
         let words = match hint {
