@@ -10,14 +10,14 @@ use quorate::component::Templates;
 use serde_json::json;
 
 /// Returns whether the script requests a segment from the archive. Timeline 1 ends within segment 1/05, and timeline 2 at the start of 1/08.
-fn fetches(segment: &str, server_runs: bool) -> bool {
+fn fetches(history: &str, segment: &str, server_runs: bool) -> bool {
     let directory = tempfile::tempdir().unwrap();
     let path = |name: &str| directory.path().join(name);
     fs::create_dir(path("pg_wal")).unwrap();
     File::create(path("pg_wal/000000010000000100000001")).unwrap().set_len(16 << 20).unwrap();
     for (name, text) in [
         ("pg_wal/00000002.history", "1\t1/50000A0\treason\n"),
-        ("pg_wal/00000003.history", "1\t1/50000A0\treason\n\n2\t1/8000000\treason\n"),
+        ("pg_wal/00000003.history", history),
         ("pg_wal/00000004.history", ""),
         ("postgresql.conf", ""),
         ("quorate-wal-catching-up", ""),
@@ -36,6 +36,15 @@ fn fetches(segment: &str, server_runs: bool) -> bool {
     command.env("PATH", format!("{}:/usr/bin:/bin", directory.path().display())).status().unwrap().success()
 }
 
+const HISTORY: &str = "1\t1/50000A0\treason\n\n2\t1/8000000\treason\n";
+
+#[test]
+fn a_restore_to_an_earlier_timeline_ends_that_timeline() {
+    let history = "1\t1/50000A0\treason\n\n2\t1/20000A0\tafter LSN 1/2000028\n";
+    assert!(fetches(history, "000000010000000100000001", true));
+    assert!(!fetches(history, "000000010000000100000003", true));
+}
+
 #[test]
 fn a_standby_gets_no_segment_from_after_the_end_of_its_timeline() {
     for (segment, is_in_history) in [
@@ -47,13 +56,13 @@ fn a_standby_gets_no_segment_from_after_the_end_of_its_timeline() {
         ("000000020000000100000008", false),
         ("000000030000000100000008", true),
     ] {
-        assert_eq!(fetches(segment, true), is_in_history, "{segment}");
+        assert_eq!(fetches(HISTORY, segment, true), is_in_history, "{segment}");
     }
 }
 
 #[test]
 fn pg_rewind_gets_the_abandoned_segments() {
-    assert!(fetches("000000010000000100000005", false));
+    assert!(fetches(HISTORY, "000000010000000100000005", false));
 }
 
 #[test]

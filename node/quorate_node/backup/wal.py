@@ -66,8 +66,10 @@ class History:
     def __init__(self, timeline: int, text: str) -> None:
         self.timeline, self.text = timeline, text
         entries = re.findall(r"^\s*([0-9]+)\s+([0-9A-F]+/[0-9A-F]+)", text, re.MULTILINE)
-        # The LSN at which each ancestor ends, oldest first.
-        self.ends = {int(ancestor): parse_lsn(end) for ancestor, end in entries}
+        ends = [parse_lsn(end) for _, end in entries]
+        # The LSN at which each ancestor ends, oldest first. After a restore to a time before an earlier promotion, the file still lists
+        # that promotion, and only a later entry has the lower LSN.
+        self.ends = {int(ancestor): min(ends[index:]) for index, (ancestor, _) in enumerate(entries)}
 
     def segment_name(self, number: int, segment_bytes: int) -> str:
         """Returns the file that recovery reads at a position. A timeline begins with the segment in which its parent ends."""

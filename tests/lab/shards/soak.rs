@@ -43,6 +43,11 @@ fn restore_with_a_subscriber() {
 }
 
 #[test]
+fn restore_to_before_a_switchover() {
+    regression("earlier-timeline");
+}
+
+#[test]
 fn reinit_from_the_repository() {
     regression("restored-copy");
 }

@@ -92,11 +92,9 @@ fn segments(first: &str, last: &str, history: &str) -> Vec<String> {
         Some((timeline, hex(high) * 256 + (hex(low) >> 24)))
     };
     let name = |segment: u64| {
-        let timeline = history
-            .lines()
-            .filter_map(ancestor)
-            .find(|(_, end)| segment < *end)
-            .map_or(hex(&last[..8]), |(timeline, _)| timeline);
+        // Like PostgreSQL, this starts at the newest timeline. The ends are out of order after a restore to an earlier timeline.
+        let earlier = history.lines().rev().filter_map(ancestor).take_while(|(_, end)| segment < *end);
+        let timeline = earlier.last().map_or(hex(&last[..8]), |(timeline, _)| timeline);
         format!("{timeline:08X}{:08X}{:08X}", segment / 256, segment % 256)
     };
     (number(first)..=number(last)).map(name).collect()
