@@ -1,10 +1,12 @@
 """The decisions of templates/patroni/slots.py. The lab tests run the program against PostgreSQL."""
 
+import contextlib
 import importlib.util
 import sys
 import tempfile
 import unittest
 from pathlib import Path
+from unittest import mock
 
 SPEC = importlib.util.spec_from_file_location("slot_service", Path(__file__).parents[2] / "templates/patroni/slots.py")
 service = sys.modules["slot_service"] = importlib.util.module_from_spec(SPEC)
@@ -77,3 +79,10 @@ class Decisions(unittest.TestCase):
             for requested in requests:
                 recorder.play(standby=False, requested=requested)
             self.assertEqual(sum("origin_create('quorate_skipped_cdc')" in statement for statement in recorder.statements), expected)
+
+    def test_a_copy_that_needs_missing_wal_is_replaced(self):
+        for error, expected in [(service.MissingFileError, {"cdc"}), (service.ServerError, set())]:
+            recorder = self.recorder()
+            with mock.patch.object(recorder, "follow", side_effect=error), contextlib.suppress(service.ServerError):
+                recorder.play()
+            self.assertEqual(recorder.dropped, expected)

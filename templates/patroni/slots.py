@@ -83,6 +83,10 @@ class ServerError(Exception):
     """PostgreSQL rejected a connection or a statement."""
 
 
+class MissingFileError(ServerError):
+    """A statement needs a file that does not exist, such as a WAL segment (SQLSTATE 58P01)."""
+
+
 class Connection:
     """A superuser connection through the Unix socket, with peer authentication.
 
@@ -122,7 +126,8 @@ class Connection:
             kind, body = header[:1], self.reader.read(int.from_bytes(header[1:], "big") - 4)
             if kind == b"E":
                 fields = {field[:1]: field[1:] for field in body.split(b"\0")}
-                raise ServerError(fields.get(b"M", b"").decode(errors="replace"))
+                error = MissingFileError if fields.get(b"C") == b"58P01" else ServerError
+                raise error(fields.get(b"M", b"").decode(errors="replace"))
             if kind == b"R" and any(body[:4]):
                 raise ServerError("the server asked for a password; pg_hba.conf must allow peer authentication")
             if kind == b"D":
@@ -329,7 +334,11 @@ class Maintainer:
             if server.streaming and slot.lost:
                 self.drop(server, slot, "this copy is invalid and will be created again")
             elif server.streaming:
-                self.follow(slot, mirror)
+                try:
+                    self.follow(slot, mirror)
+                except MissingFileError:
+                    # Patroni's first copy of the mirror can be older than a new replica's WAL. Patroni replaces only its own copy.
+                    self.drop(server, slot, "this copy needs WAL that the replica lacks, and will be created again")
         elif not slot.lost:
             self.lead_mirror(slot, mirror)
 
