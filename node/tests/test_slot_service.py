@@ -86,3 +86,10 @@ class Decisions(unittest.TestCase):
             with mock.patch.object(recorder, "follow", side_effect=error), contextlib.suppress(service.ServerError):
                 recorder.play()
             self.assertEqual(recorder.dropped, expected)
+
+    def test_only_a_consumer_whose_request_was_checked_is_disconnected(self):
+        for pid, expected in [(42, "active_pid = 42"), (None, "active_pid = 0")]:
+            recorder = self.recorder()
+            recorder.play(standby=False, failover=False, pid=pid)
+            (statement,) = (statement for statement in recorder.statements if "pg_terminate_backend" in statement)
+            self.assertTrue(statement.endswith(expected), statement)

@@ -350,7 +350,9 @@ class Maintainer:
             self.advance(slot, mirror.position)
         if not slot.failover:
             # An active slot cannot be altered. The consumer reconnects; if it is quicker, the next round tries again.
-            self.execute(f"SELECT pg_terminate_backend(active_pid) FROM pg_replication_slots WHERE slot_name = '{slot.name}'")
+            # A newer connection stays, because `check_consumers` would take its successor for the first one.
+            known = f"slot_name = '{slot.name}' AND active_pid = {slot.pid or 0}"
+            self.execute(f"SELECT pg_terminate_backend(active_pid) FROM pg_replication_slots WHERE {known}")
             self.execute(f'ALTER_REPLICATION_SLOT "{slot.name}" (FAILOVER true)', slot.database, replication=True, seconds=5)
             log(f"Replication slot {slot.name} now waits for the standbys")
         else:
