@@ -120,7 +120,8 @@ class ChoiceTest(unittest.TestCase):
 
     def test_a_restore_to_before_a_promotion_shortens_the_earlier_timelines(self):
         history = wal.History(3, fork(1, 20) + fork(2, 8, "after LSN 0/8001000"))
-        self.assertEqual([history.segment_name(number, SEGMENT_BYTES) for number in (7, 8, 19)], [segment(1, 7), segment(3, 8), segment(3, 19)])
+        names = [history.segment_name(number, SEGMENT_BYTES) for number in (7, 8, 19)]
+        self.assertEqual(names, [segment(1, 7), segment(3, 8), segment(3, 19)])
         self.HISTORY = history
         self.assertEqual(self.newest((1, 5, None), (1, 12, None)), "(1, 5, None)")
 
