@@ -29,3 +29,4 @@ pub mod protocol;
 pub mod report;
 pub mod selftest;
 pub mod verify;
+pub mod workflow;

@@ -16,3 +16,4 @@ mod platform;
 mod project;
 mod report;
 mod verify;
+mod workflow;

@@ -1,1 +1,1 @@
-"""The program that quorate runs on each host, as root, for the duration of one command. `serve` is its entry point."""
+"""The node program: all of quorate's Python on a host. `main` lists its subcommands."""

@@ -1,4 +1,4 @@
-"""The client for the JSON gateway of this host's etcd member."""
+"""The client for etcd's JSON gateway."""
 
 from __future__ import annotations
 
@@ -6,12 +6,14 @@ import base64
 import hmac
 import json
 import os
+import ssl
 
 from . import network, rest
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Mapping
+    from typing import Any
 
     from .messages import HttpReply
 
@@ -56,6 +58,49 @@ class Etcd:
         if reply["status"] == 200:
             reply["text"] = ""
         return reply
+
+
+class PatroniSession:
+    """Uses any member, with the certificate and the login in the section `etcd3` of patroni.yml. This host need not be a member."""
+
+    def __init__(self, settings: dict[str, Any], key: str, seconds: float) -> None:
+        """Chooses the first member that can read `key`, so that a transaction is sent only once."""
+        self.settings, self.seconds, errors = settings, seconds, []
+        hosts = settings["hosts"]
+        for address in hosts.split(",") if isinstance(hosts, str) else hosts:
+            self.address: str = address
+            self.headers: dict[str, str] = {}
+            try:
+                self.log_in()
+                self.post("kv/range", {"key": base64.b64encode(key.encode()).decode()})
+                return
+            except OSError as error:
+                errors.append(f"{self.address}: {error}")
+        raise OSError(f"etcd: {'; '.join(errors)}")
+
+    def log_in(self) -> None:
+        if "password" not in self.settings:
+            return
+        try:
+            reply = self.post("auth/authenticate", {"name": self.settings["username"], "password": self.settings["password"]})
+            self.headers = {"Authorization": reply["token"]}
+        except OSError as error:
+            if "authentication is not enabled" not in str(error):
+                raise
+
+    def post(self, method: str, body: Mapping[str, object]) -> dict[str, Any]:
+        """Calls a method such as `kv/range`. An error status raises OSError."""
+        scheme, (host, port) = self.settings.get("protocol", "http"), network.split_address(self.address)
+        connection = network.connect((host, port), self.seconds)
+        if scheme == "https":
+            context = ssl.create_default_context(cafile=self.settings["cacert"])
+            context.load_cert_chain(self.settings["cert"], self.settings["key"])
+            connection = context.wrap_socket(connection, server_hostname=host)
+        reply = rest.exchange(connection, "POST", f"{scheme}://{self.address}/v3/{method}", json.dumps(body), self.headers)
+        if reply["status"] != 200:
+            raise OSError(reply["text"].strip())
+        result: dict[str, Any] = json.loads(reply["text"])
+        return result
 
 
 def has_data(directory: str) -> bool:

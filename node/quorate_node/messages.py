@@ -594,6 +594,12 @@ class Samples(TypedDict):
     vip: list[tuple[int, bool]]
 
 
+class StateQuery(TypedDict):
+    # Each item is a kind, such as `file`, and a name.
+    items: list[tuple[str, str]]
+    package_query: str
+
+
 # The enums.
 
 
@@ -605,6 +611,8 @@ class Request(TypedDict, total=False):
     job: JobOperation
     measure: MeasureOperation
     probe: ProbeRequest
+    state: StateQuery
+    store_bytecode: dict[str, str]
     patroni: PatroniRequest
     etcd: EtcdRequest
     haproxy: HaproxyOperation
@@ -624,6 +632,7 @@ class ResponseWithData(TypedDict, total=False):
     measuring: MeasureStatus
     samples: Samples
     probe: ProbeResult
+    state: dict[str, str]
     http: HttpResponse
     rows: str
     unsupported_state: str

@@ -63,6 +63,14 @@ def lock_holder() -> str:
         return ""
 
 
+def workflow_record() -> dict[str, object] | None:
+    """Returns the record of an unfinished workflow, or that of an earlier release's reboot."""
+    for path in filter(os.path.exists, ("/var/lib/quorate/workflow", "/var/lib/quorate/reboot")):
+        with open(path, encoding="utf-8", errors="replace") as file:
+            return {"age": int(time.time() - os.fstat(file.fileno()).st_mtime), "text": file.read()}
+    return None
+
+
 def firewall_state(rules_file: str, seconds: float) -> str:
     """Returns whether quorate's nftables rules are loaded. Loading another rule set can remove them."""
     if not os.path.exists(rules_file):
@@ -195,6 +203,7 @@ class Probe:
             from .resources import file_systems
 
             queries["file_systems"] = file_systems
+            queries["workflow"] = workflow_record
         if request["tcp_retries"]:
             queries["tcp_retries"] = tcp_retries
         if backups := request["backups"]:

@@ -36,6 +36,9 @@ def dispatch(request: Request, seconds: int) -> Response:
         from . import probe
 
         return "no_patroni" if probe.awaits_installation(request["probe"]) else {"probe": probe.collect(request["probe"])}
+    if "store_bytecode" in request:
+        globals()["__loader__"].store_bytecode()
+        return "done"
     if "read_certificates" in request:
         from . import certificates
 
@@ -71,6 +74,10 @@ def dispatch(request: Request, seconds: int) -> Response:
 
         return haproxy_control.perform(request["haproxy"])
     try:
+        if "state" in request:
+            from . import state
+
+            return {"state": state.collect(request["state"], seconds)}
         if "postgresql" in request:
             from . import postgresql
 

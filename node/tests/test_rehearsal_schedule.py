@@ -1,7 +1,6 @@
 """Which node performs a scheduled rehearsal, and when."""
 
 import base64
-import json
 import unittest
 
 from quorate_node.backup.rehearsal_schedule import RETRY_SECONDS, TURN_SECONDS, Record, parse_view, turn
@@ -16,11 +15,11 @@ def view(**changes):
     keys = {f"members/{name}": '{"state": "running"}' for name in ("db01", "db02", "db03")}
     keys.update({"leader": "db01", "sync": '{"leader": "db01", "sync_standby": "db02"}', **changes})
     entries = [
-        {"key": base64.b64encode((PREFIX + key).encode()).decode(), "value": base64.b64encode(value.encode()).decode(), "mod_revision": 9}
+        {"key": base64.b64encode((PREFIX + key).encode()).decode(), "value": base64.b64encode(value.encode()).decode(), "mod_revision": "9"}
         for key, value in keys.items()
         if value is not None
     ]
-    return parse_view(json.dumps({"kvs": entries}), PREFIX)
+    return parse_view({"kvs": entries}, PREFIX)
 
 
 def turns(cluster, record, interval=DAY, full=()):

@@ -1,16 +1,13 @@
-"""The decisions of templates/patroni/slots.py. The lab tests run the program against PostgreSQL."""
+"""The decisions of node/quorate_node/slots.py. The lab tests run the program against PostgreSQL."""
 
 import contextlib
-import importlib.util
-import sys
 import tempfile
 import unittest
 from pathlib import Path
 from unittest import mock
 
-SPEC = importlib.util.spec_from_file_location("slot_service", Path(__file__).parents[2] / "templates/patroni/slots.py")
-service = sys.modules["slot_service"] = importlib.util.module_from_spec(SPEC)
-SPEC.loader.exec_module(service)
+from quorate_node import slots as service
+
 service.STRANDED_SECONDS = 0
 
 PERMANENT = {"slots": {"db02": {"member": True}, "barman": {}, "quorate_cdc": {"mirror_of": "cdc"}}}

@@ -60,7 +60,7 @@ pub(super) async fn http(events: &Events, host: &Host, call: Call) -> Result<Htt
 }
 
 /// Returns the error for a response that does not have the expected form.
-pub(super) fn unreadable(step: &Message, error: &str) -> ApplyError {
+pub(crate) fn unreadable(step: &Message, error: &str) -> ApplyError {
     ApplyError::Bug(msg!("could not parse the response while {step}: {error}"))
 }
 

@@ -177,7 +177,7 @@ impl From<RenderError> for ApplyError {
 
 impl ApplyError {
     /// A step was planned for a node that the run has no connection to.
-    pub(super) fn not_connected(node: &NodeName) -> Self {
+    pub(crate) fn not_connected(node: &NodeName) -> Self {
         Self::Bug(msg!("there is no SSH connection to {node}"))
     }
 

@@ -7,28 +7,27 @@
 //! the shared files `service.rs`, `step.rs`, `job.rs`, `poll.rs`, `run.rs` and `error.rs`.
 
 pub(crate) mod call;
-mod database;
+pub(crate) mod database;
 mod destroy;
 mod drill;
 mod error;
 mod failure;
-mod install;
+pub(crate) mod install;
 pub(crate) mod job;
 mod lock;
 mod measure;
-mod members;
-mod operate;
-mod other_runs;
+pub(crate) mod members;
+pub(crate) mod operate;
+pub(crate) mod other_runs;
 mod packages_error;
 mod phases;
-mod poll;
-mod reboot;
-mod record;
-mod rollout;
-mod run;
-mod service;
-mod step;
-mod wait;
+pub(crate) mod poll;
+pub(crate) mod record;
+pub(crate) mod rollout;
+pub(crate) mod run;
+pub(crate) mod service;
+pub(crate) mod step;
+pub(crate) mod wait;
 
 pub use destroy::{Destroyed, destroy};
 pub use drill::{DrillOrder, DrillOutcome, drill};
@@ -40,7 +39,5 @@ pub use install::forecast::preview;
 pub use operate::operate;
 pub use packages_error::PackageFailure;
 pub use phases::{Options, apply, apply_stages};
-pub use reboot::resume::wait_for_rebooting_host;
 pub use record::forget_old;
-pub(crate) use record::locked_and_recorded;
 pub use run::Outcome;

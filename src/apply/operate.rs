@@ -1,14 +1,14 @@
 //! The phases of an operator's request, such as a switchover. It uses the same lock, history, actions and health checks
 //! as `apply`.
 
-use super::database::{backlog, restore};
+use super::database::backlog;
 use super::error::ApplyError;
 use super::install::upgrade;
 use super::rollout::activate;
 use super::run::{Outcome, Run};
 use super::step::stop_if_requested;
 use super::wait::health;
-use super::{lock, other_runs, reboot, record};
+use super::{lock, other_runs, record};
 use crate::cluster::ComponentName;
 use crate::component::Gate;
 use crate::health::{Finding, Level, Scope};
@@ -16,7 +16,7 @@ use crate::host::Fleet;
 use crate::message::phrase;
 use crate::observe::probe::{self, Depth};
 use crate::observe::{Event, Events, Observation, RunContext, VipWrite, observe};
-use crate::plan::{Action, ActionKind, Operation, Verb, named_candidate, not_well};
+use crate::plan::{Operation, Verb, named_candidate, not_well};
 use crate::verify;
 
 /// Performs an operation, if the cluster's state permits it and it is approved. The outcome's findings are the problems
@@ -31,16 +31,31 @@ pub async fn operate(
     operation: &Operation,
     approve: impl AsyncFnOnce(&Observation) -> Result<(), ApplyError>,
 ) -> Result<Outcome, ApplyError> {
+    let (operation, observation) = plan_operation(context, fleet, events, operation).await?;
+    if observation.plan.is_empty() {
+        return Ok(Outcome::UNCHANGED);
+    }
+    let perform = async |run: &Run<'_>, run_id: &str| {
+        record::in_history(run, run_id, None, activate::run_actions(run, run_id)).await?;
+        Ok(Outcome { changed: true, findings: remaining_findings(run).await?, ..Outcome::UNCHANGED })
+    };
+    approve_and_lock(context, fleet, events, &operation, observation, approve, perform).await
+}
+
+/// Observes the cluster and plans an operation. Returns the operation with the facts that it needs from the hosts.
+pub(crate) async fn plan_operation(
+    context: &RunContext<'_>,
+    fleet: &Fleet,
+    events: &Events,
+    operation: &Operation,
+) -> Result<(Operation, Observation), ApplyError> {
     stop_if_requested(events)?;
     events.send(Event::Phase { name: "observe" });
     let mut observation = observe_settled(context, fleet, events, operation).await?;
-    let operation = &match operation {
+    let operation = match operation {
         Operation::Upgrade(asked) => {
             Operation::Upgrade(upgrade::offers(context, fleet, events, &observation, asked).await?)
         }
-        Operation::Reboot(asked) => Operation::Reboot(
-            Box::pin(reboot::resume::complete(context, fleet, events, &mut observation, &asked.request)).await?,
-        ),
         // A restart of all nodes excludes the skipped hosts.
         Operation::Restart(named) if named.is_empty() && !fleet.left_out().is_empty() => {
             let connected = context.cluster.database_nodes().filter(|node| fleet.host(&node.name).is_some());
@@ -48,10 +63,20 @@ pub async fn operate(
         }
         other => other.clone(),
     };
-    observation.turn_to(context, operation)?;
-    if observation.plan.is_empty() {
-        return Ok(Outcome { changed: false, generation: None, findings: Vec::new(), goes_on: false });
-    }
+    observation.turn_to(context, &operation)?;
+    Ok((operation, observation))
+}
+
+/// Waits for the approval of a plan, takes the cluster lock, and checks that the plan still holds. `perform` receives the id of the run.
+pub(crate) async fn approve_and_lock<T>(
+    context: &RunContext<'_>,
+    fleet: &mut Fleet,
+    events: &Events,
+    operation: &Operation,
+    mut observation: Observation,
+    approve: impl AsyncFnOnce(&Observation) -> Result<(), ApplyError>,
+    perform: impl AsyncFnOnce(&Run<'_>, &str) -> Result<T, ApplyError>,
+) -> Result<T, ApplyError> {
     lock::wait_for_approval(fleet, events, observation.plan.actions.len(), approve(&observation)).await?;
     backlog::drain_before_plan(&Run { context, fleet, events, observation: &observation }).await?;
     lock::with_lock(context.operator, fleet, async |fleet, run_id| {
@@ -59,15 +84,7 @@ pub async fn operate(
         if !other_runs::is_fresh(&observation) {
             replan(context, fleet, events, operation, &mut observation).await?;
         }
-        let run = Run { context, fleet, events, observation: &observation };
-        record::in_history(&run, run_id, None, activate::run_actions(&run, run_id)).await?;
-        let findings = remaining_findings(&run).await?;
-        // A backup makes the replicas lag, so it starts only after the verification.
-        if let [Action { kind: ActionKind::Restore { leader, .. }, .. }] = observation.plan.actions.as_slice() {
-            // The restore has succeeded. If the backup does not start now, its timer starts it within two minutes.
-            let _ = restore::start_backup(&run, leader).await;
-        }
-        Ok(Outcome { changed: true, generation: None, findings, goes_on: false })
+        Box::pin(perform(&Run { context, fleet, events, observation: &observation }, run_id)).await
     })
     .await
 }
@@ -122,7 +139,7 @@ async fn replan(
 }
 
 /// Waits for the cluster to settle after the operation, and returns the problems that remain.
-async fn remaining_findings(run: &Run<'_>) -> Result<Vec<Finding>, ApplyError> {
+pub(crate) async fn remaining_findings(run: &Run<'_>) -> Result<Vec<Finding>, ApplyError> {
     run.events.send(Event::Phase { name: "verify" });
     let does = |verbs: &[Verb]| run.observation.plan.actions.iter().any(|action| verbs.contains(&action.verb()));
     // After a recovery or a failover, the lost members are still missing, so only the leader is checked.

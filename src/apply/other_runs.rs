@@ -17,7 +17,7 @@ const FRESH: Duration = Duration::from_secs(5);
 
 /// Returns the error that names the current holder of the lock, or `None` if the lock is free. Only the first host is
 /// checked, because a run locks that one first.
-pub(super) async fn lock_holder(fleet: &Fleet) -> Option<ApplyError> {
+pub(crate) async fn lock_holder(fleet: &Fleet) -> Option<ApplyError> {
     let host = fleet.hosts().next()?;
     let output = host.run(&host::look()).await.ok()?;
     let Holder { who, host: from, since, command, .. } = serde_json::from_slice(&output.stdout).ok()?;

@@ -79,7 +79,7 @@ impl Timer {
 }
 
 /// Repeats `attempt` until it is done or fails, or `limit` has passed. There is always at least one attempt.
-pub(super) async fn poll<T>(
+pub(crate) async fn poll<T>(
     limit: Duration,
     pace: Pace,
     mut attempt: impl AsyncFnMut(&mut Timer) -> Result<Attempt<T>, ApplyError>,
@@ -108,7 +108,7 @@ pub(super) async fn poll<T>(
 }
 
 /// Fails if the run has lost the lock or the SSH connection on a host. Neither comes back, so a long wait calls this in each attempt.
-pub(super) fn ensure_hosts_held(fleet: &Fleet, until: &Message) -> Result<(), ApplyError> {
+pub(crate) fn ensure_hosts_held(fleet: &Fleet, until: &Message) -> Result<(), ApplyError> {
     let Some(host) = fleet.hosts().find(|host| host.is_fenced() || host.is_gone()) else { return Ok(()) };
     let (name, step) = (host.name.to_string(), waiting_for(until));
     Err(ApplyError::Lost(if host.is_fenced() {

@@ -13,10 +13,11 @@ use super::wait::causes;
 use crate::cluster::{NodeName, NodeRole, sha256};
 use crate::component;
 use crate::host::journal::{self, ActionState, Record};
-use crate::host::{Command, Fleet, Host, generations, random_hex};
+use crate::host::{Call, Command, Fleet, Host, generations, random_hex};
 use crate::message::{Message, ToMessage, msg};
 use crate::observe::{Events, Observation, ObserveError, Operator, RunContext};
 use crate::plan::{self, Applied, Begun, Detour, role_mark};
+use crate::protocol::Request;
 
 /// Returns whether a detour leaves an intermediate state, which is no target for a rollback. A change of certificates
 /// does not count: it can wait for an unreachable host while other changes are made.
@@ -34,7 +35,7 @@ pub(super) fn next_generation(context: &RunContext<'_>, observation: &Observatio
 }
 
 /// Runs `work`, and records its start and its result in the run history of every host.
-pub(super) async fn in_history<T>(
+pub(crate) async fn in_history<T>(
     run: &Run<'_>,
     run_id: &str,
     generation: Option<u32>,
@@ -188,10 +189,16 @@ pub(super) async fn write_generation(run: &Run<'_>, run_id: &str) -> Result<u32,
         };
         let keep = generations::write(number, &record.to_string(), &operator.inventory, &settings.to_string(), paths);
         let remember = remember(run.observation, host);
-        async move {
-            let (kept, remembered) = tokio::join!(step(run.events, host, keep), step(run.events, host, remember));
+        Box::pin(async move {
+            // Without bytecode, the node program only starts more slowly.
+            let compile = Call::new(msg!("compiling the node program"), Request::StoreBytecode {});
+            let (kept, remembered, _) = tokio::join!(
+                step(run.events, host, keep),
+                step(run.events, host, remember),
+                Box::pin(host.call(&compile))
+            );
             kept.and(remembered).map(drop)
-        }
+        })
     })
     .await?;
     Ok(number)

@@ -27,6 +27,9 @@ pub struct Outcome {
 }
 
 impl Outcome {
+    /// The result of a run that had nothing to do.
+    pub const UNCHANGED: Self = Self { changed: false, generation: None, findings: Vec::new(), goes_on: false };
+
     /// Returns whether the hosts' current generation matches the whole inventory.
     pub fn is_complete(&self) -> bool {
         !self.goes_on && (self.generation.is_some() || Verdict::of(&self.findings).level() == Level::Ok)

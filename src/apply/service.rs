@@ -15,10 +15,10 @@ use crate::plan::Part;
 use crate::protocol::{Request, UnitAction};
 
 /// The time limit for stopping services. PostgreSQL's shutdown checkpoint can take long on slow disks.
-pub(super) const STOP_LIMIT: Duration = Duration::from_secs(1500);
+pub(crate) const STOP_LIMIT: Duration = Duration::from_secs(1500);
 
 /// Returns the call that performs an action on a service's unit.
-pub(super) fn control(service: ComponentName, action: UnitAction) -> Call {
+pub(crate) fn control(service: ComponentName, action: UnitAction) -> Call {
     let title = match action {
         UnitAction::Reload => msg!("reloading {service}"),
         UnitAction::Restart => msg!("restarting {service}"),

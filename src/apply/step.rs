@@ -10,17 +10,17 @@ use crate::observe::Events;
 use crate::plan::Action;
 
 /// Fails if a signal has asked the run to stop.
-pub(super) fn stop_if_requested(events: &Events) -> Result<(), ApplyError> {
+pub(crate) fn stop_if_requested(events: &Events) -> Result<(), ApplyError> {
     events.wished_end().map_or(Ok(()), |code| Err(ApplyError::Stopped(code)))
 }
 
 /// Returns the title of a step that waits.
-pub(super) fn waiting_for(until: &Message) -> Message {
+pub(crate) fn waiting_for(until: &Message) -> Message {
     msg!("waiting for {until}")
 }
 
 /// Runs one command on a host as a step; an exit code other than 0 is a failure of the step.
-pub(super) async fn step(events: &Events, host: &Host, command: Command) -> Result<Output, ApplyError> {
+pub(crate) async fn step(events: &Events, host: &Host, command: Command) -> Result<Output, ApplyError> {
     events
         .step(host.name.as_str(), command.step.clone(), async {
             let output = host.run(&command).await.map_err(ApplyError::Lost)?;
@@ -34,7 +34,7 @@ pub(super) async fn step(events: &Events, host: &Host, command: Command) -> Resu
 }
 
 /// Describes a failed command, with the last lines of its standard output and then its standard error.
-pub(super) fn failure(host: &Host, command: &Command, output: &Output) -> StepFailure {
+pub(crate) fn failure(host: &Host, command: &Command, output: &Output) -> StepFailure {
     let said = last_lines(&format!("{}\n{}", output.text(), output.errors()));
     StepFailure {
         host: host.name.to_string(),
@@ -71,7 +71,7 @@ where
 }
 
 /// Describes an action for the progress display.
-pub(super) fn label(action: &Action) -> Message {
+pub(crate) fn label(action: &Action) -> Message {
     let description = action.description();
     action.node().map_or_else(|| description.clone(), |node| msg!("{node}: {description}"))
 }

@@ -1,13 +1,12 @@
 //! The errors of backups and restores, with their exit codes and hints.
 
-use super::script::Errors;
-use crate::apply::ApplyError;
+use crate::apply::{ApplyError, FailureKind, StepFailure};
 use crate::cluster::{NodeName, exit};
 use crate::health::SetAsideData;
 use crate::host::HostError;
 use crate::message::{Message, Phrase, ToMessage, impl_error, msg, phrase};
 use crate::observe::ObserveError;
-use crate::protocol::RestorePurpose;
+use crate::protocol::{Notice, RestorePurpose};
 
 /// The purpose of a script on the nodes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -34,17 +33,41 @@ impl Task {
     }
 }
 
-/// A backup or restore script that exited with an error.
+/// A task of the node program that has failed.
 #[derive(Debug)]
 pub struct ScriptFailure {
     task: Task,
     node: NodeName,
-    errors: Errors,
+    title: Phrase,
+    /// The cause, if the node program knows it.
+    reason: Option<Box<Notice>>,
+    /// The errors of other programs.
+    detail: String,
 }
 
 impl ScriptFailure {
-    pub(super) fn new(task: Task, node: &NodeName, stderr: &str) -> Self {
-        Self { task, node: node.clone(), errors: Errors::parse(stderr) }
+    pub(crate) fn new(task: Task, node: &NodeName, title: Phrase, stderr: &str) -> Self {
+        Self { task, node: node.clone(), title, reason: None, detail: stderr.trim().to_owned() }
+    }
+
+    pub(super) fn with_reason(self, reason: Notice) -> Self {
+        Self { reason: Some(Box::new(reason)), ..self }
+    }
+
+    pub(super) fn with_error(self, error: &str) -> Self {
+        Self { detail: format!("{}\n{error}", self.detail).trim().to_owned(), ..self }
+    }
+
+    /// Returns the cause with its hint, and the errors of other programs.
+    pub(crate) fn cause(&self) -> Message {
+        let reason = self.reason.iter().flat_map(|reason| [Some(reason.to_message()), reason.hint()]).flatten();
+        Message::lines(reason.chain([Message::verbatim(&self.detail)]))
+    }
+
+    /// Converts the failure into that of a step of a plan.
+    pub(crate) fn into_step_error(self) -> ApplyError {
+        let (host, step, said) = (self.node.to_string(), self.title.to_message(), self.cause().english().to_owned());
+        ApplyError::Step(Box::new(StepFailure { host, step, kind: FailureKind::Exit, code: 1, said }))
     }
 
     fn message(&self) -> Message {
@@ -57,17 +80,17 @@ impl ScriptFailure {
             Task::CleanUp => msg!("could not clean up the restored copy on {node}"),
             Task::Forget => msg!("could not delete the data from before the restore on {node}"),
         };
-        match &self.errors.known {
-            Some((reason, _)) => msg!("{summary}: {reason}"),
+        match &self.reason {
+            Some(reason) => msg!("{summary}: {reason}", reason = reason.to_message()),
             None => summary,
         }
     }
 
     fn hint(&self) -> Option<Message> {
-        match &self.errors.known {
-            Some((_, hint)) if !hint.is_empty() => Some(hint.clone()),
+        match self.reason.as_ref().and_then(|reason| reason.hint()) {
+            Some(hint) => Some(hint),
             _ if !self.task.is_restore() || self.task == Task::Forget => Some(RUN_AGAIN.to_message()),
-            _ if self.task == Task::Restore && self.errors.detail.is_some() => Some(msg!(
+            _ if self.task == Task::Restore && !self.detail.is_empty() => Some(msg!(
                 "Correct the problem shown above, then run the command again; it reuses the files that are already restored. To delete them instead, run `quorate restore --cancel`."
             )),
             _ => None,
@@ -78,12 +101,12 @@ impl ScriptFailure {
 /// A restore that is running, or whose work is kept for the run that was interrupted.
 #[derive(Debug)]
 pub struct OtherRestore {
-    pub(super) node: NodeName,
-    pub(super) purpose: RestorePurpose,
-    pub(super) target: String,
-    pub(super) timeline: Option<u32>,
+    pub(crate) node: NodeName,
+    pub(crate) purpose: RestorePurpose,
+    pub(crate) target: String,
+    pub(crate) timeline: Option<u32>,
     /// Whether recovery has reached the target.
-    pub(super) is_finished: bool,
+    pub(crate) is_finished: bool,
 }
 
 impl OtherRestore {
@@ -237,6 +260,12 @@ impl From<ApplyError> for BackupError {
     }
 }
 
+impl From<ScriptFailure> for BackupError {
+    fn from(failure: ScriptFailure) -> Self {
+        Self::Script(Box::new(failure))
+    }
+}
+
 impl From<Vec<HostError>> for BackupError {
     fn from(errors: Vec<HostError>) -> Self {
         Self::Hosts(Box::new(ObserveError::Hosts(errors).into()))
@@ -251,7 +280,7 @@ impl From<HostError> for BackupError {
 
 impl BackupError {
     /// Marks an error of a restore in place as one that has left the cluster running on its data.
-    pub(super) fn before_any_change(mut self) -> Self {
+    pub(crate) fn before_any_change(mut self) -> Self {
         if let Self::Script(failure) = &mut self {
             failure.task = Task::Restore;
         }
@@ -337,7 +366,7 @@ impl BackupError {
     pub fn detail(&self) -> Option<Message> {
         match self {
             Self::Hosts(error) | Self::Unfinished(error) => error.detail().map(Message::verbatim),
-            Self::Script(failure) => failure.errors.detail.as_ref().map(Message::verbatim),
+            Self::Script(failure) => (!failure.detail.is_empty()).then(|| Message::verbatim(&failure.detail)),
             Self::UnreadableRepository(errors) => Some(errors.clone()),
             Self::Inspection(_, error)
             | Self::QueryFailed(error)

@@ -1,21 +1,15 @@
 //! Lists the backups in the repository.
 
-use std::collections::BTreeMap;
-
 use serde::Serialize;
 
 use super::error::BackupError;
 use super::{info, nodes};
 use crate::cluster::Cluster;
-use crate::component::pgbackrest::PROGRAM;
-use crate::host::Output;
 use crate::message::{Message, Phrase, msg, phrase};
+use crate::protocol::{BackupListing, BackupTask};
 
 /// The title of [`list`].
 pub const READING: Phrase = phrase!("reading the backup repository");
-
-/// Prints a line with the label and the corrupt files of each named backup. Arguments: the stanza option, then the labels.
-const CORRUPT_FILES: &str = r#"stanza=$1; shift; for label; do pgbackrest "$stanza" --set="$label" info | sed -n "s/^ *error list:/$label/p"; done"#;
 
 /// A backup, as `pgbackrest info` describes it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -73,41 +67,21 @@ impl BackupSet {
 
 /// Returns the backups, oldest first. One node that can read the repository is enough.
 pub async fn list(cluster: &Cluster) -> Result<Vec<BackupSet>, BackupError> {
-    let stanza = format!("--stanza={}", cluster.name);
-    let outputs = nodes::run_detached(cluster, READING, &["pgbackrest", &stanza, "--output=json", "info"]).await?;
     let mut errors = Vec::new();
-    for (node, output) in &outputs.by_node {
-        match BackupSet::read(&output.stdout) {
-            Ok(mut sets) => {
-                let incomplete = nodes::run_detached(cluster, READING, &[PROGRAM, "incomplete"]).await?;
-                let labels = incomplete.by_node.get(node).map(Output::text).unwrap_or_default();
-                for set in &mut sets {
-                    set.incomplete = labels.split_whitespace().any(|label| label == set.label);
-                }
-                return with_corrupt_files(cluster, &stanza, sets).await;
-            }
-            Err(reason) => errors.push(msg!("{node}: {reason} {stderr}", stderr = output.errors().trim())),
+    for (node, answer) in nodes::on_all::<BackupListing>(cluster, READING, BackupTask::List).await?.by_node {
+        match answer.map_err(|failure| failure.cause()).and_then(read_listing) {
+            Ok(sets) => return Ok(sets),
+            Err(reason) => errors.push(msg!("{node}: {reason}")),
         }
     }
     Err(BackupError::UnreadableRepository(Message::lines(errors)))
 }
 
-/// Adds the file names to backups that have errors. pgBackRest lists them only for one backup at a time.
-async fn with_corrupt_files(
-    cluster: &Cluster,
-    stanza: &str,
-    mut sets: Vec<BackupSet>,
-) -> Result<Vec<BackupSet>, BackupError> {
-    let labels: Vec<&str> = sets.iter().filter(|set| set.error).map(|set| set.label.as_str()).collect();
-    if labels.is_empty() {
-        return Ok(sets);
-    }
-    let argv = [&["sh", "-c", CORRUPT_FILES, "sh", stanza], labels.as_slice()].concat();
-    let text: String = nodes::run_detached(cluster, READING, &argv).await?.by_node.values().map(Output::text).collect();
-    let lists: BTreeMap<&str, &str> = text.lines().filter_map(|line| line.split_once(' ')).collect();
+fn read_listing(mut listing: BackupListing) -> Result<Vec<BackupSet>, Message> {
+    let mut sets = BackupSet::read(listing.info.as_bytes())?;
     for set in &mut sets {
-        let files = lists.get(set.label.as_str()).into_iter().flat_map(|files| files.split(", "));
-        set.corrupt_files = files.map(str::to_owned).collect();
+        set.incomplete = listing.incomplete.contains(&set.label);
+        set.corrupt_files = listing.corrupt_files.remove(&set.label).unwrap_or_default();
     }
     Ok(sets)
 }

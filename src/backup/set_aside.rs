@@ -17,13 +17,15 @@ use crate::protocol::{ProbeRequest, Request, Response};
 /// The title of the query.
 pub const FINDING: Phrase = phrase!("looking for data that was set aside");
 
+const DELETING: Phrase = phrase!("deleting the data that was set aside");
+
 /// The time limit of the query, in seconds.
 const QUERY_SECONDS: u32 = 20;
 
 const CONNECT_LIMIT: Duration = Duration::from_secs(5);
 
 /// The answers of all nodes.
-pub(super) type Listing = BTreeMap<NodeName, SetAside>;
+pub(crate) type Listing = BTreeMap<NodeName, SetAside>;
 
 /// Connects to one node, and lists its data.
 pub async fn set_aside_on(cluster: &Cluster, node: &Node) -> Result<SetAside, BackupError> {
@@ -34,7 +36,7 @@ pub async fn set_aside_on(cluster: &Cluster, node: &Node) -> Result<SetAside, Ba
 }
 
 /// Lists the data of every node of the inventory. Fails unless all of them answer.
-pub(super) async fn list(cluster: &Cluster, fleet: &Fleet) -> Result<Listing, BackupError> {
+pub(crate) async fn list(cluster: &Cluster, fleet: &Fleet) -> Result<Listing, BackupError> {
     let answers = cluster.nodes.iter().map(async |node| Ok((node.name.clone(), query(cluster, fleet, node).await?)));
     join_all(answers).await.into_iter().collect()
 }
@@ -58,7 +60,7 @@ async fn query(cluster: &Cluster, fleet: &Fleet, node: &Node) -> Result<SetAside
 }
 
 /// Returns the data of some kinds, each with its node.
-pub(super) fn of_kinds<'a>(
+pub(crate) fn of_kinds<'a>(
     listing: &'a Listing,
     kinds: &'a [SetAsideKind],
 ) -> impl Iterator<Item = (&'a NodeName, &'a SetAsideData)> {
@@ -69,7 +71,7 @@ pub(super) fn of_kinds<'a>(
 /// Deletes the data of these kinds on the hosts without the restore program, and then checks that no host has any.
 ///
 /// On the other hosts, a restore may start at any time, so only the restore program may delete its directories.
-pub(super) async fn delete_remaining(
+pub(crate) async fn delete_remaining(
     cluster: &Cluster,
     fleet: &Fleet,
     listing: &Listing,
@@ -91,10 +93,10 @@ pub(super) async fn delete_remaining(
 /// The main directory goes last, because the next attempt finds the tablespaces through its links.
 async fn delete(host: &Host, data: &SetAsideData, task: Task) -> Result<(), BackupError> {
     let script = concat!(include_str!("../apply/account.sh"), include_str!("delete-set-aside.sh"));
-    let command = Command::new("delete-set-aside", msg!("deleting the data that was set aside"), script);
+    let command = Command::new("delete-set-aside", DELETING.to_message(), script);
     let output = host.run(&command.arg("postgres").args(data.paths.iter().rev().cloned()).timeout(TIME_LIMIT)).await?;
     if output.success() {
         return Ok(());
     }
-    Err(BackupError::Script(Box::new(ScriptFailure::new(task, &host.name, &output.errors()))))
+    Err(ScriptFailure::new(task, &host.name, DELETING, &output.errors()).into())
 }

@@ -4,13 +4,13 @@ use std::collections::BTreeMap;
 
 use super::error::{BackupError, Task};
 use super::nodes;
-use super::script;
 use crate::cluster::{Cluster, NodeName};
-use crate::component::pgbackrest::{self, PROGRAM};
+use crate::component::pgbackrest;
 use crate::health::{Database, Finding, Level, RepositoryFault, Told};
-use crate::host::{Fleet, Output, split_answers};
+use crate::host::{Fleet, split_answers};
 use crate::message::{Message, Phrase, ToMessage, phrase};
 use crate::observe::psql;
+use crate::protocol::{BackupReport, BackupTask};
 
 /// The title of [`take`].
 pub const TAKING: Phrase = phrase!("taking a backup");
@@ -24,7 +24,7 @@ pub struct Taken {
     pub node: NodeName,
     /// The type that was taken: `full` or `incr`.
     pub kind: &'static str,
-    /// The output of the backup script.
+    /// The messages of the leader.
     pub report: Message,
     /// Warnings about corrupt pages and about a failed expiry.
     pub findings: Vec<Finding>,
@@ -33,41 +33,41 @@ pub struct Taken {
 /// The result of [`check`].
 #[derive(Debug)]
 pub struct Checked {
-    /// The output of the backup script on each node.
+    /// The messages of each node.
     pub reports: BTreeMap<NodeName, Message>,
     /// The current warnings about backups.
     pub findings: Vec<Finding>,
 }
 
-/// Takes a backup. The script runs on every reachable database node, and does nothing on a replica.
+/// Takes a backup. The task runs on every reachable database node, and does nothing on a replica.
 pub async fn take(cluster: &Cluster, is_full: bool) -> Result<Taken, BackupError> {
-    let kind = if is_full { "full" } else { "incr" };
-    let outputs = nodes::run_detached(cluster, TAKING, &[PROGRAM, kind]).await?.successful(Task::Backup)?;
-    let (node, output) = outputs.acting_node()?.ok_or(BackupError::NoLeader(Task::Backup))?;
-    let took_full = script::lines(&output).any(|line| line.fields == ["backup_done", "full"]);
-    let kind = if took_full { "full" } else { kind };
+    let answers = nodes::on_all::<BackupReport>(cluster, TAKING, BackupTask::Take { is_full }).await?;
+    let Some((node, report)) = nodes::successful(answers.by_node)?.into_iter().find(|(_, report)| report.is_leader)
+    else {
+        // An unreachable node may be the leader.
+        let unreachable = answers.unreachable;
+        return Err(if unreachable.is_empty() { BackupError::NoLeader(Task::Backup) } else { unreachable.into() });
+    };
+    let kind = if report.is_full { "full" } else { "incr" };
     // The archiver may not have recovered yet from a fault that this backup shows to be fixed.
     let (_, mut findings) = warnings(cluster).await?;
     findings.retain(|finding| [pgbackrest::CORRUPT, pgbackrest::EXPIRE].contains(&finding.id));
-    Ok(Taken { node, kind, report: Message::lines(script::messages(&output)), findings })
+    Ok(Taken { node, kind, report: text(&report), findings })
+}
+
+fn text(report: &BackupReport) -> Message {
+    Message::lines(report.notices.iter().map(ToMessage::to_message))
 }
 
 /// Checks that every database node can read the repository. The leader also checks the WAL archive, and takes a backup if it has a gap.
 pub async fn check(cluster: &Cluster) -> Result<Checked, BackupError> {
-    let outputs = nodes::run(cluster, CHECKING, &[PROGRAM, "check"]).await?.successful(Task::Check)?;
-    let (leader, findings) = warnings(cluster).await?;
-    if !outputs.by_node.iter().any(|(node, output)| checked_archive(&output.text(), leader.as_ref() == Some(node))) {
+    let reports =
+        nodes::successful(nodes::on_all::<BackupReport>(cluster, CHECKING, BackupTask::Check).await?.by_node)?;
+    if !reports.values().any(|report| report.is_leader) {
         return Err(BackupError::NoLeader(Task::Check));
     }
-    let reports = outputs.by_node.into_iter();
-    let reports = reports.map(|(node, output)| (node, Message::lines(script::messages(&output.text())))).collect();
-    Ok(Checked { reports, findings })
-}
-
-/// Returns whether a node has checked the WAL archive. A script without tokens does not tell, but the leader's always checks it.
-fn checked_archive(output: &str, is_leader: bool) -> bool {
-    script::lines(output)
-        .any(|line| line.token().map_or(is_leader, |token| matches!(token, "archive_complete" | "archive_gap")))
+    let (_, findings) = warnings(cluster).await?;
+    Ok(Checked { reports: reports.iter().map(|(node, report)| (node.clone(), text(report))).collect(), findings })
 }
 
 /// Returns the leader, and the warnings about backups that `verify` would report. There are none if no leader responds.
@@ -86,35 +86,11 @@ pub async fn warnings(cluster: &Cluster) -> Result<(Option<NodeName>, Vec<Findin
     };
     let archives = servers.iter().map(|(node, server)| (*node, &server.archive)).collect();
     let mut findings = pgbackrest::backup_findings(cluster, leader, &archives);
-    // The backup program of an earlier release has no such command.
-    let checks = nodes::run_detached(cluster, CHECKING, &["timeout", "60", PROGRAM, "health"]).await?.by_node;
-    let fault = |output: &Output| {
-        output
-            .text()
-            .trim_end_matches('\n')
-            .split_once(' ')
-            .and_then(|(token, value)| RepositoryFault::of(token, value))
-    };
-    let checks = checks.iter().filter(|(_, output)| output.success());
-    let results: Vec<_> = checks.map(|(node, output)| (node, Told::Ok(fault(output)))).collect();
+    let checks = nodes::on_all::<Option<RepositoryFault>>(cluster, CHECKING, BackupTask::FindFault).await?.by_node;
+    let results: Vec<_> =
+        checks.iter().filter_map(|(node, fault)| Some((node, Told::Ok(fault.as_ref().ok()?.clone())))).collect();
     let results = results.iter().map(|(node, result)| (*node, result)).collect();
     findings.extend(pgbackrest::repository_findings(cluster, &of_leader.archive, &results));
     findings.retain(|finding| finding.level != Level::Ok);
     Ok((Some((*leader).clone()), findings))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::checked_archive;
-
-    #[test]
-    fn only_a_leader_checks_the_archive_whatever_its_script_prints() {
-        assert!(checked_archive("any text\t@archive_complete\n", false));
-        assert!(checked_archive("any text\t@archive_gap\t@01\nany text\t@backup_done\t@incr\n", false));
-        // This node was promoted after its script had run.
-        assert!(!checked_archive("any text\t@readable\n", true));
-        assert!(checked_archive("text of the previous release\n", true));
-        assert!(!checked_archive("text of the previous release about the archive\n", false));
-        assert!(!checked_archive("", true));
-    }
 }

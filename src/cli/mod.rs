@@ -30,6 +30,7 @@ mod skip;
 mod sudo;
 mod terminal;
 mod usage;
+mod workflow;
 
 use std::process::ExitCode;
 

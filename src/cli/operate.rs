@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 use std::process::ExitCode;
 
 use clap::builder::PossibleValuesParser;
-use quorate::apply::{self, ApplyError};
+use quorate::apply::{self, ApplyError, Outcome};
 use quorate::cluster::NodeName;
 use quorate::health::Verdict;
 use quorate::message::{Message, msg};
-use quorate::observe::{Events, Observation, ObserveError, RunContext};
+use quorate::observe::{Observation, ObserveError, RunContext};
 use quorate::plan::Operation;
 use quorate::report::{self, table};
 use serde_json::{Value, json};
@@ -83,37 +83,36 @@ pub(crate) struct Request<'a> {
     pub(crate) skip: &'a Skip,
 }
 
-impl Request<'_> {
-    /// Returns the name of the command.
-    fn verb(&self) -> &str {
-        self.words.split(' ').next().unwrap_or_default()
-    }
-}
-
 /// Runs a request, and prints the remaining problems of the cluster.
 pub(crate) fn run(context: &Context, request: &Request<'_>) -> Result<ExitCode, Failure> {
-    run_with_fields(context, request, Vec::new())
-}
-
-/// Runs a request whose `result` record has further fields.
-pub(crate) fn run_with_fields(
-    context: &Context,
-    request: &Request<'_>,
-    fields: Vec<(&str, Value)>,
-) -> Result<ExitCode, Failure> {
     let mut input = RunInput::read(context, request.words, request.ignored.clone())?;
     input.skip = request.skip.clone();
     let run = input.run_context();
-    let (mut outcome, progress) = progress::follow(context, request.verb(), async |events| {
-        if let Operation::Reboot(reboot) = &request.operation {
-            apply::wait_for_rebooting_host(&input.cluster, events, &reboot.request).await;
-        }
+    let (outcome, progress) = progress::follow(context, verb_of(request.words), async |events| {
         let mut fleet = input.connect(context).await?;
-        let approve = async |observation: &Observation| ask(context, request, &run, observation).await;
+        let approve =
+            async |observation: &Observation| ask(context, &request.operation, request.yes, &run, observation).await;
         let outcome = apply::operate(&run, &mut fleet, events, &request.operation, approve).await;
         fleet.close().await;
-        outcome.map_err(|error| failed(context, request, error).redacted(&input.secrets))
+        outcome
+            .map_err(|error| failed(context, request.words, Some(&request.operation), error).redacted(&input.secrets))
     })?;
+    print_outcome(context, request.words, outcome, progress.moved().map(report::moved), Vec::new())
+}
+
+/// Returns the name of a command.
+pub(super) fn verb_of(words: &str) -> &str {
+    words.split(' ').next().unwrap_or_default()
+}
+
+/// Prints the remaining problems and the last line, which is `summary` if there is one. `fields` are added to the `result` record.
+pub(crate) fn print_outcome(
+    context: &Context,
+    words: &str,
+    mut outcome: Outcome,
+    summary: Option<Message>,
+    fields: Vec<(&str, Value)>,
+) -> Result<ExitCode, Failure> {
     context.withhold_remedies(&mut outcome.findings);
     let code = Verdict::of(&outcome.findings).level().exit_code();
     if context.json {
@@ -121,55 +120,34 @@ pub(crate) fn run_with_fields(
         for (name, value) in fields {
             result[name] = value;
         }
-        context.json_lines(request.verb())?.record("result", &result)?;
+        context.json_lines(verb_of(words))?.record("result", &result)?;
         return Ok(ExitCode::from(code));
     }
     if !outcome.findings.is_empty() {
         output::print(&table(&outcome.findings, true, context.out));
     }
-    context.say(match progress.moved().filter(|_| !matches!(request.operation, Operation::Reboot(_))) {
-        Some(moved) => report::moved(moved),
-        None if outcome.changed => msg!("{command}: done", command = request.words),
+    context.say(match summary {
+        Some(summary) => summary,
+        None if outcome.changed => msg!("{command}: done", command = words),
         None => msg!("nothing to do: the cluster is already in the requested state"),
     });
     Ok(ExitCode::from(code))
 }
 
-/// Runs only the preflight checks of a request, so that it is not refused after hours of preparation.
-pub(crate) fn preflight(context: &Context, request: &Request<'_>) -> Result<(), Failure> {
-    if !request.yes && !context.can_ask() {
-        return Err(failed(context, request, ApplyError::NotApproved(no_terminal())));
-    }
-    let input = RunInput::read(context, request.words, request.ignored.clone())?;
-    let run = input.run_context();
-    let (events, _received) = Events::channel();
-    let work = async {
-        let mut fleet = request.skip.fleet(&input.cluster).await?;
-        context.compare_inventory(&fleet).await;
-        let declined = async |_: &Observation| Err(ApplyError::Declined);
-        let outcome = apply::operate(&run, &mut fleet, &events, &request.operation, declined).await;
-        fleet.close().await;
-        match outcome {
-            Ok(_) | Err(ApplyError::Declined) => Ok(()),
-            Err(error) => Err(failed(context, request, error).redacted(&input.secrets)),
-        }
-    };
-    context.step(msg!("running the preflight checks"), work)
-}
-
 /// Shows the plan, and asks at a terminal.
-async fn ask(
+pub(super) async fn ask(
     context: &Context,
-    request: &Request<'_>,
+    operation: &Operation,
+    yes: bool,
     run: &RunContext<'_>,
     observation: &Observation,
 ) -> Result<(), ApplyError> {
     progress::flush().await;
     plan_output::show_before_approval(context, run, observation);
-    if request.yes {
+    if yes {
         return Ok(());
     }
-    if request.operation.gives_data_up() {
+    if operation.gives_data_up() {
         let question = msg!("To continue, type the cluster name:");
         return context.name_typed(run.cluster.name.as_str(), question).await;
     }
@@ -198,23 +176,23 @@ pub(super) fn run_again(command: &str) -> Message {
 }
 
 /// Converts an error, and replaces the hints that name `apply`.
-fn failed(context: &Context, request: &Request<'_>, error: ApplyError) -> Failure {
-    let command = context.command(request.words);
+pub(super) fn failed(context: &Context, words: &str, operation: Option<&Operation>, error: ApplyError) -> Failure {
+    let command = context.command(words);
     let hint = match &error {
-        ApplyError::NotApproved(_) => return not_approved(context, request.words, error),
+        ApplyError::NotApproved(_) => return not_approved(context, words, error),
         ApplyError::Observe(ObserveError::Refused(_)) => {
             msg!("Fix the problems listed above, then run `{command}` again.")
         }
         ApplyError::Stale(_) => run_again(&command),
         ApplyError::Step(_) | ApplyError::Lost(_) | ApplyError::Gate { .. } | ApplyError::Moved(_)
-            if matches!(request.operation, Operation::RestoreInPlace(..)) =>
+            if matches!(operation, Some(Operation::RestoreInPlace(..))) =>
         {
             msg!(
                 "Run `quorate verify` to check the state of the cluster. If Patroni is still stopped, run `{command}` again."
             )
         }
         ApplyError::Step(_) | ApplyError::Lost(_) | ApplyError::Gate { .. } | ApplyError::Moved(_)
-            if matches!(request.operation, Operation::Restore(_)) =>
+            if matches!(operation, Some(Operation::Restore(_))) =>
         {
             // If the data was already replaced, repeating the command would replace it again.
             msg!(
@@ -222,7 +200,7 @@ fn failed(context: &Context, request: &Request<'_>, error: ApplyError) -> Failur
             )
         }
         ApplyError::Step(_) | ApplyError::Lost(_) | ApplyError::Gate { .. }
-            if matches!(request.operation, Operation::Switchover(_)) =>
+            if matches!(operation, Some(Operation::Switchover(_))) =>
         {
             // Repeating a switchover that Patroni has completed would interrupt the clients again.
             msg!(

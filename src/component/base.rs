@@ -1,22 +1,24 @@
-//! What a node needs beside the components of its roles: Python, and protection from automatic updates.
+//! What a node needs beside the components of its roles: the node program, Python, and protection from automatic updates.
 
 use std::collections::BTreeMap;
 
 use super::desired::{Activation, DesiredNode, Directory, File};
 use super::inputs::{NodeInputs, RenderError};
-use super::parts;
 use super::templates::Templates;
+use super::{node_program, parts};
 use crate::cluster::{ComponentName, Daemon, InstallMethod, NodeRole, OsFamily};
 
-/// Returns these items for a node without a database. On a database node, they are part of Patroni and PostgreSQL.
+/// Returns these items. On a database node, Python and the exclusions from updates are part of Patroni and PostgreSQL.
 pub(super) fn desired(node: &NodeInputs, templates: &Templates) -> Result<DesiredNode, RenderError> {
     let mut desired = DesiredNode::default();
     if node.node.has_role(NodeRole::Database) {
+        node_program::add(ComponentName::Patroni, &mut desired);
         return Ok(desired);
     }
     desired.packages = node.platform.python_packages().iter().map(|name| (*name).to_owned()).collect();
     // Every file is activated with a service, and a node without a database runs at least one of these two.
     let owner = if node.node.has_role(NodeRole::Voter) { ComponentName::Etcd } else { ComponentName::Haproxy };
+    node_program::add(owner, &mut desired);
     add_update_exclusions(node, owner, templates, &mut desired.directories, &mut desired.files)?;
     // On RHEL, the etcd package is in PostgreSQL's package repository.
     if packaged_daemons(node).any(|daemon| node.platform.packages_upstream_release(daemon)) {

@@ -28,6 +28,7 @@ mod list;
 pub(crate) mod masking;
 mod measure;
 pub mod nftables;
+pub mod node_program;
 pub mod parts;
 pub mod patroni;
 pub mod pgbackrest;

@@ -12,6 +12,8 @@ use crate::cluster::{Cluster, NodeName, Version};
 pub struct ClusterState {
     /// The leader on which all that answered agree.
     pub leader: Option<NodeName>,
+    /// The workflow that has not finished.
+    pub workflow: Option<super::UnfinishedWorkflow>,
     /// Members that stream from it.
     pub streaming: BTreeSet<NodeName>,
     /// Of those, the synchronous standbys (of a quorum too): only they may take over without losing a commit.

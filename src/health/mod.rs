@@ -25,6 +25,7 @@ mod storage;
 mod survey;
 mod verifier;
 mod wal_position;
+mod workflow;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -49,6 +50,7 @@ pub use storage::{ExistingTablespace, Storage, StorageContent, StorageDirectory}
 pub use survey::{AddressFault, Disk, Firewalls, Kernel, Listener, Survey};
 pub use verifier::Verifier;
 pub use wal_position::WalPosition;
+pub use workflow::{REBOOT_VALID_SECONDS, StoredWorkflow, UnfinishedWorkflow, WorkflowRecord};
 
 use crate::cluster::{Cluster, NodeName, NodeRole};
 use crate::message::{Message, msg};

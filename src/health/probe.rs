@@ -121,6 +121,9 @@ pub struct Probe {
     /// Who changes it at this moment, as the lock has it: a [`Run`](super::Run), or nothing.
     #[serde(default = "not_asked")]
     pub holder: Told<String>,
+    /// The record of an unfinished workflow, if the host has one.
+    #[serde(default = "not_asked")]
+    pub workflow: Told<Option<super::StoredWorkflow>>,
     /// The units' states; an error if they were not asked for.
     #[serde(default = "not_asked")]
     pub units: Told<BTreeMap<String, Unit>>,

@@ -27,10 +27,3 @@ pub enum RepositoryFaultKind {
     /// A segment that is needed from the newest backup on is missing.
     WalMissing,
 }
-
-impl RepositoryFault {
-    /// Returns the fault for a token and its value, if the token names one.
-    pub fn of(token: &str, value: &str) -> Option<Self> {
-        Some(Self(serde_json::from_value(token.into()).ok()?, value.to_owned()))
-    }
-}

@@ -18,6 +18,8 @@ pub struct Status {
     pub level: Level,
     /// The run that changes it at this moment.
     pub run: Option<Run>,
+    /// The restore or reboot that has not finished.
+    pub workflow: Option<super::UnfinishedWorkflow>,
     /// Where clients that write are led to.
     pub writes: Route,
     /// Where clients that only read are led to.

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::Disk;
 
-/// The result of `plan/questions/storage.sh`. Only `wal_disk` is known if the inventory sets no such directory.
+/// The result of `plan/queries/storage.sh`. Only `wal_disk` is known if the inventory sets no such directory.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Storage {
     /// `postgresql.wal_dir` and the tablespace locations, by path. A directory that could not be examined is absent.

@@ -282,6 +282,11 @@ impl Fleet {
         self.hosts().filter(move |host| host.roles.contains(&role))
     }
 
+    /// Returns whether this run has taken the cluster lock through these connections.
+    pub const fn is_locked(&self) -> bool {
+        self.holder.is_some()
+    }
+
     /// Returns the connection to a node.
     pub fn host(&self, name: &NodeName) -> Option<&Host> {
         self.hosts.get(name)

@@ -29,7 +29,6 @@ mod node_program;
 mod reach;
 #[cfg(test)]
 mod real_shell;
-mod restore_program;
 mod session;
 mod settings;
 mod ssh;
@@ -50,8 +49,8 @@ pub use inventories::{GenerationRun, Listing, StoredInventory};
 pub use keys::{HostKey, unknown_keys};
 pub use lock::{Holder, break_lock, look};
 pub use login::{as_root, log_in};
+pub use node_program::task_command;
 pub use reach::{Unreachable, connect_all, connect_skipping, reached_nodes};
-pub use restore_program::restore_command;
 pub use ssh::connect;
 pub use state_format::STATE_FORMAT;
 pub use sudo::{give_sudo_password, has_sudo_password, sudoers};

@@ -11,6 +11,7 @@ mod template;
 mod tests;
 
 use std::cmp::Ordering;
+use std::collections::BTreeMap;
 use std::fmt::{self, Display};
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
@@ -40,6 +41,8 @@ enum Source {
         english: &'static str,
         arguments: Vec<(&'static str, Message)>,
     },
+    /// A template that the node program has sent.
+    Received(String, Vec<(String, Message)>),
     Sequence(Vec<Message>),
 }
 
@@ -54,6 +57,17 @@ impl Message {
     pub fn from_template(id: &'static str, english: &'static str, arguments: &[(&'static str, Self)]) -> Self {
         let source = Source::Template { id, english, arguments: arguments.to_vec() };
         Self(Arc::new(Content { english: template::format(english, arguments, Language::English), source }))
+    }
+
+    /// Formats a template that the node program has sent. The catalogs have its translation.
+    pub fn received(template: &str, arguments: &BTreeMap<String, String>) -> Self {
+        let arguments = arguments.iter().map(|(name, value)| (name.clone(), Self::verbatim(value)));
+        Self::from_received(template, arguments.collect())
+    }
+
+    fn from_received(template: &str, arguments: Vec<(String, Self)>) -> Self {
+        let english = template::format(template, &arguments, Language::English);
+        Self(Arc::new(Content { english, source: Source::Received(template.to_owned(), arguments) }))
     }
 
     /// Puts messages one after another, with nothing between them.
@@ -107,6 +121,9 @@ impl Message {
             (Source::Template { id, english, arguments }, _) => {
                 template::format(language.lookup(id).unwrap_or(english), arguments, language)
             }
+            (Source::Received(english, arguments), _) => {
+                template::format(language.lookup(english).unwrap_or(english), arguments, language)
+            }
             (Source::Sequence(parts), _) => parts.iter().map(|part| part.translate(language)).collect(),
         }
     }
@@ -119,6 +136,10 @@ impl Message {
             Source::Template { id, english, arguments } => {
                 let arguments = arguments.iter().map(|(name, value)| (*name, value.map_verbatim(change)));
                 Self::from_template(id, english, &arguments.collect::<Vec<_>>())
+            }
+            Source::Received(english, arguments) => {
+                let arguments = arguments.iter().map(|(name, value)| (name.clone(), value.map_verbatim(change)));
+                Self::from_received(english, arguments.collect())
             }
             Source::Sequence(parts) => Self::concat(parts.iter().map(|part| part.map_verbatim(change))),
         }
@@ -185,7 +206,7 @@ impl Phrase {
 
     /// Returns the English text.
     pub fn english(self) -> String {
-        template::format(self.0, &[], Language::English)
+        template::format(self.0, &[] as &[(&str, Message)], Language::English)
     }
 }
 

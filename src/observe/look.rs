@@ -17,8 +17,8 @@ use crate::component::{self, Desired, DesiredNode, Inputs, postgresql, rules};
 use crate::health::{Finding, Level, Probes, Scope, Told, Unit};
 use crate::host::{Command, Fleet, HostError, Output, split_answers};
 use crate::message::{ToMessage, msg};
-use crate::plan::{self, Detour, HostView, Hosts, ObservedNode, PackageVersions, Plan, Situation};
-use crate::{platform, verify};
+use crate::plan::{self, Detour, HostView, Hosts, PackageVersions, Plan, Situation};
+use crate::verify;
 
 /// The hosts that could not be asked, each with the reason: what they have is unknown.
 pub(super) type Unreachable = BTreeMap<NodeName, HostError>;
@@ -202,10 +202,8 @@ async fn inspect(
     let unreadable = unreadable(&hosts, &answers).map(|(name, error)| (name, Err(error.to_message().into()))).collect();
     // With many hosts, these outputs are most of the memory.
     drop(answers);
-    let query = async { Ok::<_, ObserveError>(fleet.ask_some(|host| state_query(&host.name, &hosts, &desired)).await) };
-    let (states, lost) = split_answers(events.step("", msg!("checking files and services on all hosts"), query).await?);
-    read_states(&states, &mut hosts)?;
-    absent.extend(lost);
+    let states = super::state::collect(fleet, &desired, &mut hosts);
+    absent.extend(events.step("", msg!("checking files and services on all hosts"), states).await?);
     super::tls::check_missing_secret(context.cluster, &hosts)?;
     Ok(Inspection { hosts, desired, complete, absent, unreadable })
 }
@@ -283,27 +281,6 @@ pub(super) fn wanted(
         host.python = node.patroni_python();
     }
     Ok(desired)
-}
-
-/// Returns the query for the state of files and services, if the host answered the survey.
-fn state_query(name: &NodeName, hosts: &Hosts, desired: &Desired) -> Option<Command> {
-    let host = hosts.get(name).filter(|host| host.survey.is_some())?;
-    let query = platform::of(&host.facts.as_ref()?.os).map_or("true", |platform| platform.package_query());
-    let args = plan::state_args(desired.nodes.get(name)?, &host.folders);
-    Some(Command::new("state", msg!("checking files and services"), plan::state_script(query)).args(args))
-}
-
-fn read_states(answers: &BTreeMap<NodeName, Output>, hosts: &mut Hosts) -> Result<(), ObserveError> {
-    for (name, output) in answers {
-        let state = ObservedNode::parse(&output.stdout).ok_or_else(|| {
-            ObserveError::Unreadable(msg!(
-                "could not parse the state of files and services from {name}: {error}",
-                error = output.errors()
-            ))
-        })?;
-        hosts.entry(name.clone()).or_default().state = Some(state);
-    }
-    Ok(())
 }
 
 /// Adds to the probes what the second question has found out of the services.

@@ -28,6 +28,7 @@ mod retained;
 mod rollback;
 mod run_context;
 pub(crate) mod startup;
+mod state;
 mod surveys;
 mod tls;
 mod watch;

@@ -39,7 +39,7 @@ impl Observation {
     /// # Errors
     /// [`ObserveError::Refused`] with all that forbids it.
     pub fn permitted(&self, context: &RunContext<'_>) -> Result<(), ObserveError> {
-        refuse(context, self.preflight(context))
+        self.refuse_during_workflow(context, self.preflight(context))
     }
 
     /// As [`Observation::permitted`], for the checks of the packages alone.
@@ -108,7 +108,18 @@ impl Observation {
         let mut findings = if is_stopped { Vec::new() } else { self.checks(context).moment() };
         let health = self.unexcused(context, self.health.clone(), &[]);
         findings.extend(operation.refusals(context.cluster, &self.cluster_state, &health));
-        refuse(context, findings)
+        self.refuse_during_workflow(context, findings)
+    }
+
+    /// As [`refuse`]. If the cluster has no leader, an unfinished workflow may have stopped it, so the refusal names that first.
+    fn refuse_during_workflow(&self, context: &RunContext<'_>, findings: Vec<Finding>) -> Result<(), ObserveError> {
+        let mut result = refuse(context, findings);
+        if let Err(ObserveError::Refused(refusals)) = &mut result
+            && let Some(workflow) = self.cluster_state.workflow.as_ref().filter(|_| self.cluster_state.leader.is_none())
+        {
+            refusals.insert(0, workflow.refusal());
+        }
+        result
     }
 
     /// Whether what is live is the current generation on every host, so that a rollback would find it.

@@ -190,7 +190,7 @@ fn difference(
     let there = sum.is_some() || node.entries.contains_key(&file.path);
     // A file that is as wanted was not read; its text is the wanted one.
     let live = if same { Some(file.content.expose()) } else { live };
-    let abridged = |text| crate::component::pgbackrest::abridged(&file.path, text);
+    let abridged = |text| crate::component::node_program::abridged(&file.path, text);
     let (old, new) = masking::masked(live.map(abridged).as_deref(), &abridged(file.content.expose()), secrets);
     let lines = TextDiff::from_lines(old.as_deref().unwrap_or(""), &new);
     let count = |tag| lines.iter_all_changes().filter(|change| change.tag() == tag).count();

@@ -24,7 +24,7 @@ mod phases;
 mod preflight;
 mod proof;
 mod protection;
-mod questions;
+mod queries;
 mod reason;
 mod reboot;
 mod recovery;
@@ -68,9 +68,9 @@ pub use operation::{
 pub use preflight::Preflight;
 pub use proof::proof;
 pub use protection::{ProtectionKind, ProtectionLoss};
-pub use questions::{
+pub use queries::{
     Applied, Begun, Entry, LiveFiles, ObservedNode, UnitState, live_files, live_script, role_mark, state_args,
-    state_script, survey_args, survey_script,
+    state_script, state_sections, survey_args, survey_script,
 };
 pub use reason::Reason;
 pub use reboot::{OUTAGE, Reboot, RebootRequest, lagging_replicas};

@@ -24,7 +24,7 @@ pub struct RebootRequest {
     pub timeout_seconds: u64,
 }
 
-/// A request, with the facts that `apply::operate` collects from the hosts.
+/// A request, with the facts that the workflow collects from the hosts.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Reboot {
     /// The options.

@@ -6,12 +6,15 @@ mod jobs;
 mod logs;
 mod measure;
 mod probe;
+pub mod program;
 mod restore;
 mod runtime;
 mod services;
-pub mod sources;
 mod startup;
+mod task;
 mod validation;
+
+use std::collections::BTreeMap;
 
 pub use client::*;
 pub use jobs::{JobDefinition, JobOperation, JobProgram, JobProgress, JobState, JobStatus};
@@ -34,6 +37,7 @@ pub use services::{
     PatroniOperation, PatroniRequest, PostgresqlOperation, PostgresqlRequest, UnitAction,
 };
 pub use startup::*;
+pub use task::{BackupListing, BackupReport, BackupTask, InspectionRequest, Notice, TaskRequest, TaskResult};
 pub use validation::{CertificateDetails, CertificateFile, CertificateValidation, Rehearsal, RehearsalRequest};
 
 use crate::cluster::Secret;
@@ -61,6 +65,15 @@ pub enum Request {
     Measure(MeasureOperation),
     /// Runs the health queries.
     Probe(Box<ProbeRequest>),
+    /// Reads how much of its target state the host has.
+    State {
+        /// The kind and the name of each path, package, unit and so on.
+        items: Vec<(String, String)>,
+        /// The shell command that prints which of its arguments are installed packages.
+        package_query: String,
+    },
+    /// Compiles the installed copy of the node program, so that later runs start faster.
+    StoreBytecode {},
     /// Calls Patroni's REST API.
     Patroni(PatroniRequest),
     /// Calls the host's etcd member.
@@ -124,6 +137,8 @@ pub enum Response {
     Samples(Box<Samples>),
     /// The results of the health queries. Secrets are masked in them before they are parsed into a `health::Probe`.
     Probe(serde_json::Value),
+    /// The text of each section of the state query.
+    State(BTreeMap<String, String>),
     /// Patroni or etcd has responded, possibly with an error status.
     Http(HttpResponse),
 }

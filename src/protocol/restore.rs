@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::Password;
+use super::{Notice, Password};
 
 /// One step. A target is a time in UTC, `latest` or `undo`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -155,8 +155,10 @@ pub struct Restored {
     pub other_timelines: Vec<u32>,
     /// Whether the copy has another system identifier than the cluster.
     pub is_other_cluster: bool,
-    /// Each note is a token, followed by its values.
-    pub notes: Vec<Vec<String>>,
+    /// The last replayed segment, if the archive has a gap after it.
+    pub missing_after: Option<String>,
+    /// Notes about the copy, such as the last replayed transaction.
+    pub notes: Vec<Notice>,
 }
 
 /// A replication slot, and the client that is connected to it.

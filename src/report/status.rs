@@ -62,7 +62,13 @@ pub(super) fn places(status: &Status) -> Vec<(Phrase, Message)> {
         let text = msg!("{user}@{host} has been running \"quorate {command}\" since {since} UTC; wait for it to finish before you intervene", command = run.command, user = run.who, host = run.host);
         (phrase!("active"), text)
     });
+    // A run that holds the cluster lock is known to be in progress.
+    let workflow = status.workflow.as_ref().filter(|_| run.is_none()).map(|workflow| {
+        let text = msg!("{description}. {hint}", description = workflow.description(), hint = workflow.hint());
+        (phrase!("unfinished"), text.map_verbatim(&plain))
+    });
     run.into_iter()
+        .chain(workflow)
         .chain(topology::roles(status).map(|text| (phrase!("roles"), text)))
         .chain([(WRITES, route(&status.writes)), (READS, route(&status.reads)), (phrase!("reboot"), reboot)])
         .chain(topology::losses(status).map(|text| (phrase!("loss"), text)))

@@ -16,7 +16,9 @@ pub use status::{entry_address, status};
 
 use crate::cluster::{Cluster, ComponentName, Node, NodeName, NodeRole};
 use crate::component;
-use crate::health::{ClusterState, Evidence, Finding, Probes, Scope, Silence, Unit, Wanted, answers};
+use crate::health::{
+    ClusterState, Evidence, Finding, Probes, Scope, Silence, UnfinishedWorkflow, Unit, Wanted, answers,
+};
 use crate::message::msg;
 
 /// Returns a finding for each host that could not be asked.
@@ -43,6 +45,8 @@ pub fn cluster_state(cluster: &Cluster, probes: &Probes) -> ClusterState {
     for health in component::health() {
         health.fill_state(cluster, &answers, &mut cluster_state);
     }
+    let records = answers.values().filter_map(|probe| probe.workflow.ok()?.as_ref());
+    cluster_state.workflow = UnfinishedWorkflow::newest(records);
     component::checks::runtime::fill_state(cluster, &answers, &mut cluster_state);
     cluster_state
 }

@@ -59,6 +59,7 @@ pub fn status(cluster: &Cluster, probes: &Probes) -> Status {
         cluster: cluster.name.clone(),
         level: Level::Ok,
         run: answers.values().find_map(|probe| serde_json::from_str(probe.holder.ok()?).ok()),
+        workflow: state.workflow.clone(),
         writes: route(Endpoint::Primary, |routes, name| routes.primary.contains(&name)),
         reads: route(Endpoint::Replicas, |routes, name| routes.replicas.contains(&name)),
         blocked_commits: blocked_commits(cluster, &answers, &state),

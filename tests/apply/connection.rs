@@ -8,7 +8,7 @@ use futures_util::future::join_all;
 use quorate::cluster::NodeName;
 use quorate::host::{Answer, Call, Command, Hold, Host, HostError, STATE_FORMAT, Transport};
 use quorate::message::Message;
-use quorate::protocol::sources::MODULES;
+use quorate::protocol::program;
 use quorate::protocol::{Request, Response};
 
 /// A node program that always gives this response, or is killed during every request.
@@ -57,5 +57,5 @@ async fn a_refusal_or_a_timeout_on_the_host_is_an_error() {
     assert!(matches!(error_of(&host(Some(Response::TimedOut))).await, HostError::Timeout { .. }));
     let error = error_of(&host(Some(Response::UnsupportedState("2 3.1.0".to_owned())))).await;
     assert_eq!(error, HostError::NewerState { host: "db01".to_owned(), format: 2, writer: "3.1.0".to_owned() });
-    assert!(MODULES.iter().any(|(_, source)| source.contains(&format!("STATE_FORMAT = \"{STATE_FORMAT}\""))));
+    assert!(program::modules().any(|(_, source)| source.contains(&format!("STATE_FORMAT = \"{STATE_FORMAT}\""))));
 }

@@ -18,7 +18,6 @@ mod leave;
 mod operations;
 mod promotion;
 mod recovered_secrets;
-mod restore;
 mod rollback;
 mod secrets;
 mod stages;

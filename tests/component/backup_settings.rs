@@ -132,20 +132,3 @@ fn s3_settings_that_cannot_work_are_reported() {
     }
     assert!(load("backup: {repository: 's3://s3.example/my.pg'}").unwrap().1.contains("contains a dot"));
 }
-
-#[test]
-fn scheduled_rehearsals_need_no_etcdctl_on_a_node_without_etcd() {
-    let program = |roles| {
-        let cluster = common::shaped(roles, "vip: none\nbackup: {repository: /mnt/backup, rehearse_every: 7d}");
-        files(&cluster, 2).remove("/usr/local/sbin/quorate-backup").unwrap()
-    };
-    assert!(!program(common::WITNESS).contains("GATEWAY_CLIENT"));
-    let end = "import quorate_node.backup.rehearsal_schedule as module\n\
-               compile(module.Store.client[3], 'client', 'exec')\n\
-               print(hasattr(module.Store, 'etcdctl'), module.Store.client[4])";
-    let file = tempfile::NamedTempFile::new().unwrap();
-    std::fs::write(&file, program(common::DEDICATED).replace("sys.exit(main(SETTINGS, sys.argv[1:]))", end)).unwrap();
-    let output = std::process::Command::new("python3").arg("-ISBXutf8").arg(file.path()).output().unwrap();
-    let errors = String::from_utf8_lossy(&output.stderr);
-    assert_eq!(String::from_utf8_lossy(&output.stdout), "False /etc/patroni/patroni.yml\n", "{errors}");
-}

@@ -49,13 +49,15 @@ fn whole(desired: &Desired, node: &str) -> String {
         if let Some(check) = &file.check {
             writeln!(text, "==== {} as {:?}", check.argv.join(" "), check.user).unwrap();
         }
-        // A long program without variables would be repeated in every snapshot.
-        let is_verbatim = Templates::embedded_text("patroni/slots.py") == Some(file.content.expose());
+        // The node program would be repeated in every snapshot, and its checksums would change all of them.
+        if file.path == quorate::protocol::program::INSTALLED {
+            continue;
+        }
         if file.path == quorate::component::haproxy::WATCHER {
             writeln!(text, "{}\n(haproxy_watch.py)", file.content.expose().lines().next().unwrap()).unwrap();
             continue;
         }
-        text.push_str(if is_verbatim { "(templates/patroni/slots.py)\n" } else { file.content.expose() });
+        text.extend(file.content.expose().split_inclusive('\n').filter(|line| !line.starts_with("SERVICE_CHECKSUM")));
     }
     text
 }

@@ -200,7 +200,7 @@ fn script(id: &str) -> Option<(Look, Promise)> {
     let read_at_start = match id {
         "patroni.runtime" => Some(("/etc/systemd/system/patroni.service.d/quorate-runtime.conf", "=5s", "=6s")),
         "patroni.sysctl" => Some(("/etc/sysctl.d/60-quorate.conf", "= 6", "= 7")),
-        "patroni.slots" => Some(("/etc/patroni/slots.py", "import json\n", "")),
+        "patroni.slots" => Some(("/etc/patroni/slots.py", "import sys\n", "")),
         "patroni.slots_unit" => Some(("/etc/systemd/system/quorate-slots.service", "RestartSec=5", "RestartSec=6")),
         "patroni.api_guard" => Some(("/etc/patroni/api-guard", "sleep 2", "sleep 3")),
         "patroni.api_guard_unit" => {
@@ -238,7 +238,7 @@ fn backup(id: &str) -> Option<(Look, Promise)> {
         "patroni.fetch_wal" => ("/etc/patroni/fetch-wal", "set -u\n"),
         "patroni.storage" => ("/etc/patroni/storage", "umask 077\n"),
         "patroni.mounts" => ("/etc/systemd/system/patroni.service.d/quorate-storage.conf", "[Unit]\n"),
-        "backup.program" => ("/usr/local/sbin/quorate-backup", "SOURCES = {}\n"),
+        "backup.program" => ("/usr/local/sbin/quorate-backup", "import sys\n"),
         "backup.service" => ("/etc/systemd/system/quorate-backup.service", "[Service]\n"),
         "backup.timer" => ("/etc/systemd/system/quorate-backup.timer", "[Timer]\n"),
         "backup.rehearsal_service" => ("/etc/systemd/system/quorate-rehearsal.service", "[Service]\n"),

@@ -20,6 +20,7 @@ mod services;
 mod state;
 pub(crate) mod sweep;
 mod undo;
+mod workflow;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::pin::Pin;
@@ -31,8 +32,8 @@ pub(crate) use patroni::Member;
 pub(crate) use promotion::Slow;
 use quorate::cluster::{Cluster, NodeName, NodeRole};
 use quorate::host::{Answer, Call, Command, Fleet, Hold, Host, HostError, Output, Transport};
-use quorate::protocol::{JobState, Response};
-pub(crate) use restore::{Data, RestoreNode};
+use quorate::protocol::{JobState, Request, Response};
+pub(crate) use restore::{Data, RestoreNode, task_of};
 use serde_json::Value;
 
 /// How a command fails.
@@ -161,6 +162,7 @@ pub(crate) struct World {
     pub(crate) job_seconds: f64,
     pub(crate) job_result: JobState,
     pub(crate) restores: BTreeMap<NodeName, RestoreNode>,
+    pub(crate) workflows: workflow::Workflows,
     /// Hosts without power.
     off: BTreeSet<NodeName>,
     /// What was seen and must not be.
@@ -215,6 +217,20 @@ pub(crate) struct Shared(pub(crate) Arc<Mutex<World>>);
 
 struct Line(NodeName, Shared);
 
+impl Line {
+    /// The fake has one model for the node program's state query and for the script.
+    async fn state(&self, call: &Call, items: &[(String, String)]) -> Result<Response, HostError> {
+        let command =
+            Command::new("state", call.step.clone(), "").args(items.iter().flat_map(|(kind, name)| [kind, name]));
+        let output = self.run(&Command { fence: call.fence.clone(), ..command }).await?;
+        Ok(match (output.code, quorate::plan::state_sections(&output.stdout)) {
+            (0, Some(sections)) => Response::State(sections),
+            (FENCED, _) => Response::Fenced,
+            _ => Response::Failed { message: output.errors() },
+        })
+    }
+}
+
 impl Transport for Line {
     fn run<'a>(&'a self, command: &'a Command) -> Answer<'a> {
         Box::pin(async move {
@@ -233,6 +249,9 @@ impl Transport for Line {
     /// A call is recorded, and can fail, like a command whose input is the request.
     fn call<'a>(&'a self, call: &'a Call) -> Answer<'a, Response> {
         Box::pin(async move {
+            if let Request::State { items, .. } = &call.request {
+                return self.state(call, items).await;
+            }
             let id = services::command_id(&call.request);
             let command = Command::new(id, call.step.clone(), "").stdin(serde_json::to_vec(&call.request).unwrap());
             let output = self.run(&Command { fence: call.fence.clone(), timeout: call.timeout, ..command }).await?;
@@ -318,6 +337,7 @@ impl Shared {
             forecasts: BTreeMap::new(),
             job_seconds: 1.0,
             job_result: JobState::Succeeded,
+            workflows: workflow::Workflows::default(),
             off: BTreeSet::new(),
             violations: Vec::new(),
             serving: false,
@@ -402,6 +422,7 @@ pub(crate) fn asks(id: &str) -> bool {
         "probe",
         "wake",
         "copy-begun",
+        "store-bytecode",
     ]
     .contains(&id)
 }
@@ -579,14 +600,14 @@ impl World {
             | "copy-begun" | "allow-copy" | "mark-copy" | "unmark-copy" | "automatic-updates" => {
                 at_once(0, String::new())
             }
-            "backup" => at_once(0, String::new()),
+            "backup" | "store-bytecode" => at_once(0, String::new()),
             "afterwards" => {
                 self.schedule_patroni_start(name);
                 at_once(0, String::new())
             }
-            "restore" => {
-                let (code, text) = self.restore_step(name, command);
-                at_once(code, text)
+            "task" => at_once(0, self.task(name, command).to_string()),
+            "workflow" | "reboot-state" | "reboot" | "check-programs" | "check-sshd" => {
+                at_once(0, self.workflow_command(name, command))
             }
             "holder" => at_once(0, self.machines[name].lock.as_ref().map(|lock| lock.line.clone()).unwrap_or_default()),
             "retire" | "remove-data" | "remove-rest" | "forget" => {

@@ -2,7 +2,7 @@
 
 use quorate::cluster::NodeName;
 use quorate::host::Command;
-use quorate::protocol::{CopyState, RestorePurpose, RestoreStage, RestoreStep, UnitAction};
+use quorate::protocol::{CopyState, RestorePurpose, RestoreStage, RestoreStep, TaskRequest, UnitAction};
 use serde_json::{Value, json};
 
 use super::World;
@@ -45,6 +45,12 @@ impl Default for RestoreNode {
             recovers_at: None,
         }
     }
+}
+
+/// Returns the request of a command that starts a task.
+pub(crate) fn task_of(command: &Command) -> Option<TaskRequest> {
+    let line = command.stdin.rsplit(|byte| *byte == b'\n').nth(1).filter(|_| command.id == "task")?;
+    Some(serde_json::from_value(serde_json::from_slice::<Value>(line).unwrap()["task"].clone()).unwrap())
 }
 
 impl World {
@@ -106,10 +112,11 @@ impl World {
         }
     }
 
-    /// Returns the exit code and the output of a step.
-    pub(super) fn restore_step(&mut self, name: &NodeName, command: &Command) -> (i32, String) {
-        let input: Value = serde_json::from_slice(&command.stdin).unwrap();
-        let step: RestoreStep = serde_json::from_value(input["request"]["step"].clone()).unwrap();
+    /// Returns the result of a task.
+    pub(super) fn task(&mut self, name: &NodeName, command: &Command) -> Value {
+        let TaskRequest::Restore(step) = task_of(command).unwrap() else {
+            return json!({"done": {"invalid_databases": [], "prepared": []}});
+        };
         let moves_data = matches!(step, RestoreStep::TakeData | RestoreStep::Empty | RestoreStep::Swap);
         if (moves_data || step == RestoreStep::Forget) && command.fence.is_none() {
             self.violation(format!("{step:?} without the cluster lock"));
@@ -123,7 +130,7 @@ impl World {
         if !self.restores.values().any(has_a_database) {
             self.violation(format!("{step:?} has deleted the last database"));
         }
-        result.map_or((1, String::new()), |value| (0, value.to_string()))
+        result.map_or_else(|| json!({"failed": "the fake refuses the step"}), |value| json!({"done": value}))
     }
 }
 

@@ -37,6 +37,7 @@ pub(super) const fn command_id(request: &Request) -> &'static str {
         Request::Probe(_) => "probe",
         Request::Job(JobOperation::Start { .. }) => "start-job",
         Request::Job(_) => "job",
+        Request::StoreBytecode {} => "store-bytecode",
         Request::Rehearse(_) => "rehearse",
         Request::ValidateCertificates(_) => "validate-certificates",
         Request::Patroni(PatroniRequest { operation: PatroniOperation::Wake, .. }) => "wake",
@@ -71,7 +72,7 @@ impl World {
             Request::Systemd { unit, action } => {
                 let code = match action {
                     UnitAction::Enable | UnitAction::Resume | UnitAction::Restart => self.start(host, &unit),
-                    UnitAction::Suspend => self.stop(host, &unit),
+                    UnitAction::Suspend => self.suspend(host, &unit),
                     UnitAction::Reload => self.reload_by_hand(host, &unit),
                     // Only a restore uses these. The answers to probes do not change.
                     UnitAction::Start | UnitAction::Stop => {

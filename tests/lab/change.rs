@@ -26,6 +26,7 @@ pub(crate) mod operations;
 pub(crate) mod pools;
 pub(crate) mod previous;
 pub(crate) mod previous_backups;
+pub(crate) mod previous_workflows;
 pub(crate) mod processes;
 pub(crate) mod production;
 pub(crate) mod races;

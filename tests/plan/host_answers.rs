@@ -166,7 +166,9 @@ fn the_script_reads_hostile_paths_as_they_are() {
             .env("LC_ALL", "C")
             .output()
             .unwrap();
-        ObservedNode::parse(&output.stdout).unwrap()
+        let of_script = ObservedNode::parse(&output.stdout).unwrap();
+        assert_eq!(state_from_node_program(&state_args(node, &data)), of_script);
+        of_script
     };
     let missing = |node: &DesiredNode| {
         let mut whole = Look::settled();
@@ -317,4 +319,38 @@ proptest! {
         read(format!("=clock 0 {length}\n1\n").as_bytes());
         read(format!("=clock 0 1\n1\n=disks 0 {length}\n").as_bytes());
     }
+}
+
+/// Runs the state query of the node program, which must give the same result as the script.
+fn state_from_node_program(arguments: &[String]) -> ObservedNode {
+    let program = "import json, sys; from quorate_node import state\n\
+                   items = list(zip(sys.argv[1::2], sys.argv[2::2]))\n\
+                   json.dump(state.collect({'items': items, 'package_query': 'true'}, 60), sys.stdout)";
+    let mut python = std::process::Command::new("python3");
+    let output = python.args(["-B", "-c", program]).args(arguments).current_dir("node").output().unwrap();
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    ObservedNode::from_sections(&serde_json::from_slice(&output.stdout).unwrap()).unwrap()
+}
+
+#[test]
+fn the_node_program_and_the_script_agree_on_data_directories() {
+    let root = tempfile::tempdir().unwrap();
+    let directories =
+        ["empty", "mount/lost+found", "refused/member/snap", "voter [1]/member/wal/0.wal", "database/base"];
+    let mut arguments =
+        ["account", "root", "account", "no-such-account", "data", "/nowhere"].map(str::to_owned).to_vec();
+    for directory in directories {
+        std::fs::create_dir_all(root.path().join(directory)).unwrap();
+        let top = root.path().join(directory.split('/').next().unwrap());
+        arguments.extend(["data".to_owned(), top.display().to_string()]);
+    }
+    let configuration = root.path().join("patroni.yml");
+    let text = format!("scope: 'ha'\npostgresql:\n  data_dir: '{}'\n", root.path().join("database").display());
+    std::fs::write(&configuration, text).unwrap();
+    arguments.extend(["identity".to_owned(), configuration.display().to_string()]);
+    let mut shell = std::process::Command::new("sh");
+    let output = shell.args(["-c", &state_script("true"), "sh"]).args(&arguments).env("LC_ALL", "C").output().unwrap();
+    let state = state_from_node_program(&arguments);
+    assert_eq!((state.data.len(), state.mounts.len(), state.identity.len(), state.accounts.len()), (3, 1, 2, 1));
+    assert_eq!(state, ObservedNode::parse(&output.stdout).unwrap());
 }

@@ -89,7 +89,7 @@ fn with_packages_fapolicyd_can_block_only_the_python_helper() {
     let world = bench.world();
     enforce(&world, "", RULES);
     let found = problem(&bench, &world, FAPOLICYD).unwrap();
-    assert!(found.text.english().ends_with("block the script /etc/patroni/slots.py"), "{found:?}");
+    assert!(found.text.english().ends_with("in /opt/quorate/node, the script /etc/patroni/slots.py"), "{found:?}");
     assert_eq!(found.level, Level::Degraded);
 }
 

@@ -133,9 +133,13 @@ def is_damaged(site: Site) -> bool:
         return False
 
 
-def run_incomplete(site: Site, _: Settings, _arguments: list[str]) -> int:
-    """Prints the label of each backup whose manifest is missing, or that depends on such a backup."""
+def incomplete(site: Site) -> list[str]:
+    """Returns the label of each backup whose manifest is missing, or that depends on such a backup."""
     repository, backups = Repository(site), pgbackrest.info(site, seconds=REQUEST_LIMIT).backups
     missing = {backup.label for backup in backups if not repository.has_manifest(backup.label)}
-    print(*(backup.label for backup in backups if missing & {backup.label, *backup.references}))
+    return [backup.label for backup in backups if missing & {backup.label, *backup.references}]
+
+
+def run_incomplete(site: Site, _: Settings, _arguments: list[str]) -> int:
+    print(*incomplete(site))
     return 0

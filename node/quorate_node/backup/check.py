@@ -19,7 +19,13 @@ if TYPE_CHECKING:
 READ_LIMIT = 60
 
 
-def run_check(site: Site, settings: Settings, arguments: list[str]) -> int:
+def run_check(site: Site, settings: Settings, _arguments: list[str]) -> int:
+    check(site, settings)
+    return 0
+
+
+def check(site: Site, settings: Settings) -> bool:
+    """Returns whether this node is the leader, which has also checked the WAL archive."""
     own = role(site)
     if own is None:
         raise Refusal("no_postgresql")
@@ -33,7 +39,7 @@ def run_check(site: Site, settings: Settings, arguments: list[str]) -> int:
             raise Refusal("unreadable_repository", settings["repository"])
         if fault := next(access.local_faults(site), None):
             raise Refusal(*fault)
-        print(texts.line("readable"), flush=True)
+        texts.report("readable")
     elif own.is_archiving:
         check_archive(site, Records(site, settings["repository"]))
         if pgbackrest.info(site, seconds=READ_LIMIT).backups and (fault := chain.first_fault(site, is_leader=True, is_thorough=True)):
@@ -43,10 +49,10 @@ def run_check(site: Site, settings: Settings, arguments: list[str]) -> int:
     directories.ensure_replaceable(site)
     try:
         if shortage := space.shortage(site):
-            print(texts.line("restore_would_not_fit", *shortage))
+            texts.report("restore_would_not_fit", shortage.needed_mib, shortage.path, shortage.free_mib)
     except OSError as error:
-        print(f"could not measure the space for a restored copy: {error}")
-    return 0
+        texts.report("unknown_space", error)
+    return own.is_leader
 
 
 def is_readable(site: Site) -> bool:
@@ -69,9 +75,9 @@ def check_archive(site: Site, records: Records) -> None:
     repository.run(site, records.repository, "check")
     gap = gaps.close(site, records, resume=False)
     if gap is None:
-        print(texts.line("archive_complete"), flush=True)
+        texts.report("archive_complete")
         return
-    print(texts.line("archive_gap", gap), flush=True)
+    texts.report("archive_gap", gap)
     with take.backup_lock(site, wait=True):
         take.record_interruption(records)
         take.take(site, records, "incr", is_requested=True)

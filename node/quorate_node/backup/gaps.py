@@ -145,5 +145,5 @@ def repair(site: Site, missing: Iterator[str]) -> str | None:
     except OSError as error:
         print(f"could not archive the missing WAL files: {error}", file=sys.stderr)
         return names[0]
-    print(texts.line("archive_repaired", len(names)), flush=True)
+    texts.report("archive_repaired", len(names))
     return lost

@@ -1,4 +1,4 @@
-"""The entry point of /usr/local/sbin/quorate-backup. src/component/pgbackrest/program.rs generates that file."""
+"""The subcommand `backup`, which /usr/local/sbin/quorate-backup starts. src/component/pgbackrest/program.rs generates that file."""
 
 from __future__ import annotations
 
@@ -20,6 +20,8 @@ if TYPE_CHECKING:
         repository: str
         # The time of the daily backup, as HH:MM.
         at: str
+        # Patroni's interpreter, which has PyYAML.
+        patroni_python: str
 
 
 # The module and the function of each command. A module is compiled only if its command runs.
@@ -47,9 +49,9 @@ def main(settings: Settings, arguments: list[str]) -> int:
     try:
         return command(Site(settings["node"], settings["bin_dir"]), settings, arguments)
     except Exception as error:
-        from .texts import Refusal, line
+        from .texts import Refusal
 
         if not isinstance(error, (Refusal, OSError)):
             raise
-        print(line(error.token, *error.values) if isinstance(error, Refusal) else error, file=sys.stderr)
+        print(error, file=sys.stderr)
         return 1

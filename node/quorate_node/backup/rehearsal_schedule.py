@@ -14,16 +14,22 @@ import sys
 import time
 from typing import NamedTuple
 
+from .. import etcd, process
+from .restore.privileges import as_postgres
+from .site import PATRONI_CONFIGURATION
 from .texts import Refusal
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
+    from typing import Any
+
     from .main import Settings
     from .site import Site
 
 KEY = "quorate-rehearsal"
-# The wrapper that quorate installs. It has the address of this node's etcd and a client certificate.
-ETCDCTL = "/usr/local/sbin/etcdctl"
+# Prints the settings for etcd in patroni.yml. It runs under Patroni's Python, which has PyYAML.
+READ_SETTINGS = "import json, sys, yaml; json.dump(yaml.safe_load(open(sys.argv[1], 'rb'))['etcd3'], sys.stdout)"
+ETCD_SECONDS = 10
 AS_POSTGRES = ["setpriv", "--reuid=postgres", "--regid=postgres", "--init-groups"]
 # How long each replica waits for the one before it. This is more than two periods of the timer.
 TURN_SECONDS = 300
@@ -55,13 +61,13 @@ class View(NamedTuple):
         return sorted(names, key=lambda name: (name in self.synchronous, name)) if self.leader else []
 
 
-def parse_view(text: str, prefix: str) -> View:
-    """Reads the output of `etcdctl get --prefix --write-out=json`."""
+def parse_view(response: dict[str, Any], prefix: str) -> View:
+    """Reads etcd's response with all keys of the cluster."""
     values, revision = {}, 0
-    for entry in json.loads(text).get("kvs", []):
+    for entry in response.get("kvs", []):
         key = base64.b64decode(entry["key"]).decode().removeprefix(prefix)
         values[key] = base64.b64decode(entry.get("value", "")).decode()
-        revision = entry["mod_revision"] if key == KEY else revision
+        revision = int(entry["mod_revision"]) if key == KEY else revision
     try:
         state, node, started = values[KEY].split()
         record = Record(state, node, int(started))
@@ -81,30 +87,39 @@ def turn(view: View, record: Record, node: str, interval: int, has_space: bool) 
     return record.started + wait + TURN_SECONDS * (replicas.index(node) + (0 if has_space else len(replicas)))
 
 
-class Store:
-    def __init__(self, prefix: str) -> None:
-        self.prefix = prefix
+def encode(text: str) -> str:
+    return base64.b64encode(text.encode()).decode()
 
-    def etcdctl(self, *arguments: str, text: str = "") -> str:
-        result = subprocess.run([ETCDCTL, "--write-out=json", *arguments], input=text, capture_output=True, encoding="utf-8")
-        if result.returncode != 0:
-            raise OSError(f"etcdctl: {result.stderr.strip()}")
-        return result.stdout
+
+class Store:
+    def __init__(self, prefix: str, patroni_python: str) -> None:
+        self.prefix, self.patroni_python = prefix, patroni_python
+
+    def post(self, method: str, **body: object) -> dict[str, Any]:
+        """Sends the request as postgres, because that user can change the addresses and the paths in patroni.yml."""
+
+        def send() -> dict[str, Any]:
+            settings = json.loads(process.run([self.patroni_python, "-IB", "-c", READ_SETTINGS, PATRONI_CONFIGURATION], 60))
+            return etcd.PatroniSession(settings, self.prefix + KEY, ETCD_SECONDS).post(method, body)
+
+        return as_postgres(send)
 
     def read(self) -> View:
-        return parse_view(self.etcdctl("get", "--prefix", self.prefix), self.prefix)
+        # The prefix ends with "/", and "0" is the next character.
+        return parse_view(self.post("kv/range", key=encode(self.prefix), range_end=encode(self.prefix[:-1] + "0")), self.prefix)
 
     def write(self, record: Record, revision: int) -> int | None:
         """Returns the new revision, or None if another node has changed the key since `revision`."""
-        key, value = json.dumps(self.prefix + KEY), json.dumps(" ".join(map(str, record)))
-        response = json.loads(self.etcdctl("txn", text=f'mod({key}) = "{revision}"\n\nput {key} {value}\n\n\n'))
+        key, value = encode(self.prefix + KEY), encode(" ".join(map(str, record)))
+        unchanged = {"key": key, "target": "MOD", "result": "EQUAL", "mod_revision": str(revision)}
+        response = self.post("kv/txn", compare=[unchanged], success=[{"request_put": {"key": key, "value": value}}])
         return int(response["header"]["revision"]) if response.get("succeeded") else None
 
 
-def run_rehearse(site: Site, _: Settings, arguments: list[str]) -> int:
+def run_rehearse(site: Site, settings: Settings, arguments: list[str]) -> int:
     """Arguments: the interval in seconds, and the prefix of Patroni's keys in etcd."""
     _command, interval, prefix = arguments
-    store = Store(prefix)
+    store = Store(prefix, settings["patroni_python"])
     view, now = store.read(), int(time.time())
     if view.record and view.record[:2] == ("running", site.node):
         # That rehearsal was killed. Its claim would block the other nodes.

@@ -61,7 +61,7 @@ def back_up_if_due(site: Site, records: Records, at: str) -> None:
         return
     kind = due_kind(rows, seconds_since(at, datetime.now().astimezone())) if records.marker() is not None else "full"
     if kind is None and gap is not None:
-        print(texts.line("archive_gap", gap), flush=True)
+        texts.report("archive_gap", gap)
         kind = "incr"
     if kind is not None:
         take.take(site, records, kind, is_requested=False)

@@ -26,10 +26,15 @@ MAX_CORRUPT_FILES = 1000
 
 
 def run_requested(site: Site, settings: Settings, arguments: list[str]) -> int:
-    """`quorate backup now` runs this on every node. Only the leader prints anything."""
+    take_on_request(site, settings, arguments[0])
+    return 0
+
+
+def take_on_request(site: Site, settings: Settings, kind: str) -> str | None:
+    """Takes a backup if this node is the leader, and returns the type that it took."""
     own = role(site)
     if own is None or not own.is_leader:
-        return 0
+        return None
     if not own.is_archiving:
         raise Refusal("archiving_off")
     records = Records(site, settings["repository"])
@@ -38,8 +43,7 @@ def run_requested(site: Site, settings: Settings, arguments: list[str]) -> int:
         record_interruption(records)
         # After this backup, the check would no longer cover the WAL before it.
         try_to_close_gaps(site, records)
-        take(site, records, arguments[0], is_requested=True)
-    return 0
+        return take(site, records, kind, is_requested=True)
 
 
 @contextlib.contextmanager
@@ -79,8 +83,8 @@ def try_to_close_gaps(site: Site, records: Records) -> str | None:
         return None
 
 
-def take(site: Site, records: Records, kind: str, is_requested: bool) -> None:
-    """Takes a backup. If another one holds pgBackRest's lock, a backup that a user requested waits, and the timer's is left out."""
+def take(site: Site, records: Records, kind: str, is_requested: bool) -> str | None:
+    """Takes a backup, and returns its type. If another one holds pgBackRest's lock, a requested one waits, and the timer's is left out."""
 
     def interrupt(number: int, frame: object) -> None:
         for other in SIGNALS:
@@ -92,7 +96,7 @@ def take(site: Site, records: Records, kind: str, is_requested: bool) -> None:
         kind, options = attempt(site, records, kind, is_requested)
     except repository.Locked:
         records.withdraw()
-        return
+        return None
     except (Refusal, OSError) as error:
         # A demoted node cannot write. The next leader finds the `running` row.
         with contextlib.suppress(SqlError):
@@ -101,8 +105,9 @@ def take(site: Site, records: Records, kind: str, is_requested: bool) -> None:
     finally:
         for number, handler in handlers.items():
             signal.signal(number, handler)
-    print(texts.line("backup_done", kind), flush=True)
+    texts.report("backup_done", kind)
     expire(site, records, options)
+    return kind
 
 
 def attempt(site: Site, records: Records, kind: str, is_requested: bool) -> tuple[str, list[str]]:

@@ -29,7 +29,7 @@ pub(crate) async fn update(run: &Run<'_>, uses: &BTreeSet<ExtensionUse>) -> Resu
 
 /// Creates the extensions that were added after the recovery target of a restore. The temporary server cannot do this, because it
 /// preloads the libraries of the backup.
-pub(super) async fn create_after_restore(run: &Run<'_>) {
+pub(crate) async fn create_after_restore(run: &Run<'_>) {
     for one in ExtensionUse::all(run.context.cluster) {
         // The restore has succeeded in any case. The step shows the error, and the next plan has the missing extension.
         let _ = create(run, &BTreeSet::from([one])).await;

@@ -9,7 +9,7 @@ pub(super) mod bundle;
 pub(super) mod check;
 pub(super) mod forecast;
 mod openssl;
-pub(super) mod os_update;
+pub(crate) mod os_update;
 mod packages;
 pub(super) mod prepare;
 pub(super) mod programs;

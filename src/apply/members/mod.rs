@@ -1,7 +1,7 @@
 //! Actions on the members of the DCS: join, leave, recovery and maintenance.
 
-pub(super) mod client;
+pub(crate) mod client;
 pub(super) mod gateway;
 pub(super) mod leave;
 pub(super) mod maintenance;
-pub(super) mod membership;
+pub(crate) mod membership;

@@ -4,13 +4,10 @@ use futures_util::future::join_all;
 
 use super::update::{Method, Update};
 use super::{change, paused_restart, remove, runtime};
-use crate::apply::database::{
-    bootstrap, extensions, pause, reinit, restart, restore, roles, settings, sql, switchover,
-};
+use crate::apply::database::{bootstrap, extensions, pause, reinit, restart, roles, settings, sql, switchover};
 use crate::apply::error::ApplyError;
 use crate::apply::install::upgrade;
 use crate::apply::members::{gateway, leave, maintenance, membership};
-use crate::apply::reboot;
 use crate::apply::run::Run;
 use crate::apply::service;
 use crate::apply::step::{label, step, stop_if_requested};
@@ -18,14 +15,23 @@ use crate::apply::wait::health;
 use crate::cluster::{ComponentName, NodeName};
 use crate::component;
 use crate::host::confirm;
+use crate::message::msg;
 use crate::observe::Event;
 use crate::plan::{Action, ActionKind, Origin, Part, ServiceChange, Switchover, Verb};
 
 /// Performs the actions of the plan, except those of the install phase.
 pub(crate) async fn run_actions(run: &Run<'_>, run_id: &str) -> Result<(), ApplyError> {
+    activating(run, run_in_waves(run, run_id)).await
+}
+
+/// Runs the phase in which services change. A signal then stops the run only between two actions.
+pub(crate) async fn activating(
+    run: &Run<'_>,
+    work: impl Future<Output = Result<(), ApplyError>>,
+) -> Result<(), ApplyError> {
     run.events.send(Event::Phase { name: "activate" });
     run.events.set_serving(true);
-    let result = run_in_waves(run, run_id).await;
+    let result = work.await;
     run.events.set_serving(false);
     result
 }
@@ -47,7 +53,7 @@ async fn run_in_waves(run: &Run<'_>, run_id: &str) -> Result<(), ApplyError> {
 }
 
 /// Performs one action, and emits the events for its start and its end.
-async fn run_action(run: &Run<'_>, run_id: &str, action: &Action) -> Result<(), ApplyError> {
+pub(crate) async fn run_action(run: &Run<'_>, run_id: &str, action: &Action) -> Result<(), ApplyError> {
     let update = |component, method| Update { run_id, action_id: &action.id, component, method, parts: action.parts() };
     let update_node = async |ServiceChange { node, component, part }: &ServiceChange, method| {
         change::change_node(run, &update(*component, method), node, part).await
@@ -91,9 +97,9 @@ async fn run_action(run: &Run<'_>, run_id: &str, action: &Action) -> Result<(), 
             ActionKind::Resume => pause::resume(run).await,
             ActionKind::Reinit { node } => reinit::reinit(run, node).await,
             ActionKind::Upgrade { node, release } => upgrade::upgrade(run, node, release.as_deref()).await,
-            ActionKind::Reboot { node, request } => Box::pin(reboot::host::reboot(run, action, node, request)).await,
-            ActionKind::ResumeReboot => Box::pin(reboot::host::verify(run, action)).await,
-            ActionKind::Restore { leader, moment } => restore::replace_data(run, leader, moment).await,
+            ActionKind::Reboot { .. } | ActionKind::ResumeReboot | ActionKind::Restore { .. } => {
+                Err(ApplyError::Bug(msg!("only a workflow can perform the action {id}", id = action.id)))
+            }
             ActionKind::Leave { node } => leave::leave(run, node, None).await,
             ActionKind::LeaveRole { node, role } => leave::leave(run, node, Some(*role)).await,
             ActionKind::Recover { survivor } => membership::recover(run, survivor).await,
@@ -102,7 +108,7 @@ async fn run_action(run: &Run<'_>, run_id: &str, action: &Action) -> Result<(), 
             ActionKind::DisableAuth => maintenance::switch_auth(run, false).await,
         }
     };
-    run.events.action(&action.id, label(action), perform).await
+    run.events.action(&action.id, label(action), Box::pin(perform)).await
 }
 
 /// Waits for the health check of a component after the last of its starts.

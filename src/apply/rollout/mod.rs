@@ -1,6 +1,6 @@
 //! Performs the actions of a plan in order: activates files, reloads and restarts services, and rolls back a change that fails.
 
-pub(super) mod activate;
+pub(crate) mod activate;
 mod change;
 mod paused_restart;
 mod remove;

@@ -2,8 +2,8 @@
 
 pub(super) mod causes;
 pub(super) mod gate;
-pub(super) mod health;
+pub(crate) mod health;
 pub(super) mod logs;
 pub(super) mod progress;
 pub(super) mod rejoin;
-pub(super) mod state;
+pub(crate) mod state;

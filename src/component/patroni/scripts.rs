@@ -5,7 +5,7 @@ use serde::Serialize;
 use super::api_guard::{self, ApiProtection};
 use crate::cluster::{
     Cluster, ComponentName, Daemon, Endpoint, NodeName, POSTGRESQL_SOCKET_FOLDER, Preset, REPLICATION_ROLE,
-    ReplicaSource, Version, member_slot,
+    ReplicaSource, Version, member_slot, sha256,
 };
 use crate::component::desired::{Activation, File, Trace};
 use crate::component::inputs::{NodeInputs, RenderError};
@@ -14,6 +14,7 @@ use crate::component::{parts, pgbackrest};
 use crate::health::{Answers, Finding, Probe};
 use crate::message::msg;
 use crate::platform::Platform;
+use crate::protocol::program;
 
 /// Patroni runs it before it stops PostgreSQL.
 pub(super) const HANDOVER: &str = "/etc/patroni/handover";
@@ -40,7 +41,7 @@ pub const SENDER_TIMEOUT: &str = "wal_sender_timeout";
 
 /// The kernel setting that detects dead peers.
 pub(super) const SYSCTL: &str = "/etc/sysctl.d/60-quorate.conf";
-/// The program that maintains the replication slots.
+/// The script that starts the service for replication slots.
 pub(super) const SLOTS: &str = "/etc/patroni/slots.py";
 /// Its unit.
 pub(super) const SLOTS_UNIT: &str = "/etc/systemd/system/quorate-slots.service";
@@ -90,6 +91,8 @@ struct Context<'a> {
     /// `backup.replica_source`, if a replica may be created from the backup repository.
     replica_source: Option<&'static str>,
     backup_program: &'static str,
+    node_program: &'static str,
+    slot_service_checksum: String,
     api_port: u16,
     api_url: String,
     api_threads: u16,
@@ -164,6 +167,8 @@ pub(super) fn files(node: &NodeInputs, templates: &Templates) -> Result<Vec<File
             .filter(|source| *source != ReplicaSource::Leader)
             .map(ReplicaSource::as_str),
         backup_program: pgbackrest::PROGRAM,
+        node_program: program::INSTALLED,
+        slot_service_checksum: sha256(program::SLOT_SERVICE.as_bytes()),
         api_port: cluster.patroni.port,
         api_url: cluster.url(Endpoint::Patroni, node.node),
         api_threads: api_protection.threads(),

@@ -13,7 +13,6 @@ mod switchover;
 pub use backlog::archive_status;
 pub(super) use configuration::KEY as SFTP_KEY;
 pub use health::{CORRUPT, EXPIRE, LAST, age_of_last, backup_findings};
-pub use program::abridged;
 pub use readiness::restore_space;
 pub use repository::{describe_fault, repository_findings};
 pub use switchover::{UNARCHIVED, long_backup, needs_wal, unarchived_wal};

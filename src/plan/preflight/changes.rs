@@ -54,7 +54,7 @@ impl Preflight<'_> {
         let live = &self.hosts.get(&node.name)?.state.as_ref()?.identity;
         let files = &self.desired?.nodes.get(&node.name)?.files;
         let file = files.iter().find(|file| file.path == patroni::CONFIGURATION)?;
-        let wanted = crate::plan::questions::identity(file.content.expose());
+        let wanted = crate::plan::queries::identity(file.content.expose());
         let is_new = self.cluster_state.is_some_and(|state| state.lacks_patroni(&node.name));
         let changed: Vec<Message> = wanted
             .iter()

@@ -4,11 +4,12 @@
 //! other accounts all untrusted programs, libraries and Python files.
 
 use super::Preflight;
-use crate::cluster::{ComponentName, Node};
+use crate::cluster::{ComponentName, Node, NodeRole};
 use crate::component::Candidate;
 use crate::component::pgbackrest::PROGRAM;
 use crate::health::Finding;
 use crate::message::{Message, Phrase, ToMessage, msg, phrase};
+use crate::protocol::program;
 
 const ID: &str = "host.fapolicyd";
 
@@ -62,6 +63,15 @@ const BACKUP_PROGRAM: Access = Access {
     rule: "allow perm=any all : path=/usr/local/sbin/quorate-backup",
 };
 
+const NODE_PROGRAM: Access = Access {
+    account: "postgres",
+    permission: "open",
+    path: program::INSTALLED,
+    file_type: "text/x-python",
+    description: phrase!("the node program in /opt/quorate/node"),
+    rule: "allow perm=open all : dir=/opt/quorate/node/",
+};
+
 /// fapolicyd does not load a rule that names an unknown account.
 const CREATE_BUILD_ACCOUNT: &str = "useradd -r -U -M -d /nonexistent -s /usr/sbin/nologin quorate-build; ";
 
@@ -71,11 +81,15 @@ impl Preflight<'_> {
         let host = self.hosts.get(&node.name)?;
         let rules = host.survey.as_ref()?.fapolicyd.as_deref()?;
         let (plan, state) = (self.plan?.nodes.get(&node.name)?, host.state.as_ref()?);
+        let installs = |path: &str| plan.files.iter().any(|file| file.path == path);
         let needed = [
             (!plan.programs.is_empty()).then_some(&PROGRAMS),
             host.forecast.as_ref().is_some_and(|forecast| forecast.builds).then_some(&BUILDS),
-            plan.files.iter().any(|file| file.path == HELPER.path).then_some(&HELPER),
-            plan.files.iter().any(|file| file.path == BACKUP_PROGRAM.path).then_some(&BACKUP_PROGRAM),
+            // The rule for the programs covers it. Only the account postgres needs a rule.
+            (plan.programs.is_empty() && node.has_role(NodeRole::Database) && installs(NODE_PROGRAM.path))
+                .then_some(&NODE_PROGRAM),
+            installs(HELPER.path).then_some(&HELPER),
+            installs(BACKUP_PROGRAM.path).then_some(&BACKUP_PROGRAM),
         ];
         let needed: Vec<&Access> = needed.into_iter().flatten().collect();
         let denied: Vec<&Access> =
@@ -89,7 +103,7 @@ impl Preflight<'_> {
         let is_running = state.applied.is_some()
             && state.units.get(&ComponentName::Patroni.unit()).is_some_and(|unit| unit.active == "active");
         // Whether fapolicyd takes the helper for a Python file depends on the version of libmagic, and the installation does not need it.
-        let only_helper = denied.iter().all(|access| access.rule == HELPER.rule);
+        let only_helper = denied.iter().all(|access| [HELPER.rule, NODE_PROGRAM.rule].contains(&access.rule));
         let finding = if rules.is_empty() || is_running || only_helper {
             Finding::degraded(ID, &node.name, msg!("fapolicyd is enforcing and may block {what}"))
         } else {

@@ -8,7 +8,7 @@ use serde::{Serialize, Serializer};
 use crate::cluster::{Cluster, ComponentName, Endpoint};
 use crate::component::{self, DataFolders, DesiredNode, Trace};
 use crate::message::{Message, msg};
-use crate::plan::questions::sections;
+use crate::plan::queries::sections;
 use crate::platform::Platform;
 
 /// A file that is, or may be, ours.

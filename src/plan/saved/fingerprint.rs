@@ -183,6 +183,7 @@ fn members(state: &ClusterState) -> Value {
         lag: _,
         lacks: _,
         copying: _,
+        workflow: _,
         starting: _,
         replaying: _,
         wal_end: _,

@@ -168,8 +168,8 @@ pub(crate) fn broken_copy(stage: &mut Stage) {
 
 /// On a disk that is almost full, the slot of an absent replica releases its WAL.
 pub(crate) fn almost_full_disk(stage: &mut Stage) {
-    stage.template("patroni/slots.py", "MINIMUM_FREE = 0.08", "MINIMUM_FREE = 1.0");
-    stage.template("patroni/slots.py", "ABSENT_SECONDS = 60", "ABSENT_SECONDS = 15");
+    let limits = "from quorate_node import slots\nslots.MINIMUM_FREE, slots.ABSENT_SECONDS = 1.0, 15\nsys.exit(";
+    stage.template("patroni/slots.py", "sys.exit(", limits);
     stage.set("postgresql.parameters.wal_keep_size", json!("16MB"));
     stage.run(APPLY).exits(0);
     let replica = miss_wal(stage);

@@ -29,3 +29,8 @@ fn backups_of_the_previous_release() {
 fn update_under_a_writer() {
     crate::change::previous::updates_without_an_interruption();
 }
+
+#[test]
+fn unfinished_workflows_of_the_previous_release() {
+    crate::change::previous_workflows::run();
+}

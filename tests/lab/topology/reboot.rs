@@ -65,7 +65,7 @@ fn kill_during_second_reboot(cluster: &Cluster) -> [String; 2] {
 fn assert_finished(cluster: &Cluster) {
     cluster.run(&["verify"]).exits(0);
     for node in cluster.nodes() {
-        cluster.lab.root(&node, "cd /var/lib/quorate && test ! -e reboot && test ! -e jobs/os-update").exits(0);
+        cluster.lab.root(&node, "cd /var/lib/quorate && test ! -e workflow && test ! -e jobs/os-update").exits(0);
     }
 }
 

@@ -1,4 +1,4 @@
-"""Point-in-time recovery on one node. src/backup/restore/ decides the order of the steps; steps.py performs them."""
+"""Point-in-time recovery on one node. src/workflow/restore/ decides the order of the steps; steps.py performs them."""
 
 from __future__ import annotations
 

@@ -5,14 +5,12 @@ from __future__ import annotations
 import contextlib
 import fcntl
 import functools
-import json
 import os
 import subprocess
-import sys
 import time
 
-from .. import spool, texts
-from ..site import CONFIGURATION, Site, configured_bin_dir
+from .. import spool
+from ..site import Site
 from ..texts import Refusal
 from . import recovery, steps
 from .directories import Directories
@@ -24,7 +22,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
     from typing import Callable
 
-    from .records import Plan, PrepareStep, Request, Restored, Step
+    from .records import Plan, PrepareStep, Restored, Step
 
 # While this file exists, systemd does not start Patroni, not even after a reboot.
 HOLD = "/etc/systemd/system/patroni.service.d/quorate-restore.conf"
@@ -36,6 +34,11 @@ ConditionPathExists=!{HOLD}
 REHEARSAL_UNIT = "quorate-rehearsal.service"
 
 LOCK_SECONDS = 30
+
+# It exists with postgresql.wal_dir.
+STORAGE_SCRIPT = "/etc/patroni/storage"
+# Its arguments after each step. Without one, it sets the WAL of a renamed data directory aside, so that `forget` deletes it.
+STORAGE_ARGUMENTS: dict[str, list[str]] = {"empty": [], "swap": ["restored"], "keep": ["clean"], "discard": ["clean"], "forget": ["clean"]}
 
 # The error of the last rehearsal that an operator started and that failed. `quorate verify` reports it until a later one succeeds.
 REHEARSAL_FAILURE = "rehearsal-failure"
@@ -169,9 +172,8 @@ def rehearse(site: Site) -> Restored:
             restored = as_postgres(lambda: steps.describe(site))
         finally:
             as_postgres(lambda: recovery.discard(site))
-    for token, *values in restored["notes"]:
-        if token == "incomplete":
-            raise Refusal("wal_gap", values[0])
+    if restored["missing_after"]:
+        raise Refusal("wal_gap", restored["missing_after"])
     return restored
 
 
@@ -182,15 +184,13 @@ def discard_rehearsal(site: Site) -> None:
             as_postgres(lambda: recovery.discard(site))
 
 
-def main(request: Request) -> int:
-    """Prints the response as JSON, or the error on standard error, and returns the exit code."""
-    try:
-        if not os.path.exists(CONFIGURATION):
-            raise Refusal("not_set_up")
-        json.dump(perform(Site(request["node"], configured_bin_dir()), request["step"]), sys.stdout)
-        return 0
-    except Refusal as refusal:
-        print(texts.line(refusal.token, *refusal.values), file=sys.stderr)
-    except (OSError, subprocess.CalledProcessError) as error:
-        print(error, file=sys.stderr)
-    return 1
+def perform_request(site: Site, step: Step) -> object:
+    """Performs a step that quorate has sent. The WAL then follows the data directories that the step has renamed or deleted."""
+    result = perform(site, step)
+    if step["kind"] in STORAGE_ARGUMENTS and os.path.exists(STORAGE_SCRIPT):
+        command = ["/bin/sh", STORAGE_SCRIPT, *STORAGE_ARGUMENTS[step["kind"]]]
+        failed = subprocess.call(command, cwd="/", user="postgres", group="postgres", extra_groups=[])
+        # The next start of Patroni repeats a failed cleanup.
+        if failed and step["kind"] == "swap":
+            raise OSError(f"{STORAGE_SCRIPT} failed with exit code {failed}")
+    return result

@@ -79,7 +79,7 @@ def as_postgres(function: Callable[[], Result], locations: Sequence[str] = ()) -
             os._exit(0)
     os.close(writer)
     with open(reader, encoding="utf-8") as pipe:
-        answer = json.loads(pipe.read() or '{"error": "the restore process was killed"}')
+        answer = json.loads(pipe.read() or '{"error": "the process ended without a result"}')
     os.waitpid(child, 0)
     if "refusal" in answer:
         raise Refusal(*answer["refusal"])

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import Literal, Optional, TypedDict, Union
 
+from ...task_messages import Notice
+
 # `scheduled` is the rehearsal that a timer starts.
 Purpose = Literal["replace", "in_place", "rehearsal", "scheduled"]
 
@@ -46,11 +48,6 @@ class PromoteStep(TypedDict):
 Step = Union[PlainStep, TargetStep, PrepareStep, TimeStep, PromoteStep]
 
 
-class Request(TypedDict):
-    node: str
-    step: Step
-
-
 class CopyState(TypedDict):
     target: str
     timeline: Optional[int]  # noqa: UP045
@@ -75,8 +72,9 @@ class Restored(TypedDict):
     timeline: int
     other_timelines: list[int]
     is_other_cluster: bool
-    # Each note is a token of texts.py, followed by its values.
-    notes: list[list[str]]
+    # The last replayed segment, if the archive has a gap after it.
+    missing_after: Optional[str]  # noqa: UP045
+    notes: list[Notice]
 
 
 class Verified(TypedDict):

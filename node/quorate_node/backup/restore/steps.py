@@ -13,7 +13,7 @@ import time
 from .. import gaps, pgbackrest, rescue, wal
 from ..records import Records
 from ..sql import Server, control_data
-from ..texts import Refusal
+from ..texts import Refusal, notice
 from . import planning, recovery, slots
 from .directories import Directories, ensure_replaceable, remove_file, remove_recovery_files, tablespaces
 from .server import TemporaryServer
@@ -132,23 +132,24 @@ def is_other_cluster(site: Site, plan: Plan) -> bool:
 
 def describe(site: Site) -> Restored:
     plan, server = recovered_plan(site), TemporaryServer(site)
-    reached, backup, notes = plan["target"], plan["backup"], []
+    reached, backup, notes, missing_after = plan["target"], plan["backup"], [], None
     if reached == "undo":
         reached = server.execute(UTC_TEXT.format("checkpoint_time", "FROM pg_control_checkpoint()"))
     elif reached == "latest" and backup:
         reached = server.execute(UTC_TEXT.format("coalesce(pg_last_xact_replay_timestamp(), now())", ""))
         if (fetched := server.last_fetched() or backup["last_segment"]) < backup["newest_segment"]:
-            notes.append(["incomplete", fetched, backup["newest_segment"]])
+            missing_after = fetched
+            notes.append(notice("incomplete", backup["newest_segment"], fetched))
     if not plan["live"]["owns_backups"]:
         planning.ensure_no_tables(site)
-        notes.append(["former_cluster", site.stanza])
+        notes.append(notice("former_cluster", site.stanza))
     position, other_timelines = server.position(), backup["other_timelines"] if backup else []
     if other_timelines:
-        notes.append(["other_timelines", ", ".join(map(str, other_timelines))])
+        notes.append(notice("other_timelines", ", ".join(map(str, other_timelines))))
     if backup:
-        notes.append(["position", str(position.timeline), wal.format_lsn(position.lsn)])
+        notes.append(notice("position", str(position.timeline), wal.format_lsn(position.lsn)))
         replayed = server.execute("SELECT pg_last_xact_replay_timestamp()")
-        notes.append(["last_transaction", replayed] if replayed else ["no_transaction"])
+        notes.append(notice("last_transaction", replayed) if replayed else notice("no_transaction"))
     plan["time"], plan["is_released"] = reached, False
     Directories(site.data).save(plan)
     return {
@@ -156,6 +157,7 @@ def describe(site: Site) -> Restored:
         "timeline": position.timeline,
         "other_timelines": other_timelines,
         "is_other_cluster": is_other_cluster(site, plan),
+        "missing_after": missing_after,
         "notes": notes,
     }
 

@@ -1,22 +1,23 @@
 //! `quorate restore`.
 
 mod results;
-mod session;
+mod run;
 mod slots;
 
 use std::fmt::Write as _;
 use std::process::ExitCode;
 use std::time::Duration;
 
-use quorate::backup::{self, Checks, Order, RestorePurpose, Target};
+use quorate::backup;
 use quorate::cluster::shell_word;
 use quorate::message::{Phrase, msg, phrase};
+use quorate::workflow::restore::{Checks, RestorePurpose, RestoreRequest, Target};
 
-use self::session::Session;
 use crate::cli::context::Context;
 use crate::cli::failure::Failure;
 use crate::cli::help;
 use crate::cli::options::InvalidValue;
+use crate::cli::workflow::WorkflowCommand;
 
 const DEFAULT_DATABASE: &str = "postgres";
 const DEFAULT_TIMEOUT: &str = "5min";
@@ -126,8 +127,8 @@ fn timeline(text: &str) -> Result<u32, InvalidValue> {
 }
 
 impl CheckOptions {
-    fn checks(&self) -> Checks<'_> {
-        let (query, database, timeout) = (self.show.as_deref(), self.database.as_str(), self.show_timeout);
+    fn checks(&self) -> Checks {
+        let (query, database, timeout) = (self.show.clone(), self.database.clone(), self.show_timeout);
         Checks { query, database, timeout, allow_invalid_databases: self.allow_invalid_databases }
     }
 
@@ -156,12 +157,13 @@ pub(crate) fn run(context: &Context, verb: &Restore) -> Result<ExitCode, Failure
     let only_deletes = verb.what.forget || verb.what.cancel;
     let cluster = if only_deletes { context.cluster_to_ask()? } else { super::backup::with_backups(context)? };
     context.begin_json("restore")?;
+    let command = WorkflowCommand { context, cluster: &cluster, input: None, words: "", yes: verb.yes };
     let (target, mut words) = match &verb.what.time {
         Some(time) => (Target::time(time)?, format!("restore --time '{time}'")),
         None if verb.what.latest => (Target::Latest, "restore --latest".to_owned()),
         None if verb.what.undo => (Target::Undo, "restore --undo".to_owned()),
-        None if verb.what.cancel => return Session::new(context, &cluster, "restore --cancel", verb.yes).cancel(),
-        None => return Session::new(context, &cluster, "restore --forget", verb.yes).forget(),
+        None if verb.what.cancel => return run::cancel(&WorkflowCommand { words: "restore --cancel", ..command }),
+        None => return run::forget(&WorkflowCommand { words: "restore --forget", ..command }),
     };
     if let Some(timeline) = verb.timeline {
         let _ = write!(words, " --timeline {timeline}");
@@ -176,8 +178,8 @@ pub(crate) fn run(context: &Context, verb: &Restore) -> Result<ExitCode, Failure
     };
     words.push_str(&verb.checks.words());
     let node = verb.node.as_deref().map(|name| context.database_node(name)).transpose()?;
-    let order = Order { target, timeline: verb.timeline, purpose, node };
-    Session::new(context, &cluster, &words, verb.yes).restore(&order, &verb.checks.checks())
+    let request = RestoreRequest { target, timeline: verb.timeline, purpose, node };
+    run::restore(&WorkflowCommand { words: &words, ..command }, request, &verb.checks.checks())
 }
 
 #[cfg(test)]

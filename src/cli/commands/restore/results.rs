@@ -1,16 +1,36 @@
 //! Prints the results of a restore.
 
-use quorate::backup::{self, Checks, InvalidatedSlot, KeptCopy, PreparedTransaction, RestoredCopy};
-use quorate::cluster::{Cluster, NodeName};
+use quorate::cluster::NodeName;
 use quorate::message::{Message, msg};
+use quorate::workflow::restore::{
+    Checks, Inspection, InvalidatedSlot, KeptCopy, PreparedTransaction, RestoreReport, RestoredCopy,
+};
 use serde_json::json;
 
 use crate::cli::context::Context;
 use crate::cli::failure::Failure;
 use crate::cli::output;
 
+/// Prints a report of the workflow.
+pub(super) fn show(context: &Context, report: RestoreReport, checks: &Checks) -> Result<(), Failure> {
+    match report {
+        RestoreReport::Restored(copy) => show_copy(context, &copy)?,
+        RestoreReport::Inspected(inspection, slots) => show_inspection(context, &inspection, checks, &slots)?,
+        RestoreReport::Queried(result) => {
+            if context.json {
+                let record = json!({"database": checks.database, "role": result.role, "output": result.output});
+                context.json_lines("restore")?.record("query", &record)?;
+            }
+            output::note(result.output.trim_end());
+        }
+        RestoreReport::Slots(slots) => super::slots::announce(context, &slots)?,
+        RestoreReport::Warning(warning) => context.warning(warning),
+    }
+    Ok(())
+}
+
 /// Prints the time of the restored copy, and the notes about it.
-pub(super) fn show_copy(
+fn show_copy(
     context: &Context,
     copy @ RestoredCopy { node, time, timeline, other_timelines, notes, .. }: &RestoredCopy,
 ) -> Result<(), Failure> {
@@ -29,15 +49,13 @@ pub(super) fn show_copy(
     Ok(())
 }
 
-/// Inspects the copy and prints the results. Fails if the copy is not accepted.
-pub(super) fn inspect(
+/// Prints the open prepared transactions and the invalid databases.
+fn show_inspection(
     context: &Context,
-    cluster: &Cluster,
-    copy: &RestoredCopy,
-    checks: &Checks<'_>,
+    inspection: &Inspection,
+    checks: &Checks,
     slots: &[InvalidatedSlot],
 ) -> Result<(), Failure> {
-    let inspection = context.step(backup::INSPECTING, copy.inspect(cluster, checks))?;
     if let Some(error) = &inspection.prepared_error {
         context.warning(msg!("could not list the open prepared transactions: {error}"));
     }
@@ -52,13 +70,6 @@ pub(super) fn inspect(
         if checks.allow_invalid_databases {
             context.warning(msg!("database \"{name}\" is invalid in the restored copy", name = database));
         }
-    }
-    if let Some(result) = inspection.accept(checks)? {
-        if context.json {
-            let record = json!({"database": checks.database, "role": result.role, "output": result.output});
-            context.json_lines("restore")?.record("query", &record)?;
-        }
-        output::note(result.output.trim_end());
     }
     Ok(())
 }

@@ -1,7 +1,7 @@
 //! Prints the replication slots that a restore invalidates.
 
-use quorate::backup::InvalidatedSlot;
 use quorate::message::{Message, msg};
+use quorate::workflow::restore::InvalidatedSlot;
 use serde_json::{Value, json};
 
 use crate::cli::context::Context;

@@ -1,0 +1,37 @@
+"""The subcommands of the node program. Each imports only the modules that it needs.
+
+    serve MARK                      answer quorate's requests for the duration of one command
+    task                            perform one backup or restore request of quorate
+    backup SETTINGS... COMMAND...   the commands of /usr/local/sbin/quorate-backup
+    slots DATA SOCKET [VERSION]     maintain the replication slots (quorate-slots.service)
+"""
+
+from __future__ import annotations
+
+import sys
+
+
+def main(arguments: list[str]) -> int:
+    """Runs a subcommand, and returns the exit code."""
+    subcommand, *rest = arguments or [""]
+    if subcommand == "serve":
+        from . import serve
+
+        serve.main(*rest)
+    elif subcommand == "task":
+        from . import task
+
+        return task.main()
+    elif subcommand == "backup":
+        from .backup import main as backup
+
+        node, bin_dir, repository, at, patroni_python, *command = rest
+        return backup.main(
+            {"node": node, "bin_dir": bin_dir, "repository": repository, "at": at, "patroni_python": patroni_python}, command
+        )
+    elif subcommand == "slots":
+        from . import slots
+
+        slots.main(*rest)
+    print(__doc__, file=sys.stderr)
+    return 2

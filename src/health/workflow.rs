@@ -1,0 +1,168 @@
+//! The record of an unfinished workflow, which every host stores in `/var/lib/quorate/workflow`.
+
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use super::Finding;
+use crate::message::{Message, msg};
+
+/// How long the record of a reboot is valid. A later command is a new request, and reboots all of its hosts.
+pub const REBOOT_VALID_SECONDS: u64 = 24 * 3600;
+
+/// The stored record. Every version must keep the fields except `data`, so that an earlier release can name the commands.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct WorkflowRecord {
+    /// The format, which is [`Self::VERSION`] or that of a later release.
+    pub version: u32,
+    /// The workflow, such as `restore`.
+    pub name: String,
+    /// The stage that was started last.
+    pub stage: String,
+    /// The arguments of the command that continues the workflow. `None` if that command must not be repeated.
+    pub resume: Option<String>,
+    /// The arguments of the command that cancels it.
+    pub cancel: String,
+    /// Increases with each write. The hosts' copies differ after an interrupted one.
+    pub sequence: u64,
+    /// The age at which the record is ignored.
+    pub valid_seconds: Option<u64>,
+    /// What the workflow cannot read from the hosts again.
+    pub data: Value,
+}
+
+/// A host's copy of the record, as the host returns it.
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+pub struct StoredWorkflow {
+    /// The seconds since it was written. The value is negative if the clock was set back.
+    pub age: i64,
+    /// The content of the file.
+    pub text: String,
+}
+
+/// The newest valid record of all hosts.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct UnfinishedWorkflow {
+    /// Its content.
+    pub record: WorkflowRecord,
+    /// Its age in seconds.
+    pub age: u64,
+}
+
+impl WorkflowRecord {
+    /// The format that this release writes.
+    pub const VERSION: u32 = 1;
+
+    /// Returns `None` for an unreadable record. That is safe, because a stage checks the hosts before it changes them.
+    fn parse(text: &str) -> Option<Self> {
+        let value: Value = serde_json::from_str(text).ok()?;
+        if value.get("version").is_some() { serde_json::from_value(value).ok() } else { Self::of_earlier_reboot(value) }
+    }
+
+    /// Converts `/var/lib/quorate/reboot` of an earlier release. Its content is the `data` of a reboot.
+    fn of_earlier_reboot(data: Value) -> Option<Self> {
+        let nodes = data.get("nodes")?.as_array()?.iter().filter_map(Value::as_str);
+        let update = data.get("update")?.as_bool()?.then_some("--update");
+        let resume = std::iter::once("reboot").chain(nodes).chain(update).collect::<Vec<_>>().join(" ");
+        Some(Self {
+            version: Self::VERSION,
+            name: "reboot".to_owned(),
+            stage: "reboot".to_owned(),
+            resume: Some(resume),
+            cancel: "reboot --cancel".to_owned(),
+            sequence: data.get("boots")?.as_array()?.len() as u64,
+            valid_seconds: Some(REBOOT_VALID_SECONDS),
+            data,
+        })
+    }
+}
+
+impl UnfinishedWorkflow {
+    /// Returns the newest of the hosts' copies, unless it has expired.
+    pub fn newest<'a>(copies: impl IntoIterator<Item = &'a StoredWorkflow>) -> Option<Self> {
+        let parse = |copy: &StoredWorkflow| {
+            Some(Self { record: WorkflowRecord::parse(&copy.text)?, age: copy.age.unsigned_abs() })
+        };
+        let valid = copies
+            .into_iter()
+            .filter_map(parse)
+            .filter(|copy| copy.record.valid_seconds.is_none_or(|limit| copy.age <= limit));
+        valid.max_by_key(|copy| copy.record.sequence)
+    }
+
+    /// Names the workflow and its stage.
+    pub fn description(&self) -> Message {
+        msg!("`quorate {name}` has not finished (stage: {stage})", name = self.record.name, stage = self.record.stage)
+    }
+
+    /// Names the commands that continue and cancel the workflow.
+    pub fn hint(&self) -> Message {
+        let cancel = &self.record.cancel;
+        match &self.record.resume {
+            _ if self.record.version > WorkflowRecord::VERSION => {
+                msg!(
+                    "A newer release of quorate has started it. Use that release to continue it, or to run `quorate {cancel}`."
+                )
+            }
+            Some(resume) => msg!(
+                "If it is no longer running, run `quorate {resume}` to continue it, or `quorate {cancel}` to cancel it."
+            ),
+            None => msg!(
+                "It may have passed its point of no return, so do not repeat it. If it is no longer running, run `quorate {cancel}` to clean up, then check the cluster's data."
+            ),
+        }
+    }
+
+    /// Returns the refusal of a command that conflicts with the workflow.
+    pub fn refusal(&self) -> Finding {
+        Finding::down("change.workflow", "cluster", self.description()).remedy(self.hint())
+    }
+}
+
+impl Serialize for UnfinishedWorkflow {
+    fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let WorkflowRecord { name, stage, resume, cancel, .. } = &self.record;
+        let command = |words: &String| format!("quorate {words}");
+        serde_json::json!({"name": name, "stage": stage, "continue": resume.as_ref().map(command), "cancel": command(cancel)})
+            .serialize(serializer)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn newest(copies: &[(i64, &str)]) -> Option<UnfinishedWorkflow> {
+        let copies: Vec<_> =
+            copies.iter().map(|(age, text)| StoredWorkflow { age: *age, text: (*text).to_owned() }).collect();
+        UnfinishedWorkflow::newest(&copies)
+    }
+
+    #[test]
+    fn the_newest_readable_copy_counts() {
+        let copy = |sequence| {
+            format!(r#"{{"version": 1, "name": "restore", "stage": "s{sequence}", "sequence": {sequence}}}"#)
+        };
+        assert_eq!(newest(&[(5, &copy(2)), (900_000, &copy(3)), (1, "{")]).unwrap().record.stage, "s3");
+        assert_eq!(newest(&[(1, "{"), (1, "[]")]), None);
+    }
+
+    #[test]
+    fn the_reboot_of_an_earlier_release_is_read_until_it_expires() {
+        let text = r#"{"nodes":["db01","db02"],"update":true,"boots":[["db02","old"]]}"#;
+        assert_eq!(newest(&[(-5, text)]).unwrap().record.resume.unwrap(), "reboot db01 db02 --update");
+        assert_eq!(newest(&[(30 * 86400, text)]), None);
+    }
+
+    #[test]
+    fn the_record_of_a_later_release_names_its_command() {
+        let text = r#"{"version": 2, "name": "migrate", "cancel": "migrate cancel", "other": []}"#;
+        assert!(
+            newest(&[(0, text)])
+                .unwrap()
+                .hint()
+                .english()
+                .contains("that release to continue it, or to run `quorate migrate cancel`")
+        );
+    }
+}

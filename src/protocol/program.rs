@@ -1,0 +1,175 @@
+//! The source code of the node program.
+
+use std::fmt::Write as _;
+use std::sync::LazyLock;
+
+use crate::cluster::sha256;
+
+/// The path of the installed copy. fapolicyd's rule for quorate's programs covers this directory.
+pub const INSTALLED: &str = "/opt/quorate/node/program.py";
+
+/// The code that imports the modules from memory.
+pub const LOADER: &str = include_str!("../../node/quorate_node/loader.py");
+
+/// The module of the service for replication slots.
+pub const SLOT_SERVICE: &str = include_str!("../../node/quorate_node/slots.py");
+
+macro_rules! files {
+    ($($name:literal,)*) => { &[$(($name, include_str!(concat!("../../node/quorate_node/", $name, ".py")))),*] };
+}
+
+/// The files of the package, except those with only types.
+const FILES: &[(&str, &str)] = files![
+    "__init__",
+    "archive_probe",
+    "backup/__init__",
+    "backup/access",
+    "backup/chain",
+    "backup/check",
+    "backup/gaps",
+    "backup/main",
+    "backup/pgbackrest",
+    "backup/push",
+    "backup/records",
+    "backup/rehearsal_schedule",
+    "backup/replica",
+    "backup/replica_choice",
+    "backup/repository",
+    "backup/requests",
+    "backup/rescue",
+    "backup/restore/__init__",
+    "backup/restore/directories",
+    "backup/restore/files",
+    "backup/restore/inspection",
+    "backup/restore/main",
+    "backup/restore/planning",
+    "backup/restore/privileges",
+    "backup/restore/progress",
+    "backup/restore/recovery",
+    "backup/restore/server",
+    "backup/restore/slots",
+    "backup/restore/space",
+    "backup/restore/steps",
+    "backup/restore/target",
+    "backup/restore/timelines",
+    "backup/restore_command",
+    "backup/schedule",
+    "backup/site",
+    "backup/spool",
+    "backup/sql",
+    "backup/take",
+    "backup/texts",
+    "backup/unarchived",
+    "backup/wal",
+    "certificates",
+    "client",
+    "etcd",
+    "etcd_control",
+    "haproxy",
+    "haproxy_control",
+    "haproxy_runtime",
+    "job_runner",
+    "jobs",
+    "log_causes",
+    "log_failures",
+    "log_locale",
+    "log_messages",
+    "log_reader",
+    "logs",
+    "main",
+    "measure",
+    "measure_child",
+    "network",
+    "patroni",
+    "patroni_child",
+    "patroni_control",
+    "postgresql",
+    "probe",
+    "process",
+    "rehearsal",
+    "resources",
+    "rest",
+    "runtime",
+    "serve",
+    "set_aside",
+    "shell",
+    "slots",
+    "startup",
+    "state",
+    "systemd",
+    "task",
+    "tls",
+    "unprivileged",
+];
+
+/// Returns the name and the source code of each module.
+pub fn modules() -> impl Iterator<Item = (String, &'static str)> {
+    let name = |file: &str| format!("quorate_node/{file}").trim_end_matches("/__init__").replace('/', ".");
+    FILES.iter().map(move |(file, source)| (name(file), *source))
+}
+
+/// Identifies the source code. A host uses stored bytecode only if it has this checksum.
+pub static CHECKSUM: LazyLock<String> = LazyLock::new(|| {
+    let parts = FILES.iter().flat_map(|(file, source)| [*file, *source]).chain([LOADER]);
+    sha256(parts.collect::<Vec<_>>().join("\0").as_bytes())
+});
+
+/// The first lines of the installed copy.
+const HEADER: &str = "\
+# Managed by quorate. Do not edit: `quorate apply` overwrites this file.
+# The node program. quorate's services and timers run its subcommands.
+";
+
+/// The text of the installed copy. Each module is a string, so that a subcommand compiles only the modules that it imports.
+pub static TEXT: LazyLock<String> = LazyLock::new(|| {
+    let mut text = format!("{HEADER}{LOADER}\n\nCHECKSUM = \"{}\"\nSOURCES = {{}}\n", *CHECKSUM);
+    for (name, source) in modules() {
+        let literal = source.replace('\\', r"\\").replace("'''", r"\'\'\'");
+        let _ = writeln!(text, "SOURCES[\"{name}\"] = '''\\\n{literal}'''");
+    }
+    text + "sys.meta_path.insert(0, Loader(SOURCES, CHECKSUM))\n"
+});
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+    use std::process::Command;
+
+    use super::*;
+
+    /// Runs the installed copy, followed by more code.
+    fn run(code: &str) -> String {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&file, format!("{}{code}", *TEXT)).unwrap();
+        let output = Command::new("python3").arg("-ISBXutf8").arg(file.path()).output().unwrap();
+        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+        String::from_utf8(output.stdout).unwrap()
+    }
+
+    #[test]
+    fn every_module_is_embedded() {
+        let separate = ["haproxy_watch", "loader", "messages", "task_messages", "backup/restore/records"];
+        let root = Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/node/quorate_node"));
+        let mut paths = vec![root.to_owned()];
+        while let Some(path) = paths.pop() {
+            paths.extend(std::fs::read_dir(&path).into_iter().flatten().map(|entry| entry.unwrap().path()));
+            if let Some(name) = path.strip_prefix(root).unwrap().to_str().unwrap().strip_suffix(".py") {
+                assert!(separate.contains(&name) || FILES.iter().any(|(file, _)| *file == name), "add {name} to FILES");
+            }
+        }
+    }
+
+    #[test]
+    fn the_installed_copy_has_the_unchanged_sources_and_can_import_them() {
+        let printed = run("for name in SOURCES: __import__(name); print(SOURCES[name], end='')");
+        assert_eq!(printed, modules().map(|(_, source)| source).collect::<String>());
+        assert!(LOADER.contains(&format!("INSTALLED = \"{INSTALLED}\"")));
+    }
+
+    #[test]
+    fn archiving_a_segment_loads_no_slow_module() {
+        let imports = "import quorate_node.main, quorate_node.backup.main, quorate_node.backup.push";
+        let slow = "{'re', 'json', 'typing', 'subprocess', 'enum', 'collections'}";
+        assert_eq!(run(&format!("{imports}; print(sorted({slow} & set(sys.modules)))")), "[]\n");
+    }
+}

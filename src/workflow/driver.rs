@@ -1,0 +1,328 @@
+//! Runs a workflow: the connections, the confirmation, the lock, the history, the record, and the undo after a failure.
+
+use std::cell::Cell;
+
+use super::stage::AnyStage;
+use super::{
+    Cause, Confirmation, Frontend, Hosts, Recording, Section, Session, StageKind, Stages, Workflow, WorkflowError,
+    record, session,
+};
+use crate::apply::operate::{approve_and_lock, plan_operation, remaining_findings};
+use crate::apply::record::{in_history, locked_and_recorded};
+use crate::apply::rollout::activate;
+use crate::apply::run::Run;
+use crate::apply::step::{label, stop_if_requested};
+use crate::apply::{ApplyError, Outcome, other_runs};
+use crate::cluster::Cluster;
+use crate::health::{UnfinishedWorkflow, WorkflowRecord};
+use crate::host::Fleet;
+use crate::message::ToMessage;
+use crate::observe::{Events, Observation, ObserveError, Operator, RunContext};
+use crate::plan::Action;
+
+/// Runs one workflow once.
+pub struct Driver<'a, F> {
+    cluster: &'a Cluster,
+    operator: &'a Operator,
+    context: Option<&'a RunContext<'a>>,
+    events: &'a Events,
+    frontend: &'a F,
+    /// The sequence number of the newest record that this run has read or written.
+    sequence: Cell<u64>,
+    /// Whether the hosts have a record that this run must delete at its end.
+    owns_record: Cell<bool>,
+    has_passed_point_of_no_return: Cell<bool>,
+    is_declined: Cell<bool>,
+}
+
+impl<'a, F> Driver<'a, F> {
+    /// Creates a driver. Only a workflow with a planned section needs `context`, so the others work without the secrets.
+    pub fn new(
+        cluster: &'a Cluster,
+        operator: &'a Operator,
+        context: Option<&'a RunContext<'a>>,
+        events: &'a Events,
+        frontend: &'a F,
+    ) -> Self {
+        let (sequence, owns_record, has_passed_point_of_no_return, is_declined) = Default::default();
+        Self {
+            cluster,
+            operator,
+            context,
+            events,
+            frontend,
+            sequence,
+            owns_record,
+            has_passed_point_of_no_return,
+            is_declined,
+        }
+    }
+
+    /// Runs the stages that are not complete. Returns the outcome of the planned section, if there is one.
+    pub async fn run<W: Workflow>(&self, workflow: &mut W) -> Result<Outcome, W::Error>
+    where
+        F: Frontend<W>,
+    {
+        let (sections, mut outcome) = (workflow.sections(), Outcome::UNCHANGED);
+        for (index, section) in sections.iter().enumerate() {
+            match Box::pin(self.run_section(workflow, section, index + 1 == sections.len())).await {
+                Ok(result) => outcome = result.unwrap_or(outcome),
+                Err(error) => {
+                    if index > 0 || self.owns_record.get() {
+                        Box::pin(self.abandon(workflow)).await;
+                    }
+                    return Err(error);
+                }
+            }
+        }
+        Ok(outcome)
+    }
+
+    /// Undoes the unlocked stages of a run that has failed or was stopped, and deletes its record unless work remains. Errors are
+    /// ignored, because the command that cancels the workflow repeats this work.
+    pub async fn abandon<W: Workflow>(&self, workflow: &mut W)
+    where
+        F: Frontend<W>,
+    {
+        let Ok(fleet) = self.frontend.connect(Hosts::Reachable).await else { return };
+        let earlier = record::read(&fleet, false).await.ok().flatten().filter(|found| found.record.name == W::NAME);
+        let session = self.session(&fleet, earlier.as_ref());
+        let cause = if self.is_declined.get() { Cause::Declined } else { Cause::LaterFailure };
+        for section in workflow.sections().iter().rev().filter(|_| !self.has_passed_point_of_no_return.get()) {
+            let Section::Unlocked(_, stages) = section else { continue };
+            for stage in stages.0.iter().rev() {
+                let _ = stage.undo(workflow, &session, cause).await;
+            }
+        }
+        let is_own = earlier.as_ref().is_some_and(|found| found.record.sequence <= self.sequence.get());
+        let may_delete = is_own && self.owns_record.get() && workflow.recording() != Recording::Deleted;
+        if may_delete && fleet.left_out().is_empty() && !workflow.is_unfinished(&session).await {
+            let _ = record::delete(&fleet).await;
+        }
+        fleet.close().await;
+    }
+
+    async fn run_section<W: Workflow>(
+        &self,
+        workflow: &mut W,
+        section: &Section<W>,
+        is_last: bool,
+    ) -> Result<Option<Outcome>, W::Error>
+    where
+        F: Frontend<W>,
+    {
+        if let Section::Locked { question, .. } = section
+            && let Some(question) = question(workflow)
+        {
+            self.confirm(Confirmation::Question(question)).await?;
+        }
+        let hosts = match section {
+            Section::Unlocked(hosts, _) | Section::Locked { hosts, .. } => *hosts,
+            Section::Planned { .. } => Hosts::All,
+        };
+        let mut fleet = self.frontend.connect(hosts).await?;
+        let run_list = async |workflow: &mut W, fleet: &Fleet, stages: &Stages<W>| {
+            let earlier = self.read_record(workflow, fleet, hosts).await?;
+            self.run_stages(workflow, &self.session(fleet, earlier.as_ref()), stages).await?;
+            Ok(self.finish(fleet, is_last).await?)
+        };
+        let result = match section {
+            Section::Unlocked(_, stages) => run_list(workflow, &fleet, stages).await.map(|()| None),
+            Section::Locked { action, stages, .. } => {
+                let work = async |fleet: &Fleet| run_list(workflow, fleet, stages).await;
+                locked_and_recorded(self.operator, &mut fleet, action, W::Error::code, work).await.map(|()| None)
+            }
+            Section::Planned { operation, is_confirmed, stages, afterwards } => {
+                let planned = async {
+                    let (context, asked) = self.context.zip(operation(workflow)).ok_or_else(session::out_of_order)?;
+                    let (operation, observation) = plan_operation(context, &fleet, self.events, &asked).await?;
+                    let approve = async |observation: &Observation| {
+                        self.confirm(Confirmation::Plan {
+                            operation: &operation,
+                            observation,
+                            is_confirmed: *is_confirmed,
+                        })
+                        .await
+                    };
+                    let perform = async |run: &Run<'_>, run_id: &str| {
+                        let outcome = self.perform_plan(workflow, run, run_id, *stages, afterwards).await?;
+                        self.finish(run.fleet, is_last).await.map(|()| Some(outcome))
+                    };
+                    approve_and_lock(context, &mut fleet, self.events, &operation, observation, approve, perform).await
+                };
+                Box::pin(planned).await.map_err(W::Error::from)
+            }
+        };
+        fleet.close().await;
+        result
+    }
+
+    /// Performs the actions of an approved plan one at a time, and verifies the cluster.
+    async fn perform_plan<W: Workflow>(
+        &self,
+        workflow: &mut W,
+        run: &Run<'_>,
+        run_id: &str,
+        stages_of: fn(&Action) -> Stages<W>,
+        afterwards: &Stages<W>,
+    ) -> Result<Outcome, ApplyError>
+    where
+        F: Frontend<W>,
+    {
+        let earlier = self.read_record(workflow, run.fleet, Hosts::All).await?;
+        let session = Session { observation: Some(run.observation), ..self.session(run.fleet, earlier.as_ref()) };
+        let actions = async {
+            for action in &run.observation.plan.actions {
+                stop_if_requested(self.events)?;
+                let stages = stages_of(action);
+                if stages.0.is_empty() {
+                    Box::pin(activate::run_action(run, run_id, action)).await?;
+                } else {
+                    let work = self.run_stages(workflow, &session, &stages);
+                    self.events.action(&action.id, label(action), work).await.map_err(W::Error::into_action_error)?;
+                }
+            }
+            Ok(())
+        };
+        in_history(run, run_id, None, activate::activating(run, actions)).await?;
+        let findings = remaining_findings(run).await?;
+        self.run_stages(workflow, &session, afterwards).await.map_err(W::Error::into_action_error)?;
+        Ok(Outcome { changed: true, findings, ..Outcome::UNCHANGED })
+    }
+
+    /// Runs a list of stages. After a failure before the point of no return, it undoes those that have started, the last one first.
+    async fn run_stages<W: Workflow>(
+        &self,
+        workflow: &mut W,
+        session: &Session<'_>,
+        stages: &Stages<W>,
+    ) -> Result<(), W::Error>
+    where
+        F: Frontend<W>,
+    {
+        for (index, stage) in stages.0.iter().enumerate() {
+            let result = self.run_stage(workflow, session, stage.as_ref()).await;
+            for report in workflow.take_reports() {
+                self.frontend.show(report).await;
+            }
+            if result.is_err() && !self.has_passed_point_of_no_return.get() {
+                stage.undo(workflow, session, Cause::OwnFailure).await?;
+                for earlier in stages.0.iter().take(index).rev() {
+                    earlier.undo(workflow, session, Cause::LaterFailure).await?;
+                }
+            }
+            result?;
+        }
+        Ok(())
+    }
+
+    async fn run_stage<W: Workflow>(
+        &self,
+        workflow: &mut W,
+        session: &Session<'_>,
+        stage: &dyn AnyStage<W>,
+    ) -> Result<(), W::Error>
+    where
+        F: Frontend<W>,
+    {
+        if stage.is_complete(workflow, session).await? {
+            return Ok(());
+        }
+        let (name, kind, title) = stage.describe();
+        match kind {
+            // If this fails, `finish` tries again.
+            StageKind::Closing => drop(self.delete_record(session.fleet).await),
+            StageKind::Check => {}
+            // The record of the point of no return stays valid, and a failure to write must not stop the remaining stages.
+            _ if self.has_passed_point_of_no_return.get() => {}
+            StageKind::Change | StageKind::PointOfNoReturn => {
+                self.write_record(workflow, session.fleet, name, kind).await?;
+            }
+        }
+        self.frontend.at_boundary(name);
+        match title {
+            Some(title) => self.events.step("", title.to_message(), stage.run(workflow, session)).await?,
+            None => stage.run(workflow, session).await?,
+        }
+        if kind == StageKind::PointOfNoReturn {
+            self.has_passed_point_of_no_return.set(true);
+        }
+        self.frontend.at_boundary(name);
+        Ok(())
+    }
+
+    async fn confirm<W: Workflow>(&self, confirmation: Confirmation<'_>) -> Result<(), ApplyError>
+    where
+        F: Frontend<W>,
+    {
+        let answer = self.frontend.confirm(confirmation).await;
+        self.is_declined.set(matches!(answer, Err(ApplyError::Declined)));
+        answer
+    }
+
+    fn session<'s>(&'s self, fleet: &'s Fleet, earlier: Option<&'s UnfinishedWorkflow>) -> Session<'s> {
+        Session { cluster: self.cluster, fleet, events: self.events, earlier, context: self.context, observation: None }
+    }
+
+    /// Returns the record of this workflow. Refuses to continue if another workflow is unfinished.
+    async fn read_record<W: Workflow>(
+        &self,
+        workflow: &W,
+        fleet: &Fleet,
+        hosts: Hosts,
+    ) -> Result<Option<UnfinishedWorkflow>, ApplyError> {
+        let recording = workflow.recording();
+        if recording == Recording::None || self.has_passed_point_of_no_return.get() {
+            return Ok(None);
+        }
+        let Some(found) = record::read(fleet, hosts == Hosts::All).await? else { return Ok(None) };
+        if found.record.name == W::NAME && found.record.version <= WorkflowRecord::VERSION {
+            self.sequence.set(found.record.sequence.max(self.sequence.get()));
+            self.owns_record.set(self.owns_record.get() || recording == Recording::Deleted);
+            return Ok(Some(found));
+        }
+        if recording == Recording::Deleted && found.record.name != W::NAME {
+            return Ok(None);
+        }
+        // The other workflow may be running. This run's own lock says nothing about that.
+        let holder = if fleet.is_locked() { None } else { other_runs::lock_holder(fleet).await };
+        Err(holder.unwrap_or_else(|| ObserveError::Refused(vec![found.refusal()]).into()))
+    }
+
+    async fn write_record<W: Workflow>(
+        &self,
+        workflow: &W,
+        fleet: &Fleet,
+        stage: &str,
+        kind: StageKind,
+    ) -> Result<(), ApplyError> {
+        let Recording::Kept { resume, cancel, valid_seconds, data } = workflow.recording() else { return Ok(()) };
+        self.sequence.set(self.sequence.get().saturating_add(1));
+        self.owns_record.set(true);
+        let record = WorkflowRecord {
+            version: WorkflowRecord::VERSION,
+            name: W::NAME.to_owned(),
+            stage: stage.to_owned(),
+            resume: (kind != StageKind::PointOfNoReturn).then_some(resume),
+            cancel: cancel.to_owned(),
+            sequence: self.sequence.get(),
+            valid_seconds,
+            data,
+        };
+        record::write(fleet, &record).await
+    }
+
+    async fn delete_record(&self, fleet: &Fleet) -> Result<(), ApplyError> {
+        if self.owns_record.get() {
+            record::delete(fleet).await?;
+            self.owns_record.set(false);
+        }
+        Ok(())
+    }
+
+    /// Deletes the record after the last section. Past the point of no return, an error would only invite the user to repeat the command.
+    async fn finish(&self, fleet: &Fleet, is_last: bool) -> Result<(), ApplyError> {
+        let deleted = if is_last { self.delete_record(fleet).await } else { Ok(()) };
+        if self.has_passed_point_of_no_return.get() { Ok(()) } else { deleted }
+    }
+}
