@@ -36,6 +36,11 @@ impl ComponentName {
         matches!(self, Self::Firewalld | Self::Ufw | Self::Nftables)
     }
 
+    /// Returns the components that run in a unit of their own name, which a package may also provide.
+    pub fn services() -> impl Iterator<Item = Self> {
+        Self::ALL.into_iter().filter(|name| name.unit() == format!("{name}.service"))
+    }
+
     /// Returns the name as its own project writes it.
     pub const fn title(self) -> &'static str {
         match self {
@@ -175,9 +180,10 @@ impl ComponentName {
 }
 
 impl NodeRole {
-    /// Returns the roles of a node for which the inventory lists none.
+    /// Returns the roles of a node for which the inventory lists none. A new role must not be added here, because existing
+    /// inventories would then get it.
     pub fn defaults(has_vip: bool) -> BTreeSet<Self> {
-        Self::ALL.into_iter().filter(|role| has_vip || *role != Self::VipCandidate).collect()
+        [Self::Voter, Self::Database, Self::Proxy].into_iter().chain(has_vip.then_some(Self::VipCandidate)).collect()
     }
 
     /// Returns the component that names this role in the inventory.

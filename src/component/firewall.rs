@@ -4,8 +4,19 @@ use std::net::IpAddr;
 
 use serde::Serialize;
 
-use crate::cluster::{Cluster, ComponentName, Endpoint, Monitoring, Node};
+use crate::cluster::{Cluster, ComponentName, Monitoring, Node};
 use crate::component::templates::TemplateError;
+
+/// Traffic that a component receives.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Traffic {
+    /// A TCP port that the other nodes use.
+    FromNodes(u16),
+    /// A TCP port that clients use.
+    FromClients(u16),
+    /// VRRP advertisements.
+    Vrrp,
+}
 
 /// The ports and protocols of one node, and the addresses that may use them.
 #[derive(Serialize)]
@@ -33,9 +44,14 @@ pub(super) struct Openings<'a> {
 impl<'a> Openings<'a> {
     /// Returns the openings of a node.
     pub(super) fn of(cluster: &'a Cluster, node: &Node) -> Self {
-        let internal = Endpoint::BETWEEN_NODES.into_iter().filter(|endpoint| node.runs(endpoint.component()));
-        let haproxy = &cluster.haproxy;
-        let client_ports = [haproxy.primary_port, haproxy.replica_port].into_iter().chain(haproxy.health_port);
+        let (mut ports, mut client_ports, mut vrrp) = (Vec::new(), Vec::new(), false);
+        for traffic in super::all().filter(|component| node.runs(component.name)).flat_map(|component| (component.traffic)(cluster)) {
+            match traffic {
+                Traffic::FromNodes(port) => ports.push(port),
+                Traffic::FromClients(port) => client_ports.push(port),
+                Traffic::Vrrp => vrrp = true,
+            }
+        }
         let metrics_port = |component| cluster.metrics_address(component, node).map(|address| address.port());
         let mut metrics_ports: Vec<u16> = Cluster::WITH_METRICS.into_iter().filter_map(metrics_port).collect();
         metrics_ports.sort_unstable();
@@ -43,9 +59,9 @@ impl<'a> Openings<'a> {
             nodes: cluster.nodes.iter().map(|node| node.address).collect(),
             ipv6: cluster.is_ipv6(),
             allow_from: &cluster.firewall.allow_from,
-            ports: internal.map(|endpoint| cluster.port(endpoint)).collect(),
-            client_ports: client_ports.filter(|_| node.runs(ComponentName::Haproxy)).collect(),
-            vrrp: node.runs(ComponentName::Keepalived),
+            ports,
+            client_ports,
+            vrrp,
             monitors: &cluster.monitoring.allow_from,
             metrics_ports,
             etcd_metrics_port: metrics_port(ComponentName::Etcd),

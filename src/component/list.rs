@@ -1,5 +1,6 @@
 //! The list of components. Each entry says which of the [traits](super::traits) a component implements.
 
+use super::firewall::Traffic;
 use super::releases::Fault;
 use super::rules::Rule;
 use super::traits::{Health, HostChecks, Render, Rollout, ServiceStatus};
@@ -21,6 +22,10 @@ pub struct Component {
     pub service: Option<&'static dyn ServiceStatus>,
     /// The preflight checks.
     pub host_checks: Option<&'static dyn HostChecks>,
+    /// Returns the traffic that a node with the component must accept. All three firewalls render their rules from it.
+    pub traffic: fn(&Cluster) -> Vec<Traffic>,
+    /// The option with which its program prints its version. `quorate reboot` uses it to test that the program can still start.
+    pub version_option: Option<&'static str>,
     /// The built-in templates of its files.
     pub templates: &'static [Template],
     /// The files that `quorate apply` keeps on a host when the inventory no longer requires them.
@@ -53,6 +58,8 @@ impl Component {
             health: None,
             service: None,
             host_checks: None,
+            traffic: |_| Vec::new(),
+            version_option: None,
             templates: &[],
             retained_files: &[],
             rules: &[],

@@ -55,6 +55,7 @@ pub use desired::{
 };
 pub use etcd::verb as store;
 pub use finding_kind::{Ends, FindingKind, Names, finding_kind, finding_kinds};
+pub use firewall::Traffic;
 pub use former::{ask_for_versions, versions};
 pub use gate::{Gate, KeepsRunning, Moment};
 pub use haproxy::asks_as_patroni_speaks;

@@ -34,7 +34,7 @@ pub struct Offer {
 }
 
 impl Offer {
-    /// Reads what `Platform::offer_script` prints.
+    /// Reads what `PackageManager::offer_script` prints.
     pub fn parse(answer: &str) -> Option<Self> {
         let mut fields = answer.trim_end_matches('\n').split('\t');
         let (installed, offered) = (fields.next()?.to_owned(), fields.next()?.to_owned());

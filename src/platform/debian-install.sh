@@ -20,7 +20,8 @@ trap 'rm -f "$log" "$preset" "${made_policy:-$log}"' EXIT
 umask 022
 # A new package enables its unit unless a preset says otherwise. If the run then ends early, the next boot would start the daemon with the
 # package's own configuration. Units that are enabled already stay so.
-mkdir -p "${preset%/*}" && printf 'disable %s.service\n' etcd patroni haproxy keepalived >"$preset" || exit 1
+# shellcheck disable=SC2086,SC2154 # a list from the line before this script
+mkdir -p "${preset%/*}" && printf 'disable %s\n' $service_units >"$preset" || exit 1
 case " $*" in
 *" postgresql"*)
     # Read when postgresql-NN is configured: without it a stray cluster "main" is made, takes the port and starts at boot.

@@ -1,7 +1,9 @@
 //! Debian 11, 12 and 13; what Ubuntu has in common with them.
 
-use super::{Archive, AutomaticUpdates, ETCD, KEEPALIVED, PATRONI, PGDG, Platform};
-use crate::cluster::{Daemon, Os, PackageSource, Version};
+use std::sync::LazyLock;
+
+use super::{Archive, AutomaticUpdates, ETCD, KEEPALIVED, PATRONI, PGDG, Bundles, Daemons, PackageManager, PostgresqlLayout};
+use crate::cluster::{ComponentName, Daemon, Os, PackageSource, Version};
 
 /// Home folder of the account `postgres`.
 pub(super) const POSTGRES_HOME: &str = "/var/lib/postgresql";
@@ -67,7 +69,18 @@ pub(super) fn release(os: &Os) -> Option<&'static Release> {
     }
 }
 
-impl Platform for Release {
+/// Returns the script that consists of these parts and `debian-install.sh`, which needs the units of the components' packages.
+macro_rules! installing {
+    ($($part:expr),+) => {{
+        static SCRIPT: LazyLock<String> = LazyLock::new(|| {
+            let units: Vec<String> = ComponentName::services().map(ComponentName::unit).collect();
+            format!("service_units='{}'\n{}", units.join(" "), concat!($($part),+, include_str!("debian-install.sh")))
+        });
+        &SCRIPT
+    }};
+}
+
+impl PostgresqlLayout for Release {
     fn postgresql_versions(&self, source: PackageSource) -> &'static [u16] {
         match source {
             PackageSource::Distribution => self.postgresql,
@@ -129,7 +142,9 @@ impl Platform for Release {
     fn postgres_home(&self) -> &'static str {
         POSTGRES_HOME
     }
+}
 
+impl Daemons for Release {
     fn proven_version(&self, daemon: Daemon) -> Version {
         match daemon {
             Daemon::Etcd => ETCD,
@@ -183,6 +198,16 @@ impl Platform for Release {
         }
     }
 
+    fn python(&self) -> &'static str {
+        "/usr/bin/python3"
+    }
+
+    fn systemd_version(&self) -> u16 {
+        self.systemd
+    }
+}
+
+impl PackageManager for Release {
     fn package_query(&self) -> &'static str {
         r#"dpkg-query -W -f '${Package} ${db:Status-Status}\n' "$@""#
     }
@@ -197,7 +222,7 @@ impl Platform for Release {
     }
 
     fn install_script(&self) -> &'static str {
-        concat!(include_str!("debian-apt.sh"), include_str!("debian-install.sh"))
+        installing!(include_str!("debian-apt.sh"))
     }
 
     fn offer_script(&self) -> &'static str {
@@ -209,23 +234,19 @@ impl Platform for Release {
         )
     }
 
+    fn upgrade_script(&self) -> &'static str {
+        installing!(
+            include_str!("debian-apt.sh"),
+            include_str!("debian-siblings.sh"),
+            include_str!("debian-upgrade.sh"))
+    }
+
     fn os_update_script(&self) -> &'static str {
-        concat!(
+        installing!(
             include_str!("os-update.sh"),
             include_str!("debian-apt.sh"),
             include_str!("debian-siblings.sh"),
-            include_str!("debian-os-update.sh"),
-            include_str!("debian-install.sh")
-        )
-    }
-
-    fn upgrade_script(&self) -> &'static str {
-        concat!(
-            include_str!("debian-apt.sh"),
-            include_str!("debian-siblings.sh"),
-            include_str!("debian-upgrade.sh"),
-            include_str!("debian-install.sh")
-        )
+            include_str!("debian-os-update.sh"))
     }
 
     fn reach_script(&self) -> &'static str {
@@ -234,10 +255,6 @@ impl Platform for Release {
 
     fn forecast_script(&self) -> &'static str {
         concat!(include_str!("forecast.sh"), include_str!("apt-forecast.sh"))
-    }
-
-    fn bundle_forecast_script(&self) -> &'static str {
-        concat!(include_str!("debian-local.sh"), include_str!("forecast.sh"), include_str!("apt-forecast.sh"))
     }
 
     fn automatic_updates(&self) -> AutomaticUpdates {
@@ -255,15 +272,9 @@ impl Platform for Release {
     fn download_function(&self) -> &'static str {
         include_str!("debian-get.sh")
     }
+}
 
-    fn python(&self) -> &'static str {
-        "/usr/bin/python3"
-    }
-
-    fn systemd_version(&self) -> u16 {
-        self.systemd
-    }
-
+impl Bundles for Release {
     fn fetch_script(&self) -> &'static str {
         include_str!("debian-fetch.sh")
     }
@@ -276,7 +287,11 @@ impl Platform for Release {
         concat!(include_str!("debian-local.sh"), include_str!("debian-needs.sh"))
     }
 
+    fn bundle_forecast_script(&self) -> &'static str {
+        concat!(include_str!("debian-local.sh"), include_str!("forecast.sh"), include_str!("apt-forecast.sh"))
+    }
+
     fn bundle_install_script(&self) -> &'static str {
-        concat!(include_str!("debian-apt.sh"), include_str!("debian-local.sh"), include_str!("debian-install.sh"))
+        installing!(include_str!("debian-apt.sh"), include_str!("debian-local.sh"))
     }
 }

@@ -1,7 +1,7 @@
 //! RHEL 8, 9 and 10 and their rebuilds, with PostgreSQL from the PostgreSQL project's archive.
 
 use super::rhel8_python::{PYTHON_3_12, default_python};
-use super::{Archive, AutomaticUpdates, ETCD, KEEPALIVED, LibraryUser, PATRONI, PGDG, Platform};
+use super::{Archive, AutomaticUpdates, ETCD, KEEPALIVED, LibraryUser, PATRONI, PGDG, Bundles, Daemons, PackageManager, PostgresqlLayout};
 use crate::cluster::{Daemon, Os, PackageSource, Version};
 use crate::message::phrase;
 
@@ -96,7 +96,7 @@ pub(super) fn el8(python: Version) -> &'static Release {
     if python == PYTHON_3_12 { &EL8 } else { &EL8_WITH_PYTHON_3_11 }
 }
 
-impl Platform for Release {
+impl PostgresqlLayout for Release {
     fn postgresql_versions(&self, _: PackageSource) -> &'static [u16] {
         // The distribution's modules use other paths and units; only the project's own archive is supported.
         &[17, 18, 16, 15, 14, 13]
@@ -134,24 +134,6 @@ impl Platform for Release {
         })
     }
 
-    fn library_archive(&self, user: LibraryUser) -> Option<(Archive, &'static str)> {
-        let epel = Archive {
-            name: phrase!("the EPEL package repository (for libraries that pgBackRest or PostGIS needs)"),
-            base: "https://dl.fedoraproject.org/pub/epel",
-            mark: "/etc/yum.repos.d/epel.repo",
-            also_in_distribution: &[],
-            version_marker: "",
-            script: concat!(include_str!("rhel-transaction.sh"), include_str!("rhel-epel.sh")),
-        };
-        let requirement = match user {
-            LibraryUser::Pgbackrest => "libssh2",
-            // RHEL 8 may offer 1.8, which has neither ECDSA keys nor SHA-256 fingerprints.
-            LibraryUser::PgbackrestWithSftp => "libssh2 >= 1.9",
-            LibraryUser::Postgis => "hdf5",
-        };
-        Some((epel, requirement))
-    }
-
     fn locale_package(&self, language: &str) -> String {
         format!("glibc-langpack-{language}")
     }
@@ -172,6 +154,26 @@ impl Platform for Release {
         POSTGRES_HOME
     }
 
+    fn library_archive(&self, user: LibraryUser) -> Option<(Archive, &'static str)> {
+        let epel = Archive {
+            name: phrase!("the EPEL package repository (for libraries that pgBackRest or PostGIS needs)"),
+            base: "https://dl.fedoraproject.org/pub/epel",
+            mark: "/etc/yum.repos.d/epel.repo",
+            also_in_distribution: &[],
+            version_marker: "",
+            script: concat!(include_str!("rhel-transaction.sh"), include_str!("rhel-epel.sh")),
+        };
+        let requirement = match user {
+            LibraryUser::Pgbackrest => "libssh2",
+            // RHEL 8 may offer 1.8, which has neither ECDSA keys nor SHA-256 fingerprints.
+            LibraryUser::PgbackrestWithSftp => "libssh2 >= 1.9",
+            LibraryUser::Postgis => "hdf5",
+        };
+        Some((epel, requirement))
+    }
+}
+
+impl Daemons for Release {
     fn proven_version(&self, daemon: Daemon) -> Version {
         match daemon {
             Daemon::Etcd => ETCD,
@@ -200,10 +202,6 @@ impl Platform for Release {
         self.changing_openssl.then_some("openssl-libs")
     }
 
-    fn version_query(&self) -> &'static str {
-        r#"rpm -q --qf '%{VERSION}\n' -- "$1""#
-    }
-
     fn daemon_packages(&self, daemon: Daemon) -> &'static [&'static str] {
         match daemon {
             Daemon::Etcd => &["etcd"],
@@ -223,6 +221,11 @@ impl Platform for Release {
         }
     }
 
+    fn archive_packages(&self) -> &'static [&'static str] {
+        // A minimal host has none.
+        &["tar"]
+    }
+
     fn build_packages(&self, daemon: Daemon) -> &'static [&'static str] {
         match daemon {
             // curl and a Python are there: dnf needs both.
@@ -234,9 +237,8 @@ impl Platform for Release {
         }
     }
 
-    fn archive_packages(&self) -> &'static [&'static str] {
-        // A minimal host has none.
-        &["tar"]
+    fn python(&self) -> &'static str {
+        self.python
     }
 
     fn packaged_python(&self) -> &'static str {
@@ -248,9 +250,19 @@ impl Platform for Release {
         matches!(daemon, Daemon::Haproxy | Daemon::Keepalived)
     }
 
+    fn systemd_version(&self) -> u16 {
+        self.systemd
+    }
+}
+
+impl PackageManager for Release {
     fn package_query(&self) -> &'static str {
         // A name that is not installed is told in the host's own language: only what carries our marker is a name.
         r#"rpm -q --qf '+%{NAME}\n' -- "$@" | sed -n 's/^+//p' | sort -u"#
+    }
+
+    fn version_query(&self) -> &'static str {
+        r#"rpm -q --qf '%{VERSION}\n' -- "$1""#
     }
 
     fn install_script(&self) -> &'static str {
@@ -265,6 +277,14 @@ impl Platform for Release {
         concat!(include_str!("matching.sh"), include_str!("rhel-repositories.sh"), include_str!("rhel-offer.sh"))
     }
 
+    fn upgrade_script(&self) -> &'static str {
+        concat!(
+            include_str!("rhel-transaction.sh"),
+            include_str!("rhel-repositories.sh"),
+            include_str!("rhel-upgrade.sh")
+        )
+    }
+
     fn os_update_script(&self) -> &'static str {
         concat!(
             include_str!("os-update.sh"),
@@ -274,24 +294,12 @@ impl Platform for Release {
         )
     }
 
-    fn upgrade_script(&self) -> &'static str {
-        concat!(
-            include_str!("rhel-transaction.sh"),
-            include_str!("rhel-repositories.sh"),
-            include_str!("rhel-upgrade.sh")
-        )
-    }
-
     fn reach_script(&self) -> &'static str {
         include_str!("rhel-reach.sh")
     }
 
     fn forecast_script(&self) -> &'static str {
         forecast_script!("rhel-repositories.sh")
-    }
-
-    fn bundle_forecast_script(&self) -> &'static str {
-        forecast_script!("rhel-local.sh")
     }
 
     fn automatic_updates(&self) -> AutomaticUpdates {
@@ -308,15 +316,9 @@ impl Platform for Release {
             no_reboot: "reboot=never",
         }
     }
+}
 
-    fn python(&self) -> &'static str {
-        self.python
-    }
-
-    fn systemd_version(&self) -> u16 {
-        self.systemd
-    }
-
+impl Bundles for Release {
     fn fetch_script(&self) -> &'static str {
         concat!(
             include_str!("rhel-transaction.sh"),
@@ -331,6 +333,10 @@ impl Platform for Release {
 
     fn bundle_needs_script(&self) -> &'static str {
         concat!(include_str!("rhel-local.sh"), include_str!("rhel-needs.sh"))
+    }
+
+    fn bundle_forecast_script(&self) -> &'static str {
+        forecast_script!("rhel-local.sh")
     }
 
     fn bundle_install_script(&self) -> &'static str {

@@ -1,4 +1,5 @@
 # Describes this host for the report of the self-test. Changes nothing.
+# Argument: the names of the components, separated by `|`.
 echo "os: $(sed -n 's/^PRETTY_NAME=//p' /etc/os-release | tr -d '"')"
 echo "kernel: $(uname -sr)"
 echo "architecture: $(uname -m)"
@@ -21,7 +22,7 @@ echo "packages:"
     # shellcheck disable=SC2016 # fields of dpkg-query
     dpkg-query -W -f '${db:Status-Status} ${Package} ${Version}\n' | sed -n 's/^installed //p'
 } 2>/dev/null |
-    grep -E '^((postgresql|pgbackrest|patroni|etcd|haproxy|keepalived|openssl|libssl|openssh|sudo|selinux-policy|libpq)[^ ]*|python3[.0-9]*|systemd|glibc|libc6|(rust-)?coreutils|fapolicyd|firewalld|needrestart|expat) ' |
+    grep -E '^(('"$1"'|openssl|libssl|openssh|sudo|selinux-policy|libpq)[^ ]*|python3[.0-9]*|systemd|glibc|libc6|(rust-)?coreutils|fapolicyd|needrestart|expat) ' |
     sort -u | sed 's/^/  /'
 echo "built by quorate:"
 for program in /opt/quorate/*; do

@@ -23,6 +23,7 @@ use crate::cluster::{
 };
 use crate::component::certificates::{self, Purpose};
 use crate::component::desired::{Account, Activation, DesiredNode, File, Service};
+use crate::component::firewall::Traffic;
 use crate::component::inputs::{NodeInputs, RenderError};
 use crate::component::parts::{self, directory};
 use crate::component::templates::{TemplateError, Templates, embedded};
@@ -54,6 +55,8 @@ pub(super) static COMPONENT: Component = Component {
     health: Some(&Etcd),
     service: Some(&Etcd),
     host_checks: Some(&Etcd),
+    traffic: |cluster| vec![Traffic::FromNodes(cluster.etcd.client_port), Traffic::FromNodes(cluster.etcd.peer_port)],
+    version_option: Some("--version"),
     data: Some(DataDirectory {
         path: |node| folder(node.inputs.cluster),
         search_paths: |cluster| vec![folder(cluster)],

@@ -28,6 +28,7 @@ use crate::cluster::{
 };
 use crate::component::certificates;
 use crate::component::desired::{Account, Activation, Desired, DesiredNode, File, Service, Trace};
+use crate::component::firewall::Traffic;
 use crate::component::inputs::{NodeInputs, RenderError};
 use crate::component::parts::{self, directory};
 use crate::component::templates::{TemplateError, Templates, embedded};
@@ -54,6 +55,11 @@ pub(super) static COMPONENT: Component = Component {
     health: Some(&Haproxy),
     service: Some(&Haproxy),
     host_checks: Some(&Haproxy),
+    traffic: |cluster| {
+let haproxy = &cluster.haproxy;
+[haproxy.primary_port, haproxy.replica_port].into_iter().chain(haproxy.health_port).map(Traffic::FromClients).collect()
+},
+    version_option: Some("-v"),
     known_bugs: releases::FAULTS,
     recommended_releases: releases::RECOMMENDED,
     templates: embedded![

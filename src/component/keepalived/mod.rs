@@ -18,6 +18,7 @@ use crate::cluster::{
 };
 use crate::component::desired::{Account, Activation, Check, DesiredNode, File, Service, Trace};
 use crate::component::haproxy::{MONITOR_URI, STOP_FILE};
+use crate::component::firewall::Traffic;
 use crate::component::inputs::{NodeInputs, RenderError};
 use crate::component::parts::{self, directory};
 use crate::component::templates::{TemplateError, Templates, embedded};
@@ -38,6 +39,8 @@ pub(super) static COMPONENT: Component = Component {
     health: Some(&Keepalived),
     service: Some(&Keepalived),
     host_checks: Some(&Keepalived),
+    traffic: |_| vec![Traffic::Vrrp],
+    version_option: Some("--version"),
     keeps_running: Some(KeepsRunning::Vip),
     known_bugs: releases::FAULTS,
     templates: embedded![

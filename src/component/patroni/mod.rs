@@ -43,6 +43,7 @@ use crate::cluster::{
 };
 use crate::component::certificates::Purpose;
 use crate::component::desired::{DesiredNode, Program, Service, Trace};
+use crate::component::firewall::Traffic;
 use crate::component::inputs::{NodeInputs, RenderError};
 use crate::component::parts::{self, directory};
 use crate::component::templates::{Templates, embedded};
@@ -72,6 +73,8 @@ pub(super) static COMPONENT: Component = Component {
     health: Some(&Patroni),
     service: Some(&Patroni),
     host_checks: Some(&Patroni),
+    traffic: |cluster| vec![Traffic::FromNodes(cluster.patroni.port), Traffic::FromNodes(cluster.postgresql.port)],
+    version_option: Some("--version"),
     keeps_running: Some(KeepsRunning::Database),
     known_bugs: releases::FAULTS,
     recommended_releases: releases::RECOMMENDED,

@@ -129,7 +129,7 @@ pub fn role_mark(salt: &str, statements: &str) -> String {
 }
 
 /// The script; everything variable comes in its arguments. `packages` is the family's query: see
-/// `Platform::package_query`.
+/// `PackageManager::package_query`.
 pub fn script(packages: &str) -> String {
     let mut script = String::from(sections::PRELUDE);
     let _ = write!(script, "packages() {{ {packages}\n}}\n{}", include_str!("state.sh"));

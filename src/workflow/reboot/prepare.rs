@@ -11,6 +11,7 @@ use crate::apply::step::step;
 use crate::apply::wait::health;
 use crate::apply::{ApplyError, call, service};
 use crate::cluster::{NodeName, NodeRole};
+use crate::component;
 use crate::component::checks::startup;
 use crate::host::{Command, Host};
 use crate::message::msg;
@@ -69,7 +70,8 @@ async fn check_programs(run: &Run<'_>, host: &Host) -> Result<(), ApplyError> {
     let services = run.observation.desired.nodes.get(&host.name).into_iter().flat_map(|node| &node.services);
     let title = msg!("checking that the services would start again");
     let check = Command::new("check-programs", title, include_str!("check-programs.sh"));
-    step(run.events, host, check.args(services.map(|service| service.unit.as_str()))).await.map(drop)
+    let tests = services.filter_map(|service| Some([service.component.as_str(), component::of(service.component).version_option?]));
+    step(run.events, host, check.args(tests.flatten())).await.map(drop)
 }
 
 /// Plans the reboot of one host for the current state of the cluster, and waits until no check refuses it.
