@@ -119,13 +119,6 @@ pub(super) async fn vip_holders(fleet: &Fleet, cluster: &Cluster) -> Result<Vec<
     Ok(texts.into_iter().filter(|(_, text)| text.contains(&vip)).map(|(node, _)| node).collect())
 }
 
-/// Causes or ends a failure on a node. `action` is the argument of `fault.sh`.
-pub(super) async fn fault(host: &Host, action: &str) -> Result<(), Error> {
-    let step = msg!("stopping or starting a service ({action})");
-    let command = Command::new("self-test-fault", step, include_str!("fault.sh")).arg(action);
-    run(host, &command.timeout(Duration::from_secs(180))).await.map(drop)
-}
-
 /// Mounts or removes the temporary backup repository on the database nodes. `action` is the first argument of `repository.sh`.
 pub(super) async fn temporary_repository(
     fleet: &Fleet,

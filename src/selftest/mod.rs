@@ -21,7 +21,7 @@ pub use error::Error;
 pub use figures::Figures;
 pub use report::{Outcome, Step, StepResult};
 pub use run::SelfTest;
-pub use scenario::{Fault, Scenario};
+pub use scenario::Scenario;
 pub use workspace::{Backups, Settings};
 
 use std::time::{Duration, Instant};

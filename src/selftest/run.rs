@@ -8,8 +8,9 @@ use std::time::{Duration, Instant};
 use super::error::last_lines;
 use super::report::{Report, without_url_logins};
 use super::workspace::{ROLE, Workspace, temporary_repository};
-use super::{Backups, Deadline, Error, Fault, Login, Outcome, Scenario, Settings, Step, StepResult, hosts};
-use crate::cluster::{Cluster, Secret, SecretName, Secrets, Watchdog, exit};
+use super::{Backups, Deadline, Error, Login, Outcome, Scenario, Settings, Step, StepResult, hosts};
+use crate::cluster::{Cluster, Secret, SecretName, Secrets, exit};
+use crate::health::drill::Drill;
 use crate::host::{Fleet, random_hex};
 use crate::message::{Message, ToMessage, msg};
 
@@ -167,10 +168,10 @@ impl SelfTest {
                 self.scenario.rolling_restart(PARAMETER, &value.to_string()).await
             }
             Step::Failover => {
-                let has_watchdog = self.scenario.cluster.patroni.watchdog != Watchdog::Off;
-                self.scenario.failover(if has_watchdog { Fault::PostgresqlCrash } else { Fault::Crash }).await
+                self.scenario.drill(Drill::KillPostgresql).await?;
+                self.scenario.drill(Drill::StopPatroni).await
             }
-            Step::Vip => self.scenario.move_vip().await,
+            Step::Vip => self.scenario.drill(Drill::StopHaproxy).await,
             Step::Backup => self.backup().await,
             Step::Restore => self.scenario.restore().await,
             Step::Destroy => self.destroy().await,

@@ -9,22 +9,10 @@ use std::time::Duration;
 use super::client::{Client, Login, Writer};
 use super::command::{Finished, Runner};
 use super::{Deadline, Error, Figures, hosts};
-use crate::cluster::{Cluster, Durability, Endpoint, NodeName, NodeRole, exit, words};
+use crate::cluster::{Cluster, Durability, Endpoint, NodeName, exit};
+use crate::health::drill::Drill;
 use crate::host::{Fleet, Host};
 use crate::message::{Message, msg};
-
-words! {
-    /// The way in which the leader fails.
-    #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-    pub enum Fault {
-        /// Patroni and PostgreSQL are killed, so the leader lock must expire.
-        Crash = "crash",
-        /// PostgreSQL is killed, and Patroni is stopped. An armed watchdog would reset the host if Patroni were killed too.
-        PostgresqlCrash = "postgresql-crash",
-        /// Patroni is stopped, and shuts PostgreSQL down.
-        Stop = "stop",
-    }
-}
 
 /// Operates one cluster with quorate's commands, and checks the results as a client of the entry address.
 pub struct Scenario {
@@ -57,7 +45,7 @@ impl Scenario {
         let fleet = hosts::connect(&self.cluster).await?;
         let client = self.client(&fleet).await?;
         let writer = client.start_writer().await?;
-        self.finish_writes(&client, writer, false).await
+        self.finish_writes(&client, writer).await
     }
 
     /// Checks that a second plan is empty, and that a second `apply` touches no service or file.
@@ -84,51 +72,28 @@ impl Scenario {
             let found = direct.query(&format!("SHOW {parameter}")).await?;
             require(found == value, || msg!("{parameter} is {found} on {node}, but should be {value}"))?;
         }
-        self.finish_writes(&client, writer, false).await
+        self.finish_writes(&client, writer).await
     }
 
-    /// Makes the leader fail while a client writes. Checks that a replica is promoted and that the old leader rejoins.
-    pub async fn failover(&mut self, fault: Fault) -> Result<(), Error> {
-        let fleet = hosts::connect(&self.cluster).await?;
-        let observer = self.client(&fleet).await?;
-        let old = self.leader(&observer, None, Duration::from_secs(60)).await?;
-        let client = self.client_away_from(&fleet, Some(&old))?;
-        let writer = client.start_writer().await?;
-        hosts::fault(host(&fleet, &old)?, fault.as_str()).await?;
-        let leases = if fault == Fault::Stop { 2 } else { 4 };
-        let limit = Duration::from_secs(u64::from(self.cluster.timings.ttl) * leases);
-        let new = self.leader(&client, Some(&old), limit).await?;
-        let code = self.wait_for_finding("patroni.leader", new.as_str()).await?;
-        require(matches!(code, Some(exit::DEGRADED | exit::DOWN)), || {
-            msg!("`verify` did not report that Patroni is stopped on {old}")
-        })?;
-        hosts::fault(host(&fleet, &old)?, "rejoin").await?;
+    /// Runs a failure drill. With `durability: async`, lost rows are only reported.
+    pub async fn drill(&mut self, drill: Drill) -> Result<(), Error> {
+        // A drill starts only on a healthy cluster.
         self.verify().await?;
-        self.notes.push(match fault {
-            Fault::Crash => msg!("killed Patroni and PostgreSQL on {old}; {new} was promoted"),
-            Fault::PostgresqlCrash => msg!("killed PostgreSQL and stopped Patroni on {old}; {new} was promoted"),
-            Fault::Stop => msg!("stopped Patroni on {old}; {new} was promoted"),
-        });
-        let may_lose = fault != Fault::Stop && self.cluster.durability == Durability::Async;
-        self.finish_writes(&client, writer, may_lose).await
-    }
-
-    /// Stops HAProxy on the node that holds the VIP while a client writes, and checks that another node takes the VIP.
-    pub async fn move_vip(&mut self) -> Result<(), Error> {
-        let fleet = hosts::connect(&self.cluster).await?;
-        let old = self.vip_holder(&fleet, None).await?;
-        let proxy = host(&fleet, &old)?;
-        // This node does not get the VIP back, so its writes must cross the network afterwards. It has psql only as a database node.
-        let has_psql = self.cluster.has_role(&old, NodeRole::Database);
-        let client = if has_psql { self.client_on(proxy)? } else { self.client_away_from(&fleet, Some(&old))? };
-        let writer = client.start_writer().await?;
-        hosts::fault(proxy, "proxy-stop").await?;
-        let new = self.vip_holder(&fleet, Some(&old)).await?;
-        self.notes.push(msg!("stopped HAProxy on {old}; the VIP moved to {new}"));
-        self.wait_for_finding("sql.write", "cluster").await?;
-        self.finish_writes(&client, writer, false).await?;
-        hosts::fault(proxy, "proxy-start").await?;
-        self.verify().await
+        let result = self.runner.run(&["drill", "run", drill.as_str(), "--yes", "--json"], &[]).await?;
+        let Some(record) = result.records().find(|record| record["type"] == "drill") else {
+            result.success()?;
+            return Err(Error::Unexpected(msg!("the drill {drill} has no result")));
+        };
+        let number = |field: &str| record[field].as_u64().unwrap_or_default();
+        let (acknowledged, lost, gap) = (number("acknowledged_rows"), number("lost_rows"), number("write_outage_ms"));
+        self.notes.push(msg!("drill {drill} on {node}", node = record["node"].as_str().unwrap_or_default()));
+        self.notes.push(msg!("{acknowledged} writes were acknowledged, {lost} of them were lost; the longest pause was {gap} ms"));
+        let has_other_fault = ["findings", "two_writable"].iter().any(|field| record[field].as_array().is_none_or(|items| !items.is_empty()));
+        if lost > 0 && self.cluster.durability == Durability::Async && !has_other_fault && record["redundancy_ms"].is_number() {
+            self.notes.push(msg!("with `durability: async`, a failover can lose the latest commits"));
+            return Ok(());
+        }
+        result.success().map(drop)
     }
 
     /// Applies an inventory with backups while a client writes. Checks the automatic full backup, and takes an incremental one.
@@ -145,7 +110,7 @@ impl Scenario {
                 msg!("the repository has no backup of type {kind}")
             })?;
         }
-        self.finish_writes(&client, writer, false).await?;
+        self.finish_writes(&client, writer).await?;
         self.verify().await
     }
 
@@ -211,46 +176,19 @@ impl Scenario {
         self.runner.succeed(&["verify", "--wait", &self.health_timeout.as_secs().to_string()]).await.map(drop)
     }
 
-    /// Waits until `verify` reports a finding as ok, and returns its exit code. Only the last attempt is kept in the log.
-    async fn wait_for_finding(&mut self, id: &str, subject: &str) -> Result<Option<u8>, Error> {
-        let (deadline, logged) = (Deadline::after(Duration::from_secs(30)), self.runner.log.len());
-        loop {
-            self.runner.log.truncate(logged);
-            let result = self.runner.run(&["verify", "--json"], &[]).await?;
-            if result.records().any(|one| one["id"] == id && one["subject"] == subject && one["level"] == "ok") {
-                return Ok(result.code);
-            }
-            deadline.retry(msg!("the health check {id} to pass for {subject}")).await?;
-        }
-    }
-
-    /// Waits until the entry address routes to a writable server that is not on `except`, and returns its node.
-    async fn leader(&self, client: &Client, except: Option<&NodeName>, limit: Duration) -> Result<NodeName, Error> {
-        let deadline = Deadline::after(limit);
-        loop {
-            let address = client.try_query("SELECT host(inet_server_addr()) WHERE NOT pg_is_in_recovery()").await?;
-            let address: Option<IpAddr> = address.and_then(|address| address.parse().ok());
-            let node = self.cluster.database_nodes().find(|node| Some(node.address) == address);
-            if let Some(node) = node.filter(|node| Some(&node.name) != except) {
-                return Ok(node.name.clone());
-            }
-            deadline.retry(msg!("the entry address to route to a leader")).await?;
-        }
-    }
-
-    /// Waits until exactly one node holds the VIP and that node is not `except`.
-    async fn vip_holder(&self, fleet: &Fleet, except: Option<&NodeName>) -> Result<NodeName, Error> {
+    /// Waits until exactly one node holds the VIP.
+    async fn vip_holder(&self, fleet: &Fleet) -> Result<NodeName, Error> {
         let deadline = Deadline::after(Duration::from_secs(26 + 4 * u64::from(self.cluster.timings.advert_interval)));
         loop {
             match hosts::vip_holders(fleet, &self.cluster).await?.as_slice() {
-                [holder] if Some(holder) != except => return Ok(holder.clone()),
+                [holder] => return Ok(holder.clone()),
                 _ => deadline.retry(msg!("a single node with a running HAProxy to hold the VIP")).await?,
             }
         }
     }
 
-    /// Stops the writer, and checks that the leader has every acknowledged row. With `may_lose`, lost rows are only reported.
-    async fn finish_writes(&mut self, client: &Client, writer: Writer, may_lose: bool) -> Result<(), Error> {
+    /// Stops the writer, and checks that the leader has every acknowledged row.
+    async fn finish_writes(&mut self, client: &Client, writer: Writer) -> Result<(), Error> {
         let figures = writer.stop().await?;
         let rows = client.rows().await?;
         let (acknowledged, lost) = (figures.acked.len(), figures.missing_from(&rows).len());
@@ -258,10 +196,6 @@ impl Scenario {
             "{acknowledged} writes were acknowledged, {lost} of them were lost; the longest pause was {gap} ms",
             gap = figures.gap_ms
         ));
-        if may_lose && lost > 0 {
-            self.notes.push(msg!("with `durability: async`, a failover can lose the latest commits"));
-            return Ok(());
-        }
         require_no_loss(&figures, &rows)
     }
 
@@ -273,7 +207,7 @@ impl Scenario {
 
     /// Returns a client of the entry address. If that is a VIP, the client does not run on the node that holds it.
     async fn client(&self, fleet: &Fleet) -> Result<Client, Error> {
-        let holder = if self.cluster.vip().is_some() { Some(self.vip_holder(fleet, None).await?) } else { None };
+        let holder = if self.cluster.vip().is_some() { Some(self.vip_holder(fleet).await?) } else { None };
         self.client_away_from(fleet, holder.as_ref())
     }
 

@@ -1,6 +1,6 @@
 //! Bare hosts to a verified cluster, a second run that changes nothing, and the article's own last two checks.
 
-use quorate::selftest::Fault;
+use quorate::health::drill::Drill;
 
 use crate::base::Base;
 use crate::harness::Lab;
@@ -54,9 +54,8 @@ pub(crate) fn failover_and_vip_move() {
 
     // The article: stop Patroni and see that another node is promoted, then stop HAProxy where the VIP is and see that 5000 still answers.
     self_test::scenario(&lab.inventory(), async |scenario| {
-        scenario.failover(Fault::Stop).await?;
-
-        scenario.move_vip().await
+        scenario.drill(Drill::StopPatroni).await?;
+        scenario.drill(Drill::StopHaproxy).await
     });
 
     lab.down();
