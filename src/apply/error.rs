@@ -46,7 +46,7 @@ pub enum ApplyError {
     /// A host was lost after the first change.
     Lost(HostError),
     /// A wait timed out, or ended early because a daemon keeps failing.
-    Gate {
+    HealthWait {
         /// The awaited condition. It completes "waiting for".
         until: Message,
         /// The time limit, or the time until the wait ended early.
@@ -125,10 +125,10 @@ impl ToMessage for ApplyError {
             Self::Step(failure) => failure.to_message(),
             Self::Packages(failure) => failure.to_message(),
             Self::Lost(error) | Self::Locked(error) => error.to_message(),
-            Self::Gate { until, seconds, missing, .. } if missing.iter().any(logs::is_persistent) => {
+            Self::HealthWait { until, seconds, missing, .. } if missing.iter().any(logs::is_persistent) => {
                 msg!("stopped waiting for {until} after {seconds} s, because a service keeps failing")
             }
-            Self::Gate { until, seconds, .. } => msg!("timed out after {seconds} s waiting for {until}"),
+            Self::HealthWait { until, seconds, .. } => msg!("timed out after {seconds} s waiting for {until}"),
             Self::StillPaused(_) => msg!("could not disable maintenance mode safely"),
             Self::ServiceDefect { problem, .. } => problem.clone(),
             Self::Stale(reason) => unchanged(msg!("the plan is out of date: {reason}")),
@@ -200,7 +200,7 @@ impl ApplyError {
             Self::Build { .. } | Self::Unfit(_) | Self::Archive { .. } | Self::Check(_) => exit::BUILD,
             Self::Step(_)
             | Self::Lost(_)
-            | Self::Gate { .. }
+            | Self::HealthWait { .. }
             | Self::StillPaused(_)
             | Self::ServiceDefect { .. }
             | Self::Moved(_) => exit::HALF_WAY,
@@ -236,7 +236,7 @@ impl ApplyError {
                 msg!("Run `quorate apply` again to plan the remaining actions for the current state of the cluster.")
             }
             Self::Stopped(_) => RUN_AGAIN.to_message(),
-            Self::Step(_) | Self::Lost(_) | Self::Gate { .. } => msg!(
+            Self::Step(_) | Self::Lost(_) | Self::HealthWait { .. } => msg!(
                 "Fix the cause, then run `quorate apply` again. It checks the hosts and performs the remaining actions."
             ),
             Self::StillPaused(_) => msg!("Fix the cause, then run `quorate resume`."),
@@ -268,7 +268,7 @@ impl ApplyError {
     pub fn findings(&self) -> &[Finding] {
         match self {
             Self::Observe(error) => error.findings(),
-            Self::Gate { missing: findings, .. } | Self::StillPaused(findings) => findings,
+            Self::HealthWait { missing: findings, .. } | Self::StillPaused(findings) => findings,
             Self::RolledBack { cause, .. } => cause.findings(),
             Self::RollbackFailed { again, .. } => again.findings(),
             _ => &[],
@@ -282,7 +282,7 @@ impl ApplyError {
                 Some(failure.said.clone())
             }
             Self::Packages(packages) => Some(packages.failure.said.clone()).filter(|said| !said.is_empty()),
-            Self::Gate { journal, .. } => Some(journal.clone()),
+            Self::HealthWait { journal, .. } => Some(journal.clone()),
             Self::RolledBack { cause, .. } | Self::RollbackFailed { cause, .. } => {
                 cause.detail().map(|detail| detail.trim_end().to_owned())
             }

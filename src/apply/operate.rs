@@ -10,13 +10,13 @@ use super::step::stop_if_requested;
 use super::wait::health;
 use super::{lock, other_runs, record};
 use crate::cluster::ComponentName;
-use crate::component::Gate;
+use crate::component::HealthWait;
 use crate::health::{Finding, Level, Scope};
 use crate::host::Fleet;
 use crate::message::phrase;
 use crate::observe::probe::{self, Depth};
 use crate::observe::{Event, Events, Observation, RunContext, VipWrite, observe};
-use crate::plan::{Operation, Verb, named_candidate, not_well};
+use crate::plan::{Operation, Verb, blocking_findings, named_candidate};
 use crate::verify;
 
 /// Performs an operation, if the cluster's state permits it and it is approved. The outcome's findings are the problems
@@ -63,7 +63,7 @@ pub(crate) async fn plan_operation(
         }
         other => other.clone(),
     };
-    observation.turn_to(context, &operation)?;
+    observation.plan_operation(context, &operation)?;
     Ok((operation, observation))
 }
 
@@ -107,7 +107,9 @@ async fn observe_settled(
             | Operation::Resume
             | Operation::RestoreInPlace(..)
     );
-    if waits && !not_well(&observation.unexcused(context, observation.health.clone(), &[])).is_empty() {
+    if waits
+        && !blocking_findings(&observation.without_skipped_hosts(context, observation.health.clone(), &[])).is_empty()
+    {
         // For example, a replica has just restarted, or Patroni has not chosen a synchronous standby yet.
         health::refresh_after_transient_faults(context, fleet, &mut observation, events).await;
         observation = observe(context, fleet, events, VipWrite::Tested).await?;
@@ -130,7 +132,7 @@ async fn replan(
         Operation::Switchover(None) => &Operation::Switchover(approved.plan.actions.iter().find_map(named)),
         other => other,
     };
-    now.turn_to(context, operation)?;
+    now.plan_operation(context, operation)?;
     if now.plan.is_empty() || !now.plan.is_within(&approved.plan) {
         return Err(ApplyError::changed_since_planning());
     }
@@ -147,7 +149,7 @@ pub(crate) async fn remaining_findings(run: &Run<'_>) -> Result<Vec<Finding>, Ap
     let settled = if members_lost {
         // The recovered data contains the lease of the lost leader, which must expire first.
         let until = phrase!("a leader to accept writes");
-        let writable = Gate::new(until, Scope::Everything, &["patroni.leader", "sql.write"], 120);
+        let writable = HealthWait::new(until, Scope::Everything, &["patroni.leader", "sql.write"], 120);
         health::wait_for(run, writable, ComponentName::Patroni.as_str()).await.map(|()| Vec::new())
     } else {
         health::transient_faults_cleared(run).await
@@ -161,11 +163,11 @@ pub(crate) async fn remaining_findings(run: &Run<'_>) -> Result<Vec<Finding>, Ap
     // The operation itself succeeded, so a timeout only adds findings to the outcome.
     let findings = match settled {
         Ok(findings) => findings,
-        Err(ApplyError::Gate { missing, .. }) if members_lost || does(&[Verb::Leave]) => return Ok(missing),
+        Err(ApplyError::HealthWait { missing, .. }) if members_lost || does(&[Verb::Leave]) => return Ok(missing),
         // The error contains only the faults that were awaited.
-        Err(ApplyError::Gate { .. }) => {
+        Err(ApplyError::HealthWait { .. }) => {
             let probes = probe::ask(run.context, run.fleet, Depth::Everything).await;
-            run.observation.judge(run.context, &probes, Scope::Everything)
+            run.observation.evaluate(run.context, &probes, Scope::Everything)
         }
         Err(error) => return Err(error),
     };

@@ -5,7 +5,7 @@
 
 use super::database::backlog;
 use super::error::ApplyError;
-use super::install::build::Order;
+use super::install::build::BuildPlan;
 use super::install::supply::{self, Supplies};
 use super::install::{forecast, prepare};
 use super::poll::{Attempt, Pace, poll};
@@ -65,17 +65,22 @@ async fn apply_stage(
         let run = Run { context, fleet, events, observation: refreshed.as_ref().unwrap_or(&approved) };
         let (order, supplies) = fetch(&run).await?;
         let generation = Some(record::next_generation(context, run.observation));
-        let (findings, generation) = record::in_history(&run, run_id, generation, async {
-            let replanned = install(&run, order, &supplies).await?;
-            let run = Run { observation: replanned.as_ref().unwrap_or(run.observation), ..run };
-            activate(&run, run_id).await?;
-            let findings = verify(&run).await?;
-            Ok((findings, record::write_generation(&run, run_id).await?))
-        })
+        let (findings, generation) = record::in_history(
+            &run,
+            run_id,
+            generation,
+            Box::pin(async {
+                let replanned = install(&run, order, &supplies).await?;
+                let run = Run { observation: replanned.as_ref().unwrap_or(run.observation), ..run };
+                activate(&run, run_id).await?;
+                let findings = verify(&run).await?;
+                Ok((findings, record::write_generation(&run, run_id).await?))
+            }),
+        )
         .await?;
         events.send(Event::Judged { findings: findings.clone() });
         let changed = !run.observation.plan.is_empty();
-        Ok(Outcome { changed, generation: Some(generation), findings, goes_on: approved.detour.is_some() })
+        Ok(Outcome { changed, generation: Some(generation), findings, has_next_stage: approved.detour.is_some() })
     })
     .await
 }
@@ -101,7 +106,7 @@ pub async fn apply_stages(
 ) -> Result<Outcome, ApplyError> {
     loop {
         let outcome = Box::pin(apply_stage(context, fleet, events, options.read_inventory, &approve)).await?;
-        if options.one_stage || !outcome.goes_on || !outcome.changed {
+        if options.one_stage || !outcome.has_next_stage || !outcome.changed {
             if options.forget_old && outcome.is_complete() {
                 record::forget_old(context.operator, fleet, events).await?;
             }
@@ -182,14 +187,14 @@ async fn revalidate(
 }
 
 /// Collects programs, sources and packages from the cache, the network or the offline bundle. No host is changed.
-async fn fetch<'a>(run: &Run<'a>) -> Result<(Order<'a>, Supplies), ApplyError> {
+async fn fetch<'a>(run: &Run<'a>) -> Result<(BuildPlan<'a>, Supplies), ApplyError> {
     run.events.send(Event::Phase { name: "fetch" });
     Ok((prepare::fetch_programs(run).await?, supply::supplies(run).await?))
 }
 
 /// Installs packages and programs, then stages and validates the files. Returns a new observation if a package was installed in
 /// another version than the plan assumed.
-async fn install(run: &Run<'_>, order: Order<'_>, supplies: &Supplies) -> Result<Option<Observation>, ApplyError> {
+async fn install(run: &Run<'_>, order: BuildPlan<'_>, supplies: &Supplies) -> Result<Option<Observation>, ApplyError> {
     run.events.send(Event::Phase { name: "install" });
     let programs = prepare::packages_and_programs(run, supplies, order).await?;
     let replanned =
@@ -227,7 +232,7 @@ async fn verify_unchanged(
     let findings = observation.findings(context);
     events.send(Event::Judged { findings: findings.clone() });
     let mut generation = None;
-    if Verdict::of(&findings).level() == Level::Ok && (is_edited || !observation.is_kept()) {
+    if Verdict::of(&findings).level() == Level::Ok && (is_edited || !observation.is_recorded()) {
         let recorded = lock::with_lock(context.operator, fleet, async |fleet, run_id| {
             other_runs::ensure_none_since(fleet, &observation).await?;
             let run = Run { context, fleet, events, observation: &observation };
@@ -236,5 +241,5 @@ async fn verify_unchanged(
         });
         generation = Some(recorded.await?);
     }
-    Ok(Outcome { changed: false, generation, findings, goes_on: observation.detour.is_some() })
+    Ok(Outcome { changed: false, generation, findings, has_next_stage: observation.detour.is_some() })
 }

@@ -16,13 +16,13 @@ use crate::host::journal::{self, ActionState, Record};
 use crate::host::{Call, Command, Fleet, Host, generations, random_hex};
 use crate::message::{Message, ToMessage, msg};
 use crate::observe::{Events, Observation, ObserveError, Operator, RunContext};
-use crate::plan::{self, Applied, Begun, Detour, role_mark};
+use crate::plan::{self, Applied, IntermediateStage, PendingPatch, role_mark};
 use crate::protocol::Request;
 
 /// Returns whether a detour leaves an intermediate state, which is no target for a rollback. A change of certificates
 /// does not count: it can wait for an unreachable host while other changes are made.
-const fn is_intermediate(detour: &Detour) -> bool {
-    !matches!(detour, Detour::Authorities | Detour::NewCertificates)
+const fn is_intermediate(detour: &IntermediateStage) -> bool {
+    !matches!(detour, IntermediateStage::Authorities | IntermediateStage::NewCertificates)
 }
 
 /// Returns the number of the generation that this run will create.
@@ -233,7 +233,7 @@ pub async fn forget_old(operator: &Operator, fleet: &mut Fleet, events: &Events)
 }
 
 /// Records on every database node which settings and roles are about to change, for the next run if this one is interrupted.
-pub(super) async fn write_intent(run: &Run<'_>, begun: &Begun) -> Result<(), ApplyError> {
+pub(super) async fn write_intent(run: &Run<'_>, begun: &PendingPatch) -> Result<(), ApplyError> {
     let begun = serde_json::to_string(begun).map_err(|error| ApplyError::Bug(Message::verbatim(error)))?;
     let hosts = run.hosts_with(NodeRole::Database);
     on_hosts(hosts, |host| async { step(run.events, host, generations::begin(&begun)).await.map(drop) }).await

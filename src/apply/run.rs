@@ -23,16 +23,16 @@ pub struct Outcome {
     /// The findings of the final health check.
     pub findings: Vec<Finding>,
     /// Whether this run was one part of a longer change, so another run must follow.
-    pub goes_on: bool,
+    pub has_next_stage: bool,
 }
 
 impl Outcome {
     /// The result of a run that had nothing to do.
-    pub const UNCHANGED: Self = Self { changed: false, generation: None, findings: Vec::new(), goes_on: false };
+    pub const UNCHANGED: Self = Self { changed: false, generation: None, findings: Vec::new(), has_next_stage: false };
 
     /// Returns whether the hosts' current generation matches the whole inventory.
     pub fn is_complete(&self) -> bool {
-        !self.goes_on && (self.generation.is_some() || Verdict::of(&self.findings).level() == Level::Ok)
+        !self.has_next_stage && (self.generation.is_some() || Verdict::of(&self.findings).level() == Level::Ok)
     }
 }
 

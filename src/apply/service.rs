@@ -11,7 +11,7 @@ use crate::component::File;
 use crate::host::{CHECK_FAILED, Call, Host, StagedFile, commit, discard, stage};
 use crate::message::msg;
 use crate::observe::Events;
-use crate::plan::Part;
+use crate::plan::FileChanges;
 use crate::protocol::{Request, UnitAction};
 
 /// The time limit for stopping services. PostgreSQL's shutdown checkpoint can take long on slow disks.
@@ -35,7 +35,7 @@ pub(super) async fn start(
     events: &Events,
     host: &Host,
     component: ComponentName,
-    part: &Part,
+    part: &FileChanges,
 ) -> Result<(), ApplyError> {
     if !part.files.is_empty() {
         step(events, host, commit(part.files.iter().map(|file| file.path.clone()))).await?;

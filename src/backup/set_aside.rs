@@ -9,7 +9,7 @@ use super::error::{BackupError, ScriptFailure, Task};
 use super::nodes::TIME_LIMIT;
 use crate::cluster::{Cluster, Node, NodeName, Secrets};
 use crate::component::probe_request;
-use crate::health::{Asked, Probe, SetAside, SetAsideData, SetAsideKind, Told};
+use crate::health::{Asked, Probe, QueryResult, SetAside, SetAsideData, SetAsideKind};
 use crate::host::{Call, Command, Fleet, Host};
 use crate::message::{Message, Phrase, ToMessage, msg, phrase};
 use crate::protocol::{ProbeRequest, Request, Response};
@@ -49,12 +49,12 @@ async fn query(cluster: &Cluster, fleet: &Fleet, node: &Node) -> Result<SetAside
     let request = ProbeRequest { etcd: None, patroni_url: None, haproxy: None, ..all };
     let answer = match host.call(&Call::new(FINDING.to_message(), Request::Probe(Box::new(request)))).await? {
         Response::Probe(results) => serde_json::from_value::<Probe>(results).ok().and_then(|probe| probe.set_aside),
-        Response::Failed { message } => Some(Told::Error(message)),
+        Response::Failed { message } => Some(QueryResult::Error(message)),
         _ => None,
     };
     match answer {
-        Some(Told::Ok(found)) => Ok(found),
-        Some(Told::Error(error)) => Err(unknown(Message::verbatim(error))),
+        Some(QueryResult::Ok(found)) => Ok(found),
+        Some(QueryResult::Error(error)) => Err(unknown(Message::verbatim(error))),
         None => Err(unknown(msg!("the health check script printed nothing"))),
     }
 }

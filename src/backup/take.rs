@@ -6,7 +6,7 @@ use super::error::{BackupError, Task};
 use super::nodes;
 use crate::cluster::{Cluster, NodeName};
 use crate::component::pgbackrest;
-use crate::health::{Database, Finding, Level, RepositoryFault, Told};
+use crate::health::{Database, Finding, Level, QueryResult, RepositoryFault};
 use crate::host::{Fleet, split_answers};
 use crate::message::{Message, Phrase, ToMessage, phrase};
 use crate::observe::psql;
@@ -88,7 +88,7 @@ pub async fn warnings(cluster: &Cluster) -> Result<(Option<NodeName>, Vec<Findin
     let mut findings = pgbackrest::backup_findings(cluster, leader, &archives);
     let checks = nodes::on_all::<Option<RepositoryFault>>(cluster, CHECKING, BackupTask::FindFault).await?.by_node;
     let results: Vec<_> =
-        checks.iter().filter_map(|(node, fault)| Some((node, Told::Ok(fault.as_ref().ok()?.clone())))).collect();
+        checks.iter().filter_map(|(node, fault)| Some((node, QueryResult::Ok(fault.as_ref().ok()?.clone())))).collect();
     let results = results.iter().map(|(node, result)| (*node, result)).collect();
     findings.extend(pgbackrest::repository_findings(cluster, &of_leader.archive, &results));
     findings.retain(|finding| finding.level != Level::Ok);

@@ -85,6 +85,15 @@ pub(crate) struct Request<'a> {
 
 /// Runs a request, and prints the remaining problems of the cluster.
 pub(crate) fn run(context: &Context, request: &Request<'_>) -> Result<ExitCode, Failure> {
+    run_with_fields(context, request, Vec::new())
+}
+
+/// Runs a request whose `result` record has further fields.
+pub(crate) fn run_with_fields(
+    context: &Context,
+    request: &Request<'_>,
+    fields: Vec<(&str, Value)>,
+) -> Result<ExitCode, Failure> {
     let mut input = RunInput::read(context, request.words, request.ignored.clone())?;
     input.skip = request.skip.clone();
     let run = input.run_context();
@@ -97,7 +106,7 @@ pub(crate) fn run(context: &Context, request: &Request<'_>) -> Result<ExitCode, 
         outcome
             .map_err(|error| failed(context, request.words, Some(&request.operation), error).redacted(&input.secrets))
     })?;
-    print_outcome(context, request.words, outcome, progress.moved().map(report::moved), Vec::new())
+    print_outcome(context, request.words, outcome, progress.moved().map(report::moved), fields)
 }
 
 /// Returns the name of a command.
@@ -184,14 +193,14 @@ pub(super) fn failed(context: &Context, words: &str, operation: Option<&Operatio
             msg!("Fix the problems listed above, then run `{command}` again.")
         }
         ApplyError::Stale(_) => run_again(&command),
-        ApplyError::Step(_) | ApplyError::Lost(_) | ApplyError::Gate { .. } | ApplyError::Moved(_)
+        ApplyError::Step(_) | ApplyError::Lost(_) | ApplyError::HealthWait { .. } | ApplyError::Moved(_)
             if matches!(operation, Some(Operation::RestoreInPlace(..))) =>
         {
             msg!(
                 "Run `quorate verify` to check the state of the cluster. If Patroni is still stopped, run `{command}` again."
             )
         }
-        ApplyError::Step(_) | ApplyError::Lost(_) | ApplyError::Gate { .. } | ApplyError::Moved(_)
+        ApplyError::Step(_) | ApplyError::Lost(_) | ApplyError::HealthWait { .. } | ApplyError::Moved(_)
             if matches!(operation, Some(Operation::Restore(_))) =>
         {
             // If the data was already replaced, repeating the command would replace it again.
@@ -199,7 +208,7 @@ pub(super) fn failed(context: &Context, words: &str, operation: Option<&Operatio
                 "Run `quorate verify` to check the state of the cluster, and `quorate apply` to complete the remaining steps. Then check which data the cluster has before you do anything else."
             )
         }
-        ApplyError::Step(_) | ApplyError::Lost(_) | ApplyError::Gate { .. }
+        ApplyError::Step(_) | ApplyError::Lost(_) | ApplyError::HealthWait { .. }
             if matches!(operation, Some(Operation::Switchover(_))) =>
         {
             // Repeating a switchover that Patroni has completed would interrupt the clients again.
@@ -207,7 +216,7 @@ pub(super) fn failed(context: &Context, words: &str, operation: Option<&Operatio
                 "Patroni may still complete the switchover. Run `quorate status` to see the current leader. If it has not changed, run `{command}` again."
             )
         }
-        ApplyError::Step(_) | ApplyError::Lost(_) | ApplyError::Gate { .. } | ApplyError::Moved(_) => {
+        ApplyError::Step(_) | ApplyError::Lost(_) | ApplyError::HealthWait { .. } | ApplyError::Moved(_) => {
             msg!("Run `quorate verify` to check the state of the cluster, then run `{command}` again.")
         }
         _ => return error.into(),

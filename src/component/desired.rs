@@ -164,9 +164,9 @@ pub struct Program {
     pub links: Vec<(String, String)>,
 }
 
-/// A file that a component's programs make in a folder of others.
+/// A file that a component's programs create outside its own directories.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Trace {
+pub enum LeftoverFile {
     /// It goes with the component.
     File(String),
     /// So do the two folders above it, if nothing else is in them.

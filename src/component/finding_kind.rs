@@ -11,9 +11,9 @@ pub enum Names {
     All,
 }
 
-/// What ends a fault.
+/// What clears a finding.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Ends {
+pub enum ClearedBy {
     /// A run, or an operator.
     ByRun,
     /// The cluster itself, after a while.
@@ -32,7 +32,7 @@ pub struct FindingKind {
     /// Whom its text names.
     pub names: Names,
     /// What ends it.
-    pub ends: Ends,
+    pub ends: ClearedBy,
     /// Whether new clients get nowhere where it says that something is down.
     pub shuts_out: bool,
     /// Whether its cause may lie outside the hosts. A run does not wait for such a fault if it existed before the run.
@@ -42,7 +42,14 @@ pub struct FindingKind {
 impl FindingKind {
     /// Returns a kind of which nothing is known.
     pub const fn new(id: &'static str) -> Self {
-        Self { id, shows_silence: false, names: Names::Concerned, ends: Ends::ByRun, shuts_out: false, external: false }
+        Self {
+            id,
+            shows_silence: false,
+            names: Names::Concerned,
+            ends: ClearedBy::ByRun,
+            shuts_out: false,
+            external: false,
+        }
     }
 
     /// Makes it one in which a silent host shows.
@@ -71,7 +78,7 @@ impl FindingKind {
 
     /// Says what ends it.
     #[must_use]
-    pub const fn ends(self, ends: Ends) -> Self {
+    pub const fn ends(self, ends: ClearedBy) -> Self {
         Self { ends, ..self }
     }
 }

@@ -45,7 +45,10 @@ impl<'a> Openings<'a> {
     /// Returns the openings of a node.
     pub(super) fn of(cluster: &'a Cluster, node: &Node) -> Self {
         let (mut ports, mut client_ports, mut vrrp) = (Vec::new(), Vec::new(), false);
-        for traffic in super::all().filter(|component| node.runs(component.name)).flat_map(|component| (component.traffic)(cluster)) {
+        for traffic in super::all()
+            .filter(|component| node.runs(component.name))
+            .flat_map(|component| (component.traffic)(cluster))
+        {
             match traffic {
                 Traffic::FromNodes(port) => ports.push(port),
                 Traffic::FromClients(port) => client_ports.push(port),

@@ -3,9 +3,9 @@
 use crate::health::Scope;
 use crate::message::Phrase;
 
-/// What is waited for.
+/// A wait until some health checks pass.
 #[derive(Debug, Clone, Copy)]
-pub struct Gate {
+pub struct HealthWait {
     /// The condition, as it follows "waiting for".
     pub until: Phrase,
     /// How much is judged.
@@ -20,7 +20,7 @@ pub struct Gate {
     pub hurries: bool,
 }
 
-impl Gate {
+impl HealthWait {
     /// Returns a gate that needs the answers of all nodes.
     pub const fn new(until: Phrase, scope: Scope, findings: &'static [&'static str], seconds: u64) -> Self {
         Self { until, scope, findings, seconds, own_answer: false, hurries: true }
@@ -33,9 +33,9 @@ impl Gate {
     }
 }
 
-/// What was done to a running service.
+/// How a running service was changed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Moment {
+pub enum ChangeKind {
     /// It has read its files anew.
     Reloaded,
     /// It was restarted.

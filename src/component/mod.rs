@@ -17,7 +17,6 @@ mod finding_kind;
 mod firewall;
 pub mod firewalld;
 mod format;
-mod former;
 mod gate;
 pub mod haproxy;
 mod hints;
@@ -35,6 +34,7 @@ pub mod pgbackrest;
 pub mod postgresql;
 mod preflight;
 mod probe;
+mod recorded_versions;
 pub mod recovery;
 pub mod releases;
 pub mod rules;
@@ -51,20 +51,21 @@ pub use assumed_facts::{AssumedFacts, assumed_facts};
 pub use build::{Build, Source};
 pub use changes_table::changes_table;
 pub use desired::{
-    Account, Activation, Check, Content, Desired, DesiredNode, Directory, File, Program, Repository, Service, Trace,
+    Account, Activation, Check, Content, Desired, DesiredNode, Directory, File, LeftoverFile, Program, Repository,
+    Service,
 };
 pub use etcd::verb as store;
-pub use finding_kind::{Ends, FindingKind, Names, finding_kind, finding_kinds};
+pub use finding_kind::{ClearedBy, FindingKind, Names, finding_kind, finding_kinds};
 pub use firewall::Traffic;
-pub use former::{ask_for_versions, versions};
-pub use gate::{Gate, KeepsRunning, Moment};
+pub use gate::{ChangeKind, HealthWait, KeepsRunning};
 pub use haproxy::asks_as_patroni_speaks;
 pub use inputs::{Inputs, NodeInputs, RenderError};
 pub use keys::{changed, changes};
 pub use list::{Component, DataDirectory, all, health, of, services};
 pub use measure::{measure_client, measure_sources};
-pub use preflight::{Candidate, KernelFault};
+pub use preflight::{KernelFault, PreflightHost};
 pub use probe::probe_request;
+pub use recorded_versions::{ask_for_versions, versions};
 pub use sensitive::Sensitive;
 pub use templates::{Template, TemplateAction, TemplateError, Templates};
 

@@ -8,9 +8,9 @@ use crate::cluster::{Cluster, Identifier, Node, ParameterValue};
 use crate::health::Survey;
 use crate::message::{Message, msg};
 
-/// A host that a cluster may be installed on.
+/// The facts about one host that the preflight checks evaluate.
 #[derive(Clone, Copy)]
-pub struct Candidate<'a> {
+pub struct PreflightHost<'a> {
     /// The inventory.
     pub cluster: &'a Cluster,
     /// Its node in there.
@@ -25,7 +25,7 @@ pub struct Candidate<'a> {
     pub checksums: Option<&'a BTreeMap<String, String>>,
 }
 
-impl<'a> Candidate<'a> {
+impl<'a> PreflightHost<'a> {
     /// Returns the hint to run a command on the host of a finding.
     pub(crate) fn run_as_root(command: &str) -> Message {
         msg!("Run this as root on the host: `{command}`")

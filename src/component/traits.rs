@@ -3,10 +3,11 @@
 //! Behaviour that only one component has is a function or constant in that component's module.
 
 use super::{
-    Build, Candidate, DesiredNode, Gate, KernelFault, Moment, NodeInputs, RenderError, Sensitive, Templates, Trace,
+    Build, ChangeKind, DesiredNode, HealthWait, KernelFault, LeftoverFile, NodeInputs, PreflightHost, RenderError,
+    Sensitive, Templates,
 };
 use crate::cluster::{Cluster, InstallMethod, Node, NodeName};
-use crate::health::{Answers, ClusterState, Doing, Evidence, Finding, Probe};
+use crate::health::{Answers, ClusterState, Evidence, Finding, Probe, ServiceState};
 use crate::message::Phrase;
 use crate::platform::Platform;
 
@@ -24,7 +25,7 @@ pub trait Render: Sync {
     }
 
     /// Returns the files that its programs create outside its own directories. `quorate destroy` removes them.
-    fn traces(&self, _platform: &dyn Platform) -> Vec<Trace> {
+    fn traces(&self, _platform: &dyn Platform) -> Vec<LeftoverFile> {
         Vec::new()
     }
 }
@@ -42,12 +43,12 @@ pub trait Rollout: Sync {
     }
 
     /// Returns the health check that must pass after the services have started, before the next component starts.
-    fn gate_after_start(&self) -> Option<Gate> {
+    fn gate_after_start(&self) -> Option<HealthWait> {
         None
     }
 
     /// Returns the health check that must pass after a change on one node, before the next node is changed.
-    fn gate_after_change(&self, moment: Moment) -> Gate;
+    fn gate_after_change(&self, moment: ChangeKind) -> HealthWait;
 }
 
 /// The health checks of a component.
@@ -67,7 +68,7 @@ pub trait Health: Sync {
 /// How `quorate status` reports a service.
 pub trait ServiceStatus: Sync {
     /// Returns the state of the running service on a node that has its role, in one word.
-    fn status(&self, node: &Node, probe: &Probe, cluster_state: &ClusterState) -> Doing;
+    fn status(&self, node: &Node, probe: &Probe, cluster_state: &ClusterState) -> ServiceState;
 
     /// Returns how many more nodes may fail before clients cannot write, and what limits that number. The number is negative if clients
     /// already cannot write.
@@ -84,12 +85,12 @@ pub trait ServiceStatus: Sync {
 /// The requirements of a component for a host, which are checked before anything is installed or changed.
 pub trait HostChecks: Sync {
     /// Returns the results of its preflight checks. A finding of level `down` stops the run.
-    fn preflight(&self, _host: &Candidate<'_>) -> Vec<Finding> {
+    fn preflight(&self, _host: &PreflightHost<'_>) -> Vec<Finding> {
         Vec::new()
     }
 
     /// Returns the kernel settings of the host that are unsuitable for it.
-    fn kernel_faults(&self, _host: &Candidate<'_>) -> Vec<KernelFault> {
+    fn kernel_faults(&self, _host: &PreflightHost<'_>) -> Vec<KernelFault> {
         Vec::new()
     }
 }

@@ -38,14 +38,14 @@ pub use database::{Database, DatabaseLocale, Own, Transaction};
 pub use finding::{Finding, Level, Verdict, age, size};
 pub use guc::{Guc, plain, truth};
 pub use logs::*;
-pub use probe::{Claimants, Closed, Http, Probe, Server, Sql, Stat, Told, Unit};
+pub use probe::{Claimants, Closed, Http, Probe, QueryResult, Server, Sql, Stat, Unit};
 pub use replication::{Rejoin, RejoinFailure, Replication, SlotClient, SlotState};
 pub use repository::{RepositoryFault, RepositoryFaultKind};
 pub use resources::*;
 pub use runtime::*;
 pub use set_aside::{KeptData, SetAside, SetAsideData, SetAsideKind};
 pub use startup::*;
-pub use status::{Clients, Doing, LossEffect, NodeStatus, Role, Route, Routes, Run, Service, Status};
+pub use status::{Clients, LossEffect, NodeStatus, Role, Route, Routes, Run, Service, ServiceState, Status};
 pub use storage::{ExistingTablespace, Storage, StorageContent, StorageDirectory};
 pub use survey::{AddressFault, Disk, Firewalls, Kernel, Listener, Survey};
 pub use verifier::Verifier;
@@ -105,9 +105,9 @@ pub enum Scope {
     Everything,
 }
 
-/// What answers are held against, beside the inventory itself.
+/// The rendered settings that the health checks expect, in addition to the inventory.
 #[derive(Debug, Clone, Copy)]
-pub struct Wanted<'a> {
+pub struct ExpectedState<'a> {
     /// The settings that the DCS shall hold; null while they depend on a host that could not be asked.
     pub dcs: &'a serde_json::Value,
     /// The lines of `pg_hba.conf`.
@@ -120,7 +120,7 @@ pub struct Evidence<'a> {
     /// The inventory.
     pub cluster: &'a Cluster,
     /// What else the answers are held against.
-    pub wanted: Wanted<'a>,
+    pub wanted: ExpectedState<'a>,
     /// What the hosts said.
     pub answers: &'a Answers<'a>,
     /// The hosts that could not be asked: down, or out of our reach alone.

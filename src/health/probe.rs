@@ -8,17 +8,17 @@ use serde_json::Value;
 use super::{CertificateFault, Database, Disk, Rejoin};
 use crate::message::msg;
 
-/// An answer, or why there is none.
+/// The result of one health query, or its error.
 #[derive(Debug, Clone, Deserialize, PartialEq)]
 #[serde(rename_all = "lowercase")]
-pub enum Told<T> {
+pub enum QueryResult<T> {
     /// The answer.
     Ok(T),
     /// The question failed; the text says how.
     Error(String),
 }
 
-impl<T> Told<T> {
+impl<T> QueryResult<T> {
     /// The answer, if there is one.
     pub const fn ok(&self) -> Option<&T> {
         match self {
@@ -42,118 +42,118 @@ pub struct Claimants {
 pub struct Probe {
     /// `/health`: 200 only when a linearizable read succeeds.
     #[serde(default = "not_asked")]
-    pub etcd_health: Told<Http>,
+    pub etcd_health: QueryResult<Http>,
     /// `/v3/maintenance/status`.
     #[serde(default = "not_asked")]
-    pub etcd_status: Told<Http>,
+    pub etcd_status: QueryResult<Http>,
     /// `/v3/cluster/member/list`.
     #[serde(default = "not_asked")]
-    pub etcd_members: Told<Http>,
+    pub etcd_members: QueryResult<Http>,
     /// `/v3/maintenance/alarm`.
     #[serde(default = "not_asked")]
-    pub etcd_alarms: Told<Http>,
+    pub etcd_alarms: QueryResult<Http>,
     /// `/v3/auth/authenticate` with Patroni's password, without the token.
     #[serde(default = "not_asked")]
-    pub etcd_login: Told<Http>,
+    pub etcd_login: QueryResult<Http>,
     /// Patroni's own view of its node.
     #[serde(default = "not_asked")]
-    pub patroni: Told<Http>,
+    pub patroni: QueryResult<Http>,
     /// Patroni's view of the cluster.
     #[serde(default = "not_asked")]
-    pub patroni_cluster: Told<Http>,
+    pub patroni_cluster: QueryResult<Http>,
     /// Patroni's settings in the DCS.
     #[serde(default = "not_asked")]
-    pub patroni_config: Told<Http>,
+    pub patroni_config: QueryResult<Http>,
     /// Patroni's `GET /history`: the timelines that have ended. It is queried together with `postgresql`.
     #[serde(default)]
-    pub patroni_history: Option<Told<Http>>,
+    pub patroni_history: Option<QueryResult<Http>>,
     /// The state of the rewind or copy. Only a node that does not stream reports it.
     #[serde(default = "not_asked")]
-    pub rejoin: Told<Rejoin>,
+    pub rejoin: QueryResult<Rejoin>,
     /// The helper services of Patroni that do not run.
     #[serde(default = "not_asked")]
-    pub stopped_helpers: Told<Vec<String>>,
+    pub stopped_helpers: QueryResult<Vec<String>>,
     /// `net.ipv4.tcp_retries2`.
     #[serde(default = "not_asked")]
-    pub tcp_retries: Told<u32>,
+    pub tcp_retries: QueryResult<u32>,
     /// HAProxy's `show stat`.
     #[serde(default = "not_asked")]
-    pub haproxy: Told<Vec<Stat>>,
+    pub haproxy: QueryResult<Vec<Stat>>,
     /// HAProxy's `show proc`: its processes, those among them that a reload has replaced.
     #[serde(default = "not_asked")]
-    pub haproxy_processes: Told<String>,
+    pub haproxy_processes: QueryResult<String>,
     /// Whether `quorate-haproxy-watch` is checking the old HAProxy processes.
     #[serde(default)]
-    pub haproxy_watcher: Option<Told<bool>>,
+    pub haproxy_watcher: Option<QueryResult<bool>>,
     /// Whether the host holds the VIP.
     #[serde(default = "not_asked")]
-    pub vip: Told<bool>,
+    pub vip: QueryResult<bool>,
     /// Whether etcd's data directory has a write-ahead log.
     #[serde(default = "not_asked")]
-    pub etcd_data: Told<bool>,
+    pub etcd_data: QueryResult<bool>,
     /// The disks with data.
     #[serde(default = "not_asked")]
-    pub disks: Told<Vec<Disk>>,
+    pub disks: QueryResult<Vec<Disk>>,
     /// What has become of the rules that close its ports, if it was asked.
     #[serde(default)]
-    pub firewall: Option<Told<Closed>>,
+    pub firewall: Option<QueryResult<Closed>>,
     /// Who answers for the VIP on its network.
     #[serde(default = "not_asked")]
-    pub vip_claimants: Told<Claimants>,
+    pub vip_claimants: QueryResult<Claimants>,
     /// Whether a connection from this host to the VIP succeeded; `None` if it was not tested.
     #[serde(default)]
-    pub vip_reached: Option<Told<bool>>,
+    pub vip_reached: Option<QueryResult<bool>>,
     /// The peers of etcd that can't be reached from there, by their addresses.
     #[serde(default = "not_asked")]
-    pub etcd_away: Told<Vec<String>>,
+    pub etcd_away: QueryResult<Vec<String>>,
     /// Why those who check them refuse the certificates that its services show, by service, if that was tried.
     #[serde(default = "not_asked")]
-    pub shown: Told<BTreeMap<String, CertificateFault>>,
+    pub shown: QueryResult<BTreeMap<String, CertificateFault>>,
     /// What its PostgreSQL says of itself, if it was asked.
     #[serde(default, deserialize_with = "database")]
-    pub postgresql: Option<Told<Database>>,
+    pub postgresql: Option<QueryResult<Database>>,
     /// Whether a postmaster is running outside standby mode. It is queried together with `postgresql`, but needs no connection.
     #[serde(default = "not_asked")]
-    pub runs_as_primary: Told<bool>,
+    pub runs_as_primary: QueryResult<bool>,
     /// What it says of its backups, if it was asked that alone.
     #[serde(default, deserialize_with = "database")]
-    pub backups: Option<Told<Database>>,
+    pub backups: Option<QueryResult<Database>>,
     /// Who changes it at this moment, as the lock has it: a [`Run`](super::Run), or nothing.
     #[serde(default = "not_asked")]
-    pub holder: Told<String>,
+    pub holder: QueryResult<String>,
     /// The record of an unfinished workflow, if the host has one.
     #[serde(default = "not_asked")]
-    pub workflow: Told<Option<super::StoredWorkflow>>,
+    pub workflow: QueryResult<Option<super::StoredWorkflow>>,
     /// The units' states; an error if they were not asked for.
     #[serde(default = "not_asked")]
-    pub units: Told<BTreeMap<String, Unit>>,
+    pub units: QueryResult<BTreeMap<String, Unit>>,
     /// SQL through the entry address, from the host that was asked for it.
     #[serde(default)]
-    pub sql: Option<Told<Sql>>,
+    pub sql: Option<QueryResult<Sql>>,
     /// The first fault of the backup repository, if the node checked it.
     #[serde(default)]
-    pub repository: Option<Told<Option<super::RepositoryFault>>>,
+    pub repository: Option<QueryResult<Option<super::RepositoryFault>>>,
     /// The file systems of the WAL, the data directory and the tablespaces.
     #[serde(default)]
-    pub file_systems: Option<Told<Vec<super::DatabaseDisk>>>,
+    pub file_systems: Option<QueryResult<Vec<super::DatabaseDisk>>>,
     /// The client sessions according to the process titles. They are listed only if the SQL query failed.
     #[serde(default)]
-    pub sessions: Option<Told<Vec<super::SessionGroup>>>,
+    pub sessions: Option<QueryResult<Vec<super::SessionGroup>>>,
     /// The failures and repeated messages in the daemons' logs.
     #[serde(default)]
-    pub logs: Option<Told<super::Logs>>,
+    pub logs: Option<QueryResult<super::Logs>>,
     /// The state of the daemons that was set by hand.
     #[serde(default)]
-    pub runtime: Option<Told<super::Runtime>>,
+    pub runtime: Option<QueryResult<super::Runtime>>,
     /// Whether each node could reload its configuration, start again and become the leader.
     #[serde(default)]
-    pub startup: Option<Told<super::Startup>>,
+    pub startup: Option<QueryResult<super::Startup>>,
     /// Whether an ordinary client can log in and commit.
     #[serde(default)]
-    pub client: Option<Told<super::ClientResult>>,
+    pub client: Option<QueryResult<super::ClientResult>>,
     /// The data that quorate or Patroni has set aside.
     #[serde(default)]
-    pub set_aside: Option<Told<super::SetAside>>,
+    pub set_aside: Option<QueryResult<super::SetAside>>,
 }
 
 impl Probe {
@@ -171,8 +171,8 @@ impl Probe {
     }
 }
 
-fn not_asked<T>() -> Told<T> {
-    Told::Error(msg!("not queried").english().to_owned())
+fn not_asked<T>() -> QueryResult<T> {
+    QueryResult::Error(msg!("not queried").english().to_owned())
 }
 
 /// What has become of the rules that close a host's ports.
@@ -201,10 +201,12 @@ pub struct Http {
 }
 
 /// Parses the rows of a server. An invalid row makes this answer unknown, and leaves the host's other answers intact.
-fn database<'a, D: serde::Deserializer<'a>>(told: D) -> Result<Option<Told<Database>>, D::Error> {
-    Ok(Option::<Told<String>>::deserialize(told)?.map(|told| match told {
-        Told::Ok(rows) => Database::parse(&rows).map_or_else(|error| Told::Error(error.to_string()), Told::Ok),
-        Told::Error(error) => Told::Error(error),
+fn database<'a, D: serde::Deserializer<'a>>(told: D) -> Result<Option<QueryResult<Database>>, D::Error> {
+    Ok(Option::<QueryResult<String>>::deserialize(told)?.map(|told| match told {
+        QueryResult::Ok(rows) => {
+            Database::parse(&rows).map_or_else(|error| QueryResult::Error(error.to_string()), QueryResult::Ok)
+        }
+        QueryResult::Error(error) => QueryResult::Error(error),
     }))
 }
 

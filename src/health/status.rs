@@ -202,12 +202,12 @@ pub struct Service {
     /// Whose it is.
     pub component: ComponentName,
     /// What it does, in a word; `None` if that could not be asked.
-    pub does: Option<Doing>,
+    pub does: Option<ServiceState>,
 }
 
-/// What a service does.
+/// The state of a running service, as `quorate status` shows it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct Doing {
+pub struct ServiceState {
     /// The word: `leader`, `ok`, `DOWN` …
     pub word: Cow<'static, str>,
     /// Whether that is as it should be.
@@ -217,7 +217,7 @@ pub struct Doing {
     pub label: Option<Phrase>,
 }
 
-impl Doing {
+impl ServiceState {
     /// It does what it should.
     pub const fn well(word: &'static str) -> Self {
         Self { word: Cow::Borrowed(word), level: Level::Ok, label: None }

@@ -33,7 +33,7 @@ pub(super) fn facts(
     }
     let preflight = by_what_they_are(context, hosts);
     if !preflight.unfit().is_empty() {
-        return Err(ObserveError::Refused(preflight.judge()));
+        return Err(ObserveError::Refused(preflight.evaluate()));
     }
     Ok(each_facts(context, hosts).filter_map(|(name, facts)| Some((name, facts.ok()?))).collect())
 }
@@ -42,7 +42,7 @@ pub(super) fn facts(
 /// would be another one.
 pub(super) fn one_system(context: &RunContext<'_>, hosts: &Hosts) -> Result<(), ObserveError> {
     let preflight = by_what_they_are(context, hosts);
-    if preflight.mixed().is_empty() { Ok(()) } else { Err(ObserveError::Refused(preflight.judge())) }
+    if preflight.mixed().is_empty() { Ok(()) } else { Err(ObserveError::Refused(preflight.evaluate())) }
 }
 
 /// Returns the versions that hosts lack and that nobody can bring, each once: to be told before the first step towards them.
@@ -82,7 +82,7 @@ pub(super) fn facts_of_the_fit(
         }
     }
     fit.extend(systems.into_values().max_by_key(BTreeMap::len).into_iter().flatten());
-    if fit.is_empty() { Err(ObserveError::Refused(by_what_they_are(context, hosts).judge())) } else { Ok(fit) }
+    if fit.is_empty() { Err(ObserveError::Refused(by_what_they_are(context, hosts).evaluate())) } else { Ok(fit) }
 }
 
 /// What each host is that said so, or why it can't hold the cluster.

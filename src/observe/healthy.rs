@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use super::collect::verify;
 use super::error::ObserveError;
-use super::look::verify;
 use super::pace::pause_after;
 use super::run_context::RunContext;
 use crate::health::{Finding, Level, Verdict};

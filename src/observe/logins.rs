@@ -5,28 +5,32 @@ use super::Observation;
 use crate::cluster::{Cluster, OwnRoles};
 use crate::component::{postgresql, rules};
 use crate::health::Database;
-use crate::plan::Detour;
+use crate::plan::IntermediateStage;
 
 /// Returns the cluster as the next step makes it, if the change takes more than one. `done` are those that are behind it.
-pub(super) fn first(cluster: &Cluster, observation: &Observation, done: &[Detour]) -> Option<(Cluster, Detour)> {
-    if !done.contains(&Detour::Logins)
+pub(super) fn first(
+    cluster: &Cluster,
+    observation: &Observation,
+    done: &[IntermediateStage],
+) -> Option<(Cluster, IntermediateStage)> {
+    if !done.contains(&IntermediateStage::Logins)
         && let Some(own_roles) = own_roles(cluster, observation)
     {
-        return Some((Cluster { own_roles, ..cluster.clone() }, Detour::Logins));
+        return Some((Cluster { own_roles, ..cluster.clone() }, IntermediateStage::Logins));
     }
-    let turns = !done.contains(&Detour::Servers)
+    let turns = !done.contains(&IntermediateStage::Servers)
         && cluster.postgresql_is_certified()
         && observation.cluster_state.databases.values().any(shows_another);
-    turns.then(|| (Cluster { servers_turn: true, ..cluster.clone() }, Detour::Servers))
+    turns.then(|| (Cluster { servers_turn: true, ..cluster.clone() }, IntermediateStage::Servers))
 }
 
 /// Returns whether an intermediate stage is complete. `stage` is the observation with the plan of that stage.
-pub(super) fn is_behind(detour: Detour, stage: &Observation) -> bool {
+pub(super) fn is_behind(detour: IntermediateStage, stage: &Observation) -> bool {
     match detour {
-        Detour::Logins => {
+        IntermediateStage::Logins => {
             !stage.plan.touches(rules::SHOWN) && (!stage.plan.touches(rules::CLIENTS) || last_stage_started(stage))
         }
-        Detour::Servers => stage.plan.serving().next().is_none(),
+        IntermediateStage::Servers => stage.plan.serving().next().is_none(),
         _ => false,
     }
 }

@@ -6,6 +6,7 @@
 
 mod archive_mode;
 mod certificates;
+mod collect;
 mod error;
 mod event;
 mod fitness;
@@ -15,7 +16,6 @@ mod history;
 mod inventories;
 mod logins;
 pub mod logs;
-mod look;
 mod observation;
 mod outdated;
 mod pace;
@@ -34,6 +34,8 @@ mod tls;
 mod watch;
 
 pub use certificates::certificates;
+pub(crate) use collect::observe_with;
+pub use collect::{VipWrite, all_or_error, observe, verify};
 pub use error::ObserveError;
 pub(crate) use error::REPORT;
 pub(crate) use event::millis;
@@ -42,8 +44,6 @@ pub use healthy::wait_until_healthy;
 pub use held_secrets::held_secrets;
 pub use history::{History, history};
 pub use inventories::Inventories;
-pub(crate) use look::observe_with;
-pub use look::{VipWrite, all_or_error, observe, verify};
 pub use observation::Observation;
 pub use outdated::{Outdated, UndoneChange, differing_keys};
 pub use pace::pause_after;

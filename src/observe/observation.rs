@@ -1,4 +1,4 @@
-//! What a look at all hosts has found, and what follows from it.
+//! The observed state of all hosts, and the plan that was computed from it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,29 +7,30 @@ use tokio::time::Instant;
 use super::{ObserveError, RunContext};
 use crate::cluster::{Cluster, Facts, NodeName};
 use crate::component::{Desired, Inputs};
-use crate::health::{ClusterState, Finding, Level, Probes, Scope, Wanted};
+use crate::health::{ClusterState, ExpectedState, Finding, Level, Probes, Scope};
 use crate::plan::{
-    self, Detour, Forecasts, HostView, Hosts, ObservedNode, Operation, PackageVersions, Plan, Preflight, Situation,
+    self, Forecasts, HostView, Hosts, IntermediateStage, ObservedNode, Operation, PackageVersions, Plan, PlanInputs,
+    Preflight,
 };
 use crate::{platform, verify};
 
-/// What all hosts said, and what follows from it.
+/// The responses of all hosts, their findings, and the plan.
 pub struct Observation {
-    /// What was seen of each host.
+    /// The state of each host.
     pub hosts: Hosts,
-    /// What all of them should hold.
+    /// Their target state.
     pub desired: Desired,
-    /// Who leads and who stands by, by what the cluster says of itself.
+    /// The leader and the standbys, as the cluster reports them.
     pub cluster_state: ClusterState,
-    /// What else it says, judged.
+    /// The results of the health checks.
     pub(crate) health: Vec<Finding>,
-    /// What is to be done.
+    /// The actions.
     pub plan: Plan,
-    /// Set where this plan is only the first part of the way.
-    pub detour: Option<Detour>,
-    /// The cluster as this part makes it, then.
+    /// Set if this plan leads only to an intermediate state.
+    pub detour: Option<IntermediateStage>,
+    /// The configuration of that intermediate state.
     pub(crate) part: Option<Cluster>,
-    /// When the look began.
+    /// When the observation began.
     pub(crate) began: Instant,
 }
 
@@ -93,11 +94,15 @@ impl Observation {
         self.hosts.get_mut(name)?.facts.as_mut()
     }
 
-    /// Turns to what an operator asks of the running cluster: the plan is that from now on.
+    /// Replaces the plan with that of an operator's request.
     ///
     /// # Errors
     /// [`ObserveError::Refused`] with all that forbids it.
-    pub(crate) fn turn_to(&mut self, context: &RunContext<'_>, operation: &Operation) -> Result<(), ObserveError> {
+    pub(crate) fn plan_operation(
+        &mut self,
+        context: &RunContext<'_>,
+        operation: &Operation,
+    ) -> Result<(), ObserveError> {
         // A run's own pause ends by itself within minutes: it is none that an operator could rely on.
         let ends = self.states().any(|node| node.undo.contains("pause"));
         self.cluster_state.paused &= !(ends && *operation == Operation::Pause);
@@ -106,7 +111,7 @@ impl Observation {
         // A restore in place has stopped all members.
         let is_stopped = matches!(operation, Operation::RestoreInPlace(..));
         let mut findings = if is_stopped { Vec::new() } else { self.checks(context).moment() };
-        let health = self.unexcused(context, self.health.clone(), &[]);
+        let health = self.without_skipped_hosts(context, self.health.clone(), &[]);
         findings.extend(operation.refusals(context.cluster, &self.cluster_state, &health));
         self.refuse_during_workflow(context, findings)
     }
@@ -122,8 +127,8 @@ impl Observation {
         result
     }
 
-    /// Whether what is live is the current generation on every host, so that a rollback would find it.
-    pub(crate) fn is_kept(&self) -> bool {
+    /// Returns whether every host has recorded its live state as the current generation, so that a rollback would find it.
+    pub(crate) fn is_recorded(&self) -> bool {
         let newest = self.states().filter_map(|node| node.applied.as_ref()).map(|one| one.generation).max();
         self.desired.nodes.iter().all(|(name, wanted)| {
             let applied = self.state(name).and_then(|node| Some((node, node.applied.as_ref()?)));
@@ -141,7 +146,7 @@ impl Observation {
     /// Everything that can be said of the cluster: what its hosts answered, and in what they are not as the inventory says.
     pub fn findings(&self, context: &RunContext<'_>) -> Vec<Finding> {
         let mut findings = self.health.clone();
-        findings.extend(plan::proof(&self.plan, &self.hosts));
+        findings.extend(plan::drift_findings(&self.plan, &self.hosts));
         verify::fold(context.cluster, findings)
     }
 
@@ -152,7 +157,7 @@ impl Observation {
 
     /// All preflight findings.
     pub fn preflight(&self, context: &RunContext<'_>) -> Vec<Finding> {
-        self.checks(context).judge()
+        self.checks(context).evaluate()
     }
 
     fn checks<'a>(&'a self, context: &RunContext<'a>) -> Preflight<'a> {
@@ -165,9 +170,8 @@ impl Observation {
         }
     }
 
-    /// Returns which of these findings are about more than hosts that this run was told to go on without, and those that are `outside` of the
-    /// cluster at this moment.
-    pub(crate) fn unexcused(
+    /// Removes the findings that concern only skipped hosts, or hosts that are `outside` the cluster at this moment.
+    pub(crate) fn without_skipped_hosts(
         &self,
         context: &RunContext<'_>,
         findings: Vec<Finding>,
@@ -186,8 +190,8 @@ impl Observation {
     }
 
     /// What a plan is made from.
-    pub fn situation<'a>(&'a self, context: &RunContext<'a>) -> Situation<'a> {
-        Situation {
+    pub fn situation<'a>(&'a self, context: &RunContext<'a>) -> PlanInputs<'a> {
+        PlanInputs {
             cluster: context.cluster,
             desired: &self.desired,
             hosts: &self.hosts,
@@ -195,9 +199,9 @@ impl Observation {
         }
     }
 
-    /// Judges new answers of the cluster by what it should be.
-    pub(crate) fn judge(&self, context: &RunContext<'_>, probes: &Probes, scope: Scope) -> Vec<Finding> {
-        judge(context, &self.desired, probes, scope)
+    /// Evaluates new results of the health queries.
+    pub(crate) fn evaluate(&self, context: &RunContext<'_>, probes: &Probes, scope: Scope) -> Vec<Finding> {
+        evaluate(context, &self.desired, probes, scope)
     }
 
     /// Returns a host's state, if it could be asked.
@@ -234,8 +238,8 @@ fn refuse(context: &RunContext<'_>, findings: Vec<Finding>) -> Result<(), Observ
     if refusals.is_empty() { Ok(()) } else { Err(ObserveError::Refused(refusals)) }
 }
 
-/// Judges answers of the cluster by what it should be.
-pub(super) fn judge(context: &RunContext<'_>, desired: &Desired, probes: &Probes, scope: Scope) -> Vec<Finding> {
-    let wanted = Wanted { dcs: &desired.dcs, hba: desired.hba.as_slice() };
-    verify::judge(context.cluster, wanted, probes, scope)
+/// Evaluates the results of the health queries.
+pub(super) fn evaluate(context: &RunContext<'_>, desired: &Desired, probes: &Probes, scope: Scope) -> Vec<Finding> {
+    let wanted = ExpectedState { dcs: &desired.dcs, hba: desired.hba.as_slice() };
+    verify::evaluate(context.cluster, wanted, probes, scope)
 }

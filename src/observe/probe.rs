@@ -6,7 +6,7 @@ use serde_json::Value;
 use super::RunContext;
 use crate::cluster::{Cluster, Node, NodeName, NodeRole, Secrets};
 use crate::component::{self, postgresql};
-use crate::health::{Asked, Database, OfDatabase, OfLogs, Probe, Probes, Silence, Told};
+use crate::health::{Asked, Database, OfDatabase, OfLogs, Probe, Probes, QueryResult, Silence};
 use crate::host::{Call, Fleet, Host, HostError, random_hex};
 use crate::message::{Message, ToMessage, msg};
 use crate::protocol::{Request, Response};
@@ -155,7 +155,7 @@ pub(super) fn read(secrets: &Secrets, response: Response) -> Result<Probe, Silen
     redact(secrets, &mut results);
     let mut probe: Probe = serde_json::from_value(results)
         .map_err(|error| msg!("could not parse the output of the health check script: {error}"))?;
-    if let Some(Told::Ok(database)) = &mut probe.postgresql {
+    if let Some(QueryResult::Ok(database)) = &mut probe.postgresql {
         postgresql::compare_passwords(secrets, database);
     }
     Ok(probe)

@@ -9,7 +9,7 @@ use super::probe::{self, Depth};
 use super::{Observation, RunContext};
 use crate::cluster::{NodeName, SecretName, Secrets, sha256};
 use crate::component::{DesiredNode, File, patroni};
-use crate::health::{Finding, Level, Scope, Wanted};
+use crate::health::{ExpectedState, Finding, Level, Scope};
 use crate::host::{Command, Fleet};
 use crate::message::msg;
 use crate::plan::{self, Applied, HostView, ObservedNode};
@@ -47,8 +47,12 @@ pub(super) async fn accept_pending_changes(
     }
     let probes = probe::ask(context, fleet, Depth::Contents).await;
     let hba = applied_hba(observation, applied);
-    let judged =
-        verify::judge(context.cluster, Wanted { dcs: &applied.settings, hba: &hba }, &probes, Scope::Everything);
+    let judged = verify::evaluate(
+        context.cluster,
+        ExpectedState { dcs: &applied.settings, hba: &hba },
+        &probes,
+        Scope::Everything,
+    );
     let is_as_applied = |id: &str| {
         COMPARED.iter().any(|(compared, witness)| {
             *compared == id

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use super::collect::{all_or_error, wanted};
 use super::fitness::facts;
-use super::look::{all_or_error, wanted};
 use super::surveys::ask_first;
 use super::{Events, ObserveError, RunContext};
 use crate::cluster::{Cluster, NodeName};

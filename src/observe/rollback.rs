@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use super::collect::all_or_error;
 use super::error::ObserveError;
 use super::history::{JOURNAL_LINES, kept, parse_generations, parse_journals};
-use super::look::all_or_error;
 use crate::cluster::{Cluster, Daemon, exit};
 use crate::component;
 use crate::host::{Fleet, Output, PastRun, generations, journal, last_change, runs};

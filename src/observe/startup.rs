@@ -8,7 +8,7 @@ use super::{RunContext, probe};
 use crate::cluster::{ComponentName, NodeName, NodeRole};
 use crate::component::checks::startup;
 use crate::component::{self, Desired, DesiredNode, File};
-use crate::health::{Asked, ClusterState, Obstacle, OfDatabase, Probe, Probes, Startup, Told, answers};
+use crate::health::{Asked, ClusterState, Obstacle, OfDatabase, Probe, Probes, QueryResult, Startup, answers};
 use crate::host::{Call, Fleet, Host};
 use crate::message::{ToMessage, msg};
 use crate::plan::{Hosts, ObservedNode};
@@ -39,8 +39,8 @@ pub(super) async fn follow_up(
     });
     let asked = queries.map(|(host, query)| async move {
         let found = match ask(context, host, OfDatabase::Nothing, query).await.map(|probe| probe.startup) {
-            Ok(Some(Told::Ok(startup))) => startup.obstacles,
-            Ok(Some(Told::Error(error))) | Err(error) => vec![Obstacle::Unknown { error }],
+            Ok(Some(QueryResult::Ok(startup))) => startup.obstacles,
+            Ok(Some(QueryResult::Error(error))) | Err(error) => vec![Obstacle::Unknown { error }],
             Ok(None) => Vec::new(),
         };
         (host.name.clone(), found)
@@ -48,7 +48,7 @@ pub(super) async fn follow_up(
     let results: Vec<(NodeName, Vec<Obstacle>)> = join_all(asked).await;
     for (name, found) in results.into_iter().filter(|(_, found)| !found.is_empty()) {
         if let Some(Ok(probe)) = probes.get_mut(&name)
-            && let Told::Ok(startup) = probe.startup.get_or_insert_with(|| Told::Ok(Startup::default()))
+            && let QueryResult::Ok(startup) = probe.startup.get_or_insert_with(|| QueryResult::Ok(Startup::default()))
         {
             startup.obstacles.extend(found);
         }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::UNIX_EPOCH;
 
-use super::look::Unreachable;
+use super::collect::Unreachable;
 use super::{Events, ObserveError, RunContext};
 use crate::cluster::{Cluster, EntryAddress, Node, NodeName};
 use crate::health::Survey;

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
-pub use kind::{ActionKind, LiveFile, Part, ServiceChange, Switchover, UnloggedTables, Verb};
+pub use kind::{ActionKind, FileChanges, LiveFile, ServiceChange, Switchover, UnloggedTables, Verb};
 
 use super::Reason;
 use crate::cluster::{ComponentName, NodeName, words};
@@ -149,7 +149,7 @@ impl Action {
     }
 
     /// See [`ActionKind::parts`].
-    pub fn parts(&self) -> BTreeMap<&NodeName, &Part> {
+    pub fn parts(&self) -> BTreeMap<&NodeName, &FileChanges> {
         self.kind.parts()
     }
 

@@ -1,14 +1,14 @@
 //! When etcd authentication is disabled and enabled. A leader whose Patroni cannot log in demotes itself, so authentication is off
 //! while Patroni's password changes. Client certificates are required throughout.
 
-use super::{Action, ActionKind, Impact, Origin, Plan, Reason, Situation, runtime};
+use super::{Action, ActionKind, Impact, Origin, Plan, PlanInputs, Reason, runtime};
 use crate::cluster::{ComponentName, NodeName, NodeRole, Tls};
 use crate::component::{etcd, patroni, rules};
 use crate::health::{Login, RuntimeRepair};
 use crate::message::msg;
 
 /// Returns the actions that the other changes of a plan require.
-pub(super) fn actions(plan: &Plan, situation: Situation<'_>, origin: Origin) -> Vec<Action> {
+pub(super) fn actions(plan: &Plan, situation: PlanInputs<'_>, origin: Origin) -> Vec<Action> {
     let name = ComponentName::Etcd;
     let nodes = &situation.desired.nodes;
     let wanted = nodes.values().all(etcd::can_log_in);

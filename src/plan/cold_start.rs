@@ -3,7 +3,7 @@
 //! Patroni logs in to its own server as the replication role to read the timeline, and a member that cannot do so is never elected.
 //! The password can be set only on a leader.
 
-use super::{Refusal, Situation};
+use super::{PlanInputs, Refusal};
 use crate::cluster::{ComponentName, NodeName, REPLICATION_ROLE};
 use crate::component::{DesiredNode, changed, patroni, postgresql};
 use crate::message::{msg, phrase};
@@ -11,7 +11,7 @@ use crate::message::{msg, phrase};
 const PASSWORD: &str = "postgresql.authentication.replication.password";
 
 /// Returns a refusal for each stopped member that would start with a password that its data does not have.
-pub(super) fn refusals(situation: Situation<'_>) -> Vec<Refusal> {
+pub(super) fn refusals(situation: PlanInputs<'_>) -> Vec<Refusal> {
     let role = postgresql::Object::Role(REPLICATION_ROLE).key();
     // An interrupted run may have set the new password already.
     let may_be_set = situation.states().flat_map(|node| &node.begun).any(|begun| begun.roles.contains(&role));

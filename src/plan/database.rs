@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use super::need::Needs;
 use super::running::Running;
-use super::{Action, ActionKind, Impact, Origin, Reason, SettingsChange, Situation, Switchover, UnloggedTables};
+use super::{Action, ActionKind, Impact, Origin, PlanInputs, Reason, SettingsChange, Switchover, UnloggedTables};
 use crate::cluster::{Cluster, ComponentName, Durability, Node, NodeName};
 use crate::component::checks::resources;
 use crate::component::patroni;
@@ -50,7 +50,7 @@ impl Waits {
 
 /// Returns the members that need a restart of PostgreSQL, with the reasons.
 fn pending_restarts<'a>(
-    situation: Situation<'a>,
+    situation: PlanInputs<'a>,
     change: &SettingsChange,
     parts: &BTreeMap<NodeName, Needs>,
     running: &Running,
@@ -105,13 +105,13 @@ fn pending_restarts<'a>(
 
 /// Returns the restarts of PostgreSQL in order: the replicas, the leader, then the replicas again if a limit shrinks.
 pub(super) fn restarts(
-    situation: Situation<'_>,
+    situation: PlanInputs<'_>,
     change: &SettingsChange,
     parts: &BTreeMap<NodeName, Needs>,
     running: &Running,
     origin: Origin,
 ) -> Vec<Action> {
-    let Situation { cluster, cluster_state: state, .. } = situation;
+    let PlanInputs { cluster, cluster_state: state, .. } = situation;
     let Some(leader) = &state.leader else { return Vec::new() };
     let waits = pending_restarts(situation, change, parts, running);
     let replicas = cluster.database_nodes().map(|node| &node.name).filter(|name| *name != leader);
@@ -221,7 +221,7 @@ pub(super) fn switchover(
 }
 
 /// Returns the parameters that an interrupted or failed run began to remove from the dynamic configuration.
-fn unfinished_removals(situation: Situation<'_>) -> impl Iterator<Item = &String> {
+fn unfinished_removals(situation: PlanInputs<'_>) -> impl Iterator<Item = &String> {
     let patches = situation.states().flat_map(|node| &node.begun);
     let parameters = patches.filter_map(|begun| begun.patch.pointer("/postgresql/parameters")?.as_object()).flatten();
     parameters.filter(|(name, value)| value.is_null() && !postgresql::is_in_nodes_files(name)).map(|(name, _)| name)

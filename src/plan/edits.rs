@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{HBA_FILE, Situation, host};
+use super::{HBA_FILE, PlanInputs, host};
 use crate::cluster::{Secrets, Tls};
 use crate::component::masking;
 
@@ -54,7 +54,7 @@ pub(super) struct Edits {
 impl Edits {
     /// Compares the inventory of the current generation with the new one. `read` converts the text of an inventory.
     pub(super) fn of(
-        situation: Situation<'_>,
+        situation: PlanInputs<'_>,
         inventory: &str,
         secrets: &Secrets,
         read: fn(&str) -> Option<InventoryValues>,

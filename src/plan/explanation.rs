@@ -7,7 +7,7 @@ mod objects;
 pub(super) use objects::object_of;
 
 use super::edits::{Edits, InventoryValues};
-use super::{Difference, Plan, ProtectionLoss, Situation, protection};
+use super::{Difference, Plan, PlanInputs, ProtectionLoss, protection};
 use crate::cluster::Secrets;
 use crate::message::Message;
 
@@ -30,7 +30,7 @@ impl Explanation {
     /// Explains the plan for an inventory. `situation` has the final cluster, even if the plan is only one stage of the change.
     /// `read` converts the text of an inventory, which this module cannot parse.
     pub fn of(
-        situation: Situation<'_>,
+        situation: PlanInputs<'_>,
         plan: &Plan,
         secrets: &Secrets,
         inventory: &str,

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Action, ActionKind, Impact, Offer, Origin, Reason, Situation, applied};
+use super::{Action, ActionKind, Impact, Offer, Origin, PlanInputs, Reason, applied};
 use crate::cluster::{Cluster, NodeName};
 use crate::component::postgresql::ExtensionUse;
 use crate::health::{ClusterState, Database};
@@ -13,7 +13,7 @@ fn leader(state: &ClusterState) -> Option<&Database> {
 }
 
 /// Returns the extensions of the databases in the last generation.
-fn applied_uses(situation: Situation<'_>) -> BTreeSet<ExtensionUse> {
+fn applied_uses(situation: PlanInputs<'_>) -> BTreeSet<ExtensionUse> {
     let mut uses = BTreeSet::new();
     for one in applied(situation.hosts).into_iter().flat_map(|last| &last.extensions) {
         let of = |database: &String| ExtensionUse { database: database.clone(), extension: one.name.clone() };
@@ -23,7 +23,7 @@ fn applied_uses(situation: Situation<'_>) -> BTreeSet<ExtensionUse> {
 }
 
 /// Returns the action that creates the missing extensions. For a database that was not scanned, the last generation decides.
-pub(super) fn create(situation: Situation<'_>) -> Option<Action> {
+pub(super) fn create(situation: PlanInputs<'_>) -> Option<Action> {
     let (last, is_new) = (applied_uses(situation), situation.bootstrap().is_some());
     let exists = |one: &ExtensionUse| {
         leader(situation.cluster_state).and_then(|leader| one.exists(leader)).unwrap_or_else(|| last.contains(one))
@@ -43,7 +43,7 @@ fn reasons(uses: &BTreeSet<ExtensionUse>) -> Vec<Reason> {
 }
 
 /// Returns the notes about the extensions that the last generation managed and the inventory no longer lists.
-pub(super) fn unmanaged(situation: Situation<'_>) -> Vec<Reason> {
+pub(super) fn unmanaged(situation: PlanInputs<'_>) -> Vec<Reason> {
     let wanted = ExtensionUse::all(situation.cluster);
     let mut notes: Vec<Message> = applied_uses(situation)
         .difference(&wanted)

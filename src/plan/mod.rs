@@ -10,6 +10,7 @@ mod cold_start;
 mod database;
 mod description;
 mod difference;
+mod drift_findings;
 mod drill;
 mod edits;
 mod explanation;
@@ -22,7 +23,6 @@ mod operation;
 mod patch;
 mod phases;
 mod preflight;
-mod proof;
 mod protection;
 mod queries;
 mod reason;
@@ -48,13 +48,14 @@ mod voters;
 use std::collections::{BTreeMap, BTreeSet};
 
 pub use action::{
-    Action, ActionJson, ActionKind, Impact, LiveFile, Origin, Part, ServiceChange, Summary, Switchover, UnloggedTables,
-    Verb,
+    Action, ActionJson, ActionKind, FileChanges, Impact, LiveFile, Origin, ServiceChange, Summary, Switchover,
+    UnloggedTables, Verb,
 };
 pub use chunked_requests::unprotected_haproxy;
 pub use database::candidate;
 pub use description::object_label;
 pub use difference::{Cause, Difference, FileDifference, ObjectDifference, RunningDifference, SettingDifference};
+pub use drift_findings::drift_findings;
 pub use drill::PlannedDrill;
 pub use edits::InventoryValues;
 pub use explanation::Explanation;
@@ -62,28 +63,27 @@ pub use forecast::{Forecast, Forecasts, PackageUpgrade, PackageVersions, Transac
 pub use host::{HostView, Hosts, applied, left_out};
 pub use missing::{NodePlan, unclear};
 pub use operation::{
-    Operation, named_candidate, no_candidate, not_ready, not_well, promotion_refusals, runtime_refusals,
+    Operation, blocking_findings, named_candidate, no_candidate, not_ready, promotion_refusals, runtime_refusals,
     split_brain_risk,
 };
 pub use preflight::Preflight;
-pub use proof::proof;
 pub use protection::{ProtectionKind, ProtectionLoss};
 pub use queries::{
-    Applied, Begun, Entry, LiveFiles, ObservedNode, UnitState, live_files, live_script, role_mark, state_args,
+    Applied, Entry, LiveFiles, ObservedNode, PendingPatch, UnitState, live_files, live_script, role_mark, state_args,
     state_script, state_sections, survey_args, survey_script,
 };
 pub use reason::Reason;
 pub use reboot::{OUTAGE, Reboot, RebootRequest, lagging_replicas};
-pub use refusal::{Detour, Refusal};
+pub use refusal::{IntermediateStage, Refusal};
 pub use removal::{
     DataFate, DataKind, DataMark, DataThing, FoundData, FoundFile, FoundUnit, KEPT, Leftovers, Removal, RemovalInput,
-    RemovalStage, RemovalStep, Thing, ThingKind, leftovers_args, leftovers_script,
+    RemovalItem, RemovalKind, RemovalStage, RemovalStep, leftovers_args, leftovers_script,
 };
 pub use retired::{stop_order, unit};
 pub use saved::{SavedPlan, SavedPlanError};
 pub use sensitive::sensitive;
 pub use settings::{SettingChange, SettingsChange};
-pub use situation::Situation;
+pub use situation::PlanInputs;
 pub use upgrade::{Offer, Upgrade};
 pub use values::{HBA_FILE, HBA_KEY, ItemChange, ValueChange, item_changes, key_value};
 pub use versions::{bad_versions_planned, bad_versions_running};
@@ -144,7 +144,7 @@ impl Plan {
     }
 
     /// Returns the first intermediate stage, if the change needs several.
-    pub fn detour(&self) -> Option<Detour> {
+    pub fn detour(&self) -> Option<IntermediateStage> {
         self.refused.iter().filter_map(|refusal| refusal.by_way_of).min()
     }
 
@@ -190,7 +190,7 @@ impl Plan {
     }
 
     /// Computes the plan.
-    pub fn make(situation: Situation<'_>) -> Self {
+    pub fn make(situation: PlanInputs<'_>) -> Self {
         let mut plan = Self {
             bootstrap: situation.bootstrap(),
             settings: situation.settings(),
@@ -230,7 +230,7 @@ impl Plan {
     }
 
     /// Compares each node with its target state. Adds its preparation and its refused changes, and returns the needs of its services.
-    fn compare_nodes(&mut self, situation: Situation<'_>) -> BTreeMap<NodeName, need::Needs> {
+    fn compare_nodes(&mut self, situation: PlanInputs<'_>) -> BTreeMap<NodeName, need::Needs> {
         let mut all = BTreeMap::new();
         for (name, wanted) in &situation.desired.nodes {
             let Some((host, node)) = situation.host(name) else { continue };

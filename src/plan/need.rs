@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{LiveFile, NodePlan, ObservedNode, Origin, Part, Reason, UnitState};
+use super::{FileChanges, LiveFile, NodePlan, ObservedNode, Origin, Reason, UnitState};
 use crate::cluster::ComponentName;
 use crate::component::rules::{self, Cost, Rule};
 use crate::component::{Activation, DesiredNode, File, Service, changed};
@@ -25,7 +25,7 @@ pub(super) struct Need {
     /// The reasons that the plan shows.
     pub(super) why: Vec<Reason>,
     /// The files and links to activate.
-    pub(super) part: Part,
+    pub(super) part: FileChanges,
     /// The parameters in patroni.yml that require a restart of PostgreSQL.
     pub(super) restart_database: Vec<String>,
 }

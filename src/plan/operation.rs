@@ -206,7 +206,7 @@ impl Operation {
         if actions.is_empty() {
             return unfit;
         }
-        let mut refusals = not_well(health);
+        let mut refusals = blocking_findings(health);
         refusals.extend(unfit);
         if let Some(switchover) = actions.iter().find_map(Action::switchover) {
             let to = switchover.to.as_ref().or_else(|| super::candidate(cluster, cluster_state, leader));
@@ -257,7 +257,7 @@ fn complete_candidate(cluster: &Cluster, state: &ClusterState, leader: &NodeName
 }
 
 /// Returns the findings for which a member may not be taken away from the others now.
-pub fn not_well(health: &[Finding]) -> Vec<Finding> {
+pub fn blocking_findings(health: &[Finding]) -> Vec<Finding> {
     ill(health, patroni::all_well(0).findings)
 }
 

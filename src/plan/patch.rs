@@ -1,11 +1,11 @@
 //! The action that changes the settings in the DCS, and its effect on clients.
 
-use super::{Action, ActionKind, Impact, Reason, SettingChange, SettingsChange, Situation};
+use super::{Action, ActionKind, Impact, PlanInputs, Reason, SettingChange, SettingsChange};
 use crate::component::rules::{self, ClientEffect, Cost, Rule};
 use crate::message::{Message, Phrase, ToMessage, phrase};
 
 /// Returns the action, if any setting changes. `restarts` says whether the plan restarts PostgreSQL afterwards.
-pub(super) fn action(situation: Situation<'_>, settings: &SettingsChange, restarts: bool) -> Option<Action> {
+pub(super) fn action(situation: PlanInputs<'_>, settings: &SettingsChange, restarts: bool) -> Option<Action> {
     if settings.changes.is_empty() {
         return None;
     }
@@ -54,7 +54,7 @@ pub(super) fn action(situation: Situation<'_>, settings: &SettingsChange, restar
 }
 
 /// Returns the row of the table of changes for a setting.
-fn rule(situation: Situation<'_>, change: &SettingChange) -> Option<&'static Rule> {
+fn rule(situation: PlanInputs<'_>, change: &SettingChange) -> Option<&'static Rule> {
     let parameter = change.path.strip_prefix("postgresql.parameters.");
     // If no server can say whether a parameter requires a restart, assume that it does.
     let server = situation.cluster_state.databases.values().next();

@@ -3,7 +3,7 @@
 //! The other files of the planner decide which actions are needed, and order the nodes for each of them. This file only
 //! assigns each action to a phase.
 
-use super::{Action, ActionKind, SettingsChange, Situation, Verb};
+use super::{Action, ActionKind, PlanInputs, SettingsChange, Verb};
 use crate::cluster::{ComponentName, NodeName};
 use crate::component::pgbackrest;
 
@@ -83,7 +83,7 @@ enum Step {
 }
 
 /// Returns the actions in the order of their phases. The order within a phase is kept.
-pub(super) fn order(actions: &[Action], situation: Situation<'_>, settings: &SettingsChange) -> Vec<Action> {
+pub(super) fn order(actions: &[Action], situation: PlanInputs<'_>, settings: &SettingsChange) -> Vec<Action> {
     let run = Run {
         actions,
         has_leader: situation.cluster_state.leader.is_some(),

@@ -5,7 +5,7 @@
 use serde::Serialize;
 
 use super::edits::Edits;
-use super::{Difference, Plan, Situation};
+use super::{Difference, Plan, PlanInputs};
 use crate::cluster::{ComponentName, FirewallMode, Network, Tls, quantity, words};
 use crate::component::certificates::Purpose;
 use crate::component::rules::Place;
@@ -51,7 +51,7 @@ const RANKED: [(&str, ProtectionKind, &str, &[&str]); 5] = [
 /// The prefix of a parameter in Patroni's file and in its dynamic configuration.
 pub(super) const PARAMETERS: &str = "postgresql.parameters.";
 
-impl Situation<'_> {
+impl PlanInputs<'_> {
     /// Returns whether the cluster's current generation has the inventory key `protect`.
     pub fn was_protected(self) -> bool {
         super::applied(self.hosts).is_some_and(|applied| applied.protect)
@@ -60,7 +60,7 @@ impl Situation<'_> {
 
 /// Returns all protection that a plan removes, by kind.
 pub(super) fn losses(
-    situation: Situation<'_>,
+    situation: PlanInputs<'_>,
     plan: &Plan,
     difference: &Difference,
     edits: &Edits,
@@ -85,7 +85,7 @@ pub(super) fn losses(
 }
 
 /// Returns whether the current generation, or an interrupted run after it, has written a file to a node.
-fn has_file(situation: Situation<'_>, path: &str) -> bool {
+fn has_file(situation: PlanInputs<'_>, path: &str) -> bool {
     let newest = situation.states().filter_map(|node| Some(node.applied.as_ref()?.generation)).max();
     situation.states().any(|node| {
         let current = node.applied.as_ref().filter(|applied| Some(applied.generation) == newest);
@@ -94,21 +94,21 @@ fn has_file(situation: Situation<'_>, path: &str) -> bool {
 }
 
 /// Returns whether the cluster has files of a component.
-fn has_component(situation: Situation<'_>, name: ComponentName) -> bool {
+fn has_component(situation: PlanInputs<'_>, name: ComponentName) -> bool {
     component::of(name).rules.iter().any(|rule| matches!(rule.place, Place::File(path) if has_file(situation, path)))
 }
 
 /// Returns whether the cluster has certificates. They are the last thing that `tls: off` removes.
-pub(super) fn has_certificates(situation: Situation<'_>) -> bool {
+pub(super) fn has_certificates(situation: PlanInputs<'_>) -> bool {
     Purpose::ALL.into_iter().any(|purpose| has_file(situation, purpose.path()))
 }
 
 /// Returns whether the inventory turns TLS off in a cluster that still has it.
-pub(super) fn disables_tls(situation: Situation<'_>) -> bool {
+pub(super) fn disables_tls(situation: PlanInputs<'_>) -> bool {
     situation.cluster.tls == Tls::Off && has_certificates(situation)
 }
 
-fn backups(situation: Situation<'_>, plan: &Plan, difference: &Difference, edits: &Edits) -> Vec<Message> {
+fn backups(situation: PlanInputs<'_>, plan: &Plan, difference: &Difference, edits: &Edits) -> Vec<Message> {
     if situation.cluster.backup.is_none() && has_file(situation, component::pgbackrest::CONFIGURATION) {
         return vec![msg!(
             "disables backups: no further backup is taken and no WAL reaches the repository, so later changes cannot be restored; the existing backups are not deleted"
@@ -147,7 +147,7 @@ fn stops_archiving(changes: &[ParameterChange]) -> bool {
         || (changes.iter().any(is_turned_off) && !was_idle)
 }
 
-fn tls(situation: Situation<'_>, edits: &Edits) -> Vec<Message> {
+fn tls(situation: PlanInputs<'_>, edits: &Edits) -> Vec<Message> {
     let was_required = edits.get("tls").is_some_and(|edit| edit.from.as_deref() == Some(Tls::Require.as_str()));
     if disables_tls(situation) {
         vec![msg!(
@@ -160,7 +160,7 @@ fn tls(situation: Situation<'_>, edits: &Edits) -> Vec<Message> {
     }
 }
 
-fn firewall(situation: Situation<'_>, edits: &Edits) -> Vec<Message> {
+fn firewall(situation: PlanInputs<'_>, edits: &Edits) -> Vec<Message> {
     let mode = situation.cluster.firewall.mode;
     let has = |component| has_component(situation, component);
     let closes_ports = has(ComponentName::Nftables);
@@ -197,7 +197,7 @@ fn is_enabled(value: &serde_json::Value) -> bool {
     matches!(canonical(&plain(value)).as_str(), "on" | "quorum")
 }
 
-fn replication(situation: Situation<'_>, plan: &Plan) -> Vec<Message> {
+fn replication(situation: PlanInputs<'_>, plan: &Plan) -> Vec<Message> {
     if turns_synchronous_mode(plan) == Some(false) {
         return vec![msg!("disables synchronous replication: a failover can lose committed transactions")];
     }
@@ -231,7 +231,7 @@ struct ParameterChange {
 /// Returns the parameters that change in the dynamic configuration, in Patroni's files, by a reset of `ALTER SYSTEM`, or for a role or
 /// database.
 fn parameter_changes(
-    situation: Situation<'_>,
+    situation: PlanInputs<'_>,
     plan: &Plan,
     difference: &Difference,
     edits: &Edits,

@@ -6,7 +6,7 @@ use super::operation::not_ready;
 use super::{Action, ActionKind, Impact, Origin, database};
 use crate::cluster::{Cluster, Durability, NodeName, NodeRole};
 use crate::component::checks::resources;
-use crate::component::{self, Ends, parts};
+use crate::component::{self, ClearedBy, parts};
 use crate::health::{ClusterState, Finding, Level};
 use crate::message::{Message, ToMessage, msg};
 
@@ -141,7 +141,7 @@ pub(super) fn refusals(
     // A warning such as an overdue backup does not make a reboot less safe, and must not hold back security updates.
     let blocks = |finding: &&Finding| {
         let kind = component::finding_kind(finding.id);
-        finding.level == Level::Down || (finding.level != Level::Ok && kind.ends != Ends::Never && !kind.external)
+        finding.level == Level::Down || (finding.level != Level::Ok && kind.ends != ClearedBy::Never && !kind.external)
     };
     let mut refusals: Vec<Finding> =
         health.iter().filter(blocks).map(|finding| Finding { level: Level::Down, ..finding.clone() }).collect();

@@ -15,12 +15,12 @@ pub struct Refusal {
     /// Why it is refused and what to do instead, in complete sentences.
     pub instead: Phrase,
     /// The version to go to first, where another one can't be reached in one step.
-    pub by_way_of: Option<Detour>,
+    pub by_way_of: Option<IntermediateStage>,
 }
 
-/// A way that leads over something else first.
+/// A state that a change must pass through before it can reach the inventory.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Detour {
+pub enum IntermediateStage {
     /// Another version.
     Version {
         /// What goes there.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{Action, ActionKind, Impact, LiveFile, ObservedNode, Origin, Part, Situation};
+use super::{Action, ActionKind, FileChanges, Impact, LiveFile, ObservedNode, Origin, PlanInputs};
 use crate::cluster::sha256;
 use crate::component::{self, DesiredNode};
 use crate::message::{Message, msg};
@@ -21,7 +21,7 @@ pub(super) fn candidates<'a>(wanted: &DesiredNode, node: &'a ObservedNode) -> im
 }
 
 /// Returns an action for each node that has something to remove. They come last: until then something may still need it.
-pub(super) fn actions(situation: Situation<'_>) -> Vec<Action> {
+pub(super) fn actions(situation: PlanInputs<'_>) -> Vec<Action> {
     let mut actions = Vec::new();
     for (name, wanted) in &situation.desired.nodes {
         let Some((host, node)) = situation.host(name) else { continue };
@@ -40,7 +40,7 @@ pub(super) fn actions(situation: Situation<'_>) -> Vec<Action> {
         });
         let why = msg!("no longer required by the inventory: {files}", files = Message::list(names));
         let files = there.into_keys().map(|path| LiveFile { path: path.clone(), keep_date: false }).collect();
-        let kind = ActionKind::Remove { node: name.clone(), part: Part { files, links: Vec::new() } };
+        let kind = ActionKind::Remove { node: name.clone(), part: FileChanges { files, links: Vec::new() } };
         actions.push(Action::new(kind, Origin::Inventory, Impact::None).because(why));
     }
     actions

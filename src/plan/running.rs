@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use super::need::Needs;
-use super::{Action, ActionKind, HBA_KEY, Impact, Origin, Reason, Situation};
+use super::{Action, ActionKind, HBA_KEY, Impact, Origin, PlanInputs, Reason};
 use crate::cluster::hba::normalized;
 use crate::cluster::{ComponentName, NodeName};
 use crate::component::postgresql::{Deviation, deviations, login_rules};
@@ -17,7 +17,7 @@ use crate::message::msg;
 pub(super) type Running = BTreeMap<NodeName, Vec<Deviation>>;
 
 /// Finds it. What `ALTER SYSTEM` did not set, Patroni writes anew when it is told to reload: that is added to what its part needs.
-pub(super) fn of(situation: Situation<'_>, parts: &mut BTreeMap<NodeName, Needs>) -> Running {
+pub(super) fn of(situation: PlanInputs<'_>, parts: &mut BTreeMap<NodeName, Needs>) -> Running {
     let (cluster_state, desired) = (situation.cluster_state, situation.desired);
     // Before the store has a leader, Patroni waits for it and answers nobody.
     for name in cluster_state.mute.iter().filter(|_| cluster_state.voters.leader.is_some()) {
@@ -64,7 +64,7 @@ pub(super) fn of(situation: Situation<'_>, parts: &mut BTreeMap<NodeName, Needs>
 }
 
 /// Returns whether a server reports an error that disappears when Patroni rewrites its files.
-fn has_edited_file(situation: Situation<'_>, name: &NodeName, database: &Database) -> bool {
+fn has_edited_file(situation: PlanInputs<'_>, name: &NodeName, database: &Database) -> bool {
     let (state, Some(configuration)) = (situation.cluster_state, &database.configuration) else { return false };
     let shared = state.settings.as_ref().and_then(|settings| settings.pointer("/postgresql/parameters"));
     let is_written_by_patroni = |parameter: &String| {
@@ -84,7 +84,7 @@ fn has_edited_file(situation: Situation<'_>, name: &NodeName, database: &Databas
 
 /// Returns the current and the new rules of `pg_hba.conf` for each node on which they differ. If PostgreSQL does not answer, the current
 /// rules are those in Patroni's file.
-pub(super) fn hba(situation: Situation<'_>) -> BTreeMap<NodeName, [Vec<String>; 2]> {
+pub(super) fn hba(situation: PlanInputs<'_>) -> BTreeMap<NodeName, [Vec<String>; 2]> {
     let wanted = &situation.desired.hba;
     let in_file = |name: &NodeName| {
         let live = situation.hosts.get(name)?.live.get(patroni::CONFIGURATION)?;

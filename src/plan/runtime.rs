@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::need::{Need, Needs};
-use super::{Action, ActionKind, Impact, Origin, Plan, Reason, RunningDifference, SettingsChange, Situation};
+use super::{Action, ActionKind, Impact, Origin, Plan, PlanInputs, Reason, RunningDifference, SettingsChange};
 use crate::cluster::{ComponentName, NodeName};
 use crate::component::haproxy;
 use crate::component::rules::Cost;
@@ -11,7 +11,7 @@ use crate::health::{RuntimeDifference, RuntimeRepair};
 use crate::message::{Message, msg};
 
 /// Returns the differences, except those that a change of the dynamic configuration already describes.
-pub(super) fn differences(situation: Situation<'_>, settings: &SettingsChange) -> Vec<RuntimeDifference> {
+pub(super) fn differences(situation: PlanInputs<'_>, settings: &SettingsChange) -> Vec<RuntimeDifference> {
     let is_patched = |one: &RuntimeDifference| settings.changes.iter().any(|change| change.path == one.name);
     situation.cluster_state.runtime.iter().filter(|one| !is_patched(one)).cloned().collect()
 }
@@ -19,7 +19,7 @@ pub(super) fn differences(situation: Situation<'_>, settings: &SettingsChange) -
 /// Returns one action for each daemon with a state that `apply` can clear. The reloads of Patroni and keepalived are added to `needs`
 /// instead, because they must pass the usual health checks.
 pub(super) fn actions(
-    situation: Situation<'_>,
+    situation: PlanInputs<'_>,
     differences: &[RuntimeDifference],
     needs: &mut BTreeMap<NodeName, Needs>,
 ) -> Vec<Action> {
@@ -75,7 +75,7 @@ pub(super) fn reason(difference: &RuntimeDifference) -> Reason {
 
 /// Returns whether `haproxy.cfg` was changed since the last generation, and is about to be loaded or replaced. An earlier reload
 /// would load that unverified file.
-fn is_edited(situation: Situation<'_>, node: &NodeName, need: &Need) -> bool {
+fn is_edited(situation: PlanInputs<'_>, node: &NodeName, need: &Need) -> bool {
     let is_applied = situation.host(node).is_some_and(|(_, state)| {
         let applied = state.applied.as_ref().and_then(|applied| applied.sums.get(haproxy::CONFIGURATION));
         applied == state.sums.get(haproxy::CONFIGURATION)

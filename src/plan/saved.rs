@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::{Action, ObservedNode, Plan, Situation, host};
+use super::{Action, ObservedNode, Plan, PlanInputs, host};
 use crate::cluster::{NodeName, sha256};
 use crate::component;
 use crate::message::{Message, Phrase, ToMessage, impl_error, msg, phrase};
@@ -79,7 +79,7 @@ impl_error!(SavedPlanError);
 
 impl SavedPlan {
     /// Records a plan. `inventory` is the inventory's text, and `salt` is a random string.
-    pub fn of(situation: Situation<'_>, plan: &Plan, inventory: &str, salt: &str) -> Self {
+    pub fn of(situation: PlanInputs<'_>, plan: &Plan, inventory: &str, salt: &str) -> Self {
         let actions = &plan.actions;
         let salted = |text: &str| sha256(format!("{salt}\n{text}").as_bytes());
         let mut observed: BTreeMap<String, Seen> = host::states(situation.hosts)
@@ -201,7 +201,7 @@ fn differences(before: &BTreeMap<String, Seen>, after: &BTreeMap<String, Seen>) 
 }
 
 /// The subjects and values are part of the file format and must not be reworded. [`labels`] has their text for users.
-fn of_node(situation: Situation<'_>, name: &NodeName, node: &ObservedNode, salted: &impl Fn(&str) -> String) -> Seen {
+fn of_node(situation: PlanInputs<'_>, name: &NodeName, node: &ObservedNode, salted: &impl Fn(&str) -> String) -> Seen {
     let mut seen = Seen::new();
     let mut see = |subject: String, what: String| drop(seen.insert(subject, what));
     for (path, entry) in &node.entries {
@@ -242,7 +242,7 @@ fn of_node(situation: Situation<'_>, name: &NodeName, node: &ObservedNode, salte
     seen
 }
 
-fn of_cluster(situation: Situation<'_>) -> Seen {
+fn of_cluster(situation: PlanInputs<'_>) -> Seen {
     let told = component::health().flat_map(|health| health.summary(situation.cluster_state));
     told.map(|(subject, what)| (subject.to_owned(), what)).collect()
 }

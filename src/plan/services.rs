@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::need::{Need, Needs};
-use super::{Action, ActionKind, Impact, Origin, Part, Reason, Refusal, ServiceChange, Situation, shape};
+use super::{Action, ActionKind, FileChanges, Impact, Origin, PlanInputs, Reason, Refusal, ServiceChange, shape};
 use crate::cluster::{Cluster, ComponentName, NodeName, NodeRole};
 use crate::component::rules::{ClientEffect, Cost, Rule, VIP_MOVES};
 use crate::component::{self, keepalived};
@@ -13,7 +13,7 @@ type NodeNeeds<'a> = Vec<(&'a NodeName, &'a Need)>;
 
 /// Returns the action that ends the maintenance mode of an interrupted run. It is also needed if only the marker file remains,
 /// because a later pause by an operator would otherwise be attributed to quorate.
-pub(super) fn resume(situation: Situation<'_>) -> Option<Action> {
+pub(super) fn resume(situation: PlanInputs<'_>) -> Option<Action> {
     let why = if situation.cluster_state.paused {
         msg!("an interrupted run left the cluster in maintenance mode")
     } else {
@@ -25,7 +25,7 @@ pub(super) fn resume(situation: Situation<'_>) -> Option<Action> {
 
 /// Returns the actions of a component: the starts of its stopped instances, then the updates of the running ones.
 pub(super) fn actions(
-    situation: Situation<'_>,
+    situation: PlanInputs<'_>,
     component: ComponentName,
     parts: &BTreeMap<NodeName, Needs>,
     bootstrap: Option<&NodeName>,
@@ -42,7 +42,7 @@ pub(super) fn actions(
             let kind = match (joins.is_some(), creates, need.stopped) {
                 (true, _, _) => ActionKind::Join { node, part },
                 (false, true, true) => ActionKind::Bootstrap { node, part },
-                (false, true, false) => ActionKind::Bootstrap { node, part: Part::default() },
+                (false, true, false) => ActionKind::Bootstrap { node, part: FileChanges::default() },
                 (false, false, true) => ActionKind::Start(ServiceChange { node, component, part }),
                 (false, false, false) => ActionKind::Enable { node, component },
             };
@@ -203,7 +203,7 @@ fn must_change(need: &Need) -> bool {
 
 /// Returns the node that is changed last: the component's leader, or the holder of the VIP.
 fn last<'a>(
-    situation: Situation<'a>,
+    situation: PlanInputs<'a>,
     component: ComponentName,
     parts: &BTreeMap<NodeName, Needs>,
 ) -> Option<&'a NodeName> {
@@ -227,7 +227,7 @@ fn last<'a>(
 /// Returns the nodes in the order of the inventory, except that `last` comes last and replicas that do not stream come first. The
 /// change may be what they lack, and the run cannot continue until all replicas stream.
 fn ordered<'a>(
-    situation: Situation<'a>,
+    situation: PlanInputs<'a>,
     component: ComponentName,
     parts: &'a BTreeMap<NodeName, Needs>,
     last: Option<&NodeName>,

@@ -6,7 +6,7 @@
 use serde::Serialize;
 use serde_json::{Map, Value};
 
-use super::{Begun, Origin};
+use super::{Origin, PendingPatch};
 use crate::component::patroni::{same, unexpected};
 
 /// One setting that changes.
@@ -53,7 +53,7 @@ impl SettingsChange {
 
     /// Takes back what runs have set that did not end well, where the inventory does not ask for it: no generation names it. What the `last` one
     /// has named, it has not to bring back.
-    pub fn withdraw(&mut self, wanted: &Value, live: &Value, last: Option<&Value>, begun: &[Begun]) {
+    pub fn withdraw(&mut self, wanted: &Value, live: &Value, last: Option<&Value>, begun: &[PendingPatch]) {
         let mut paths = Vec::new();
         for one in begun {
             leaves(&mut Vec::new(), &one.patch, &mut paths);
@@ -207,7 +207,7 @@ mod tests {
 
     #[test]
     fn what_a_run_set_that_did_not_end_well_is_taken_back() {
-        let begun = |patch, undo| Begun { patch, undo, ..Begun::default() };
+        let begun = |patch, undo| PendingPatch { patch, undo, ..PendingPatch::default() };
         let former = json!({"ttl": 30, "postgresql": {"parameters": {"a": 1, "mine": 1}}});
         let first = begun(
             json!({"postgresql": {"parameters": {"b": 2, "mine": 2}}}),
@@ -219,7 +219,7 @@ mod tests {
         );
         let live = json!({"ttl": 30, "postgresql": {"parameters": {"a": 1, "b": 2, "mine": 3}}});
         let wanted = json!({"ttl": 30, "postgresql": {"parameters": {"a": 1}}});
-        let back = |live: &Value, begun: &[Begun]| {
+        let back = |live: &Value, begun: &[PendingPatch]| {
             let mut change = SettingsChange::between(&wanted, live, Some(&wanted));
             change.withdraw(&wanted, live, Some(&wanted), begun);
             change.patch
@@ -289,7 +289,7 @@ mod tests {
             &json!({}),
             &wanted,
             None,
-            &[Begun { patch: change.patch, undo: change.undo, ..Begun::default() }],
+            &[PendingPatch { patch: change.patch, undo: change.undo, ..PendingPatch::default() }],
         );
         assert_eq!(next.patch, json!({"slots": {"cdc": null}}));
     }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
-use super::{Action, ActionKind, Applied, HostView, Impact, ObservedNode, Origin, Situation, retired};
+use super::{Action, ActionKind, Applied, HostView, Impact, ObservedNode, Origin, PlanInputs, retired};
 use crate::cluster::{Cluster, ComponentName, Node, NodeName, NodeRole};
 use crate::component::rules::VIP_MOVES;
 use crate::component::{etcd, haproxy, keepalived, patroni};
@@ -92,7 +92,7 @@ fn former_vip(host: &HostView) -> Option<IpAddr> {
 }
 
 /// Returns the holder of the VIP. Without a VIP in the inventory, only the hosts' addresses identify it.
-fn holder(situation: Situation<'_>) -> Option<&NodeName> {
+fn holder(situation: PlanInputs<'_>) -> Option<&NodeName> {
     let holds = |host: &HostView| {
         let mut addresses = host.survey.iter().flat_map(|survey| &survey.addresses);
         former_vip(host).is_some_and(|vip| addresses.any(|(_, address, _)| *address == vip))
@@ -103,7 +103,7 @@ fn holder(situation: Situation<'_>) -> Option<&NodeName> {
 
 /// Returns the actions that stop the services of retired proxies. keepalived stops first and the holder of the VIP last, so that the
 /// VIP moves once, to a node that keeps the role.
-pub(super) fn stops(situation: Situation<'_>) -> Vec<Action> {
+pub(super) fn stops(situation: PlanInputs<'_>) -> Vec<Action> {
     let cluster = situation.cluster;
     let holder = holder(situation);
     let losing = |role: NodeRole| {

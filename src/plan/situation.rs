@@ -13,7 +13,7 @@ use crate::message::{Phrase, ToMessage, msg};
 
 /// The inputs of a plan.
 #[derive(Clone, Copy)]
-pub struct Situation<'a> {
+pub struct PlanInputs<'a> {
     /// The inventory.
     pub cluster: &'a Cluster,
     /// The target state.
@@ -24,7 +24,7 @@ pub struct Situation<'a> {
     pub cluster_state: &'a ClusterState,
 }
 
-impl<'a> Situation<'a> {
+impl<'a> PlanInputs<'a> {
     /// Returns a host and its state, if the host reported it.
     pub(super) fn host(self, name: &NodeName) -> Option<(&'a HostView, &'a ObservedNode)> {
         let host = self.hosts.get(name)?;

@@ -1,6 +1,6 @@
 //! Refuses the version changes that etcd cannot make directly.
 
-use super::{Detour, ObservedNode, Refusal, UnitState};
+use super::{IntermediateStage, ObservedNode, Refusal, UnitState};
 use crate::cluster::{ComponentName, NodeName, Version};
 use crate::component::{DesiredNode, Service, etcd, parts, rules};
 use crate::health::ClusterState;
@@ -39,6 +39,7 @@ pub(super) fn refusal(
     }
     let key = msg!("{component}.version from {runs} to {wanted}", component = service.component.as_str());
     let by_way_of = program.and_then(|program| etcd::intermediate_release(program.method, runs, wanted));
-    let by_way_of = by_way_of.map(|first| Detour::Version { component: service.component, first, then: wanted });
+    let by_way_of =
+        by_way_of.map(|first| IntermediateStage::Version { component: service.component, first, then: wanted });
     Some(Refusal { node: name.clone(), key, rule: rules::of_program(service.component)?.id, instead, by_way_of })
 }

@@ -2,12 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Action, ActionKind, Hosts, Impact, Origin, Situation, Verb};
+use super::{Action, ActionKind, Hosts, Impact, Origin, PlanInputs, Verb};
 use crate::cluster::{Cluster, ComponentName, NodeName, NodeRole};
 use crate::message::{Phrase, msg, phrase};
 
 /// Returns the nodes that must join the etcd cluster again, each with the reason. No other component has members that join.
-pub(super) fn joining(situation: Situation<'_>, component: ComponentName) -> BTreeMap<NodeName, Phrase> {
+pub(super) fn joining(situation: PlanInputs<'_>, component: ComponentName) -> BTreeMap<NodeName, Phrase> {
     if component != ComponentName::Etcd {
         return BTreeMap::new();
     }
@@ -26,7 +26,7 @@ pub(super) fn joining(situation: Situation<'_>, component: ComponentName) -> BTr
 
 /// Returns the action that compacts a full database. Without a quorum no member reports that alarm, so a plan that starts members
 /// includes the action with a condition.
-pub(super) fn compaction(situation: Situation<'_>, actions: &[Action]) -> Option<Action> {
+pub(super) fn compaction(situation: PlanInputs<'_>, actions: &[Action]) -> Option<Action> {
     let starts = actions.iter().any(|action| action.verb() == Verb::Start && action.starts(ComponentName::Etcd));
     let state = &situation.cluster_state.voters;
     let has_data = || situation.hosts.values().any(|host| host.has_data(ComponentName::Etcd) == Some(true));

@@ -2,7 +2,9 @@
 
 use std::sync::LazyLock;
 
-use super::{Archive, AutomaticUpdates, ETCD, KEEPALIVED, PATRONI, PGDG, Bundles, Daemons, PackageManager, PostgresqlLayout};
+use super::{
+    Archive, AutomaticUpdates, Bundles, Daemons, ETCD, KEEPALIVED, PATRONI, PGDG, PackageManager, PostgresqlLayout,
+};
 use crate::cluster::{ComponentName, Daemon, Os, PackageSource, Version};
 
 /// Home folder of the account `postgres`.
@@ -238,7 +240,8 @@ impl PackageManager for Release {
         installing!(
             include_str!("debian-apt.sh"),
             include_str!("debian-siblings.sh"),
-            include_str!("debian-upgrade.sh"))
+            include_str!("debian-upgrade.sh")
+        )
     }
 
     fn os_update_script(&self) -> &'static str {
@@ -246,7 +249,8 @@ impl PackageManager for Release {
             include_str!("os-update.sh"),
             include_str!("debian-apt.sh"),
             include_str!("debian-siblings.sh"),
-            include_str!("debian-os-update.sh"))
+            include_str!("debian-os-update.sh")
+        )
     }
 
     fn reach_script(&self) -> &'static str {

@@ -9,10 +9,10 @@ mod traits;
 mod ubuntu;
 
 pub use packages::{daemon_of, main_packages, oldest_package, packaged, upstream_version};
-pub use traits::{Bundles, Daemons, PackageManager, PostgresqlLayout};
 pub use rhel8_python::prescribed_python;
+pub use traits::{Bundles, Daemons, PackageManager, PostgresqlLayout};
 
-use crate::cluster::{Daemon, Facts, Os, OsFamily, PackageSource, Version};
+use crate::cluster::{Facts, Os, OsFamily, Version};
 use crate::message::{Message, Phrase, ToMessage, impl_error, msg, phrase};
 
 /// Why nothing can be rendered or installed for an operating system.

@@ -1,7 +1,10 @@
 //! RHEL 8, 9 and 10 and their rebuilds, with PostgreSQL from the PostgreSQL project's archive.
 
 use super::rhel8_python::{PYTHON_3_12, default_python};
-use super::{Archive, AutomaticUpdates, ETCD, KEEPALIVED, LibraryUser, PATRONI, PGDG, Bundles, Daemons, PackageManager, PostgresqlLayout};
+use super::{
+    Archive, AutomaticUpdates, Bundles, Daemons, ETCD, KEEPALIVED, LibraryUser, PATRONI, PGDG, PackageManager,
+    PostgresqlLayout,
+};
 use crate::cluster::{Daemon, Os, PackageSource, Version};
 use crate::message::phrase;
 

@@ -11,8 +11,8 @@ use crate::cluster::{ComponentName, NodeRole};
 use crate::message::{Message, Phrase, ToMessage, msg, phrase, plural};
 use crate::observe::{Observation, RunContext};
 use crate::plan::{
-    Action, Cause, Detour, Difference, Explanation, FileDifference, HBA_FILE, HBA_KEY, HostView, Impact, Reason,
-    Summary, Verb, sensitive,
+    Action, Cause, Difference, Explanation, FileDifference, HBA_FILE, HBA_KEY, HostView, Impact, IntermediateStage,
+    Reason, Summary, Verb, sensitive,
 };
 
 /// The headings of the columns.
@@ -109,19 +109,21 @@ fn item(text: &mut String, sentence: &Message, style: Style) {
 }
 
 /// Describes the first stage of a change that needs several.
-fn stage(detour: Detour) -> Message {
+fn stage(detour: IntermediateStage) -> Message {
     let first = match detour {
-        Detour::Version { component, first, then } => {
+        IntermediateStage::Version { component, first, then } => {
             msg!("{component} changes to version {first} on the way to {then}", component = component.title())
         }
-        Detour::Certificates => msg!("etcd accepts connections both with and without a certificate"),
-        Detour::Checks => msg!("HAProxy checks Patroni both with and without TLS"),
-        Detour::Logins => msg!("the cluster's internal roles can log in both with and without a certificate"),
-        Detour::Servers => msg!("every PostgreSQL server gets a certificate from the cluster's CA"),
-        Detour::Authorities => {
+        IntermediateStage::Certificates => msg!("etcd accepts connections both with and without a certificate"),
+        IntermediateStage::Checks => msg!("HAProxy checks Patroni both with and without TLS"),
+        IntermediateStage::Logins => {
+            msg!("the cluster's internal roles can log in both with and without a certificate")
+        }
+        IntermediateStage::Servers => msg!("every PostgreSQL server gets a certificate from the cluster's CA"),
+        IntermediateStage::Authorities => {
             return msg!("certificate rotation, step 1 of 3: all nodes trust both the old and the new CA");
         }
-        Detour::NewCertificates => {
+        IntermediateStage::NewCertificates => {
             return msg!(
                 "certificate rotation, step 2 of 3: all nodes present the new certificates; clients that verify them must already trust the new CA"
             );

@@ -7,7 +7,7 @@ use unicode_width::UnicodeWidthStr as _;
 use super::{Style, plain};
 pub(super) use crate::health::size;
 use crate::message::{Message, msg, plural};
-use crate::plan::{Removal, Thing, ThingKind};
+use crate::plan::{Removal, RemovalItem, RemovalKind};
 
 /// What goes, once for all hosts that have it; then what stays, the data of each host, who is connected, and the sum.
 pub fn removal(removal: &Removal, style: Style) -> String {
@@ -60,21 +60,21 @@ pub fn removal(removal: &Removal, style: Style) -> String {
 type Paint = fn(Style, String) -> String;
 
 /// Returns what `destroy` does with a thing of this kind.
-fn label(kind: ThingKind) -> Message {
+fn label(kind: RemovalKind) -> Message {
     match kind {
-        ThingKind::Service => msg!("remove service"),
-        ThingKind::Process => msg!("stop PostgreSQL"),
-        ThingKind::Address => msg!("release VIP"),
-        ThingKind::File => msg!("delete file"),
-        ThingKind::Reload => msg!("reload service"),
-        ThingKind::Data => msg!("DELETE DATA"),
-        ThingKind::Link => msg!("delete link"),
-        ThingKind::Program => msg!("delete programs"),
-        ThingKind::Mask => msg!("unmask unit"),
-        ThingKind::Account => msg!("delete account"),
-        ThingKind::Folder => msg!("delete directory"),
-        ThingKind::Leftover => msg!("delete temp file"),
-        ThingKind::Memory => msg!("delete state"),
+        RemovalKind::Service => msg!("remove service"),
+        RemovalKind::Process => msg!("stop PostgreSQL"),
+        RemovalKind::Address => msg!("release VIP"),
+        RemovalKind::File => msg!("delete file"),
+        RemovalKind::Reload => msg!("reload service"),
+        RemovalKind::Data => msg!("DELETE DATA"),
+        RemovalKind::Link => msg!("delete link"),
+        RemovalKind::Program => msg!("delete programs"),
+        RemovalKind::Mask => msg!("unmask unit"),
+        RemovalKind::Account => msg!("delete account"),
+        RemovalKind::Folder => msg!("delete directory"),
+        RemovalKind::Leftover => msg!("delete temp file"),
+        RemovalKind::Memory => msg!("delete state"),
     }
 }
 
@@ -95,7 +95,7 @@ fn grouped<'a, T: PartialEq>(all: impl IntoIterator<Item = (&'a str, &'a T)>) ->
 
 /// A line of the list.
 struct Row<'a> {
-    kind: ThingKind,
+    kind: RemovalKind,
     names: String,
     note: &'a Message,
     places: Vec<&'a str>,
@@ -103,12 +103,12 @@ struct Row<'a> {
 
 /// Joins things of one kind that are on the same hosts and of which the same is to be said; files only if they are in one folder, which is
 /// named once.
-fn folded<'a>(things: &[(&'a Thing, Vec<&'a str>)]) -> Vec<Row<'a>> {
+fn folded<'a>(things: &[(&'a RemovalItem, Vec<&'a str>)]) -> Vec<Row<'a>> {
     let mut rows: Vec<(&str, Row<'_>)> = Vec::new();
     for (thing, places) in things {
         let whole = ("", thing.name.as_str());
         let (folder, name) = match thing.kind {
-            ThingKind::Folder => whole,
+            RemovalKind::Folder => whole,
             _ => thing.name.rsplit_once('/').unwrap_or(whole),
         };
         let like = |row: &Row<'_>| (row.kind, row.note, &row.places) == (thing.kind, &thing.note, places);
@@ -122,7 +122,7 @@ fn folded<'a>(things: &[(&'a Thing, Vec<&'a str>)]) -> Vec<Row<'a>> {
     rows.into_iter().map(|(_, row)| row).collect()
 }
 
-fn about(thing: &Thing) -> Message {
+fn about(thing: &RemovalItem) -> Message {
     let Some(data) = &thing.data else { return Message::default() };
     let mut facts = vec![data.kind.label()];
     facts.extend((!data.real.is_empty()).then(|| msg!("resolves to {target}", target = data.real)));
@@ -139,8 +139,8 @@ fn about(thing: &Thing) -> Message {
 
 fn sum(removal: &Removal) -> Message {
     let all = || removal.steps.iter().flat_map(|step| &step.things);
-    let count = |kind: ThingKind| all().filter(|thing| thing.kind == kind).count();
-    let [services, files, folders] = [ThingKind::Service, ThingKind::File, ThingKind::Data].map(count);
+    let count = |kind: RemovalKind| all().filter(|thing| thing.kind == kind).count();
+    let [services, files, folders] = [RemovalKind::Service, RemovalKind::File, RemovalKind::Data].map(count);
     let size = size(all().filter_map(|thing| thing.data.as_ref()).map(|data| data.bytes).sum());
     let counts = Message::list([
         plural!(services, "{count} service", "{count} services"),

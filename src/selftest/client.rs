@@ -58,12 +58,6 @@ impl Client {
             .args([mode, argument])
     }
 
-    /// Runs SQL once. Returns `None` if the connection or the statement fails.
-    pub(super) async fn try_query(&self, sql: &str) -> Result<Option<String>, Error> {
-        let output = self.host.run(&self.command("query", sql)).await?;
-        Ok(output.success().then(|| output.text().trim().to_owned()))
-    }
-
     /// Runs idempotent SQL, and retries it while it fails.
     pub(super) async fn query(&self, sql: &str) -> Result<String, Error> {
         let (command, deadline) = (self.command("query", sql), Deadline::after(RETRY_LIMIT));

@@ -98,7 +98,9 @@ pub(super) async fn signs_of_use(fleet: &Fleet) -> Result<Vec<Message>, Error> {
 /// Returns the operating system, the security settings and the package versions of each node that responds.
 pub(super) async fn facts(fleet: &Fleet) -> BTreeMap<NodeName, String> {
     let step = msg!("collecting the versions for the report");
-    let command = Command::new("self-test-facts", step, include_str!("facts.sh")).arg(ComponentName::WORDS.join("|")).timeout(Duration::from_secs(120));
+    let command = Command::new("self-test-facts", step, include_str!("facts.sh"))
+        .arg(ComponentName::WORDS.join("|"))
+        .timeout(Duration::from_secs(120));
     let (outputs, _) = split_answers(fleet.ask_all(|_| command.clone()).await);
     outputs.into_iter().map(|(node, output)| (node, output.text())).collect()
 }
@@ -106,7 +108,12 @@ pub(super) async fn facts(fleet: &Fleet) -> BTreeMap<NodeName, String> {
 /// Returns one line for each service and file of the cluster. A line changes when the service restarts or the file is written.
 pub(super) async fn fingerprint(fleet: &Fleet) -> Result<BTreeSet<String>, Error> {
     let step = msg!("listing the services and files");
-    let texts = run_everywhere(fleet, &Command::new("self-test-files", step, include_str!("fingerprint.sh")).args(ComponentName::services().map(ComponentName::as_str))).await?;
+    let texts = run_everywhere(
+        fleet,
+        &Command::new("self-test-files", step, include_str!("fingerprint.sh"))
+            .args(ComponentName::services().map(ComponentName::as_str)),
+    )
+    .await?;
     Ok(texts.iter().flat_map(|(node, text)| text.lines().map(move |line| format!("{node}: {line}"))).collect())
 }
 

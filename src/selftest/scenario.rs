@@ -87,9 +87,17 @@ impl Scenario {
         let number = |field: &str| record[field].as_u64().unwrap_or_default();
         let (acknowledged, lost, gap) = (number("acknowledged_rows"), number("lost_rows"), number("write_outage_ms"));
         self.notes.push(msg!("drill {drill} on {node}", node = record["node"].as_str().unwrap_or_default()));
-        self.notes.push(msg!("{acknowledged} writes were acknowledged, {lost} of them were lost; the longest pause was {gap} ms"));
-        let has_other_fault = ["findings", "two_writable"].iter().any(|field| record[field].as_array().is_none_or(|items| !items.is_empty()));
-        if lost > 0 && self.cluster.durability == Durability::Async && !has_other_fault && record["redundancy_ms"].is_number() {
+        self.notes.push(msg!(
+            "{acknowledged} writes were acknowledged, {lost} of them were lost; the longest pause was {gap} ms"
+        ));
+        let has_other_fault = ["findings", "two_writable"]
+            .iter()
+            .any(|field| record[field].as_array().is_none_or(|items| !items.is_empty()));
+        if lost > 0
+            && self.cluster.durability == Durability::Async
+            && !has_other_fault
+            && record["redundancy_ms"].is_number()
+        {
             self.notes.push(msg!("with `durability: async`, a failover can lose the latest commits"));
             return Ok(());
         }

@@ -1,7 +1,7 @@
 //! Builds the questions for the hosts and judges the answers, by what each component knows; `observe` sends them. Pure. The gates inside
 //! `apply` use it too.
 //!
-//! [`judge`] turns the results of the health queries into findings. A host that did not answer is a finding
+//! [`evaluate`] turns the results of the health queries into findings. A host that did not answer is a finding
 //! of its own and never counts as "absent".
 
 mod cause;
@@ -17,7 +17,7 @@ pub use status::{entry_address, status};
 use crate::cluster::{Cluster, ComponentName, Node, NodeName, NodeRole};
 use crate::component;
 use crate::health::{
-    ClusterState, Evidence, Finding, Probes, Scope, Silence, UnfinishedWorkflow, Unit, Wanted, answers,
+    ClusterState, Evidence, ExpectedState, Finding, Probes, Scope, Silence, UnfinishedWorkflow, Unit, answers,
 };
 use crate::message::msg;
 
@@ -69,7 +69,7 @@ fn services() -> impl Iterator<Item = ComponentName> {
 }
 
 /// Judges all answers.
-pub fn judge(cluster: &Cluster, wanted: Wanted<'_>, probes: &Probes, scope: Scope) -> Vec<Finding> {
+pub fn evaluate(cluster: &Cluster, wanted: ExpectedState<'_>, probes: &Probes, scope: Scope) -> Vec<Finding> {
     let (answers, leader) = (answers(probes), cluster_state(cluster, probes).leader);
     let leader = leader.as_ref();
     let silenced = probes.iter().filter(|(_, probe)| probe.is_err()).map(|(name, _)| name).collect();

@@ -8,8 +8,8 @@ use crate::component::checks::client;
 use crate::component::traits::ServiceStatus;
 use crate::component::{self, haproxy, patroni, pgbackrest};
 use crate::health::{
-    Answers, CONNECTIONS, Clients, ClusterState, Configuration, Database, Doing, Finding, Level, NodeStatus, Probe,
-    Probes, Role, Route, Routes, Scope, Service, Status, Told, Verdict, WAL_DISK, Wanted, answers,
+    Answers, CONNECTIONS, Clients, ClusterState, Configuration, Database, ExpectedState, Finding, Level, NodeStatus,
+    Probe, Probes, QueryResult, Role, Route, Routes, Scope, Service, ServiceState, Status, Verdict, WAL_DISK, answers,
 };
 use crate::message::{Phrase, ToMessage, msg, phrase};
 
@@ -207,8 +207,8 @@ fn findings(cluster: &Cluster, probes: &Probes, full: Option<Finding>) -> Vec<Fi
     if probes.values().all(Result::is_err) {
         return super::silent(probes);
     }
-    let wanted = Wanted { dcs: &serde_json::Value::Null, hba: &[] };
-    let mut findings = super::judge(cluster, wanted, probes, Scope::Everything);
+    let wanted = ExpectedState { dcs: &serde_json::Value::Null, hba: &[] };
+    let mut findings = super::evaluate(cluster, wanted, probes, Scope::Everything);
     findings.retain(|finding| finding.level != Level::Ok && !NOT_ASKED.contains(&finding.id));
     let mut findings = super::fold(cluster, findings);
     findings.extend(full);
@@ -257,7 +257,7 @@ fn node_status(
         roles: node.roles.clone(),
         answers: probe.is_some(),
         services: services(node, probe, state),
-        works: own.as_ref().is_some_and(patroni::Own::works),
+        works: own.as_ref().is_some_and(patroni::LocalStatus::works),
         role: own.as_ref().map(|own| own.role),
         timeline: own.and_then(|own| own.timeline),
         lag_bytes: state.lag.get(&node.name).copied(),
@@ -268,10 +268,10 @@ fn node_status(
         since_seconds: since,
         may_reboot: false,
         if_lost: None,
-        set_aside: set_aside.and_then(Told::ok).map(|found| found.unused(node)),
+        set_aside: set_aside.and_then(QueryResult::ok).map(|found| found.unused(node)),
         set_aside_error: match set_aside {
-            Some(Told::Error(error)) => Some(error.clone()),
-            Some(Told::Ok(_)) | None => None,
+            Some(QueryResult::Error(error)) => Some(error.clone()),
+            Some(QueryResult::Ok(_)) | None => None,
         },
     }
 }
@@ -281,10 +281,10 @@ fn services(node: &Node, probe: Option<&Probe>, state: &ClusterState) -> Vec<Ser
     let status = |component: ComponentName, service: &dyn ServiceStatus| {
         let probe = probe?;
         let stopped = match &probe.units {
-            Told::Ok(units) => units.get(&component.unit()).is_some_and(|unit| unit.active != "active"),
-            Told::Error(_) => false,
+            QueryResult::Ok(units) => units.get(&component.unit()).is_some_and(|unit| unit.active != "active"),
+            QueryResult::Error(_) => false,
         };
-        Some(if stopped { Doing::DOWN } else { service.status(node, probe, state) })
+        Some(if stopped { ServiceState::DOWN } else { service.status(node, probe, state) })
     };
     let own = component::services().filter(|(component, _)| node.runs(*component));
     own.map(|(component, service)| Service { component, does: status(component, service) }).collect()

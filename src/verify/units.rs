@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use crate::cluster::{Cluster, NodeName};
 use crate::component::checks::logs;
 use crate::component::{pgbackrest, store};
-use crate::health::{Answers, DaemonFailure, FailureMode, Finding, Told, age};
+use crate::health::{Answers, DaemonFailure, FailureMode, Finding, QueryResult, age};
 use crate::message::{Message, ToMessage, msg};
 
 /// Judges the services of all nodes that answer; `silent` are those that do not.
@@ -16,8 +16,8 @@ pub(super) fn findings(cluster: &Cluster, answers: &Answers<'_>, silent: &BTreeS
     let without = super::without(silent.iter().map(|name| name.as_str()));
     for (name, probe) in answers {
         let units = match &probe.units {
-            Told::Ok(units) => units,
-            Told::Error(error) => {
+            QueryResult::Ok(units) => units,
+            QueryResult::Error(error) => {
                 let text = msg!("could not query systemd for the state of the services: {error}");
                 wrong.push(
                     Finding::degraded(ID, name, text).remedy(msg!("Run `systemctl is-system-running` on the node.")),

@@ -111,7 +111,7 @@ fn a_healthy_archiver_under_load_causes_no_lasting_delay() {
 fn a_backlog_that_arises_during_a_restart_stops_it_before_the_switchover() {
     let world = world(|seconds| if seconds < 1 { waiting(0, 0) } else { stuck(seconds) });
     let ran = bench().operate(&world, &Operation::Restart(BTreeSet::new()));
-    let Err(ApplyError::Gate { missing, .. }) = &ran.outcome else { panic!("{:?}", ran.outcome) };
+    let Err(ApplyError::HealthWait { missing, .. }) = &ran.outcome else { panic!("{:?}", ran.outcome) };
     assert_eq!((missing[0].id, result(&world).0), ("change.archive", 0));
 }
 

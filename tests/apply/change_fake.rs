@@ -269,7 +269,7 @@ sweep!(an_upgrade_that_is_killed_and_repeated_late);
 fn turned(bench: &Bench, world: &Shared) -> Ran {
     loop {
         let ran = bench.run(world);
-        if !ran.outcome.as_ref().is_ok_and(|outcome| outcome.goes_on && outcome.changed) {
+        if !ran.outcome.as_ref().is_ok_and(|outcome| outcome.has_next_stage && outcome.changed) {
             return ran;
         }
     }

@@ -164,12 +164,12 @@ fn no_server_demands_a_certificate_that_another_node_does_not_show() {
     };
     is(&[(true, true)]);
     let former = world.machines().remove(&name("db03")).unwrap();
-    assert!(theirs.run(&world).outcome.unwrap().goes_on);
+    assert!(theirs.run(&world).outcome.unwrap().has_next_stage);
     is(&[(true, false)]);
     // Whoever still shows one would be refused by the first that takes those of others.
-    assert!(theirs.run(&world).outcome.unwrap().goes_on);
+    assert!(theirs.run(&world).outcome.unwrap().has_next_stage);
     is(&[(false, false)]);
-    assert!(!theirs.run(&world).outcome.unwrap().goes_on);
+    assert!(!theirs.run(&world).outcome.unwrap().has_next_stage);
     is(&[(false, false)]);
     assert!(theirs.plan(&world).unwrap().is_empty());
 
@@ -181,7 +181,7 @@ fn no_server_demands_a_certificate_that_another_node_does_not_show() {
     let settled = others();
     world.with(|world| world.machines.get_mut(&name("db03")).unwrap().live.clone_from(&former.live));
     world.with(|world| world.pass(20.0));
-    assert!(!theirs.run(&world).outcome.unwrap().goes_on);
+    assert!(!theirs.run(&world).outcome.unwrap().has_next_stage);
     assert_eq!(others(), settled);
     is(&[(false, false)]);
 
@@ -195,7 +195,7 @@ fn no_server_demands_a_certificate_that_another_node_does_not_show() {
         is(&[(false, false), (true, false)]);
     }
     world.with(|world| world.power("db03", true));
-    while ours.run(&world).outcome.unwrap().goes_on {}
+    while ours.run(&world).outcome.unwrap().has_next_stage {}
     is(&[(true, true)]);
     assert!(ours.plan(&world).unwrap().is_empty());
 }
@@ -219,10 +219,10 @@ fn no_replica_demands_a_certificate_that_its_leader_does_not_show() {
     }
     each.fill();
     for theirs in [company, each] {
-        while theirs.run(&world).outcome.unwrap().goes_on {}
+        while theirs.run(&world).outcome.unwrap().has_next_stage {}
         assert!(!checks());
-        assert!(ours.run(&world).outcome.unwrap().goes_on && !checks());
-        assert!(!ours.run(&world).outcome.unwrap().goes_on && checks());
+        assert!(ours.run(&world).outcome.unwrap().has_next_stage && !checks());
+        assert!(!ours.run(&world).outcome.unwrap().has_next_stage && checks());
         assert!(ours.plan(&world).unwrap().is_empty());
     }
 }

@@ -38,7 +38,7 @@ fn apply_stages(bench: &Bench, world: &Shared, versions: &mut Versions) {
     for _ in 0..10 {
         let outcome = bench.run(world).outcome;
         versions.record(world);
-        if !outcome.is_ok_and(|outcome| outcome.goes_on && outcome.changed) {
+        if !outcome.is_ok_and(|outcome| outcome.has_next_stage && outcome.changed) {
             return;
         }
     }

@@ -106,7 +106,7 @@ fn patroni_restarts_in_maintenance_mode_with_or_without_member_keys() {
 fn automatic_failover_is_enabled_again_if_a_member_does_not_enter_maintenance_mode() {
     let world = stall(Bench::installed(), 3600.0);
     let outcome = changed(change_version).run(&world).outcome;
-    assert!(matches!(outcome, Err(ApplyError::Gate { .. })), "{outcome:?}");
+    assert!(matches!(outcome, Err(ApplyError::HealthWait { .. })), "{outcome:?}");
     world.with(|world| {
         assert_eq!(world.dcs.get("pause"), None);
         assert!(world.machines.values().all(|host| host.pause.is_none()));

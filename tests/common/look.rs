@@ -6,7 +6,7 @@ use quorate::cluster::{ClientNetwork, Cluster, ComponentName, Facts, Node, NodeN
 use quorate::component::{DataFolders, Desired, DesiredNode, Inputs, Templates, desired, postgresql};
 use quorate::health::{ClusterState, Survey, Voters};
 use quorate::plan::{
-    Action, Applied, Entry, HostView, Hosts, LiveFiles, ObservedNode, Plan, Situation, UnitState, role_mark,
+    Action, Applied, Entry, HostView, Hosts, LiveFiles, ObservedNode, Plan, PlanInputs, UnitState, role_mark,
 };
 
 use super::{cluster, debian, facts, postgres, secrets};
@@ -191,7 +191,7 @@ impl Look {
 
     pub(crate) fn plan(&self) -> Plan {
         let Self { cluster, desired, cluster_state, .. } = self;
-        Plan::make(Situation { cluster, desired, hosts: &self.hosts(), cluster_state })
+        Plan::make(PlanInputs { cluster, desired, hosts: &self.hosts(), cluster_state })
     }
 
     pub(crate) fn hosts(&self) -> Hosts {

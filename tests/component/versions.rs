@@ -188,9 +188,9 @@ fn by_way_of(method: InstallMethod, way: Version, default: &str) {
         bench.shown(&world, None)
     );
     let first = bench.run(&world).outcome.unwrap();
-    assert!(first.goes_on && all_run(&world, &way.to_string()));
+    assert!(first.has_next_stage && all_run(&world, &way.to_string()));
     let last = bench.run(&world).outcome.unwrap();
-    assert!(!last.goes_on && all_run(&world, default));
+    assert!(!last.has_next_stage && all_run(&world, default));
     assert!(!bench.run(&world).outcome.unwrap().changed);
 }
 

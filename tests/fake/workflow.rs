@@ -26,7 +26,7 @@ impl World {
                 return record.map(|(time, text)| format!("{:.0}\n{text}\n", self.clock - time)).unwrap_or_default();
             }
             ("workflow", Some("write")) => {
-                drop(workflows.records.insert(name.clone(), (self.clock, command.args[1].clone())))
+                drop(workflows.records.insert(name.clone(), (self.clock, command.args[1].clone())));
             }
             ("workflow", _) => drop(workflows.records.remove(name)),
             ("reboot-state", _) => {

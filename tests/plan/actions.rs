@@ -8,8 +8,8 @@ use quorate::component::{Account, Activation, DesiredNode, Directory, postgresql
 use quorate::health::ClusterState;
 use quorate::message::{Message, phrase};
 use quorate::plan::{
-    Action, ActionKind, Applied, Impact, LiveFile, ObservedNode, Origin, Part, Plan, Reason, SavedPlan, ServiceChange,
-    SettingChange, Situation, Summary, Verb,
+    Action, ActionKind, Applied, FileChanges, Impact, LiveFile, ObservedNode, Origin, Plan, PlanInputs, Reason,
+    SavedPlan, ServiceChange, SettingChange, Summary, Verb,
 };
 use serde_json::{Value, json};
 
@@ -391,7 +391,7 @@ fn another_version_of_a_program_is_a_restart_with_its_links() {
             .clone();
         let links: Vec<_> =
             wanted.links.iter().map(|(link, to)| (link.clone(), format!("{}/{to}", wanted.root))).collect();
-        assert_eq!(*action.parts()[&name("db01")], Part { files: vec![], links });
+        assert_eq!(*action.parts()[&name("db01")], FileChanges { files: vec![], links });
         assert!(plan.nodes[&name("db01")].links.is_empty(), "links of a serving program changed before its restart");
         // Brought and linked by a run that died: the process is the old one still.
         let plan = after(|_, host| {
@@ -550,7 +550,7 @@ fn every_field_of_an_action_is_told() {
             kind: ActionKind::Restart(ServiceChange {
                 node: name("db01"),
                 component: ComponentName::Etcd,
-                part: Part { files: vec![LiveFile { path, keep_date: false }], links: vec![] },
+                part: FileChanges { files: vec![LiveFile { path, keep_date: false }], links: vec![] },
             }),
             origin: Origin::Inventory,
             why: vec![Reason::in_file("etcd.env", Reason::setting("ETCD_HEARTBEAT_INTERVAL"))],
@@ -933,7 +933,7 @@ fn links_that_are_not_there_come_before_the_unit_that_names_them() {
 
 fn saved(look: &Look) -> SavedPlan {
     let Look { cluster, desired, cluster_state, .. } = look;
-    let situation = Situation { cluster, desired, hosts: &look.hosts(), cluster_state };
+    let situation = PlanInputs { cluster, desired, hosts: &look.hosts(), cluster_state };
     SavedPlan::of(situation, &look.plan(), "cluster: ha\n", "salt")
 }
 

@@ -21,7 +21,7 @@ fn answer(firewall: &str, selinux: &str) -> Survey {
 fn finding(cluster: &Cluster, survey: &Survey) -> Finding {
     let hosts = common::look::all_like(cluster, survey);
     let preflight = Preflight { cluster, hosts: &hosts, desired: None, plan: None, cluster_state: None };
-    preflight.judge().into_iter().find(|finding| finding.id == "net.firewall").unwrap()
+    preflight.evaluate().into_iter().find(|finding| finding.id == "net.firewall").unwrap()
 }
 
 #[test]

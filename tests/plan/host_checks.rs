@@ -106,6 +106,21 @@ fn fapolicyd_needs_a_rule_for_the_backup_program() {
 }
 
 #[test]
+fn the_rule_for_the_backup_program_does_not_cover_the_node_program() {
+    let mut bench = changed(|cluster| {
+        let package = Some(InstallMethod::Package);
+        (cluster.etcd.install, cluster.patroni.install) = (package, package);
+        (cluster.haproxy.install, cluster.keepalived.install) = (package, package);
+    });
+    bench.cluster.backup = crate::common::with_backup("repository: /mnt/b").backup;
+    bench.secrets = crate::common::secrets(&bench.cluster);
+    let world = bench.world();
+    enforce(&world, "allow perm=any all : path=/usr/local/sbin/quorate-backup\n", RULES);
+    let found = problem(&bench, &world, FAPOLICYD).unwrap();
+    assert!(found.level == Level::Down && found.text.english().contains("/opt/quorate/node"), "{found:?}");
+}
+
+#[test]
 fn fapolicyd_does_not_block_changes_to_a_running_cluster() {
     let world = Bench::installed();
     enforce(&world, "", RULES);

@@ -29,7 +29,7 @@ fn survey(cluster: &Cluster, lines: &[&str], routes: &str) -> Survey {
 fn address_finding(cluster: &Cluster, lines: &[&str], routes: &str) -> Finding {
     let hosts = common::look::all_like(cluster, &survey(cluster, lines, routes));
     let preflight = Preflight { cluster, hosts: &hosts, desired: None, plan: None, cluster_state: None };
-    preflight.judge().into_iter().find(|finding| finding.id == "net.address" && finding.subject == "db01").unwrap()
+    preflight.evaluate().into_iter().find(|finding| finding.id == "net.address" && finding.subject == "db01").unwrap()
 }
 
 fn vip_prefix(cluster: &Cluster, lines: &[&str]) -> Option<u8> {

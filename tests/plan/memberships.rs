@@ -36,7 +36,7 @@ pub(super) fn findings(look: &Look, version: u16, id: &str) -> Vec<Finding> {
     }
     let cluster_state = Some(&look.cluster_state);
     let preflight = Preflight { cluster: &look.cluster, hosts: &hosts, desired: None, plan: None, cluster_state };
-    preflight.judge().into_iter().filter(|finding| finding.id == id).collect()
+    preflight.evaluate().into_iter().filter(|finding| finding.id == id).collect()
 }
 
 #[test]

@@ -10,8 +10,8 @@ use quorate::cluster::{Cluster, ComponentName, Identifier, ParameterValue, Watch
 use quorate::component::{DataFolders, DesiredNode};
 use quorate::health::{ClusterState, Finding, Kernel, Level, Listener, Survey};
 use quorate::plan::{
-    Action, ActionKind, Impact, ObservedNode, Origin, Part, Plan, Preflight, ServiceChange, UnitState, state_args,
-    state_script, survey_script,
+    Action, ActionKind, FileChanges, Impact, ObservedNode, Origin, Plan, Preflight, ServiceChange, UnitState,
+    state_args, state_script, survey_script,
 };
 
 use crate::common;
@@ -34,7 +34,7 @@ fn findings(
     }
     let preflight = Preflight { cluster, hosts: &hosts, desired: None, plan: None, cluster_state: None };
     let first = |finding: &Finding| finding.subject == "db01";
-    preflight.judge().into_iter().filter(first).map(|finding| (finding.id, finding)).collect()
+    preflight.evaluate().into_iter().filter(first).map(|finding| (finding.id, finding)).collect()
 }
 
 #[track_caller]
@@ -231,8 +231,11 @@ fn a_voter_that_is_cut_off_gets_its_files_back() {
     let mut cluster_state = ClusterState { failsafe: true, ..ClusterState::default() };
     cluster_state.voters.serving = ["db01", "db02"].map(common::look::name).into();
     let found = |node: &str| {
-        let change =
-            ServiceChange { node: common::look::name(node), component: ComponentName::Etcd, part: Part::default() };
+        let change = ServiceChange {
+            node: common::look::name(node),
+            component: ComponentName::Etcd,
+            part: FileChanges::default(),
+        };
         let write = Action::new(ActionKind::Write(change), Origin::Repair, Impact::None);
         let plan = Plan { actions: vec![write], ..Plan::default() };
         let (plan, cluster_state) = (Some(&plan), Some(&cluster_state));
@@ -260,7 +263,7 @@ fn what_the_cluster_itself_announces_is_nobody_elses() {
             plan: None,
             cluster_state: Some(&cluster_state),
         };
-        let found = preflight.judge();
+        let found = preflight.evaluate();
         for id in ["net.vip", "net.vrrp"] {
             assert!(found.iter().filter(|one| one.id == id).all(|one| one.level == level), "{id}: {found:?}");
         }
@@ -280,7 +283,7 @@ fn a_node_that_is_left_out_of_the_inventory_is_not_forgotten() {
             plan: Some(&look.plan()),
             cluster_state: Some(&cluster_state),
         };
-        let found = preflight.judge().into_iter().filter(|finding| finding.id == "change.refused");
+        let found = preflight.evaluate().into_iter().filter(|finding| finding.id == "change.refused");
         found.map(|finding| finding.subject).collect()
     };
     let address = |node: usize| common::cluster(5).nodes[node].address.to_string();

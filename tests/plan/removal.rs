@@ -9,7 +9,7 @@ use quorate::component::{Activation, Content, Desired, DesiredNode, File, Servic
 use quorate::message::{Language, Message};
 use quorate::plan::{
     DataFate, DataKind, DataMark, FoundData, FoundFile, FoundUnit, HostView, Hosts, Impact, Leftovers, Removal,
-    RemovalInput, RemovalStage, Thing, ThingKind,
+    RemovalInput, RemovalItem, RemovalKind, RemovalStage,
 };
 use quorate::report::Style;
 
@@ -56,7 +56,7 @@ impl Case {
     }
 }
 
-fn things(removal: &Removal, stage: RemovalStage) -> Vec<&Thing> {
+fn things(removal: &Removal, stage: RemovalStage) -> Vec<&RemovalItem> {
     removal.steps.iter().filter(|step| step.stage == stage).flat_map(|step| &step.things).collect()
 }
 
@@ -95,7 +95,7 @@ fn data_without_a_link_is_named_once_and_what_moves_is_no_part_of_the_shape() {
     let before = removal.shape();
     assert!(before.iter().any(|(_, things)| things.iter().any(|(_, name)| name.contains("/srv/pg"))), "{before:?}");
     let address =
-        Thing { kind: ThingKind::Address, name: "192.0.2.1".to_owned(), note: Message::default(), data: None };
+        RemovalItem { kind: RemovalKind::Address, name: "192.0.2.1".to_owned(), note: Message::default(), data: None };
     removal.steps[0].things.push(address);
     assert_eq!(removal.shape(), before);
 }
@@ -153,7 +153,7 @@ fn a_file_whose_component_has_no_service_of_ours_tells_its_reader() {
     let removal = case.make(DataFate::Goes);
     let gone: Vec<_> =
         things(&removal, RemovalStage::Files).iter().map(|thing| (thing.kind, thing.name.as_str())).collect();
-    assert_eq!(gone, [(ThingKind::File, path), (ThingKind::Reload, "firewalld.service")]);
+    assert_eq!(gone, [(RemovalKind::File, path), (RemovalKind::Reload, "firewalld.service")]);
 }
 
 #[test]
@@ -175,7 +175,7 @@ fn a_unit_of_a_package_stays_and_ours_goes_even_without_its_file() {
     let removal = case.make(DataFate::Goes);
     assert!(things(&removal, RemovalStage::of(ComponentName::Haproxy)).is_empty());
     let etcd = things(&removal, RemovalStage::of(ComponentName::Etcd))[0];
-    assert_eq!((etcd.kind, etcd.note.english(), removal.impact()), (ThingKind::Service, "", Impact::Outage));
+    assert_eq!((etcd.kind, etcd.note.english(), removal.impact()), (RemovalKind::Service, "", Impact::Outage));
 }
 
 #[test]
@@ -233,9 +233,9 @@ fn a_timer_of_earlier_settings_stops_before_its_file_goes() {
     let timer = "/etc/systemd/system/quorate-backup.timer";
     case.leftovers.files.insert(timer.to_owned(), FoundFile { sum: "x".to_owned(), managed: true });
     let removal = case.make(DataFate::Goes);
-    let found: Vec<(ThingKind, &str)> =
+    let found: Vec<(RemovalKind, &str)> =
         things(&removal, RemovalStage::Files).iter().map(|thing| (thing.kind, thing.name.as_str())).collect();
-    assert_eq!(found, [(ThingKind::Service, "quorate-backup.timer"), (ThingKind::File, timer)]);
+    assert_eq!(found, [(RemovalKind::Service, "quorate-backup.timer"), (RemovalKind::File, timer)]);
 }
 
 #[test]

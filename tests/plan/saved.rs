@@ -5,7 +5,9 @@
 use quorate::cluster::{ComponentName, Version};
 use quorate::component::{Activation, Check, DesiredNode, Repository, Service};
 use quorate::message::Phrase;
-use quorate::plan::{Begun, Forecast, Hosts, ObservedNode, PackageUpgrade, Plan, SavedPlan, Situation, Transaction};
+use quorate::plan::{
+    Forecast, Hosts, ObservedNode, PackageUpgrade, PendingPatch, Plan, PlanInputs, SavedPlan, Transaction,
+};
 use serde_json::json;
 
 use crate::common::look::{Look, STARTED, name};
@@ -32,7 +34,7 @@ fn state(look: &mut Look) -> &mut ObservedNode {
 
 fn saved_with(look: &Look, hosts: &Hosts) -> SavedPlan {
     let Look { cluster, desired, cluster_state, .. } = look;
-    let situation = Situation { cluster, desired, hosts, cluster_state };
+    let situation = PlanInputs { cluster, desired, hosts, cluster_state };
     SavedPlan::parse(&SavedPlan::of(situation, &Plan::make(situation), "cluster: ha\n", "salt").text()).unwrap()
 }
 
@@ -97,7 +99,7 @@ fn a_change_on_a_host_is_refused() {
         ("owner", |look| state(look).owner = None),
         ("unconfirmed changes", |look| state(look).undo = ["haproxy.service".to_owned()].into()),
         ("last generation", |look| state(look).applied.as_mut().unwrap().settings["ttl"] = json!(77)),
-        ("interrupted changes", |look| state(look).begun.push(Begun::default())),
+        ("interrupted changes", |look| state(look).begun.push(PendingPatch::default())),
         ("written files", |look| state(look).written = ["/etc/x".to_owned()].into()),
         ("reachability", |look| drop(look.nodes.remove(&name("db03")))),
     ]);

@@ -39,7 +39,7 @@ fn findings_with(look: &Look, survey: Option<&Survey>) -> Vec<Finding> {
         plan: Some(&plan),
         cluster_state: Some(&look.cluster_state),
     };
-    preflight.judge()
+    preflight.evaluate()
 }
 
 /// Returns the text and the hint of each refusal.

@@ -32,7 +32,8 @@ fn refusals(directories: &str, wal: &str, state: Option<&ClusterState>) -> Vec<&
     let survey = Survey::parse((added + include_str!("../fixtures/host/survey-fresh.txt")).as_bytes()).unwrap();
     let cluster = cluster();
     let hosts = common::look::all_like(&cluster, &survey);
-    let all = Preflight { cluster: &cluster, hosts: &hosts, desired: None, plan: None, cluster_state: state }.judge();
+    let all =
+        Preflight { cluster: &cluster, hosts: &hosts, desired: None, plan: None, cluster_state: state }.evaluate();
     let failed =
         all.iter().filter(|one| one.level == Level::Down && (one.subject == "db01" || one.subject == "cluster"));
     failed.map(|one| one.id).filter(|id| id.starts_with("disk.") || *id == "change.storage").collect()

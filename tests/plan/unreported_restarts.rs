@@ -4,7 +4,7 @@
 
 use quorate::cluster::{Identifier, ParameterValue};
 use quorate::health::Guc;
-use quorate::plan::{Begun, Verb};
+use quorate::plan::{PendingPatch, Verb};
 use serde_json::json;
 
 use crate::common::look::{Look, ids, name};
@@ -65,7 +65,7 @@ fn an_interrupted_removal_restarts_the_servers_that_still_have_the_parameter() {
     runs_with(&mut look, &NODES, "max_files_per_process", "900", "/data/postgresql.conf");
     assert!(look.plan().is_empty(), "quorate does not manage this parameter");
     let patch = json!({"postgresql": {"parameters": {"max_files_per_process": null}}});
-    let mut look = look.has("db02", |_, node| node.begun.push(Begun { patch, ..Begun::default() }));
+    let mut look = look.has("db02", |_, node| node.begun.push(PendingPatch { patch, ..PendingPatch::default() }));
     assert_eq!(restarts(&look), ROLLING);
     runs_with(&mut look, &["db02"], "max_files_per_process", "1000", "default");
     assert_eq!(restarts(&look), ROLLING[1..]);

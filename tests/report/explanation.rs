@@ -10,7 +10,7 @@ use quorate::cluster::{Cluster, Secret, SecretName};
 use quorate::component::haproxy;
 use quorate::inventory::{self, cluster_settings, flatten};
 use quorate::message::Message;
-use quorate::plan::{Difference, Explanation, ProtectionKind, Situation};
+use quorate::plan::{Difference, Explanation, PlanInputs, ProtectionKind};
 use quorate::report::{self, Style};
 use serde_json::json;
 
@@ -45,7 +45,7 @@ fn changing(from: &str, to: &str) -> Look {
 
 fn explain(look: &Look, to: &str) -> Explanation {
     let Look { cluster, desired, cluster_state, .. } = look;
-    let situation = Situation { cluster, desired, hosts: &look.hosts(), cluster_state };
+    let situation = PlanInputs { cluster, desired, hosts: &look.hosts(), cluster_state };
     Explanation::of(situation, &look.plan(), &look.secrets, &text(to), cluster_settings)
 }
 

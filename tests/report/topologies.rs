@@ -7,7 +7,7 @@ use quorate::component::probe_request;
 use quorate::health::LossEffect::{
     self, ClientsReconnect, Failover, QuorumLost, ReadsStop, StandbyChanges, VipMoves, WritesStop,
 };
-use quorate::health::{Asked, Level, OfDatabase, Probe, Probes, Status, Told};
+use quorate::health::{Asked, Level, OfDatabase, Probe, Probes, QueryResult, Status};
 use quorate::message::Message;
 use quorate::report::{Style, page, prometheus, status};
 use serde_json::json;
@@ -39,16 +39,16 @@ fn healthy(cluster: &Cluster) -> Probes {
             (probe.patroni, probe.patroni_cluster) = (full.patroni, full.patroni_cluster);
             (probe.patroni_config, probe.client) = (full.patroni_config, full.client);
             let commits = full.postgresql.and_then(|database| database.ok()?.commits.clone());
-            probe.backups = Some(Told::Ok(quorate::health::Database { commits, ..Default::default() }));
+            probe.backups = Some(QueryResult::Ok(quorate::health::Database { commits, ..Default::default() }));
         }
         if node.has_role(NodeRole::Proxy) {
             probe.haproxy = full.haproxy;
         }
         if cluster.vip().is_some() {
-            probe.vip = Told::Ok(holder == Some(&node.name));
+            probe.vip = QueryResult::Ok(holder == Some(&node.name));
         }
         probe.disks = full.disks;
-        probe.units = Told::Ok(quorate::verify::units(node, |unit| full.units.ok().unwrap()[unit].clone()));
+        probe.units = QueryResult::Ok(quorate::verify::units(node, |unit| full.units.ok().unwrap()[unit].clone()));
         (node.name.clone(), Ok(probe))
     });
     probes.collect()

@@ -4,7 +4,7 @@
 
 use quorate::backup::BackupSet;
 use quorate::cluster::Repository;
-use quorate::component::{Ends, finding_kind};
+use quorate::component::{ClearedBy, finding_kind};
 use quorate::health::{Finding, Level};
 use quorate::message::Language;
 use quorate::report::{Style, backups};
@@ -24,7 +24,7 @@ fn warnings(answers: &[(&str, &str)]) -> Vec<Finding> {
     let mut findings = quorate::verify::status(&lab.cluster, &lab.probes()).findings;
     findings.retain(|finding| finding.id.starts_with("backup."));
     for finding in &findings {
-        assert_eq!((finding.level, finding_kind(finding.id).ends), (Level::Degraded, Ends::Never), "{finding:?}");
+        assert_eq!((finding.level, finding_kind(finding.id).ends), (Level::Degraded, ClearedBy::Never), "{finding:?}");
         for text in [&finding.text, &finding.remedy] {
             assert_ne!(text.translate(Language::Japanese), text.english());
         }
@@ -145,7 +145,7 @@ fn a_fault_of_the_repository_is_reported_once_with_its_nodes() {
             "on db03, could not read the backup repository: no response within 9 s"
         ]
     );
-    assert_eq!(finding_kind(findings[0].id).ends, Ends::Never);
+    assert_eq!(finding_kind(findings[0].id).ends, ClearedBy::Never);
     assert_eq!(repository_findings("/mnt/backup", &[(LEADER, json!({"ok": null}))]), []);
 }
 

@@ -5,7 +5,7 @@
 use quorate::cluster::NodeName;
 use quorate::health::Level::{Degraded, Down};
 use quorate::health::{
-    Commits, Configuration, Database, FileError, FileErrorEffect, Level, LossEffect, Resources, Status, Told,
+    Commits, Configuration, Database, FileError, FileErrorEffect, Level, LossEffect, QueryResult, Resources, Status,
     WRAPAROUND_LIMIT,
 };
 use quorate::report::{nagios, prometheus};
@@ -56,7 +56,7 @@ fn status_with(node: &str, change: impl FnOnce(&mut Database)) -> Status {
     let probe = probes.get_mut(&NodeName::new(node).unwrap()).unwrap().as_mut().unwrap();
     let mut database = probe.database().cloned().unwrap_or(Database { in_recovery: true, ..Database::default() });
     change(&mut database);
-    probe.backups = Some(Told::Ok(database));
+    probe.backups = Some(QueryResult::Ok(database));
     quorate::verify::status(&lab.cluster, &probes)
 }
 

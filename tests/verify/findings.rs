@@ -8,10 +8,10 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use quorate::cluster::{Cluster, Durability, Identifier, NodeName, ParameterValue, Role, SecretSource};
-use quorate::health::{Finding, Level, Probe, Probes, Scope, Verdict, Wanted};
+use quorate::health::{ExpectedState, Finding, Level, Probe, Probes, Scope, Verdict};
 use quorate::message::{Language, Message};
 use quorate::report::{Style, table};
-use quorate::verify::judge;
+use quorate::verify::evaluate;
 use serde_json::{Value, json};
 
 const ALL: [&str; 3] = ["db01", "db02", "db03"];
@@ -119,12 +119,12 @@ impl Lab {
         self.raw.iter().map(|(node, raw)| (name(node), Ok(Probe::parse(printed(raw).as_bytes()).unwrap()))).collect()
     }
 
-    fn wanted(&self) -> Wanted<'_> {
-        Wanted { dcs: &self.dcs, hba: &self.hba }
+    fn wanted(&self) -> ExpectedState<'_> {
+        ExpectedState { dcs: &self.dcs, hba: &self.hba }
     }
 
     pub(crate) fn judged(&self) -> Vec<Finding> {
-        judge(&self.cluster, self.wanted(), &self.probes(), Scope::Everything)
+        evaluate(&self.cluster, self.wanted(), &self.probes(), Scope::Everything)
     }
 
     /// Holds that exactly these checks are not well, at these levels, with these words in their texts.
@@ -267,7 +267,7 @@ fn sessions_of_a_role_begin_with_what_the_inventory_gives_it() {
 fn each_scope_judges_only_what_runs_by_then() {
     let lab = Lab::healthy();
     let ids = |scope| -> Vec<&str> {
-        judge(&lab.cluster, lab.wanted(), &lab.probes(), scope).iter().map(|finding| finding.id).collect()
+        evaluate(&lab.cluster, lab.wanted(), &lab.probes(), scope).iter().map(|finding| finding.id).collect()
     };
     assert!(ids(Scope::Voters).iter().all(|id| id.starts_with("etcd.")));
     assert_eq!(&ids(Scope::Leader)[4..], ["patroni.leader", "patroni.settings"]);
@@ -734,7 +734,7 @@ fn a_silent_host_is_a_finding_and_never_an_absence() {
     let lab = Lab::healthy();
     let mut probes = lab.probes();
     probes.insert(NodeName::new(ASYNC).unwrap(), Err(Message::verbatim("no route to host").into()));
-    let findings = judge(&lab.cluster, lab.wanted(), &probes, Scope::Everything);
+    let findings = evaluate(&lab.cluster, lab.wanted(), &probes, Scope::Everything);
     holds(
         &findings,
         &[
@@ -771,7 +771,7 @@ fn nothing_is_well_when_nobody_answers() {
         lab.stopped(node, &questions.iter().map(String::as_str).collect::<Vec<_>>())
     });
     for (probes, dcs) in [(silent.clone(), &lab.dcs), (silent, &Value::Null), (deaf.probes(), &lab.dcs)] {
-        let findings = judge(&lab.cluster, Wanted { dcs, ..lab.wanted() }, &probes, Scope::Everything);
+        let findings = evaluate(&lab.cluster, ExpectedState { dcs, ..lab.wanted() }, &probes, Scope::Everything);
         let well: Vec<&Finding> = findings.iter().filter(|finding| finding.level == Level::Ok).collect();
         assert!(well.is_empty(), "said without any answer: {well:?}");
         assert_eq!(Verdict::of(&findings).level(), Level::Down);
@@ -911,7 +911,7 @@ fn a_disk_that_fills_up_is_told() {
     let mut level = |free: u64, total: u64| {
         survey.disks.insert(folder.clone(), quorate::health::Disk { free, total });
         let hosts = common::look::all_like(&common::cluster(3), &survey);
-        let findings = quorate::plan::proof(&quorate::plan::Plan::default(), &hosts);
+        let findings = quorate::plan::drift_findings(&quorate::plan::Plan::default(), &hosts);
         findings.into_iter().find(|finding| finding.id == "host.room").unwrap().level
     };
     assert_eq!(

@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use quorate::component::checks::logs::{Streaks, is_persistent};
-use quorate::component::{Ends, finding_kind};
+use quorate::component::{ClearedBy, finding_kind};
 use quorate::health::{Finding, Level, answers};
 use quorate::message::Message;
 use quorate::verify::fold;
@@ -84,7 +84,7 @@ fn repeated_messages_are_a_warning_that_no_run_waits_for() {
     let message = json!({"line": "ERROR: invalid page", "cause": "corrupt", "path": null, "count": 4, "age_ms": 2000});
     let lab = Lab::healthy().set(SYNC, "/logs", json!({"ok": {"failures": [], "messages": [message]}}));
     lab.finds(&[("postgresql.log", Level::Degraded, "ERROR: invalid page (4 times, last 2 s ago)")]);
-    assert_eq!(finding_kind("postgresql.log").ends, Ends::Never);
+    assert_eq!(finding_kind("postgresql.log").ends, ClearedBy::Never);
 }
 
 /// Returns the number of the search that ends a wait for `awaited`. The searches are 5 s apart.

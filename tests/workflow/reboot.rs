@@ -54,7 +54,7 @@ fn an_unfinished_reboot_refuses_a_restore_until_it_is_canceled() {
     let (bench, world) = (Bench::new(), with_earlier_record());
     let error = User::new(&world).run(&bench, &mut restore::latest(RestorePurpose::Replace)).unwrap_err();
     let quorate::backup::BackupError::Hosts(error) = error else { panic!("{error}") };
-    let hint = error.findings()[0].remedy().english().to_owned();
+    let hint = error.findings()[0].remedy.english().to_owned();
     assert!(hint.contains("`quorate reboot db01 db02 db03`") && hint.contains("`quorate reboot --cancel`"), "{hint}");
     assert_eq!(error.exit_code(), 5);
 

@@ -39,7 +39,7 @@ pub(super) async fn drain_before_switchover(run: &Run<'_>, leader: &NodeName) ->
     if matches!(run.observation.plan.actions.as_slice(), [only] if only.origin == Origin::Operator) {
         return drain(run, leader, refusal).await;
     }
-    let timed_out = |finding| ApplyError::Gate {
+    let timed_out = |finding| ApplyError::HealthWait {
         until: UNTIL.to_message(),
         seconds: STALLED.as_secs(),
         missing: vec![finding],

@@ -6,21 +6,21 @@ use crate::apply::step::step;
 use crate::apply::wait::health;
 use crate::apply::{call, service};
 use crate::cluster::{ComponentName, NodeName};
-use crate::component::{File, Gate, Inputs, patroni};
+use crate::component::{File, HealthWait, Inputs, patroni};
 use crate::health::Scope;
 use crate::host::commit;
 use crate::message::phrase;
 use crate::observe::{Observation, RunContext};
-use crate::plan::Part;
+use crate::plan::FileChanges;
 use crate::protocol::UnitAction;
 
 /// Starts Patroni on the first node with a temporary configuration, the only one that allows `initdb`.
-pub(crate) async fn bootstrap(run: &Run<'_>, first: &NodeName, part: &Part) -> Result<(), ApplyError> {
+pub(crate) async fn bootstrap(run: &Run<'_>, first: &NodeName, part: &FileChanges) -> Result<(), ApplyError> {
     let host = run.host(first)?;
     let bootstrap = [bootstrap_file(run.context, run.observation, first)?];
     service::stage_files(run.events, host, &bootstrap).await.map_err(after_first_change)?;
     service::start(run.events, host, ComponentName::Patroni, part).await?;
-    let elected = Gate::new(
+    let elected = HealthWait::new(
         phrase!("the first node to become the leader"),
         Scope::Leader,
         &["patroni.leader", "patroni.settings"],

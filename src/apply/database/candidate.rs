@@ -71,7 +71,7 @@ pub(super) async fn wait_until_ready(
         state::wake_patroni(run, None).await;
         Ok(Attempt::Pending(Err(missing)))
     });
-    last.await?.map_err(|missing| ApplyError::Gate {
+    last.await?.map_err(|missing| ApplyError::HealthWait {
         until,
         seconds: STALLED.as_secs(),
         missing,

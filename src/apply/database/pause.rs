@@ -217,7 +217,7 @@ async fn wait_for_pause_state(run: &Run<'_>, until: Message, paused: bool, silen
         if late.is_empty() {
             return Ok(());
         }
-        let mut findings = run.observation.judge(run.context, &probes, Scope::Members);
+        let mut findings = run.observation.evaluate(run.context, &probes, Scope::Members);
         findings.retain(|finding| finding.level != Level::Ok);
         let text = msg!("Patroni has not confirmed the change of maintenance mode");
         findings.extend(late.into_iter().map(|name| Finding::degraded("patroni.flags", name, text.clone())));

@@ -136,7 +136,7 @@ pub(super) async fn wait_for_primary(
         Err(missing) => {
             let seconds = started.elapsed().as_secs();
             let journal = logs::of_all_hosts(run, ComponentName::Patroni.as_str()).await;
-            Err(ApplyError::Gate { until, seconds, missing, journal })
+            Err(ApplyError::HealthWait { until, seconds, missing, journal })
         }
     }
 }
@@ -161,7 +161,7 @@ pub(super) async fn route_when_writable(
     }
     timeout(SWITCHOVER_LIMIT, routing).await.unwrap_or_else(|_| {
         let until = msg!("the HAProxy hosts to reach Patroni's REST API on {node}", node = expected);
-        Err(ApplyError::Gate {
+        Err(ApplyError::HealthWait {
             until,
             seconds: SWITCHOVER_LIMIT.as_secs(),
             missing: Vec::new(),

@@ -103,7 +103,7 @@ async fn wait_for_copy(run: &Run<'_>, node: &NodeName, previous_start: Option<&s
         let mut missing = rejoin::failures(run, is_this_node).await;
         missing.extend_from_slice(&unfinished);
         let journal = logs::of_host(run.host(node)?, ComponentName::Patroni.as_str()).await;
-        Err(ApplyError::Gate { until: until.clone(), seconds: STALL_LIMIT.as_secs(), missing, journal })
+        Err(ApplyError::HealthWait { until: until.clone(), seconds: STALL_LIMIT.as_secs(), missing, journal })
     };
     run.events.step(node.as_str(), waiting_for(&until), Box::pin(wait)).await
 }

@@ -13,12 +13,13 @@ use crate::cluster::{NodeRole, REPLICATION_ROLE, REWIND_ROLE};
 use crate::component::postgresql;
 use crate::host::Host;
 use crate::message::msg;
-use crate::plan::Begun;
+use crate::plan::PendingPatch;
 use crate::protocol::{Password, PostgresqlOperation, Response};
 
 /// Creates or updates the plan's roles and databases on the leader. The statements are idempotent.
 pub(crate) async fn apply_roles(run: &Run<'_>) -> Result<(), ApplyError> {
-    record::write_intent(run, &Begun { roles: run.observation.plan.roles.clone(), ..Begun::default() }).await?;
+    record::write_intent(run, &PendingPatch { roles: run.observation.plan.roles.clone(), ..PendingPatch::default() })
+        .await?;
     for _ in 0..3 {
         // The script runs on every database node, and does nothing on a replica.
         let attempts =

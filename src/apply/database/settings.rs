@@ -12,13 +12,13 @@ use crate::apply::wait::{causes, health, state};
 use crate::apply::{call, record, service};
 use crate::cluster::{ComponentName, NodeName, NodeRole};
 use crate::component::checks::startup;
-use crate::component::{Gate, patroni, postgresql, rules};
+use crate::component::{HealthWait, patroni, postgresql, rules};
 use crate::health::{Finding, Scope};
 use crate::host::journal::ActionState;
 use crate::host::{Command, Host, HostError};
 use crate::message::{Message, ToMessage, msg, phrase};
 use crate::observe::probe::{self, Depth};
-use crate::plan::{Action, Begun, Verb};
+use crate::plan::{Action, PendingPatch, Verb};
 use crate::protocol::{PatroniOperation, PostgresqlOperation, Response, UnitAction};
 use crate::verify;
 
@@ -31,8 +31,11 @@ cp -p "$kept" "$new" && flush "$new" && touch "$new" && mv -fT "$new" "$1" && fl
 /// Changes the dynamic configuration, and waits until every member has applied it.
 pub(crate) async fn patch(run: &Run<'_>) -> Result<(), ApplyError> {
     let change = &run.observation.plan.settings;
-    record::write_intent(run, &Begun { patch: change.patch.clone(), undo: change.undo.clone(), ..Begun::default() })
-        .await?;
+    record::write_intent(
+        run,
+        &PendingPatch { patch: change.patch.clone(), undo: change.undo.clone(), ..PendingPatch::default() },
+    )
+    .await?;
     let leader = health::current_leader(run).await?;
     let limit = Duration::from_secs(10);
     let title = msg!("updating Patroni's dynamic configuration");
@@ -52,7 +55,7 @@ pub(crate) async fn patch(run: &Run<'_>) -> Result<(), ApplyError> {
                 Some(_) => phrase!("a new session to write through the VIP"),
                 None => phrase!("a new session to write through HAProxy"),
             };
-            health::wait_for(run, Gate::new(until, Scope::Everything, &["sql.write"], 30), patroni).await?;
+            health::wait_for(run, HealthWait::new(until, Scope::Everything, &["sql.write"], 30), patroni).await?;
         }
         Ok(())
     };

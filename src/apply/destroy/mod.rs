@@ -15,7 +15,7 @@ use crate::host::journal::{self, Record};
 use crate::host::{Command, Fleet, Host, HostError};
 use crate::message::{Message, msg};
 use crate::observe::{Event, Events, ObserveError, RemovalView, RunContext, removal_view};
-use crate::plan::{self, DataFate, KEPT, RemovalStage, RemovalStep, Thing, ThingKind};
+use crate::plan::{self, DataFate, KEPT, RemovalItem, RemovalKind, RemovalStage, RemovalStep};
 
 /// The time limit for deleting data directories, which can contain millions of files.
 const DATA_LIMIT: Duration = Duration::from_secs(4 * 3600);
@@ -202,9 +202,9 @@ impl Removing<'_> {
     }
 
     fn retire(&self, title: Message, planned: &RemovalStep) -> Command {
-        let of = |kind: ThingKind| {
+        let of = |kind: RemovalKind| {
             let things = planned.things.iter().filter(move |thing| thing.kind == kind);
-            let mut names: Vec<String> = things.map(|thing: &Thing| thing.name.clone()).collect();
+            let mut names: Vec<String> = things.map(|thing: &RemovalItem| thing.name.clone()).collect();
             plan::stop_order(&mut names);
             names
         };
@@ -216,7 +216,7 @@ impl Removing<'_> {
         let data = host.map(|host| host.folder(ComponentName::Postgresql).to_owned());
         let vip = self.context.cluster.vip().filter(|_| keeps_running == Some(KeepsRunning::Vip));
         let vip = vip.map(|vip| vip.address.to_string()).unwrap_or_default();
-        let kinds = [ThingKind::Service, ThingKind::File, ThingKind::Reload];
+        let kinds = [RemovalKind::Service, RemovalKind::File, RemovalKind::Reload];
         Command::new("retire", title, include_str!("../retire.sh"))
             .args(kinds.map(|kind| of(kind).len().to_string()))
             .args([vip, bin, data.unwrap_or_default()])

@@ -151,7 +151,7 @@ async fn prepare(
     };
     // What forbids a switchover, such as lag or a missing extension, also forbids a failover on purpose.
     if planned.may_promote() {
-        match observation.turn_to(context, &Operation::Switchover(None)) {
+        match observation.plan_operation(context, &Operation::Switchover(None)) {
             Err(ObserveError::Refused(findings)) => return Ok(Err(findings)),
             other => other?,
         }

@@ -92,7 +92,7 @@ pub(super) async fn reaction(run: &Run<'_>, planned: &PlannedDrill, recorder: &R
         // The client's reads cannot succeed before the fault is undone, so a test write decides.
         if reacted && planned.stops_reads {
             probe::write_elsewhere(run.context, run.fleet, &mut probes).await;
-            let findings = run.observation.judge(run.context, &probes, Scope::Everything);
+            let findings = run.observation.evaluate(run.context, &probes, Scope::Everything);
             reacted = findings.iter().any(|finding| finding.id == "sql.write" && finding.level == Level::Ok);
         }
         Ok(Attempt::done_if(reacted, reacted))
@@ -160,5 +160,5 @@ pub(super) async fn client_served(run: &Run<'_>, recorder: &Recorder) -> Result<
     if interruptible(run, &until, wait).await? {
         return Ok(());
     }
-    Err(ApplyError::Gate { until, seconds: RECONNECTION.as_secs(), missing: Vec::new(), journal: String::new() })
+    Err(ApplyError::HealthWait { until, seconds: RECONNECTION.as_secs(), missing: Vec::new(), journal: String::new() })
 }

@@ -48,14 +48,14 @@ impl Work<'_> {
 
 /// The missing programs: those that are already built, and the builds of the others.
 #[derive(Default)]
-pub(crate) struct Order<'a> {
+pub(crate) struct BuildPlan<'a> {
     programs: Programs,
     works: Vec<Work<'a>>,
     /// The cache locks, by system. They keep other runs on this machine from building for it.
     locks: BTreeMap<String, File>,
 }
 
-impl Order<'_> {
+impl BuildPlan<'_> {
     /// Returns an order that needs no build.
     pub(super) fn ready(programs: Programs) -> Self {
         Self { programs, ..Self::default() }
@@ -69,10 +69,10 @@ pub(super) async fn order<'a>(
     events: &Events,
     lacks: &[Missing<'a>],
     serves: bool,
-) -> Result<Order<'a>, ApplyError> {
+) -> Result<BuildPlan<'a>, ApplyError> {
     let (wanted, unknown) = recipes(context, lacks);
     unknown.into_iter().next().map_or(Ok(()), Err)?;
-    let (mut order, mut missing) = (Order::default(), Vec::new());
+    let (mut order, mut missing) = (BuildPlan::default(), Vec::new());
     for (recipe, users) in wanted {
         let path = context.store.built(&recipe.key);
         let mut kept = context.store.read(&path)?;
@@ -125,10 +125,10 @@ pub(super) async fn make(
     context: &RunContext<'_>,
     fleet: &Fleet,
     events: &Events,
-    order: Order<'_>,
+    order: BuildPlan<'_>,
     queue: &UpgradeQueue,
 ) -> Result<Programs, ApplyError> {
-    let Order { mut programs, works, locks } = order;
+    let BuildPlan { mut programs, works, locks } = order;
     let builds = by_builder(fleet, works).await.into_iter().map(|(builder, (facts, works))| async move {
         let host = fleet.host(builder).ok_or_else(|| ApplyError::not_connected(builder))?;
         build_all(context, events, host, facts, works, queue).await

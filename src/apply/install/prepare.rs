@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 
-use super::build::{self, Order};
+use super::build::{self, BuildPlan};
 use super::packages::{self, PackageChange, UpgradeQueue};
 use super::programs::{self, Programs};
 use super::supply::{self, Supplies};
@@ -49,7 +49,7 @@ pub(crate) const UNFIT: i32 = 93;
 pub(crate) async fn packages_and_programs(
     run: &Run<'_>,
     supplies: &Supplies,
-    order: Order<'_>,
+    order: BuildPlan<'_>,
 ) -> Result<Programs, ApplyError> {
     let lacking: Vec<&Host> = run.fleet.hosts().filter(|host| preparation(run.observation, host).is_some()).collect();
     let queue = UpgradeQueue::default();
@@ -217,10 +217,10 @@ async fn install_programs(run: &Run<'_>, host: &Host, programs: &Programs) -> Re
 
 /// Reads the missing programs from the offline bundle or the cache, and downloads the sources of those that must be
 /// built.
-pub(crate) async fn fetch_programs<'a>(run: &Run<'a>) -> Result<Order<'a>, ApplyError> {
+pub(crate) async fn fetch_programs<'a>(run: &Run<'a>) -> Result<BuildPlan<'a>, ApplyError> {
     let lacks = programs::missing_programs(run.observation);
     match run.context.bundle {
-        Some(bundle) => Ok(Order::ready(supply::bundled(run.context, bundle, &lacks)?)),
+        Some(bundle) => Ok(BuildPlan::ready(supply::bundled(run.context, bundle, &lacks)?)),
         None => build::order(run.context, run.events, &lacks, run.had_leader()).await,
     }
 }

@@ -16,7 +16,7 @@ use crate::component::Program;
 use crate::host::{Command, Host};
 use crate::message::{Message, msg};
 use crate::observe::{Events, Observation, RunContext};
-use crate::plan::Detour;
+use crate::plan::IntermediateStage;
 use crate::platform::{self, Platform};
 
 /// The bundle files for each host.
@@ -119,7 +119,7 @@ pub(crate) fn check_bundle(context: &RunContext<'_>, observation: &Observation) 
             if held.iter().any(|held| held.key == recipe.key) {
                 continue;
             }
-            if let Some(Detour::Version { component: one, first, then }) = observation.detour
+            if let Some(IntermediateStage::Version { component: one, first, then }) = observation.detour
                 && (one, first) == (program.component, program.version)
             {
                 let (file, component, first, then) =

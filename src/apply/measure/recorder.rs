@@ -180,7 +180,7 @@ async fn wait_until_ready(run: &Run<'_>, nodes: &[NodeName]) -> Result<(), Apply
     if problems.is_empty() {
         return Ok(());
     }
-    Err(ApplyError::Gate {
+    Err(ApplyError::HealthWait {
         until: msg!("the first writes and reads of the test client"),
         seconds: START_LIMIT.as_secs(),
         missing: Vec::new(),

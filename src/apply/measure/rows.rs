@@ -55,7 +55,7 @@ pub(super) async fn stored(run: &Run<'_>, first_id: i64) -> Result<BTreeSet<u64>
         let latest = on_primaries(run, &title, &script).await.into_iter().max();
         Ok(Attempt::done_if(latest.is_some(), latest))
     });
-    let rows = rows.await?.ok_or_else(|| ApplyError::Gate {
+    let rows = rows.await?.ok_or_else(|| ApplyError::HealthWait {
         until: msg!("a primary on which the rows of the test client can be counted"),
         seconds: PRIMARY_LIMIT.as_secs(),
         missing: Vec::new(),

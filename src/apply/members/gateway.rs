@@ -15,7 +15,7 @@ use crate::apply::run::Run;
 use crate::apply::wait::health;
 use crate::apply::{call, service};
 use crate::cluster::{ComponentName, NodeName};
-use crate::component::{self, Moment};
+use crate::component::{self, ChangeKind};
 use crate::host::Call;
 use crate::message::msg;
 use crate::protocol::{EtcdOperation, UnitAction};
@@ -40,7 +40,7 @@ pub(crate) async fn ensure_answers(run: &Run<'_>, node: &NodeName) -> Result<(),
         let step = msg!("restarting etcd because it does not answer without TLS");
         let request = Call { step, ..service::control(ComponentName::Etcd, UnitAction::Restart) };
         call::perform(run.events, run.host(node)?, request.timeout(RESTART_LIMIT)).await?;
-        let gate = component::of(ComponentName::Etcd).rollout.gate_after_change(Moment::Restarted);
+        let gate = component::of(ComponentName::Etcd).rollout.gate_after_change(ChangeKind::Restarted);
         health::wait_without_logs(run, gate).await?;
         let is_repaired = answers(run, node).await?;
         Ok(Attempt::done_if(is_repaired, is_repaired))

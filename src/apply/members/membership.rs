@@ -9,12 +9,12 @@ use crate::apply::service::{self, STOP_LIMIT};
 use crate::apply::step::{step, waiting_for};
 use crate::apply::wait::{causes, health, logs, state};
 use crate::cluster::{ComponentName, Endpoint, Node, NodeName, NodeRole};
-use crate::component::{self, Gate, Moment};
+use crate::component::{self, ChangeKind, HealthWait};
 use crate::health::{ClusterState, Finding};
 use crate::host::{Command, Host};
 use crate::message::{Message, msg, phrase};
 use crate::observe::{Events, Observation};
-use crate::plan::{Action, Part, Verb};
+use crate::plan::{Action, FileChanges, Verb};
 use crate::protocol::EtcdOperation;
 
 /// How long a member may take to copy several gigabytes of data and start.
@@ -48,7 +48,7 @@ pub(crate) async fn allow_bootstrap(events: &Events, observation: &Observation, 
 
 /// Adds a member, and removes its previous entry. A member that has lost its data has lost its votes, so it needs a new
 /// id.
-pub(crate) async fn join(run: &Run<'_>, node: &NodeName, part: &Part) -> Result<(), ApplyError> {
+pub(crate) async fn join(run: &Run<'_>, node: &NodeName, part: &FileChanges) -> Result<(), ApplyError> {
     let host = run.host(node)?;
     let directory = run.context.cluster.etcd.data_dir.display().to_string();
     let seen = &run.observation.cluster_state;
@@ -128,7 +128,7 @@ pub(crate) async fn recover(run: &Run<'_>, node: &NodeName) -> Result<(), ApplyE
 async fn other_healthy_voter(run: &Run<'_>, except: &NodeName) -> Result<NodeName, ApplyError> {
     let serves = |state: &ClusterState| state.voters.serving.iter().find(|other| *other != except).cloned();
     let found = serves(&state::wait_for(run, RECOVERY_LIMIT, |state| serves(state).is_some()).await?);
-    found.ok_or_else(|| ApplyError::Gate {
+    found.ok_or_else(|| ApplyError::HealthWait {
         until: msg!("a healthy etcd member that {node} can join", node = except),
         seconds: RECOVERY_LIMIT.as_secs(),
         missing: vec![Finding::down("etcd.health", "cluster", msg!("no other etcd voting member is healthy"))],
@@ -155,7 +155,7 @@ async fn wait_for_join(run: &Run<'_>, node: &NodeName, other: &NodeName) -> Resu
     let remedy = Message::sentences([open_port].into_iter().chain(recover));
     let missing = vec![Finding::degraded("etcd.peers", node, text).remedy(remedy)];
     let journal = logs::of_host(run.host(node)?, ComponentName::Etcd.as_str()).await;
-    let failed = ApplyError::Gate { until: joined, seconds: ETCD_LIMIT.as_secs(), missing, journal };
+    let failed = ApplyError::HealthWait { until: joined, seconds: ETCD_LIMIT.as_secs(), missing, journal };
     let failed = Box::pin(causes::explain(run, failed)).await;
     if alone {
         return Err(failed);
@@ -192,8 +192,8 @@ pub(crate) async fn transfer_leadership(run: &Run<'_>, leader: &NodeName) -> Res
     let Some(target) = members.into_iter().find(|member| serves(&member.name)) else { return Ok(()) };
     let operation = EtcdOperation::TransferLeadership { id: target.id };
     client::perform(run, leader, msg!("transferring the etcd leadership to another member"), operation).await?;
-    let gate = component::of(ComponentName::Etcd).rollout.gate_after_change(Moment::Restarted);
-    health::wait_for(run, Gate { until: phrase!("etcd to have a new leader"), seconds: 30, ..gate }, "etcd").await
+    let gate = component::of(ComponentName::Etcd).rollout.gate_after_change(ChangeKind::Restarted);
+    health::wait_for(run, HealthWait { until: phrase!("etcd to have a new leader"), seconds: 30, ..gate }, "etcd").await
 }
 
 /// Removes a node from etcd's member list.

@@ -17,7 +17,7 @@ use crate::component;
 use crate::host::confirm;
 use crate::message::msg;
 use crate::observe::Event;
-use crate::plan::{Action, ActionKind, Origin, Part, ServiceChange, Switchover, Verb};
+use crate::plan::{Action, ActionKind, FileChanges, Origin, ServiceChange, Switchover, Verb};
 
 /// Performs the actions of the plan, except those of the install phase.
 pub(crate) async fn run_actions(run: &Run<'_>, run_id: &str) -> Result<(), ApplyError> {
@@ -66,7 +66,9 @@ pub(crate) async fn run_action(run: &Run<'_>, run_id: &str, action: &Action) -> 
             ActionKind::Start(ServiceChange { node, component, part }) => {
                 start_service(run, node, *component, part).await
             }
-            ActionKind::Enable { node, component } => start_service(run, node, *component, &Part::default()).await,
+            ActionKind::Enable { node, component } => {
+                start_service(run, node, *component, &FileChanges::default()).await
+            }
             ActionKind::Join { node, part } => membership::join(run, node, part).await,
             ActionKind::Bootstrap { node, part } => bootstrap::bootstrap(run, node, part).await,
             ActionKind::Write(change) => update_node(change, Method::Write).await,
@@ -148,7 +150,7 @@ async fn start_service(
     run: &Run<'_>,
     node: &NodeName,
     component: ComponentName,
-    part: &Part,
+    part: &FileChanges,
 ) -> Result<(), ApplyError> {
     let host = run.host(node)?;
     if component == ComponentName::Etcd {

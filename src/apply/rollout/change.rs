@@ -15,11 +15,11 @@ use crate::apply::step::{on_hosts, step};
 use crate::apply::wait::{health, state};
 use crate::apply::{call, service};
 use crate::cluster::{ComponentName, NodeName, NodeRole, Version};
-use crate::component::{self, Moment, etcd, keepalived};
+use crate::component::{self, ChangeKind, etcd, keepalived};
 use crate::host::{self, Call, Host, Mode, UnitChange};
 use crate::message::{Phrase, ToMessage, msg};
 use crate::observe::{Events, Observation};
-use crate::plan::{Action, ActionKind, Impact, Part};
+use crate::plan::{Action, ActionKind, FileChanges, Impact};
 use crate::protocol::{EtcdOperation, HaproxyOperation, Request, UnitAction};
 
 /// The time limit for preparing a version change. The program itself gives up after 4 minutes.
@@ -30,7 +30,7 @@ pub(super) async fn change_node(
     run: &Run<'_>,
     update: &Update<'_>,
     node: &NodeName,
-    part: &Part,
+    part: &FileChanges,
 ) -> Result<(), ApplyError> {
     let host = run.host(node)?;
     if update.method == Method::Restart {
@@ -66,7 +66,7 @@ pub(super) async fn change_node(
     if let Some(holder) = stopped {
         // The node must be able to hold the VIP again, whatever the result was.
         call::perform(run.events, host, service::control(holder, UnitAction::Resume)).await?;
-        health::wait_without_logs(run, component::of(holder).rollout.gate_after_change(Moment::Restarted)).await?;
+        health::wait_without_logs(run, component::of(holder).rollout.gate_after_change(ChangeKind::Restarted)).await?;
     }
     result
 }

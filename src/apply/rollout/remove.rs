@@ -10,7 +10,7 @@ use crate::apply::wait::health;
 use crate::cluster::{ComponentName, NodeName, NodeRole};
 use crate::host::Command;
 use crate::message::msg;
-use crate::plan::{self, Action, Part, Verb};
+use crate::plan::{self, Action, FileChanges, Verb};
 
 /// Stops and disables HAProxy or keepalived on a node that has lost the role, and removes `vip` from the host. After the last
 /// keepalived that the plan stops, it waits until one of the remaining candidates holds the VIP.
@@ -39,7 +39,7 @@ pub(super) async fn stop_service(
 }
 
 /// Stops and disables the units among the files, and deletes the files.
-pub(super) async fn remove_files(run: &Run<'_>, node: &NodeName, part: &Part) -> Result<(), ApplyError> {
+pub(super) async fn remove_files(run: &Run<'_>, node: &NodeName, part: &FileChanges) -> Result<(), ApplyError> {
     let files: Vec<String> = part.files.iter().map(|file| file.path.clone()).collect();
     let mut units: Vec<String> = files.iter().filter_map(|path| plan::unit(path)).map(str::to_owned).collect();
     plan::stop_order(&mut units);

@@ -9,7 +9,7 @@ use crate::apply::run::Run;
 use crate::apply::step::step;
 use crate::apply::wait::{causes, health};
 use crate::cluster::{ComponentName, Identifier};
-use crate::component::{self, Moment, patroni};
+use crate::component::{self, ChangeKind, patroni};
 use crate::host::{self, Host};
 use crate::message::Message;
 
@@ -38,10 +38,11 @@ pub(super) async fn roll_back(
             .await
             .into_iter()
             .collect();
-    let moment = if update.method == Method::RestartPaused { Moment::RestartedPaused } else { Moment::Restarted };
+    let moment =
+        if update.method == Method::RestartPaused { ChangeKind::RestartedPaused } else { ChangeKind::Restarted };
     let verified = match undone {
         // Replication is checked after maintenance mode has ended.
-        Ok(_) if moment == Moment::RestartedPaused => {
+        Ok(_) if moment == ChangeKind::RestartedPaused => {
             let gate = component::of(update.component).rollout.gate_after_change(moment);
             health::wait_ignoring(run, gate, patroni::OF_REPLICAS, update.component.as_str()).await
         }
@@ -64,7 +65,7 @@ async fn verify_previous_files(
     run: &Run<'_>,
     hosts: &[&Host],
     component: ComponentName,
-    moment: Moment,
+    moment: ChangeKind,
 ) -> Result<(), ApplyError> {
     if component == ComponentName::Patroni {
         for host in hosts {

@@ -7,9 +7,9 @@ use crate::apply::error::ApplyError;
 use crate::apply::run::Run;
 use crate::apply::wait::state;
 use crate::cluster::{ComponentName, NodeName};
-use crate::component::{self, Gate, Moment};
+use crate::component::{self, ChangeKind, HealthWait};
 use crate::host::{FileDate, Host, Mode, UnitChange};
-use crate::plan::Part;
+use crate::plan::FileChanges;
 
 /// How long after the timeout of the health check a host rolls back an unconfirmed change.
 const GRACE: Duration = Duration::from_secs(15);
@@ -31,16 +31,16 @@ pub(super) struct Update<'a> {
     pub(super) action_id: &'a str,
     pub(super) component: ComponentName,
     pub(super) method: Method,
-    pub(super) parts: BTreeMap<&'a NodeName, &'a Part>,
+    pub(super) parts: BTreeMap<&'a NodeName, &'a FileChanges>,
 }
 
 impl Update<'_> {
     /// Returns the health check that must pass after the update.
-    pub(super) fn health_check(&self) -> Gate {
+    pub(super) fn health_check(&self) -> HealthWait {
         component::of(self.component).rollout.gate_after_change(match self.method {
-            Method::Write | Method::Reload => Moment::Reloaded,
-            Method::Restart => Moment::Restarted,
-            Method::RestartPaused => Moment::RestartedPaused,
+            Method::Write | Method::Reload => ChangeKind::Reloaded,
+            Method::Restart => ChangeKind::Restarted,
+            Method::RestartPaused => ChangeKind::RestartedPaused,
         })
     }
 
@@ -50,7 +50,7 @@ impl Update<'_> {
     }
 
     /// Returns the change for one host.
-    pub(super) fn unit_change(&self, run: &Run<'_>, node: &NodeName, part: &Part) -> UnitChange {
+    pub(super) fn unit_change(&self, run: &Run<'_>, node: &NodeName, part: &FileChanges) -> UnitChange {
         let mut limit = Duration::from_secs(self.health_check().seconds);
         if self.method == Method::RestartPaused {
             // All nodes are confirmed at the end, and a rollback must finish before the timer ends maintenance mode.

@@ -47,14 +47,14 @@ impl FailureWatch {
             return Ok(());
         }
         let missing = with_causes(run, persistent, awaited.to_vec());
-        Err(ApplyError::Gate { until: until.clone(), seconds: waited.as_secs(), missing, journal: String::new() })
+        Err(ApplyError::HealthWait { until: until.clone(), seconds: waited.as_secs(), missing, journal: String::new() })
     }
 }
 
 /// Adds the failures of daemons to the error of a wait or a step. A rollback ends these failures, so it must come afterwards.
 pub(crate) async fn explain(run: &Run<'_>, mut error: ApplyError) -> ApplyError {
     let is_explained = error.findings().iter().any(|finding| finding.id == logs::FAILURE);
-    if is_explained || !matches!(error, ApplyError::Gate { .. } | ApplyError::Step(_)) {
+    if is_explained || !matches!(error, ApplyError::HealthWait { .. } | ApplyError::Step(_)) {
         return error;
     }
     let probes = probe::ask_failures(run.context, run.fleet).await;
@@ -64,7 +64,7 @@ pub(crate) async fn explain(run: &Run<'_>, mut error: ApplyError) -> ApplyError 
             && Duration::from_millis(failure.quote.age_ms) < run.observation.began.elapsed()
     };
     match &mut error {
-        ApplyError::Gate { missing, journal, .. } => {
+        ApplyError::HealthWait { missing, journal, .. } => {
             let is_cause = |(node, failure): &(&NodeName, &DaemonFailure)| {
                 let has_reason = |finding: &Finding| finding.id == patroni::REJOIN && finding.subject == node.as_str();
                 let shows_it = |finding: &Finding| logs::is_symptom(finding, node, failure.service);

@@ -1,4 +1,4 @@
-//! The health check between two actions: polls the cluster until the findings that a [`Gate`] names are good.
+//! The health check between two actions: polls the cluster until the findings that a [`HealthWait`] names are good.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use crate::apply::poll::{Attempt, Pace, ensure_hosts_held, poll};
 use crate::apply::run::Run;
 use crate::apply::step::waiting_for;
 use crate::cluster::{ComponentName, NodeName, NodeRole};
-use crate::component::{self, Ends, Gate, patroni};
+use crate::component::{self, ClearedBy, HealthWait, patroni};
 use crate::health::{Finding, Level, Probes, Scope};
 use crate::message::{Message, ToMessage, msg};
 use crate::observe::probe::{self, Depth};
@@ -30,7 +30,7 @@ const REPORT_INTERVAL: Duration = Duration::from_secs(5);
 /// One health check, with its exceptions.
 pub(super) struct Check<'a> {
     /// The findings that must be good, and the time limit.
-    pub(super) gate: Gate,
+    pub(super) gate: HealthWait,
     /// Prefixes of finding ids that are ignored although the gate names them.
     pub(super) ignored: &'a [&'a str],
     /// Faults that existed before the run. They do not fail the check.
@@ -61,7 +61,7 @@ impl Check<'_> {
         let grace = if self.is_full() { REPAIR_GRACE * 3 } else { REPAIR_GRACE };
         let last = poll(Duration::from_secs(self.gate.seconds), Pace::Adaptive, async |timer| {
             let (probes, non_members) = self.probe(run, single_node.take()).await;
-            let findings = run.observation.judge(run.context, &probes, self.gate.scope);
+            let findings = run.observation.evaluate(run.context, &probes, self.gate.scope);
             let missing = self.failing(run, &findings, &non_members);
             let is_new = |finding: &&Finding| {
                 !self.is_preexisting(finding) && !self.is_caused_by_unhealthy_replicas(finding, &findings)
@@ -95,7 +95,8 @@ impl Check<'_> {
             Err(missing) => {
                 let missing = rejoin::with_reasons(run, missing).await;
                 let journal = logs::of_all_hosts(run, self.unit).await;
-                let error = ApplyError::Gate { until: until.clone(), seconds: self.gate.seconds, missing, journal };
+                let error =
+                    ApplyError::HealthWait { until: until.clone(), seconds: self.gate.seconds, missing, journal };
                 Err(Box::pin(causes::explain(run, error)).await)
             }
         }
@@ -137,7 +138,7 @@ impl Check<'_> {
     fn failing(&self, run: &Run<'_>, findings: &[Finding], non_members: &[&NodeName]) -> Vec<Finding> {
         // Reads fail or are stale while replicas lag. That is caused by the workload, and is reported at the end.
         let lags = findings.iter().any(|finding| finding.id == patroni::LAG);
-        let mut failing = run.observation.unexcused(run.context, findings.to_vec(), non_members);
+        let mut failing = run.observation.without_skipped_hosts(run.context, findings.to_vec(), non_members);
         failing.retain(|finding| {
             finding.level != Level::Ok && self.requires(finding) && !(lags && finding.id == "sql.read")
         });
@@ -150,7 +151,7 @@ impl Check<'_> {
     fn requires(&self, finding: &Finding) -> bool {
         let matches = |ids: &[&str]| ids.iter().any(|id| finding.id.starts_with(id));
         match self.gate.findings {
-            [] => component::finding_kind(finding.id).ends != Ends::Never,
+            [] => component::finding_kind(finding.id).ends != ClearedBy::Never,
             ids => matches(ids) && !matches(self.ignored),
         }
     }

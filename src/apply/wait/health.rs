@@ -7,7 +7,7 @@ use super::state;
 use crate::apply::error::ApplyError;
 use crate::apply::run::Run;
 use crate::cluster::{ComponentName, NodeName};
-use crate::component::{self, Ends, Gate, Names, patroni};
+use crate::component::{self, ClearedBy, HealthWait, Names, patroni};
 use crate::health::{Finding, Level, Scope};
 use crate::host::Fleet;
 use crate::message::{msg, phrase};
@@ -18,30 +18,35 @@ use crate::verify;
 
 /// The findings that clear without intervention, such as a replica that is being copied or a route that HAProxy has not checked yet.
 static TRANSIENT: LazyLock<Vec<&str>> = LazyLock::new(|| {
-    component::finding_kinds().filter(|kind| kind.ends == Ends::ByItself).map(|kind| kind.id).collect()
+    component::finding_kinds().filter(|kind| kind.ends == ClearedBy::ByItself).map(|kind| kind.id).collect()
 });
 
 /// Waits until a gate passes. On timeout, the error includes the journal of `unit`.
-pub(crate) async fn wait_for(run: &Run<'_>, gate: Gate, unit: &str) -> Result<(), ApplyError> {
+pub(crate) async fn wait_for(run: &Run<'_>, gate: HealthWait, unit: &str) -> Result<(), ApplyError> {
     wait_ignoring(run, gate, pending_findings(run.observation), unit).await
 }
 
 /// Waits until a gate passes, apart from the findings whose ids start with one of `ignored`.
-pub(crate) async fn wait_ignoring(run: &Run<'_>, gate: Gate, ignored: &[&str], unit: &str) -> Result<(), ApplyError> {
+pub(crate) async fn wait_ignoring(
+    run: &Run<'_>,
+    gate: HealthWait,
+    ignored: &[&str],
+    unit: &str,
+) -> Result<(), ApplyError> {
     Check { ignored, unit, ..between_actions(run.observation, gate) }.wait(run).await.map(drop)
 }
 
 /// Waits until a gate passes after a change on `node`.
-pub(crate) async fn wait_for_node(run: &Run<'_>, gate: Gate, node: &NodeName) -> Result<(), ApplyError> {
+pub(crate) async fn wait_for_node(run: &Run<'_>, gate: HealthWait, node: &NodeName) -> Result<(), ApplyError> {
     Check { node: Some(node), ..between_actions(run.observation, gate) }.wait(run).await.map(drop)
 }
 
 /// Waits until a gate passes, and reads no journal on timeout.
-pub(crate) async fn wait_without_logs(run: &Run<'_>, gate: Gate) -> Result<(), ApplyError> {
+pub(crate) async fn wait_without_logs(run: &Run<'_>, gate: HealthWait) -> Result<(), ApplyError> {
     wait_for(run, gate, "").await
 }
 
-fn between_actions(observation: &Observation, gate: Gate) -> Check<'_> {
+fn between_actions(observation: &Observation, gate: HealthWait) -> Check<'_> {
     let (ignored, preexisting) = (pending_findings(observation), tolerated_faults(observation));
     Check { gate, ignored, preexisting, unit: "", wake: gate.scope == Scope::Members, node: None }
 }
@@ -75,13 +80,13 @@ pub(crate) async fn all_members_recovered(run: &Run<'_>, seconds: u64) -> Result
 
 /// Waits until the cluster has a leader. Time spent in crash recovery or replaying WAL does not count toward the limit.
 pub(crate) async fn leader_elected(run: &Run<'_>) -> Result<(), ApplyError> {
-    let elected = Gate::new(phrase!("the cluster to have a leader"), Scope::Leader, &["patroni.leader"], 60);
+    let elected = HealthWait::new(phrase!("the cluster to have a leader"), Scope::Leader, &["patroni.leader"], 60);
     wait_for(run, elected.patient(), ComponentName::Patroni.as_str()).await
 }
 
 /// Waits until a node holds the VIP, after keepalived has stopped on another one.
 pub(crate) async fn vip_moved(run: &Run<'_>) -> Result<(), ApplyError> {
-    let moved = Gate::new(phrase!("the VIP to move to another node"), Scope::Everything, &["vip.holder"], 20);
+    let moved = HealthWait::new(phrase!("the VIP to move to another node"), Scope::Everything, &["vip.holder"], 20);
     wait_without_logs(run, moved).await
 }
 
@@ -99,7 +104,7 @@ pub(crate) async fn current_leader(run: &Run<'_>) -> Result<NodeName, ApplyError
 
 /// Waits until the transient faults have cleared, and returns all findings.
 pub(crate) async fn transient_faults_cleared(run: &Run<'_>) -> Result<Vec<Finding>, ApplyError> {
-    let gate = Gate::new(phrase!("replication and routing to settle"), Scope::Everything, &TRANSIENT, 60);
+    let gate = HealthWait::new(phrase!("replication and routing to settle"), Scope::Everything, &TRANSIENT, 60);
     Check { gate, ignored: &[], preexisting: &[], unit: "", wake: true, node: None }.wait(run).await
 }
 
@@ -118,13 +123,13 @@ pub(crate) async fn refresh_after_transient_faults(
     // After a timeout, the updated findings report the faults.
     let _ = transient_faults_cleared(&Run { context, fleet, events, observation }).await;
     let probes = probe::ask(context, fleet, Depth::Everything).await;
-    observation.health = observation.judge(context, &probes, Scope::Everything);
+    observation.health = observation.evaluate(context, &probes, Scope::Everything);
 }
 
 /// Waits until the cluster passes all health checks at the end of a run, and returns the findings.
 pub(crate) async fn all_checks_pass(run: &Run<'_>) -> Result<Vec<Finding>, ApplyError> {
     let observation = run.observation;
-    let gate = Gate::new(phrase!("the cluster to pass all health checks"), Scope::Everything, &[], 60).patient();
+    let gate = HealthWait::new(phrase!("the cluster to pass all health checks"), Scope::Everything, &[], 60).patient();
     // A replica that was being copied before the run may need hours more, and HAProxy does not route to it until then.
     let copying = &observation.cluster_state.copying;
     let is_copying = |name: &String| copying.iter().any(|node| node.as_str() == name);

@@ -8,7 +8,7 @@ use crate::observe::probe::{self, Depth};
 /// Returns why the selected nodes cannot rejoin the cluster, if a reason is known.
 pub(crate) async fn failures(run: &Run<'_>, selected: impl Fn(&str) -> bool) -> Vec<Finding> {
     let probes = probe::ask_all(run.context, run.fleet, Depth::Database, true).await;
-    let mut findings = run.observation.judge(run.context, &probes, Scope::Everything);
+    let mut findings = run.observation.evaluate(run.context, &probes, Scope::Everything);
     findings.retain(|finding| finding.id == patroni::REJOIN && selected(&finding.subject));
     findings
 }

@@ -84,7 +84,7 @@ pub(crate) async fn wait_until_clear(
         Ok(Attempt::done_if(result.is_ok(), result))
     });
     let Err(missing) = last.await? else { return Ok(()) };
-    let error = ApplyError::Gate { until, seconds: limit.as_secs(), missing, journal: String::new() };
+    let error = ApplyError::HealthWait { until, seconds: limit.as_secs(), missing, journal: String::new() };
     Err(Box::pin(causes::explain(run, error)).await)
 }
 

@@ -91,12 +91,12 @@ pub(crate) fn drive(
         let heading = context.err.strong(context.err.translate(phrase!("elapsed time")));
         output::note(&format!("{heading}\n{}", progress.times().trim_end()));
     } else {
-        input.skip.nothing_to_do(context, outcome.goes_on);
+        input.skip.nothing_to_do(context, outcome.has_next_stage);
         if let Some(generation) = outcome.generation {
             context.remark(msg!("recorded the current state as configuration generation {generation}"));
         }
     }
-    if saved.is_some() && outcome.goes_on {
+    if saved.is_some() && outcome.has_next_stage {
         context.hint(msg!(
             "This change has more stages, each with its own plan. Run `quorate plan` to see the next stage."
         ));

@@ -223,7 +223,7 @@ fn failed(context: &Context, words: &str, error: ApplyError) -> Failure {
         ApplyError::Stale(_) => operate::run_again(&command),
         ApplyError::Step(_)
         | ApplyError::Lost(_)
-        | ApplyError::Gate { .. }
+        | ApplyError::HealthWait { .. }
         | ApplyError::Moved(_)
         | ApplyError::Stopped(_) => {
             msg!(

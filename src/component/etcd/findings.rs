@@ -7,8 +7,8 @@ use serde_json::Value;
 use super::health::{good, healthy, majority_is_elsewhere, place, quorum, serving, unstarted};
 use super::verb::recovery_needed;
 use crate::cluster::{Cluster, Endpoint, Node, NodeName};
-use crate::component::{Ends, FindingKind, Names, hints};
-use crate::health::{Answers, ClusterState, Evidence, Finding, Scope, Told};
+use crate::component::{ClearedBy, FindingKind, Names, hints};
+use crate::health::{Answers, ClusterState, Evidence, Finding, QueryResult, Scope};
 use crate::message::{Message, Phrase, msg, phrase, plural};
 
 /// How many entries the members' logs may be apart: they are not asked at the same moment, and Patroni writes a few in a second.
@@ -18,7 +18,7 @@ pub(super) const KINDS: &[FindingKind] = &[
     FindingKind::new("etcd.health").shows_silence().names(Names::Nobody),
     FindingKind::new("etcd.members").shows_silence(),
     FindingKind::new("etcd.leader").shows_silence(),
-    FindingKind::new("etcd.peers").shows_silence().ends(Ends::Never),
+    FindingKind::new("etcd.peers").shows_silence().ends(ClearedBy::Never),
     FindingKind::new("quorum.margin").shows_silence().names(Names::Nobody),
 ];
 
@@ -57,8 +57,8 @@ fn health(cluster: &Cluster, answers: &Answers<'_>) -> Finding {
     let unhealthy = || answers.iter().filter(|(_, probe)| !healthy(probe));
     let reasons = unhealthy().map(|(name, probe)| {
         let reason = match &probe.etcd_health {
-            Told::Ok(http) => format!("HTTP {}, {}", http.status, http.text("/reason")),
-            Told::Error(error) => error.clone(),
+            QueryResult::Ok(http) => format!("HTTP {}, {}", http.status, http.text("/reason")),
+            QueryResult::Error(error) => error.clone(),
         };
         msg!("{name} is unhealthy ({reason})")
     });

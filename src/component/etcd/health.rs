@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 
 use crate::cluster::{Cluster, Endpoint, Node, NodeName, NodeRole, Version};
-use crate::health::{Answers, ClusterState, Http, Probe, Told, Voters};
+use crate::health::{Answers, ClusterState, Http, Probe, QueryResult, Voters};
 
 /// The answer of an HTTP question if it was a good one.
-pub(super) fn good(told: &Told<Http>) -> Option<&Http> {
+pub(super) fn good(told: &QueryResult<Http>) -> Option<&Http> {
     told.ok().filter(|http| http.is_readable())
 }
 

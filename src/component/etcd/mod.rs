@@ -28,8 +28,8 @@ use crate::component::inputs::{NodeInputs, RenderError};
 use crate::component::parts::{self, directory};
 use crate::component::templates::{TemplateError, Templates, embedded};
 use crate::component::traits::{Health, HostChecks, Render, Rollout, ServiceStatus};
-use crate::component::{Build, Candidate, Component, DataDirectory, Gate, Moment, Source};
-use crate::health::{Answers, ClusterState, Doing, Evidence, Finding, Probe, Scope, with_role};
+use crate::component::{Build, ChangeKind, Component, DataDirectory, HealthWait, PreflightHost, Source};
+use crate::health::{Answers, ClusterState, Evidence, Finding, Probe, Scope, ServiceState, with_role};
 use crate::message::{Message, Phrase, msg, phrase};
 
 /// Where etcd's settings lie.
@@ -190,12 +190,12 @@ impl Rollout for Etcd {
         cluster_state.voters.leader.as_ref()
     }
 
-    fn gate_after_start(&self) -> Option<Gate> {
-        Some(Gate::new(phrase!("all etcd members to join and elect a leader"), Scope::Voters, HEALTHY, 60))
+    fn gate_after_start(&self) -> Option<HealthWait> {
+        Some(HealthWait::new(phrase!("all etcd members to join and elect a leader"), Scope::Voters, HEALTHY, 60))
     }
 
-    fn gate_after_change(&self, _: Moment) -> Gate {
-        Gate::new(phrase!("all etcd members to be healthy"), Scope::Voters, HEALTHY, 60)
+    fn gate_after_change(&self, _: ChangeKind) -> HealthWait {
+        HealthWait::new(phrase!("all etcd members to be healthy"), Scope::Voters, HEALTHY, 60)
     }
 }
 
@@ -218,15 +218,17 @@ impl Health for Etcd {
 }
 
 impl ServiceStatus for Etcd {
-    fn status(&self, node: &Node, _: &Probe, cluster_state: &ClusterState) -> Doing {
+    fn status(&self, node: &Node, _: &Probe, cluster_state: &ClusterState) -> ServiceState {
         match &cluster_state.voters {
             // It may run well: alone, none of them serves.
             voters if voters.serving.is_empty() => {
-                Doing { word: "no quorum".into(), ..Doing::DOWN }.labeled(phrase!("no quorum"))
+                ServiceState { word: "no quorum".into(), ..ServiceState::DOWN }.labeled(phrase!("no quorum"))
             }
-            voters if !voters.serving.contains(&node.name) => Doing::DOWN,
-            voters if voters.leader.as_ref() == Some(&node.name) => Doing::well("leader").labeled(phrase!("leader")),
-            _ => Doing::well("ok"),
+            voters if !voters.serving.contains(&node.name) => ServiceState::DOWN,
+            voters if voters.leader.as_ref() == Some(&node.name) => {
+                ServiceState::well("leader").labeled(phrase!("leader"))
+            }
+            _ => ServiceState::well("ok"),
         }
     }
 
@@ -241,7 +243,7 @@ impl ServiceStatus for Etcd {
 }
 
 impl HostChecks for Etcd {
-    fn preflight(&self, host: &Candidate<'_>) -> Vec<Finding> {
+    fn preflight(&self, host: &PreflightHost<'_>) -> Vec<Finding> {
         vec![preflight::sync_write(host)]
     }
 }

@@ -1,13 +1,13 @@
 //! Whether a host's disk is fast enough for elections.
 
-use crate::component::Candidate;
+use crate::component::PreflightHost;
 use crate::health::Finding;
 use crate::message::msg;
 
 /// etcd's own advice: the 99th percentile of a synchronous write below 10 ms.
 const SYNC_WRITE_LIMIT: f64 = 10.0;
 
-pub(super) fn sync_write(host: &Candidate<'_>) -> Finding {
+pub(super) fn sync_write(host: &PreflightHost<'_>) -> Finding {
     const ID: &str = "disk.sync";
     let (name, store) = (&host.node.name, &host.survey.store);
     match host.survey.sync_write_ms {

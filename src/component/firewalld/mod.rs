@@ -11,7 +11,7 @@ use crate::component::firewall::Openings;
 use crate::component::inputs::{NodeInputs, RenderError};
 use crate::component::templates::{Templates, embedded};
 use crate::component::traits::{HostChecks, Render, Rollout};
-use crate::component::{Candidate, Component, Gate, Moment, parts};
+use crate::component::{ChangeKind, Component, HealthWait, PreflightHost, parts};
 use crate::health::{Finding, Scope};
 use crate::message::phrase;
 
@@ -80,19 +80,19 @@ impl Render for Firewalld {
 }
 
 impl Rollout for Firewalld {
-    fn gate_after_change(&self, _: Moment) -> Gate {
+    fn gate_after_change(&self, _: ChangeKind) -> HealthWait {
         nodes_reach_each_other()
     }
 }
 
 impl HostChecks for Firewalld {
-    fn preflight(&self, host: &Candidate<'_>) -> Vec<Finding> {
+    fn preflight(&self, host: &PreflightHost<'_>) -> Vec<Finding> {
         vec![preflight::firewall(host)]
     }
 }
 
 /// What must be well after a change of any firewall between the nodes.
-pub(super) fn nodes_reach_each_other() -> Gate {
+pub(super) fn nodes_reach_each_other() -> HealthWait {
     let findings = &[
         "etcd.health",
         "etcd.leader",
@@ -103,7 +103,7 @@ pub(super) fn nodes_reach_each_other() -> Gate {
         "vip.holder",
         "sql",
     ];
-    Gate::new(phrase!("all nodes to be able to connect to each other"), Scope::Everything, findings, 30)
+    HealthWait::new(phrase!("all nodes to be able to connect to each other"), Scope::Everything, findings, 30)
 }
 
 #[derive(Serialize)]

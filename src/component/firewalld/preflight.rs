@@ -2,15 +2,15 @@
 
 use super::OLDEST;
 use crate::cluster::FirewallMode;
-use crate::component::Candidate;
+use crate::component::PreflightHost;
 use crate::component::firewall::Openings;
 use crate::health::Finding;
 use crate::message::{Message, msg};
 
 /// What the hosts' firewall lets through is tried by nothing here: it is opened, or said what to open.
-pub(super) fn firewall(host: &Candidate<'_>) -> Finding {
+pub(super) fn firewall(host: &PreflightHost<'_>) -> Finding {
     const ID: &str = "net.firewall";
-    let Candidate { cluster, node, survey, .. } = *host;
+    let PreflightHost { cluster, node, survey, .. } = *host;
     let openings = Openings::of(cluster, node);
     let needed = describe(&openings);
     let unmanaged = |firewall: &str| {

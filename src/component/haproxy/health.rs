@@ -3,15 +3,15 @@
 use super::routes::{PRIMARY, REPLICAS, up};
 use super::sessions;
 use crate::cluster::{NodeName, NodeRole};
-use crate::component::{Ends, FindingKind, Names, hints, patroni};
-use crate::health::{Evidence, Finding, Scope, Told};
+use crate::component::{ClearedBy, FindingKind, Names, hints, patroni};
+use crate::health::{Evidence, Finding, QueryResult, Scope};
 use crate::message::{Message, msg};
 
 pub(super) const KINDS: &[FindingKind] = &[
-    FindingKind::new("haproxy.routes").shows_silence().names(Names::All).ends(Ends::ByItself),
+    FindingKind::new("haproxy.routes").shows_silence().names(Names::All).ends(ClearedBy::ByItself),
     // How many connect is the clients' doing, and no run waits for that.
-    FindingKind::new("haproxy.sessions").shuts_out().ends(Ends::Never),
-    FindingKind::new(sessions::UNWATCHED).ends(Ends::Never),
+    FindingKind::new("haproxy.sessions").shuts_out().ends(ClearedBy::Never),
+    FindingKind::new(sessions::UNWATCHED).ends(ClearedBy::Never),
 ];
 
 pub(super) fn findings(evidence: &Evidence<'_>) -> Vec<Finding> {
@@ -41,8 +41,8 @@ fn routes(evidence: &Evidence<'_>) -> Vec<Finding> {
     let mut findings = Vec::new();
     for (name, probe) in &evidence.answers_of(NodeRole::Proxy) {
         let stats = match &probe.haproxy {
-            Told::Ok(stats) => stats,
-            Told::Error(error) => {
+            QueryResult::Ok(stats) => stats,
+            QueryResult::Error(error) => {
                 findings.push(
                     Finding::degraded("haproxy.routes", name, msg!("could not query HAProxy on {name}: {error}"))
                         .naming([name])

@@ -27,14 +27,16 @@ use crate::cluster::{
     SecretName, Tls,
 };
 use crate::component::certificates;
-use crate::component::desired::{Account, Activation, Desired, DesiredNode, File, Service, Trace};
+use crate::component::desired::{Account, Activation, Desired, DesiredNode, File, LeftoverFile, Service};
 use crate::component::firewall::Traffic;
 use crate::component::inputs::{NodeInputs, RenderError};
 use crate::component::parts::{self, directory};
 use crate::component::templates::{TemplateError, Templates, embedded};
 use crate::component::traits::{Health, HostChecks, Render, Rollout, ServiceStatus};
-use crate::component::{Build, Candidate, Component, Gate, KernelFault, Moment, Sensitive, Source, patroni};
-use crate::health::{Answers, ClusterState, Doing, Evidence, Finding, Probe, Scope, with_role};
+use crate::component::{
+    Build, ChangeKind, Component, HealthWait, KernelFault, PreflightHost, Sensitive, Source, patroni,
+};
+use crate::health::{Answers, ClusterState, Evidence, Finding, Probe, Scope, ServiceState, with_role};
 use crate::message::{Phrase, msg, phrase};
 use crate::platform::Platform;
 
@@ -56,9 +58,13 @@ pub(super) static COMPONENT: Component = Component {
     service: Some(&Haproxy),
     host_checks: Some(&Haproxy),
     traffic: |cluster| {
-let haproxy = &cluster.haproxy;
-[haproxy.primary_port, haproxy.replica_port].into_iter().chain(haproxy.health_port).map(Traffic::FromClients).collect()
-},
+        let haproxy = &cluster.haproxy;
+        [haproxy.primary_port, haproxy.replica_port]
+            .into_iter()
+            .chain(haproxy.health_port)
+            .map(Traffic::FromClients)
+            .collect()
+    },
     version_option: Some("-v"),
     known_bugs: releases::FAULTS,
     recommended_releases: releases::RECOMMENDED,
@@ -146,8 +152,8 @@ impl Render for Haproxy {
         Some(Build { script, from: Source::Archive, effort: 250, smoke_test })
     }
 
-    fn traces(&self, _: &dyn Platform) -> Vec<Trace> {
-        vec![Trace::File(STOP_FILE.to_owned())]
+    fn traces(&self, _: &dyn Platform) -> Vec<LeftoverFile> {
+        vec![LeftoverFile::File(STOP_FILE.to_owned())]
     }
 }
 
@@ -220,17 +226,26 @@ impl Rollout for Haproxy {
         cluster_state.vip_holder.as_ref()
     }
 
-    fn gate_after_start(&self) -> Option<Gate> {
+    fn gate_after_start(&self) -> Option<HealthWait> {
         Some(
-            Gate::new(phrase!("HAProxy to route to the leader and the replicas"), Scope::Routes, &["haproxy"], 60)
-                .patient(),
+            HealthWait::new(
+                phrase!("HAProxy to route to the leader and the replicas"),
+                Scope::Routes,
+                &["haproxy"],
+                60,
+            )
+            .patient(),
         )
     }
 
-    fn gate_after_change(&self, moment: Moment) -> Gate {
-        let gate =
-            Gate::new(phrase!("HAProxy to route to the leader and the replicas"), Scope::Routes, &["haproxy"], 30);
-        Gate { own_answer: moment == Moment::Reloaded, ..gate }
+    fn gate_after_change(&self, moment: ChangeKind) -> HealthWait {
+        let gate = HealthWait::new(
+            phrase!("HAProxy to route to the leader and the replicas"),
+            Scope::Routes,
+            &["haproxy"],
+            30,
+        );
+        HealthWait { own_answer: moment == ChangeKind::Reloaded, ..gate }
     }
 }
 
@@ -241,8 +256,8 @@ impl Health for Haproxy {
 }
 
 impl ServiceStatus for Haproxy {
-    fn status(&self, _: &Node, probe: &Probe, _: &ClusterState) -> Doing {
-        if probe.haproxy.ok().is_some() { Doing::well("ok") } else { Doing::DOWN }
+    fn status(&self, _: &Node, probe: &Probe, _: &ClusterState) -> ServiceState {
+        if probe.haproxy.ok().is_some() { ServiceState::well("ok") } else { ServiceState::DOWN }
     }
 
     fn failure_tolerance(&self, cluster: &Cluster, answers: &Answers<'_>, _: &ClusterState) -> Option<(i64, Phrase)> {
@@ -258,7 +273,7 @@ impl ServiceStatus for Haproxy {
 }
 
 impl HostChecks for Haproxy {
-    fn kernel_faults(&self, host: &Candidate<'_>) -> Vec<KernelFault> {
+    fn kernel_faults(&self, host: &PreflightHost<'_>) -> Vec<KernelFault> {
         let short = host.survey.kernel.somaxconn.filter(|length| *length < SOMAXCONN_LEAST);
         let fault = |length: u64| KernelFault {
             text: msg!(

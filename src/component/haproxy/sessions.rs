@@ -1,7 +1,7 @@
 //! HAProxy's sessions: whether its ports still take clients, and the processes that a reload has left to finish theirs.
 
 use crate::cluster::{Cluster, NodeName};
-use crate::health::{Answers, Finding, Stat, Told};
+use crate::health::{Answers, Finding, QueryResult, Stat};
 use crate::message::{Message, msg, plural};
 
 /// Former processes on one host from which on it is said: each holds some ten megabytes for as long as its last session lasts.
@@ -102,7 +102,7 @@ pub(super) fn judge(cluster: &Cluster, answers: &Answers<'_>) -> Option<Finding>
 /// Returns a warning for each proxy that has old processes, but no running watcher.
 pub(super) fn unwatched(answers: &Answers<'_>) -> Vec<Finding> {
     let proxies = answers.iter().filter(|(_, probe)| {
-        matches!(probe.haproxy_watcher, Some(Told::Ok(false)))
+        matches!(probe.haproxy_watcher, Some(QueryResult::Ok(false)))
             && probe.haproxy_processes.ok().is_some_and(|table| former(table) > 0)
     });
     let warning = |name: &NodeName| {

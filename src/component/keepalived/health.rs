@@ -5,19 +5,19 @@ use std::net::{IpAddr, SocketAddr};
 
 use super::route;
 use crate::cluster::{Cluster, ComponentName, Node, NodeName, NodeRole};
-use crate::component::{Ends, FindingKind, Names, parts};
-use crate::health::{Answers, Claimants, Evidence, Finding, Probe, Scope, Told};
+use crate::component::{ClearedBy, FindingKind, Names, parts};
+use crate::health::{Answers, Claimants, Evidence, Finding, Probe, QueryResult, Scope};
 use crate::message::msg;
 
 /// The id of the finding about connections to the VIP from other nodes.
 const REACHABLE: &str = "vip.reachable";
 
 pub(super) const KINDS: &[FindingKind] = &[
-    FindingKind::new("vip.holder").shows_silence().names(Names::Nobody).ends(Ends::ByItself),
-    FindingKind::new("vip.claimants").ends(Ends::Never),
-    FindingKind::new(REACHABLE).ends(Ends::ByItself).external(),
-    FindingKind::new("sql.write").ends(Ends::ByItself),
-    FindingKind::new("sql.read").ends(Ends::ByItself),
+    FindingKind::new("vip.holder").shows_silence().names(Names::Nobody).ends(ClearedBy::ByItself),
+    FindingKind::new("vip.claimants").ends(ClearedBy::Never),
+    FindingKind::new(REACHABLE).ends(ClearedBy::ByItself).external(),
+    FindingKind::new("sql.write").ends(ClearedBy::ByItself),
+    FindingKind::new("sql.read").ends(ClearedBy::ByItself),
 ];
 
 pub(super) fn findings(evidence: &Evidence<'_>) -> Vec<Finding> {
@@ -80,7 +80,7 @@ fn holder(cluster: &Cluster, answers: &Answers<'_>, address: IpAddr) -> Finding 
 
 /// Returns whether a node has the VIP although its keepalived is stopped by a signal, or is not the master.
 fn keeps_vip_without_keepalived(probe: &Probe) -> bool {
-    let Some(Told::Ok(runtime)) = &probe.runtime else { return false };
+    let Some(QueryResult::Ok(runtime)) = &probe.runtime else { return false };
     let is_stopped = runtime.stopped.iter().any(|process| process.service == ComponentName::Keepalived.as_str());
     probe.vip.ok() == Some(&true) && (is_stopped || runtime.vrrp.as_ref().is_some_and(|vrrp| vrrp.state != "MASTER"))
 }
@@ -129,8 +129,8 @@ fn reachable(cluster: &Cluster, answers: &Answers<'_>, vip: IpAddr) -> Option<Fi
     let (mut reached, mut failed, mut reason) = (Vec::new(), Vec::new(), "");
     for (name, probe) in answers {
         match &probe.vip_reached {
-            Some(Told::Ok(true)) => reached.push(*name),
-            Some(Told::Error(error)) => {
+            Some(QueryResult::Ok(true)) => reached.push(*name),
+            Some(QueryResult::Error(error)) => {
                 failed.push(*name);
                 reason = error;
             }

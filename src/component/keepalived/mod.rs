@@ -16,15 +16,15 @@ pub use peers::{dedicated_peers, unicast_peers};
 use crate::cluster::{
     Cluster, ComponentName, Daemon, InstallMethod, Interface, Node, NodeName, NodeRole, Preset, Version,
 };
-use crate::component::desired::{Account, Activation, Check, DesiredNode, File, Service, Trace};
-use crate::component::haproxy::{MONITOR_URI, STOP_FILE};
+use crate::component::desired::{Account, Activation, Check, DesiredNode, File, LeftoverFile, Service};
 use crate::component::firewall::Traffic;
+use crate::component::haproxy::{MONITOR_URI, STOP_FILE};
 use crate::component::inputs::{NodeInputs, RenderError};
 use crate::component::parts::{self, directory};
 use crate::component::templates::{TemplateError, Templates, embedded};
 use crate::component::traits::{Health, HostChecks, Render, Rollout, ServiceStatus};
-use crate::component::{Build, Candidate, Component, Gate, KeepsRunning, Moment, Source};
-use crate::health::{Answers, ClusterState, Doing, Evidence, Finding, Probe, Scope, with_role};
+use crate::component::{Build, ChangeKind, Component, HealthWait, KeepsRunning, PreflightHost, Source};
+use crate::health::{Answers, ClusterState, Evidence, Finding, Probe, Scope, ServiceState, with_role};
 use crate::message::{Phrase, phrase};
 use crate::platform::Platform;
 
@@ -153,8 +153,8 @@ impl Render for Keepalived {
         Some(Build { script, from: Source::Archive, effort: 60, smoke_test })
     }
 
-    fn traces(&self, _: &dyn Platform) -> Vec<Trace> {
-        vec![Trace::WithFolders(PROTOCOLS.to_owned())]
+    fn traces(&self, _: &dyn Platform) -> Vec<LeftoverFile> {
+        vec![LeftoverFile::WithFolders(PROTOCOLS.to_owned())]
     }
 }
 
@@ -194,8 +194,8 @@ impl Rollout for Keepalived {
         cluster_state.vip_holder.as_ref()
     }
 
-    fn gate_after_change(&self, _: Moment) -> Gate {
-        Gate::new(phrase!("exactly one node to hold the VIP"), Scope::Everything, &["vip.holder", "units"], 30)
+    fn gate_after_change(&self, _: ChangeKind) -> HealthWait {
+        HealthWait::new(phrase!("exactly one node to hold the VIP"), Scope::Everything, &["vip.holder", "units"], 30)
     }
 }
 
@@ -218,8 +218,8 @@ impl Health for Keepalived {
 }
 
 impl ServiceStatus for Keepalived {
-    fn status(&self, _: &Node, probe: &Probe, _: &ClusterState) -> Doing {
-        Doing::well(if probe.vip.ok() == Some(&true) { "VIP" } else { "ok" })
+    fn status(&self, _: &Node, probe: &Probe, _: &ClusterState) -> ServiceState {
+        ServiceState::well(if probe.vip.ok() == Some(&true) { "VIP" } else { "ok" })
     }
 
     fn failure_tolerance(&self, cluster: &Cluster, answers: &Answers<'_>, _: &ClusterState) -> Option<(i64, Phrase)> {
@@ -238,7 +238,7 @@ impl ServiceStatus for Keepalived {
 }
 
 impl HostChecks for Keepalived {
-    fn preflight(&self, host: &Candidate<'_>) -> Vec<Finding> {
+    fn preflight(&self, host: &PreflightHost<'_>) -> Vec<Finding> {
         let Some(vip) = host.cluster.vip_of(host.node) else { return Vec::new() };
         vec![preflight::vip(host, vip.address), preflight::vrrp(host)]
     }

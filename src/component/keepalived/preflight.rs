@@ -2,11 +2,11 @@
 
 use std::net::IpAddr;
 
-use crate::component::Candidate;
+use crate::component::PreflightHost;
 use crate::health::Finding;
 use crate::message::{Message, msg};
 
-pub(super) fn vip(host: &Candidate<'_>, vip: IpAddr) -> Finding {
+pub(super) fn vip(host: &PreflightHost<'_>, vip: IpAddr) -> Finding {
     const ID: &str = "net.vip";
     let name = &host.node.name;
     match host.survey.vip_answers.as_ref().map(|answers| answers.join(", ")) {
@@ -24,7 +24,7 @@ pub(super) fn vip(host: &Candidate<'_>, vip: IpAddr) -> Finding {
     }
 }
 
-pub(super) fn vrrp(host: &Candidate<'_>) -> Finding {
+pub(super) fn vrrp(host: &PreflightHost<'_>) -> Finding {
     const ID: &str = "net.vrrp";
     let (name, own) = (&host.node.name, host.cluster.keepalived.router_id);
     let is_installed = host.survey.vip_answers.is_none()

@@ -4,7 +4,7 @@ use std::net::{IpAddr, SocketAddr};
 
 use crate::cluster::{Cluster, Node, NodeName};
 use crate::component::checks::client::hints;
-use crate::health::{Answers, Finding, Sql, Told};
+use crate::health::{Answers, Finding, QueryResult, Sql};
 use crate::message::msg;
 
 /// Returns the tested hosts with a port, in the form of a libpq host list.
@@ -33,8 +33,8 @@ pub(super) fn sql(cluster: &Cluster, answers: &Answers<'_>, leader: Option<&Node
     let address_of = |name: &NodeName| cluster.node(name).map(|node| node.address);
     let address = entry_address(cluster, cluster.haproxy.primary_port);
     let sql = match told {
-        Told::Ok(sql) => sql,
-        Told::Error(error) => {
+        QueryResult::Ok(sql) => sql,
+        QueryResult::Error(error) => {
             let text = msg!("could not write through {address}: {error}");
             return vec![Finding::down(ID, "cluster", text).remedy(hints::failure(cluster, error))];
         }
@@ -45,7 +45,7 @@ pub(super) fn sql(cluster: &Cluster, answers: &Answers<'_>, leader: Option<&Node
     {
         Finding::down(ID, "cluster", msg!("{address} routes to {node}, which is not the leader"))
             .remedy(hints::routes(cluster))
-    } else if let Some((name, Told::Error(error))) = tried().find(|(_, told)| told.ok().is_none()) {
+    } else if let Some((name, QueryResult::Error(error))) = tried().find(|(_, told)| told.ok().is_none()) {
         let text = msg!("{address} routes to {node}, but the test write from {name} failed: {error}");
         let hint = hints::refusal(error).unwrap_or_else(|| msg!("Check `ip -br addr` and `ip route` on {name}."));
         Finding::degraded(ID, name, text).remedy(hint)

@@ -1,12 +1,12 @@
 //! Checks that the installed nftables rules are loaded in the kernel.
 
-use crate::component::{Ends, FindingKind};
-use crate::health::{Closed, Evidence, Finding, Scope, Told};
+use crate::component::{ClearedBy, FindingKind};
+use crate::health::{Closed, Evidence, Finding, QueryResult, Scope};
 use crate::message::msg;
 
 const ID: &str = "firewall.closed";
 
-pub(super) const KINDS: &[FindingKind] = &[FindingKind::new(ID).ends(Ends::Never)];
+pub(super) const KINDS: &[FindingKind] = &[FindingKind::new(ID).ends(ClearedBy::Never)];
 
 /// Judges the hosts on which rules of ours lie; where a firewalld runs, its zones decide, and nothing is said.
 pub(super) fn findings(evidence: &Evidence<'_>) -> Vec<Finding> {
@@ -14,7 +14,8 @@ pub(super) fn findings(evidence: &Evidence<'_>) -> Vec<Finding> {
         return Vec::new();
     }
     let told = || evidence.answers.iter().filter_map(|(name, probe)| Some((name.as_str(), probe.firewall.as_ref()?)));
-    let with = |closed: Closed| told().filter(|(_, told)| **told == Told::Ok(closed)).map(|(name, _)| name).collect();
+    let with =
+        |closed: Closed| told().filter(|(_, told)| **told == QueryResult::Ok(closed)).map(|(name, _)| name).collect();
     let (loaded, gone): (Vec<&str>, Vec<&str>) = (with(Closed::Loaded), with(Closed::Gone));
     let unknown: Vec<&str> = told().filter(|(_, told)| told.ok().is_none()).map(|(name, _)| name).collect();
     if !gone.is_empty() {

@@ -14,7 +14,7 @@ use crate::component::inputs::{NodeInputs, RenderError};
 use crate::component::parts::{self, directory};
 use crate::component::templates::{Templates, embedded};
 use crate::component::traits::{Health, Render, Rollout};
-use crate::component::{Component, Gate, Moment, firewalld};
+use crate::component::{ChangeKind, Component, HealthWait, firewalld};
 use crate::health::{Evidence, Finding};
 
 /// The rules.
@@ -90,7 +90,7 @@ impl Render for Nftables {
 }
 
 impl Rollout for Nftables {
-    fn gate_after_change(&self, _: Moment) -> Gate {
+    fn gate_after_change(&self, _: ChangeKind) -> HealthWait {
         firewalld::nodes_reach_each_other()
     }
 }

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::own::{NEAR, Own, own};
+use super::own::{LocalStatus, NEAR, own};
 use super::view;
 use crate::cluster::{Cluster, Durability, NodeName};
 use crate::health::{Answers, ClusterState, Probe, Role};
@@ -20,7 +20,7 @@ pub(super) fn maximum_lag(cluster: &Cluster) -> u64 {
 pub(super) fn failures_left(cluster: &Cluster, answers: &Answers<'_>, state: &ClusterState) -> (i64, Phrase) {
     const NO_CANDIDATE: Phrase = phrase!("no replica is eligible for promotion");
     let synchronous = cluster.durability != Durability::Async;
-    let members: Vec<(&NodeName, &Probe, Own)> =
+    let members: Vec<(&NodeName, &Probe, LocalStatus)> =
         answers.iter().filter_map(|(name, probe)| Some((*name, *probe, own(probe)?))).collect();
     let has_leader = members.iter().any(|(.., own)| own.role == Role::Leader && own.works());
     let none = if has_leader { 0 } else { -1 };
@@ -28,7 +28,7 @@ pub(super) fn failures_left(cluster: &Cluster, answers: &Answers<'_>, state: &Cl
         return (none, phrase!("automatic failover is disabled while the cluster is paused"));
     }
     // Without a leader, no replica streams.
-    let is_running = |own: &Own| matches!(own.state.as_str(), "running" | "streaming" | "in archive recovery");
+    let is_running = |own: &LocalStatus| matches!(own.state.as_str(), "running" | "streaming" | "in archive recovery");
     let standbys = members.iter().filter(|(.., own)| {
         own.role != Role::Leader
             && (own.works() || (!has_leader && is_running(own)))

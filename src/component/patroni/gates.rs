@@ -1,6 +1,6 @@
 //! What is waited for of Patroni's members.
 
-use crate::component::Gate;
+use crate::component::HealthWait;
 use crate::health::Scope;
 use crate::message::phrase;
 
@@ -23,15 +23,15 @@ const WELL: &[&str] = &[
 pub const OF_REPLICAS: &[&str] = &["patroni.replicas", "patroni.timeline", "patroni.sync", "patroni.system"];
 
 /// Returns the gate before and after whatever concerns the whole cluster.
-pub const fn all_well(seconds: u64) -> Gate {
-    Gate::new(phrase!("all members to be healthy"), Scope::Members, WELL, seconds)
+pub const fn all_well(seconds: u64) -> HealthWait {
+    HealthWait::new(phrase!("all members to be healthy"), Scope::Members, WELL, seconds)
 }
 
 /// What has to be so for a member to copy the leader's data.
 pub const LEADS: &[&str] = &["etcd.health", "etcd.leader", "patroni.leader"];
 
 /// The gate behind a change of the settings in the DCS.
-pub const HAS_SETTINGS: Gate = Gate::new(
+pub const HAS_SETTINGS: HealthWait = HealthWait::new(
     phrase!("all members to load the new dynamic configuration"),
     Scope::Members,
     &["etcd.health", "etcd.leader", "patroni.leader", "patroni.settings", "patroni.replicas", "patroni.sync"],
@@ -39,11 +39,11 @@ pub const HAS_SETTINGS: Gate = Gate::new(
 );
 
 /// The gate behind the first start of all members.
-pub(super) const STREAMS: Gate =
-    Gate::new(phrase!("all replicas to stream on the leader's timeline"), Scope::Members, WELL, 120).patient();
+pub(super) const STREAMS: HealthWait =
+    HealthWait::new(phrase!("all replicas to stream on the leader's timeline"), Scope::Members, WELL, 120).patient();
 
 /// The gate behind a restart while the cluster is paused, which is then no fault.
-pub(super) const ANSWERS: Gate = Gate::new(
+pub(super) const ANSWERS: HealthWait = HealthWait::new(
     phrase!("Patroni to respond again"),
     Scope::Members,
     &["etcd.health", "etcd.leader", "patroni.leader", "patroni.api", "patroni.replicas"],

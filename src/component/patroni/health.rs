@@ -7,7 +7,7 @@ use serde_json::Value;
 use super::view::{Member, fresh_view, leader, leaders, leads};
 use super::{rejoin, scripts, settings, unexpected_settings};
 use crate::cluster::{Cluster, Durability, NodeName, NodeRole};
-use crate::component::{Ends, FindingKind, Names, hints, parts};
+use crate::component::{ClearedBy, FindingKind, Names, hints, parts};
 use crate::health::{Answers, Evidence, Finding, Probe, Role, Scope};
 use crate::message::{Message, msg, plural};
 
@@ -16,12 +16,12 @@ pub const REPLICAS: &str = "patroni.replicas";
 
 pub(super) const KINDS: &[FindingKind] = &[
     FindingKind::new("patroni.api").shows_silence().names(Names::Nobody),
-    FindingKind::new(REPLICAS).shows_silence().ends(Ends::ByItself),
-    FindingKind::new("patroni.sync").shows_silence().names(Names::Nobody).ends(Ends::ByItself),
-    FindingKind::new("patroni.timeline").shows_silence().ends(Ends::ByItself),
+    FindingKind::new(REPLICAS).shows_silence().ends(ClearedBy::ByItself),
+    FindingKind::new("patroni.sync").shows_silence().names(Names::Nobody).ends(ClearedBy::ByItself),
+    FindingKind::new("patroni.timeline").shows_silence().ends(ClearedBy::ByItself),
     // The lag depends on the workload, so no run waits for it.
-    FindingKind::new(rejoin::LAG).ends(Ends::Never),
-    FindingKind::new(scripts::HELPERS).ends(Ends::Never),
+    FindingKind::new(rejoin::LAG).ends(ClearedBy::Never),
+    FindingKind::new(scripts::HELPERS).ends(ClearedBy::Never),
     FindingKind::new("patroni.settings").shows_silence().names(Names::Nobody),
 ];
 

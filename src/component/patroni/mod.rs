@@ -28,7 +28,7 @@ pub use api_guard::API_TIMEOUTS_SINCE;
 pub use configuration::{bootstrap_file, reconfigure};
 pub use gates::{HAS_SETTINGS, LEADS, OF_REPLICAS, all_well};
 pub use health::REPLICAS;
-pub use own::{NEAR, Own, own};
+pub use own::{LocalStatus, NEAR, own};
 pub use rejoin::{LAG, REJOIN, lagging};
 pub use scripts::{RUNTIME, SENDER_TIMEOUT, has_short_replication_timeout, restore_command};
 pub use settings::{dcs, same, shows_what_it_demands};
@@ -42,14 +42,14 @@ use crate::cluster::{
     Cluster, ComponentName, Daemon, InstallMethod, Node, NodeName, NodeRole, Version, Watchdog, sha256,
 };
 use crate::component::certificates::Purpose;
-use crate::component::desired::{DesiredNode, Program, Service, Trace};
+use crate::component::desired::{DesiredNode, LeftoverFile, Program, Service};
 use crate::component::firewall::Traffic;
 use crate::component::inputs::{NodeInputs, RenderError};
 use crate::component::parts::{self, directory};
 use crate::component::templates::{Templates, embedded};
 use crate::component::traits::{Health, HostChecks, Render, Rollout, ServiceStatus};
-use crate::component::{Build, Candidate, Component, Gate, KeepsRunning, Moment, Sensitive, Source};
-use crate::health::{Answers, ClusterState, Doing, Evidence, Finding, Probe, with_role};
+use crate::component::{Build, ChangeKind, Component, HealthWait, KeepsRunning, PreflightHost, Sensitive, Source};
+use crate::health::{Answers, ClusterState, Evidence, Finding, Probe, ServiceState, with_role};
 use crate::message::Phrase;
 use crate::platform::Platform;
 
@@ -166,8 +166,8 @@ impl Render for Patroni {
         Some(Build { script, from: Source::Requirements(only_to_build), effort: 30, smoke_test })
     }
 
-    fn traces(&self, platform: &dyn Platform) -> Vec<Trace> {
-        std::iter::once(Trace::File(passfile(platform))).chain(scripts::traces(platform)).collect()
+    fn traces(&self, platform: &dyn Platform) -> Vec<LeftoverFile> {
+        std::iter::once(LeftoverFile::File(passfile(platform))).chain(scripts::traces(platform)).collect()
     }
 }
 
@@ -180,14 +180,14 @@ impl Rollout for Patroni {
         cluster_state.leader.as_ref()
     }
 
-    fn gate_after_start(&self) -> Option<Gate> {
+    fn gate_after_start(&self) -> Option<HealthWait> {
         Some(gates::STREAMS)
     }
 
-    fn gate_after_change(&self, moment: Moment) -> Gate {
+    fn gate_after_change(&self, moment: ChangeKind) -> HealthWait {
         match moment {
-            Moment::RestartedPaused => gates::ANSWERS,
-            Moment::Reloaded | Moment::Restarted => all_well(90),
+            ChangeKind::RestartedPaused => gates::ANSWERS,
+            ChangeKind::Reloaded | ChangeKind::Restarted => all_well(90),
         }
     }
 }
@@ -218,7 +218,7 @@ impl Health for Patroni {
 }
 
 impl ServiceStatus for Patroni {
-    fn status(&self, _: &Node, probe: &Probe, _: &ClusterState) -> Doing {
+    fn status(&self, _: &Node, probe: &Probe, _: &ClusterState) -> ServiceState {
         own::doing(probe)
     }
 
@@ -233,7 +233,7 @@ impl ServiceStatus for Patroni {
 }
 
 impl HostChecks for Patroni {
-    fn preflight(&self, host: &Candidate<'_>) -> Vec<Finding> {
+    fn preflight(&self, host: &PreflightHost<'_>) -> Vec<Finding> {
         preflight::watchdog(host).into_iter().collect()
     }
 }

@@ -6,15 +6,15 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 
 use crate::cluster::NodeName;
-use crate::health::{Answers, Doing, Level, Probe, Role, WalPosition};
+use crate::health::{Answers, Level, Probe, Role, ServiceState, WalPosition};
 use crate::message::phrase;
 
 /// By how many bytes of WAL a replica may be behind to take the place of another.
 pub const NEAR: u64 = 16 << 20;
 
-/// A PostgreSQL by the word of its own Patroni.
+/// The status of a node's PostgreSQL, as its own Patroni reports it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Own {
+pub struct LocalStatus {
     /// What it is to the cluster.
     pub role: Role,
     /// `running` on a leader, `streaming` on a replica, else what keeps it from that.
@@ -29,7 +29,7 @@ pub struct Own {
     pub pending_restart: bool,
 }
 
-impl Own {
+impl LocalStatus {
     /// Returns whether it does what its role asks.
     pub fn works(&self) -> bool {
         self.state == if self.role == Role::Leader { "running" } else { "streaming" }
@@ -42,35 +42,35 @@ impl Own {
 }
 
 /// Returns its role in a word, or what keeps it from that.
-pub(super) fn doing(probe: &Probe) -> Doing {
+pub(super) fn doing(probe: &Probe) -> ServiceState {
     match own(probe) {
-        None => Doing::DOWN,
+        None => ServiceState::DOWN,
         Some(own) if own.works() => match own.role {
-            Role::Leader => Doing::well("leader").labeled(phrase!("leader")),
-            Role::SyncStandby => Doing::well("sync").labeled(phrase!("sync")),
-            Role::QuorumStandby => Doing::well("quorum").labeled(phrase!("quorum")),
-            Role::Replica => Doing::well("replica").labeled(phrase!("replica")),
+            Role::Leader => ServiceState::well("leader").labeled(phrase!("leader")),
+            Role::SyncStandby => ServiceState::well("sync").labeled(phrase!("sync")),
+            Role::QuorumStandby => ServiceState::well("quorum").labeled(phrase!("quorum")),
+            Role::Replica => ServiceState::well("replica").labeled(phrase!("replica")),
         },
         // While nobody leads, a replica that runs has nobody to follow.
-        Some(own) => Doing { word: own.state.into(), level: Level::Degraded, label: None },
+        Some(own) => ServiceState { word: own.state.into(), level: Level::Degraded, label: None },
     }
 }
 
 /// Returns by how many bytes of WAL replicas are behind the leader. The members' list has a figure too: it sets what the leader has written now
 /// against what a replica had replayed up to `loop_wait` earlier.
-pub(super) fn lag(answers: &Answers<'_>, position: fn(&Own) -> Option<u64>) -> BTreeMap<NodeName, u64> {
+pub(super) fn lag(answers: &Answers<'_>, position: fn(&LocalStatus) -> Option<u64>) -> BTreeMap<NodeName, u64> {
     let all = || answers.iter().filter_map(|(name, probe)| Some((*name, own(probe)?)));
     let Some((_, leader)) = all().find(|(_, own)| own.role == Role::Leader) else { return BTreeMap::new() };
     let end = leader.replayed;
     // A replica on another timeline may have diverged, unless it streams. Its LSN then says nothing about its lag.
-    let shares_history = |own: &Own| own.works() || own.timeline == leader.timeline;
+    let shares_history = |own: &LocalStatus| own.works() || own.timeline == leader.timeline;
     let replicas = all().filter(|(_, own)| own.role != Role::Leader && shares_history(own));
     // They are asked at the same moment, but not in the same instant: a replica may have more than the leader had.
     replicas.filter_map(|(name, own)| Some((name.clone(), end?.saturating_sub(position(&own)?)))).collect()
 }
 
 /// Returns what a node's Patroni says, if it answers.
-pub fn own(probe: &Probe) -> Option<Own> {
+pub fn own(probe: &Probe) -> Option<LocalStatus> {
     let body = &probe.patroni.ok()?.body;
     let text = |key: &str| body.get(key).and_then(Value::as_str);
     let set = |key: &str| body.get(key).and_then(Value::as_bool) == Some(true);
@@ -84,7 +84,7 @@ pub fn own(probe: &Probe) -> Option<Own> {
     };
     // A replica that runs says beside it whether it streams.
     let state = text("replication_state").filter(|_| state == "running").unwrap_or(state);
-    Some(Own {
+    Some(LocalStatus {
         role,
         state: state.to_owned(),
         timeline: body.get("timeline").and_then(Value::as_i64),

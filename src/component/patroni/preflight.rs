@@ -1,11 +1,11 @@
 //! Checks that a host has the watchdog that the inventory asks for, and recommends an unused one.
 
 use crate::cluster::Watchdog;
-use crate::component::Candidate;
+use crate::component::PreflightHost;
 use crate::health::{Finding, Level};
 use crate::message::{Message, msg};
 
-pub(super) fn watchdog(host: &Candidate<'_>) -> Option<Finding> {
+pub(super) fn watchdog(host: &PreflightHost<'_>) -> Option<Finding> {
     const ID: &str = "host.watchdog";
     let name = &host.node.name;
     let (level, then) = match host.cluster.patroni.watchdog {

@@ -1,6 +1,6 @@
 //! Findings about replicas that are behind the leader or cannot follow it.
 
-use super::own::{self, Own};
+use super::own::{self, LocalStatus};
 use crate::cluster::{Cluster, NodeName};
 use crate::health::{Answers, Evidence, Finding, Probe, RejoinFailure, Role};
 use crate::message::{Message, msg};
@@ -72,7 +72,7 @@ pub(super) fn stuck(evidence: &Evidence<'_>) -> Vec<Finding> {
 }
 
 /// Returns whether a replica has replayed all WAL that it can get, and needs a segment that the leader has removed.
-fn lacks_wal(cluster: &Cluster, probe: &Probe, own: &Own, oldest_wal: u64) -> bool {
+fn lacks_wal(cluster: &Cluster, probe: &Probe, own: &LocalStatus, oldest_wal: u64) -> bool {
     let Some(database) = probe.postgresql.as_ref().and_then(|told| told.ok()) else { return false };
     let replication = &database.replication;
     let waits = if cluster.backup.is_some() { replication.archive_lacks_wal } else { replication.waits_for_wal };

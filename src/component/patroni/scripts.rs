@@ -7,7 +7,7 @@ use crate::cluster::{
     Cluster, ComponentName, Daemon, Endpoint, NodeName, POSTGRESQL_SOCKET_FOLDER, Preset, REPLICATION_ROLE,
     ReplicaSource, Version, member_slot, sha256,
 };
-use crate::component::desired::{Activation, File, Trace};
+use crate::component::desired::{Activation, File, LeftoverFile};
 use crate::component::inputs::{NodeInputs, RenderError};
 use crate::component::templates::Templates;
 use crate::component::{parts, pgbackrest};
@@ -118,8 +118,8 @@ pub fn restore_command(cluster: &Cluster) -> Option<String> {
 }
 
 /// Returns the state files that the `copy` script creates.
-pub(super) fn traces(platform: &dyn Platform) -> [Trace; 2] {
-    [".quorate-copy", ".quorate-links"].map(|name| Trace::File(format!("{}/{name}", platform.postgres_home())))
+pub(super) fn traces(platform: &dyn Platform) -> [LeftoverFile; 2] {
+    [".quorate-copy", ".quorate-links"].map(|name| LeftoverFile::File(format!("{}/{name}", platform.postgres_home())))
 }
 
 /// Reports the helper services that do not run beside a running Patroni.

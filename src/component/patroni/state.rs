@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::own::Own;
+use super::own::LocalStatus;
 use super::view::{fresh_view, leader, view};
 use crate::cluster::{Cluster, NodeName};
 use crate::health::{Answers, ClusterState, Probe, WalPosition};
@@ -66,7 +66,7 @@ pub(super) fn fill_state(cluster: &Cluster, answers: &Answers<'_>, cluster_state
 }
 
 /// Returns the end of a member's WAL. Patroni reports the timeline of the replay, which can lag behind the received WAL.
-fn wal_end(probe: &Probe, own: &Own) -> Option<WalPosition> {
+fn wal_end(probe: &Probe, own: &LocalStatus) -> Option<WalPosition> {
     let received = probe.postgresql.as_ref().and_then(|told| told.ok()?.replication.wal_timeline);
     let replayed = own.replayed_position().map(|position| position.timeline);
     Some(WalPosition { timeline: received.max(replayed)?, lsn: own.received.max(own.replayed)? })

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::{backlog, readiness, repository};
 use crate::cluster::{Cluster, NodeName};
-use crate::component::{Ends, FindingKind};
+use crate::component::{ClearedBy, FindingKind};
 use crate::health::{Archive, Evidence, Finding, Level, Probe, Scope, age};
 use crate::message::{Message, msg};
 
@@ -22,15 +22,15 @@ const NAMED_FILES: usize = 10;
 
 /// No run waits for a backup: it may take hours.
 pub(super) const KINDS: &[FindingKind] = &[
-    FindingKind::new(LAST).ends(Ends::Never),
-    FindingKind::new(CORRUPT).ends(Ends::Never),
-    FindingKind::new(EXPIRE).ends(Ends::Never),
-    FindingKind::new(backlog::ARCHIVE).ends(Ends::Never),
-    FindingKind::new(backlog::DROPPED).ends(Ends::Never),
-    FindingKind::new(readiness::REHEARSAL).ends(Ends::Never),
-    FindingKind::new(readiness::SPACE).ends(Ends::Never),
-    FindingKind::new(repository::ID).ends(Ends::Never),
-    FindingKind::new("backup.left").ends(Ends::Never),
+    FindingKind::new(LAST).ends(ClearedBy::Never),
+    FindingKind::new(CORRUPT).ends(ClearedBy::Never),
+    FindingKind::new(EXPIRE).ends(ClearedBy::Never),
+    FindingKind::new(backlog::ARCHIVE).ends(ClearedBy::Never),
+    FindingKind::new(backlog::DROPPED).ends(ClearedBy::Never),
+    FindingKind::new(readiness::REHEARSAL).ends(ClearedBy::Never),
+    FindingKind::new(readiness::SPACE).ends(ClearedBy::Never),
+    FindingKind::new(repository::ID).ends(ClearedBy::Never),
+    FindingKind::new("backup.left").ends(ClearedBy::Never),
 ];
 
 /// The daily one may take its time, and the next may have begun.

@@ -23,7 +23,7 @@ use crate::component::inputs::{NodeInputs, RenderError};
 use crate::component::parts::{self, directory};
 use crate::component::templates::{Templates, embedded};
 use crate::component::traits::{Health, Render, Rollout};
-use crate::component::{Component, Gate, Moment};
+use crate::component::{ChangeKind, Component, HealthWait};
 use crate::health::{Evidence, Finding, Scope};
 use crate::message::{Phrase, phrase};
 use crate::platform::{Archive, LibraryUser};
@@ -70,20 +70,20 @@ impl Render for Pgbackrest {
         desired(node, templates)
     }
 
-    fn traces(&self, _: &dyn crate::platform::Platform) -> Vec<desired::Trace> {
+    fn traces(&self, _: &dyn crate::platform::Platform) -> Vec<desired::LeftoverFile> {
         let names = ["archive-checked.json", "drop-through", "dropped", "spool-origin"];
-        let state = names.map(|name| desired::Trace::File(format!("{STATE}/{name}")));
-        state.into_iter().chain([desired::Trace::WithFolders(HOLD.to_owned())]).collect()
+        let state = names.map(|name| desired::LeftoverFile::File(format!("{STATE}/{name}")));
+        state.into_iter().chain([desired::LeftoverFile::WithFolders(HOLD.to_owned())]).collect()
     }
 }
 
 impl Rollout for Pgbackrest {
-    fn gate_after_start(&self) -> Option<Gate> {
-        Some(Gate::new(phrase!("the first backup to start"), Scope::Everything, &["backup.last"], 60))
+    fn gate_after_start(&self) -> Option<HealthWait> {
+        Some(HealthWait::new(phrase!("the first backup to start"), Scope::Everything, &["backup.last"], 60))
     }
 
-    fn gate_after_change(&self, _: Moment) -> Gate {
-        Gate::new(phrase!("the leader to be ready for backups"), Scope::Everything, &["postgresql.primary"], 30)
+    fn gate_after_change(&self, _: ChangeKind) -> HealthWait {
+        HealthWait::new(phrase!("the leader to be ready for backups"), Scope::Everything, &["postgresql.primary"], 30)
     }
 }
 

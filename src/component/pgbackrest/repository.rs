@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::health::good;
 use crate::cluster::{Cluster, NodeName};
 use crate::component::parts;
-use crate::health::{Archive, Finding, RepositoryFault, RepositoryFaultKind, Told};
+use crate::health::{Archive, Finding, QueryResult, RepositoryFault, RepositoryFaultKind};
 use crate::message::{Message, msg};
 
 pub(super) const ID: &str = "backup.repository";
@@ -59,7 +59,7 @@ pub fn describe_fault(RepositoryFault(kind, value): &RepositoryFault) -> (Messag
 pub fn repository_findings(
     cluster: &Cluster,
     of_leader: &Archive,
-    results: &BTreeMap<&NodeName, &Told<Option<RepositoryFault>>>,
+    results: &BTreeMap<&NodeName, &QueryResult<Option<RepositoryFault>>>,
 ) -> Vec<Finding> {
     let used = of_leader.notes.get("repository").and_then(|note| Some(note.said.split_once(' ')?.1.to_owned()));
     let configured = cluster.backup.as_ref().map(|backup| backup.repository.to_string());
@@ -69,8 +69,8 @@ pub fn repository_findings(
     let mut faults: BTreeMap<RepositoryFault, Vec<&NodeName>> = BTreeMap::new();
     for (node, result) in results {
         let fault = match result {
-            Told::Ok(fault) => fault.clone(),
-            Told::Error(error) => Some(RepositoryFault(RepositoryFaultKind::RepositoryError, error.clone())),
+            QueryResult::Ok(fault) => fault.clone(),
+            QueryResult::Error(error) => Some(RepositoryFault(RepositoryFaultKind::RepositoryError, error.clone())),
         };
         if let Some(fault) = fault {
             faults.entry(fault).or_default().push(node);

@@ -5,25 +5,25 @@ use std::collections::BTreeMap;
 use super::deviation::{deviations, login_lines, roles};
 use super::{Object, access, databases, extensions, logins, sessions, slots};
 use crate::cluster::{Cluster, NodeName, NodeRole};
-use crate::component::{Ends, FindingKind, Names, hints, parts, patroni};
-use crate::health::{Answers, Database, Evidence, Finding, Scope, Told, Wanted};
+use crate::component::{ClearedBy, FindingKind, Names, hints, parts, patroni};
+use crate::health::{Answers, Database, Evidence, ExpectedState, Finding, QueryResult, Scope};
 use crate::message::{Message, msg, plural};
 
 pub(super) const KINDS: &[FindingKind] = &[
     FindingKind::new("postgresql.primary").shows_silence().names(Names::Nobody),
-    FindingKind::new("postgresql.sessions").shuts_out().ends(Ends::ByItself),
-    FindingKind::new("postgresql.overrides").ends(Ends::Never),
-    FindingKind::new("tls.certificates").ends(Ends::Never),
-    FindingKind::new(slots::PERMANENT).ends(Ends::ByItself),
-    FindingKind::new(slots::RETENTION).ends(Ends::Never),
-    FindingKind::new(slots::SKIPPED).ends(Ends::Never),
-    FindingKind::new(slots::cleanup::STRANDED).ends(Ends::ByItself),
-    FindingKind::new(extensions::ID).ends(Ends::Never),
-    FindingKind::new(access::ID).ends(Ends::Never),
-    FindingKind::new(databases::UNUSABLE).ends(Ends::Never),
-    FindingKind::new(databases::PREPARED).ends(Ends::Never),
-    FindingKind::new("host.tcp").ends(Ends::Never),
-    FindingKind::new("postgresql.program").ends(Ends::Never),
+    FindingKind::new("postgresql.sessions").shuts_out().ends(ClearedBy::ByItself),
+    FindingKind::new("postgresql.overrides").ends(ClearedBy::Never),
+    FindingKind::new("tls.certificates").ends(ClearedBy::Never),
+    FindingKind::new(slots::PERMANENT).ends(ClearedBy::ByItself),
+    FindingKind::new(slots::RETENTION).ends(ClearedBy::Never),
+    FindingKind::new(slots::SKIPPED).ends(ClearedBy::Never),
+    FindingKind::new(slots::cleanup::STRANDED).ends(ClearedBy::ByItself),
+    FindingKind::new(extensions::ID).ends(ClearedBy::Never),
+    FindingKind::new(access::ID).ends(ClearedBy::Never),
+    FindingKind::new(databases::UNUSABLE).ends(ClearedBy::Never),
+    FindingKind::new(databases::PREPARED).ends(ClearedBy::Never),
+    FindingKind::new("host.tcp").ends(ClearedBy::Never),
+    FindingKind::new("postgresql.program").ends(ClearedBy::Never),
 ];
 
 /// The number of roles and databases that one finding names.
@@ -104,15 +104,15 @@ fn dead_peers(cluster: &Cluster, answers: &Answers<'_>) -> Option<Finding> {
 /// query, the backup query shows whether logins work.
 fn open(cluster: &Cluster, answers: &Answers<'_>, leader: Option<&NodeName>) -> Option<Finding> {
     const ID: &str = "postgresql.sessions";
-    let asked: BTreeMap<&NodeName, &Told<Database>> = answers
+    let asked: BTreeMap<&NodeName, &QueryResult<Database>> = answers
         .iter()
         .filter_map(|(name, probe)| Some((*name, probe.postgresql.as_ref().or(probe.backups.as_ref())?)))
         .collect();
     let errors: BTreeMap<&NodeName, &str> = asked
         .iter()
         .filter_map(|(name, told)| match told {
-            Told::Ok(_) => None,
-            Told::Error(error) => Some((*name, error.lines().next().unwrap_or_default())),
+            QueryResult::Ok(_) => None,
+            QueryResult::Error(error) => Some((*name, error.lines().next().unwrap_or_default())),
         })
         .collect();
     if asked.is_empty() {
@@ -181,7 +181,7 @@ fn program(told: &BTreeMap<&NodeName, &Database>) -> Option<Finding> {
 
 fn parameters(
     cluster: &Cluster,
-    wanted: Wanted<'_>,
+    wanted: ExpectedState<'_>,
     answers: &Answers<'_>,
     told: &BTreeMap<&NodeName, &Database>,
 ) -> Finding {
@@ -223,7 +223,7 @@ fn parameters(
     ))
 }
 
-fn hba(wanted: Wanted<'_>, told: &BTreeMap<&NodeName, &Database>) -> Finding {
+fn hba(wanted: ExpectedState<'_>, told: &BTreeMap<&NodeName, &Database>) -> Finding {
     const ID: &str = "postgresql.hba";
     let differences = told.iter().filter_map(|(name, database)| Some((name, login_lines(wanted.hba, database)?)));
     let faults = differences.clone().map(|(name, lines)| format!("{name}/{lines:?}"));

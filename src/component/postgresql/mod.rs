@@ -48,8 +48,10 @@ use crate::component::inputs::{Inputs, NodeInputs, RenderError};
 use crate::component::parts::directory;
 use crate::component::templates::Templates;
 use crate::component::traits::{Health, HostChecks, Render, Rollout};
-use crate::component::{Candidate, Component, DataDirectory, Gate, KernelFault, Moment, patroni, pgbackrest};
-use crate::health::{Answers, ClusterState, Evidence, Finding, Told, with_role};
+use crate::component::{
+    ChangeKind, Component, DataDirectory, HealthWait, KernelFault, PreflightHost, patroni, pgbackrest,
+};
+use crate::health::{Answers, ClusterState, Evidence, Finding, QueryResult, with_role};
 use crate::platform::POSTGRES_HOMES;
 
 /// The database server, which runs in Patroni's unit.
@@ -109,7 +111,7 @@ impl Rollout for Postgresql {
     }
 
     /// Patroni restarts PostgreSQL, so Patroni's health check applies.
-    fn gate_after_change(&self, moment: Moment) -> Gate {
+    fn gate_after_change(&self, moment: ChangeKind) -> HealthWait {
         patroni::COMPONENT.rollout.gate_after_change(moment)
     }
 }
@@ -133,11 +135,11 @@ impl Health for Postgresql {
     fn fill_state(&self, cluster: &Cluster, answers: &Answers<'_>, cluster_state: &mut ClusterState) {
         for (name, probe) in with_role(cluster, answers, NodeRole::Database) {
             match &probe.postgresql {
-                Some(Told::Ok(database)) => _ = cluster_state.databases.insert(name.clone(), database.clone()),
-                Some(Told::Error(_)) if probe.runs_as_primary.ok() != Some(&false) => {
+                Some(QueryResult::Ok(database)) => _ = cluster_state.databases.insert(name.clone(), database.clone()),
+                Some(QueryResult::Error(_)) if probe.runs_as_primary.ok() != Some(&false) => {
                     cluster_state.unresponsive_primaries.insert(name.clone());
                 }
-                Some(Told::Error(_)) | None => {}
+                Some(QueryResult::Error(_)) | None => {}
             }
         }
         cluster_state.obstacles = super::checks::startup::obstacles(answers);
@@ -155,11 +157,11 @@ impl Health for Postgresql {
 }
 
 impl HostChecks for Postgresql {
-    fn preflight(&self, host: &Candidate<'_>) -> Vec<Finding> {
+    fn preflight(&self, host: &PreflightHost<'_>) -> Vec<Finding> {
         [preflight::memory(host), preflight::shared_memory(host)].into_iter().chain(preflight::journal(host)).collect()
     }
 
-    fn kernel_faults(&self, host: &Candidate<'_>) -> Vec<KernelFault> {
+    fn kernel_faults(&self, host: &PreflightHost<'_>) -> Vec<KernelFault> {
         preflight::kernel(host)
     }
 }

@@ -1,11 +1,11 @@
 //! Whether a host's memory and kernel suit a database.
 
 use crate::cluster::ParameterValue;
-use crate::component::{Candidate, KernelFault};
+use crate::component::{KernelFault, PreflightHost};
 use crate::health::Finding;
 use crate::message::msg;
 
-pub(super) fn memory(host: &Candidate<'_>) -> Finding {
+pub(super) fn memory(host: &PreflightHost<'_>) -> Finding {
     const ID: &str = "memory.shared_buffers";
     let memory = host.survey.memory_bytes;
     match host.parameter("shared_buffers").and_then(ParameterValue::bytes_of_pages) {
@@ -23,7 +23,7 @@ pub(super) fn memory(host: &Candidate<'_>) -> Finding {
 }
 
 /// Whether the shared memory of PostgreSQL stays while somebody logs in and out as `postgres`.
-pub(super) fn shared_memory(host: &Candidate<'_>) -> Finding {
+pub(super) fn shared_memory(host: &PreflightHost<'_>) -> Finding {
     const ID: &str = "host.ipc";
     match host.survey.removed_ipc {
         None => Finding::ok(ID, &host.node.name, msg!("systemd does not remove PostgreSQL's shared memory")),
@@ -32,27 +32,27 @@ pub(super) fn shared_memory(host: &Candidate<'_>) -> Finding {
             &host.node.name,
             msg!("postgres is a login account (UID {id}), so systemd removes PostgreSQL's shared memory when that user logs out, and new connections then fail"),
         )
-        .remedy(Candidate::run_as_root(
+        .remedy(PreflightHost::run_as_root(
             "mkdir -p /etc/systemd/logind.conf.d && printf '[Login]\\nRemoveIPC=no\\n' >/etc/systemd/logind.conf.d/postgresql.conf && systemctl restart systemd-logind",
         )),
     }
 }
 
 /// Warns if a reboot would erase PostgreSQL's log.
-pub(super) fn journal(host: &Candidate<'_>) -> Option<Finding> {
+pub(super) fn journal(host: &PreflightHost<'_>) -> Option<Finding> {
     let has_log_files = host
         .parameter("logging_collector")
         .is_some_and(|value| matches!(value.to_string().to_ascii_lowercase().as_str(), "on" | "true" | "yes" | "1"));
     (host.survey.volatile_journal && !has_log_files).then(|| {
         let text = msg!("the systemd journal is not persistent, so the logs of PostgreSQL and Patroni are lost at a reboot");
-        Finding::degraded("host.journal", &host.node.name, text).remedy(Candidate::run_as_root(
+        Finding::degraded("host.journal", &host.node.name, text).remedy(PreflightHost::run_as_root(
             "mkdir -p /etc/systemd/journald.conf.d && printf '[Journal]\\nStorage=persistent\\n' >/etc/systemd/journald.conf.d/zz-persistent.conf && systemctl restart systemd-journald && journalctl --flush",
         ))
     })
 }
 
 /// Settings of the kernel that hurt a database, or keep it from starting.
-pub(super) fn kernel(host: &Candidate<'_>) -> Vec<KernelFault> {
+pub(super) fn kernel(host: &PreflightHost<'_>) -> Vec<KernelFault> {
     let kernel = host.survey.kernel;
     let mut faults = Vec::new();
     if let Some(needed) = lacking_pages(host) {
@@ -71,7 +71,7 @@ pub(super) fn kernel(host: &Candidate<'_>) -> Vec<KernelFault> {
 }
 
 /// How many huge pages to have, where PostgreSQL is told to have no others and there are surely too few.
-fn lacking_pages(host: &Candidate<'_>) -> Option<u64> {
+fn lacking_pages(host: &PreflightHost<'_>) -> Option<u64> {
     let on = match host.parameter("huge_pages")? {
         ParameterValue::Bool(on) => *on,
         ParameterValue::Text(text) => text.eq_ignore_ascii_case("on"),

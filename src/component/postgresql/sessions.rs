@@ -7,7 +7,7 @@ use super::deviation::{fits, wanted};
 use super::roles::OWN_ROLES;
 use super::sql::pasted_identifier;
 use crate::cluster::{Cluster, NodeName, ParameterValue, elements, quantity};
-use crate::health::{Database, Finding, Own, Wanted, plain};
+use crate::health::{Database, ExpectedState, Finding, Own, plain};
 use crate::message::{Message, ToMessage, msg};
 
 /// The timeouts that cancel a statement or terminate a session.
@@ -95,7 +95,12 @@ pub(super) fn deviations(cluster: &Cluster, database: &Database) -> impl Iterato
 }
 
 /// Sessions that begin with other values than the server's.
-pub(super) fn judge(cluster: &Cluster, asked: Wanted<'_>, database: &Database, leader: Option<&NodeName>) -> Finding {
+pub(super) fn judge(
+    cluster: &Cluster,
+    asked: ExpectedState<'_>,
+    database: &Database,
+    leader: Option<&NodeName>,
+) -> Finding {
     const ID: &str = "postgresql.overrides";
     let wanted = wanted(cluster, None, asked.dcs);
     // What the inventory gives them is judged with the roles and databases themselves.

@@ -12,7 +12,7 @@ use crate::component::inputs::{NodeInputs, RenderError};
 use crate::component::parts::{self, directory};
 use crate::component::templates::{Templates, embedded};
 use crate::component::traits::{Render, Rollout};
-use crate::component::{Component, Gate, Moment, firewalld};
+use crate::component::{ChangeKind, Component, HealthWait, firewalld};
 
 /// The script with the rules.
 const SCRIPT: &str = "/etc/quorate/ufw";
@@ -72,7 +72,7 @@ impl Render for Ufw {
 }
 
 impl Rollout for Ufw {
-    fn gate_after_change(&self, _: Moment) -> Gate {
+    fn gate_after_change(&self, _: ChangeKind) -> HealthWait {
         firewalld::nodes_reach_each_other()
     }
 }

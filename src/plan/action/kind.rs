@@ -22,9 +22,9 @@ pub enum ActionKind {
     /// Enables a running service at boot.
     Enable { node: NodeName, component: ComponentName },
     /// Adds an empty etcd member to the cluster, replacing any previous member of that name, and starts it.
-    Join { node: NodeName, part: Part },
+    Join { node: NodeName, part: FileChanges },
     /// Starts the first Patroni, which creates the database.
-    Bootstrap { node: NodeName, part: Part },
+    Bootstrap { node: NodeName, part: FileChanges },
     /// Activates files that the running service does not need to load.
     Write(ServiceChange),
     /// Activates files and reloads the service.
@@ -32,14 +32,14 @@ pub enum ActionKind {
     /// Activates files and restarts the service.
     Restart(ServiceChange),
     /// Activates files and reloads a service on several nodes at the same time.
-    ReloadTogether { component: ComponentName, parts: BTreeMap<NodeName, Part> },
+    ReloadTogether { component: ComponentName, parts: BTreeMap<NodeName, FileChanges> },
     /// Restarts Patroni on several nodes in maintenance mode, so that PostgreSQL keeps running.
-    PauseRestart { parts: BTreeMap<NodeName, Part> },
+    PauseRestart { parts: BTreeMap<NodeName, FileChanges> },
     /// Stops and disables HAProxy or keepalived on a node that has lost the role. A later `Remove` deletes its files. For
     /// keepalived, `vip` is the address in its configuration, which the node must not keep.
     Stop { node: NodeName, component: ComponentName, vip: Option<IpAddr> },
     /// Stops the units and deletes the files that the inventory no longer requires.
-    Remove { node: NodeName, part: Part },
+    Remove { node: NodeName, part: FileChanges },
     /// Creates or updates the roles and databases of [`Plan::roles`](crate::plan::Plan::roles) on the leader.
     Sql,
     /// Stops managing roles and databases that the inventory no longer lists. They are not dropped.
@@ -96,7 +96,7 @@ pub struct ServiceChange {
     /// The service.
     pub component: ComponentName,
     /// The files and links to activate.
-    pub part: Part,
+    pub part: FileChanges,
 }
 
 /// A planned change of the leader.
@@ -138,14 +138,14 @@ pub struct UnloggedTables {
 
 /// The files and links of one node that an action changes.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Part {
+pub struct FileChanges {
     /// The files.
     pub files: Vec<LiveFile>,
     /// The symbolic links to programs, as (link, target).
     pub links: Vec<(String, String)>,
 }
 
-impl Part {
+impl FileChanges {
     /// Returns whether it has no files and no links.
     pub fn is_empty(&self) -> bool {
         self.files.is_empty() && self.links.is_empty()
@@ -299,7 +299,7 @@ impl ActionKind {
     }
 
     /// Returns the files and links that the action changes, by node.
-    pub fn parts(&self) -> BTreeMap<&NodeName, &Part> {
+    pub fn parts(&self) -> BTreeMap<&NodeName, &FileChanges> {
         match self {
             Self::Start(change) | Self::Write(change) | Self::Reload(change) | Self::Restart(change) => {
                 [(&change.node, &change.part)].into()

@@ -13,7 +13,7 @@ use crate::message::{Message, ToMessage, msg};
 use crate::plan::edits::{Edit, Edits, HBA_RULES};
 use crate::plan::need::base;
 use crate::plan::protection::PARAMETERS;
-use crate::plan::{Cause, Difference, FileDifference, ItemChange, Plan, Situation, applied, item_changes, sensitive};
+use crate::plan::{Cause, Difference, FileDifference, ItemChange, Plan, PlanInputs, applied, item_changes, sensitive};
 
 /// A manual edit of a file names at most this many keys, and only keys of at most `KEY_LENGTH` bytes.
 const NAMED_KEYS: usize = 3;
@@ -21,7 +21,7 @@ const KEY_LENGTH: usize = 60;
 
 /// Returns all changes. `of_objects` are those of roles and databases.
 pub(super) fn describe(
-    situation: Situation<'_>,
+    situation: PlanInputs<'_>,
     plan: &Plan,
     difference: &Difference,
     edits: &Edits,
@@ -149,7 +149,7 @@ fn of_settings(difference: &Difference) -> Vec<Message> {
 }
 
 /// Describes the repair of a file that was edited or deleted on a host, or left behind by an interrupted run.
-fn of_edited_file(situation: Situation<'_>, file: &FileDifference) -> Option<Message> {
+fn of_edited_file(situation: PlanInputs<'_>, file: &FileDifference) -> Option<Message> {
     if !matches!(file.cause, Cause::Hand | Cause::Both) {
         return None;
     }

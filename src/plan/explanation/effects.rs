@@ -8,10 +8,15 @@ use crate::component::rules::CLIENTS_PORTS;
 use crate::message::{Message, ToMessage, msg};
 use crate::plan::edits::Edits;
 use crate::plan::protection::{PARAMETERS, disables_tls, turns_synchronous_mode};
-use crate::plan::{Action, ActionKind, Impact, Origin, Plan, Situation, Verb, sensitive};
+use crate::plan::{Action, ActionKind, Impact, Origin, Plan, PlanInputs, Verb, sensitive};
 
 /// Returns at least one sentence. `of_objects` are the effects of the changed roles and databases.
-pub(super) fn describe(situation: Situation<'_>, plan: &Plan, edits: &Edits, of_objects: Vec<Message>) -> Vec<Message> {
+pub(super) fn describe(
+    situation: PlanInputs<'_>,
+    plan: &Plan,
+    edits: &Edits,
+    of_objects: Vec<Message>,
+) -> Vec<Message> {
     let interruptions = interruptions(situation, plan);
     let mut others = new_ports(edits);
     others.extend(of_objects);
@@ -62,7 +67,7 @@ fn interrupts(action: &Action) -> bool {
 }
 
 /// Describes the actions that terminate sessions or stop writes, the most disruptive first.
-fn interruptions(situation: Situation<'_>, plan: &Plan) -> Vec<Message> {
+fn interruptions(situation: PlanInputs<'_>, plan: &Plan) -> Vec<Message> {
     let haproxy = &situation.cluster.haproxy;
     let mut by_effect: BTreeMap<(Impact, Message), Vec<Message>> = BTreeMap::new();
     for action in plan.actions.iter().filter(|action| interrupts(action)) {

@@ -7,7 +7,7 @@ use crate::component::postgresql::{self, Object};
 use crate::health::Database;
 use crate::message::{Message, ToMessage, msg};
 use crate::plan::edits::{Edit, Edits};
-use crate::plan::{Difference, Plan, Situation, Verb};
+use crate::plan::{Difference, Plan, PlanInputs, Verb};
 
 /// The sentences about all objects.
 #[derive(Default)]
@@ -27,7 +27,7 @@ pub(in crate::plan) fn object_of<'a>(list: &str, name: &'a str) -> Option<Object
 }
 
 /// Describes each object from its keys in the inventory and from its state on the leader.
-pub(super) fn describe(situation: Situation<'_>, plan: &Plan, difference: &Difference, edits: &Edits) -> Description {
+pub(super) fn describe(situation: PlanInputs<'_>, plan: &Plan, difference: &Difference, edits: &Edits) -> Description {
     let mut found = Description::default();
     let mut edited = BTreeSet::new();
     for (edit, (list, name, key)) in edits.of_kept_items() {
@@ -91,7 +91,7 @@ impl Description {
     /// Adds a new password, or the repair of an object that refuses connections. Returns whether there is either.
     fn add_access(
         &mut self,
-        situation: Situation<'_>,
+        situation: PlanInputs<'_>,
         plan: &Plan,
         object: Object<'_>,
         leader: &Database,

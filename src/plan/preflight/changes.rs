@@ -10,7 +10,7 @@ use crate::component::{patroni, pgbackrest, rules};
 use crate::health::{ClusterState, Finding};
 use crate::message::{Message, ToMessage, msg};
 use crate::plan::operation::guards::silent_leader_hint;
-use crate::plan::{Action, ActionKind, HostView, Origin, Part, Plan, Preflight, Verb, shape};
+use crate::plan::{Action, ActionKind, FileChanges, HostView, Origin, Plan, Preflight, Verb, shape};
 
 impl Preflight<'_> {
     /// Changes that the table of changes refuses, each with what to do instead.
@@ -115,7 +115,7 @@ impl Preflight<'_> {
         let only_starts = crate::plan::voters::exists(self.cluster, self.hosts)
             && plan
                 .serving()
-                .all(|action| action.verb() == Verb::Start && action.parts().into_values().all(Part::is_empty));
+                .all(|action| action.verb() == Verb::Start && action.parts().into_values().all(FileChanges::is_empty));
         let needed = |name: &&NodeName| needed(self.cluster, name, plan, cluster_state, shuts_out, only_starts);
         findings.extend(away.iter().filter_map(needed));
         // What takes a member out judges the others by itself, and a pause stops nobody.

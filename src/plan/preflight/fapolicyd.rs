@@ -5,7 +5,7 @@
 
 use super::Preflight;
 use crate::cluster::{ComponentName, Node, NodeRole};
-use crate::component::Candidate;
+use crate::component::PreflightHost;
 use crate::component::pgbackrest::PROGRAM;
 use crate::health::Finding;
 use crate::message::{Message, Phrase, ToMessage, msg, phrase};
@@ -104,7 +104,11 @@ impl Preflight<'_> {
             && state.units.get(&ComponentName::Patroni.unit()).is_some_and(|unit| unit.active == "active");
         // Whether fapolicyd takes the helper for a Python file depends on the version of libmagic, and the installation does not need it.
         let only_helper = denied.iter().all(|access| [HELPER.rule, NODE_PROGRAM.rule].contains(&access.rule));
-        let finding = if rules.is_empty() || is_running || only_helper {
+        // The operator has allowed the backup script by a rule, and WAL archiving would fail as soon as it loads the node program.
+        let stops_archiving = self.cluster.backup.is_some()
+            && denied.iter().any(|access| access.rule == NODE_PROGRAM.rule)
+            && !BACKUP_PROGRAM.is_denied(rules);
+        let finding = if rules.is_empty() || ((is_running || only_helper) && !stops_archiving) {
             Finding::degraded(ID, &node.name, msg!("fapolicyd is enforcing and may block {what}"))
         } else {
             Finding::down(ID, &node.name, msg!("fapolicyd is enforcing, and its rules block {what}"))
@@ -116,7 +120,7 @@ impl Preflight<'_> {
 fn hint(denied: &[&Access]) -> Message {
     let rules: Vec<String> = denied.iter().map(|access| format!("'{}'", access.rule)).collect();
     let account = if denied.iter().any(|access| access.rule == BUILDS.rule) { CREATE_BUILD_ACCOUNT } else { "" };
-    let allow = Candidate::run_as_root(&format!(
+    let allow = PreflightHost::run_as_root(&format!(
         "{account}printf '%s\\n' {} >>{RULE_FILE}; fagenrules && systemctl restart fapolicyd",
         rules.join(" ")
     ));

@@ -20,7 +20,7 @@ use std::collections::BTreeMap;
 
 use super::{Hosts, Plan, host};
 use crate::cluster::{Cluster, Node, NodeName, NodeRole};
-use crate::component::{self, Candidate, Desired};
+use crate::component::{self, Desired, PreflightHost};
 use crate::health::{ClusterState, Finding, Level, Survey};
 use crate::message::{Message, Phrase, ToMessage, msg, phrase};
 use crate::platform;
@@ -84,11 +84,11 @@ pub struct Preflight<'a> {
 
 impl Preflight<'_> {
     /// All findings, in the order of the nodes; level `down` means that the install is refused.
-    pub fn judge(&self) -> Vec<Finding> {
+    pub fn evaluate(&self) -> Vec<Finding> {
         let mut findings = Vec::new();
         for node in &self.cluster.nodes {
             let Some(survey) = self.survey(node) else { continue };
-            let host = Candidate {
+            let host = PreflightHost {
                 cluster: self.cluster,
                 node,
                 survey,

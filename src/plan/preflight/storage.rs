@@ -1,7 +1,7 @@
 //! The preflight checks of the WAL directory and the tablespaces.
 
 use crate::cluster::{ComponentName, Node, NodeName, NodeRole, ParameterValue};
-use crate::component::Candidate;
+use crate::component::PreflightHost;
 use crate::component::postgresql::Object;
 use crate::health::{Database, Finding, StorageContent, StorageDirectory};
 use crate::message::{Message, ToMessage, msg};
@@ -28,7 +28,7 @@ pub(in crate::plan) fn missing_mount(node: &NodeName, path: &str, found: &Storag
 
 impl Preflight<'_> {
     /// Checks the directories on one host.
-    pub(super) fn storage(&self, host: &Candidate<'_>) -> Vec<Finding> {
+    pub(super) fn storage(&self, host: &PreflightHost<'_>) -> Vec<Finding> {
         let (node, postgresql) = (host.node, &self.cluster.postgresql);
         if !node.has_role(NodeRole::Database) {
             return Vec::new();
@@ -37,7 +37,7 @@ impl Preflight<'_> {
         for path in postgresql.storage_directories() {
             let Some(found) = host.survey.storage.directories.get(&path) else {
                 let text = msg!("could not determine the file system of {path}");
-                let remedy = Candidate::run_as_root(&format!("findmnt -T {path}"));
+                let remedy = PreflightHost::run_as_root(&format!("findmnt -T {path}"));
                 findings.push(Finding::down(MOUNT, &node.name, text).remedy(remedy));
                 continue;
             };
@@ -130,7 +130,7 @@ fn mounted(node: &Node, path: &str, found: &StorageDirectory, is_wal: bool) -> F
 }
 
 /// The default of `max_wal_size` follows the disk. A value in the inventory may not fit.
-fn wal_capacity(host: &Candidate<'_>) -> Option<Finding> {
+fn wal_capacity(host: &PreflightHost<'_>) -> Option<Finding> {
     let (disk, path) = (host.survey.storage.wal_disk?, host.cluster.postgresql.wal_directory()?);
     let wanted = host.parameter("max_wal_size").and_then(ParameterValue::bytes_of_megabytes)?;
     (wanted >= disk.total).then(|| {
@@ -144,7 +144,7 @@ fn wal_capacity(host: &Candidate<'_>) -> Option<Finding> {
 }
 
 /// Refuses a new `wal_dir` for a database whose WAL is elsewhere. Once the key is applied, the node maintains the link itself.
-fn moved_wal(host: &Candidate<'_>) -> Option<Finding> {
+fn moved_wal(host: &PreflightHost<'_>) -> Option<Finding> {
     let (storage, postgresql) = (&host.survey.storage, &host.cluster.postgresql);
     let (found, wanted) = (storage.wal.as_ref()?, postgresql.wal_target()?);
     (*found != wanted && storage.applied_wal_dir != postgresql.wal_directory()).then(|| {

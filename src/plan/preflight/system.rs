@@ -1,7 +1,7 @@
 //! What the preflight says of a host's release, clock, kernel and sshd. Pure.
 
 use crate::cluster::{Node, NodeRole, Os};
-use crate::component::{self, Candidate, KernelFault};
+use crate::component::{self, KernelFault, PreflightHost};
 use crate::health::{Finding, Level, Survey};
 use crate::message::{Message, msg};
 use crate::plan::HostView;
@@ -57,13 +57,13 @@ pub(in crate::plan) fn sessions(node: &Node, survey: &Survey) -> Option<Finding>
         "sshd limits the sessions per connection to {allowed} (MaxSessions), but quorate needs {needed}",
         needed = SESSIONS
     );
-    Some(Finding::down(ID, &node.name, text).remedy(Candidate::run_as_root(
+    Some(Finding::down(ID, &node.name, text).remedy(PreflightHost::run_as_root(
         "sed -i 's/^ *MaxSessions.*/MaxSessions 4/I' /etc/ssh/sshd_config /etc/ssh/sshd_config.d/*.conf; systemctl reload ssh || systemctl reload sshd",
     )))
 }
 
 /// Settings of the kernel that any component suffers from, with one command that fixes them all.
-pub(in crate::plan) fn kernel(host: &Candidate<'_>) -> Finding {
+pub(in crate::plan) fn kernel(host: &PreflightHost<'_>) -> Finding {
     const ID: &str = "kernel.settings";
     let checks = component::all()
         .filter(|component| host.node.runs(component.name))
@@ -81,5 +81,5 @@ pub(in crate::plan) fn kernel(host: &Candidate<'_>) -> Finding {
     let (texts, lines): (Vec<Message>, Vec<String>) = faults.into_iter().map(|one| (one.text, one.line)).unzip();
     let command = format!("printf '%s\\n' {} >>/etc/sysctl.d/90-postgresql.conf; sysctl --system", lines.join(" "));
     Finding { level, ..Finding::ok(ID, &host.node.name, Message::clauses(texts)) }
-        .remedy(Candidate::run_as_root(&command))
+        .remedy(PreflightHost::run_as_root(&command))
 }

@@ -1,4 +1,4 @@
-//! What a look asks a host, and what its answers say: the scripts that run there, each beside the code that reads it.
+//! The queries for a host: each script is beside the code that parses its output.
 
 mod applied;
 mod live;
@@ -11,7 +11,7 @@ pub use applied::Applied;
 pub use live::{LiveFiles, parse as live_files, script as live_script};
 pub(super) use state::identity;
 pub use state::{
-    Begun, Entry, ObservedNode, UnitState, args as state_args, role_mark, script as state_script,
+    Entry, ObservedNode, PendingPatch, UnitState, args as state_args, role_mark, script as state_script,
     script_sections as state_sections,
 };
 pub use survey::{args as survey_args, script as survey_script};

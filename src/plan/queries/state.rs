@@ -103,17 +103,17 @@ pub struct ObservedNode {
     /// What was applied last.
     pub applied: Option<Applied>,
     /// Changes of the settings in the DCS and of roles that runs have begun since, in their order.
-    pub begun: Vec<Begun>,
+    pub begun: Vec<PendingPatch>,
     /// Files that runs have written since what was applied last; some may never have gone live.
     pub written: BTreeSet<String>,
     /// The size of its journal: another run that changed something has made it grow. Empty if there is none.
     pub journal: String,
 }
 
-/// A change of the settings in the DCS, or of roles, as a run writes it down before it makes it.
+/// A change of the dynamic configuration or of roles, which a run records before it makes it.
 #[derive(Debug, Clone, Default, PartialEq, serde::Serialize, serde::Deserialize)]
 #[serde(default)]
-pub struct Begun {
+pub struct PendingPatch {
     /// What it sets.
     pub patch: Value,
     /// What takes it back.

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Serialize, Serializer};
 
 use crate::cluster::{Cluster, ComponentName, Endpoint};
-use crate::component::{self, DataFolders, DesiredNode, Trace};
+use crate::component::{self, DataFolders, DesiredNode, LeftoverFile};
 use crate::message::{Message, msg};
 use crate::plan::queries::sections;
 use crate::platform::Platform;
@@ -193,8 +193,8 @@ pub fn args(cluster: &Cluster, node: &DesiredNode, data: &DataFolders, platform:
     let components = component::all().filter(|component| component.name.role().is_none_or(has_role));
     for trace in components.flat_map(|component| component.render.traces(platform)) {
         match trace {
-            Trace::File(path) => push("trace", &path),
-            Trace::WithFolders(path) => push("alone", &path),
+            LeftoverFile::File(path) => push("trace", &path),
+            LeftoverFile::WithFolders(path) => push("alone", &path),
         }
     }
     for endpoint in [Endpoint::Primary, Endpoint::Replicas] {

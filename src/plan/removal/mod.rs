@@ -10,7 +10,7 @@ mod steps;
 pub use leftovers::{
     DataKind, DataMark, FoundData, FoundFile, FoundUnit, Leftovers, args as leftovers_args, script as leftovers_script,
 };
-pub use steps::{DataFate, DataThing, RemovalStage, RemovalStep, Thing, ThingKind};
+pub use steps::{DataFate, DataThing, RemovalItem, RemovalKind, RemovalStage, RemovalStep};
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -74,8 +74,8 @@ impl Removal {
     }
 
     /// What is removed, without what changes while a cluster runs: sizes, dates, who leads, where the VIP is.
-    pub fn shape(&self) -> BTreeSet<(String, Vec<(ThingKind, String)>)> {
-        let moves = |thing: &&Thing| matches!(thing.kind, ThingKind::Address | ThingKind::Process);
+    pub fn shape(&self) -> BTreeSet<(String, Vec<(RemovalKind, String)>)> {
+        let moves = |thing: &&RemovalItem| matches!(thing.kind, RemovalKind::Address | RemovalKind::Process);
         let things = |step: &RemovalStep| {
             step.things.iter().filter(|thing| !moves(thing)).map(|thing| (thing.kind, thing.name.clone())).collect()
         };
@@ -158,13 +158,13 @@ impl One<'_> {
         removal.clients += self.leftovers.clients;
         let empty = DesiredNode::default();
         let wanted = self.input.desired.nodes.get(self.name).unwrap_or(&empty);
-        let mut stages: BTreeMap<RemovalStage, Vec<Thing>> = BTreeMap::new();
+        let mut stages: BTreeMap<RemovalStage, Vec<RemovalItem>> = BTreeMap::new();
         for service in &wanted.services {
             if self.leftovers.units.get(&service.unit).is_some_and(|unit| ours(&service.unit, unit)) {
                 let runs = self.leftovers.units.get(&service.unit).is_some_and(FoundUnit::runs);
                 let note = if runs { Message::default() } else { msg!("already stopped") };
                 let things = stages.entry(RemovalStage::of(service.component)).or_default();
-                things.push(thing(ThingKind::Service, &service.unit).with_note(note));
+                things.push(thing(RemovalKind::Service, &service.unit).with_note(note));
             }
         }
         for component in component::all() {
@@ -188,15 +188,15 @@ impl One<'_> {
     }
 
     /// What is there of that which may outlive a service.
-    fn keeps_running(&self, one: KeepsRunning) -> Option<Thing> {
+    fn keeps_running(&self, one: KeepsRunning) -> Option<RemovalItem> {
         match one {
             KeepsRunning::Vip => {
                 let vip = self.input.cluster.vip()?.address.to_string();
-                self.holds_the_vip().then(|| thing(ThingKind::Address, &vip))
+                self.holds_the_vip().then(|| thing(RemovalKind::Address, &vip))
             }
             KeepsRunning::Database => {
                 let folder = self.folders.get(&ComponentName::Postgresql).filter(|_| self.leftovers.serving)?;
-                Some(thing(ThingKind::Process, folder))
+                Some(thing(RemovalKind::Process, folder))
             }
         }
     }
@@ -206,10 +206,10 @@ impl One<'_> {
     }
 
     /// What a stage does to clients: an outage if anything of it serves now.
-    fn impact(&self, stage: RemovalStage, things: &[Thing]) -> Impact {
-        let serves = |thing: &Thing| match thing.kind {
-            ThingKind::Address | ThingKind::Process => true,
-            ThingKind::Service => self.leftovers.units.get(&thing.name).is_some_and(FoundUnit::runs),
+    fn impact(&self, stage: RemovalStage, things: &[RemovalItem]) -> Impact {
+        let serves = |thing: &RemovalItem| match thing.kind {
+            RemovalKind::Address | RemovalKind::Process => true,
+            RemovalKind::Service => self.leftovers.units.get(&thing.name).is_some_and(FoundUnit::runs),
             _ => false,
         };
         match stage {
@@ -228,7 +228,12 @@ impl One<'_> {
         })
     }
 
-    fn files(&self, wanted: &DesiredNode, stages: &mut BTreeMap<RemovalStage, Vec<Thing>>, removal: &mut Removal) {
+    fn files(
+        &self,
+        wanted: &DesiredNode,
+        stages: &mut BTreeMap<RemovalStage, Vec<RemovalItem>>,
+        removal: &mut Removal,
+    ) {
         let mut reloads = BTreeSet::new();
         for (path, found) in &self.leftovers.files {
             let file = wanted.files.iter().find(|file| file.path == *path);
@@ -257,16 +262,16 @@ impl One<'_> {
             }
             let things = stages.entry(stage).or_default();
             // A timer of earlier settings, or what one starts: systemd would go on with it without its file.
-            things.extend(unit.filter(|_| service.is_none()).map(|unit| thing(ThingKind::Service, unit)));
-            things.push(thing(ThingKind::File, path).with_note(note));
+            things.extend(unit.filter(|_| service.is_none()).map(|unit| thing(RemovalKind::Service, unit)));
+            things.push(thing(RemovalKind::File, path).with_note(note));
         }
-        let after = reloads.iter().map(|unit| thing(ThingKind::Reload, unit));
+        let after = reloads.iter().map(|unit| thing(RemovalKind::Reload, unit));
         if !reloads.is_empty() {
             stages.entry(RemovalStage::Files).or_default().extend(after);
         }
     }
 
-    fn data(&self, stages: &mut BTreeMap<RemovalStage, Vec<Thing>>, removal: &mut Removal) {
+    fn data(&self, stages: &mut BTreeMap<RemovalStage, Vec<RemovalItem>>, removal: &mut Removal) {
         for found in &self.leftovers.data {
             let named = named(found);
             if self.input.data == DataFate::Stays {
@@ -292,33 +297,33 @@ impl One<'_> {
                 let (kind, bytes, whole, written) = (found.kind, found.bytes, found.whole, found.written);
                 let data = DataThing { kind, real, bytes, whole, written };
                 let note = if found.mark == DataMark::Empty { msg!("empty directory") } else { Message::default() };
-                let thing = Thing { data: Some(data), note, ..thing(ThingKind::Data, &found.path) };
+                let thing = RemovalItem { data: Some(data), note, ..thing(RemovalKind::Data, &found.path) };
                 stages.entry(RemovalStage::Data).or_default().push(thing);
             }
         }
     }
 
-    fn rest(&self, stages: &mut BTreeMap<RemovalStage, Vec<Thing>>) {
+    fn rest(&self, stages: &mut BTreeMap<RemovalStage, Vec<RemovalItem>>) {
         let mut rest = Vec::new();
         let (leftovers, keeps) = (self.leftovers, self.input.data == DataFate::Stays);
         rest.extend(
             leftovers
                 .links
                 .iter()
-                .map(|(link, to)| thing(ThingKind::Link, link).with_note(Message::verbatim(format!("→ {to}")))),
+                .map(|(link, to)| thing(RemovalKind::Link, link).with_note(Message::verbatim(format!("→ {to}")))),
         );
         if leftovers.programs_folder {
             let names: Vec<&str> = leftovers.programs.iter().filter_map(|path| path.rsplit('/').next()).collect();
-            rest.push(thing(ThingKind::Program, "/opt/quorate").with_note(Message::verbatim(names.join(", "))));
+            rest.push(thing(RemovalKind::Program, "/opt/quorate").with_note(Message::verbatim(names.join(", "))));
         }
         let made =
             |kind: &'static str| leftovers.made.iter().filter(move |(known, _)| known == kind).map(|(_, name)| name);
         let masked = |unit: &&String| leftovers.units.get(*unit).is_some_and(|unit| unit.load == "masked");
-        rest.extend(made("mask").filter(masked).map(|unit| thing(ThingKind::Mask, unit)));
-        rest.extend(leftovers.scripts.iter().map(|path| thing(ThingKind::File, path)));
-        rest.extend(leftovers.leftovers.iter().map(|path| thing(ThingKind::Leftover, path)));
+        rest.extend(made("mask").filter(masked).map(|unit| thing(RemovalKind::Mask, unit)));
+        rest.extend(leftovers.scripts.iter().map(|path| thing(RemovalKind::File, path)));
+        rest.extend(leftovers.leftovers.iter().map(|path| thing(RemovalKind::Leftover, path)));
         let kept = |name: &&String| keeps && leftovers.data.iter().any(|data| data.owner == **name);
-        rest.extend(made("account").filter(|name| !kept(name)).map(|name| thing(ThingKind::Account, name)));
+        rest.extend(made("account").filter(|name| !kept(name)).map(|name| thing(RemovalKind::Account, name)));
         // What lies deepest goes first.
         let mut folders: Vec<&String> = made("folder")
             .chain(&leftovers.alone)
@@ -327,7 +332,7 @@ impl One<'_> {
             .collect();
         folders.sort_by(|a, b| b.cmp(a));
         let if_empty = msg!("only if empty");
-        rest.extend(folders.into_iter().map(|folder| thing(ThingKind::Folder, folder).with_note(if_empty.clone())));
+        rest.extend(folders.into_iter().map(|folder| thing(RemovalKind::Folder, folder).with_note(if_empty.clone())));
         stages.insert(RemovalStage::Rest, rest);
         let stays: &[&str] = if keeps { &KEPT } else { &[] };
         let goes = leftovers.memory.iter().any(|name| !stays.contains(&name.as_str()));
@@ -337,7 +342,7 @@ impl One<'_> {
             } else {
                 msg!("including the run history and all configuration generations")
             };
-            stages.insert(RemovalStage::Memory, vec![thing(ThingKind::Memory, "/var/lib/quorate").with_note(note)]);
+            stages.insert(RemovalStage::Memory, vec![thing(RemovalKind::Memory, "/var/lib/quorate").with_note(note)]);
         }
     }
 }
@@ -372,8 +377,8 @@ fn named(found: &FoundData) -> Message {
     }
 }
 
-fn thing(kind: ThingKind, name: &str) -> Thing {
-    Thing { kind, name: name.to_owned(), note: Message::default(), data: None }
+fn thing(kind: RemovalKind, name: &str) -> RemovalItem {
+    RemovalItem { kind, name: name.to_owned(), note: Message::default(), data: None }
 }
 
 /// Returns the host of a URL. An IPv6 address is returned without its brackets.

@@ -70,7 +70,7 @@ impl Serialize for RemovalStage {
 words! {
     /// What kind of thing goes.
     #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-    pub enum ThingKind {
+    pub enum RemovalKind {
         /// A service: stopped and disabled.
         Service = "service",
         /// A server that runs whoever started it: it is stopped in order.
@@ -100,11 +100,11 @@ words! {
     }
 }
 
-/// One thing that goes.
+/// One item that `quorate destroy` removes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct Thing {
+pub struct RemovalItem {
     /// Its kind.
-    pub kind: ThingKind,
+    pub kind: RemovalKind,
     /// Its path or name.
     pub name: String,
     /// What there is to know about it before it goes.
@@ -115,7 +115,7 @@ pub struct Thing {
     pub data: Option<DataThing>,
 }
 
-impl Thing {
+impl RemovalItem {
     pub(super) fn with_note(self, note: Message) -> Self {
         Self { note, ..self }
     }
@@ -150,5 +150,5 @@ pub struct RemovalStep {
     /// What it does to clients and data.
     pub impact: Impact,
     /// What goes.
-    pub things: Vec<Thing>,
+    pub things: Vec<RemovalItem>,
 }

@@ -12,14 +12,14 @@ use crate::component::postgresql::Deviation;
 use crate::component::{Account, Check, Desired, DesiredNode, Directory, File, Program, Repository, Service};
 use crate::health::{ClusterState, Voters};
 use crate::plan::{
-    Action, Applied, Entry, HostView, LiveFile, NodePlan, ObservedNode, Part, Plan, SettingsChange, Situation,
+    Action, Applied, Entry, FileChanges, HostView, LiveFile, NodePlan, ObservedNode, Plan, PlanInputs, SettingsChange,
     UnitState,
 };
 
 /// Returns salted checksums by node and subject. The place `cluster` has the subjects that belong to no node.
-pub(super) fn of(situation: Situation<'_>, plan: &Plan, salted: &impl Fn(&str) -> String) -> BTreeMap<String, Seen> {
+pub(super) fn of(situation: PlanInputs<'_>, plan: &Plan, salted: &impl Fn(&str) -> String) -> BTreeMap<String, Seen> {
     // The inventory's text has its own checksum.
-    let Situation { cluster: _, desired, hosts, cluster_state } = situation;
+    let PlanInputs { cluster: _, desired, hosts, cluster_state } = situation;
     // The extensions show in the packages, in the dynamic configuration and in the actions.
     let Desired { nodes, dcs, hba, roles, extensions: _ } = desired;
     let mut places: BTreeMap<String, Seen> = BTreeMap::new();
@@ -243,7 +243,7 @@ fn changes(plan: &Plan) -> Value {
         |Deviation { name, by_system, running: _, wanted: _, needs_restart: _ }: &Deviation| json!([name, by_system]);
     let running: Vec<_> = running.iter().map(|(node, found)| (node, list(found, deviation))).collect();
     let nodes: Vec<_> = nodes.iter().map(|(node, missing)| (node, preparation(missing))).collect();
-    let part = |Part { files, links }: &Part| {
+    let part = |FileChanges { files, links }: &FileChanges| {
         json!([list(files, |LiveFile { path, keep_date }| json!([path, keep_date])), links])
     };
     let parts = |action: &Action| action.parts().into_iter().map(|(node, one)| json!([node, part(one)])).collect();

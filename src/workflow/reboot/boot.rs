@@ -67,7 +67,12 @@ pub(super) async fn wait(run: &Run<'_>, host: &Host, before: &str, seconds: u64)
     });
     let waited = async {
         Box::pin(polling).await?.map_or(Ok(()), |missing| {
-            Err(ApplyError::Gate { until: until.clone(), seconds, missing: vec![missing], journal: String::new() })
+            Err(ApplyError::HealthWait {
+                until: until.clone(),
+                seconds,
+                missing: vec![missing],
+                journal: String::new(),
+            })
         })
     };
     run.events.step("", waiting_for(&until), waited).await

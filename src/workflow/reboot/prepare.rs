@@ -70,7 +70,8 @@ async fn check_programs(run: &Run<'_>, host: &Host) -> Result<(), ApplyError> {
     let services = run.observation.desired.nodes.get(&host.name).into_iter().flat_map(|node| &node.services);
     let title = msg!("checking that the services would start again");
     let check = Command::new("check-programs", title, include_str!("check-programs.sh"));
-    let tests = services.filter_map(|service| Some([service.component.as_str(), component::of(service.component).version_option?]));
+    let tests = services
+        .filter_map(|service| Some([service.component.as_str(), component::of(service.component).version_option?]));
     step(run.events, host, check.args(tests.flatten())).await.map(drop)
 }
 
@@ -81,7 +82,7 @@ async fn plan_again(run: &Run<'_>, node: &NodeName, request: &RebootRequest) -> 
     let until = msg!("the cluster to be ready for the reboot of {node}");
     let last = poll(PATIENCE, Pace::Millis(2000), async |timer| {
         let observed = Box::pin(observe(run.context, run.fleet, run.events, VipWrite::Tested)).await;
-        match observed.and_then(|mut now| now.turn_to(run.context, &operation).map(|()| now)) {
+        match observed.and_then(|mut now| now.plan_operation(run.context, &operation).map(|()| now)) {
             Ok(now) => Ok(Attempt::Done(Ok(now))),
             Err(ObserveError::Refused(missing)) => {
                 if timer.report_due(boot::REPORT) {
@@ -97,7 +98,7 @@ async fn plan_again(run: &Run<'_>, node: &NodeName, request: &RebootRequest) -> 
         }
     });
     let seconds = PATIENCE.as_secs();
-    last.await?.map_err(|missing| ApplyError::Gate { until, seconds, missing, journal: String::new() })
+    last.await?.map_err(|missing| ApplyError::HealthWait { until, seconds, missing, journal: String::new() })
 }
 
 async fn move_leaders(run: &Run<'_>, host: &Host, request: &RebootRequest) -> Result<(), ApplyError> {

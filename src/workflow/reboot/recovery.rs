@@ -9,7 +9,7 @@ use crate::apply::run::Run;
 use crate::apply::wait::{health, state};
 use crate::apply::{ApplyError, other_runs};
 use crate::cluster::Node;
-use crate::component::{self, Gate};
+use crate::component::{self, HealthWait};
 use crate::health::Scope;
 use crate::host::Host;
 use crate::message::{msg, phrase};
@@ -88,7 +88,7 @@ impl Stage<Reboot> for AwaitRecovery {
         observation.health.retain(|finding| component::finding_kind(finding.id).external);
         let run = Run { context, fleet, events, observation: &observation };
         let until = phrase!("the cluster to pass all health checks");
-        let gate = Gate::new(until, Scope::Everything, &[], RECOVERY_SECONDS).patient();
+        let gate = HealthWait::new(until, Scope::Everything, &[], RECOVERY_SECONDS).patient();
         if health::wait_without_logs(&run, gate).await.is_ok() {
             let _ = wait_for_replay(&run).await;
         }
@@ -133,5 +133,5 @@ async fn wait_for_replay(run: &Run<'_>) -> Result<(), ApplyError> {
     if missing.is_empty() {
         return Ok(());
     }
-    Err(ApplyError::Gate { until, seconds: PATIENCE.as_secs(), missing, journal: String::new() })
+    Err(ApplyError::HealthWait { until, seconds: PATIENCE.as_secs(), missing, journal: String::new() })
 }

@@ -15,7 +15,7 @@ use crate::apply::{ApplyError, call};
 use crate::backup::{BackupError, Task, nodes};
 use crate::cluster::{ComponentName, NodeRole};
 use crate::component::pgbackrest::CONFIGURATION;
-use crate::component::{Gate, patroni, postgresql};
+use crate::component::{HealthWait, patroni, postgresql};
 use crate::health::Scope;
 use crate::host::{Call, Command, Host};
 use crate::message::{Phrase, ToMessage, msg, phrase};
@@ -154,7 +154,7 @@ impl Stage<Restore> for StartLeader {
         }
         control_patroni(session.events, [leader(restore, session)?], STARTING, UnitAction::Start).await?;
         let until = phrase!("the node with the new data to become the leader");
-        let is_leader = Gate::new(until, Scope::Leader, &["patroni.leader"], 300);
+        let is_leader = HealthWait::new(until, Scope::Leader, &["patroni.leader"], 300);
         Ok(health::wait_for(&session.run()?, is_leader, ComponentName::Patroni.as_str()).await?)
     }
 }
@@ -191,7 +191,7 @@ impl Stage<Restore> for StartBackup {
         if call::perform(session.events, leader(restore, session)?, start).await.is_ok() {
             // `verify` would report a backup that has not begun as missing.
             let begun =
-                Gate::new(phrase!("a backup of the new data to start"), Scope::Everything, &["backup.last"], 30);
+                HealthWait::new(phrase!("a backup of the new data to start"), Scope::Everything, &["backup.last"], 30);
             let _ = health::wait_for(&session.run()?, begun, "").await;
         }
         Ok(())

@@ -3,7 +3,7 @@
 use super::hints;
 use crate::cluster::{Cluster, NodeName, REWIND_ROLE};
 use crate::component::parts;
-use crate::health::{Answers, ClientResult, Database, Finding, Level, LoginAttempt, Probe, Route, Server, Told};
+use crate::health::{Answers, ClientResult, Database, Finding, Level, LoginAttempt, Probe, QueryResult, Route, Server};
 use crate::message::{Message, msg};
 
 /// The result of the logins through one port.
@@ -20,7 +20,7 @@ pub struct LoginVerdict {
 /// Returns whether a node's logins show that both ports serve clients, so that no other node needs to try. A connection from the holder of
 /// the VIP never leaves that host, so it does not test the network.
 pub fn is_conclusive(probe: &Probe) -> bool {
-    let result = probe.client.as_ref().and_then(Told::ok);
+    let result = probe.client.as_ref().and_then(QueryResult::ok);
     !holds_vip(probe)
         && matches!(result, Some(ClientResult { write: LoginAttempt::Served(_), read: LoginAttempt::Served(_) }))
 }
@@ -87,8 +87,10 @@ impl Port<'_> {
                 Some(Ok(LoginAttempt::Served(server))) => return Ok(server),
                 Some(Ok(LoginAttempt::Refused(error))) => refusal = Some(error),
                 Some(Ok(LoginAttempt::Unreachable(error))) => unreachable.push((name, error)),
-                Some(Ok(LoginAttempt::Untested(error)) | Err(Told::Error(error))) => untested = Some((name, error)),
-                Some(Err(Told::Ok(_))) | None => {}
+                Some(Ok(LoginAttempt::Untested(error)) | Err(QueryResult::Error(error))) => {
+                    untested = Some((name, error));
+                }
+                Some(Err(QueryResult::Ok(_))) | None => {}
             }
         }
         if let Some(server) = served_on_holder.filter(|_| unreachable.is_empty()) {

@@ -8,12 +8,12 @@ pub use commits::{NO_STANDBY, blocked_commits};
 pub use login::{LoginVerdict, holds_vip, is_conclusive, read_login, write_login};
 
 use crate::cluster::{Cluster, Endpoint, Node, NodeRole};
-use crate::component::{Ends, FindingKind, patroni};
+use crate::component::{ClearedBy, FindingKind, patroni};
 use crate::health::{Asked, Evidence, Finding};
 use crate::protocol::ClientQuery;
 
 // A run does not wait for this finding, because it already waits for a real commit in `sql.write`.
-pub(super) const KINDS: &[FindingKind] = &[FindingKind::new(commits::ID).ends(Ends::Never)];
+pub(super) const KINDS: &[FindingKind] = &[FindingKind::new(commits::ID).ends(ClearedBy::Never)];
 
 pub(super) const SQL: &str = include_str!("commits.sql");
 

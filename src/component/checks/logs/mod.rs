@@ -11,7 +11,7 @@ pub use hint::hint;
 pub use streak::{Streaks, is_persistent};
 
 use crate::cluster::{Cluster, ComponentName, Node, NodeName, NodeRole};
-use crate::component::{self, Ends, FindingKind};
+use crate::component::{self, ClearedBy, FindingKind};
 use crate::health::{Asked, Cause, Evidence, Finding, Logs, OfDatabase, OfLogs, Probe, RepeatedMessage, age};
 use crate::message::{Message, msg};
 use crate::protocol::LogQuery;
@@ -22,7 +22,7 @@ const MESSAGES: &str = "postgresql.log";
 
 // The health checks of a run wait for the symptoms of a failure instead.
 pub(super) const KINDS: &[FindingKind] =
-    &[FindingKind::new(FAILURE).ends(Ends::Never), FindingKind::new(MESSAGES).ends(Ends::Never)];
+    &[FindingKind::new(FAILURE).ends(ClearedBy::Never), FindingKind::new(MESSAGES).ends(ClearedBy::Never)];
 
 /// Returns the query for a node, if `asked` selects it.
 pub(in crate::component) fn query(_: &Cluster, node: &Node, asked: Asked<'_>) -> Option<LogQuery> {

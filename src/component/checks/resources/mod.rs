@@ -9,14 +9,14 @@ pub use collation::collation_refusal;
 pub use disks::wal_disks;
 
 use crate::cluster::{NodeName, NodeRole};
-use crate::component::{Ends, FindingKind};
+use crate::component::{ClearedBy, FindingKind};
 use crate::health::{COLLATION, CONNECTIONS, Database, Evidence, Finding, Resources, WAL_DISK, WRAPAROUND};
 
 pub(super) const KINDS: &[FindingKind] = &[
-    FindingKind::new(WRAPAROUND).ends(Ends::Never),
-    FindingKind::new(CONNECTIONS).shuts_out().ends(Ends::Never),
-    FindingKind::new(WAL_DISK).ends(Ends::Never),
-    FindingKind::new(COLLATION).ends(Ends::Never),
+    FindingKind::new(WRAPAROUND).ends(ClearedBy::Never),
+    FindingKind::new(CONNECTIONS).shuts_out().ends(ClearedBy::Never),
+    FindingKind::new(WAL_DISK).ends(ClearedBy::Never),
+    FindingKind::new(COLLATION).ends(ClearedBy::Never),
 ];
 
 pub(super) const SQL: &str = include_str!("resources.sql");

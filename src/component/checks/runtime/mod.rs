@@ -10,7 +10,7 @@ mod patroni;
 use std::collections::BTreeMap;
 
 use crate::cluster::{Cluster, ComponentName, Endpoint, Node, NodeName, NodeRole, Tls};
-use crate::component::{self, Ends, FindingKind};
+use crate::component::{self, ClearedBy, FindingKind};
 use crate::health::{
     Answers, Asked, ClusterState, Evidence, Finding, Prevented, Probe, Runtime, RuntimeDifference, RuntimeRepair,
 };
@@ -24,10 +24,10 @@ const VIP: &str = "vip.runtime";
 
 /// `apply` clears only some of these states, and needs no time for that. So no run waits for them.
 pub(super) const KINDS: &[FindingKind] = &[
-    FindingKind::new(ETCD).ends(Ends::Never),
-    FindingKind::new(PATRONI).ends(Ends::Never),
-    FindingKind::new(HAPROXY).ends(Ends::Never),
-    FindingKind::new(VIP).ends(Ends::Never),
+    FindingKind::new(ETCD).ends(ClearedBy::Never),
+    FindingKind::new(PATRONI).ends(ClearedBy::Never),
+    FindingKind::new(HAPROXY).ends(ClearedBy::Never),
+    FindingKind::new(VIP).ends(ClearedBy::Never),
 ];
 
 /// How many differences the text of one finding describes.

@@ -7,10 +7,10 @@ use std::collections::BTreeMap;
 pub use texts::describe;
 
 use crate::cluster::{Cluster, LocaleName, Node, NodeName, NodeRole};
-use crate::component::{Ends, FindingKind, patroni};
+use crate::component::{ClearedBy, FindingKind, patroni};
 use crate::health::{
     Answers, Asked, ClusterState, Configuration, Database, Evidence, FileErrorEffect, Finding, Level, NodeEvent,
-    Obstacle, Probe, Told,
+    Obstacle, Probe, QueryResult,
 };
 use crate::message::{Message, msg};
 use crate::protocol::StartupQuery;
@@ -25,11 +25,11 @@ pub const TABLESPACES: &str = "postgresql.tablespaces";
 pub const REFUSAL: &str = "change.startup";
 
 pub(super) const KINDS: &[FindingKind] = &[
-    FindingKind::new(CONFIGURATION).ends(Ends::Never),
-    FindingKind::new(PENDING_RESTART).ends(Ends::Never),
-    FindingKind::new(STARTUP).ends(Ends::Never),
-    FindingKind::new(TABLESPACES).ends(Ends::Never),
-    FindingKind::new(LOCALES).ends(Ends::Never),
+    FindingKind::new(CONFIGURATION).ends(ClearedBy::Never),
+    FindingKind::new(PENDING_RESTART).ends(ClearedBy::Never),
+    FindingKind::new(STARTUP).ends(ClearedBy::Never),
+    FindingKind::new(TABLESPACES).ends(ClearedBy::Never),
+    FindingKind::new(LOCALES).ends(ClearedBy::Never),
 ];
 
 pub(super) const SQL: &str = include_str!("startup.sql");
@@ -57,8 +57,10 @@ pub fn obstacles(answers: &Answers<'_>) -> BTreeMap<NodeName, Vec<Obstacle>> {
 
 fn obstacles_of(probe: &Probe, primary: Option<&Database>) -> Vec<Obstacle> {
     let mut found = match &probe.startup {
-        Some(Told::Ok(startup)) => [startup.obstacles.clone(), missing_locales(&startup.locales, primary)].concat(),
-        Some(Told::Error(error)) => vec![Obstacle::Unknown { error: error.clone() }],
+        Some(QueryResult::Ok(startup)) => {
+            [startup.obstacles.clone(), missing_locales(&startup.locales, primary)].concat()
+        }
+        Some(QueryResult::Error(error)) => vec![Obstacle::Unknown { error: error.clone() }],
         None => Vec::new(),
     };
     // The server reports the same fault less clearly.

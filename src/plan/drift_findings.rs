@@ -10,7 +10,7 @@ use crate::message::{Message, msg};
 const NAMED: usize = 4;
 
 /// Judges it.
-pub fn proof(plan: &Plan, hosts: &Hosts) -> Vec<Finding> {
+pub fn drift_findings(plan: &Plan, hosts: &Hosts) -> Vec<Finding> {
     additions(hosts).into_iter().chain(mounts(hosts)).chain([configuration(plan, hosts), room(hosts)]).collect()
 }
 

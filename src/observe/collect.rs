@@ -8,44 +8,44 @@ use tokio::time::Instant;
 use super::fitness::{
     by_what_they_are, facts, facts_of_the_fit, older_template, one_system, unknown_versions, unreadable,
 };
-use super::observation::judge;
+use super::observation::evaluate;
 use super::probe::{self, Depth};
 use super::surveys::ask_first;
 use super::{Events, Observation, ObserveError, RunContext, archive_mode, logins, renewal};
 use crate::cluster::{Cluster, Daemon, Facts, NodeName, NodeRole, Renewal};
 use crate::component::{self, Desired, DesiredNode, Inputs, postgresql, rules};
-use crate::health::{Finding, Level, Probes, Scope, Told, Unit};
+use crate::health::{Finding, Level, Probes, QueryResult, Scope, Unit};
 use crate::host::{Command, Fleet, HostError, Output, split_answers};
 use crate::message::{ToMessage, msg};
-use crate::plan::{self, Detour, HostView, Hosts, PackageVersions, Plan, Situation};
+use crate::plan::{self, HostView, Hosts, IntermediateStage, PackageVersions, Plan, PlanInputs};
 use crate::verify;
 
-/// The hosts that could not be asked, each with the reason: what they have is unknown.
+/// The hosts that did not respond, each with its error. Their state is unknown.
 pub(super) type Unreachable = BTreeMap<NodeName, HostError>;
 
-/// Whether a look writes a row through the entry address and reads it back: the only proof that clients are served, and what takes longest.
+/// Whether an observation writes a row through the entry address and reads it back. This is the slowest query.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum VipWrite {
-    /// It does.
+    /// The row is written.
     Tested,
-    /// Only HAProxy and PostgreSQL are asked.
+    /// Only HAProxy and PostgreSQL are queried.
     Untested,
 }
 
-/// What becomes of a look at a host that is not fit for the cluster, or says nothing that can be read.
+/// How an observation treats a host that is unsuitable for the cluster, or whose response cannot be parsed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Unfit {
-    /// It ends: nothing is changed around such a host.
+    /// It fails, so nothing is changed.
     Refused,
-    /// It goes on without that host.
+    /// It continues without that host.
     Skipped,
 }
 
-/// Looks at all hosts. Where a change needs an intermediate step (a version
+/// Observes all hosts. Where a change needs an intermediate step (a version
 /// that can't be reached at once, for instance), the plan covers the first step alone.
 ///
 /// # Errors
-/// [`ObserveError::Hosts`] when any of them could not be asked, [`ObserveError::Refused`] when a host can't hold a cluster at all.
+/// [`ObserveError::Hosts`] when any of them does not respond, [`ObserveError::Refused`] when a host is unsuitable.
 pub async fn observe(
     context: &RunContext<'_>,
     fleet: &Fleet,
@@ -64,7 +64,7 @@ pub(crate) async fn observe_with(
     offered: &PackageVersions,
 ) -> Result<Observation, ObserveError> {
     let depth = if vip_write == VipWrite::Tested { Depth::Everything } else { Depth::Contents };
-    let (mut observation, mut absent) = look(context, fleet, events, depth, Unfit::Refused, offered).await?;
+    let (mut observation, mut absent) = observe_hosts(context, fleet, events, depth, Unfit::Refused, offered).await?;
     let unknown = unknown_versions(context, &observation);
     if !unknown.is_empty() {
         return Err(ObserveError::Refused(unknown));
@@ -77,15 +77,16 @@ pub(crate) async fn observe_with(
     for _ in 0..6 {
         let so_far = part.as_ref().unwrap_or(context.cluster);
         let renewal = renewal::next(context, so_far, &observation)?;
-        let way = first_part(so_far, &observation.plan, renewal, done.contains(&Detour::Checks))
+        let way = first_part(so_far, &observation.plan, renewal, done.contains(&IntermediateStage::Checks))
             .or_else(|| logins::first(so_far, &observation, &done));
         let Some((cluster, detour)) = way else { break };
         let first =
-            look(&RunContext { cluster: &cluster, ..*context }, fleet, events, depth, Unfit::Refused, offered).await?;
+            observe_hosts(&RunContext { cluster: &cluster, ..*context }, fleet, events, depth, Unfit::Refused, offered)
+                .await?;
         // The first step is done; or some members have taken the second one already, which nobody does before that. Who is away still asks, and is
         // asked, in the former way alone.
         let ready = !first.0.plan.changes_routes() || first.0.plan.touches(rules::TURNS_API);
-        if detour == Detour::Checks && ready && fleet.left_out().is_empty() {
+        if detour == IntermediateStage::Checks && ready && fleet.left_out().is_empty() {
             done.push(detour);
             continue;
         }
@@ -110,37 +111,44 @@ pub(crate) async fn observe_with(
 }
 
 /// Returns the configuration for the first step, if the change needs an intermediate one.
-fn first_part(cluster: &Cluster, plan: &Plan, renewal: Renewal, asked_both_ways: bool) -> Option<(Cluster, Detour)> {
+fn first_part(
+    cluster: &Cluster,
+    plan: &Plan,
+    renewal: Renewal,
+    asked_both_ways: bool,
+) -> Option<(Cluster, IntermediateStage)> {
     let mut first = cluster.clone();
     if cluster.renewal != renewal {
         first.renewal = renewal;
         let trusted = renewal == Renewal::Trusted;
-        return Some((first, if trusted { Detour::Authorities } else { Detour::NewCertificates }));
+        return Some((
+            first,
+            if trusted { IntermediateStage::Authorities } else { IntermediateStage::NewCertificates },
+        ));
     }
     let checks = !cluster.api_turns && !asked_both_ways && plan.touches(rules::TURNS_API);
     first.api_turns |= checks;
     if !cluster.tls_turns && plan.locks_out() {
         first.tls_turns = true;
-        return Some((first, Detour::Certificates));
+        return Some((first, IntermediateStage::Certificates));
     }
     if checks {
-        return Some((first, Detour::Checks));
+        return Some((first, IntermediateStage::Checks));
     }
     let detour = plan.detour()?;
-    let Detour::Version { component, first: version, .. } = detour else { return None };
+    let IntermediateStage::Version { component, first: version, .. } = detour else { return None };
     first.ask_for(Daemon::of(component)?, version);
     Some((first, detour))
 }
 
-/// Looks and judges, with whatever hosts can be asked: one that is down, that lets us in and runs nothing, or whose network is half gone, is a
-/// finding and not a failure.
+/// Observes the hosts that respond, and returns all findings. A host that does not respond is a finding and not an error.
 ///
 /// # Errors
-/// [`ObserveError::Hosts`] when no host at all could be asked.
+/// [`ObserveError::Hosts`] when no host responds.
 pub async fn verify(context: &RunContext<'_>, fleet: &Fleet) -> Result<Vec<Finding>, ObserveError> {
     let (events, _received) = Events::channel();
     let (observation, _) =
-        look(context, fleet, &events, Depth::Messages, Unfit::Skipped, &PackageVersions::new()).await?;
+        observe_hosts(context, fleet, &events, Depth::Messages, Unfit::Skipped, &PackageVersions::new()).await?;
     let mut findings = observation.findings(context);
     super::release::accept_pending_changes(context, fleet, &observation, &mut findings).await;
     // Only `verify` reports this: it is no fault of the running cluster, so it must not change the result of `apply`.
@@ -209,7 +217,7 @@ async fn inspect(
 }
 
 /// Observes the hosts that respond, and makes the plan.
-async fn look(
+async fn observe_hosts(
     context: &RunContext<'_>,
     fleet: &Fleet,
     events: &Events,
@@ -238,10 +246,10 @@ async fn look(
     };
     super::retained::extensions(context.cluster, &hosts, &cluster_state, &mut desired);
     absent.extend(read_differing(fleet, events, &desired, &mut hosts).await?);
-    let health = judge(context, &desired, &probes, Scope::Everything);
+    let health = evaluate(context, &desired, &probes, Scope::Everything);
     drop(probes);
     let situation =
-        Situation { cluster: context.cluster, desired: &desired, hosts: &hosts, cluster_state: &cluster_state };
+        PlanInputs { cluster: context.cluster, desired: &desired, hosts: &hosts, cluster_state: &cluster_state };
     let plan = Plan::make(situation);
     Ok((Observation { hosts, desired, cluster_state, health, plan, detour: None, part: None, began }, absent))
 }
@@ -257,7 +265,7 @@ pub fn all_or_error(
     if bad.is_empty() { Ok(good) } else { Err(ObserveError::Hosts(bad.into_values().collect())) }
 }
 
-/// Works out what all nodes should hold, and notes where on each. A host that could not be asked is taken to be like the others.
+/// Computes the target state of all nodes, and records each host's paths. A host that did not respond gets the facts of another one.
 pub(super) fn wanted(
     context: &RunContext<'_>,
     mut facts: BTreeMap<NodeName, Facts>,
@@ -283,12 +291,12 @@ pub(super) fn wanted(
     Ok(desired)
 }
 
-/// Adds to the probes what the second question has found out of the services.
+/// Adds the units of the state query to the results of the health queries.
 fn with_units(cluster: &Cluster, probes: &mut Probes, hosts: &Hosts) {
     for (name, probe) in probes {
         let observed = hosts.get(name).and_then(|host| host.state.as_ref());
         if let (Ok(probe), Some(node), Some(observed)) = (probe, cluster.node(name), observed) {
-            probe.units = Told::Ok(verify::units(node, |unit| {
+            probe.units = QueryResult::Ok(verify::units(node, |unit| {
                 let state = observed.units.get(unit).cloned().unwrap_or_default();
                 Unit { active: state.active, enabled: state.enabled, restarts: state.restarts, is_held: state.is_held }
             }));
@@ -296,7 +304,7 @@ fn with_units(cluster: &Cluster, probes: &mut Probes, hosts: &Hosts) {
     }
 }
 
-/// Reads the files that are not as they should be, if there are any; returns who could not be asked.
+/// Reads the files that differ from their target state. Returns the hosts that did not respond.
 async fn read_differing(
     fleet: &Fleet,
     events: &Events,
