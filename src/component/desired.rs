@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::sync::Arc;
 
 use crate::cluster::{ComponentName, InstallMethod, NodeName, Secrets, Version, sha256};
 use crate::message::Phrase;
@@ -93,33 +94,41 @@ pub struct File {
 
 /// A file's bytes; they may hold secrets and are therefore shown only through [`Content::masked`].
 #[derive(Clone, PartialEq, Eq)]
-pub struct Content(std::sync::Arc<str>);
+pub struct Content {
+    text: Arc<str>,
+    sha256: Arc<str>,
+}
 
 impl Content {
     /// Takes rendered text over. Plans hold copies of it, which cost nothing.
     pub fn new(text: String) -> Self {
-        Self(text.into())
+        Self { sha256: sha256(text.as_bytes()).into(), text: text.into() }
     }
 
     /// The bytes as they go to the host.
     pub fn expose(&self) -> &str {
-        &self.0
+        &self.text
     }
 
     /// The text for people: every secret replaced.
     pub fn masked(&self, secrets: &Secrets) -> String {
-        secrets.redact(&self.0)
+        secrets.redact(&self.text)
     }
 
     /// The sum that `sha256sum` prints on the host, in lower-case hexadecimal digits.
     pub fn sha256(&self) -> String {
-        sha256(self.0.as_bytes())
+        self.sha256.to_string()
+    }
+
+    /// Returns whether the text has a certificate in PEM format. Source code that mentions the marker has none.
+    pub fn has_certificate(&self) -> bool {
+        self.text.lines().any(|line| line.trim_start().starts_with("-----BEGIN CERTIFICATE-----"))
     }
 }
 
 impl fmt::Debug for Content {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(formatter, "Content({} bytes)", self.0.len())
+        write!(formatter, "Content({} bytes)", self.text.len())
     }
 }
 

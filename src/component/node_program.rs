@@ -38,6 +38,11 @@ mod tests {
     use super::{INSTALLED, TEXT, abridged};
 
     #[test]
+    fn the_source_code_is_not_taken_for_a_certificate() {
+        assert!(TEXT.contains("-----BEGIN CERTIFICATE-----") && !super::CONTENT.has_certificate());
+    }
+
+    #[test]
     fn a_diff_shows_only_whether_the_code_has_changed() {
         let short = abridged(INSTALLED, &TEXT);
         assert_eq!(short.lines().count(), 3, "{short}");

@@ -141,10 +141,8 @@ fn has_everything_in(installed: &str, observation: &Observation, name: &NodeName
 /// Returns whether the files on a node have the current secrets and CA certificates.
 fn has_secrets(secrets: &Secrets, wanted: &DesiredNode, host: &HostView) -> bool {
     let Some(applied) = host.state.as_ref().and_then(|state| state.applied.as_ref()) else { return false };
-    let is_public_certificate = |file: &&File| {
-        let text = file.content.expose();
-        text.contains("-----BEGIN CERTIFICATE-----") && !text.contains("PRIVATE KEY")
-    };
+    let is_public_certificate =
+        |file: &&File| file.content.has_certificate() && !file.content.expose().contains("PRIVATE KEY");
     let has_authorities = wanted.files.iter().filter(is_public_certificate).all(|file| applied.has(file));
     has_authorities
         && secrets.get(&SecretName::FormerCertificates).is_none()

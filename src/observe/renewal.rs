@@ -119,5 +119,5 @@ pub(super) fn lost_key_refusals(
 
 /// Returns whether a file has a certificate of the cluster's own.
 fn certifies(file: &File) -> bool {
-    file.path != SERVER_CERTIFICATE && file.content.expose().contains("-----BEGIN CERTIFICATE-----")
+    file.path != SERVER_CERTIFICATE && file.content.has_certificate()
 }

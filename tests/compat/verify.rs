@@ -37,7 +37,13 @@ impl Transport for Earlier {
     }
 
     fn call<'a>(&'a self, call: &'a quorate::host::Call) -> Answer<'a, quorate::protocol::Response> {
-        Box::pin(self.host.call(call))
+        Box::pin(async move {
+            let mut response = self.host.call(call).await?;
+            if let quorate::protocol::Response::State(sections) = &mut response {
+                sections.entry("record".to_owned()).and_modify(|text| *text = text.replace("\"build\":", "\"other\":"));
+            }
+            Ok(response)
+        })
     }
 
     fn hold<'a>(&'a self, command: &'a Command) -> Hold<'a> {

@@ -337,8 +337,9 @@ fn the_node_program_and_the_script_agree_on_data_directories() {
     let root = tempfile::tempdir().unwrap();
     let directories =
         ["empty", "mount/lost+found", "refused/member/snap", "voter [1]/member/wal/0.wal", "database/base"];
-    let mut arguments =
-        ["account", "root", "account", "no-such-account", "data", "/nowhere"].map(str::to_owned).to_vec();
+    let mut arguments = ["file", "/etc/passwd", "account", "root", "account", "no-such-account", "data", "/nowhere"]
+        .map(str::to_owned)
+        .to_vec();
     for directory in directories {
         std::fs::create_dir_all(root.path().join(directory)).unwrap();
         let top = root.path().join(directory.split('/').next().unwrap());

@@ -27,8 +27,9 @@ const MAY_IMPORT: &[(&str, &[&str])] = &[
         &["artifact", "cluster", "component", "health", "host", "observe", "plan", "platform", "protocol", "verify"],
     ),
     ("backup", &["apply", "cluster", "component", "health", "host", "observe", "protocol"]),
+    ("workflow", &["apply", "backup", "cluster", "component", "health", "host", "observe", "plan", "protocol"]),
     ("report", &["backup", "cluster", "health", "host", "observe", "plan"]),
-    ("selftest", &["cluster", "host", "inventory"]),
+    ("selftest", &["cluster", "health", "host", "inventory"]),
     ("lab", &["cluster", "inventory", "report"]),
     (
         "cli",
@@ -47,6 +48,7 @@ const MAY_IMPORT: &[(&str, &[&str])] = &[
             "report",
             "selftest",
             "verify",
+            "workflow",
         ],
     ),
 ];

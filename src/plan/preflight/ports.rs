@@ -1,7 +1,7 @@
 //! Checks that no other program listens on a port that the cluster needs.
 
 use crate::cluster::{ComponentName, Endpoint, Node, ServicePort};
-use crate::component::File;
+use crate::component::{Activation, File};
 use crate::health::{Finding, Listener, Survey};
 use crate::message::{Message, msg};
 use crate::plan::{Preflight, need, shape};
@@ -72,7 +72,8 @@ impl Preflight<'_> {
         };
         let port = port.to_string();
         let names = |text: &str| text.split(|letter: char| !letter.is_ascii_digit()).any(|number| number == port);
-        let files = wanted.files.iter().filter(|file| file.component == component);
+        let files =
+            wanted.files.iter().filter(|file| file.component == component && file.activation != Activation::None);
         let mut of_port = files.filter(|file| names(file.content.expose())).peekable();
         // A file that is as wanted was not read here, and one that was edited since says nothing of what the service has.
         let is_new = |file: &File| {
