@@ -165,6 +165,8 @@ def collect(query: StateQuery, seconds: int) -> dict[str, str]:
     def names(kind: str) -> list[str]:
         return [name for own, name in query["items"] if own == kind]
 
+    # A run may have created accounts since the last query.
+    owners.cache_clear()
     masked = list(filter(is_masked, names("unit")))
     units = [name for kind, name in query["items"] if kind in ("service", "unit") and name not in masked]
     systemd = start("/bin/sh", "-c", 'exec systemctl show "$@"', "sh", "-p", PROPERTIES, *units)

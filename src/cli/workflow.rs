@@ -5,8 +5,9 @@ use std::cell::RefCell;
 use quorate::apply::{ApplyError, Outcome};
 use quorate::cluster::Cluster;
 use quorate::host::{Fleet, connect_all};
+use quorate::message::msg;
 use quorate::observe::{Events, ObserveError, Operator, RunContext};
-use quorate::workflow::{Confirmation, Driver, Frontend, Hosts, Workflow};
+use quorate::workflow::{Confirmation, Driver, Frontend, Hosts, RunState, Workflow};
 
 use super::context::Context;
 use super::failure::Failure;
@@ -29,6 +30,8 @@ struct Terminal<'a, R> {
     command: &'a WorkflowCommand<'a>,
     run: Option<&'a RunContext<'a>>,
     show: &'a dyn Fn(R) -> Result<(), Failure>,
+    /// The input files when the workflow began.
+    files: [Option<Vec<u8>>; 2],
     /// The first failure to print a report. The user has not seen that report, so nothing is confirmed afterwards.
     output_failure: RefCell<Option<Failure>>,
 }
@@ -40,23 +43,42 @@ impl WorkflowCommand<'_> {
         workflow: &mut W,
         show: &dyn Fn(W::Report) -> Result<(), Failure>,
     ) -> Result<Result<Outcome, W::Error>, Failure> {
-        self.drive(show, async |driver| driver.run(workflow).await)
+        let state = RunState::default();
+        self.drive(&state, show, async |driver| driver.run(workflow).await).map_err(|mut failure| {
+            if state.needs_cleanup() {
+                let _ = self.drive(&state, &|_: W::Report| Ok(()), async |driver| driver.abandon(workflow).await);
+            }
+            if !state.can_be_repeated() {
+                failure.hints = vec![msg!(
+                    "The operation may have passed its point of no return, so do not repeat it. Run `quorate status` to see the state of the cluster."
+                )];
+            }
+            failure
+        })
     }
 
-    /// Undoes what can be undone after a signal has stopped [`Self::run`].
-    pub(crate) fn abandon<W: Workflow>(&self, workflow: &mut W) {
-        let _ = self.drive(&|_: W::Report| Ok(()), async |driver| driver.abandon(workflow).await);
+    /// Returns the content of the inventory and of the secrets file.
+    fn files(&self) -> [Option<Vec<u8>>; 2] {
+        [&self.context.inventory, &self.cluster.secrets_file]
+            .map(|path| path.is_file().then(|| std::fs::read(path).ok())?)
     }
 
     fn drive<R, T>(
         &self,
+        state: &RunState,
         show: &dyn Fn(R) -> Result<(), Failure>,
         work: impl AsyncFnOnce(&Driver<'_, Terminal<'_, R>>) -> T,
     ) -> Result<T, Failure> {
         let (operator, run) = (self.operator()?, self.input.map(RunInput::run_context));
-        let terminal = Terminal { command: self, run: run.as_ref(), show, output_failure: RefCell::default() };
+        let terminal = Terminal {
+            command: self,
+            run: run.as_ref(),
+            show,
+            files: self.files(),
+            output_failure: RefCell::default(),
+        };
         let (result, _) = progress::follow(self.context, operate::verb_of(self.words), async |events: &Events| {
-            Ok(work(&Driver::new(self.cluster, &operator, run.as_ref(), events, &terminal)).await)
+            Ok(work(&Driver::new(self.cluster, &operator, run.as_ref(), events, &terminal, state)).await)
         })?;
         terminal.output_failure.into_inner().map_or(Ok(result), Err)
     }
@@ -99,6 +121,10 @@ impl<W: Workflow> Frontend<W> for Terminal<'_, W::Report> {
         progress::flush().await;
         match (confirmation, self.run) {
             _ if self.output_failure.borrow().is_some() => Err(ApplyError::Stopped(quorate::cluster::exit::BUG)),
+            // `apply` may have changed passwords or nodes while a job was running.
+            (Confirmation::Plan { .. }, _) if self.files != self.command.files() => {
+                Err(ApplyError::Stale(msg!("the inventory or the secrets file has changed since the command started")))
+            }
             (Confirmation::Question(_), _) if yes => Ok(()),
             (Confirmation::Question(question), _) => context.name_typed(cluster.name.as_str(), question).await,
             (Confirmation::Plan { operation, observation, is_confirmed }, Some(run)) => {

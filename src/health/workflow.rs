@@ -27,6 +27,8 @@ pub struct WorkflowRecord {
     pub sequence: u64,
     /// The age at which the record is ignored.
     pub valid_seconds: Option<u64>,
+    /// Whether the workflow was canceled. Such a record outranks the copy on a host that was unreachable then.
+    pub is_canceled: bool,
     /// What the workflow cannot read from the hosts again.
     pub data: Value,
 }
@@ -72,13 +74,14 @@ impl WorkflowRecord {
             cancel: "reboot --cancel".to_owned(),
             sequence: data.get("boots")?.as_array()?.len() as u64,
             valid_seconds: Some(REBOOT_VALID_SECONDS),
+            is_canceled: false,
             data,
         })
     }
 }
 
 impl UnfinishedWorkflow {
-    /// Returns the newest of the hosts' copies, unless it has expired.
+    /// Returns the newest of the hosts' copies, unless it has expired or was canceled.
     pub fn newest<'a>(copies: impl IntoIterator<Item = &'a StoredWorkflow>) -> Option<Self> {
         let parse = |copy: &StoredWorkflow| {
             Some(Self { record: WorkflowRecord::parse(&copy.text)?, age: copy.age.unsigned_abs() })
@@ -87,7 +90,7 @@ impl UnfinishedWorkflow {
             .into_iter()
             .filter_map(parse)
             .filter(|copy| copy.record.valid_seconds.is_none_or(|limit| copy.age <= limit));
-        valid.max_by_key(|copy| copy.record.sequence)
+        valid.max_by_key(|copy| copy.record.sequence).filter(|copy| !copy.record.is_canceled)
     }
 
     /// Names the workflow and its stage.
@@ -144,6 +147,7 @@ mod tests {
             format!(r#"{{"version": 1, "name": "restore", "stage": "s{sequence}", "sequence": {sequence}}}"#)
         };
         assert_eq!(newest(&[(5, &copy(2)), (900_000, &copy(3)), (1, "{")]).unwrap().record.stage, "s3");
+        assert_eq!(newest(&[(5, &copy(2)), (1, r#"{"version": 1, "sequence": 3, "is_canceled": true}"#)]), None);
         assert_eq!(newest(&[(1, "{"), (1, "[]")]), None);
     }
 

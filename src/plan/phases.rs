@@ -173,7 +173,14 @@ impl Run<'_> {
             }
             ComponentName::Haproxy => Phase::Haproxy(step),
             ComponentName::Keepalived => Phase::Keepalived(step),
-            ComponentName::Pgbackrest if self.has_backups && step == Step::StartNewNode => Phase::ConnectRepository,
+            // A running Patroni archives with `quorate-backup`, which needs the node program that Patroni's own action installs.
+            ComponentName::Pgbackrest
+                if self.has_backups
+                    && step == Step::StartNewNode
+                    && self.starts(ComponentName::Patroni).any(|start| start.node() == action.node()) =>
+            {
+                Phase::ConnectRepository
+            }
             ComponentName::Pgbackrest => Phase::Backups(step),
         }
     }

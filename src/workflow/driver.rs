@@ -1,11 +1,9 @@
 //! Runs a workflow: the connections, the confirmation, the lock, the history, the record, and the undo after a failure.
 
-use std::cell::Cell;
-
 use super::stage::AnyStage;
 use super::{
-    Cause, Confirmation, Frontend, Hosts, Recording, Section, Session, StageKind, Stages, Workflow, WorkflowError,
-    record, session,
+    Cause, Confirmation, Frontend, Hosts, Recording, RunState, Section, Session, StageKind, Stages, Workflow,
+    WorkflowError, record, session,
 };
 use crate::apply::operate::{approve_and_lock, plan_operation, remaining_findings};
 use crate::apply::record::{in_history, locked_and_recorded};
@@ -27,12 +25,7 @@ pub struct Driver<'a, F> {
     context: Option<&'a RunContext<'a>>,
     events: &'a Events,
     frontend: &'a F,
-    /// The sequence number of the newest record that this run has read or written.
-    sequence: Cell<u64>,
-    /// Whether the hosts have a record that this run must delete at its end.
-    owns_record: Cell<bool>,
-    has_passed_point_of_no_return: Cell<bool>,
-    is_declined: Cell<bool>,
+    state: &'a RunState,
 }
 
 impl<'a, F> Driver<'a, F> {
@@ -43,19 +36,9 @@ impl<'a, F> Driver<'a, F> {
         context: Option<&'a RunContext<'a>>,
         events: &'a Events,
         frontend: &'a F,
+        state: &'a RunState,
     ) -> Self {
-        let (sequence, owns_record, has_passed_point_of_no_return, is_declined) = Default::default();
-        Self {
-            cluster,
-            operator,
-            context,
-            events,
-            frontend,
-            sequence,
-            owns_record,
-            has_passed_point_of_no_return,
-            is_declined,
-        }
+        Self { cluster, operator, context, events, frontend, state }
     }
 
     /// Runs the stages that are not complete. Returns the outcome of the planned section, if there is one.
@@ -68,7 +51,7 @@ impl<'a, F> Driver<'a, F> {
             match Box::pin(self.run_section(workflow, section, index + 1 == sections.len())).await {
                 Ok(result) => outcome = result.unwrap_or(outcome),
                 Err(error) => {
-                    if index > 0 || self.owns_record.get() {
+                    if index > 0 || self.state.owns_record.get() {
                         Box::pin(self.abandon(workflow)).await;
                     }
                     return Err(error);
@@ -87,15 +70,15 @@ impl<'a, F> Driver<'a, F> {
         let Ok(fleet) = self.frontend.connect(Hosts::Reachable).await else { return };
         let earlier = record::read(&fleet, false).await.ok().flatten().filter(|found| found.record.name == W::NAME);
         let session = self.session(&fleet, earlier.as_ref());
-        let cause = if self.is_declined.get() { Cause::Declined } else { Cause::LaterFailure };
-        for section in workflow.sections().iter().rev().filter(|_| !self.has_passed_point_of_no_return.get()) {
+        let cause = if self.state.is_declined.get() { Cause::Declined } else { Cause::LaterFailure };
+        for section in workflow.sections().iter().rev().filter(|_| !self.state.has_passed_point_of_no_return.get()) {
             let Section::Unlocked(_, stages) = section else { continue };
             for stage in stages.0.iter().rev() {
                 let _ = stage.undo(workflow, &session, cause).await;
             }
         }
-        let is_own = earlier.as_ref().is_some_and(|found| found.record.sequence <= self.sequence.get());
-        let may_delete = is_own && self.owns_record.get() && workflow.recording() != Recording::Deleted;
+        let is_own = earlier.as_ref().is_some_and(|found| found.record.sequence <= self.state.sequence.get());
+        let may_delete = is_own && self.state.owns_record.get() && workflow.recording() != Recording::Deleted;
         if may_delete && fleet.left_out().is_empty() && !workflow.is_unfinished(&session).await {
             let _ = record::delete(&fleet).await;
         }
@@ -154,6 +137,7 @@ impl<'a, F> Driver<'a, F> {
             }
         };
         fleet.close().await;
+        self.state.is_changing_under_lock.set(false);
         result
     }
 
@@ -205,7 +189,7 @@ impl<'a, F> Driver<'a, F> {
             for report in workflow.take_reports() {
                 self.frontend.show(report).await;
             }
-            if result.is_err() && !self.has_passed_point_of_no_return.get() {
+            if result.is_err() && !self.state.has_passed_point_of_no_return.get() {
                 stage.undo(workflow, session, Cause::OwnFailure).await?;
                 for earlier in stages.0.iter().take(index).rev() {
                     earlier.undo(workflow, session, Cause::LaterFailure).await?;
@@ -225,29 +209,40 @@ impl<'a, F> Driver<'a, F> {
     where
         F: Frontend<W>,
     {
-        if stage.is_complete(workflow, session).await? {
-            return Ok(());
-        }
         let (name, kind, title) = stage.describe();
-        match kind {
-            // If this fails, `finish` tries again.
-            StageKind::Closing => drop(self.delete_record(session.fleet).await),
-            StageKind::Check => {}
-            // The record of the point of no return stays valid, and a failure to write must not stop the remaining stages.
-            _ if self.has_passed_point_of_no_return.get() => {}
-            StageKind::Change | StageKind::PointOfNoReturn => {
-                self.write_record(workflow, session.fleet, name, kind).await?;
+        if !stage.is_complete(workflow, session).await? {
+            self.state.enter(kind, session.fleet.is_locked());
+            self.record_stage(workflow, session.fleet, name, kind).await?;
+            self.frontend.at_boundary(name);
+            match title {
+                Some(title) => self.events.step("", title.to_message(), stage.run(workflow, session)).await?,
+                None => stage.run(workflow, session).await?,
             }
-        }
-        self.frontend.at_boundary(name);
-        match title {
-            Some(title) => self.events.step("", title.to_message(), stage.run(workflow, session)).await?,
-            None => stage.run(workflow, session).await?,
+            self.frontend.at_boundary(name);
         }
         if kind == StageKind::PointOfNoReturn {
-            self.has_passed_point_of_no_return.set(true);
+            self.state.has_passed_point_of_no_return.set(true);
         }
-        self.frontend.at_boundary(name);
+        Ok(())
+    }
+
+    async fn record_stage<W: Workflow>(
+        &self,
+        workflow: &W,
+        fleet: &Fleet,
+        name: &str,
+        kind: StageKind,
+    ) -> Result<(), ApplyError> {
+        match kind {
+            // If this fails, `finish` tries again.
+            StageKind::Closing => drop(self.delete_record(fleet).await),
+            StageKind::Check => {}
+            // The record of the point of no return stays valid, and a failure to write must not stop the remaining stages.
+            _ if self.state.has_passed_point_of_no_return.get() => {}
+            StageKind::Change | StageKind::PointOfNoReturn => {
+                self.write_record(workflow, fleet, name, kind).await?;
+            }
+        }
         Ok(())
     }
 
@@ -256,7 +251,7 @@ impl<'a, F> Driver<'a, F> {
         F: Frontend<W>,
     {
         let answer = self.frontend.confirm(confirmation).await;
-        self.is_declined.set(matches!(answer, Err(ApplyError::Declined)));
+        self.state.is_declined.set(matches!(answer, Err(ApplyError::Declined)));
         answer
     }
 
@@ -272,13 +267,13 @@ impl<'a, F> Driver<'a, F> {
         hosts: Hosts,
     ) -> Result<Option<UnfinishedWorkflow>, ApplyError> {
         let recording = workflow.recording();
-        if recording == Recording::None || self.has_passed_point_of_no_return.get() {
+        if recording == Recording::None || self.state.has_passed_point_of_no_return.get() {
             return Ok(None);
         }
         let Some(found) = record::read(fleet, hosts == Hosts::All).await? else { return Ok(None) };
         if found.record.name == W::NAME && found.record.version <= WorkflowRecord::VERSION {
-            self.sequence.set(found.record.sequence.max(self.sequence.get()));
-            self.owns_record.set(self.owns_record.get() || recording == Recording::Deleted);
+            self.state.sequence.set(found.record.sequence.max(self.state.sequence.get()));
+            self.state.owns_record.set(self.state.owns_record.get() || recording == Recording::Deleted);
             return Ok(Some(found));
         }
         if recording == Recording::Deleted && found.record.name != W::NAME {
@@ -297,32 +292,40 @@ impl<'a, F> Driver<'a, F> {
         kind: StageKind,
     ) -> Result<(), ApplyError> {
         let Recording::Kept { resume, cancel, valid_seconds, data } = workflow.recording() else { return Ok(()) };
-        self.sequence.set(self.sequence.get().saturating_add(1));
-        self.owns_record.set(true);
+        self.state.sequence.set(self.state.sequence.get().saturating_add(1));
+        self.state.owns_record.set(true);
         let record = WorkflowRecord {
             version: WorkflowRecord::VERSION,
             name: W::NAME.to_owned(),
             stage: stage.to_owned(),
             resume: (kind != StageKind::PointOfNoReturn).then_some(resume),
             cancel: cancel.to_owned(),
-            sequence: self.sequence.get(),
+            sequence: self.state.sequence.get(),
             valid_seconds,
+            is_canceled: false,
             data,
         };
         record::write(fleet, &record).await
     }
 
     async fn delete_record(&self, fleet: &Fleet) -> Result<(), ApplyError> {
-        if self.owns_record.get() {
-            record::delete(fleet).await?;
-            self.owns_record.set(false);
+        if !self.state.owns_record.get() {
+            return Ok(());
         }
+        if fleet.left_out().is_empty() {
+            record::delete(fleet).await?;
+        } else {
+            let (version, sequence) = (WorkflowRecord::VERSION, self.state.sequence.get().saturating_add(1));
+            record::write(fleet, &WorkflowRecord { version, sequence, is_canceled: true, ..WorkflowRecord::default() })
+                .await?;
+        }
+        self.state.owns_record.set(false);
         Ok(())
     }
 
     /// Deletes the record after the last section. Past the point of no return, an error would only invite the user to repeat the command.
     async fn finish(&self, fleet: &Fleet, is_last: bool) -> Result<(), ApplyError> {
         let deleted = if is_last { self.delete_record(fleet).await } else { Ok(()) };
-        if self.has_passed_point_of_no_return.get() { Ok(()) } else { deleted }
+        if self.state.has_passed_point_of_no_return.get() { Ok(()) } else { deleted }
     }
 }

@@ -10,11 +10,13 @@ mod record;
 pub mod restore;
 mod session;
 mod stage;
+mod state;
 
 pub use driver::Driver;
 use serde_json::Value;
 pub use session::Session;
 pub use stage::{Cause, Stage, StageKind, Stages};
+pub use state::RunState;
 
 use crate::apply::ApplyError;
 use crate::host::Fleet;

@@ -26,12 +26,11 @@ pub(super) async fn read(fleet: &Fleet, needs_all: bool) -> Result<Option<Unfini
     Ok(UnfinishedWorkflow::newest(&copies))
 }
 
-/// Stores the record. One copy is enough, because the workflow may be the remedy for a full disk on another host.
+/// Stores the record. One copy is enough: a full disk or a lost proxy must not stop a workflow while the cluster is down.
 pub(super) async fn write(fleet: &Fleet, record: &WorkflowRecord) -> Result<(), ApplyError> {
     let text = serde_json::to_string(record).map_err(|error| ApplyError::Bug(Message::verbatim(error)))?;
     let results = on_all(fleet, &command(msg!("saving the progress of the operation")).args(["write", &text])).await;
-    let is_stored = results.iter().any(Result::is_ok);
-    results.into_iter().filter(|result| !(is_stored && matches!(result, Err(ApplyError::Step(_))))).collect()
+    if results.iter().any(Result::is_ok) { Ok(()) } else { results.into_iter().collect() }
 }
 
 /// Deletes all copies.

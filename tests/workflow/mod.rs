@@ -11,7 +11,7 @@ use quorate::apply::{ApplyError, Outcome};
 use quorate::health::{StoredWorkflow, UnfinishedWorkflow};
 use quorate::host::Fleet;
 use quorate::observe::Events;
-use quorate::workflow::{Confirmation, Driver, Frontend, Hosts, Workflow};
+use quorate::workflow::{Confirmation, Driver, Frontend, Hosts, RunState, Workflow};
 
 use crate::fake::Shared;
 use crate::fake::bench::Bench;
@@ -36,7 +36,11 @@ impl<'a> User<'a> {
     fn run<W: Workflow>(&self, bench: &Bench, workflow: &mut W) -> Result<Outcome, W::Error> {
         let result = bench.within(self.world, async |context| {
             let (events, _received) = Events::channel();
-            Box::pin(Driver::new(context.cluster, context.operator, Some(context), &events, self).run(workflow)).await
+            Box::pin(
+                Driver::new(context.cluster, context.operator, Some(context), &events, self, &RunState::default())
+                    .run(workflow),
+            )
+            .await
         });
         self.world.with(|world| {
             world.assert_fault_fired();

@@ -5,8 +5,8 @@ use quorate::host::Holder;
 use quorate::host::journal::Record;
 use quorate::observe::Events;
 use quorate::protocol::{RestorePurpose, RestoreStep, TaskRequest};
-use quorate::workflow::Driver;
 use quorate::workflow::restore::{CancelRestore, Canceled, Checks, ForgetRestore, Restore, RestoreRequest, Target};
+use quorate::workflow::{Driver, RunState};
 use serde_json::json;
 
 use super::{User, kill_at_each_stage, unfinished};
@@ -167,7 +167,9 @@ fn forget(world: &Shared, is_locked: bool) -> Result<(), BackupError> {
             other.lock(&Holder::new("1", "ken", "ws2", "2026-12-01T05:03:00Z", "apply").unwrap()).await.unwrap();
         }
         let result =
-            Driver::new(context.cluster, context.operator, None, &events, &User::new(world)).run(&mut forget).await;
+            Driver::new(context.cluster, context.operator, None, &events, &User::new(world), &RunState::default())
+                .run(&mut forget)
+                .await;
         other.close().await;
         result.map(|_| assert_eq!(forget.deleted, [], "these hosts have nothing to delete"))
     })

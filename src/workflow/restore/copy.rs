@@ -61,7 +61,8 @@ impl Stage<Restore> for RestoreCopy {
             phrase!("restoring a copy while the cluster keeps running")
         };
         let host = steps::host(session.fleet, &restore.start()?.node)?;
-        prepare(session.events, host, archiving_leader(restore, session.fleet), title, &restore.request).await
+        let leader = archiving_leader(restore, session.fleet);
+        prepare(session.events, host, leader, title, restore).await
     }
 }
 
@@ -135,8 +136,9 @@ pub(super) async fn prepare(
     host: &Host,
     leader: Option<&Host>,
     title: Phrase,
-    request: &RestoreRequest,
+    restore: &mut Restore,
 ) -> Result<(), BackupError> {
+    let request = &restore.request;
     let node = steps::read(host, request.task()).await?;
     if node.running_job().is_none() {
         let copy = node.state.copy.as_ref();
@@ -151,7 +153,10 @@ pub(super) async fn prepare(
         }
         job::forget(host).await?;
     }
-    job::run(events, host, title, request).await
+    restore.is_following_job = true;
+    let result = job::run(events, host, title, request).await;
+    restore.is_following_job = false;
+    result
 }
 
 /// Deletes a node's copy and its job. The step comes first, because it shuts the temporary server down in the right mode.

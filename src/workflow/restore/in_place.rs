@@ -35,7 +35,7 @@ impl Stage<Restore> for PlanInPlace {
     async fn run(&self, restore: &mut Restore, session: &Session<'_>) -> Result<(), BackupError> {
         let (host, title) =
             (steps::host(session.fleet, &restore.start()?.node)?, phrase!("checking the backup and the WAL archive"));
-        copy::prepare(session.events, host, Some(host), title, &restore.request)
+        copy::prepare(session.events, host, Some(host), title, restore)
             .await
             .map_err(BackupError::before_any_change)?;
         Ok(job::forget(host).await?)
@@ -120,7 +120,7 @@ impl Stage<Restore> for RestoreOverData {
 
     async fn run(&self, restore: &mut Restore, session: &Session<'_>) -> Result<(), BackupError> {
         let host = steps::host(session.fleet, &restore.start()?.node)?;
-        copy::prepare(session.events, host, None, phrase!("restoring over the leader's data"), &restore.request).await
+        copy::prepare(session.events, host, None, phrase!("restoring over the leader's data"), restore).await
     }
 }
 

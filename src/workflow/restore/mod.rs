@@ -40,6 +40,7 @@ pub use crate::protocol::RestorePurpose;
 use crate::protocol::Verified;
 
 /// A restore, an undo or a rehearsal.
+#[allow(clippy::struct_excessive_bools, reason = "they are separate results of the stages")]
 pub struct Restore {
     request: RestoreRequest,
     checks: Checks,
@@ -52,6 +53,8 @@ pub struct Restore {
     is_stopping: bool,
     verified: Option<Verified>,
     reports: Vec<RestoreReport>,
+    /// Whether the current stage waits for the job that restores the copy.
+    pub is_following_job: bool,
     /// The restored copy, as soon as its recovery has reached the target.
     pub copy: Option<RestoredCopy>,
     /// The slots whose clients must be set up again.
@@ -151,7 +154,8 @@ impl Workflow for Restore {
 impl Restore {
     /// Creates the workflow. `words` are the arguments of the command that repeats the request.
     pub fn new(request: RestoreRequest, checks: Checks, words: &str, can_confirm: bool) -> Self {
-        let (start, is_stopping, verified, reports, copy, slots, kept, is_discarded) = Default::default();
+        let (start, is_stopping, verified, reports, is_following_job, copy, slots, kept, is_discarded) =
+            Default::default();
         Self {
             request,
             checks,
@@ -161,6 +165,7 @@ impl Restore {
             is_stopping,
             verified,
             reports,
+            is_following_job,
             copy,
             slots,
             kept,

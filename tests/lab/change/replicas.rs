@@ -30,7 +30,13 @@ fn a_replica(stage: &Stage) -> &'static str {
 /// Runs quorate, and returns what Patroni and its copy script have logged on a node in that time.
 fn logged(stage: &Stage, node: &str, command: &[&str]) -> String {
     let since = stage.root(node, "date +%s");
-    stage.run(command).exits(0);
+    let run = stage.run(command);
+    // `fallback` hides and damages the repository on purpose, which the final health check reports.
+    let is_expected =
+        run.code == 11 && run.out.contains("WARN  backup.repository") && run.out.contains(" 1 warn, 0 fail");
+    if !is_expected {
+        run.exits(0);
+    }
     stage.root(node, &format!("journalctl -u patroni -o cat --since @{since}"))
 }
 

@@ -31,7 +31,7 @@ pub(crate) fn two_restores(stage: &mut Stage) {
     assert_eq!(steps(stage).as_deref(), Some("2"));
 
     // It takes its lock some moments after its start.
-    let held = "timeout 300 sh -c 'until pgrep -f \"[p]gbackrest.* --type=full backup\"; do sleep 0.02; done'; sleep 0.5; pkill -STOP -x pgbackrest";
+    let held = "timeout 300 sh -c 'until pgrep -f \"[p]gbackrest.* --type=full .*backup\"; do sleep 0.02; done'; sleep 0.5; pkill -STOP -x pgbackrest";
     let mut backup = stage.command(&["backup", "now", "--full"]).spawn().expect("quorate starts");
     stage.root(stage.leader(), held);
     let restore = ["restore", "--time", &one, "--yes"];

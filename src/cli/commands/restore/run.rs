@@ -56,13 +56,10 @@ pub(super) fn restore(
         Ok(Err(error)) if is_in_place && restore.copy.is_some() => Failure { hints: Vec::new(), ..error.into() },
         Ok(Err(error)) => error.into(),
         // A signal ends only the display of a job.
-        Err(failure) if failure.code >= exit::SIGNALS && restore.copy.is_none() => {
+        Err(failure) if failure.code >= exit::SIGNALS && restore.is_following_job => {
             Failure { hints: vec![backup::CONTINUES.to_message()], ..failure }
         }
-        Err(failure) => {
-            command.abandon(&mut restore);
-            failure
-        }
+        Err(failure) => failure,
     };
     match &restore.kept {
         Some(_) if is_in_place => failure.hints.push(backup::STILL_STOPPED.to_message()),

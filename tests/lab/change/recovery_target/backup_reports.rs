@@ -34,7 +34,7 @@ pub(crate) fn failed_backups(stage: &mut Stage) {
 
     // This retry is suspended, then killed before it can record its failure.
     let retry = "systemd-run -q --unit retry --collect --uid postgres /usr/local/sbin/quorate-backup full
-        timeout 300 sh -c 'until pgrep -f \"[p]gbackrest.* --type=full backup\"; do sleep 0.02; done'
+        timeout 300 sh -c 'until pgrep -f \"[p]gbackrest.* --type=full .*backup\"; do sleep 0.02; done'
         systemctl kill -s STOP retry";
     stage.root(leader, retry);
     let during_the_retry = stage.run(&["verify"]).out;
