@@ -97,6 +97,7 @@ pub(crate) fn fallback(stage: &mut Stage) {
     stage.root(replica, &format!("umount /mnt/shared && {DAMAGE_BACKUPS}"));
     reinit(stage, replica, "Could not create the replica from the backup repository");
     reinit(stage, replica, "did not succeed");
+    stage.run(&["backup", "now", "--full"]).exits(0);
 
     stage.set("patroni.copy_rate", json!("2MB"));
     backups_with(stage, "replica_source", "auto");
