@@ -1,6 +1,7 @@
 //! A reboot and a restore that the previous release has left unfinished are continued, and its restore can be undone.
 
 use std::io::{BufRead as _, BufReader};
+use std::path::Path;
 use std::process::{Command, Stdio};
 
 use serde_json::{Value, json};
@@ -9,12 +10,12 @@ use super::previous::previous_binary;
 use super::stage::{NODES, Stage};
 use super::workload::until_true;
 use crate::base::Base;
-use crate::harness::Run;
+use crate::harness::{Run, until};
 
 /// Starts a command of the previous release, and kills it after the first record that matches.
-fn kill_previous(stage: &Stage, verb: &[&str], mut is_last: impl FnMut(&Value) -> bool) {
+fn kill_previous(inventory: &Path, verb: &[&str], mut is_last: impl FnMut(&Value) -> bool) {
     let mut command = Command::new(previous_binary());
-    command.args(verb).args(["--yes", "--json", "-i"]).arg(stage.written("inventory"));
+    command.args(verb).args(["--yes", "--json", "-i"]).arg(inventory);
     let mut child = command.stdin(Stdio::null()).stdout(Stdio::piped()).spawn().expect("quorate starts");
     let mut lines = BufReader::new(child.stdout.take().expect("a pipe")).lines();
     let mut records = lines.by_ref().map_while(Result::ok).filter_map(|line| serde_json::from_str::<Value>(&line).ok());
@@ -36,14 +37,13 @@ fn expect_rows(stage: &Stage, rows: u32) {
     }
 }
 
-pub(crate) fn run() {
+pub(crate) fn restore() {
     let mut stage = Stage::copy_of(Base::Previous, "old-workflows");
     let pause = stage.safety().pause();
     stage.set("backup", json!({"repository": "/mnt/shared"}));
     stage.secret("backup_passphrase", "the-passphrase-of-backups");
     succeeds(&stage.run_previous(&["apply", "--yes"]));
     restores(&stage);
-    reboot(&stage);
     stage.run(&["apply", "--yes"]).exits(0);
     stage.run(&["backup", "now"]).exits(0);
     drop(pause);
@@ -58,7 +58,7 @@ fn restores(stage: &Stage) {
         stage.sql_in("lab", stage.leader(), &format!("INSERT INTO steps VALUES ({n})")).expect("a leader");
         stage.root(stage.leader(), "date -u +%FT%T.%6NZ")
     });
-    kill_previous(stage, &["restore", "--time", &two], |record| record["type"] == "progress");
+    kill_previous(&stage.written("inventory"), &["restore", "--time", &two], |record| record["type"] == "progress");
     succeeds(&stage.run(&["restore", "--time", &two, "--yes"]));
     expect_rows(stage, 2);
     stage.run(&["restore", "--forget", "--yes"]).exits(0);
@@ -73,26 +73,29 @@ fn restores(stage: &Stage) {
     stage.run(&["backup", "now"]).exits(0);
 }
 
-fn reboot(stage: &Stage) {
+pub(crate) fn reboot() {
+    let lab = Base::Previous.copy("old-reboot");
     let mut rebooted = Vec::new();
-    kill_previous(stage, &["reboot"], |record| {
+    kill_previous(&lab.inventory(), &["reboot"], |record| {
         // The record of a finished step has its duration.
         if record["step"] == "rebooting the host" && record["ms"].is_number() {
             rebooted.push(record["host"].as_str().expect("a host").to_owned());
         }
         rebooted.len() == 2
     });
-    let boot_id = |node: &str| stage.root(node, "cat /proc/sys/kernel/random/boot_id");
+    let boot_id = |node: &str| lab.root(node, "cat /proc/sys/kernel/random/boot_id").exits(0).out;
     let last = NODES.into_iter().find(|node| !rebooted.iter().any(|name| name == node)).expect("a third host");
     let (first_before, last_before) = (boot_id(&rebooted[0]), boot_id(last));
-    let status = crate::harness::until("the hosts to release the lock of the killed run", || {
-        Some(stage.run(&["status", "--json"]).records("status").pop()?).filter(|status| status["run"].is_null())
+    let status = until("the hosts to release the lock of the killed run", || {
+        Some(lab.verb(&["status", "--json"]).records("status").pop()?).filter(|status| status["run"].is_null())
     });
     assert_eq!(status["workflow"]["continue"], "quorate reboot db01 db02 db03");
-    succeeds(&stage.run(&["reboot", "--yes"]));
+    succeeds(&lab.verb(&["reboot", "--yes"]));
     assert_eq!(boot_id(&rebooted[0]), first_before);
     assert_ne!(boot_id(last), last_before);
     for node in NODES {
-        stage.root(node, "cd /var/lib/quorate && test ! -e reboot && test ! -e workflow");
+        lab.root(node, "cd /var/lib/quorate && test ! -e reboot && test ! -e workflow").exits(0);
     }
+    lab.verb(&["apply", "--yes"]).exits(0);
+    lab.down();
 }

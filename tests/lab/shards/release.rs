@@ -31,6 +31,11 @@ fn update_under_a_writer() {
 }
 
 #[test]
-fn unfinished_workflows_of_the_previous_release() {
-    crate::change::previous_workflows::run();
+fn unfinished_restore_of_the_previous_release() {
+    crate::change::previous_workflows::restore();
+}
+
+#[test]
+fn unfinished_reboot_of_the_previous_release() {
+    crate::change::previous_workflows::reboot();
 }
