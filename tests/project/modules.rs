@@ -18,7 +18,7 @@ const MAY_IMPORT: &[(&str, &[&str])] = &[
     ("health", &["cluster"]),
     ("component", &["cluster", "health", "platform", "protocol"]),
     ("verify", &["cluster", "component", "health"]),
-    ("plan", &["cluster", "component", "health", "platform"]),
+    ("plan", &["cluster", "component", "health", "platform", "protocol"]),
     ("host", &["cluster", "protocol"]),
     ("artifact", &["cluster", "component"]),
     ("observe", &["artifact", "cluster", "component", "health", "host", "plan", "platform", "protocol", "verify"]),
