@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use tokio::time::Instant;
 
 use super::{ObserveError, RunContext};
-use crate::cluster::{Cluster, Facts, NodeName};
+use crate::cluster::{Cluster, ComponentName, Facts, NodeName};
 use crate::component::{Desired, Inputs};
 use crate::health::{ClusterState, ExpectedState, Finding, Level, Probes, Scope};
 use crate::plan::{
@@ -225,9 +225,17 @@ impl Observation {
         self.hosts.iter().filter_map(facts).collect()
     }
 
-    /// Returns the interpreter on a host that runs programs of Python.
+    /// Returns the interpreter with Patroni's libraries on a host. It is that of the running Patroni if the target version is neither
+    /// installed nor part of the plan, as in an operator's command between an upgrade of quorate and the next `apply`.
     pub(crate) fn python(&self, name: &NodeName) -> String {
-        self.hosts.get(name).map(|host| host.python.clone()).unwrap_or_default()
+        let target = self.hosts.get(name).map(|host| host.python.clone()).unwrap_or_default();
+        let running = self.state(name).and_then(|state| {
+            let is_installed = state.programs.keys().any(|root| target.starts_with(&format!("{root}/")));
+            let is_planned = self.plan.nodes.contains_key(name);
+            let program = &state.units.get(&ComponentName::Patroni.unit())?.program;
+            (!is_installed && !is_planned && program.contains("/python")).then_some(program)
+        });
+        running.cloned().unwrap_or(target)
     }
 }
 

@@ -320,7 +320,10 @@ pub(crate) fn targets_under_a_writer(stage: &mut Stage) {
 /// How a switchover went, as it says itself.
 fn moved(run: &Run) -> Value {
     let records = run.out.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
-    records.into_iter().find(|record| record["type"] == "moved").expect("how it went")
+    records
+        .into_iter()
+        .find(|record| record["type"] == "moved")
+        .unwrap_or_else(|| panic!("no switchover: {}{}", run.out, run.err))
 }
 
 /// A node that does not see the repository archives nothing onto its own disk, and says so. If another one leads then, no WAL is missing later.

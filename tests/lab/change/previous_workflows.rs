@@ -27,7 +27,7 @@ fn kill_previous(inventory: &Path, verb: &[&str], mut is_last: impl FnMut(&Value
 /// Until `apply`, a command may end with warnings about the settings of the previous release.
 #[track_caller]
 fn succeeds(run: &Run) {
-    assert!([0, 11].contains(&run.code), "{}", run.shown());
+    assert!([0, 11].contains(&run.code), "{}{}", run.out, run.err);
 }
 
 #[track_caller]
