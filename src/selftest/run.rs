@@ -180,6 +180,7 @@ impl SelfTest {
 
     async fn backup(&mut self) -> Result<(), Error> {
         self.has_mounts = self.backups == Backups::Temporary;
+        self.scenario.has_separate_repositories = self.has_mounts;
         if let Some(path) = self.mount_point() {
             let fleet = hosts::connect(&self.scenario.cluster).await?;
             hosts::temporary_repository(&fleet, &self.scenario.cluster, "mount", &path).await?;

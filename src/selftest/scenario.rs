@@ -22,6 +22,8 @@ pub struct Scenario {
     pub(super) bundle_options: Vec<OsString>,
     /// Measurements and remarks of the current step.
     pub(super) notes: Vec<Message>,
+    /// Whether each node has its own temporary repository, so that the replicas lack the leader's backups.
+    pub(super) has_separate_repositories: bool,
     /// How long the cluster may take to become healthy after an operation.
     pub health_timeout: Duration,
     login: Login,
@@ -31,7 +33,15 @@ impl Scenario {
     /// Creates a scenario that runs `program` with `options`, which must name the inventory of `cluster`.
     pub fn new(program: PathBuf, options: Vec<OsString>, cluster: Cluster, login: Login) -> Self {
         let (runner, health_timeout) = (Runner::new(program, options), Duration::from_secs(300));
-        Self { cluster, runner, bundle_options: Vec::new(), notes: Vec::new(), health_timeout, login }
+        Self {
+            cluster,
+            runner,
+            bundle_options: Vec::new(),
+            notes: Vec::new(),
+            has_separate_repositories: false,
+            health_timeout,
+            login,
+        }
     }
 
     /// Returns and clears the commands that have run, with their output.
@@ -181,7 +191,29 @@ impl Scenario {
     }
 
     async fn verify(&mut self) -> Result<(), Error> {
-        self.runner.succeed(&["verify", "--wait", &self.health_timeout.as_secs().to_string()]).await.map(drop)
+        if !self.has_separate_repositories {
+            return self
+                .runner
+                .succeed(&["verify", "--wait", &self.health_timeout.as_secs().to_string()])
+                .await
+                .map(drop);
+        }
+        // `verify` correctly warns about these repositories, so `--wait` would never succeed. Only the last attempt stays in the log.
+        let (deadline, logged) = (Deadline::after(self.health_timeout), self.runner.log.len());
+        loop {
+            self.runner.log.truncate(logged);
+            let result = self.runner.run(&["verify", "--json"], &[]).await?;
+            let mut problems =
+                result.records().filter(|record| record["type"] == "finding" && record["level"] != "ok").peekable();
+            let is_expected = problems.peek().is_some() && problems.all(|finding| finding["id"] == "backup.repository");
+            drop(problems);
+            if result.code == Some(exit::DEGRADED) && is_expected {
+                return Ok(());
+            }
+            if result.code == Some(0) || deadline.retry(Message::default()).await.is_err() {
+                return result.success().map(drop);
+            }
+        }
     }
 
     /// Waits until exactly one node holds the VIP.
