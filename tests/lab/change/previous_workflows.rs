@@ -87,7 +87,8 @@ pub(crate) fn reboot() {
     let last = NODES.into_iter().find(|node| !rebooted.iter().any(|name| name == node)).expect("a third host");
     let (first_before, last_before) = (boot_id(&rebooted[0]), boot_id(last));
     let status = until("the hosts to release the lock of the killed run", || {
-        Some(lab.verb(&["status", "--json"]).records("status").pop()?).filter(|status| status["run"].is_null())
+        Some(lab.verb(&["status", "--json"]).records("status").pop()?)
+            .filter(|status| status["run"].is_null() && !status["workflow"].is_null())
     });
     assert_eq!(status["workflow"]["continue"], "quorate reboot db01 db02 db03");
     succeeds(&lab.verb(&["reboot", "--yes"]));
