@@ -123,7 +123,7 @@ def choose_history(timelines: Timelines, plan: Plan, newest_backup: pgbackrest.B
     if timeline is None and not live["owns_backups"]:
         history = timelines.of_lost_cluster(backup_end(newest_backup, live["segment_bytes"]))
         # The times of the restores are recorded only in the lost database.
-        if target != "latest" and may_have_been_restored(history):
+        if target != "latest" and may_have_been_restored(history, min(timelines.numbers, default=1)):
             raise Refusal("ambiguous_time")
         return history
     if timeline is None:

@@ -94,6 +94,10 @@ class Timelines:
         raise Refusal("ambiguous_timeline", of_backup.timeline, timeline)
 
 
-def may_have_been_restored(history: wal.History) -> bool:
-    """A restore shows as a timeline that ended at a recovery target, or as a missing timeline number."""
-    return bool(ENDED_AT_TARGET.search(history.text)) or len(history.ends) + 1 < history.timeline
+def may_have_been_restored(history: wal.History, first_archived: int) -> bool:
+    """A restore shows as a timeline that ended at a recovery target, or as a missing timeline number.
+
+    The numbers before the first archived timeline do not count, because no recovery target can lie on them.
+    """
+    is_number_missing = any(number not in history.ends for number in range(first_archived, history.timeline))
+    return is_number_missing or bool(ENDED_AT_TARGET.search(history.text))
