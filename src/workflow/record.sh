@@ -4,7 +4,8 @@ if [ "$1" = read ]; then
     for record in /var/lib/quorate/workflow /var/lib/quorate/reboot; do
         written=$(stat -c %Y "$record" 2>/dev/null) || continue
         echo "$(($(date +%s) - written))"
-        exec cat "$record"
+        cat "$record"
+        exit
     done
 elif [ "$1" = write ]; then
     mkdir -p /var/lib/quorate && cd /var/lib/quorate || exit 1
