@@ -36,6 +36,9 @@ pub trait Workflow: Sized {
     const NAME: &'static str;
 
     /// Returns all stages, in their order.
+    ///
+    /// Mark each function that creates stages `#[inline]`. Their futures are otherwise compiled in the library, which the tests
+    /// optimize, and that takes several minutes.
     fn sections(&self) -> Vec<Section<Self>>;
 
     /// Returns what the driver does with the record on the hosts. It is called again before each write.

@@ -34,6 +34,7 @@ impl Workflow for Reboot {
 
     const NAME: &'static str = "reboot";
 
+    #[inline]
     fn sections(&self) -> Vec<Section<Self>> {
         vec![
             Section::Unlocked(Hosts::Reachable, stages![AwaitEarlierReboot]),
@@ -61,6 +62,7 @@ impl Workflow for Reboot {
     }
 }
 
+#[inline]
 fn stages_of(action: &Action) -> Stages<Reboot> {
     match &action.kind {
         ActionKind::Reboot { node, .. } => stages![
@@ -106,6 +108,7 @@ impl Workflow for CancelReboot {
 
     const NAME: &'static str = Reboot::NAME;
 
+    #[inline]
     fn sections(&self) -> Vec<Section<Self>> {
         // A host that has not come back is the usual reason to cancel.
         let (hosts, action) = (Hosts::Reachable, "cluster/host/cancel-reboot");

@@ -44,6 +44,7 @@ impl Workflow for CancelRestore {
 
     const NAME: &'static str = Restore::NAME;
 
+    #[inline]
     fn sections(&self) -> Vec<Section<Self>> {
         vec![Section::Locked {
             hosts: Hosts::All,
@@ -147,6 +148,7 @@ impl Workflow for ForgetRestore {
 
     const NAME: &'static str = Restore::NAME;
 
+    #[inline]
     fn sections(&self) -> Vec<Section<Self>> {
         vec![Section::Locked {
             hosts: Hosts::All,

@@ -85,6 +85,7 @@ impl Workflow for Restore {
 
     const NAME: &'static str = "restore";
 
+    #[inline]
     fn sections(&self) -> Vec<Section<Self>> {
         let replace_data = |is_confirmed| Section::Planned {
             operation: Self::operation,
