@@ -29,7 +29,7 @@ pub struct WorkflowRecord {
     pub valid_seconds: Option<u64>,
     /// Whether the workflow was canceled. Such a record outranks the copy on a host that was unreachable then.
     pub is_canceled: bool,
-    /// What the workflow cannot read from the hosts again.
+    /// The state that the workflow cannot query from the hosts again.
     pub data: Value,
 }
 

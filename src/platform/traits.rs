@@ -166,7 +166,7 @@ pub trait Bundles {
     /// folder that is not there yet, and the packages' names. The host's own lists and packages stay as they are.
     fn fetch_script(&self) -> &'static str;
 
-    /// What the names of the index's files begin with, in such a folder.
+    /// The prefix of the file names of the package index in a bundle.
     fn bundle_index(&self) -> &'static str;
 
     /// A script that prints which files of such a folder installing packages on this host would take: arguments are a folder that holds

@@ -29,7 +29,7 @@ use crate::plan::{Action, Operation};
 pub trait Workflow: Sized {
     /// Why it can fail.
     type Error: WorkflowError;
-    /// What it shows to the user between two stages.
+    /// The results that it shows to the user between two stages.
     type Report;
 
     /// The name in the record. A workflow and the one that cancels it have the same name.
@@ -87,7 +87,7 @@ pub enum Recording {
         cancel: &'static str,
         /// The age at which the record is ignored.
         valid_seconds: Option<u64>,
-        /// What it cannot read from the hosts again.
+        /// The state that it cannot query from the hosts again.
         data: Value,
     },
     /// The workflow ends an unfinished one of the same name, and deletes its record.
@@ -131,7 +131,7 @@ pub enum Hosts {
     Reachable,
 }
 
-/// What the user is asked to confirm.
+/// A question or a plan that the user must confirm.
 pub enum Confirmation<'a> {
     /// A question that is answered with the cluster's name.
     Question(Message),

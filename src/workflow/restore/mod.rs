@@ -65,7 +65,7 @@ pub struct Restore {
     pub is_discarded: bool,
 }
 
-/// What a restore shows before its confirmation.
+/// A result that a restore shows before its confirmation.
 pub enum RestoreReport {
     /// The copy is ready.
     Restored(RestoredCopy),
