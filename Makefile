@@ -7,7 +7,7 @@ help:
 	@echo 'make build      build the release binaries quorate and quorate-lab in target/release'
 	@echo 'make dist       build tar.gz, .deb and .rpm packages in target/dist'
 	@echo 'make docs       build the manual as a web site in target/book'
-	@echo 'make demo       install a three-node cluster in a lab on this machine and run two drills (root on Debian)'
+	@echo 'make demo       install a three-node cluster in a lab on this machine and run three drills (root on Debian)'
 	@echo 'make lint       check formatting, Rust, shell, Python and dependencies'
 	@echo 'make unit       run the tests that need neither root nor hosts'
 	@echo 'make quick      run lint, the unit tests and one lab installation (root on Debian)'
@@ -67,6 +67,7 @@ bench: root setup
 	benches/rolling.sh
 	benches/failover.sh
 	benches/outages.sh
+	benches/pooler.sh
 	benches/scale.sh
 	benches/size.sh
 	benches/restore.sh

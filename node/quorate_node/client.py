@@ -76,6 +76,16 @@ def saslprep(password: str) -> str:
     return unicodedata.normalize("NFKC", mapped)
 
 
+def column_values(body: bytes) -> list[str]:
+    """Reads a DataRow message. NULL is an empty string."""
+    row, columns = [], body[2:]
+    while columns:
+        end = 4 + max(0, int.from_bytes(columns[:4], "big", signed=True))
+        row.append(columns[4:end].decode("utf-8", "replace"))
+        columns = columns[end:]
+    return row
+
+
 class Session:
     """A connection to the database `postgres`. `login` has the keys of a role in the section `authentication` of patroni.yml."""
 
@@ -173,15 +183,11 @@ class Session:
         self.expect(AUTHENTICATION_OK)
 
     def read_result(self) -> list[str]:
-        """Reads until the server is ready for a query. Returns the last row, in which NULL is an empty string."""
+        """Reads until the server is ready for a query. Returns the last row."""
         row: list[str] = []
         while (message := self.receive())[0] != b"Z":
             if message[0] == b"D":
-                row, columns = [], message[1][2:]
-                while columns:
-                    end = 4 + max(0, int.from_bytes(columns[:4], "big", signed=True))
-                    row.append(columns[4:end].decode("utf-8", "replace"))
-                    columns = columns[end:]
+                row = column_values(message[1])
         return row
 
     def query(self, statement: str) -> list[str]:
@@ -281,7 +287,7 @@ def collect(query: ClientQuery, seconds: int) -> object:
     return {"write": results["write"], "read": results["read"]}
 
 
-def test_write(test: WriteTest, seconds: int) -> WriteTestResult:
+def test_write(test: WriteTest, seconds: int, row: int = 1) -> WriteTestResult:
     """Writes a row through the primary port, and reads it through the replica port. quorate generates the token in hexadecimal."""
     login = {"username": test["user"], "password": test["password"], "application_name": "quorate verify"}
     login["sslcert"] = test["certificate"] or ""
@@ -295,7 +301,7 @@ def test_write(test: WriteTest, seconds: int) -> WriteTestResult:
                 return result
             session.query(f"SET statement_timeout = {seconds * 1000}")
             [written] = session.query(
-                f"INSERT INTO quorate.probe (id, token, at) VALUES (1, '{test['token']}', now())"
+                f"INSERT INTO quorate.probe (id, token, at) VALUES ({row}, '{test['token']}', now())"
                 " ON CONFLICT (id) DO UPDATE SET token = excluded.token, at = excluded.at RETURNING at"
             )
         except socket.timeout:
@@ -309,7 +315,7 @@ def test_write(test: WriteTest, seconds: int) -> WriteTestResult:
                 session.deadline = time.monotonic() + seconds
                 result["replica"] = session.identify()[0]
                 # Another run may have overwritten the row. A replica that has the later row has replayed this one too.
-                result["seen"] = session.query(f"SELECT at >= '{written}' FROM quorate.probe WHERE id = 1") == ["t"]
+                result["seen"] = session.query(f"SELECT at >= '{written}' FROM quorate.probe WHERE id = {row}") == ["t"]
         except OSError as error:
             result["read_error"] = error.strerror or str(error)
             break

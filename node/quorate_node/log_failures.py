@@ -24,6 +24,7 @@ KILLED = re.compile(r"\S+ Main process exited, code=(?:killed|dumped)")
 SYSTEMD_ERROR = re.compile(r"Dependency failed for |\S+ (?:Failed to (?!kill)|\S+ operation timed out|(?:Main|Control) process exited)")
 
 PATRONI_HEADER = re.compile(r"^\S+ [\d:]+,\d+ (?=[A-Z]+: )")
+PGBOUNCER_LINE = re.compile(r"\S+ [\d:.]+ \S+ \[\d+\] (LOG|WARNING|ERROR|FATAL) (.*)")
 EXCEPTION = re.compile(r"[\w.]+(?:Error|Exception|Failed)\b")
 # etcd logs the reason for which it stops itself as a warning.
 FATAL = re.compile(rf"(?:CRITICAL|fatal|panic|fatal error|warn: server error): |\[ALERT\]|\S+ Failed at step |{EXCEPTION.pattern}")
@@ -89,13 +90,16 @@ def failure(service: str, kind: str, entry: Entry, default: str = "unknown") -> 
 
 
 def without_header(text: str) -> str:
-    """Returns a line of Patroni without its time, and one of etcd without its JSON."""
+    """Returns a line of Patroni or PgBouncer without its time, and one of etcd without its JSON."""
     if text.startswith('{"level"'):
         try:
             fields = json.loads(text)
         except ValueError:
             return ""
         return ": ".join(str(fields[name]) for name in ("level", "msg", "error") if name in fields)
+    if pgbouncer := PGBOUNCER_LINE.match(text):
+        level = "info" if pgbouncer[1] == "LOG" else pgbouncer[1].lower()
+        return f"{level}: {pgbouncer[2]}"
     return PATRONI_HEADER.sub("", text)
 
 

@@ -4,6 +4,7 @@
     task                            perform one backup or restore request of quorate
     backup SETTINGS... COMMAND...   the commands of /usr/local/sbin/quorate-backup
     slots DATA SOCKET [VERSION]     maintain the replication slots (quorate-slots.service)
+    reload-pgbouncer SERVICE        reload a PgBouncer process (the ExecReload of its unit)
 """
 
 from __future__ import annotations
@@ -33,5 +34,9 @@ def main(arguments: list[str]) -> int:
         from . import slots
 
         slots.main(*rest)
+    elif subcommand == "reload-pgbouncer":
+        from . import pgbouncer_control
+
+        return pgbouncer_control.reload(*rest)
     print(__doc__, file=sys.stderr)
     return 2

@@ -70,13 +70,15 @@ class Recording:
             "ended_ms": now_ms() + LIMIT_SECONDS * 1000,
             "writes": [],
             "reads": [],
+            "pooled_writes": [],
+            "pooled_errors": [],
             "commits": [],
             "server": [],
             "member": [],
             "routes": [],
             "vip": [],
         }
-        # The first and the last time of the current series of successes, for "write" and "read".
+        # The first and the last time of the current series of successes, for "write", "read" and "pooled".
         self.series: dict[str, tuple[int, int]] = {}
         # The last error of each session.
         self.errors: dict[str, str] = {}
@@ -148,13 +150,17 @@ class Recording:
         if kind == "failed":
             self.series.pop(first, None)
             self.errors[first] = second
+            if first == "pooled":
+                self.samples["pooled_errors"].append(now_ms())
         elif kind == "server":
             note_change(self.samples["server"], first, second)
         elif kind == "commit":
             self.samples["commits"].append((first, second))
-        elif kind in ("write", "read"):
+        elif kind in ("write", "read", "pooled"):
             if kind == "write":
                 self.samples["writes"].append((first, second))
+            elif kind == "pooled":
+                self.samples["pooled_writes"].append((first, second))
             else:
                 self.samples["reads"].append(first)
             since, last = self.series.get(kind, (first, first))
@@ -168,6 +174,8 @@ class Recording:
         self.check()
         now, client, server = now_ms(), self.sources["client"], self.samples["server"]
         wanted = [] if client is None else ["write"] if client["replica_port"] is None else ["write", "read"]
+        if client and client.get("pooled_port"):
+            wanted.append("pooled")
         current = {name: times for name in wanted if (times := self.series.get(name)) and now - times[1] <= STALL_MS}
         failing = [name for name in wanted if name not in current]
         serving = None

@@ -143,13 +143,15 @@ def start_client(driver: Any, client: MeasureClient) -> list[Session]:
     settings: dict[str, object] = {**TCP_SETTINGS, **login, "sslcert": client["certificate"], "sslkey": client["certificate"]}
     writer = Session(driver, "write", {**settings, "port": client["primary_port"]}, WRITE_SECONDS)
     reader = Session(driver, "read", {**settings, "port": client["replica_port"]}, READ_SECONDS)
+    # PgBouncer rejects the parameter `options`.
+    pooled = Session(driver, "pooled", {**settings, "port": client.get("pooled_port"), "options": None}, WRITE_SECONDS)
     numbers = itertools.count()
 
-    def write() -> None:
+    def write(session: Session) -> None:
         # A number is never used again, because a failed write may have been committed.
         number = next(numbers)
-        if writer.execute(INSERT.format(client["first_id"] + number)) is not None:
-            report("write", now_ms(), number)
+        if session.execute(INSERT.format(client["first_id"] + number)) is not None:
+            report(session.name, now_ms(), number)
 
     def read() -> None:
         if reader.execute("SELECT max(id) FROM quorate.probe") is not None:
@@ -157,10 +159,12 @@ def start_client(driver: Any, client: MeasureClient) -> list[Session]:
         # An open session survives the promotion of its standby, while the replica port may have no server for new ones.
         reader.close()
 
-    repeat(write, WRITE_PAUSE)
+    repeat(lambda: write(writer), WRITE_PAUSE)
+    if client.get("pooled_port"):
+        repeat(lambda: write(pooled), WRITE_PAUSE)
     if client["replica_port"] is not None:
         repeat(read, READ_PAUSE)
-    return [writer, reader]
+    return [writer, reader, pooled]
 
 
 def start_database(driver: Any, database: MeasureDatabase) -> list[Session]:

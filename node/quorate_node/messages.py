@@ -162,7 +162,14 @@ class SetAsideQuery(TypedDict):
     etcd_directory: str
 
 
+class PoolerQuery(TypedDict):
+    service: str
+    login_user: Optional[str]
+
+
 class OptionalProbeQueries(TypedDict, total=False):
+    poolers: list[PoolerQuery]
+    pooled_write_test: WriteTest
     set_aside: SetAsideQuery
 
 
@@ -436,6 +443,41 @@ class HoldLeader(TypedDict):
 HaproxyOperation = Union[ReloadStep, FollowLeader, HoldLeader]
 
 
+class PoolerStep(TypedDict):
+    kind: Literal["list_busy_servers", "renew"]
+
+
+class PausePools(TypedDict):
+    kind: Literal["pause"]
+    seconds: int
+    timer_seconds: int
+
+
+class DrainServer(TypedDict):
+    kind: Literal["drain"]
+    server: str
+    has_fallback: bool
+    seconds: int
+    timer_seconds: int
+
+
+class ResumePools(TypedDict):
+    kind: Literal["resume"]
+    server: Optional[str]
+    seconds: int
+
+
+class VerifyPooler(TypedDict):
+    kind: Literal["verify"]
+    user: str
+    seconds: int
+
+
+class PoolerRequest(TypedDict):
+    service: str
+    operation: Union[PoolerStep, PausePools, DrainServer, ResumePools, VerifyPooler]
+
+
 class Execute(TypedDict):
     kind: Literal["execute"]
     script: str
@@ -536,7 +578,11 @@ class JobStatus(TypedDict):
 # The recording of a failure drill.
 
 
-class MeasureClient(TypedDict):
+class OptionalMeasurePorts(TypedDict, total=False):
+    pooled_port: int
+
+
+class MeasureClient(OptionalMeasurePorts):
     hosts: list[str]
     primary_port: int
     replica_port: Optional[int]
@@ -587,6 +633,8 @@ class Samples(TypedDict):
     ended_ms: int
     writes: list[tuple[int, int]]
     reads: list[int]
+    pooled_writes: list[tuple[int, int]]
+    pooled_errors: list[int]
     commits: list[tuple[int, int]]
     server: list[tuple[int, SampledServer]]
     member: list[tuple[int, SampledMember]]
@@ -616,6 +664,7 @@ class Request(TypedDict, total=False):
     patroni: PatroniRequest
     etcd: EtcdRequest
     haproxy: HaproxyOperation
+    pgbouncer: PoolerRequest
     postgresql: PostgresqlRequest
     systemd: SystemdRequest
 

@@ -1,4 +1,4 @@
-"""The health queries. They run in parallel, and change nothing but one row of the probe table.
+"""The health queries. They run in parallel, and change nothing but their rows of the probe table.
 
 Each query yields `{"ok": value}` or `{"error": text}`: a service that does not respond is never reported as empty.
 """
@@ -34,6 +34,9 @@ CURRENT_GENERATION = "/var/lib/quorate/generations/current"
 
 # `backup/access.py` maintains this file.
 REPOSITORY_SUSPECT = "/var/lib/pgbackrest/repository-suspect"
+
+# The direct test write has row 1 of the probe table, and the writer of a switchover has row 2.
+POOLED_TEST_ROW = 3
 
 PATRONI_CONFIGURATION = "/etc/patroni/patroni.yml"
 
@@ -178,6 +181,8 @@ class Probe:
             queries["haproxy"] = Haproxy(sockets["admin_socket"], seconds).stat
             queries["haproxy_processes"] = Haproxy(sockets["master_socket"], seconds).processes
             queries["haproxy_watcher"] = Haproxy(sockets["master_socket"], seconds).has_watcher
+        for pooler in request.get("poolers", []):
+            queries[pooler["service"]] = partial(run_check, "pgbouncer", pooler, seconds)
         if vip := request["vip"]:
             queries["vip"] = lambda: network.is_local(vip)
         queries["disks"] = lambda: disks(request["data_directories"])
@@ -190,6 +195,8 @@ class Probe:
             from .client import test_write
 
             queries["sql"] = lambda: test_write(test, seconds)
+            if pooled_test := request.get("pooled_write_test"):
+                queries["pooled_sql"] = lambda: test_write(pooled_test, seconds, POOLED_TEST_ROW)
         if database := request["database"]:
             from .postgresql import runs_as_primary
 

@@ -27,7 +27,7 @@ PATRONI_CONFIGURATION = "/etc/patroni/patroni.yml"
 # The mount points of systemd's cgroup hierarchy: unified, hybrid and legacy.
 CGROUP_ROOTS = ("/sys/fs/cgroup", "/sys/fs/cgroup/unified", "/sys/fs/cgroup/systemd")
 
-DAEMON_PROGRAMS = ("etcd", "haproxy", "keepalived", "patroni", "postgres")
+DAEMON_PROGRAMS = ("etcd", "haproxy", "keepalived", "patroni", "pgbouncer", "postgres")
 
 # Patroni's unit also has a process for each session of PostgreSQL, so only the first ones are checked.
 PROCESSES_PER_UNIT = 64

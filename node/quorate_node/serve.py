@@ -73,6 +73,10 @@ def dispatch(request: Request, seconds: int) -> Response:
         from . import haproxy_control
 
         return haproxy_control.perform(request["haproxy"])
+    if "pgbouncer" in request:
+        from . import pgbouncer_control
+
+        return pgbouncer_control.perform(request["pgbouncer"])
     try:
         if "state" in request:
             from . import state

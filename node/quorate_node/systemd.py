@@ -57,6 +57,20 @@ def start_timer(name: str, after_seconds: int, command: list[str]) -> None:
     process.run(["systemd-run", "--quiet", "--collect", f"--unit={name}", f"--on-active={after_seconds}", *command], 30)
 
 
+def has_timer(name: str) -> bool:
+    """Returns whether a timer of `start_timer` is waiting. systemd removes it when it has elapsed."""
+    return os.path.lexists(f"/run/systemd/units/invocation:{name}.timer")
+
+
+def restart_timer(name: str) -> bool:
+    """Lets a waiting timer count from now, without a moment in which it is stopped. Returns whether there is one."""
+    if has_timer(name):
+        with contextlib.suppress(process.ExitError):  # It may have just elapsed.
+            process.run(["systemctl", "restart", f"{name}.timer"], 30)
+            return True
+    return False
+
+
 def perform(request: SystemdRequest, seconds: int) -> None:
     unit, action = request["unit"], request["action"]
     timer = f"quorate-again-{unit.rpartition('.')[0]}"

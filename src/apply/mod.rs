@@ -22,6 +22,7 @@ pub(crate) mod other_runs;
 mod packages_error;
 mod phases;
 pub(crate) mod poll;
+pub(crate) mod pooler;
 pub(crate) mod record;
 pub(crate) mod rollout;
 pub(crate) mod run;

@@ -47,13 +47,14 @@ pub(crate) struct Approval {
 }
 
 /// The advisory checks, and one that only the operator can decide. Other checks that protect data, addresses or the quorum cannot be ignored.
-const IGNORABLE: [&str; 16] = [
+const IGNORABLE: [&str; 17] = [
     "memory.shared_buffers",
     "disk.space",
     "clock.offset",
     "data.others",
     "host.fapolicyd",
     "package.available",
+    "change.transaction",
     "change.lag",
     "change.slot_sync",
     "change.collation",

@@ -101,7 +101,7 @@ pub(crate) fn run_with_fields(
         let mut fleet = input.connect(context).await?;
         let approve =
             async |observation: &Observation| ask(context, &request.operation, request.yes, &run, observation).await;
-        let outcome = apply::operate(&run, &mut fleet, events, &request.operation, approve).await;
+        let outcome = Box::pin(apply::operate(&run, &mut fleet, events, &request.operation, approve)).await;
         fleet.close().await;
         outcome
             .map_err(|error| failed(context, request.words, Some(&request.operation), error).redacted(&input.secrets))

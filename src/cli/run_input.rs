@@ -117,7 +117,7 @@ impl RunInput {
             let fleet = self.skip.fleet(&self.cluster).await?;
             context.compare_inventory(&fleet).await;
             let (events, _received) = Events::channel();
-            let observation = apply::preview(&self.run_context(), &fleet, &events, VipWrite::Untested).await;
+            let observation = Box::pin(apply::preview(&self.run_context(), &fleet, &events, VipWrite::Untested)).await;
             fleet.close().await;
             observation.map_err(Failure::from)
         })

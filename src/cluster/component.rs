@@ -23,6 +23,10 @@ words! {
         Patroni = "patroni",
         /// Routes clients to the leader and the replicas.
         Haproxy = "haproxy",
+        /// Pools the connections to the leader.
+        PgbouncerRw = "pgbouncer-rw",
+        /// Pools the connections to the replicas.
+        PgbouncerRo = "pgbouncer-ro",
         /// Assigns the VIP to one node.
         Keepalived = "keepalived",
         /// The backup tool. It comes last, so that a failed backup does not delay the cluster's start.
@@ -34,6 +38,16 @@ impl ComponentName {
     /// Returns whether this is a firewall. Firewalls are changed first in a new cluster, and last in a running one.
     pub const fn is_firewall(self) -> bool {
         matches!(self, Self::Firewalld | Self::Ufw | Self::Nftables)
+    }
+
+    /// Returns whether this is one of the two PgBouncer processes.
+    pub const fn is_pooler(self) -> bool {
+        matches!(self, Self::PgbouncerRw | Self::PgbouncerRo)
+    }
+
+    /// Returns the name of its program and of its section in the inventory. The two PgBouncer processes share one.
+    pub const fn program(self) -> &'static str {
+        if self.is_pooler() { "pgbouncer" } else { self.as_str() }
     }
 
     /// Returns the components that run in a unit of their own name, which a package may also provide.
@@ -48,6 +62,8 @@ impl ComponentName {
             Self::Patroni => "Patroni",
             Self::Pgbackrest => "pgBackRest",
             Self::Haproxy => "HAProxy",
+            Self::PgbouncerRw => "PgBouncer (rw)",
+            Self::PgbouncerRo => "PgBouncer (ro)",
             _ => self.as_str(),
         }
     }
@@ -173,7 +189,7 @@ impl ComponentName {
             Self::Firewalld | Self::Ufw | Self::Nftables => None,
             Self::Etcd => Some(NodeRole::Voter),
             Self::Postgresql | Self::Patroni | Self::Pgbackrest => Some(NodeRole::Database),
-            Self::Haproxy => Some(NodeRole::Proxy),
+            Self::Haproxy | Self::PgbouncerRw | Self::PgbouncerRo => Some(NodeRole::Proxy),
             Self::Keepalived => Some(NodeRole::VipCandidate),
         }
     }

@@ -2,7 +2,7 @@
 
 use std::net::{IpAddr, SocketAddr};
 
-use super::{Cluster, ComponentName, Node, Tls};
+use super::{Cluster, ComponentName, Node, Pooler, Tls};
 use crate::message::{Phrase, phrase};
 
 /// The folder of PostgreSQL's socket.
@@ -36,13 +36,17 @@ pub enum Endpoint {
     Replicas,
     /// HAProxy's statistics.
     Statistics,
+    /// PgBouncer's port for the leader.
+    PooledPrimary,
+    /// PgBouncer's port for the replicas.
+    PooledReplicas,
 }
 
 impl Endpoint {
     /// Where root of a node asks the node's own etcd without a certificate, once others need one.
     pub const ETCD_SOCKET: &str = "/run/etcd/client.sock";
 
-    /// All of them.
+    /// The ports that every cluster has. [`Cluster::endpoints`] adds those of PgBouncer.
     pub const ALL: [Self; 7] = [
         Self::EtcdClient,
         Self::EtcdPeer,
@@ -62,6 +66,8 @@ impl Endpoint {
             Self::EtcdClient | Self::EtcdPeer => ComponentName::Etcd,
             Self::Postgresql | Self::Patroni => ComponentName::Patroni,
             Self::Primary | Self::Replicas | Self::Statistics => ComponentName::Haproxy,
+            Self::PooledPrimary => ComponentName::PgbouncerRw,
+            Self::PooledReplicas => ComponentName::PgbouncerRo,
         }
     }
 
@@ -75,6 +81,8 @@ impl Endpoint {
             Self::Primary => "haproxy.primary_port",
             Self::Replicas => "haproxy.replica_port",
             Self::Statistics => "haproxy.stats_port",
+            Self::PooledPrimary => "pgbouncer.primary_port",
+            Self::PooledReplicas => "pgbouncer.replica_port",
         }
     }
 
@@ -88,6 +96,8 @@ impl Endpoint {
             Self::Primary => phrase!("the HAProxy primary port"),
             Self::Replicas => phrase!("the HAProxy replica port"),
             Self::Statistics => phrase!("the HAProxy statistics port"),
+            Self::PooledPrimary => phrase!("the PgBouncer primary port"),
+            Self::PooledReplicas => phrase!("the PgBouncer replica port"),
         }
     }
 }
@@ -106,9 +116,14 @@ pub struct ServicePort {
 }
 
 impl Cluster {
-    /// Returns the ports of all services: those of [`Endpoint::ALL`], and then the health endpoint and the metrics ports if they are enabled.
+    /// Returns the endpoints that this cluster has.
+    pub fn endpoints(&self) -> impl Iterator<Item = Endpoint> {
+        Endpoint::ALL.into_iter().chain(self.poolers().map(Pooler::endpoint))
+    }
+
+    /// Returns the ports of all services: those of [`Cluster::endpoints`], and then the health endpoint and the metrics ports if they are enabled.
     pub fn service_ports(&self) -> Vec<ServicePort> {
-        let endpoints = Endpoint::ALL.map(|endpoint| ServicePort {
+        let endpoints = self.endpoints().map(|endpoint| ServicePort {
             endpoint: Some(endpoint),
             key: endpoint.key(),
             number: self.port(endpoint),
@@ -120,7 +135,7 @@ impl Cluster {
             number,
             component: ComponentName::Haproxy,
         });
-        endpoints.into_iter().chain(health).chain(self.dedicated_metrics_ports()).collect()
+        endpoints.chain(health).chain(self.dedicated_metrics_ports()).collect()
     }
 
     /// Returns the port of a service.
@@ -133,6 +148,8 @@ impl Cluster {
             Endpoint::Primary => self.haproxy.primary_port,
             Endpoint::Replicas => self.haproxy.replica_port,
             Endpoint::Statistics => self.haproxy.stats_port,
+            Endpoint::PooledPrimary => self.pgbouncer.primary_port,
+            Endpoint::PooledReplicas => self.pgbouncer.replica_port,
         }
     }
 

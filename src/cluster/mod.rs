@@ -21,6 +21,7 @@ mod locale;
 mod monitoring;
 mod name;
 mod network;
+mod pooler;
 mod postgresql;
 mod predefined_roles;
 pub mod quantity;
@@ -51,6 +52,7 @@ pub use locale::{Encoding, Locale, LocaleName, LocaleProvider};
 pub use monitoring::Monitoring;
 pub use name::{ClusterName, Identifier, Interface, InvalidName, Namespace, NodeName, ObjectName};
 pub use network::{Firewall, FirewallMode, Renewal, SERVER_CERTIFICATE, Tls, TlsOrigin, Vip};
+pub use pooler::{POOLER_AUTH_DATABASE, POOLER_ROLE, Pgbouncer, PoolMode, PooledDatabase, Pooler};
 pub use postgresql::{
     COMMAND_PARAMETERS, Database, MAX_REPLICATION_SLOTS, PROBE_ROLE, PackageSource, ParameterValue, Postgresql,
     REPLICATION_ROLE, REWIND_ROLE, Role, SUPERUSER, elements,

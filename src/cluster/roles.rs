@@ -10,7 +10,7 @@ impl Node {
 
     /// Returns whether a component belongs on the node.
     pub fn runs(&self, component: ComponentName) -> bool {
-        component.role().is_none_or(|role| self.has_role(role))
+        component.role().is_none_or(|role| self.has_role(role)) && (self.has_pooler || !component.is_pooler())
     }
 }
 

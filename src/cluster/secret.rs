@@ -68,6 +68,8 @@ pub enum SecretName {
     NextCertificates,
     /// Patroni's password in the DCS. It follows from [`Self::Certificates`], and is read from nowhere.
     Dcs,
+    /// The password of PgBouncer's role. It is derived from [`Self::Superuser`] and [`Self::Probe`], and changes with either of them.
+    Pooler,
     /// The password of a role that the inventory creates.
     Role(String),
     /// What backups are encrypted with, where any are made.
@@ -99,6 +101,11 @@ impl SecretName {
         Self::BUILT_IN.into_iter().chain([Self::Backup, Self::BackupLogin, Self::BackupKey, Self::Sudo])
     }
 
+    /// Returns whether the secret is computed from other secrets instead of being stored.
+    pub const fn is_derived(&self) -> bool {
+        matches!(self, Self::Dcs | Self::Pooler)
+    }
+
     /// The key under which the secrets file keeps it.
     pub fn key(&self) -> String {
         match self {
@@ -112,6 +119,7 @@ impl SecretName {
             Self::FormerCertificates => "certificates_former".to_owned(),
             Self::NextCertificates => "certificates_next".to_owned(),
             Self::Dcs => "dcs".to_owned(),
+            Self::Pooler => "pooler".to_owned(),
             Self::Role(name) => format!("role_{name}"),
             Self::Backup => "backup_passphrase".to_owned(),
             Self::BackupLogin => "backup_login".to_owned(),
@@ -163,7 +171,15 @@ impl Secrets {
                 .unwrap_or_else(|| super::sha256(format!("quorate dcs password {}", secret.expose()).as_bytes()));
             self.0.insert(SecretName::Dcs, Secret::new(password));
         }
+        let affects_pooler = matches!(name, SecretName::Superuser | SecretName::Probe);
         self.0.insert(name, secret);
+        // With two inputs, a proxy's copy does not help an attacker to guess a weak password of the superuser.
+        if affects_pooler
+            && let Some((superuser, probe)) = self.get(&SecretName::Superuser).zip(self.get(&SecretName::Probe))
+        {
+            let seed = format!("quorate pooler password\0{}\0{}", superuser.expose(), probe.expose());
+            self.0.insert(SecretName::Pooler, Secret::new(super::sha256(seed.as_bytes())));
+        }
         self.1.take();
     }
 

@@ -57,6 +57,8 @@ pub struct Cluster {
     pub patroni: Patroni,
     /// HAProxy.
     pub haproxy: Haproxy,
+    /// PgBouncer.
+    pub pgbouncer: super::Pgbouncer,
     /// keepalived.
     pub keepalived: Keepalived,
     /// Where backups go, if any are made.
@@ -157,6 +159,8 @@ pub struct Node {
     pub dns_name: Option<String>,
     /// Its roles. There is at least one.
     pub roles: BTreeSet<NodeRole>,
+    /// Whether it is a proxy of a cluster with PgBouncer.
+    pub has_pooler: bool,
     /// How the operator reaches it.
     pub ssh: Ssh,
     /// The interface that carries the VIP; by default the one that routes to it.

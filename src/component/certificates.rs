@@ -43,6 +43,8 @@ words! {
         EtcdRoot = "etcd-root",
         /// PostgreSQL, which clients reach through the entry address, and Patroni's REST API.
         Postgresql = "postgresql",
+        /// PgBouncer, which clients reach through the entry address.
+        Pgbouncer = "pgbouncer",
     }
 }
 
@@ -54,6 +56,7 @@ impl Purpose {
             Self::EtcdClient => "/etc/patroni/tls/etcd.pem",
             Self::EtcdRoot => "/etc/etcd/tls/root.pem",
             Self::Postgresql => "/etc/patroni/tls/postgresql.pem",
+            Self::Pgbouncer => "/etc/pgbouncer-rw/pgbouncer.pem",
         }
     }
 
@@ -67,7 +70,7 @@ impl Purpose {
         match self {
             Self::Etcd => vec![server, client],
             Self::EtcdClient | Self::EtcdRoot => vec![client],
-            Self::Postgresql => vec![server],
+            Self::Postgresql | Self::Pgbouncer => vec![server],
         }
     }
 }
@@ -149,7 +152,7 @@ fn subject<'a>(cluster: &'a Cluster, node: &'a Node, purpose: Purpose) -> (Vec<&
     let mut addresses = vec![node.address, Ipv4Addr::LOCALHOST.into()];
     let mut names = vec![node.name.as_str(), "localhost"];
     add_missing(&mut names, node.dns_name.as_deref());
-    if purpose == Purpose::Postgresql {
+    if matches!(purpose, Purpose::Postgresql | Purpose::Pgbouncer) {
         let (entry_names, entry_addresses) = entry(cluster);
         names.extend(entry_names.into_iter().filter(|name| Some(*name) != node.dns_name.as_deref()));
         addresses.extend(entry_addresses.into_iter().filter(|address| *address != node.address));

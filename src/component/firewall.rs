@@ -29,7 +29,7 @@ pub(super) struct Openings<'a> {
     pub(super) allow_from: &'a [String],
     /// The ports of etcd, Patroni and PostgreSQL on this node.
     pub(super) ports: Vec<u16>,
-    /// HAProxy's ports on this node, including the health endpoint.
+    /// The ports of HAProxy and PgBouncer on this node, including the health endpoint.
     pub(super) client_ports: Vec<u16>,
     /// Whether this node receives VRRP advertisements.
     pub(super) vrrp: bool,

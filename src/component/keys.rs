@@ -99,7 +99,7 @@ fn keys(path: &str, text: &str) -> BTreeMap<String, Vec<String>> {
     let pairs = match path.rsplit_once('.').map(|(_, ending)| ending) {
         Some("env") => environment(text),
         Some("yml") => yaml(text),
-        Some("service") => unit(text),
+        Some("service" | "ini") => unit(text),
         Some("cfg") => sections(text),
         Some("conf") => blocks(text),
         Some("pem") => certificates(text),
@@ -138,7 +138,7 @@ fn environment(text: &str) -> Vec<(String, String)> {
     lines(text).map(|line| line.split_once('=').unwrap_or((line, ""))).map(owned).collect()
 }
 
-/// systemd's `[Section]` and `Key=value`.
+/// `[Section]` and `Key=value`, as in systemd's units and PgBouncer's configuration.
 fn unit(text: &str) -> Vec<(String, String)> {
     let mut section = "";
     let mut pairs = Vec::new();
@@ -147,7 +147,7 @@ fn unit(text: &str) -> Vec<(String, String)> {
             section = line;
         } else {
             let (key, value) = line.split_once('=').unwrap_or((line, ""));
-            pairs.push((format!("{section} {key}"), value.to_owned()));
+            pairs.push((format!("{section} {}", key.trim_end()), value.to_owned()));
         }
     }
     pairs

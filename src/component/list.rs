@@ -5,7 +5,7 @@ use super::releases::Fault;
 use super::rules::Rule;
 use super::traits::{Health, HostChecks, Render, Rollout, ServiceStatus};
 use super::{FindingKind, KeepsRunning, NodeInputs, Template};
-use super::{etcd, firewalld, haproxy, keepalived, nftables, patroni, pgbackrest, postgresql, ufw};
+use super::{etcd, firewalld, haproxy, keepalived, nftables, patroni, pgbackrest, pgbouncer, postgresql, ufw};
 use crate::cluster::{Cluster, ComponentName, Version};
 
 /// A service or firewall that quorate manages on the nodes.
@@ -102,6 +102,8 @@ pub fn of(name: ComponentName) -> &'static Component {
         ComponentName::Postgresql => &postgresql::COMPONENT,
         ComponentName::Patroni => &patroni::COMPONENT,
         ComponentName::Haproxy => &haproxy::COMPONENT,
+        ComponentName::PgbouncerRw => &pgbouncer::PRIMARY,
+        ComponentName::PgbouncerRo => &pgbouncer::REPLICAS,
         ComponentName::Keepalived => &keepalived::COMPONENT,
         ComponentName::Pgbackrest => &pgbackrest::COMPONENT,
     }

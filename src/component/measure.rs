@@ -34,6 +34,7 @@ pub fn measure_client(cluster: &Cluster, secrets: &Secrets, first_id: i64) -> Re
         hosts: cluster.entry_addresses(),
         primary_port: cluster.port(Endpoint::Primary),
         replica_port: (cluster.haproxy.replica_fallback || offered > 1).then(|| cluster.port(Endpoint::Replicas)),
+        pooled_port: cluster.has_pooler().then(|| cluster.port(Endpoint::PooledPrimary)),
         user: PROBE_ROLE.to_owned(),
         password: password.into(),
         certificate: cluster.own_roles_show_certificates().then(|| patroni::CLIENT_CERTIFICATE.to_owned()),

@@ -31,6 +31,7 @@ pub mod node_program;
 pub mod parts;
 pub mod patroni;
 pub mod pgbackrest;
+pub mod pgbouncer;
 pub mod postgresql;
 mod preflight;
 mod probe;

@@ -40,7 +40,7 @@ pub struct Protection<'a> {
 pub fn protection<'a>(node: &NodeInputs, component: ComponentName, opened: &'a [String]) -> Protection<'a> {
     let own_domain = Daemon::of(component)
         .is_some_and(|daemon| node.method(daemon) == InstallMethod::Package && node.platform.has_own_domain(daemon));
-    Protection { component: component.as_str(), systemd: node.platform.systemd_version(), own_domain, opened }
+    Protection { component: component.program(), systemd: node.platform.systemd_version(), own_domain, opened }
 }
 
 /// A component's unit. It lies in `/etc/systemd/system`, where it wins over that of a package.

@@ -4,13 +4,13 @@ use std::collections::BTreeMap;
 
 use super::{checks, etcd, haproxy, nftables, patroni, postgresql};
 use crate::cluster::{
-    Cluster, Endpoint, FirewallMode, Node, NodeRole, PROBE_ROLE, Repository, SecretName, Secrets, Tls,
+    Cluster, Endpoint, FirewallMode, Node, NodeRole, PROBE_ROLE, Pooler, Repository, SecretName, Secrets, Tls,
 };
 use crate::health::{Asked, OfDatabase};
 use crate::platform::POSTGRES_HOMES;
 use crate::protocol::{
-    BackupQuery, EtcdQuery, HaproxyQuery, Login, NetworkTests, PresentedCertificate, ProbeRequest, RepositoryCheck,
-    SetAsideQuery, WriteTest,
+    BackupQuery, EtcdQuery, HaproxyQuery, Login, NetworkTests, PoolerQuery, PresentedCertificate, ProbeRequest,
+    RepositoryCheck, SetAsideQuery, WriteTest,
 };
 
 /// The default timeout of a single query, in seconds.
@@ -26,6 +26,19 @@ pub fn probe_request(cluster: &Cluster, node: &Node, secrets: &Secrets, asked: A
     let storage = if has_database { cluster.postgresql.storage_directories() } else { Vec::new() };
     let checks_certificates = is_full && asked.network && cluster.tls != Tls::Off;
     let token = asked.token.filter(|_| has_database);
+    let write_test = token.zip(secrets.get(&SecretName::Probe)).map(|(token, password)| WriteTest {
+        hosts: cluster.entry_addresses(),
+        primary_port: cluster.port(Endpoint::Primary),
+        replica_port: cluster.port(Endpoint::Replicas),
+        user: PROBE_ROLE.to_owned(),
+        password: password.into(),
+        certificate: cluster.own_roles_show_certificates().then(|| patroni::CLIENT_CERTIFICATE.to_owned()),
+        token: token.to_owned(),
+    });
+    let pooler = |pooler: Pooler| PoolerQuery {
+        service: pooler.component().to_string(),
+        login_user: (asked.login || is_full).then(|| PROBE_ROLE.to_owned()),
+    };
     ProbeRequest {
         seconds: asked.limit.unwrap_or(QUERY_SECONDS),
         etcd: is_voter.then(|| EtcdQuery {
@@ -39,6 +52,7 @@ pub fn probe_request(cluster: &Cluster, node: &Node, secrets: &Secrets, asked: A
             admin_socket: haproxy::SOCKET.to_owned(),
             master_socket: haproxy::MASTER_SOCKET.to_owned(),
         }),
+        poolers: cluster.poolers().filter(|_| node.has_pooler).map(pooler).collect(),
         // A node that has lost the role keepalived in the inventory can hold the VIP until `apply` stops the service.
         vip: cluster.vip().map(|vip| vip.address),
         data_directories: data.flat_map(|data| (data.search_paths)(cluster)).chain(storage).collect(),
@@ -76,15 +90,13 @@ pub fn probe_request(cluster: &Cluster, node: &Node, secrets: &Secrets, asked: A
             tablespaces: cluster.postgresql.tablespace_locations(),
             etcd_directory: etcd::folder(cluster),
         }),
-        write_test: token.zip(secrets.get(&SecretName::Probe)).map(|(token, password)| WriteTest {
-            hosts: cluster.entry_addresses(),
-            primary_port: cluster.port(Endpoint::Primary),
-            replica_port: cluster.port(Endpoint::Replicas),
-            user: PROBE_ROLE.to_owned(),
-            password: password.into(),
-            certificate: cluster.own_roles_show_certificates().then(|| patroni::CLIENT_CERTIFICATE.to_owned()),
-            token: token.to_owned(),
+        pooled_write_test: write_test.clone().filter(|_| cluster.has_pooler()).map(|test| WriteTest {
+            primary_port: cluster.port(Endpoint::PooledPrimary),
+            replica_port: cluster.port(Endpoint::PooledReplicas),
+            certificate: None,
+            ..test
         }),
+        write_test,
     }
 }
 

@@ -36,7 +36,7 @@ pub enum Cost {
 /// Where a change stands.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Place {
-    /// A file, by its path.
+    /// A file, by its path. One `*` in the path matches any text.
     File(&'static str),
     /// Patroni's settings in the DCS.
     Settings,
@@ -176,7 +176,11 @@ pub fn all() -> impl Iterator<Item = &'static Rule> {
 
 /// The row for a key of a file.
 pub fn of_file(path: &str, key: &str) -> Option<&'static Rule> {
-    all().find(|rule| matches!(rule.place, Place::File(file) if file == path) && fits(rule, key))
+    let matches = |pattern: &str| match pattern.split_once('*') {
+        Some((start, end)) => path.strip_prefix(start).is_some_and(|rest| rest.ends_with(end)),
+        None => pattern == path,
+    };
+    all().find(|rule| matches!(rule.place, Place::File(pattern) if matches(pattern)) && fits(rule, key))
 }
 
 /// The row for another version of a component's program.

@@ -46,6 +46,8 @@ pub struct ClusterState {
     pub voters: Voters,
     /// Who holds the VIP, if exactly one says so.
     pub vip_holder: Option<NodeName>,
+    /// The pools of the PgBouncer for the leader, on each proxy where it has responded.
+    pub pools: BTreeMap<NodeName, super::Pools>,
     /// The cluster is paused.
     pub paused: bool,
     /// The DCS is lost and Patroni runs in failsafe mode.

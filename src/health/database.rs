@@ -62,6 +62,8 @@ pub struct Database {
     pub refused: Option<(String, String)>,
     /// The transaction that is open for longest.
     pub oldest: Option<Transaction>,
+    /// The transactions that are older than three seconds, the oldest first. Only a cluster with PgBouncer reports them.
+    pub long_transactions: Vec<Transaction>,
     /// What it knows of its backups, if it was asked.
     pub archive: Archive,
     /// The tablespaces by name, on the primary.
@@ -179,6 +181,10 @@ impl Database {
                 "transaction" => {
                     let seconds = field().parse().unwrap_or(0);
                     database.oldest = Some(Transaction { seconds, pid: field(), role: field() });
+                }
+                "long_transaction" => {
+                    let seconds = field().parse().unwrap_or(0);
+                    database.long_transactions.push(Transaction { seconds, pid: field(), role: field() });
                 }
                 _ => database.archive.add_row(&kind, field),
             }

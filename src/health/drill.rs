@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde::Serialize;
 
 use super::Finding;
-use crate::cluster::{Durability, NodeName, NodeRole, words};
+use crate::cluster::{Cluster, Durability, NodeName, NodeRole, words};
 use crate::message::{Message, msg};
 
 words! {
@@ -14,6 +14,8 @@ words! {
     pub enum Drill {
         /// Stops the HAProxy that serves the entry address.
         StopHaproxy = "stop-haproxy",
+        /// Stops the PgBouncer for writes that serves the entry address.
+        StopPgbouncer = "stop-pgbouncer",
         /// Stops keepalived on the node that holds the VIP.
         StopKeepalived = "stop-keepalived",
         /// Stops Patroni on the leader.
@@ -32,10 +34,16 @@ words! {
 }
 
 impl Drill {
+    /// Returns whether a cluster has the component that this drill stops. Only PgBouncer is left out of `all` without a remark.
+    pub fn applies_to(self, cluster: &Cluster) -> bool {
+        self != Self::StopPgbouncer || cluster.has_pooler()
+    }
+
     /// Describes the drill in one line.
     pub fn title(self) -> Message {
         match self {
             Self::StopHaproxy => msg!("stop HAProxy"),
+            Self::StopPgbouncer => msg!("stop PgBouncer"),
             Self::StopKeepalived => msg!("stop keepalived"),
             Self::StopPatroni => msg!("stop Patroni on the leader"),
             Self::KillPostgresql => msg!("kill PostgreSQL on the leader"),
@@ -112,6 +120,9 @@ pub struct Measurement {
     pub write_outage_ms: u64,
     /// The longest time between two reads on new connections, or `None` if the replica port was not measured.
     pub read_outage_ms: Option<u64>,
+    /// The effect on a second client that writes through PgBouncer, if the cluster has it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub pooled: Option<PooledMeasurement>,
     /// The number of acknowledged rows.
     pub acknowledged_rows: u64,
     /// The number of acknowledged rows that the leader does not have after the drill.
@@ -124,7 +135,23 @@ pub struct Measurement {
     pub timeline: Timeline,
 }
 
+/// The effect of one fault on a client of PgBouncer. Its rows count towards those of the [`Measurement`].
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct PooledMeasurement {
+    /// The longest time between two acknowledged writes.
+    pub write_outage_ms: u64,
+    /// The number of writes and connection attempts that failed after the fault.
+    pub errors: u64,
+    /// The periods in which its writes were acknowledged.
+    pub writes: Vec<Span>,
+}
+
 impl Measurement {
+    /// Returns the longer write outage of the direct client and the pooled one.
+    pub fn longest_write_outage_ms(&self) -> u64 {
+        self.write_outage_ms.max(self.pooled.as_ref().map_or(0, |pooled| pooled.write_outage_ms))
+    }
+
     /// Returns whether no acknowledged row was lost, and there never were two writable nodes.
     pub const fn kept_data(&self) -> bool {
         self.lost_rows == 0 && self.two_writable.is_empty()
@@ -162,7 +189,7 @@ impl DrillResult {
 
     /// Returns whether the write outage was longer than the budget.
     pub fn exceeds(&self, max_outage_ms: Option<u64>) -> bool {
-        max_outage_ms.is_some_and(|budget| self.measurement.write_outage_ms > budget)
+        max_outage_ms.is_some_and(|budget| self.measurement.longest_write_outage_ms() > budget)
     }
 
     /// Returns whether the drill kept the budget, lost no row, never had two writable nodes, and ended with a healthy cluster.

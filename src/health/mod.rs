@@ -13,6 +13,7 @@ mod finding;
 mod guc;
 mod logs;
 mod normalized;
+mod pools;
 mod probe;
 mod replication;
 mod repository;
@@ -38,6 +39,7 @@ pub use database::{Database, DatabaseLocale, Own, Transaction};
 pub use finding::{Finding, Level, Verdict, age, size};
 pub use guc::{Guc, plain, truth};
 pub use logs::*;
+pub use pools::Pools;
 pub use probe::{Claimants, Closed, Http, Probe, QueryResult, Server, Sql, Stat, Unit};
 pub use replication::{Rejoin, RejoinFailure, Replication, SlotClient, SlotState};
 pub use repository::{RepositoryFault, RepositoryFaultKind};
@@ -45,7 +47,9 @@ pub use resources::*;
 pub use runtime::*;
 pub use set_aside::{KeptData, SetAside, SetAsideData, SetAsideKind};
 pub use startup::*;
-pub use status::{Clients, LossEffect, NodeStatus, Role, Route, Routes, Run, Service, ServiceState, Status};
+pub use status::{
+    Clients, LossEffect, NodeStatus, PooledPorts, PoolerLoad, Role, Route, Routes, Run, Service, ServiceState, Status,
+};
 pub use storage::{ExistingTablespace, Storage, StorageContent, StorageDirectory};
 pub use survey::{AddressFault, Disk, Firewalls, Kernel, Listener, Survey};
 pub use verifier::Verifier;

@@ -5,11 +5,12 @@ use std::collections::BTreeMap;
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::{CertificateFault, Database, Disk, Rejoin};
+use super::{CertificateFault, Database, Disk, Pools, Rejoin};
+use crate::cluster::Pooler;
 use crate::message::msg;
 
 /// The result of one health query, or its error.
-#[derive(Debug, Clone, Deserialize, PartialEq)]
+#[derive(Debug, Clone, Deserialize, PartialEq, Eq)]
 #[serde(rename_all = "lowercase")]
 pub enum QueryResult<T> {
     /// The answer.
@@ -85,6 +86,12 @@ pub struct Probe {
     /// Whether `quorate-haproxy-watch` is checking the old HAProxy processes.
     #[serde(default)]
     pub haproxy_watcher: Option<QueryResult<bool>>,
+    /// The PgBouncer process for the leader.
+    #[serde(default, rename = "pgbouncer-rw")]
+    pub primary_pools: Option<QueryResult<Pools>>,
+    /// The PgBouncer process for the replicas.
+    #[serde(default, rename = "pgbouncer-ro")]
+    pub replica_pools: Option<QueryResult<Pools>>,
     /// Whether the host holds the VIP.
     #[serde(default = "not_asked")]
     pub vip: QueryResult<bool>,
@@ -130,6 +137,9 @@ pub struct Probe {
     /// SQL through the entry address, from the host that was asked for it.
     #[serde(default)]
     pub sql: Option<QueryResult<Sql>>,
+    /// The same through PgBouncer.
+    #[serde(default)]
+    pub pooled_sql: Option<QueryResult<Sql>>,
     /// The first fault of the backup repository, if the node checked it.
     #[serde(default)]
     pub repository: Option<QueryResult<Option<super::RepositoryFault>>>,
@@ -163,6 +173,19 @@ impl Probe {
     /// What is not as the probe writes it.
     pub fn parse(output: &[u8]) -> Result<Self, serde_json::Error> {
         serde_json::from_slice(output)
+    }
+
+    /// Returns the result of the query for a PgBouncer process, if the host was asked for it.
+    pub const fn pooler(&self, pooler: Pooler) -> Option<&QueryResult<Pools>> {
+        match pooler {
+            Pooler::Primary => self.primary_pools.as_ref(),
+            Pooler::Replicas => self.replica_pools.as_ref(),
+        }
+    }
+
+    /// Returns the pools of a PgBouncer process that has responded.
+    pub fn pools(&self, pooler: Pooler) -> Option<&Pools> {
+        self.pooler(pooler)?.ok()
     }
 
     /// Returns PostgreSQL's answer to the full query, or else to the shorter one of `status`.

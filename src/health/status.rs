@@ -24,6 +24,9 @@ pub struct Status {
     pub writes: Route,
     /// Where clients that only read are led to.
     pub reads: Route,
+    /// The pooled ports, if the cluster has PgBouncer.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub pooled: Option<PooledPorts>,
     /// Why the leader cannot commit, if a reason is known.
     #[serde(skip)]
     pub blocked_commits: Option<Phrase>,
@@ -118,6 +121,36 @@ pub struct Route {
     pub nodes: Option<Vec<NodeName>>,
     /// Whether an ordinary role could log in through it, and on the write port could also commit. `None` if the test could not tell.
     pub served: Option<bool>,
+}
+
+/// The ports of PgBouncer, and the load of its processes.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct PooledPorts {
+    /// Each entry host with the port for writes, separated by commas.
+    pub writes: String,
+    /// The same for reads.
+    pub reads: String,
+    /// The processes that have responded.
+    pub processes: Vec<PoolerLoad>,
+}
+
+/// The load of one PgBouncer process.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct PoolerLoad {
+    /// The proxy.
+    pub node: NodeName,
+    /// The service.
+    pub service: ComponentName,
+    /// Whether its pools are paused.
+    pub paused: bool,
+    /// The connected clients.
+    pub clients: u64,
+    /// The clients that wait for a server connection.
+    pub waiting: u64,
+    /// How long the first of them has waited.
+    pub longest_wait_ms: u64,
+    /// The connections to PostgreSQL.
+    pub servers: u64,
 }
 
 /// A node in a [`Status`].

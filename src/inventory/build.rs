@@ -11,7 +11,8 @@ use super::value::{Data, NoVip, Take, Value, get, list, read, text};
 use crate::cluster::settings::{Haproxy, Keepalived};
 use crate::cluster::{
     Artifacts, Cluster, ClusterName, DefaultArchiveMode, EntryAddress, Firewall, Node, NodeName, NodeRole, OwnRoles,
-    Pin, PinKind, Pinned, PinnedFile, Preset, Renewal, SecretName, SecretSource, Tags, Timings, TlsOrigin, Vip,
+    Pgbouncer, Pin, PinKind, Pinned, PinnedFile, Preset, Renewal, SecretName, SecretSource, Tags, Timings, TlsOrigin,
+    Vip,
 };
 
 /// The default of `haproxy.health_port` in a cluster without a VIP.
@@ -41,6 +42,11 @@ pub(super) fn cluster(root: &Value, file: &Path) -> Option<Cluster> {
     order_candidates(&mut nodes, &keepalived.order);
     let mut haproxy: Haproxy = read(root, "haproxy")?;
     haproxy.health_port = haproxy.health_port.or(vip.is_none().then_some(HEALTH_PORT));
+    let mut pgbouncer: Pgbouncer = read(root, "pgbouncer")?;
+    pgbouncer.enabled &= get(root, "pgbouncer").is_some();
+    for node in &mut nodes {
+        node.has_pooler = pgbouncer.enabled && node.has_role(NodeRole::Proxy);
+    }
     Some(Cluster {
         name: read(root, "cluster").or_else(|| ClusterName::new("unnamed").ok())?,
         nodes,
@@ -63,6 +69,7 @@ pub(super) fn cluster(root: &Value, file: &Path) -> Option<Cluster> {
         postgresql: read(root, "postgresql")?,
         patroni: read(root, "patroni")?,
         haproxy,
+        pgbouncer,
         keepalived,
         backup: read(root, "backup")?,
         artifacts: artifacts(root)?,

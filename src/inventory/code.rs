@@ -174,9 +174,9 @@ codes! {
     HBA_LINE = 610, phrase!("invalid pg_hba.conf rule"),
         phrase!("Write `host DATABASE USER ADDRESS METHOD [OPTION=VALUE ...]`, or `local DATABASE USER METHOD`. Put a name or value that contains a space or a comma in double quotes. Each option must be valid for the rule's authentication method.");
     BUILT_IN_ROLE = 611, phrase!("reserved role name"),
-        phrase!("quorate creates the roles postgres, replicator, rewind_user and quorate_probe itself. PostgreSQL reserves names that begin with `pg_`, and names such as `public`.");
+        phrase!("quorate creates the roles postgres, replicator, rewind_user and quorate_probe itself, and quorate_pooler for PgBouncer. PostgreSQL reserves names that begin with `pg_`, and names such as `public`.");
     BUILT_IN_DATABASE = 612, phrase!("reserved database name"),
-        phrase!("The databases postgres, template0 and template1 exist in every cluster, and cannot be listed in the inventory.");
+        phrase!("The databases postgres, template0 and template1 exist in every cluster, and cannot be listed in the inventory. PgBouncer reserves the names pgbouncer and quorate_auth.");
     UNKNOWN_OWNER = 613, phrase!("the owner of a database is not in `postgresql.roles`"),
         phrase!("The owner must exist before the database is created. Add the role to `postgresql.roles`.");
     DUPLICATE_ENTRY = 614, phrase!("duplicate list entry"),

@@ -41,6 +41,9 @@ fn add_section(flat: &mut BTreeMap<String, String>, prefix: &str, section: Optio
         let key = format!("{prefix}{}", row.key);
         let written = get(section, row.key);
         match (written.map(|value| &value.data), row.kind) {
+            // A feature that is off has no settings.
+            (_, Kind::Short("enabled", inner))
+                if written.is_none() || field(written, inner, "enabled") == Some(false) => {}
             (Some(Data::Section(_)), Kind::Section(inner) | Kind::Short(_, inner)) => {
                 add_section(flat, &format!("{key}."), written, inner);
             }

@@ -42,6 +42,8 @@ pub struct Hosts {
     pub voters: Vec<(NodeName, Host)>,
     /// Hosts that run only HAProxy and keepalived, instead of the database nodes.
     pub proxies: Vec<(NodeName, Host)>,
+    /// Whether the hosts that run HAProxy also run PgBouncer.
+    pub have_pooler: bool,
 }
 
 impl Hosts {
@@ -109,6 +111,7 @@ pub fn starter(cluster: &ClusterName, hosts: &Hosts, entry: &EntryAddress, login
     [include_str!("starter.yml"), vrrp]
         .concat()
         .replace("{nodes}", &nodes.collect::<String>())
+        .replace("{pgbouncer}", if hosts.have_pooler { "pgbouncer: on" } else { "# pgbouncer: on" })
         .replace("{cluster}", cluster.as_str())
         .replace("{entry}", &template.replace("{value}", &scalar(&value)))
         .replace("{login}", &login.lines())

@@ -26,6 +26,9 @@ firewall: close
 # Clients must use TLS. `allow` also accepts unencrypted connections.
 tls: require
 
+# Pool connections on the ports 6432 and 6433. A switchover then delays these clients instead of disconnecting them.
+{pgbouncer}
+
 # postgresql:
 #   version: 17
 #   parameters:

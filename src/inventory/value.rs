@@ -128,7 +128,7 @@ macro_rules! single {
 single!(bool, i64, String, PathBuf, Repository, IpAddr, Version, Result<HbaRule, Message>);
 single!(Host, NodeRole, NoVip, ReplicaSource, S3Credentials, UriStyle);
 single!(ClusterName, Identifier, Interface, Namespace, NodeName, ObjectName);
-single!(crate::cluster::Encoding, crate::cluster::LocaleProvider);
+single!(crate::cluster::Encoding, crate::cluster::LocaleProvider, crate::cluster::PoolMode);
 single!(
     Arch,
     Daemon,

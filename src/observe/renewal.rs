@@ -3,7 +3,7 @@
 use super::{Observation, ObserveError, RunContext};
 use crate::cluster::{Cluster, ComponentName, NodeName, Renewal, SERVER_CERTIFICATE, Secret, SecretName, Tls};
 use crate::component::certificates::{self, Purpose};
-use crate::component::{self, DesiredNode, File, Inputs, rules};
+use crate::component::{self, DesiredNode, File, Inputs, pgbouncer, rules};
 use crate::message::{Phrase, msg, phrase};
 use crate::plan::Refusal;
 
@@ -119,5 +119,5 @@ pub(super) fn lost_key_refusals(
 
 /// Returns whether a file has a certificate of the cluster's own.
 fn certifies(file: &File) -> bool {
-    file.path != SERVER_CERTIFICATE && file.content.has_certificate()
+    file.path != SERVER_CERTIFICATE && !pgbouncer::is_foreign_certificate(&file.path) && file.content.has_certificate()
 }

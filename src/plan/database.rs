@@ -7,13 +7,15 @@ use serde_json::Value;
 
 use super::need::Needs;
 use super::running::Running;
-use super::{Action, ActionKind, Impact, Origin, PlanInputs, Reason, SettingsChange, Switchover, UnloggedTables};
+use super::{
+    Action, ActionKind, Impact, Origin, PlanInputs, Reason, SettingsChange, Switchover, UnloggedTables, pooler,
+};
 use crate::cluster::{Cluster, ComponentName, Durability, Node, NodeName};
 use crate::component::checks::resources;
 use crate::component::patroni;
 use crate::component::postgresql::{self, ORDERED};
 use crate::health::{ClusterState, Database, Guc};
-use crate::message::{Message, Phrase, ToMessage, msg, phrase};
+use crate::message::{Message, msg};
 
 /// What one member waits for.
 #[derive(Debug, Default)]
@@ -129,8 +131,10 @@ pub(super) fn restarts(
         switchover(cluster, state, leader, None, None, origin)
     } else {
         let kind = ActionKind::RestartDatabase { node: leader.clone(), second_pass: false };
-        Action::new(kind, origin, Impact::RestartLeader)
-            .effect(msg!("writes stop for a few seconds, and all sessions on the leader are terminated"))
+        Action::new(kind, origin, Impact::RestartLeader).effect(pooler::leader_effect(
+            cluster,
+            msg!("writes stop for a few seconds, and all sessions on the leader are terminated"),
+        ))
     };
     actions.push(Action { why: [of_leader.reasons_now(), texts(&of_leader.shrinking)].concat(), ..action });
     let second = replicas.filter(|(_, waits)| !waits.shrinking.is_empty());
@@ -138,8 +142,10 @@ pub(super) fn restarts(
     actions
 }
 
-/// The effect of stopping a replica that no commit waits for.
-pub(super) const REPLICA_STOPS: Phrase = phrase!("sessions on this replica are terminated; writes continue");
+/// Returns the effect of stopping a replica that no commit waits for.
+pub(super) fn replica_stops(cluster: &Cluster) -> Message {
+    pooler::replica_effect(cluster, msg!("sessions on this replica are terminated; writes continue"))
+}
 
 /// Returns the effect of a switchover, with the candidate if it is known.
 fn switchover_effect(candidate: Option<&NodeName>) -> Message {
@@ -172,7 +178,7 @@ pub(super) fn restart_replica(
             ),
         )
     } else {
-        (Impact::RestartReplica, REPLICA_STOPS.to_message())
+        (Impact::RestartReplica, replica_stops(cluster))
     };
     Action::new(ActionKind::RestartDatabase { node: name.clone(), second_pass }, origin, impact).effect(effect)
 }
@@ -194,7 +200,7 @@ pub(super) fn switchover(
         local_slots: Vec::new(),
         unlogged: None,
     };
-    let mut effect = switchover_effect(expected);
+    let mut effect = pooler::leader_effect(cluster, switchover_effect(expected));
     let slots = state.databases.get(leader).map(|database| postgresql::local_slots(cluster, database));
     if let Some(slots) = slots.filter(|slots| !slots.is_empty()) {
         let note = msg!(

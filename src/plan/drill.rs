@@ -58,7 +58,9 @@ impl PlannedDrill {
     pub fn has_reacted(&self, cluster: &Cluster, state: &ClusterState) -> bool {
         let moved = |holder: Option<&NodeName>| holder.is_some_and(|holder| *holder != self.node);
         match self.drill {
-            Drill::StopHaproxy | Drill::StopKeepalived => cluster.vip().is_none() || moved(state.vip_holder.as_ref()),
+            Drill::StopHaproxy | Drill::StopPgbouncer | Drill::StopKeepalived => {
+                cluster.vip().is_none() || moved(state.vip_holder.as_ref())
+            }
             Drill::StopPatroni | Drill::IsolateLeader | Drill::Switchover => moved(state.leader.as_ref()),
             Drill::StopEtcdLeader => moved(state.voters.leader.as_ref()),
             // No role has to move, so only the client shows whether the cluster has recovered.
@@ -96,16 +98,17 @@ const fn may_promote(drill: Drill) -> bool {
 /// Describes the effect of a drill, whichever node it hits.
 fn effect(cluster: &Cluster, drill: Drill) -> Message {
     match drill {
-        Drill::StopHaproxy if cluster.vip().is_none() => {
+        Drill::StopHaproxy | Drill::StopPgbouncer if cluster.vip().is_none() => {
             msg!("the sessions through this proxy are closed, and their clients reconnect through another one")
         }
-        Drill::StopHaproxy | Drill::StopKeepalived => {
+        Drill::StopHaproxy | Drill::StopPgbouncer | Drill::StopKeepalived => {
             msg!("all sessions through the VIP are closed, and clients cannot connect until another node holds it")
         }
         Drill::StopPatroni | Drill::Switchover => {
-            msg!(
+            let effect = msg!(
                 "writes stop for a few seconds while a standby is promoted, and sessions on the old leader are terminated"
-            )
+            );
+            if drill == Drill::Switchover { super::pooler::leader_effect(cluster, effect) } else { effect }
         }
         Drill::KillPostgresql => msg!(
             "all sessions on the leader are terminated, and writes stop until crash recovery ends or, after {seconds} s, a standby is promoted",
@@ -143,9 +146,12 @@ impl<'a> Tolerance<'a> {
     fn targets(&self) -> Vec<&'a NodeName> {
         let (cluster, state) = (self.cluster, self.state);
         match self.drill {
+            drill if !drill.applies_to(cluster) => Vec::new(),
             // Clients try the proxies in the order of the inventory.
-            Drill::StopHaproxy if cluster.vip().is_none() => cluster.proxies().take(1).map(|node| &node.name).collect(),
-            Drill::StopHaproxy | Drill::StopKeepalived => state.vip_holder.iter().collect(),
+            Drill::StopHaproxy | Drill::StopPgbouncer if cluster.vip().is_none() => {
+                cluster.proxies().take(1).map(|node| &node.name).collect()
+            }
+            Drill::StopHaproxy | Drill::StopPgbouncer | Drill::StopKeepalived => state.vip_holder.iter().collect(),
             Drill::StopPatroni | Drill::KillPostgresql | Drill::IsolateLeader | Drill::Switchover => vec![self.leader],
             Drill::StopEtcdLeader => state.voters.leader.iter().collect(),
             Drill::IsolateStandby => {
@@ -160,6 +166,7 @@ impl<'a> Tolerance<'a> {
         let (id, text) = match self.drill {
             Drill::StopEtcdLeader => ("change.quorum", msg!("the leader of etcd is unknown")),
             Drill::IsolateStandby => ("change.candidate", msg!("no standby is streaming")),
+            drill if !drill.applies_to(self.cluster) => ("change.refused", msg!("the cluster has no PgBouncer")),
             _ if self.cluster.vip().is_none() => ("change.refused", msg!("the cluster has no VIP")),
             _ => ("change.refused", msg!("the holder of the VIP is unknown")),
         };
@@ -170,7 +177,8 @@ impl<'a> Tolerance<'a> {
     fn refusal(&self, node: &NodeName) -> Option<Finding> {
         let isolates = matches!(self.drill, Drill::IsolateLeader | Drill::IsolateStandby);
         let loses_voter = isolates || self.drill == Drill::StopEtcdLeader;
-        let loses_proxy = isolates || matches!(self.drill, Drill::StopHaproxy | Drill::StopKeepalived);
+        let loses_proxy =
+            isolates || matches!(self.drill, Drill::StopHaproxy | Drill::StopPgbouncer | Drill::StopKeepalived);
         let quorum = self.no_quorum(node).filter(|_| loses_voter);
         let entry = self.no_entry(node).filter(|_| loses_proxy);
         quorum.or(entry).or_else(|| self.no_successor()).or_else(|| self.blocked_commits(node))

@@ -22,6 +22,7 @@ mod need;
 mod operation;
 mod patch;
 mod phases;
+mod pooler;
 mod preflight;
 mod protection;
 mod queries;

@@ -308,7 +308,7 @@ fn leave(cluster: &Cluster, name: &NodeName, cluster_state: &ClusterState) -> Ac
     } else if cluster.vip().is_none() && cluster.has_role(name, NodeRole::Proxy) {
         action(Impact::Switchover).effect(shape::PROXY_STOPS.to_message())
     } else if cluster_state.streaming.contains(name) {
-        action(Impact::RestartReplica).effect(database::REPLICA_STOPS.to_message())
+        action(Impact::RestartReplica).effect(database::replica_stops(cluster))
     } else {
         action(Impact::None)
     };
@@ -350,6 +350,6 @@ fn stop_replica(cluster: &Cluster, state: &ClusterState, kind: ActionKind, node:
         requested(kind, Impact::Outage)
             .effect(msg!("writes block until another standby is streaming, because synchronous replication is strict"))
     } else {
-        requested(kind, Impact::RestartReplica).effect(database::REPLICA_STOPS.to_message())
+        requested(kind, Impact::RestartReplica).effect(database::replica_stops(cluster))
     }
 }

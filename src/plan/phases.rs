@@ -5,7 +5,7 @@
 
 use super::{Action, ActionKind, PlanInputs, SettingsChange, Verb};
 use crate::cluster::{ComponentName, NodeName};
-use crate::component::pgbackrest;
+use crate::component::{pgbackrest, pgbouncer};
 
 /// The phases of a run, in order. A run skips the phases that have no actions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -14,7 +14,7 @@ enum Phase {
     PrepareHosts,
     /// Clear the state that was set by hand, before a switchover or a move of the VIP depends on the routes and on keepalived.
     ClearRuntimeState,
-    /// Stop keepalived and HAProxy on the nodes that have lost those roles, while the firewalls, `pg_hba.conf` and the other
+    /// Stop keepalived, PgBouncer and HAProxy on the nodes that have lost them, while the firewalls, `pg_hba.conf` and the other
     /// keepalived instances still accept them.
     StopRetiredProxies,
     /// Disable etcd authentication before Patroni's password changes. A leader that cannot log in to etcd demotes itself.
@@ -41,6 +41,8 @@ enum Phase {
     StartPatroni(Step),
     /// Create and update roles and databases, before any service uses a new password.
     UpdateRoles,
+    /// Reload PgBouncer early if its password has just changed, or before PostgreSQL stops presenting the certificate that it verifies.
+    UpdatePoolerLogin,
     /// Reset the values of `ALTER SYSTEM` that override the inventory.
     ResetParameters,
     /// Reload Patroni, the leader last, or restart it in maintenance mode.
@@ -55,6 +57,8 @@ enum Phase {
     CreateExtensions,
     /// Start and update HAProxy, the holder of the VIP last.
     Haproxy(Step),
+    /// Start and update PgBouncer, which connects to HAProxy, the holder of the VIP last.
+    Pgbouncer,
     /// Start and update keepalived, the holder of the VIP last.
     Keepalived(Step),
     /// Start and update the backup schedule.
@@ -172,6 +176,11 @@ impl Run<'_> {
                 Phase::LowerConnectionLimits
             }
             ComponentName::Haproxy => Phase::Haproxy(step),
+            ComponentName::PgbouncerRw | ComponentName::PgbouncerRo => {
+                let changes = |rule: &&str| action.rules.contains(rule);
+                let is_early = action.verb() == Verb::Reload && pgbouncer::LOGS_IN.iter().any(changes);
+                if is_early && !changes(&pgbouncer::UPSTREAM) { Phase::UpdatePoolerLogin } else { Phase::Pgbouncer }
+            }
             ComponentName::Keepalived => Phase::Keepalived(step),
             // A running Patroni archives with `quorate-backup`, which needs the node program that Patroni's own action installs.
             ComponentName::Pgbackrest

@@ -8,7 +8,7 @@ use crate::cluster::{Cluster, Durability, NodeName, NodeRole};
 use crate::component::checks::resources;
 use crate::component::{self, ClearedBy, parts};
 use crate::health::{ClusterState, Finding, Level};
-use crate::message::{Message, ToMessage, msg};
+use crate::message::{Message, msg};
 
 /// The check that refuses a reboot during which clients cannot write.
 pub const OUTAGE: &str = "change.outage";
@@ -88,7 +88,7 @@ fn effects(cluster: &Cluster, state: &ClusterState, name: &NodeName, may_hold_vi
         effects.push((Impact::Switchover, text));
     }
     if cluster.has_role(name, NodeRole::Database) {
-        effects.push((Impact::RestartReplica, database::REPLICA_STOPS.to_message()));
+        effects.push((Impact::RestartReplica, database::replica_stops(cluster)));
         if state.streaming.len() == 1 && !cluster.reads_fall_back_to_leader() {
             effects.push((Impact::RestartReplica, msg!("the replica port has no server until this host is back")));
         }

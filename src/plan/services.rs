@@ -181,7 +181,7 @@ fn effect_without_vip_move(cluster: &Cluster) -> Option<Phrase> {
     cluster.vip().is_none().then_some(shape::PROXY_STOPS)
 }
 
-/// Returns the impact of a restart. Restarting HAProxy or keepalived terminates the sessions through that node.
+/// Returns the impact of a restart. Restarting HAProxy, PgBouncer or keepalived terminates the sessions through that node.
 fn restart_impact(component: ComponentName, has_clients: bool) -> Impact {
     if has_clients && keepalived::vip_depends_on(component) { Impact::Switchover } else { Impact::RestartReplica }
 }
@@ -213,15 +213,12 @@ fn last<'a>(
     // A holder that loses the role releases the VIP before any other service changes.
     let is_retired = holds(component) && !cluster.has_role(now, NodeRole::VipCandidate);
     let now = if is_retired { shape::next_holder(cluster, now)? } else { now };
-    let restarts = |one: ComponentName| {
-        parts.get(now).and_then(|parts| parts.get(&one)).is_some_and(|need| need.cost == Some(Cost::Restart))
+    let restarts = |node: &NodeName, one: ComponentName| {
+        parts.get(node).and_then(|parts| parts.get(&one)).is_some_and(|need| need.cost == Some(Cost::Restart))
     };
-    // An earlier restart has moved the VIP away by then, to the node with the highest priority of the others.
-    if holds(component) && ComponentName::ALL.into_iter().any(|one| one < component && holds(one) && restarts(one)) {
-        shape::next_holder(cluster, now).or(Some(now))
-    } else {
-        Some(now)
-    }
+    // Each earlier restart has moved the VIP away by then, to the node with the highest priority of the others.
+    let earlier = ComponentName::ALL.into_iter().filter(|one| holds(component) && *one < component && holds(*one));
+    Some(earlier.fold(now, |now, one| shape::next_holder(cluster, now).filter(|_| restarts(now, one)).unwrap_or(now)))
 }
 
 /// Returns the nodes in the order of the inventory, except that `last` comes last and replicas that do not stream come first. The

@@ -130,7 +130,11 @@ impl<'a> PlanInputs<'a> {
         let removed = last.roles.keys().filter(|name| !self.desired.roles.contains_key(*name));
         let mut action = Action::new(ActionKind::Unmanage, Origin::Inventory, Impact::None);
         let reason = |key: &String| {
-            Reason::about(key, msg!("{object} is no longer managed and is not dropped", object = object_label(key)))
+            let object = object_label(key);
+            if *key == postgresql::Object::Role(crate::cluster::POOLER_ROLE).key() {
+                return Reason::about(key, msg!("{object} is disabled, and its function is dropped"));
+            }
+            Reason::about(key, msg!("{object} is no longer managed and is not dropped"))
         };
         action.why = removed.map(reason).collect();
         action.why.extend(super::extensions::unmanaged(self));

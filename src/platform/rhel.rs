@@ -249,6 +249,10 @@ impl Daemons for Release {
         "/usr/bin/python3.12"
     }
 
+    fn pgbouncer_program(&self) -> &'static str {
+        "/usr/bin/pgbouncer"
+    }
+
     fn has_own_domain(&self, daemon: Daemon) -> bool {
         matches!(daemon, Daemon::Haproxy | Daemon::Keepalived)
     }

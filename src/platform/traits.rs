@@ -76,6 +76,11 @@ pub trait Daemons {
     /// The family's packages that bring a daemon (`install: package`).
     fn daemon_packages(&self, daemon: Daemon) -> &'static [&'static str];
 
+    /// Returns the path of PgBouncer's program in its package.
+    fn pgbouncer_program(&self) -> &'static str {
+        "/usr/sbin/pgbouncer"
+    }
+
     /// Packages that a source build's result needs to run.
     fn runtime_packages(&self, daemon: Daemon) -> &'static [&'static str];
 

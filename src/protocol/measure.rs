@@ -47,6 +47,9 @@ pub struct MeasureClient {
     pub primary_port: u16,
     /// The port for reads, if they are measured.
     pub replica_port: Option<u16>,
+    /// The port of PgBouncer, through which a second session writes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pooled_port: Option<u16>,
     /// The role.
     pub user: String,
     /// Its password.
@@ -114,6 +117,12 @@ pub struct Samples {
     pub writes: Vec<(i64, u64)>,
     /// The time of each successful read of the client.
     pub reads: Vec<i64>,
+    /// The same as `writes` for the session through PgBouncer.
+    #[serde(default)]
+    pub pooled_writes: Vec<(i64, u64)>,
+    /// The times of its failures.
+    #[serde(default)]
+    pub pooled_errors: Vec<i64>,
     /// When each acknowledged test commit on the local server was sent, and when it was acknowledged.
     pub commits: Vec<(i64, i64)>,
     /// The states of PostgreSQL.

@@ -5,6 +5,7 @@ mod client;
 mod jobs;
 mod logs;
 mod measure;
+mod pgbouncer;
 mod probe;
 pub mod program;
 mod restore;
@@ -23,6 +24,7 @@ pub use measure::{
     MeasureClient, MeasureDatabase, MeasureOperation, MeasureSources, MeasureStatus, SampledMember, SampledServer,
     Samples,
 };
+pub use pgbouncer::{PoolerOperation, PoolerQuery, PoolerRequest};
 pub use probe::{
     BackupQuery, DatabaseQuery, EtcdQuery, HaproxyQuery, Login, NetworkTests, PresentedCertificate, ProbeRequest,
     RepositoryCheck, SetAsideQuery, WriteTest,
@@ -80,6 +82,8 @@ pub enum Request {
     Etcd(EtcdRequest),
     /// Controls the host's HAProxy.
     Haproxy(HaproxyOperation),
+    /// Controls one of the host's PgBouncer processes.
+    Pgbouncer(PoolerRequest),
     /// Calls the host's PostgreSQL as the superuser.
     Postgresql(PostgresqlRequest),
     /// Controls a systemd unit.

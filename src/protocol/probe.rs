@@ -18,6 +18,9 @@ pub struct ProbeRequest {
     pub patroni_url: Option<String>,
     /// The host's HAProxy.
     pub haproxy: Option<HaproxyQuery>,
+    /// The host's PgBouncer processes.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub poolers: Vec<super::PoolerQuery>,
     /// The VIP, if the cluster has one.
     pub vip: Option<IpAddr>,
     /// The directories whose free space is reported.
@@ -38,6 +41,9 @@ pub struct ProbeRequest {
     pub certificates: BTreeMap<String, PresentedCertificate>,
     /// A write and a read through the entry address.
     pub write_test: Option<WriteTest>,
+    /// The same through PgBouncer.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pooled_write_test: Option<WriteTest>,
     /// The failures and repeated messages in the daemons' logs.
     pub logs: Option<super::LogQuery>,
     /// The state of the daemons that was set by hand.

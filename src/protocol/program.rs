@@ -83,6 +83,8 @@ const FILES: &[(&str, &str)] = files![
     "patroni",
     "patroni_child",
     "patroni_control",
+    "pgbouncer",
+    "pgbouncer_control",
     "postgresql",
     "probe",
     "process",

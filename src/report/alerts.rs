@@ -86,6 +86,28 @@ const BACKUP: &[Alert] = &[
     ),
 ];
 
+/// The same for a cluster with PgBouncer.
+const POOLER: &[Alert] = &[
+    warning(
+        "QuoratePoolerDown",
+        1,
+        "quorate_service_up{CLUSTER,service=~\"pgbouncer-.+\"} == 0 unless quorate_pooler_paused{CLUSTER} == 1",
+        "{{ $labels.service }} on {{ $labels.node }} does not respond.",
+    ),
+    critical(
+        "QuoratePoolPaused",
+        2,
+        "quorate_pooler_paused{CLUSTER} == 1",
+        "{{ $labels.service }} on {{ $labels.node }} is paused. `quorate apply` resumes it.",
+    ),
+    warning(
+        "QuoratePooledClientsWaiting",
+        5,
+        "quorate_pooler_longest_wait_seconds{CLUSTER} > 1",
+        "Clients of {{ $labels.service }} on {{ $labels.node }} wait for a server connection.",
+    ),
+];
+
 /// The rules for the metrics that Prometheus scrapes from the nodes.
 const SCRAPED: &[Alert] = &[
     warning(
@@ -195,7 +217,8 @@ pub fn alert_rules(cluster: &Cluster) -> String {
     let of_cluster = format!("{{cluster={}", quoted(cluster.name.as_str()));
     let of_patroni = format!(",job={}}}", quoted(&job(cluster, ComponentName::Patroni)));
     let backup = BACKUP.iter().filter(|_| cluster.backup.is_some());
-    for alert in STATUS.iter().chain(backup).chain(SCRAPED).copied().chain(standby(cluster.durability)) {
+    let pooler = POOLER.iter().filter(|_| cluster.has_pooler());
+    for alert in STATUS.iter().chain(backup).chain(pooler).chain(SCRAPED).copied().chain(standby(cluster.durability)) {
         let Alert { name, minutes, severity, .. } = alert;
         // The patterns include punctuation, so that they cannot match inside a cluster's name.
         let expression = alert.expression.replace("{CLUSTER", &of_cluster).replace(",PATRONI}", &of_patroni);

@@ -7,8 +7,8 @@ use super::findings::subject;
 use super::status::{summary, told};
 use crate::cluster::{NodeName, NodeRole};
 use crate::health::{
-    ArchiveStatus, COLLATION, CONNECTIONS, Clients, DatabaseDisk, Level, LossEffect, NodeStatus, Resources, Role,
-    Status, WAL_DISK, WRAPAROUND,
+    ArchiveStatus, COLLATION, CONNECTIONS, Clients, DatabaseDisk, Level, LossEffect, NodeStatus, PoolerLoad, Resources,
+    Role, Status, WAL_DISK, WRAPAROUND,
 };
 
 /// Returns the metrics in Prometheus's text format. What nobody could tell has no sample.
@@ -136,7 +136,28 @@ pub fn conventional_metrics(status: &Status, now: i64) -> String {
     });
     gauge("service_up", "Whether a service on a node is healthy.", services.collect());
     resources(status, &mut gauge);
+    pooler(status, &mut gauge);
     text
+}
+
+/// Passes the metrics of PgBouncer to `gauge`, if the cluster has it.
+fn pooler(status: &Status, gauge: &mut impl FnMut(&str, &str, Vec<(String, String)>)) {
+    let Some(ports) = &status.pooled else { return };
+    let mut each = |name: &str, help: &str, value: fn(&PoolerLoad) -> String| {
+        let labels = |load: &PoolerLoad| format!(",node=\"{}\",service=\"{}\"", load.node, load.service);
+        gauge(name, help, ports.processes.iter().map(|load| (labels(load), value(load))).collect());
+    };
+    each("pooler_paused", "Whether the pools of a PgBouncer process are paused.", |load| {
+        u8::from(load.paused).to_string()
+    });
+    each("pooler_clients", "Number of connected clients.", |load| load.clients.to_string());
+    each("pooler_waiting_clients", "Number of clients that wait for a server connection.", |load| {
+        load.waiting.to_string()
+    });
+    each("pooler_longest_wait_seconds", "How long the first of the waiting clients has waited.", |load| {
+        format!("{}.{:03}", load.longest_wait_ms / 1000, load.longest_wait_ms % 1000)
+    });
+    each("pooler_server_connections", "Number of connections to PostgreSQL.", |load| load.servers.to_string());
 }
 
 /// Passes the metrics of the resources that run out to `gauge`.

@@ -8,7 +8,9 @@ use super::findings::{rows, to_do};
 use super::removal::size;
 use super::{Style, plain, topology};
 use crate::cluster::NodeRole;
-use crate::health::{Clients, Finding, KeptData, Level, NodeStatus, Role, Route, Status, age, trend};
+use crate::health::{
+    Clients, Finding, KeptData, Level, NodeStatus, PooledPorts, PoolerLoad, Role, Route, Status, age, trend,
+};
 use crate::message::{Message, Phrase, ToMessage, msg, phrase, plural};
 
 /// The columns of a screen that does not say.
@@ -70,12 +72,27 @@ pub(super) fn places(status: &Status) -> Vec<(Phrase, Message)> {
     run.into_iter()
         .chain(workflow)
         .chain(topology::roles(status).map(|text| (phrase!("roles"), text)))
-        .chain([(WRITES, route(&status.writes)), (READS, route(&status.reads)), (phrase!("reboot"), reboot)])
+        .chain([(WRITES, route(&status.writes)), (READS, route(&status.reads))])
+        .chain(status.pooled.as_ref().map(|ports| (phrase!("pooled"), pooled(ports))))
+        .chain([(phrase!("reboot"), reboot)])
         .chain(topology::losses(status).map(|text| (phrase!("loss"), text)))
         .chain(backup)
         .chain(backlog(status).map(|text| (phrase!("archive"), text)))
         .chain(set_aside(status).into_iter().map(|text| (phrase!("set aside"), text)))
         .collect()
+}
+
+/// Describes the pooled ports, and the load of all proxies together.
+fn pooled(ports: &PooledPorts) -> Message {
+    let total = |count: fn(&PoolerLoad) -> u64| ports.processes.iter().map(count).sum::<u64>();
+    msg!(
+        "writes at {writes}, reads at {reads} (clients: {clients}, waiting: {waiting}, server connections: {servers})",
+        writes = ports.writes,
+        reads = ports.reads,
+        clients = total(|load| load.clients),
+        waiting = total(|load| load.waiting),
+        servers = total(|load| load.servers)
+    )
 }
 
 /// Describes the data that was set aside. A list that may be incomplete says so.
@@ -311,7 +328,13 @@ pub(super) fn cells(status: &Status, node: &NodeStatus) -> Vec<Cell> {
             None if first == Some(component) => (msg!("no answer"), Down),
             None => (Message::verbatim("?"), Down),
         };
-        row.push((Column::Service(component.as_str()), only_if(service.is_some(), does)));
+        let (column, cell) = (Column::Service(component.program()), only_if(service.is_some(), does));
+        // The two PgBouncer processes share a column, which shows the worse state.
+        match row.last_mut().filter(|(last, _)| *last == column) {
+            Some((_, other)) if cell.1 > other.1 => *other = cell,
+            Some(_) => {}
+            None => row.push((column, cell)),
+        }
     }
     let has_database = node.has_role(NodeRole::Database);
     row.extend([

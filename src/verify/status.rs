@@ -9,7 +9,8 @@ use crate::component::traits::ServiceStatus;
 use crate::component::{self, haproxy, patroni, pgbackrest};
 use crate::health::{
     Answers, CONNECTIONS, Clients, ClusterState, Configuration, Database, ExpectedState, Finding, Level, NodeStatus,
-    Probe, Probes, QueryResult, Role, Route, Routes, Scope, Service, ServiceState, Status, Verdict, WAL_DISK, answers,
+    PooledPorts, PoolerLoad, Probe, Probes, QueryResult, Role, Route, Routes, Scope, Service, ServiceState, Status,
+    Verdict, WAL_DISK, answers,
 };
 use crate::message::{Phrase, ToMessage, msg, phrase};
 
@@ -62,6 +63,7 @@ pub fn status(cluster: &Cluster, probes: &Probes) -> Status {
         workflow: state.workflow.clone(),
         writes: route(Endpoint::Primary, |routes, name| routes.primary.contains(&name)),
         reads: route(Endpoint::Replicas, |routes, name| routes.replicas.contains(&name)),
+        pooled: pooled_ports(cluster, &answers),
         blocked_commits: blocked_commits(cluster, &answers, &state),
         lets_in: (!answers.is_empty()).then(|| !findings.iter().any(shut)),
         can_lose: least.map(|(hosts, _)| hosts),
@@ -85,6 +87,28 @@ pub fn status(cluster: &Cluster, probes: &Probes) -> Status {
     let lacks_leader = status.routes_to_leader() == Some(false);
     advise(&mut status, probes, lacks_leader && state.paused);
     status
+}
+
+/// Returns the ports and the load of PgBouncer, if the cluster has it.
+fn pooled_ports(cluster: &Cluster, answers: &Answers<'_>) -> Option<PooledPorts> {
+    let processes = cluster.proxies().flat_map(|node| cluster.poolers().map(move |pooler| (&node.name, pooler)));
+    let processes = processes.filter_map(|(node, pooler)| {
+        let pools = answers.get(node)?.pools(pooler)?;
+        Some(PoolerLoad {
+            node: node.clone(),
+            service: pooler.component(),
+            paused: pools.is_paused,
+            clients: pools.clients,
+            waiting: pools.waiting,
+            longest_wait_ms: pools.longest_wait_ms,
+            servers: pools.servers,
+        })
+    });
+    cluster.has_pooler().then(|| PooledPorts {
+        writes: entry_address(cluster, Endpoint::PooledPrimary),
+        reads: entry_address(cluster, Endpoint::PooledReplicas),
+        processes: processes.collect(),
+    })
 }
 
 /// Returns the answer of the leader's PostgreSQL. Without etcd, the members cannot name the leader, but its own Patroni still reports the role.

@@ -62,7 +62,7 @@ fn the_plan_is_out_of_date_if_the_approved_standby_is_no_longer_synchronous() {
             assert_eq!(former, Some(name("db02")));
             Ok(())
         };
-        quorate::apply::operate(context, &mut fleet, &events, &Operation::Switchover(None), approve).await
+        Box::pin(quorate::apply::operate(context, &mut fleet, &events, &Operation::Switchover(None), approve)).await
     });
     assert_out_of_date(&Ran { outcome, events: Vec::new(), planned: Vec::new() }, &world);
 }

@@ -16,6 +16,7 @@ pub(crate) mod forecast;
 mod host_away;
 mod leave;
 mod operations;
+mod pooler;
 mod promotion;
 mod recovered_secrets;
 mod rollback;

@@ -119,3 +119,16 @@ pub(crate) fn secrets(cluster: &Cluster) -> Secrets {
     }
     secrets
 }
+
+/// Returns the three nodes of [`cluster`] with further lines of the inventory, such as the section `pgbouncer`.
+pub(crate) fn cluster_with(lines: &str) -> Cluster {
+    let nodes: String = (1..=3)
+        .map(|n| format!("  - {{name: db0{n}, address: 192.168.13.{}}}\n", address(n)))
+        .collect::<Vec<_>>()
+        .concat();
+    inventory::parse(
+        &format!("cluster: ha\nnodes:\n{nodes}vip: 192.168.13.48\n{lines}\n"),
+        Path::new("/nowhere/ha.yml"),
+    )
+    .unwrap()
+}

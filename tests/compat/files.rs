@@ -147,7 +147,7 @@ fn only_files_that_do_not_mention_tls_may_lack_the_secret() {
 fn a_missing_secret_neither_installs_a_cluster_without_tls_nor_turns_tls_off() {
     let mut bench = changed(|cluster| (cluster.tls, cluster.tls_origin) = (Tls::Off, TlsOrigin::MissingSecret));
     let all = std::mem::take(&mut bench.secrets);
-    for (name, secret) in all.iter().filter(|(name, _)| !matches!(name, SecretName::Certificates | SecretName::Dcs)) {
+    for (name, secret) in all.iter().filter(|(name, _)| **name != SecretName::Certificates && !name.is_derived()) {
         bench.secrets.insert(name.clone(), secret.clone());
     }
     for (world, reason) in [(bench.world(), "a new cluster needs it"), (Bench::installed(), "the cluster uses TLS")] {

@@ -315,6 +315,30 @@ fn keepalived(id: &str) -> Option<(Look, Promise)> {
 }
 
 /// The case of a row.
+fn pgbouncer(id: &str) -> Option<(Look, Promise)> {
+    const INI: &str = "/etc/pgbouncer-rw/pgbouncer.ini";
+    let (path, wanted, there, impact) = match id.strip_prefix("pgbouncer.")? {
+        "ports" => (INI, "listen_port = 6432", "listen_port = 1", Impact::Outage),
+        "sockets" => (INI, "listen_backlog = 4096", "listen_backlog = 1", Impact::Switchover),
+        "upstream" => (INI, "port=5000", "port=1", Impact::Reload),
+        "pools" => (INI, "pool_mode = transaction", "pool_mode = session", Impact::Reload),
+        "client_tls" => (INI, "= allow", "= require", Impact::Reload),
+        "server_tls" => (INI, "= verify-ca", "= prefer", Impact::Reload),
+        "configuration" => (INI, "= 2000", "= 10", Impact::Reload),
+        "password" => ("/etc/pgbouncer-rw/userlist", "quorate_pooler", "other", Impact::Reload),
+        "allow_from" => ("/etc/pgbouncer-rw/hba", "::/0 scram", "::1/128 scram", Impact::Reload),
+        "admin" => ("/etc/pgbouncer-rw/ident", "admin root", "admin other", Impact::Reload),
+        "certificates" => ("/etc/pgbouncer-rw/pgbouncer.pem", "-----\nM", "-----\nX", Impact::Reload),
+        "unit" => {
+            ("/etc/systemd/system/pgbouncer-rw.service", "[Service]\n", "[Service]\nNice=1\n", Impact::Switchover)
+        }
+        _ => return None,
+    };
+    let verb = if impact == Impact::Reload { "reload" } else { "restart" };
+    let look = differing(Look::of(common::cluster_with("pgbouncer: on")), path, wanted, there);
+    Some((look, Promise::Does(EACH.map(|node| format!("{node}/pgbouncer-rw/{verb}")).into(), impact)))
+}
+
 fn case(id: &str) -> Option<(Look, Promise)> {
     use Impact::{None as Unnoticed, Outage, Reload, RestartReplica, Switchover};
     use Promise::{Does, Nothing, Refuses};
@@ -451,7 +475,7 @@ fn every_row_does_what_it_says() {
     let mut seen = BTreeSet::new();
     for rule in rules::all() {
         assert!(seen.insert(rule.id), "two rows are called {}", rule.id);
-        let cases = [encryption, script, backup, closed, keepalived, case];
+        let cases = [encryption, script, backup, closed, keepalived, pgbouncer, case];
         let case = cases.into_iter().find_map(|case| case(rule.id));
         let (look, promise) = case.unwrap_or_else(|| panic!("the row {} has no case", rule.id));
         let plan = look.plan();

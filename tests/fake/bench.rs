@@ -120,7 +120,7 @@ impl Bench {
     /// The observation and the preflight findings, with the simulated installations.
     pub(crate) fn preview(&self, world: &Shared) -> Result<(Observation, Vec<Finding>), ApplyError> {
         self.within(world, async |setting| {
-            let seen = preview(setting, &world.fleet(), &Events::channel().0, VipWrite::Untested).await?;
+            let seen = Box::pin(preview(setting, &world.fleet(), &Events::channel().0, VipWrite::Untested)).await?;
             let findings = seen.preflight(setting);
             Ok((seen, findings))
         })
@@ -199,7 +199,7 @@ impl Bench {
                 tokio::time::sleep(world.with(|world| world.thought)).await;
                 Ok(())
             });
-            let outcome = outcome.await;
+            let outcome = Box::pin(outcome).await;
             fleet.close().await;
             Ran { outcome, events: told(received), planned }
         })

@@ -11,6 +11,7 @@ mod jobs;
 mod lock;
 mod machine;
 mod patroni;
+mod pooler;
 mod probe;
 mod promotion;
 mod removal_view;
@@ -152,6 +153,7 @@ pub(crate) struct World {
     pub(crate) lead_moves: Option<(Which, &'static str)>,
     /// Where the new process of a reloaded HAProxy does not come up.
     pub(crate) stuck: BTreeSet<NodeName>,
+    pub(crate) poolers: pooler::Poolers,
     /// The release of PostgreSQL's packages that the archives offer.
     pub(crate) newest: &'static str,
     /// The versions of packages that the repositories offer and that the hosts get, where they matter.
@@ -330,6 +332,7 @@ impl Shared {
             thought: Duration::ZERO,
             lead_moves: None,
             stuck: BTreeSet::new(),
+            poolers: pooler::Poolers::default(),
             leader_rows: Default::default(),
             altered: BTreeMap::new(),
             newest: "17.6-1",
@@ -597,7 +600,7 @@ impl World {
             }
             // What the mark of a handover is for is proven on real hosts.
             "log" | "history" | "current-generation" | "former-inventory" | "mark-handover" | "unmark-handover"
-            | "copy-begun" | "allow-copy" | "mark-copy" | "unmark-copy" | "automatic-updates" => {
+            | "forget-pooler" | "copy-begun" | "allow-copy" | "mark-copy" | "unmark-copy" | "automatic-updates" => {
                 at_once(0, String::new())
             }
             "backup" | "store-bytecode" => at_once(0, String::new()),

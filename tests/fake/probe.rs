@@ -68,6 +68,9 @@ impl World {
             told["haproxy"] =
                 if self.runs(name, "haproxy.service") { json!({"ok": self.routes(name)}) } else { refused.clone() };
         }
+        for pooler in &request.poolers {
+            told[&pooler.service] = self.pools(name, &pooler.service);
+        }
         if !request.units.is_empty() {
             let mut units = json!({});
             for unit in &request.units {

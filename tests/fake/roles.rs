@@ -39,7 +39,7 @@ fn required_role(command: &Command) -> Option<NodeRole> {
         "call" | "start" => match serde_json::from_slice(&command.stdin).unwrap() {
             Request::Patroni(_) | Request::Postgresql(_) => Some(NodeRole::Database),
             Request::Etcd(_) => Some(NodeRole::Voter),
-            Request::Haproxy(_) => Some(NodeRole::Proxy),
+            Request::Haproxy(_) | Request::Pgbouncer(_) => Some(NodeRole::Proxy),
             Request::Systemd { unit, .. } => role_of_unit(&unit),
             _ => None,
         },

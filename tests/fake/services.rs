@@ -59,6 +59,7 @@ impl World {
             Request::Patroni(request) => self.serve_patroni(host, &request),
             Request::Etcd(request) => self.serve_etcd(host, &request),
             Request::Haproxy(operation) => self.serve_haproxy(host, &operation),
+            Request::Pgbouncer(request) => (0, json!(self.serve_pooler(host, &request)).to_string(), Duration::ZERO),
             Request::Postgresql(request) => {
                 let response = match request.operation {
                     PostgresqlOperation::Execute { script, primary_only: true } => self.sql(host, &script.0),

@@ -98,7 +98,6 @@ fn doubtful_files_keep_their_meaning_and_get_a_warning() {
 fn invalid_files_name_their_cause() {
     for (name, words) in [
         ("unsupported_existing_etcd", "does not support an existing etcd cluster"),
-        ("unsupported_pgbouncer", "does not support PgBouncer"),
         ("s3_https_url", "Write `s3://s3.eu-central-1.amazonaws.com/shop-backups`"),
         ("s3_without_endpoint", "the endpoint is missing"),
         ("role_nologin", "Write `login: no`"),
@@ -351,8 +350,8 @@ fn no_hint_reverses_a_negated_key() {
 #[test]
 fn unsupported_features_and_other_causes_are_named() {
     for (extra, words) in [
-        ("pgbouncer_install: true", "does not support PgBouncer"),
-        ("node: roles: [etcd, pgbouncer]", "does not support PgBouncer"),
+        ("pgbouncer_install: true", "Write `pgbouncer: on` at the top level"),
+        ("node: roles: [etcd, pgbouncer]", "Write `pgbouncer: on` at the top level"),
         ("consul: {host: a}", "does not support an existing etcd cluster or another DCS"),
         ("etcd3: {hosts: a}", "does not support an existing etcd"),
         ("patroni: {standby_cluster: {host: a}}", "does not support standby clusters"),

@@ -35,7 +35,7 @@ pub(super) fn all() -> String {
 fn a_new_secrets_file_is_read() {
     let folder = folder("", &all());
     let secrets = read(folder.path()).expect("secrets");
-    let read = || secrets.iter().filter(|(name, _)| **name != SecretName::Dcs);
+    let read = || secrets.iter().filter(|(name, _)| !name.is_derived());
     assert_eq!(read().count(), SecretName::BUILT_IN.len());
     assert!(read().all(|(_, secret)| secret.expose().len() == 43));
 }

@@ -23,23 +23,28 @@ fn refused(look: &Look, id: &str) -> Vec<&'static str> {
         let refusal = PlannedDrill::make(&look.cluster, &look.cluster_state, *drill).err();
         refusal.inspect(|refusal| assert_eq!(refusal.id, id, "{drill}")).is_some()
     };
-    Drill::ALL.into_iter().filter(is_refused).map(Drill::as_str).collect()
+    Drill::ALL
+        .into_iter()
+        .filter(|drill| drill.applies_to(&look.cluster))
+        .filter(is_refused)
+        .map(Drill::as_str)
+        .collect()
 }
 
 #[test]
 fn each_drill_hits_the_node_that_has_the_duty() {
-    let mut look = Look::settled();
+    let mut look = Look::of(common::cluster_with("pgbouncer: on"));
     look.cluster_state.vip_holder = Some(name("db02"));
     look.cluster_state.voters.leader = Some(name("db03"));
     look.cluster_state.synchronous = [name("db03")].into();
     let nodes = Drill::ALL.map(|drill| planned(&look, drill).node.to_string());
-    assert_eq!(nodes, ["db02", "db02", "db01", "db01", "db01", "db03", "db03", "db01"]);
+    assert_eq!(nodes, ["db02", "db02", "db02", "db01", "db01", "db01", "db03", "db03", "db01"]);
     assert!(Drill::ALL.iter().all(|drill| !planned(&look, *drill).stops_reads));
 }
 
 #[test]
 fn a_paused_cluster_allows_no_drill() {
-    let mut look = Look::settled();
+    let mut look = Look::of(common::cluster_with("pgbouncer: on"));
     look.cluster_state.paused = true;
     assert_eq!(refused(&look, "change.paused"), Drill::WORDS);
 }

@@ -11,6 +11,7 @@ mod host_checks;
 mod ipv6;
 mod locales;
 mod memberships;
+mod pooler;
 mod preflight;
 mod priority;
 mod reboot;

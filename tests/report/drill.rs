@@ -49,6 +49,7 @@ fn proxy_stopped() -> DrillResult {
             client: name("db03"),
             write_outage_ms: 1240,
             read_outage_ms: Some(1310),
+            pooled: None,
             acknowledged_rows: 412,
             lost_rows: 0,
             two_writable: Vec::new(),
@@ -76,6 +77,7 @@ fn leader_isolated() -> DrillResult {
         measurement: Measurement {
             write_outage_ms: 20_001,
             read_outage_ms: Some(60),
+            pooled: None,
             acknowledged_rows: 1034,
             phases: Some(phases),
             timeline: Timeline {

@@ -5,6 +5,7 @@ use std::time::Duration;
 use crate::apply::call;
 use crate::apply::error::ApplyError;
 use crate::apply::poll::{Attempt, Pace, ensure_hosts_held, poll};
+use crate::apply::pooler;
 use crate::apply::run::Run;
 use crate::apply::service::STOP_LIMIT;
 use crate::apply::step::{step, waiting_for};
@@ -57,7 +58,8 @@ pub(crate) async fn reinit(run: &Run<'_>, node: &NodeName) -> Result<(), ApplyEr
     .await?;
     if !begun {
         let title = msg!("starting to copy the data from the leader");
-        call::patroni(run, node, title, PatroniOperation::Reinitialize, Duration::from_secs(60)).await?;
+        let start = call::patroni(run, node, title, PatroniOperation::Reinitialize, Duration::from_secs(60));
+        Box::pin(pooler::drained(run, node, start)).await?;
         let mark = Command::new("mark-copy", msg!("recording the start of the reinitialization"), MARK_COPY);
         step(run.events, host, mark).await?;
     }

@@ -1,6 +1,6 @@
 //! Creates and updates roles and databases on the leader.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
 use futures_util::future::join_all;
 
@@ -9,10 +9,10 @@ use crate::apply::error::ApplyError;
 use crate::apply::run::Run;
 use crate::apply::wait::health;
 use crate::apply::{call, record};
-use crate::cluster::{NodeRole, REPLICATION_ROLE, REWIND_ROLE};
-use crate::component::postgresql;
+use crate::cluster::{NodeRole, POOLER_ROLE, REPLICATION_ROLE, REWIND_ROLE, Secret, SecretName, UNKNOWN_PASSWORD};
+use crate::component::{Content, Inputs, postgresql};
 use crate::host::Host;
-use crate::message::msg;
+use crate::message::{Message, ToMessage, msg};
 use crate::plan::PendingPatch;
 use crate::protocol::{Password, PostgresqlOperation, Response};
 
@@ -20,15 +20,53 @@ use crate::protocol::{Password, PostgresqlOperation, Response};
 pub(crate) async fn apply_roles(run: &Run<'_>) -> Result<(), ApplyError> {
     record::write_intent(run, &PendingPatch { roles: run.observation.plan.roles.clone(), ..PendingPatch::default() })
         .await?;
+    let script = postgresql::roles_sql(&statements(run)?, &run.observation.plan.roles);
+    run_on_leader(run, msg!("creating or updating roles and databases"), script.expose()).await
+}
+
+/// Returns the SQL of each role and database. With PgBouncer, it leaves the correct passwords of the application roles alone: setting
+/// one again changes its salt, and PgBouncer could then not open server connections for the clients that are logged in.
+fn statements(run: &Run<'_>) -> Result<BTreeMap<String, Content>, ApplyError> {
+    let (cluster, observation) = (run.context.cluster, run.observation);
+    let state = &observation.cluster_state;
+    let Some(leader) =
+        state.leader.as_ref().and_then(|leader| state.databases.get(leader)).filter(|_| cluster.has_pooler())
+    else {
+        return Ok(observation.desired.roles.clone());
+    };
+    let mut secrets = run.context.secrets.clone();
+    for name in cluster.postgresql.roles.iter().map(|role| role.name.as_str()) {
+        let has_password = matches!(leader.roles.get(name).map(Vec::as_slice), Some([_, true, ..]));
+        if has_password && !leader.wrong_passwords.contains(name) {
+            secrets.insert(SecretName::Role(name.to_owned()), Secret::new(UNKNOWN_PASSWORD.to_owned()));
+        }
+    }
+    postgresql::roles(Inputs { cluster, facts: &BTreeMap::new(), secrets: &secrets })
+        .map_err(|error| ApplyError::Bug(error.to_message()))
+}
+
+/// Takes the access to the password verifiers away from PgBouncer's role, if the inventory no longer has PgBouncer.
+pub(crate) async fn disable_pooler_role(run: &Run<'_>) -> Result<(), ApplyError> {
+    let key = postgresql::Object::Role(POOLER_ROLE).key();
+    let mut generations = run.observation.states().filter_map(|node| node.applied.as_ref());
+    if run.observation.desired.roles.contains_key(&key) || !generations.any(|last| last.roles.contains_key(&key)) {
+        return Ok(());
+    }
+    let script = format!(
+        "DROP FUNCTION IF EXISTS quorate.pooler_login(name);\nSELECT 'ALTER ROLE {POOLER_ROLE} NOLOGIN PASSWORD NULL' \
+         FROM pg_catalog.pg_roles WHERE rolname = '{POOLER_ROLE}'\n\\gexec\n"
+    );
+    run_on_leader(run, msg!("disabling the role of PgBouncer"), &script).await
+}
+
+/// Runs a script on every database node. It does nothing on a replica, and is repeated if the leader was changing.
+async fn run_on_leader(run: &Run<'_>, title: Message, script: &str) -> Result<(), ApplyError> {
     for _ in 0..3 {
-        // The script runs on every database node, and does nothing on a replica.
-        let attempts =
-            run.hosts_with(NodeRole::Database).map(|host| apply_on_host(run, host, &run.observation.plan.roles));
+        let attempts = run.hosts_with(NodeRole::Database).map(|host| run_on_host(run, host, title.clone(), script));
         let applied: Vec<bool> = join_all(attempts).await.into_iter().collect::<Result<_, _>>()?;
         if applied.contains(&true) {
             return Ok(());
         }
-        // The leader was changing.
         health::leader_elected(run).await?;
     }
     Err(ApplyError::Moved(msg!("could not create the roles and databases because the leader kept changing")))
@@ -46,11 +84,10 @@ pub(crate) async fn admit_started_replicas(run: &Run<'_>) -> Result<(), ApplyErr
     apply_roles(run).await
 }
 
-/// Runs the statements for the named roles and databases on one host. Returns whether the host was the leader.
-async fn apply_on_host(run: &Run<'_>, host: &Host, named: &BTreeSet<String>) -> Result<bool, ApplyError> {
-    let script = Password(postgresql::roles_sql(&run.observation.desired.roles, named).expose().to_owned());
-    let operation = PostgresqlOperation::Execute { script, primary_only: true };
-    let call = sql::request(run, &host.name, msg!("creating or updating roles and databases"), operation)?;
+/// Runs a script on one host. Returns whether the host was the leader.
+async fn run_on_host(run: &Run<'_>, host: &Host, title: Message, script: &str) -> Result<bool, ApplyError> {
+    let operation = PostgresqlOperation::Execute { script: Password(script.to_owned()), primary_only: true };
+    let call = sql::request(run, &host.name, title, operation)?;
     // Before PostgreSQL 15, each CREATE DATABASE waits for two checkpoints.
     let response = call::request(run.events, host, &call.timeout(sql::CHECKPOINT_LIMIT)).await?;
     Ok(matches!(response, Response::Rows(_)))

@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use super::{promotion, sql};
-use crate::apply::call;
 use crate::apply::error::ApplyError;
 use crate::apply::run::Run;
 use crate::apply::wait::progress::LONGEST_START;
 use crate::apply::wait::state;
+use crate::apply::{call, pooler};
 use crate::cluster::NodeName;
 use crate::component::checks::startup;
 use crate::health::{ClusterState, NodeEvent};
@@ -34,15 +34,21 @@ pub(super) async fn restart(run: &Run<'_>, node: &NodeName) -> Result<(), ApplyE
     let is_leader = leader.as_ref() == Some(node);
     // A replica may take long to replay its WAL, and no client depends on it. The checkpoint shortens the shutdown.
     let start_limit = if is_leader { LEADER_START_LIMIT } else { LONGEST_START };
+    if is_leader {
+        Box::pin(pooler::prepare_pause(run, node)).await?;
+    }
     let _ = sql::checkpoint(run, node).await;
     let operation = PatroniOperation::Restart { start_seconds: start_limit.as_secs() };
     // Patroni runs another checkpoint and the shutdown before its start timeout begins.
     let restart =
         call::patroni(run, node, msg!("restarting PostgreSQL"), operation, sql::CHECKPOINT_LIMIT + start_limit);
     if is_leader {
-        restart.await?;
-        // HAProxy's own health checks would need seconds to route to the leader again.
-        return Box::pin(promotion::route_when_writable(run, node, None)).await;
+        let restarted = Box::pin(async {
+            restart.await?;
+            // HAProxy's own health checks would need seconds to route to the leader again.
+            promotion::route_when_writable(run, node, None).await
+        });
+        return Box::pin(async { pooler::pause(run, node).await?.during(restarted).await }).await;
     }
     // While a synchronous standby is down, commits wait until the leader's Patroni has chosen another one.
     let restarted = async {
@@ -51,7 +57,7 @@ pub(super) async fn restart(run: &Run<'_>, node: &NodeName) -> Result<(), ApplyE
             () = keep_waking_patroni(run, leader.as_ref()) => Ok(()),
         }
     };
-    restarted.await
+    Box::pin(pooler::drained(run, node, restarted)).await
 }
 
 /// Keeps triggering the HA loop of the leader's Patroni, or of every Patroni if the leader is unknown. It never

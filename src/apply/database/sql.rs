@@ -27,7 +27,7 @@ pub(crate) async fn reset_parameters(run: &Run<'_>, node: &NodeName) -> Result<(
 }
 
 /// Returns the call for an operation of a node's PostgreSQL.
-pub(super) fn request(
+pub(in crate::apply) fn request(
     run: &Run<'_>,
     node: &NodeName,
     title: Message,

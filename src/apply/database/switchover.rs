@@ -3,7 +3,7 @@
 //! A switchover waits until all members are healthy, the leader has archived its WAL and the candidate has caught up, runs a checkpoint, and sends `POST
 //! /switchover` to the leader's Patroni. Patroni performs it. Meanwhile, quorate updates every HAProxy without waiting
 //! for its health checks, and measures how long writes through the entry address fail. The switchover is complete when the
-//! previous leader streams as a replica.
+//! previous leader streams as a replica. PgBouncer is paused from the request until HAProxy routes to the new leader.
 
 use std::time::Duration;
 
@@ -13,6 +13,7 @@ use super::{backlog, candidate, promotion, server, settings, sql, synchronous};
 use crate::apply::call::{self, MARGIN, SWITCHOVER_LIMIT};
 use crate::apply::error::ApplyError;
 use crate::apply::failure::{FailureKind, StepFailure};
+use crate::apply::pooler;
 use crate::apply::run::Run;
 use crate::apply::step::{step, waiting_for};
 use crate::apply::wait::{health, logs, state};
@@ -128,6 +129,7 @@ async fn try_switchover(
     if !requested {
         server::wait_for_pending_restart(run, leader).await?;
     }
+    Box::pin(pooler::prepare_pause(run, leader)).await?;
     let current = Box::pin(current_obstacles(run.context, run.fleet)).await;
     match server::ensure_can_start(run, &current, leader) {
         Err(error) if !requested => return Err(settings::roll_back_parameters(run, action, leader, error).await),
@@ -167,10 +169,17 @@ async fn switch_leader(
     for (host, script) in [(promoted, CHECK_TIMELINES), (host, ALLOW_FAST_STOP)] {
         step(run.events, host, Command::new("mark-handover", msg!("preparing the switchover"), script)).await?;
     }
-    let moved = tokio::try_join!(
-        request_switchover(run, leader, candidate, cluster_state),
-        Box::pin(promotion::route_when_writable(run, candidate, Some(leader)))
-    );
+    let moved = Box::pin(async {
+        let paused = pooler::pause(run, leader).await?;
+        // Patroni answers the request up to a second after the promotion, so the pools do not wait for that.
+        let route = async {
+            promotion::route_when_writable(run, candidate, Some(leader)).await?;
+            paused.release().await
+        };
+        let request = request_switchover(run, leader, candidate, cluster_state);
+        paused.during(async { tokio::try_join!(request, Box::pin(route)) }).await
+    })
+    .await;
     // A failure is harmless, because the markers expire.
     let unmark = Command::new("unmark-handover", msg!("cleaning up after the switchover"), UNMARK);
     let _ = tokio::join!(host.run(&unmark), promoted.run(&unmark));

@@ -7,7 +7,7 @@ use crate::apply::database::switchover;
 use crate::apply::error::ApplyError;
 use crate::apply::run::Run;
 use crate::apply::step::step;
-use crate::cluster::{Cluster, ComponentName, Endpoint};
+use crate::cluster::{Cluster, ComponentName};
 use crate::health::Finding;
 use crate::health::drill::Drill;
 use crate::host::Command;
@@ -46,6 +46,7 @@ pub(super) async fn cause(run: &Run<'_>, planned: &PlannedDrill) -> Result<Durat
     let stop = |component: ComponentName| command.clone().arg("stop").arg(&seconds).arg(component.unit());
     let command = match planned.drill {
         Drill::StopHaproxy => stop(ComponentName::Haproxy),
+        Drill::StopPgbouncer => stop(ComponentName::PgbouncerRw),
         Drill::StopKeepalived => stop(ComponentName::Keepalived),
         Drill::StopEtcdLeader => stop(ComponentName::Etcd),
         // The shutdown checkpoint can take minutes.
@@ -72,7 +73,7 @@ pub(super) async fn cause(run: &Run<'_>, planned: &PlannedDrill) -> Result<Durat
 
 /// Returns the ports of the cluster's services, separated by commas.
 fn ports(cluster: &Cluster) -> String {
-    let ports: BTreeSet<u16> = Endpoint::ALL.into_iter().map(|endpoint| cluster.port(endpoint)).collect();
+    let ports: BTreeSet<u16> = cluster.endpoints().map(|endpoint| cluster.port(endpoint)).collect();
     ports.iter().map(u16::to_string).collect::<Vec<_>>().join(",")
 }
 

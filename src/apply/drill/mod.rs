@@ -83,7 +83,7 @@ pub async fn drill(
     events.send(Event::Phase { name: "observe" });
     let mut observation = observe_healthy(context, fleet, events).await?;
     let (mut approved, mut refusals) = (Vec::new(), BTreeMap::new());
-    for drill in &order.drills {
+    for drill in order.drills.iter().filter(|drill| !order.skips || drill.applies_to(context.cluster)) {
         match prepare(context, fleet, events, &mut observation, *drill).await? {
             Ok(planned) => approved.push(planned),
             Err(findings) => _ = refusals.insert(*drill, findings),
@@ -118,7 +118,7 @@ pub async fn drill(
     if let Some(error) = outcome.error.take_if(|_| !outcome.began) {
         return Err(error);
     }
-    add_remaining(&mut outcome.report, order);
+    add_remaining(&mut outcome.report, order, context.cluster);
     Ok(outcome)
 }
 
@@ -292,8 +292,8 @@ fn empty_report(cluster: &Cluster, observation: &Observation, order: &DrillOrder
 }
 
 /// Lists the drills that neither ran nor were refused as untested.
-fn add_remaining(report: &mut DrillReport, order: &DrillOrder) {
-    for drill in Drill::ALL {
+fn add_remaining(report: &mut DrillReport, order: &DrillOrder, cluster: &crate::cluster::Cluster) {
+    for drill in Drill::ALL.into_iter().filter(|drill| drill.applies_to(cluster)) {
         let has_run = report.results.iter().any(|result| result.drill == drill)
             || report.unfinished.as_ref().is_some_and(|unfinished| unfinished.drill == drill);
         if !has_run && report.untested.iter().all(|untested| untested.drill != drill) {

@@ -37,7 +37,7 @@ pub(super) const REMEDY: Phrase = phrase!(
 /// # Errors
 /// [`ApplyError`] when a host does not answer.
 pub async fn check(context: &RunContext<'_>, fleet: &Fleet, events: &Events) -> Result<Vec<Finding>, ApplyError> {
-    let observation = match forecast::preview(context, fleet, events, VipWrite::Untested).await {
+    let observation = match Box::pin(forecast::preview(context, fleet, events, VipWrite::Untested)).await {
         Ok(observation) => observation,
         Err(ApplyError::Observe(ObserveError::Refused(findings))) => return Ok(findings),
         Err(error) => return Err(error),

@@ -111,7 +111,8 @@ async fn install_packages(
         .arg(run.context.cluster.name.as_str());
     step(run.events, host, claim).await?;
     if !plan.mask.is_empty() {
-        let mask = Command::new("mask", msg!("masking the distribution's PostgreSQL services"), MASK).args(&plan.mask);
+        let mask =
+            Command::new("mask", msg!("masking the services that the packages would start"), MASK).args(&plan.mask);
         step(run.events, host, mask).await?;
     }
     for repository in &plan.repositories {

@@ -15,7 +15,7 @@ use crate::host::Call;
 use crate::message::{Message, msg};
 use crate::protocol::{Password, PostgresqlOperation, PostgresqlRequest, Request, Response};
 
-/// The ids that one recording may use. A client writes at most 50 rows per second, for at most an hour.
+/// The ids that one recording may use. A client writes at most 100 rows per second, for at most an hour.
 const IDS_PER_RECORDING: i64 = 1_000_000;
 
 /// How long to wait for a primary after a drill that left none.

@@ -2,6 +2,7 @@
 
 use super::membership;
 use crate::apply::error::ApplyError;
+use crate::apply::pooler;
 use crate::apply::run::Run;
 use crate::apply::service::STOP_LIMIT;
 use crate::apply::step::step;
@@ -23,7 +24,8 @@ pub(crate) async fn leave(run: &Run<'_>, node: &NodeName, only: Option<NodeRole>
             let send = Command::new("send-wal", msg!("archiving the remaining WAL"), include_str!("send-wal.sh"));
             step(run.events, host, send.arg(data).timeout(STOP_LIMIT)).await?;
         }
-        step(run.events, host, stop_and_disable(run, host, only, stops_database)).await?;
+        let stop = Box::pin(step(run.events, host, stop_and_disable(run, host, only, stops_database)));
+        if stops_database { Box::pin(pooler::drained(run, node, stop)).await } else { stop.await }?;
     }
     let voters = &run.observation.cluster_state.voters;
     let may_be_member =

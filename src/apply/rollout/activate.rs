@@ -9,10 +9,10 @@ use crate::apply::error::ApplyError;
 use crate::apply::install::upgrade;
 use crate::apply::members::{gateway, leave, maintenance, membership};
 use crate::apply::run::Run;
-use crate::apply::service;
 use crate::apply::step::{label, step, stop_if_requested};
 use crate::apply::wait::health;
-use crate::cluster::{ComponentName, NodeName};
+use crate::apply::{pooler, service};
+use crate::cluster::{ComponentName, NodeName, Pooler};
 use crate::component;
 use crate::host::confirm;
 use crate::message::msg;
@@ -60,8 +60,10 @@ pub(crate) async fn run_action(run: &Run<'_>, run_id: &str, action: &Action) -> 
     };
     let perform = async {
         match &action.kind {
-            // The install phase has prepared the host, and the new generation omits the unmanaged roles.
-            ActionKind::Prepare { .. } | ActionKind::Unmanage => Ok(()),
+            // The install phase has prepared the host.
+            ActionKind::Prepare { .. } => Ok(()),
+            // The new generation omits the unmanaged roles.
+            ActionKind::Unmanage => roles::disable_pooler_role(run).await,
             ActionKind::Clear { node, component, commands } => runtime::clear(run, node, *component, commands).await,
             ActionKind::Start(ServiceChange { node, component, part }) => {
                 start_service(run, node, *component, part).await
@@ -156,7 +158,11 @@ async fn start_service(
     if component == ComponentName::Etcd {
         membership::allow_bootstrap(run.events, run.observation, host).await?;
     }
-    service::start(run.events, host, component, part).await
+    service::start(run.events, host, component, part).await?;
+    match Pooler::of(component) {
+        Some(started) => pooler::verify(run, host, started).await,
+        None => Ok(()),
+    }
 }
 
 /// Returns whether an action may run concurrently with the first action of a wave.

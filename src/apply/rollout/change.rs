@@ -13,8 +13,8 @@ use crate::apply::members::{client, gateway, membership};
 use crate::apply::run::Run;
 use crate::apply::step::{on_hosts, step};
 use crate::apply::wait::{health, state};
-use crate::apply::{call, service};
-use crate::cluster::{ComponentName, NodeName, NodeRole, Version};
+use crate::apply::{call, pooler, service};
+use crate::cluster::{ComponentName, NodeName, NodeRole, Pooler, Version};
 use crate::component::{self, ChangeKind, etcd, keepalived};
 use crate::host::{self, Call, Host, Mode, UnitChange};
 use crate::message::{Phrase, ToMessage, msg};
@@ -146,6 +146,9 @@ async fn verify_node(run: &Run<'_>, update: &Update<'_>, host: &Host) -> Result<
         settings::wait_for_reload(run, &host.name).await?;
         sql::check_hba_rules(run, &host.name).await?;
     }
+    if let Some(changed) = Pooler::of(update.component) {
+        return pooler::verify(run, host, changed).await;
+    }
     health::wait_for_node(run, update.health_check(), &host.name).await
 }
 
@@ -168,16 +171,18 @@ pub(super) async fn change_all_nodes(run: &Run<'_>, update: &Update<'_>) -> Resu
     }
 }
 
-/// Moves etcd's leadership or the VIP away from a node before its etcd or HAProxy restarts. Returns the service that was stopped for that.
+/// Moves etcd's leadership or the VIP away from a node before its etcd, HAProxy or PgBouncer restarts. Returns the service that was stopped for that.
 async fn transfer_duty(
     run: &Run<'_>,
     update: &Update<'_>,
     node: &NodeName,
 ) -> Result<Option<ComponentName>, ApplyError> {
-    if update.method != Method::Restart || !matches!(update.component, ComponentName::Etcd | ComponentName::Haproxy) {
-        return Ok(None);
-    }
-    if update.component == ComponentName::Haproxy && !run.context.cluster.has_role(node, NodeRole::VipCandidate) {
+    let has_duty = match update.component.role() {
+        Some(NodeRole::Voter) => true,
+        Some(NodeRole::Proxy) => run.context.cluster.has_role(node, NodeRole::VipCandidate),
+        _ => false,
+    };
+    if update.method != Method::Restart || !has_duty {
         return Ok(None);
     }
     let rollout = component::of(update.component).rollout;

@@ -12,7 +12,7 @@ use crate::host::Command;
 use crate::message::msg;
 use crate::plan::{self, Action, FileChanges, Verb};
 
-/// Stops and disables HAProxy or keepalived on a node that has lost the role, and removes `vip` from the host. After the last
+/// Stops and disables HAProxy, PgBouncer or keepalived on a node that has lost it, and removes `vip` from the host. After the last
 /// keepalived that the plan stops, it waits until one of the remaining candidates holds the VIP.
 pub(super) async fn stop_service(
     run: &Run<'_>,
@@ -20,6 +20,13 @@ pub(super) async fn stop_service(
     component: ComponentName,
     vip: Option<IpAddr>,
 ) -> Result<(), ApplyError> {
+    if let Some(pooler) = crate::cluster::Pooler::of(component) {
+        // The node would otherwise give up the VIP when the process stops.
+        let title = msg!("removing {service} from the health check of keepalived", service = component);
+        let forget =
+            Command::new("forget-pooler", title, r#"rm -f "$1""#).arg(crate::component::pgbouncer::port_file(pooler));
+        step(run.events, run.host(node)?, forget).await?;
+    }
     // One unit, no files and no reloads. The two empty arguments mean that PostgreSQL is not stopped.
     let command = Command::new("retire", msg!("stopping {service}", service = component), include_str!("../retire.sh"))
         .args(["1", "0", "0"])

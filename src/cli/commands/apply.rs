@@ -109,6 +109,11 @@ pub(crate) fn drive(
         let [write, read] = [Endpoint::Primary, Endpoint::Replicas].map(|port| entry_address(&input.cluster, port));
         let cluster = &input.cluster.name;
         context.say(msg!("{cluster} is up: read-write at {write}, read-only at {read}"));
+        if input.cluster.has_pooler() {
+            let [write, read] =
+                [Endpoint::PooledPrimary, Endpoint::PooledReplicas].map(|port| entry_address(&input.cluster, port));
+            context.say(msg!("Through PgBouncer: read-write at {write}, read-only at {read}"));
+        }
     }
     Ok(ExitCode::from(code))
 }

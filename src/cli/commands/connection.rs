@@ -30,6 +30,9 @@ pub(crate) struct Connection {
     /// Use the port for read-only queries on the replicas
     #[arg(long)]
     replica: bool,
+    /// Connect through PgBouncer
+    #[arg(long)]
+    pooled: bool,
     /// Include the password of the role
     #[arg(long)]
     with_password: bool,
@@ -77,13 +80,14 @@ pub(crate) fn run(context: &Context, verb: &Connection) -> Result<ExitCode, Fail
     }
     let mut cluster = context.cluster()?;
     let user = login_role(&cluster, &verb.role)?;
+    let endpoint = endpoint(&cluster, verb)?;
     let database = database(context, &cluster, &user, verb.database.as_ref())?;
     // With `--ca-file`, the command also works for a user who has no access to the secrets.
     let needs_secrets = verb.with_password || (cluster.tls != Tls::Off && verb.ca_file.is_none());
     let secrets = if needs_secrets { context.checked_secrets(&mut cluster)? } else { Secrets::default() };
     let settings = ClientSettings {
         hosts: cluster.client_hosts(),
-        port: cluster.port(if verb.replica { Endpoint::Replicas } else { Endpoint::Primary }),
+        port: cluster.port(endpoint),
         password: secrets.get(&SecretName::Role(user.to_string())).filter(|_| verb.with_password).cloned(),
         tls: tls(context, &cluster, &secrets, verb.ca_file.as_deref())?,
         database,
@@ -124,8 +128,30 @@ pub(crate) fn run(context: &Context, verb: &Connection) -> Result<ExitCode, Fail
     output::print(&(text + "\n"));
     if verb.format.is_none() {
         explain(context, verb, &settings);
+        if cluster.has_pooler() && !verb.pooled {
+            context.hint(msg!("Add `--pooled` to connect through PgBouncer."));
+        }
     }
     Ok(ExitCode::SUCCESS)
+}
+
+/// Returns the port that the options select.
+fn endpoint(cluster: &Cluster, verb: &Connection) -> Result<Endpoint, Failure> {
+    let replicates = cluster.postgresql.roles.iter().any(|role| role.name.as_str() == verb.role && role.replication);
+    match (verb.pooled, verb.replica) {
+        (false, false) => Ok(Endpoint::Primary),
+        (false, true) => Ok(Endpoint::Replicas),
+        (true, _) if !cluster.has_pooler() => Err(Failure::usage(
+            msg!("the cluster has no PgBouncer"),
+            msg!("Omit `--pooled`, or set `pgbouncer: on` in the inventory and run `quorate apply`."),
+        )),
+        (true, _) if replicates => Err(Failure::usage(
+            msg!("role `{name}` cannot log in through PgBouncer, because it has `replication: yes`", name = verb.role),
+            msg!("Omit `--pooled`."),
+        )),
+        (true, false) => Ok(Endpoint::PooledPrimary),
+        (true, true) => Ok(Endpoint::PooledReplicas),
+    }
 }
 
 /// Prints on standard error what the user must know before using the connection strings.
@@ -137,6 +163,11 @@ fn explain(context: &Context, verb: &Connection, settings: &ClientSettings) {
         "For psycopg and other libpq clients, prefer the libpq string, which has TCP keepalives. In the JDBC URL, `socketTimeout` aborts queries after {seconds} seconds; increase it for longer queries.",
         seconds = JDBC_SOCKET_TIMEOUT
     ));
+    if verb.pooled {
+        context.hint(msg!(
+            "A pooled client waits during a switchover, so its timeouts must be longer than a switchover takes."
+        ));
+    }
     if !verb.with_password {
         context.hint(msg!("Add `--with-password` to include the password."));
     }

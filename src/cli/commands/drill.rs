@@ -130,7 +130,7 @@ fn run_drills(context: &Context, verb: &Run) -> Result<ExitCode, Failure> {
         let approve = async |planned: &[PlannedDrill], skipped: &[UntestedDrill]| {
             ask(context, verb, input.cluster.name.as_str(), planned, skipped).await
         };
-        let outcome = apply::drill(&run, &mut fleet, events, &order, approve).await;
+        let outcome = Box::pin(apply::drill(&run, &mut fleet, events, &order, approve)).await;
         fleet.close().await;
         outcome.map_err(|error| failed(context, &words, error).redacted(&input.secrets))
     })?;

@@ -43,6 +43,9 @@ pub(crate) struct Init {
     /// The SSH private key file
     #[arg(long, value_name = "FILE")]
     key: Option<String>,
+    /// Run PgBouncer on the proxies, on the ports 6432 and 6433
+    #[arg(long)]
+    pgbouncer: bool,
     /// The IP addresses or DNS names of two to nine database nodes; unnamed nodes are called db01, db02 and so on
     #[arg(value_name = "[NAME=]ADDRESS")]
     nodes: Vec<String>,
@@ -107,6 +110,7 @@ impl Init {
             witnesses: self.witness.as_deref().map(witness).transpose()?.unwrap_or_default(),
             voters: nodes(NodeRole::Voter.as_str(), &self.voters.join(" "))?,
             proxies: nodes("proxy", &self.proxy.join(" "))?,
+            have_pooler: self.pgbouncer,
         })
     }
 

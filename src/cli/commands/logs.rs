@@ -18,7 +18,7 @@ use crate::cli::{help, options, output, signals};
 #[derive(Debug, clap::Args)]
 #[command(after_help = details())]
 pub(crate) struct Logs {
-    /// Show only these nodes and components: etcd, postgresql, patroni (includes the PostgreSQL log), haproxy, keepalived
+    /// Show only these nodes and components: etcd, postgresql, patroni (includes the PostgreSQL log), haproxy, pgbouncer, keepalived
     #[arg(value_name = "NODE|COMPONENT")]
     of: Vec<String>,
     /// Show messages since this time, such as `2h`, `yesterday` or `'2026-12-19 05:00'` (UTC; default: `10m`, or no limit with `--lines`)
@@ -83,10 +83,13 @@ pub(crate) fn run(context: &Context, verb: &Logs) -> Result<ExitCode, Failure> {
     let (mut nodes, mut selected): (Vec<NodeName>, Vec<ComponentName>) = (Vec::new(), Vec::new());
     let services: Vec<ComponentName> = component::services().map(|(name, _)| name).collect();
     for word in &verb.of {
-        match services.iter().chain([&ComponentName::Postgresql]).find(|service| service.as_str() == word) {
-            Some(service) => selected.push(*service),
-            None => nodes.push(context.node(word)?),
+        let all = services.iter().chain([&ComponentName::Postgresql]);
+        let named: Vec<_> =
+            all.filter(|service| [service.as_str(), service.program()].contains(&word.as_str())).collect();
+        if named.is_empty() {
+            nodes.push(context.node(word)?);
         }
+        selected.extend(named);
     }
     if selected.contains(&ComponentName::Postgresql)
         && ["logging_collector", "log_destination"].iter().any(|name| cluster.gives(name))

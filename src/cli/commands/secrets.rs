@@ -82,7 +82,7 @@ fn edit(context: &Context) -> Result<ExitCode, Failure> {
     }
     let after = Context::secrets(&cluster)?;
     let changed = after.iter().filter(|(name, new)| before.get(name).map(Secret::expose) != Some(new.expose()));
-    let keys: Vec<String> = changed.filter(|(name, _)| **name != SecretName::Dcs).map(|(name, _)| name.key()).collect();
+    let keys: Vec<String> = changed.filter(|(name, _)| !name.is_derived()).map(|(name, _)| name.key()).collect();
     if keys.is_empty() {
         context.remark(msg!("no secret was changed"));
     } else {

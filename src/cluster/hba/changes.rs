@@ -5,7 +5,7 @@ use std::net::IpAddr;
 
 use super::matching::{Client, Source, Table, node_clients, sample_logins};
 use super::{HbaRule, Name, Network, OWN_ROLES};
-use crate::cluster::{PROBE_ROLE, REPLICATION_ROLE};
+use crate::cluster::{POOLER_ROLE, PROBE_ROLE, REPLICATION_ROLE};
 use crate::message::{Message, ToMessage, msg};
 
 /// A way in which a change of the rules affects clients that can connect now.
@@ -78,7 +78,9 @@ pub fn access_losses(from: &[String], to: &[String], prefix: Option<u8>) -> BTre
         _ => client.clone(),
     };
     let mut logins = sample_logins(old.rules.iter().chain(&new.rules));
-    logins.retain(|(_, role)| !matches!(role, Name::Exact(name) if OWN_ROLES.contains(&name.as_str())));
+    logins.retain(
+        |(_, role)| !matches!(role, Name::Exact(name) if OWN_ROLES.contains(&name.as_str()) || name == POOLER_ROLE),
+    );
     let mut losses = BTreeSet::new();
     for login in &logins {
         let (before, after) = (old.candidates(login), new.candidates(login));

@@ -13,7 +13,7 @@ pub use matching::{Name, Network};
 pub use review::{Fault, Problem, review};
 pub use tokens::{Field, Token, fields, normalized};
 
-use super::{Cluster, Node, NodeRole, PROBE_ROLE, REPLICATION_ROLE, REWIND_ROLE, SUPERUSER, Tls};
+use super::{Cluster, Node, NodeRole, POOLER_ROLE, PROBE_ROLE, REPLICATION_ROLE, REWIND_ROLE, SUPERUSER, Tls};
 use crate::message::{Message, msg};
 
 /// The roles that the nodes use to connect to each other.
@@ -144,7 +144,15 @@ impl Cluster {
             }
             // `status` logs in as this role through HAProxy.
             rules.push(rule(kind, "postgres", REWIND_ROLE, Some(&network), method));
-            rules.push(rule(kind, "postgres", PROBE_ROLE, Some(&network), method));
+            // PgBouncer has no client certificate, because it would present it for every client. `verify` writes through PgBouncer.
+            let probe_method = if node.has_pooler { "scram-sha-256" } else { method };
+            rules.push(rule(kind, "postgres", PROBE_ROLE, Some(&network), probe_method));
+            if node.has_pooler {
+                rules.push(rule(kind, "postgres", POOLER_ROLE, Some(&network), "scram-sha-256"));
+            }
+        }
+        if self.has_pooler() {
+            rules.push(rule("host", "all", POOLER_ROLE, Some("all"), "reject"));
         }
         if certified {
             // No later rule may accept these roles without a certificate.

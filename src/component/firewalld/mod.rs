@@ -11,7 +11,7 @@ use crate::component::firewall::Openings;
 use crate::component::inputs::{NodeInputs, RenderError};
 use crate::component::templates::{Templates, embedded};
 use crate::component::traits::{HostChecks, Render, Rollout};
-use crate::component::{ChangeKind, Component, HealthWait, PreflightHost, parts};
+use crate::component::{ChangeKind, Component, HealthWait, PreflightHost, parts, pgbouncer};
 use crate::health::{Finding, Scope};
 use crate::message::phrase;
 
@@ -60,9 +60,11 @@ impl Render for Firewalld {
             primary_port: cluster.haproxy.primary_port,
             replica_port: cluster.haproxy.replica_port,
             health_port: cluster.haproxy.health_port,
+            pooler_ports: if node.node.has_pooler { pgbouncer::ports(cluster) } else { Vec::new() },
         };
         let text = templates.render("firewalld/quorate.xml", &policy)?;
         policy.openings.check_monitors("firewalld/quorate.xml", &text)?;
+        pgbouncer::check_template("firewalld/quorate.xml", "pooler_ports", &text, &policy.pooler_ports)?;
         let check = Check {
             argv: ["/bin/sh", "-c", CHECK, "quorate", "{}"].map(str::to_owned).to_vec(),
             user: None,
@@ -115,6 +117,7 @@ struct Policy<'a> {
     primary_port: u16,
     replica_port: u16,
     health_port: Option<u16>,
+    pooler_ports: Vec<u16>,
 }
 
 /// Whether the node's firewalld is ours to tell, and can hold a policy.

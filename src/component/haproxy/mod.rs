@@ -34,7 +34,7 @@ use crate::component::parts::{self, directory};
 use crate::component::templates::{TemplateError, Templates, embedded};
 use crate::component::traits::{Health, HostChecks, Render, Rollout, ServiceStatus};
 use crate::component::{
-    Build, ChangeKind, Component, HealthWait, KernelFault, PreflightHost, Sensitive, Source, patroni,
+    Build, ChangeKind, Component, HealthWait, KernelFault, PreflightHost, Sensitive, Source, patroni, pgbouncer,
 };
 use crate::health::{Answers, ClusterState, Evidence, Finding, Probe, Scope, ServiceState, with_role};
 use crate::message::{Phrase, msg, phrase};
@@ -189,6 +189,7 @@ fn configuration(node: &NodeInputs<'_>, templates: &Templates) -> Result<String,
         replica_port: haproxy.replica_port,
         stats_port: haproxy.stats_port,
         health_port: haproxy.health_port,
+        poolers: pgbouncer::listeners(cluster),
         metrics: metrics::Metrics::of(cluster),
         postgresql_port: cluster.postgresql.port,
         patroni_port: cluster.patroni.port,
@@ -329,6 +330,7 @@ struct Configuration<'a> {
     replica_port: u16,
     stats_port: u16,
     health_port: Option<u16>,
+    poolers: Vec<pgbouncer::Listener>,
     metrics: Option<metrics::Metrics<'a>>,
     postgresql_port: u16,
     patroni_port: u16,

@@ -23,7 +23,7 @@ use crate::component::inputs::{NodeInputs, RenderError};
 use crate::component::parts::{self, directory};
 use crate::component::templates::{TemplateError, Templates, embedded};
 use crate::component::traits::{Health, HostChecks, Render, Rollout, ServiceStatus};
-use crate::component::{Build, ChangeKind, Component, HealthWait, KeepsRunning, PreflightHost, Source};
+use crate::component::{Build, ChangeKind, Component, HealthWait, KeepsRunning, PreflightHost, Source, pgbouncer};
 use crate::health::{Answers, ClusterState, Evidence, Finding, Probe, Scope, ServiceState, with_role};
 use crate::message::{Phrase, phrase};
 use crate::platform::Platform;
@@ -94,6 +94,8 @@ impl Render for Keepalived {
             replica_port: haproxy.replica_port,
             stats_port: haproxy.stats_port,
             monitor_uri: MONITOR_URI,
+            pooler_ports: pgbouncer::ports(cluster),
+            pooler_port_files: cluster.poolers().map(pgbouncer::port_file).collect(),
             fast_check,
         };
         let unit = Unit {
@@ -143,6 +145,14 @@ impl Render for Keepalived {
             services: vec![Service::of(ComponentName::Keepalived)],
             ..DesiredNode::default()
         };
+        if let Some(check) = desired.files.first() {
+            pgbouncer::check_template(
+                "keepalived/quorate-check",
+                "pooler_port_files",
+                check.content.expose(),
+                &script.pooler_port_files,
+            )?;
+        }
         add_host_files(node, templates, &configuration, &mut desired)?;
         Ok(desired)
     }
@@ -246,7 +256,7 @@ impl HostChecks for Keepalived {
 
 /// Returns whether a node gives up the VIP when this component stops there.
 pub const fn vip_depends_on(component: ComponentName) -> bool {
-    matches!(component, ComponentName::Haproxy | ComponentName::Keepalived)
+    matches!(component, ComponentName::Haproxy | ComponentName::Keepalived) || component.is_pooler()
 }
 
 /// The account that the check runs as.
@@ -298,6 +308,8 @@ struct Script {
     replica_port: u16,
     stats_port: u16,
     monitor_uri: &'static str,
+    pooler_ports: Vec<u16>,
+    pooler_port_files: Vec<String>,
     fast_check: bool,
 }
 

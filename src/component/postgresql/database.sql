@@ -42,12 +42,14 @@ SELECT json_build_array('available', json_build_object(
 SELECT NOT pg_is_in_recovery() AS primary \gset
 \if :primary
 SELECT json_build_array('verifier', rolname, rolpassword) FROM pg_authid WHERE rolname = ANY (:'roles') AND rolpassword IS NOT NULL;
-SELECT json_build_array('lacks_privileges', rolname) FROM pg_authid WHERE rolname IN ('replicator', 'rewind_user', 'quorate_probe') AND NOT (
+SELECT json_build_array('lacks_privileges', rolname) FROM pg_authid WHERE rolname IN ('replicator', 'rewind_user', 'quorate_probe', 'quorate_pooler') AND NOT (
     has_database_privilege(oid, 'postgres', 'CONNECT') AND CASE rolname
         WHEN 'rewind_user' THEN (SELECT bool_and(has_function_privilege(pg_authid.oid, name, 'EXECUTE')) FROM unnest(ARRAY[
             'pg_ls_dir(text,boolean,boolean)', 'pg_stat_file(text,boolean)', 'pg_read_binary_file(text)', 'pg_read_binary_file(text,bigint,bigint,boolean)']) name)
         WHEN 'quorate_probe' THEN coalesce(has_schema_privilege(oid, to_regnamespace('quorate'), 'USAGE') AND (
             SELECT bool_and(has_table_privilege(pg_authid.oid, to_regclass('quorate.probe'), name)) FROM unnest(ARRAY['SELECT', 'INSERT', 'UPDATE']) name), false)
+        WHEN 'quorate_pooler' THEN coalesce(has_schema_privilege(oid, to_regnamespace('quorate'), 'USAGE')
+            AND has_function_privilege(oid, to_regprocedure('quorate.pooler_login(name)'), 'EXECUTE'), false)
         ELSE true END);
 SELECT json_build_array(CASE WHEN datconnlimit = -2 THEN 'invalid' ELSE 'closed_to_owner' END, datname)
     FROM pg_database WHERE datconnlimit = -2 OR NOT has_database_privilege(datdba, oid, 'CONNECT');
@@ -83,6 +85,10 @@ SELECT pg_catalog.json_build_array('refused', line_number, coalesce(error, 'an o
 SELECT pg_catalog.json_build_array('transaction', pg_catalog.date_part('epoch', pg_catalog.now() - xact_start)::bigint, pid, pg_catalog.pg_get_userbyid(usesysid))
     FROM pg_catalog.pg_stat_get_activity(NULL) WHERE backend_type = 'client backend' AND pid <> pg_catalog.pg_backend_pid() AND xact_start IS NOT NULL
     ORDER BY xact_start LIMIT 1;
+-- The transactions that would prevent a pause of PgBouncer, if they belong to its clients.
+SELECT pg_catalog.json_build_array('long_transaction', pg_catalog.date_part('epoch', pg_catalog.now() - xact_start)::bigint, pid, pg_catalog.pg_get_userbyid(usesysid))
+    FROM pg_catalog.pg_stat_get_activity(NULL) WHERE 'quorate_pooler' = ANY (:'roles') AND client_addr IS NOT NULL AND xact_start < pg_catalog.now() - interval '3 s'
+    ORDER BY xact_start LIMIT 200;
 -- Replication slots and WAL: `health/replication.rs`.
 SELECT pg_catalog.json_build_array('replication', pg_catalog.json_build_object(
     'slots', (SELECT coalesce(pg_catalog.json_object_agg(slot_name, pg_catalog.json_build_object(

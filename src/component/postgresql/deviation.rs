@@ -6,7 +6,8 @@ use serde_json::Value;
 
 use super::{Object, clients_authority, logins, memberships, own_parameters, sessions, sql};
 use crate::cluster::{
-    COMMAND_PARAMETERS, Cluster, Durability, NodeName, ObjectName, PROBE_ROLE, REPLICATION_ROLE, REWIND_ROLE, SUPERUSER,
+    COMMAND_PARAMETERS, Cluster, Durability, NodeName, ObjectName, POOLER_ROLE, PROBE_ROLE, REPLICATION_ROLE,
+    REWIND_ROLE, SUPERUSER,
 };
 use crate::component::{masking, patroni};
 use crate::health::{Database, Guc, plain};
@@ -164,6 +165,7 @@ fn expected(cluster: &Cluster) -> Vec<(&str, [Option<bool>; 7])> {
         (REWIND_ROLE, plain(false, false, false)),
         (PROBE_ROLE, plain(false, false, false)),
     ];
+    roles.extend(cluster.has_pooler().then(|| (POOLER_ROLE, plain(false, false, false))));
     for role in &cluster.postgresql.roles {
         let attributes = [role.login, role.login, false, role.replication, false, role.createdb, role.createrole];
         roles.push((role.name.as_str(), attributes.map(Some)));

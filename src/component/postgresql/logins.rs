@@ -4,19 +4,21 @@ use std::collections::BTreeMap;
 
 use super::{Object, access};
 use crate::cluster::{
-    Cluster, NodeName, PROBE_ROLE, REPLICATION_ROLE, REWIND_ROLE, SUPERUSER, Secret, SecretName, Secrets,
+    Cluster, NodeName, POOLER_ROLE, PROBE_ROLE, REPLICATION_ROLE, REWIND_ROLE, SUPERUSER, Secret, SecretName, Secrets,
     UNKNOWN_PASSWORD,
 };
 use crate::component::checks::logs;
+use crate::component::pgbouncer;
 use crate::health::{Database, Evidence, Finding, Level, Verifier};
 use crate::message::{Message, msg};
 
 /// The cluster's own roles and their secrets.
-const OWN_ROLES: [(&str, SecretName); 4] = [
+const OWN_ROLES: [(&str, SecretName); 5] = [
     (SUPERUSER, SecretName::Superuser),
     (REPLICATION_ROLE, SecretName::Replication),
     (REWIND_ROLE, SecretName::Rewind),
     (PROBE_ROLE, SecretName::Probe),
+    (POOLER_ROLE, SecretName::Pooler),
 ];
 
 /// Compares the verifiers that a server reported with the secrets, and keeps only the result.
@@ -40,7 +42,8 @@ pub fn compare_passwords(secrets: &Secrets, database: &mut Database) {
 pub fn failures(cluster: &Cluster, database: &Database) -> BTreeMap<String, Message> {
     let mut found = BTreeMap::new();
     let declared = cluster.postgresql.roles.iter().filter(|role| role.login).map(|role| role.name.as_str());
-    for role in OWN_ROLES.map(|(name, _)| name).into_iter().chain(declared) {
+    let own = OWN_ROLES.map(|(name, _)| name).into_iter().filter(|name| *name != POOLER_ROLE || cluster.has_pooler());
+    for role in own.chain(declared) {
         found.extend(role_failure(cluster, database, role).map(|text| (Object::Role(role).key(), text)));
     }
     for wanted in &cluster.postgresql.databases {
@@ -100,10 +103,21 @@ pub fn explain_symptoms(evidence: &Evidence<'_>, findings: &mut [Finding]) {
     let Some(leader) = leader.and_then(|probe| probe.postgresql.as_ref()?.ok()) else { return };
     let replication = replication_failure(evidence.cluster, leader);
     let probe = role_failure(evidence.cluster, leader, PROBE_ROLE);
+    let pooler = role_failure(evidence.cluster, leader, POOLER_ROLE);
     for finding in findings.iter_mut().filter(|finding| finding.level != Level::Ok) {
         let is_of_replication = OF_REPLICATION.contains(&finding.id) || logs::is_rejected_replica(evidence, finding);
         if let Some(cause) = replication.as_ref().filter(|_| is_of_replication) {
             finding.remedy = msg!("The cause is that {cause}. Run `quorate apply` to repair the role.");
+        } else if let Some(cause) =
+            pooler.as_ref().filter(|_| [pgbouncer::LOGIN, pgbouncer::WRITE].contains(&finding.id))
+        {
+            finding.remedy = msg!("The cause is that {cause}. Run `quorate apply` to repair the role.");
+        } else if let Some(cause) =
+            probe.as_ref().filter(|_| [pgbouncer::LOGIN, pgbouncer::WRITE].contains(&finding.id))
+        {
+            let text = msg!("PgBouncer was not tested: {cause}");
+            *finding = Finding::degraded(finding.id, &finding.subject, text)
+                .remedy(msg!("Run `quorate apply` to repair the role."));
         } else if let Some(cause) = probe.as_ref().filter(|_| finding.id == "sql.write") {
             // Applications have other roles, so this does not show that they are down.
             let text = if evidence.cluster.vip().is_some() {

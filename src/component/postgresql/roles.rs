@@ -9,7 +9,9 @@ use super::locales;
 use super::memberships;
 use super::sessions::{SESSION_LIMITS, exemptions};
 use super::sql::{array, identifier, literal};
-use crate::cluster::{PROBE_ROLE, REPLICATION_ROLE, REWIND_ROLE, SUPERUSER, SecretName, UNKNOWN_PASSWORD, elements};
+use crate::cluster::{
+    POOLER_ROLE, PROBE_ROLE, REPLICATION_ROLE, REWIND_ROLE, SUPERUSER, SecretName, UNKNOWN_PASSWORD, elements,
+};
 use crate::component::desired::Content;
 use crate::component::inputs::{Inputs, RenderError};
 
@@ -49,6 +51,12 @@ pub fn roles(inputs: Inputs) -> Result<BTreeMap<String, Content>, RenderError> {
     let probe =
         role(PROBE_ROLE, "NOREPLICATION NOBYPASSRLS NOCREATEDB NOCREATEROLE", inputs.secret(&SecretName::Probe)?);
     roles.insert(Object::Role(PROBE_ROLE).key(), Content::new(probe + &probe_table() + &exempt(PROBE_ROLE)));
+    if inputs.cluster.has_pooler() {
+        let options = "NOREPLICATION NOBYPASSRLS NOCREATEDB NOCREATEROLE";
+        let pooler = role(POOLER_ROLE, options, inputs.secret(&SecretName::Pooler)?);
+        let sql = pooler + include_str!("pooler_login.sql") + &exempt(POOLER_ROLE);
+        roles.insert(Object::Role(POOLER_ROLE).key(), Content::new(sql));
+    }
     for wanted in &inputs.cluster.postgresql.roles {
         let name = wanted.name.as_str();
         let options = format!(
@@ -86,7 +94,7 @@ pub fn roles(inputs: Inputs) -> Result<BTreeMap<String, Content>, RenderError> {
 
 /// Returns whether the cluster itself logs in as a role.
 pub fn is_own_role(name: &str) -> bool {
-    OWN_ROLES.contains(&name)
+    OWN_ROLES.contains(&name) || name == POOLER_ROLE
 }
 
 /// The SQL of the roles and databases named, in the order in which they need each other: roles before what they own. Feed it

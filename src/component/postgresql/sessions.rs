@@ -6,7 +6,7 @@ use super::Object;
 use super::deviation::{fits, wanted};
 use super::roles::OWN_ROLES;
 use super::sql::pasted_identifier;
-use crate::cluster::{Cluster, NodeName, ParameterValue, elements, quantity};
+use crate::cluster::{Cluster, NodeName, POOLER_ROLE, ParameterValue, elements, quantity};
 use crate::health::{Database, ExpectedState, Finding, Own, plain};
 use crate::message::{Message, ToMessage, msg};
 
@@ -83,7 +83,10 @@ fn given(cluster: &Cluster) -> impl Iterator<Item = Given<'_>> {
     let declared = of_roles.chain(of_databases).flat_map(|(role, database, parameters)| {
         parameters.iter().map(move |(name, value)| Given { role, database, name: name.as_str(), value })
     });
-    let exempt = |name| OWN_ROLES.map(|role| Given { role, database: "", name, value: &ParameterValue::Integer(0) });
+    let own_roles = OWN_ROLES.into_iter().chain(cluster.has_pooler().then_some(POOLER_ROLE));
+    let exempt = move |name| {
+        own_roles.clone().map(move |role| Given { role, database: "", name, value: &ParameterValue::Integer(0) })
+    };
     declared.chain(exemptions(cluster).flat_map(exempt))
 }
 

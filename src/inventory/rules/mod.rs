@@ -23,6 +23,7 @@ mod nodes;
 mod parameter_table;
 mod parameter_value;
 mod parameters;
+mod pooler;
 mod ports;
 mod roles;
 mod secrets;
@@ -73,6 +74,7 @@ pub(super) fn check(root: &Value, cluster: &Cluster, refused: &BTreeSet<String>,
         ports::check,
         monitoring::check,
         components::check,
+        pooler::check,
         versions::check,
         parameters::check,
         archive::check,

@@ -11,8 +11,8 @@ const TB: i64 = 1 << 40;
 const INSTALL: Kind = choice!(InstallMethod);
 const INSTALL_DOC: &str = "The installation method. `source` builds the upstream source on one host and distributes the result. `release` uses the upstream binaries of etcd; HAProxy and keepalived have none, and are built as with `source`. `package` uses the package of the operating system.";
 
-const UNIT: Kind = Kind::List(&Kind::Text(Word::Protection));
-const UNIT_DOC: &str = "Directives from `systemd.exec(5)` that override the sandbox of the service's systemd unit. Examples are `ReadWritePaths=/usr/data`, and `NoNewPrivileges=no` for a command that uses `sudo`. Each directive that relaxes the sandbox gives a compromised service more access to the host. The systemd directives in `patroni.unit` affect PostgreSQL only after PostgreSQL is restarted.";
+pub(super) const UNIT: Kind = Kind::List(&Kind::Text(Word::Protection));
+pub(super) const UNIT_DOC: &str = "Directives from `systemd.exec(5)` that override the sandbox of the service's systemd unit. Examples are `ReadWritePaths=/usr/data`, and `NoNewPrivileges=no` for a command that uses `sudo`. Each directive that relaxes the sandbox gives a compromised service more access to the host. The systemd directives in `patroni.unit` affect PostgreSQL only after PostgreSQL is restarted.";
 
 keys!(Etcd {
     install: optional(INSTALL, "(`source` on every system)", "release", INSTALL_DOC),

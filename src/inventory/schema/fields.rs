@@ -8,8 +8,8 @@ use super::kind::{Doc, Field, Kind, choice, keys, optional, required, section};
 use super::secrets::SECRETS;
 use crate::cluster::settings::{Etcd, Haproxy, Keepalived, Patroni};
 use crate::cluster::{
-    Artifacts, Backup, Durability, Firewall, FirewallMode, Monitoring, Node, NodeRole, Postgresql, Preset, Ssh, Sudo,
-    Tags, Timings, Tls, Vip,
+    Artifacts, Backup, Durability, Firewall, FirewallMode, Monitoring, Node, NodeRole, Pgbouncer, Postgresql, Preset,
+    Ssh, Sudo, Tags, Timings, Tls, Vip,
 };
 use crate::message::phrase;
 
@@ -120,6 +120,16 @@ pub(in crate::inventory) const INVENTORY: &[Field] = &[
         Haproxy::KEYS,
         "Settings for HAProxy, which routes one port to the leader and one to the replicas.",
     ),
+    Field {
+        key: "pgbouncer",
+        kind: Kind::Short("enabled", Pgbouncer::KEYS),
+        required: false,
+        default: "off",
+        example: "on",
+        doc: Doc::English(
+            "Runs PgBouncer on every proxy, on two additional ports. Write `on`, or a mapping with its settings. See [connection pooling](../guides/pooling.md).",
+        ),
+    },
     section(
         "keepalived",
         Keepalived::KEYS,
@@ -177,7 +187,7 @@ keys!(Node {
         "{work_mem: 16MB}",
         "PostgreSQL parameters for this node only. They override `postgresql.parameters`, and require the role `postgresql`.",
     );
-    dns_name
+    dns_name, has_pooler
 });
 
 keys!(Vip {

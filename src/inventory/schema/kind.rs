@@ -84,9 +84,9 @@ macro_rules! choice {
 }
 
 /// Declares the keys of a group: each row stands behind the field of the model that takes its value. Fields after `;` have no key, and
-/// start as `None`.
+/// start with their default.
 macro_rules! keys {
-    ($model:ident { $($key:ident: $row:ident($($about:expr),+ $(,)?)),+ $(,)? $(; $derived:ident)? }) => {
+    ($model:ident { $($key:ident: $row:ident($($about:expr),+ $(,)?)),+ $(,)? $(; $($derived:ident),+)? }) => {
         impl $model {
             /// The rows of its group.
             pub(super) const KEYS: &'static [$crate::inventory::schema::Field] =
@@ -95,7 +95,7 @@ macro_rules! keys {
 
         impl $crate::inventory::value::Take for $model {
             fn take(group: Option<&$crate::inventory::value::Value>) -> Option<Self> {
-                Some(Self { $($key: $crate::inventory::schema::field(group, Self::KEYS, stringify!($key))?,)+ $($derived: None,)? })
+                Some(Self { $($key: $crate::inventory::schema::field(group, Self::KEYS, stringify!($key))?,)+ $($($derived: Default::default(),)+)? })
             }
         }
     };

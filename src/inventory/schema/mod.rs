@@ -16,6 +16,7 @@ mod login;
 mod monitoring;
 mod network;
 mod normalize;
+mod pgbouncer;
 mod postgresql;
 mod protection;
 mod reference;

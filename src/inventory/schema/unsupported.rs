@@ -3,7 +3,7 @@
 use crate::message::{Message, Phrase, ToMessage, phrase};
 
 const POOLER: Phrase = phrase!(
-    "quorate does not support PgBouncer or another connection pooler. Use a pool in the application, or run your own pooler in front of HAProxy."
+    "The connection pooler of quorate is PgBouncer. Write `pgbouncer: on` at the top level, or a mapping with keys such as `mode` and `pool_size`."
 );
 const OTHER_STORE: Phrase = phrase!(
     "quorate does not support an existing etcd cluster or another DCS, such as Consul or ZooKeeper. It installs its own etcd on the nodes with the role `etcd`."

@@ -34,7 +34,10 @@ impl Classifier {
     /// Returns the level of a line that a service wrote, and whether the line is from PostgreSQL.
     pub(super) fn classify(&mut self, service: &str, priority: LogLevel, text: &str) -> (LogLevel, bool) {
         if service != ComponentName::Patroni.as_str() {
-            return (of_go_logger(text).or_else(|| in_brackets(text)).unwrap_or(priority), false);
+            return (
+                of_go_logger(text).or_else(|| in_brackets(text)).or_else(|| of_pgbouncer(text)).unwrap_or(priority),
+                false,
+            );
         }
         if let Some(level) = of_patroni(text) {
             self.patroni = level;
@@ -104,6 +107,13 @@ fn of_go_logger(text: &str) -> Option<LogLevel> {
     }
 }
 
+/// Reads `DATE TIME ZONE [PID] LEVEL …`.
+fn of_pgbouncer(text: &str) -> Option<LogLevel> {
+    let mut words = text.split(' ').skip(3);
+    words.next().filter(|pid| pid.starts_with('['))?;
+    named(words.next()?)
+}
+
 /// Reads `[LEVEL] …`, which HAProxy writes on standard error.
 fn in_brackets(text: &str) -> Option<LogLevel> {
     named(text.strip_prefix('[')?.split_once(']')?.0)
@@ -128,6 +138,12 @@ mod tests {
             ("patroni", "psycopg2.OperationalError: connection failed: FATAL:  starting up", Error, false),
             ("patroni", "2026-01-02 03:04:07.000 P00   WARN: archive is slow", Warning, false),
             ("etcd", r#"{"level":"warn","msg":"error"}"#, Warning, false),
+            (
+                "pgbouncer-rw",
+                "2026-01-02 03:04:05.678 UTC [71] WARNING pooler error: query_wait_timeout",
+                Warning,
+                false,
+            ),
             ("etcd", "2026-01-02 03:04:05.678901 E | rafthttp: failed", Error, false),
             ("haproxy", "[ALERT]    (9) : backend has no server available!", Error, false),
             ("keepalived", "(VI_1) Entering MASTER STATE", Info, false),

@@ -8,7 +8,7 @@ use crate::component::rules::CLIENTS_PORTS;
 use crate::message::{Message, ToMessage, msg};
 use crate::plan::edits::Edits;
 use crate::plan::protection::{PARAMETERS, disables_tls, turns_synchronous_mode};
-use crate::plan::{Action, ActionKind, Impact, Origin, Plan, PlanInputs, Verb, sensitive};
+use crate::plan::{Action, ActionKind, Impact, Origin, Plan, PlanInputs, Verb, pooler, sensitive};
 
 /// Returns at least one sentence. `of_objects` are the effects of the changed roles and databases.
 pub(super) fn describe(
@@ -20,6 +20,11 @@ pub(super) fn describe(
     let interruptions = interruptions(situation, plan);
     let mut others = new_ports(edits);
     others.extend(of_objects);
+    if situation.cluster.has_pooler() && !plan.new_passwords.is_empty() && plan.bootstrap.is_none() {
+        others.push(msg!(
+            "PgBouncer cannot open server connections for a role with a new password until one client has logged in with that password"
+        ));
+    }
     others.extend(sensitive(plan, situation.hosts).iter().filter_map(|change| match change {
         Sensitive::Durability(_) | Sensitive::Password(_) => None,
         _ => Some(change.to_message()),
@@ -97,7 +102,7 @@ fn interruptions(situation: PlanInputs<'_>, plan: &Plan) -> Vec<Message> {
             msg!("{object}: {change}", object = Message::list(nodes), change = effect)
         }
     };
-    by_effect.into_iter().rev().map(sentence).collect()
+    by_effect.into_iter().rev().map(sentence).chain(pooler::effects(situation.cluster, plan)).collect()
 }
 
 /// Names the client ports that change.

@@ -12,7 +12,7 @@ use crate::plan::Action;
 /// The largest lag of a candidate, in bytes. Writes stop while it replays this much.
 const LAG: u64 = patroni::NEAR;
 /// The age in seconds above which an open transaction refuses a switchover.
-const TRANSACTION: u64 = 15;
+pub(in crate::plan) const TRANSACTION: u64 = 15;
 
 /// Returns the hint for a leader whose Patroni does not respond. The other members list it until its lock expires, and a switchover
 /// away from it is impossible.
@@ -327,6 +327,10 @@ pub fn promotion_refusals(state: &ClusterState, to: &NodeName) -> Vec<Finding> {
 /// Reports a long transaction on the leader, which a switchover would abort.
 pub(super) fn transaction(state: &ClusterState, leader: &NodeName) -> Option<Finding> {
     let oldest = state.databases.get(leader)?.oldest.as_ref().filter(|oldest| oldest.seconds > TRANSACTION)?;
+    // The preflight names the transactions of pooled clients.
+    if crate::component::pgbouncer::blocking_transactions(state).iter().any(|pooled| pooled.pid == oldest.pid) {
+        return None;
+    }
     let text = msg!(
         "a transaction of role {role} has been open for {seconds} s and would be aborted",
         role = oldest.role,

@@ -66,6 +66,8 @@ impl Preflight<'_> {
                 let ours = self
                     .component_of(node, unit)
                     .map_or(seen.owner.is_some(), |component| shape::owns(self.cluster, seen, component));
+                // The unit of the package is never quorate's, even on a node of this cluster.
+                let ours = ours && **unit != crate::component::pgbouncer::PACKAGE_UNIT;
                 !ours && matches!(state.active.as_str(), "active" | "activating") && !idle(unit, state.pid)
             })
             .map(|(unit, _)| unit.as_str())

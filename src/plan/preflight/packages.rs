@@ -2,7 +2,7 @@
 
 use super::Preflight;
 use crate::cluster::{Daemon, Node, Version};
-use crate::component::{etcd, parts};
+use crate::component::{etcd, parts, pgbouncer};
 use crate::health::{Finding, Login};
 use crate::message::msg;
 use crate::plan::{HostView, host};
@@ -21,7 +21,7 @@ impl Preflight<'_> {
         let Some(host) = self.hosts.get(&node.name).filter(|host| host.survey.is_some()) else { return Vec::new() };
         let version = |daemon| self.version(node, host, daemon, *host.facts.as_ref()?.packages.get(&daemon)?);
         let daemons = platform::packaged(self.cluster).filter(|daemon| node.runs(daemon.component()));
-        available(node, host).into_iter().chain(daemons.filter_map(version)).collect()
+        available(node, host).into_iter().chain(daemons.filter_map(version)).chain(pooler(node, host)).collect()
     }
 
     fn version(&self, node: &Node, host: &HostView, daemon: Daemon, version: Version) -> Option<Finding> {
@@ -73,6 +73,14 @@ impl Preflight<'_> {
         let mut units = host::states(self.hosts).filter_map(|(_, state)| state.units.get(&component.unit()));
         units.any(|unit| parts::program_version(component, &unit.program).is_some())
     }
+}
+
+/// Checks the PgBouncer package that a proxy is about to install, or else the installed one.
+fn pooler(node: &Node, host: &HostView) -> Option<Finding> {
+    let transaction = host.forecast.as_ref().and_then(|forecast| forecast.transaction.as_ref());
+    let new = transaction.and_then(|transaction| transaction.installs.get(pgbouncer::PACKAGE));
+    let package = new.or(host.survey.as_ref()?.pgbouncer.as_ref()).filter(|_| node.has_pooler)?;
+    pgbouncer::judge_package(&node.name, package)
 }
 
 /// Judges the simulated installation of a node's missing packages.

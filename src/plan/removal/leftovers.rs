@@ -190,14 +190,19 @@ pub fn args(cluster: &Cluster, node: &DesiredNode, data: &DataFolders, platform:
     }
     // On a host without a role, the files that its service leaves behind may belong to another installation.
     let has_role = |role| node.files.iter().any(|file| file.component.role() == Some(role));
+    let has_files = |name| node.files.iter().any(|file| file.component == name);
     let components = component::all().filter(|component| component.name.role().is_none_or(has_role));
+    let components = components.filter(|component| !component.name.is_pooler() || has_files(component.name));
     for trace in components.flat_map(|component| component.render.traces(platform)) {
         match trace {
             LeftoverFile::File(path) => push("trace", &path),
             LeftoverFile::WithFolders(path) => push("alone", &path),
         }
     }
-    for endpoint in [Endpoint::Primary, Endpoint::Replicas] {
+    for endpoint in [Endpoint::Primary, Endpoint::Replicas]
+        .into_iter()
+        .chain(cluster.poolers().map(crate::cluster::Pooler::endpoint))
+    {
         push("port", &cluster.port(endpoint).to_string());
     }
     if let Some(target) = cluster.postgresql.wal_target() {

@@ -197,6 +197,7 @@ fn members(state: &ClusterState) -> Value {
         unresponsive_primaries: _,
         unreachable_primaries: _,
         runtime: _,
+        pools: _,
         // This follows from the inventory.
         without_database: _,
     } = state;

@@ -121,7 +121,8 @@ fn details(result: &DrillResult, style: Style) -> Message {
         let figure = format!("{} {}", style.translate(&part.name), style.translate(text::seconds(part.ms)));
         Message::verbatim(figure.replace(' ', &NO_BREAK.to_string()))
     });
-    Message::clauses([msg!("target {node}", node = result.node), Message::list(parts)])
+    let pooled = result.measurement.pooled.as_ref().map(text::pooled);
+    Message::clauses([msg!("target {node}", node = result.node), Message::list(parts)].into_iter().chain(pooled))
 }
 
 /// Wraps a message, and colors each of its lines.

@@ -70,6 +70,16 @@ pub(super) fn read_outage(result: &DrillResult) -> Message {
     result.measurement.read_outage_ms.map_or_else(|| msg!("not measured"), seconds)
 }
 
+/// Describes what the client of PgBouncer noticed.
+pub(super) fn pooled(pooled: &crate::health::drill::PooledMeasurement) -> Message {
+    plural!(
+        pooled.errors,
+        "through PgBouncer: {count} error, longest wait {wait}",
+        "through PgBouncer: {count} errors, longest wait {wait}",
+        wait = seconds(pooled.write_outage_ms)
+    )
+}
+
 pub(super) fn redundancy(result: &DrillResult) -> Message {
     result.redundancy_ms.map_or_else(|| msg!("not restored"), rough_seconds)
 }
@@ -121,7 +131,7 @@ pub(super) fn failures(report: &DrillReport, result: &DrillResult) -> Vec<Messag
     if let Some(ms) = report.max_outage_ms.filter(|_| result.exceeds(report.max_outage_ms)) {
         reasons.push(msg!(
             "The write outage of {outage} exceeded the budget of {budget}.",
-            outage = seconds(measurement.write_outage_ms),
+            outage = seconds(measurement.longest_write_outage_ms()),
             budget = short_seconds(ms.into())
         ));
     }

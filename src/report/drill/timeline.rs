@@ -189,6 +189,9 @@ fn markers(result: &DrillResult) -> Vec<(&'static str, Message, i128)> {
 fn lanes(report: &DrillReport, result: &DrillResult) -> Vec<Lane> {
     let (measurement, timeline) = (&result.measurement, &result.measurement.timeline);
     let mut lanes = vec![Lane { label: msg!("Writes"), bars: requests(&timeline.writes, timeline.span) }];
+    if let Some(pooled) = &measurement.pooled {
+        lanes.push(Lane { label: msg!("Pooled"), bars: requests(&pooled.writes, timeline.span) });
+    }
     if measurement.read_outage_ms.is_some() {
         lanes.push(Lane { label: msg!("Reads"), bars: requests(&timeline.reads, timeline.span) });
     }

@@ -6,7 +6,7 @@ while [ $# -gt 1 ]; do
     shift 2
     program=$(systemctl show --property ExecStart --value "$name.service" | sed -n 's/^{ path=\([^ ]*\) .*/\1/p')
     # A custom unit may start a wrapper, whose options are unknown.
-    [ "${program##*/}" = "$name" ] || continue
+    [ "${program##*/}" = "${name%-r[wo]}" ] || continue
     if ! output=$(PYTHONDONTWRITEBYTECODE=1 "$program" "$option" 2>&1); then
         printf '%s\n%s.service would not start after the reboot\n' "$output" "$name" >&2
         exit 1

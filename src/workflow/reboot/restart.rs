@@ -67,10 +67,13 @@ async fn shut_down(run: &Run<'_>, host: &Host) -> Result<(), ApplyError> {
     let control = |action| service::control(ComponentName::Patroni, action).timeout(STOP_LIMIT);
     let result = async {
         // Commits wait for a synchronous standby until the leader's Patroni has chosen another one in its HA loop.
-        tokio::select! {
-            stopped = call::perform(run.events, host, control(UnitAction::Suspend)) => stopped?,
-            () = server::keep_waking_patroni(run, Some(&leader)) => {}
-        }
+        let stop = async {
+            tokio::select! {
+                stopped = call::perform(run.events, host, control(UnitAction::Suspend)) => stopped,
+                () = server::keep_waking_patroni(run, Some(&leader)) => Ok(()),
+            }
+        };
+        Box::pin(crate::apply::pooler::drained(run, &host.name, stop)).await?;
         state::wait_for_patroni(run, STANDBY_LIMIT, Some(&leader), |now| !now.synchronous.contains(&host.name)).await?;
         boot::request(run, host).await
     }

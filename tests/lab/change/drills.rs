@@ -27,7 +27,7 @@ pub(crate) fn basic(stage: &mut Stage) {
     let run = compared(stage, &writer, "stop-patroni", &["--html", page.to_str().expect("a path")], 0);
     assert_eq!(run.records("drill")[0]["node"], leader);
     assert_ne!(stage.leader(), leader);
-    assert_eq!(run.records("result")[0]["untested"].as_array().map(Vec::len), Some(Drill::ALL.len() - 1));
+    assert_eq!(run.records("result")[0]["untested"].as_array().map(Vec::len), Some(drills().count() - 1));
     assert!(fs::read_to_string(&page).expect("the report").contains("stop Patroni on the leader"));
 
     let history = stage.run(&["history"]).exits(0).out;
@@ -41,20 +41,25 @@ pub(crate) fn basic(stage: &mut Stage) {
     stage.run(&["resume"]).exits(0);
 }
 
+/// Returns the drills of a cluster without PgBouncer.
+fn drills() -> impl Iterator<Item = &'static str> {
+    Drill::ALL.into_iter().filter(|drill| *drill != Drill::StopPgbouncer).map(Drill::as_str)
+}
+
 /// All drills in one run, under load.
 pub(crate) fn under_load(stage: &mut Stage) {
     Run::of(&mut workload::client(stage, "pgbench -i -q -s 2")).exits(0);
     let _load = workload::background(stage, "while :; do pgbench -n -c 2 -R 100 -T 600; sleep 0.5; done");
     let results = stage.run(&["drill", "run", "all", "--yes", "--json"]).exits(0).records("drill");
-    assert_eq!(results.len(), Drill::ALL.len(), "{results:?}");
+    assert_eq!(results.len(), drills().count(), "{results:?}");
     results.iter().for_each(assert_no_loss);
     nothing_left(stage);
 }
 
 /// Every drill, with quorate killed while the fault is in place.
 pub(crate) fn killed(stage: &mut Stage) {
-    for drill in Drill::WORDS {
-        let step = if *drill == "switchover" { "requesting the switchover" } else { HOLDING };
+    for drill in drills() {
+        let step = if drill == "switchover" { "requesting the switchover" } else { HOLDING };
         interrupted(stage, drill, step, "KILL");
     }
     interrupted(stage, "isolate-leader", HOLDING, "INT");

@@ -118,7 +118,7 @@ fn longest_wait(pool: &Client, from: Mark) -> u64 {
 
 /// The folder with the built programs.
 #[track_caller]
-fn built() -> PathBuf {
+pub(crate) fn built() -> PathBuf {
     let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/lab/drivers/build.sh");
     PathBuf::from(Run::of(&mut Command::new(script)).exits(0).out.trim())
 }

@@ -14,6 +14,7 @@ mod failover;
 mod install;
 mod interruptions;
 mod mistakes;
+mod pooler;
 mod release;
 mod restore;
 mod rhel;

@@ -51,3 +51,8 @@ fn restore_to_before_a_switchover() {
 fn reinit_from_the_repository() {
     regression("restored-copy");
 }
+
+#[test]
+fn pooler_with_a_past() {
+    regression("pooled");
+}

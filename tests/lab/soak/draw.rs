@@ -9,7 +9,11 @@ use super::sequence::{Cluster, Daemon, Disk, Durability, Node, Preset, Repositor
 /// Returns a cluster and a sequence with this many faults and operations.
 pub(super) fn sequence(seed: u64, actions: usize) -> Sequence {
     let mut random = Random(seed);
-    let cluster = cluster(&mut random);
+    let mut cluster = cluster(&mut random);
+    // This takes no random number, so the sequences of the other seeds do not depend on it.
+    if seed.is_multiple_of(2) {
+        cluster.settings.insert("pgbouncer".to_owned(), json!("on"));
+    }
     let mut draw = Draw { random, cluster, faults: Vec::new(), operations: Vec::new() };
     let (mut steps, mut remaining) = (Vec::new(), actions);
     for episode in 1..=actions {
@@ -156,14 +160,18 @@ impl Draw {
             Step::FailRepository { how: random.pick(&[RepositoryFault::Unmounted, RepositoryFault::Denied]) },
             Step::Promote { node: random.replica() },
         ];
-        for daemon in [Daemon::Etcd, Daemon::Patroni, Daemon::Postgresql, Daemon::Haproxy, Daemon::Keepalived] {
+        let pooler = self.cluster.settings.contains_key("pgbouncer").then_some(Daemon::Pgbouncer);
+        for daemon in [Daemon::Etcd, Daemon::Patroni, Daemon::Postgresql, Daemon::Haproxy, Daemon::Keepalived]
+            .into_iter()
+            .chain(pooler)
+        {
             if daemon == Daemon::Keepalived && self.cluster.shape == Shape::NoVip {
                 continue;
             }
             let mut node = || match daemon {
                 Daemon::Etcd => random.pick(&[Node::EtcdLeader, Node::Leader, Node::Standby]),
                 Daemon::Patroni | Daemon::Postgresql => random.database_node(),
-                Daemon::Haproxy | Daemon::Keepalived => Node::Proxy,
+                Daemon::Haproxy | Daemon::Pgbouncer | Daemon::Keepalived => Node::Proxy,
             };
             faults.push(Step::Kill { daemon, node: node() });
             faults.push(Step::Stop { daemon, node: node() });

@@ -64,7 +64,7 @@ impl Faults {
             return stage.lab().root(host, &format!("kill -INT $(head -n 1 {DATA_DISK}/*/lab/postmaster.pid)")).code
                 == 0;
         }
-        let unit = name(daemon);
+        let unit = if daemon == Daemon::Pgbouncer { "pgbouncer-rw" } else { name(daemon) };
         // A frozen daemon can delay its stop for minutes, so the stop continues in the background.
         let stop = format!("systemctl -q is-active {unit} && {{ timeout 20 systemctl stop {unit}; true; }}");
         self.cause(stage, host, &stop, format!("systemctl --no-block start {unit}"))
@@ -167,13 +167,14 @@ fn is_up(stage: &Stage, host: &str) -> bool {
     stage.lab().pids().contains_key(host)
 }
 
-/// Returns the name of a daemon's processes, which is also that of its unit, except for PostgreSQL.
+/// Returns the name of a daemon's processes, which is also that of its unit, except for PostgreSQL and PgBouncer.
 fn name(daemon: Daemon) -> &'static str {
     match daemon {
         Daemon::Etcd => "etcd",
         Daemon::Patroni => "patroni",
         Daemon::Postgresql => "postgres",
         Daemon::Haproxy => "haproxy",
+        Daemon::Pgbouncer => "pgbouncer",
         Daemon::Keepalived => "keepalived",
     }
 }

@@ -9,7 +9,7 @@ use crate::change::workload::{Background, Subscriber, remote_client};
 use crate::harness::{DEADLINE, Run, poll};
 
 pub(super) struct Load {
-    _clients: [Background; 2],
+    _clients: Vec<Background>,
     subscriber: Subscriber,
     /// The newest row from before the subscription, or `None` while there is no subscription.
     subscribed_after: Option<u64>,
@@ -25,8 +25,11 @@ impl Load {
                 &format!("while :; do pgbench -n -T 3600 {options}; sleep 2; done >/dev/null"),
             ))
         };
+        let pooled = ["-p 6432 -M prepared -c 4 -R 4", "-p 6433 -S -R 2"]
+            .into_iter()
+            .filter(|_| !stage.get("pgbouncer").is_null());
         Self {
-            _clients: [repeat("-c 2 -R 6"), repeat("-p 5001 -S -R 2")],
+            _clients: ["-c 2 -R 6", "-p 5001 -S -R 2"].into_iter().chain(pooled).map(repeat).collect(),
             subscriber,
             subscribed_after: Some(next_row()),
         }

@@ -101,6 +101,7 @@ pub(super) enum Daemon {
     Patroni,
     Postgresql,
     Haproxy,
+    Pgbouncer,
     Keepalived,
 }
 

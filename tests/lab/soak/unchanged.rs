@@ -6,10 +6,11 @@ use super::hosts;
 use crate::change::stage::Stage;
 use crate::harness::Lab;
 
-const FILES: &str = "find /etc/etcd /etc/patroni /etc/haproxy /etc/keepalived /etc/pgbackrest /etc/systemd/system \
+const FILES: &str = "find /etc/etcd /etc/patroni /etc/haproxy /etc/keepalived /etc/pgbackrest /etc/pgbouncer-r? /etc/systemd/system \
     -type f -exec sha256sum {} + 2>/dev/null; true";
 const SETTINGS: &str = "timeout 3 etcdctl get /service/lab/config --print-value-only";
-const UNITS: &str = "systemctl show -p Id,SubState,InvocationID,NRestarts etcd patroni haproxy keepalived";
+const UNITS: &str =
+    "systemctl show -p Id,SubState,InvocationID,NRestarts etcd patroni haproxy pgbouncer-rw pgbouncer-ro keepalived";
 
 /// The state of the hosts that responded.
 pub(super) struct Fingerprint {

@@ -77,6 +77,7 @@ pub fn report<'a>(differences: impl IntoIterator<Item = &'a RuntimeDifference>) 
             ComponentName::Etcd => ETCD,
             ComponentName::Haproxy => HAPROXY,
             ComponentName::Keepalived => VIP,
+            ComponentName::PgbouncerRw | ComponentName::PgbouncerRo => component::pgbouncer::PAUSED,
             _ => PATRONI,
         };
         let more = found.len().saturating_sub(DESCRIBED);
@@ -103,6 +104,7 @@ fn differences(cluster: &Cluster, answers: &Answers<'_>) -> Vec<RuntimeDifferenc
         found.extend(patroni::differences(cluster, node, probe));
         found.extend(haproxy::differences(cluster, node, probe));
         found.extend(haproxy::blocked_servers(cluster, node, answers));
+        found.extend(component::pgbouncer::paused_pools(cluster, node, probe));
         found.extend(keepalived::differences(cluster, node, answers));
     }
     found

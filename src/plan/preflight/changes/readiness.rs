@@ -6,11 +6,12 @@ use crate::cluster::{Cluster, NodeName};
 use crate::component::{pgbackrest, postgresql};
 use crate::health::{ClusterState, Finding};
 use crate::message::{Message, ToMessage, msg};
-use crate::plan::{Action, Plan, Switchover, Verb};
+use crate::plan::{Action, Plan, Switchover, Verb, pooler};
 
 /// Returns the refusals for a plan.
 pub(super) fn refusals(cluster: &Cluster, plan: &Plan, state: &ClusterState) -> Vec<Finding> {
-    [of_leader(cluster, plan, state), next_event::refusals(cluster, plan, state)].concat()
+    let pooled = pooler::refusal(plan, state).into_iter().collect();
+    [of_leader(cluster, plan, state), next_event::refusals(cluster, plan, state), pooled].concat()
 }
 
 /// Returns the refusals that follow from the leader's roles, extensions and backups.

@@ -1,4 +1,4 @@
-# A connection pooler.
+# Keys and values from pgbouncer.ini.
 cluster: shop
 nodes:
   - {name: db01, address: 192.0.2.11}
@@ -6,4 +6,6 @@ nodes:
   - {name: db03, address: 192.0.2.13}
 vip: 192.0.2.10
 pgbouncer:
-  port: 6432
+  pool_mode: transaction
+  mode: statement
+  max_client_conn: 500

@@ -1,0 +1,73 @@
+#!/bin/sh
+# Compares pgbench directly, through HAProxy and through PgBouncer, and measures the longest wait of a pooled client in a switchover.
+#
+#   benches/pooler.sh
+#
+#   RUNS=3           the runs of each measurement; the paths take turns
+#   SECONDS_PER_RUN=5
+#   SWITCHOVERS=10
+#   QUORATE=PATH     another program than a release build
+#   SETTINGS=YAML    further lines of the inventory
+#
+# pgbench runs outside the hosts, with 8 clients and its select-only script. All connections use TLS and SCRAM. During the switchovers,
+# 50 clients write 100 rows per second. A missed target is only reported. A client error fails the benchmark.
+set -eu
+cd "$(dirname "$0")/.."
+. benches/lib.sh
+runs=${RUNS:-3} seconds=${SECONDS_PER_RUN:-5} switchovers=${SWITCHOVERS:-10} vip=192.168.13.48
+program
+cluster
+folder=$(mktemp -d) bench=
+trap '[ -z "$bench" ] || kill "$bench"; rm -rf "$folder"' EXIT
+variant "pgbouncer: on
+${SETTINGS:-}"
+log=$folder/log
+milliseconds "$quorate" apply -i "$changed" --yes --rotate-secrets --max-impact restart-leader >/dev/null
+PGPASSWORD=$(sed -n 's/^role_lab: "\(.*\)"$/\1/p' "$folder/inventory.secrets.yml")
+export PGPASSWORD PGUSER=lab PGDATABASE=lab PGSSLMODE=require
+namespace=--net=/run/netns/ql-$LAB
+command -v pgbench >/dev/null || die "the benchmark needs pgbench; install the package postgresql"
+milliseconds nsenter "$namespace" pgbench -i -s 2 -h "$vip" -p 5000 >/dev/null
+leader=$(nsenter "$namespace" psql -XAt -h "$vip" -p 5000 -c 'SELECT host(inet_server_addr())')
+
+# rate NAME HOST PORT [OPTION]...: appends the transactions per second to the file NAME.
+rate() {
+    name=$1 host=$2 port=$3
+    shift 3
+    milliseconds nsenter "$namespace" pgbench -n -S -c 8 -j 2 -T "$seconds" -h "$host" -p "$port" "$@" >/dev/null
+    sed -n 's/^tps = \([0-9]*\).*/\1/p' "$log" >>"$folder/$name"
+}
+
+for _ in $(seq "$runs"); do
+    for path in "direct $leader 5432" "haproxy $vip 5000" "pgbouncer $vip 6432"; do
+        # shellcheck disable=SC2086 # three words
+        set -- $path
+        rate "$1.kept" "$2" "$3" -M prepared
+        rate "$1.connect" "$2" "$3" -C
+    done
+done
+machine
+printf '%-10s %16s %16s\n' path transactions/s connections/s
+for path in direct haproxy pgbouncer; do
+    printf '%-10s %16d %16d\n' "$path" "$(median "$folder/$path.kept")" "$(median "$folder/$path.connect")"
+done
+awk -v pooled="$(median "$folder/pgbouncer.connect")" -v direct="$(median "$folder/haproxy.connect")" \
+    'BEGIN {printf "connections/s, PgBouncer to HAProxy: %.1f (target: at least 5)\n", pooled / direct}'
+
+echo 'INSERT INTO pgbench_history (tid) VALUES (:client_id);' >"$folder/write.sql"
+for _ in $(seq "$switchovers"); do
+    nsenter "$namespace" pgbench -n -M prepared -c 50 -R 100 -T 600 -f "$folder/write.sql" -l --log-prefix "$folder/latency" \
+        -h "$vip" -p 6432 >"$folder/pgbench" 2>&1 &
+    bench=$!
+    sleep 2
+    milliseconds "$quorate" switchover -i "$changed" --yes >/dev/null
+    # pgbench takes this signal for the end of its time.
+    kill -ALRM "$bench"
+    wait "$bench" || { bench=; cat "$folder/pgbench" >&2; die "a pooled client got an error"; }
+    bench=
+    # The third field is the latency in microseconds. It includes the seventh, the time by which the transaction started late.
+    awk '$3 - $7 > most {most = $3 - $7} END {printf "%d\n", most / 1000}' "$folder"/latency.* >>"$folder/waits"
+    rm "$folder"/latency.*
+done
+echo "longest wait in each of $switchovers switchovers: minimum, median, maximum (target: below 2000 ms)"
+summary wait "$folder/waits"

@@ -1,0 +1,192 @@
+//! The health checks of PgBouncer.
+
+use crate::cluster::{Cluster, Endpoint, NodeName, NodeRole, Pooler};
+use crate::component::{ClearedBy, FindingKind, hints};
+use crate::health::{
+    ClusterState, Evidence, Finding, Pools, Probe, QueryResult, RuntimeDifference, RuntimeRepair, Scope, Transaction,
+};
+use crate::message::{Message, msg, plural};
+
+/// Both processes of a proxy respond.
+pub const RUNNING: &str = "pgbouncer.running";
+/// They can look up the password of a client.
+pub const LOGIN: &str = "pgbouncer.login";
+/// A pool was paused by hand.
+pub const PAUSED: &str = "pgbouncer.paused";
+/// A row can be written and read through the pooled ports of the entry address.
+pub const WRITE: &str = "pgbouncer.write";
+const WAITING: &str = "pgbouncer.waiting";
+
+pub(super) const KINDS: &[FindingKind] = &[
+    FindingKind::new(LOGIN).ends(ClearedBy::ByItself),
+    FindingKind::new(WRITE).ends(ClearedBy::ByItself).external(),
+    FindingKind::new(PAUSED).ends(ClearedBy::Never),
+    // The load is the clients' doing, so no run waits for it.
+    FindingKind::new(WAITING).ends(ClearedBy::Never),
+];
+
+/// A client that waits this long for a server connection causes a warning.
+const LONG_WAIT_MS: u64 = 5000;
+
+pub(super) fn findings(evidence: &Evidence<'_>) -> Vec<Finding> {
+    if evidence.scope < Scope::Everything || !evidence.cluster.has_pooler() {
+        return Vec::new();
+    }
+    let mut findings = Vec::new();
+    for (node, probe) in evidence.answers_of(NodeRole::Proxy) {
+        findings.extend(running(node, probe));
+        findings.extend(login(node, probe));
+        findings.extend(waiting(node, probe));
+    }
+    findings.extend(write(evidence));
+    findings
+}
+
+/// Returns the processes of a proxy that have responded, by the name of their service.
+fn responding(probe: &Probe) -> impl Iterator<Item = (&'static str, &Pools)> {
+    Pooler::ALL.into_iter().filter_map(|pooler| Some((pooler.component().as_str(), probe.pools(pooler)?)))
+}
+
+fn running(node: &NodeName, probe: &Probe) -> Option<Finding> {
+    // The finding `units` reports a service that is stopped.
+    let is_stopped = |pooler: Pooler| {
+        let unit = probe.units.ok().and_then(|units| units.get(&pooler.component().unit()));
+        unit.is_some_and(|unit| unit.active != "active")
+    };
+    let failure = Pooler::ALL.into_iter().find_map(|pooler| match probe.pooler(pooler)? {
+        QueryResult::Error(error) if !is_stopped(pooler) => Some((pooler.component().as_str(), error)),
+        _ => None,
+    });
+    if let Some((service, error)) = failure {
+        let text = msg!("could not query {service} on {node}: {error}");
+        return Some(Finding::degraded(RUNNING, node, text).naming([node]).remedy(hints::service_status(service)));
+    }
+    let clients: Vec<u64> = responding(probe).map(|(_, pools)| pools.clients).collect();
+    (clients.len() == Pooler::ALL.len()).then(|| {
+        let clients = clients.iter().sum::<u64>();
+        Finding::ok(RUNNING, node, msg!("PgBouncer on {node} is running (clients: {clients})"))
+    })
+}
+
+fn login(node: &NodeName, probe: &Probe) -> Option<Finding> {
+    let tested: Vec<_> =
+        responding(probe).filter_map(|(service, pools)| Some((service, pools.login.as_ref()?))).collect();
+    let failure = tested.iter().find_map(|(service, result)| match result {
+        QueryResult::Error(error) => Some((service, error)),
+        QueryResult::Ok(()) => None,
+    });
+    let Some((service, error)) = failure else {
+        return (!tested.is_empty())
+            .then(|| Finding::ok(LOGIN, node, msg!("PgBouncer on {node} can look up passwords")));
+    };
+    let text = msg!("{service} on {node} could not look up the password of a client: {error}");
+    let hint = msg!("Run `quorate logs {node} pgbouncer` to see why PgBouncer cannot log in to PostgreSQL.");
+    Some(Finding::degraded(LOGIN, node, text).naming([node]).remedy(hint))
+}
+
+fn waiting(node: &NodeName, probe: &Probe) -> Option<Finding> {
+    let serving = responding(probe).filter(|(_, pools)| !pools.is_paused && pools.paused_databases.is_empty());
+    let (service, pools) = serving.max_by_key(|(_, pools)| pools.longest_wait_ms)?;
+    (pools.longest_wait_ms >= LONG_WAIT_MS).then(|| {
+        let text = plural!(
+            pools.waiting,
+            "{count} client of {service} on {node} has waited {seconds} s for a server connection",
+            "{count} clients of {service} on {node} have waited up to {seconds} s for a server connection",
+            seconds = pools.longest_wait_ms / 1000
+        );
+        Finding::degraded(WAITING, node, text).remedy(msg!(
+            "Look for long transactions in `pg_stat_activity`. If all server connections do useful work, increase `pgbouncer.pool_size`."
+        ))
+    })
+}
+
+fn write(evidence: &Evidence<'_>) -> Option<Finding> {
+    let (probe, result) = evidence.answers.values().find_map(|probe| Some((probe, probe.pooled_sql.as_ref()?)))?;
+    let [write_port, read_port] =
+        [Endpoint::PooledPrimary, Endpoint::PooledReplicas].map(|end| evidence.cluster.port(end));
+    // `sql.write` and `sql.read` report a fault that direct clients have too.
+    let direct = probe.sql.as_ref()?.ok().filter(|direct| !direct.primary.in_recovery)?;
+    let hint = msg!("Check the other PgBouncer findings, and the firewall between the nodes and the entry address.");
+    let finding = match result {
+        QueryResult::Error(error) => {
+            Finding::down(WRITE, "cluster", msg!("could not write through PgBouncer on port {write_port}: {error}"))
+        }
+        QueryResult::Ok(pooled) if pooled.primary.in_recovery => {
+            let text = msg!(
+                "PgBouncer on port {write_port} connects to the replica {address}",
+                address = pooled.primary.address
+            );
+            Finding::down(WRITE, "cluster", text)
+        }
+        QueryResult::Ok(pooled) => match pooled.read_error.as_ref().filter(|_| direct.read_error.is_none()) {
+            Some(error) => Finding::degraded(
+                WRITE,
+                "cluster",
+                msg!("could not read through PgBouncer on port {read_port}: {error}"),
+            ),
+            None => {
+                return Some(Finding::ok(
+                    WRITE,
+                    "cluster",
+                    msg!("a write through PgBouncer on port {write_port} succeeded"),
+                ));
+            }
+        },
+    };
+    Some(finding.remedy(hint))
+}
+
+/// Returns the pauses that no timer of quorate will end.
+pub fn paused_pools(cluster: &Cluster, node: &NodeName, probe: &Probe) -> Vec<RuntimeDifference> {
+    let mut found = Vec::new();
+    for pooler in cluster.poolers() {
+        let Some(pools) = probe.pools(pooler) else { continue };
+        let (component, port) = (pooler.component(), cluster.port(pooler.endpoint()));
+        let difference = |name: String, text: Message, repair: RuntimeRepair| RuntimeDifference {
+            node: node.clone(),
+            component,
+            name,
+            found: "paused".to_owned(),
+            wanted: "active".to_owned(),
+            text,
+            repair,
+            prevents: None,
+        };
+        if pools.is_paused && !pools.has_resume_timer {
+            let resume =
+                ["systemctl", "kill", "--kill-who=main", "--signal=USR2", &component.unit()].map(str::to_owned);
+            let text = msg!("{component} on {node} is paused, so its clients wait");
+            found.push(difference("state".to_owned(), text, RuntimeRepair::Command(resume.to_vec())));
+        }
+        for database in &pools.paused_databases {
+            let text = msg!("{component} on {node} has the database {database} paused, so its clients wait");
+            let console = format!("psql -h /run/{component} -p {port} -U pgbouncer");
+            let hint = msg!("Run `{console}` as root on {node}, and enter `RESUME` with the name of the database.");
+            found.push(difference(format!("database {database}"), text, RuntimeRepair::Manual(hint)));
+        }
+    }
+    found
+}
+
+/// Returns the long transactions of pooled clients on the leader, the oldest first. PgBouncer cannot pause until they end.
+pub fn blocking_transactions(cluster_state: &ClusterState) -> Vec<&Transaction> {
+    let leader = cluster_state.leader.as_ref().and_then(|leader| cluster_state.databases.get(leader));
+    let pids = || cluster_state.pools.values().flat_map(|pools| &pools.busy_pids);
+    let is_pooled = |one: &&Transaction| one.pid.parse().is_ok_and(|pid: u32| pids().any(|busy| *busy == pid));
+    leader.into_iter().flat_map(|leader| &leader.long_transactions).filter(is_pooled).collect()
+}
+
+/// Names the transactions that prevent a pause.
+pub fn cannot_pause<'a>(leader: &NodeName, transactions: impl IntoIterator<Item = &'a Transaction>) -> Message {
+    let describe =
+        |Transaction { seconds, pid, role }: &Transaction| msg!("role {role}, PID {pid}, open for {seconds} s");
+    let transactions = Message::clauses(transactions.into_iter().map(describe));
+    msg!("PgBouncer cannot pause while these transactions are open on {leader}: {transactions}")
+}
+
+/// Returns the operator's choices for such transactions.
+pub fn wait_or_terminate() -> Message {
+    msg!(
+        "Wait for the transactions to finish and repeat the command, or add `--ignore change.transaction` to terminate them."
+    )
+}

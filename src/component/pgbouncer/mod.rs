@@ -1,0 +1,136 @@
+//! PgBouncer: two processes on each proxy, in front of HAProxy's two ports. `design/pooler.md` gives the reasons.
+
+mod files;
+mod health;
+mod releases;
+mod rules;
+
+use std::fmt::Display;
+
+use serde::Serialize;
+
+pub use files::{PACKAGE, PACKAGE_UNIT, is_foreign_certificate, port_file};
+pub use health::{LOGIN, PAUSED, RUNNING, WRITE, blocking_transactions, cannot_pause, paused_pools, wait_or_terminate};
+pub use releases::judge_package;
+pub use rules::{LOGS_IN, PORTS, UPSTREAM};
+
+use crate::cluster::{Cluster, Node, NodeName, Pooler};
+use crate::component::desired::{DesiredNode, LeftoverFile};
+use crate::component::firewall::Traffic;
+use crate::component::inputs::{NodeInputs, RenderError};
+use crate::component::templates::{TemplateError, Templates, embedded};
+use crate::component::traits::{Health, Render, Rollout, ServiceStatus};
+use crate::component::{ChangeKind, Component, HealthWait};
+use crate::health::{Answers, ClusterState, Evidence, Finding, Probe, Scope, ServiceState};
+use crate::message::phrase;
+use crate::platform::Platform;
+
+/// The process for the leader. Its entry also has everything that the two processes share.
+pub(super) static PRIMARY: Component = Component {
+    health: Some(&Instance(Pooler::Primary)),
+    traffic: |cluster| ports(cluster).into_iter().map(Traffic::FromClients).collect(),
+    version_option: Some("--version"),
+    known_bugs: releases::FAULTS,
+    recommended_releases: releases::RECOMMENDED,
+    templates: embedded![
+        "pgbouncer/hba",
+        "pgbouncer/ident",
+        "pgbouncer/needrestart.conf",
+        "pgbouncer/pgbouncer.ini",
+        "pgbouncer/pgbouncer.service"
+    ],
+    rules: rules::RULES,
+    finding_kinds: health::KINDS,
+    ..component(&Instance(Pooler::Primary))
+};
+
+/// The process for the replicas.
+pub(super) static REPLICAS: Component = component(&Instance(Pooler::Replicas));
+
+const fn component(instance: &'static Instance) -> Component {
+    Component { service: Some(instance), symptoms: &[RUNNING], ..Component::new(instance.0.component(), instance) }
+}
+
+struct Instance(Pooler);
+
+impl Render for Instance {
+    fn desired(&self, node: &NodeInputs<'_>, templates: &Templates) -> Result<DesiredNode, RenderError> {
+        files::desired(self.0, node, templates)
+    }
+
+    fn traces(&self, _: &dyn Platform) -> Vec<LeftoverFile> {
+        vec![LeftoverFile::File(port_file(self.0))]
+    }
+}
+
+impl Rollout for Instance {
+    fn changed_last<'a>(&self, cluster_state: &'a ClusterState) -> Option<&'a NodeName> {
+        cluster_state.vip_holder.as_ref()
+    }
+
+    fn gate_after_change(&self, _: ChangeKind) -> HealthWait {
+        // The other process may not be installed yet, so `apply` tests the changed process itself.
+        let gate = HealthWait::new(
+            phrase!("HAProxy to route to the leader and the replicas"),
+            Scope::Routes,
+            &["haproxy"],
+            30,
+        );
+        HealthWait { own_answer: true, ..gate }
+    }
+}
+
+impl Health for Instance {
+    fn fill_state(&self, _: &Cluster, answers: &Answers<'_>, cluster_state: &mut ClusterState) {
+        let pools = answers.iter().filter_map(|(name, probe)| Some(((*name).clone(), probe.pools(self.0)?.clone())));
+        cluster_state.pools = pools.collect();
+    }
+
+    fn findings(&self, evidence: &Evidence<'_>) -> Vec<Finding> {
+        health::findings(evidence)
+    }
+}
+
+impl ServiceStatus for Instance {
+    fn status(&self, _: &Node, probe: &Probe, _: &ClusterState) -> ServiceState {
+        match probe.pools(self.0) {
+            None => ServiceState::DOWN,
+            Some(pools) if pools.is_paused => {
+                ServiceState { word: "paused".into(), ..ServiceState::DOWN }.labeled(phrase!("paused"))
+            }
+            Some(_) => ServiceState::well("ok"),
+        }
+    }
+}
+
+/// A process and its port, as other templates get them.
+#[derive(Serialize)]
+pub(super) struct Listener {
+    service: &'static str,
+    port: u16,
+}
+
+/// Returns the processes of each proxy.
+pub(super) fn listeners(cluster: &Cluster) -> Vec<Listener> {
+    let listener =
+        |pooler: Pooler| Listener { service: pooler.component().as_str(), port: cluster.port(pooler.endpoint()) };
+    cluster.poolers().map(listener).collect()
+}
+
+/// Returns the ports of PgBouncer, or none if it is off.
+pub fn ports(cluster: &Cluster) -> Vec<u16> {
+    cluster.poolers().map(|pooler| cluster.port(pooler.endpoint())).collect()
+}
+
+/// Checks that the text of the template `name` has all values of a variable. A custom template may be older than the variable.
+pub(super) fn check_template(
+    name: &'static str,
+    variable: &'static str,
+    text: &str,
+    values: &[impl Display],
+) -> Result<(), TemplateError> {
+    if values.iter().all(|value| text.contains(&value.to_string())) {
+        return Ok(());
+    }
+    Err(TemplateError::Ignores { name, key: "pgbouncer", variable })
+}

@@ -1,0 +1,93 @@
+//! The parts of a plan that concern PgBouncer: its stop, its effects on pooled clients, and the transactions that prevent a pause.
+
+use super::operation::guards::TRANSACTION;
+use super::{Action, ActionKind, Impact, Origin, Plan, PlanInputs, Verb, retired};
+use crate::cluster::{Cluster, Endpoint, NodeRole, PoolMode, Pooler};
+use crate::component::pgbouncer;
+use crate::health::{ClusterState, Finding};
+use crate::message::{Message, msg};
+
+/// How many transactions a refusal names.
+const NAMED: usize = 5;
+
+/// Returns the actions that stop PgBouncer where the inventory no longer has it.
+pub(super) fn stops(situation: PlanInputs<'_>) -> Vec<Action> {
+    let mut actions = Vec::new();
+    for node in situation.cluster.nodes.iter().filter(|node| !node.has_pooler) {
+        let Some(host) = situation.hosts.get(&node.name) else { continue };
+        let components = Pooler::ALL.map(Pooler::component).into_iter();
+        for component in components.filter(|one| host.live.contains_key(&format!("{}{}", retired::UNITS, one.unit()))) {
+            let kind = ActionKind::Stop { node: node.name.clone(), component, vip: None };
+            actions.push(if situation.cluster.has_pooler() {
+                // The stop of HAProxy on the same node describes the effect.
+                Action::new(kind, Origin::Inventory, Impact::None)
+                    .because(msg!("the node no longer has the role `{role}`", role = NodeRole::Proxy.as_str()))
+            } else {
+                Action::new(kind, Origin::Inventory, Impact::Outage)
+                    .because(msg!("`pgbouncer` is off"))
+                    .effect(msg!("pooled clients are disconnected, and must use the ports of HAProxy"))
+            });
+        }
+    }
+    actions
+}
+
+/// Returns the effects of a change of leader, or of its restart, on pooled clients.
+fn on_leader(cluster: &Cluster) -> impl Iterator<Item = Message> {
+    let port = cluster.port(Endpoint::PooledPrimary);
+    let waits = cluster.pgbouncer.uses(PoolMode::Transaction);
+    let waits = waits.then(|| msg!("pooled clients in transaction mode (port {port}) wait and stay connected"));
+    let ends = cluster.pgbouncer.uses(PoolMode::Session);
+    waits.into_iter().chain(ends.then(|| msg!("pooled clients in session mode (port {port}) are disconnected")))
+}
+
+/// Returns the effects of stopping a replica on pooled clients.
+fn on_replica(cluster: &Cluster) -> impl Iterator<Item = Message> {
+    let port = cluster.port(Endpoint::PooledReplicas);
+    let has_other_server = cluster.database_nodes().count() > 2 || cluster.reads_fall_back_to_leader();
+    let moves = (cluster.pgbouncer.uses(PoolMode::Transaction) && has_other_server)
+        .then(|| msg!("pooled clients in transaction mode (port {port}) move to another server and stay connected"));
+    let waits = (cluster.pgbouncer.uses(PoolMode::Transaction) && !has_other_server)
+        .then(|| msg!("pooled clients (port {port}) have no other replica, so their queries wait or fail"));
+    let ends = cluster.pgbouncer.uses(PoolMode::Session);
+    let ends = ends.then(|| msg!("pooled clients in session mode (port {port}) on the replica are disconnected"));
+    moves.into_iter().chain(waits).chain(ends)
+}
+
+/// Completes the effect that stopping the leader has on direct clients.
+pub(super) fn leader_effect(cluster: &Cluster, direct: Message) -> Message {
+    combined(cluster, direct, on_leader(cluster))
+}
+
+/// Completes the effect that stopping a replica has on direct clients.
+pub(super) fn replica_effect(cluster: &Cluster, direct: Message) -> Message {
+    combined(cluster, direct, on_replica(cluster))
+}
+
+fn combined(cluster: &Cluster, direct: Message, pooled: impl Iterator<Item = Message>) -> Message {
+    if !cluster.has_pooler() {
+        return direct;
+    }
+    Message::clauses(pooled.chain([msg!("for direct clients, {effect}", effect = direct)]))
+}
+
+fn stops_leader(action: &Action) -> bool {
+    matches!((action.verb(), action.impact), (Verb::RestartDatabase, Impact::RestartLeader) | (Verb::Switchover, _))
+}
+
+/// Returns the effects of a plan's restarts of PostgreSQL on pooled clients.
+pub(super) fn effects(cluster: &Cluster, plan: &Plan) -> Vec<Message> {
+    let stops_replica = |action: &Action| action.verb() == Verb::RestartDatabase && !stops_leader(action);
+    let leader = on_leader(cluster).filter(|_| plan.actions.iter().any(stops_leader));
+    leader.chain(on_replica(cluster).filter(|_| plan.actions.iter().any(stops_replica))).collect()
+}
+
+/// Refuses to stop the leader while a long transaction would prevent the pause. The run itself waits for a shorter one.
+pub(super) fn refusal(plan: &Plan, state: &ClusterState) -> Option<Finding> {
+    let leader = state.leader.as_ref().filter(|_| plan.actions.iter().any(stops_leader))?;
+    let mut blocking = pgbouncer::blocking_transactions(state);
+    blocking.retain(|one| one.seconds > TRANSACTION);
+    let text = pgbouncer::cannot_pause(leader, blocking.iter().copied().take(NAMED));
+    (!blocking.is_empty())
+        .then(|| Finding::down("change.transaction", leader, text).remedy(pgbouncer::wait_or_terminate()))
+}
