@@ -111,6 +111,10 @@ class PartialLogin(client.Session):
 
     def authenticate(self, password: str) -> None:  # noqa: ARG002
         self.expect(client.SASL)
+        # PgBouncer logs a warning if a TLS connection ends without the closing alert. Its answer is not needed.
+        self.socket.setblocking(False)
+        with contextlib.suppress(OSError):
+            getattr(self.socket, "unwrap", self.socket.close)()
         raise LookupSucceeded
 
 

@@ -23,7 +23,7 @@ CONSOLE_SECONDS = 5
 POLL_SECONDS = 0.005
 
 # How long a reload or a drain waits for the logins that are in progress.
-LOGIN_SECONDS = 2
+LOGIN_SECONDS = 10
 
 # How long the other clients wait for the transactions on the only replica.
 SOLE_REPLICA_SECONDS = 3
@@ -31,8 +31,8 @@ SOLE_REPLICA_SECONDS = 3
 UNDRAIN_TIMER = "quorate-undrain"
 PRECISE = "--timer-property=AccuracySec=500ms"
 
-# SIGUSR2 resumes the pools, and SIGHUP restores the pool size. Neither needs the console.
-RESUME_SCRIPT = 'systemctl kill --kill-who=main -s USR2 "$0"; systemctl kill --kill-who=main -s HUP "$0"'
+# The reload restores the pool size. It must come first, because the pools start logins as soon as SIGUSR2 has resumed them.
+RESUME_SCRIPT = 'timeout 4 systemctl reload "$0"; systemctl kill --kill-who=main -s USR2 "$0"'
 SEND_TO_HAPROXY = (
     "import socket, sys; haproxy = socket.socket(socket.AF_UNIX); haproxy.connect(sys.argv[1]); "
     "haproxy.sendall(sys.argv[2].encode() + bytes([10])); haproxy.recv(1)"
@@ -48,8 +48,8 @@ def start_resume_timer(service: str, seconds: int) -> None:
 def without_logins(console: Console, deadline: float) -> Iterator[bool]:
     """Keeps the pools from opening server connections. Yields whether the logins in progress have finished before the deadline.
 
-    PAUSE, RECONNECT and a reload of the TLS settings abort those logins. PgBouncer counts that as a failed login, and rejects the
-    queries of the pool until another login has succeeded.
+    PAUSE and RECONNECT abort those logins. PgBouncer counts that as a failed login, and rejects the queries of the pool until another
+    login has succeeded. A reload frees the TLS settings that a login still uses, which can crash PgBouncer 1.24.
     """
     size = next(row["value"] for row in console.run("SHOW CONFIG") if row["key"] == "default_pool_size")
     console.run("SET default_pool_size = 1")

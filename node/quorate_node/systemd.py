@@ -59,7 +59,7 @@ def start_timer(name: str, after_seconds: int, command: list[str]) -> None:
 
 def has_timer(name: str) -> bool:
     """Returns whether a timer of `start_timer` is waiting. systemd removes it when it has elapsed."""
-    return os.path.lexists(f"/run/systemd/units/invocation:{name}.timer")
+    return os.path.lexists(f"/run/systemd/transient/{name}.timer")
 
 
 def restart_timer(name: str) -> bool:

@@ -11,7 +11,8 @@ use crate::host::{Call, Host};
 use crate::message::{Message, msg};
 use crate::observe::{Events, Observation};
 use crate::protocol::{
-    FormerLeader, HaproxyOperation, HttpResponse, PatroniOperation, PatroniRequest, Request, Response,
+    FormerLeader, HaproxyOperation, HttpResponse, PatroniOperation, PatroniRequest, PostgresqlOperation,
+    PostgresqlRequest, Request, Response,
 };
 
 /// How long a switchover or failover may take, apart from the time in which PostgreSQL is busy.
@@ -62,6 +63,19 @@ pub(super) async fn http(events: &Events, host: &Host, call: Call) -> Result<Htt
 /// Returns the error for a response that does not have the expected form.
 pub(crate) fn unreadable(step: &Message, error: &str) -> ApplyError {
     ApplyError::Bug(msg!("could not parse the response while {step}: {error}"))
+}
+
+/// Returns the call for an operation of a node's PostgreSQL.
+pub(super) fn postgresql(
+    run: &Run<'_>,
+    node: &NodeName,
+    title: Message,
+    operation: PostgresqlOperation,
+) -> Result<Call, ApplyError> {
+    let seen =
+        run.observation.hosts.get(node).ok_or_else(|| ApplyError::Bug(msg!("{node} is not in the inventory")))?;
+    let (programs, port) = (seen.programs.clone(), run.context.cluster.postgresql.port);
+    Ok(Call::new(title, Request::Postgresql(PostgresqlRequest { programs, port, operation })))
 }
 
 /// Sends a request to the Patroni of a node, as a step on that node.

@@ -9,7 +9,6 @@ use futures_util::future::join_all;
 use tokio::time::{Instant, sleep};
 
 use super::call::{self, MARGIN};
-use super::database::sql;
 use super::error::ApplyError;
 use super::run::Run;
 use super::step::{stop_if_requested, waiting_for};
@@ -212,7 +211,7 @@ async fn long_transactions(run: &Run<'_>, leader: &NodeName) -> Result<Vec<Trans
         pids.join(", ")
     );
     let operation = PostgresqlOperation::Execute { script: Password(script), primary_only: true };
-    let Response::Rows(rows) = call::send(run.host(leader)?, &sql::request(run, leader, title, operation)?).await?
+    let Response::Rows(rows) = call::send(run.host(leader)?, &call::postgresql(run, leader, title, operation)?).await?
     else {
         return Ok(Vec::new());
     };

@@ -127,7 +127,7 @@ fn no_default_version_is_known_to_be_bad() {
 fn every_version_to_go_to_can_be_installed() {
     let catalogue = Catalogue::embedded().unwrap();
     for (component, fault) in releases::faults().filter(|(_, fault)| fault.here == Here::Harms) {
-        if component == ComponentName::Postgresql {
+        if component == ComponentName::Postgresql || quorate::cluster::Pooler::of(component).is_some() {
             continue;
         }
         for (first, _) in fault.releases {

@@ -173,6 +173,12 @@ fn without(path: &str) -> String {
     if path.starts_with("postgresql.slots[]") {
         return with("postgresql.slots[].name", "cdc").replace("name: cdc, ", "");
     }
+    if path.starts_with("pgbouncer.databases[]") {
+        return with("pgbouncer", "{databases: [{name: app}]}");
+    }
+    if path.starts_with("pgbouncer.") {
+        return with("pgbouncer", "{}");
+    }
     if path.starts_with("backup.s3.") {
         return with("backup.repository", "'s3://s3.example/pg'");
     }

@@ -227,7 +227,7 @@ fn the_page_begins_with_the_verdict_and_ends_with_the_limits() {
             "<html lang=\"en\">",
             "<b>OK</b> pg-prod passed 2 drills</h1>",
             "The longest write outage was 20.001 s.",
-            "6 drills were not run.",
+            "7 drills were not run.",
             "<h2>Summary</h2>",
             "data-label=\"Budget\">30 s<",
             "<h2>Topology</h2>",

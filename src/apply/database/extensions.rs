@@ -40,7 +40,7 @@ async fn on_leader(run: &Run<'_>, title: Message, script: String) -> Result<(), 
     for _ in 0..3 {
         let leader = health::current_leader(run).await?;
         let operation = PostgresqlOperation::Execute { script: Password(script.clone()), primary_only: true };
-        let request = sql::request(run, &leader, title.clone(), operation)?.timeout(sql::CHECKPOINT_LIMIT);
+        let request = call::postgresql(run, &leader, title.clone(), operation)?.timeout(sql::CHECKPOINT_LIMIT);
         // A node that is no longer the leader skips the script.
         if matches!(call::request(run.events, run.host(&leader)?, &request).await?, Response::Rows(_)) {
             return Ok(());

@@ -87,7 +87,7 @@ pub(crate) async fn admit_started_replicas(run: &Run<'_>) -> Result<(), ApplyErr
 /// Runs a script on one host. Returns whether the host was the leader.
 async fn run_on_host(run: &Run<'_>, host: &Host, title: Message, script: &str) -> Result<bool, ApplyError> {
     let operation = PostgresqlOperation::Execute { script: Password(script.to_owned()), primary_only: true };
-    let call = sql::request(run, &host.name, title, operation)?;
+    let call = call::postgresql(run, &host.name, title, operation)?;
     // Before PostgreSQL 15, each CREATE DATABASE waits for two checkpoints.
     let response = call::request(run.events, host, &call.timeout(sql::CHECKPOINT_LIMIT)).await?;
     Ok(matches!(response, Response::Rows(_)))

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 
-use super::{server, sql};
+use super::server;
 use crate::apply::error::ApplyError;
 use crate::apply::run::Run;
 use crate::apply::step::{last_lines, step, waiting_for};
@@ -132,7 +132,7 @@ pub(crate) async fn unlock_logins<'h>(
             parameters: names.iter().map(ToString::to_string).collect(),
         };
         let call =
-            sql::request(run, &host.name, msg!("checking that PostgreSQL accepts new sessions"), operation).ok()?;
+            call::postgresql(run, &host.name, msg!("checking that PostgreSQL accepts new sessions"), operation).ok()?;
         (call::request(run.events, host, &call).await.ok()? == Response::Done).then_some(host)
     };
     join_all(hosts.map(unlock)).await.into_iter().flatten().collect()
@@ -227,7 +227,7 @@ async fn restore_node_parameters(run: &Run<'_>, node: &NodeName) -> Result<(), A
 pub(crate) async fn wait_for_reload(run: &Run<'_>, node: &NodeName) -> Result<(), ApplyError> {
     let until = msg!("Patroni to reload its configuration");
     let (host, query) =
-        (run.host(node)?, sql::request(run, node, until.clone(), PostgresqlOperation::FindPendingReload)?);
+        (run.host(node)?, call::postgresql(run, node, until.clone(), PostgresqlOperation::FindPendingReload)?);
     state::wake_patroni(run, Some(node)).await;
     let wait = state::wait_until_clear(run, until.clone(), Some(node), async || {
         let text = match host.call(&query).await {

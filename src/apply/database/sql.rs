@@ -10,7 +10,7 @@ use crate::apply::step::last_lines;
 use crate::cluster::NodeName;
 use crate::host::Call;
 use crate::message::{Message, msg};
-use crate::protocol::{Password, PostgresqlOperation, PostgresqlRequest, Request, Response};
+use crate::protocol::{Password, PostgresqlOperation, Response};
 
 /// The time limit for a checkpoint.
 pub(super) const CHECKPOINT_LIMIT: Duration = Duration::from_secs(3600);
@@ -26,21 +26,13 @@ pub(crate) async fn reset_parameters(run: &Run<'_>, node: &NodeName) -> Result<(
     call::perform(run.events, run.host(node)?, reset).await
 }
 
-/// Returns the call for an operation of a node's PostgreSQL.
-pub(in crate::apply) fn request(
-    run: &Run<'_>,
-    node: &NodeName,
-    title: Message,
-    operation: PostgresqlOperation,
-) -> Result<Call, ApplyError> {
-    let seen =
-        run.observation.hosts.get(node).ok_or_else(|| ApplyError::Bug(msg!("{node} is not in the inventory")))?;
-    let (programs, port) = (seen.programs.clone(), run.context.cluster.postgresql.port);
-    Ok(Call::new(title, Request::Postgresql(PostgresqlRequest { programs, port, operation })))
-}
-
 fn execute(run: &Run<'_>, node: &NodeName, title: Message, script: &str) -> Result<Call, ApplyError> {
-    request(run, node, title, PostgresqlOperation::Execute { script: Password(script.to_owned()), primary_only: false })
+    call::postgresql(
+        run,
+        node,
+        title,
+        PostgresqlOperation::Execute { script: Password(script.to_owned()), primary_only: false },
+    )
 }
 
 /// Fails if a node's PostgreSQL rejects its `pg_hba.conf`. The server keeps the previous rules then, but would not

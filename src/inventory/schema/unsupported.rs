@@ -15,6 +15,7 @@ const WITHOUT_KEEPALIVED: Phrase = phrase!("For a cluster without a VIP, write `
 
 /// A section (empty for any), keys with spaces between them, and the answer. `pgbouncer` also stands for `pgbouncer_port`.
 const FEATURES: &[(&str, &str, Phrase)] = &[
+    ("pgbouncer", "pool_mode", phrase!("Write `mode` instead of `pool_mode`.")),
     ("", "pgbouncer pgpool pgcat odyssey pooler pool_mode", POOLER),
     ("", "etcd3 etcd_hosts external_etcd consul zookeeper exhibitor kubernetes raft dcs_type dcs_exists", OTHER_STORE),
     ("etcd", "host hosts endpoint endpoints url urls srv external existing members servers enabled", OTHER_STORE),

@@ -49,7 +49,7 @@ pub(super) fn logins(stage: &mut Stage) {
 
 pub(super) fn allowlist_and_health_endpoint(stage: &mut Stage) {
     let _pause = stage.safety().pause();
-    stage.set("haproxy.allow_from", json!(["10.1.2.3/16"]));
+    stage.set("haproxy.allow_from", json!(["10.1.0.0/16"]));
     stage.set("haproxy.health_port", json!(8404));
     stage.run(APPLY).exits(0);
     as_lab(stage, "").exits(2);
