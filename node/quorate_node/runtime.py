@@ -150,6 +150,12 @@ def is_reachable(address: str) -> bool:
     return True
 
 
+def has_settled(units: dict[str, list[Process]]) -> bool:
+    """Returns whether all services that keepalived checks have been running for a while."""
+    checked = [unit for service, unit in units.items() if service.startswith(("haproxy", "pgbouncer"))]
+    return bool(checked) and all(any(process.age >= SETTLING_SECONDS for process in unit) for unit in checked)
+
+
 def collect(query: RuntimeQuery, seconds: int) -> Runtime:
     """Returns the state of the services on this host. A part is None if it is unknown."""
     units = {service: list(processes(service)) for service in query["services"]}
@@ -160,7 +166,7 @@ def collect(query: RuntimeQuery, seconds: int) -> Runtime:
             for process in unit
             if process.is_stopped
         ],
-        "haproxy_has_settled": any(process.age >= SETTLING_SECONDS for process in units.get("haproxy", [])),
+        "haproxy_has_settled": has_settled(units),
         "haproxy": None,
         "unreachable_servers": [address for address in query["servers"] if not is_reachable(address)],
         "vrrp": None,

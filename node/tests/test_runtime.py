@@ -78,3 +78,12 @@ class OtherState(TestCase):
         )
         self.patch(runtime, "PATRONI_CONFIGURATION", self.path("patroni.yml"))
         self.assertEqual(runtime.patroni_tags(), {"nofailover": "true", "replicatefrom": "db02"})
+
+
+class Settling(TestCase):
+    def test_keepalived_may_be_in_fault_until_pgbouncer_has_run_for_a_while(self):
+        old, young = runtime.Process(os.getpid()), runtime.Process(os.getpid())
+        old.age, young.age = 60, 1
+        self.assertTrue(runtime.has_settled({"haproxy": [old, young], "pgbouncer-rw": [old], "etcd": []}))
+        for unit in ([young], []):
+            self.assertFalse(runtime.has_settled({"haproxy": [old], "pgbouncer-rw": unit}))
