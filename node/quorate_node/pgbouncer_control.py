@@ -9,7 +9,7 @@ import signal
 import sys
 import time
 
-from . import client, pgbouncer, systemd
+from . import client, pgbouncer, runtime, systemd
 from .haproxy import Haproxy
 from .pgbouncer import HAPROXY_SOCKET, Console
 
@@ -27,6 +27,8 @@ LOGIN_SECONDS = 10
 
 # How long the other clients wait for the transactions on the only replica.
 SOLE_REPLICA_SECONDS = 3
+
+MASTER_AND_WORKER = 2
 
 UNDRAIN_TIMER = "quorate-undrain"
 PRECISE = "--timer-property=AccuracySec=500ms"
@@ -120,8 +122,10 @@ def drain(console: Console, operation: DrainServer) -> Response:
     """PgBouncer does not know which node a connection goes to, so it replaces all of them while HAProxy avoids that node."""
     server = operation["server"]
 
-    def has_sessions() -> bool:
-        return any(row["svname"] == server and row["scur"] != "0" for row in pgbouncer.haproxy_servers(console.service))
+    def may_have_sessions() -> bool:
+        """HAProxy's statistics omit the sessions that its old workers have kept since a reload."""
+        has_old_workers = len(list(runtime.processes("haproxy"))) > MASTER_AND_WORKER
+        return has_old_workers or any(row["svname"] == server and row["scur"] != "0" for row in pgbouncer.haproxy_servers(console.service))
 
     usable = [row["svname"] for row in pgbouncer.haproxy_servers(console.service) if row["status"].startswith("UP")]
     if usable == [server] and not operation["has_fallback"]:
@@ -131,11 +135,11 @@ def drain(console: Console, operation: DrainServer) -> Response:
         systemd.start_timer(UNDRAIN_TIMER, operation["timer_seconds"], [PRECISE, *command])
         Haproxy(HAPROXY_SOCKET, CONSOLE_SECONDS).command(state_command(server, "drain"))
     # The connections to a leader that serves as the fallback count for HAProxy's other port.
-    if has_sessions() or operation["has_fallback"]:
+    if may_have_sessions() or operation["has_fallback"]:
         with without_logins(console, time.monotonic() + LOGIN_SECONDS):
             console.run("RECONNECT")
     deadline = time.monotonic() + operation["seconds"]
-    while any(row["close_needed"] == "1" for row in console.busy_servers()) and (has_sessions() or operation["has_fallback"]):
+    while any(row["close_needed"] == "1" for row in console.busy_servers()) and (may_have_sessions() or operation["has_fallback"]):
         if time.monotonic() > deadline:
             return "pending"
         time.sleep(10 * POLL_SECONDS)
