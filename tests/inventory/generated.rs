@@ -93,6 +93,7 @@ fn with(path: &str, value: &str) -> String {
             let roles = "roles: [{name: app}]";
             format!("{head}{}{vip}postgresql: {{{roles}, databases: [{{name: app, {key}: {value}}}]}}\n", nodes(""))
         }
+        ["pgbouncer", "databases[]", key] => with("pgbouncer.databases", &format!("[{{name: app, {key}: {value}}}]")),
         ["postgresql", "extensions[]", key] => {
             with("postgresql.extensions", &format!("[{{name: hypopg, {key}: {value}}}]"))
         }
@@ -197,7 +198,8 @@ fn every_default_of_the_table_can_be_written() {
     for row in rows() {
         let written = !row.default.is_empty() && !row.default.contains(' ') && row.default != "**required**";
         // A default in parentheses is a sentence; its backticks are gone, so a blank or a known word tells it.
-        if !written || matches!(row.default.as_str(), "none" | "known_hosts") {
+        if !written || matches!(row.default.as_str(), "none" | "known_hosts" | "pgbouncer.mode" | "pgbouncer.pool_size")
+        {
             continue;
         }
         let written = model(&with(&row.path, &row.default));

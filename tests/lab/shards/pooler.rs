@@ -1,7 +1,7 @@
 //! PgBouncer. Debian 13.
 
 mod access;
-mod applications;
+pub(super) mod applications;
 mod faults;
 mod life_cycle;
 mod maintenance;

@@ -19,13 +19,15 @@ const READ: &str =
 const WORKERS: usize = 20;
 
 /// A pgbench that runs until it is stopped. It exits with an error if any client had one.
-pub(super) struct Pgbench(Option<Child>);
+pub(crate) struct Pgbench(Option<Child>);
 
 impl Pgbench {
     fn start(stage: &Stage, port: &str, clients: usize, script: &str) -> Self {
         let clients = clients.to_string();
         let words = ["pgbench", "-n", "-M", "prepared", "-T", "7200", "-f", "-", "-p", port, "-c", &clients, "lab"];
         let mut command = outside(stage, "lab", stage.secret_of("role_lab"), &words);
+        // pgbench blocks a thread while it prepares a statement, even if the thread's other clients hold all server connections.
+        command.arg(format!("--jobs={clients}"));
         let mut child =
             command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("pgbench");
         child.stdin.take().expect("a pipe").write_all(script.as_bytes()).expect("pgbench reads its script");
@@ -33,7 +35,7 @@ impl Pgbench {
     }
 
     /// Starts clients that write to the table `benched`, and waits until each has done so.
-    pub(super) fn writers(stage: &Stage, clients: usize) -> Self {
+    pub(crate) fn writers(stage: &Stage, clients: usize) -> Self {
         let table = "SET ROLE lab; DROP TABLE IF EXISTS benched; CREATE TABLE benched (client int)";
         stage.sql_in("lab", stage.leader(), table).expect("a leader");
         let pgbench = Self::start(stage, "6432", clients, WRITE);
@@ -41,13 +43,13 @@ impl Pgbench {
         pgbench
     }
 
-    pub(super) fn readers(stage: &Stage, clients: usize) -> Self {
+    pub(crate) fn readers(stage: &Stage, clients: usize) -> Self {
         Self::start(stage, "6433", clients, READ)
     }
 
     /// Requires that no client had an error. Returns the number of their transactions.
     #[track_caller]
-    pub(super) fn finish(mut self) -> usize {
+    pub(crate) fn finish(mut self) -> usize {
         let child = self.0.take().expect("it is running");
         // pgbench takes this signal for the end of its time, and prints its summary.
         Run::of(Command::new("kill").args(["-ALRM", &child.id().to_string()]));
@@ -60,7 +62,7 @@ impl Pgbench {
 
     /// The same for writers, all of whose rows must be on the leader.
     #[track_caller]
-    pub(super) fn finish_writers(self, stage: &Stage) -> usize {
+    pub(crate) fn finish_writers(self, stage: &Stage) -> usize {
         let transactions = self.finish();
         assert_eq!(count(stage, "*", "benched"), transactions);
         transactions

@@ -100,6 +100,7 @@ pub(super) fn failover(stage: &mut Stage) {
     let leader = until("another leader", || NODES.into_iter().find(is_primary));
     drivers.wait_for_all();
     stage.line(former, true);
+    stage.root(former, "systemctl start keepalived");
     stage.wait_until_healthy();
     drivers.wait_for_all();
     let sessions = |node| {
