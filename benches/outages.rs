@@ -4,9 +4,13 @@
 
 use serde_json::{Value, json};
 
+use crate::base::Base;
+use crate::change::scenario::selected;
 use crate::change::stage::Stage;
 use crate::change::table::APPLY;
 use crate::change::{drivers, events, vanished};
+use crate::harness::fed;
+use crate::shards::upgrade;
 
 /// Returns the longest pause of the writer during an event, in milliseconds.
 fn outage_ms(stage: &mut Stage, event: impl FnOnce(&mut Stage)) -> u64 {
@@ -77,6 +81,39 @@ fn reported_outages() {
             reported = run.records("drill")[0]["write_outage_ms"].clone();
         });
         eprintln!("{drill}: quorate reports {reported} ms, the independent client saw {seen} ms");
+    }
+    stage.down();
+}
+
+/// Measures the pause of a major upgrade beside its prediction, and beside a plain `pg_upgrade --link` of the same files.
+#[test]
+fn major_upgrade() {
+    let mut stage = upgrade::with_a_past(Stage::copy_of(Base::Fifteen, "bench-upgrade"));
+    let sizes: &[(&str, u32, u32)] = &[("small", 100, 100), ("many", 100, 10_000), ("large", 5000, 100)];
+    for (_, megabytes, tables) in selected(sizes, |(name, ..)| name) {
+        // With this fill factor, a page of 8 KiB has one row. So the data is loaded and archived quickly.
+        let load = format!(
+            r"DROP DATABASE IF EXISTS bench; CREATE DATABASE bench; \connect bench
+            SET synchronous_commit = off;
+            CREATE TABLE large WITH (fillfactor = 10) AS SELECT repeat('x', 500) FROM generate_series(1, {megabytes} * 128);
+            SELECT format('CREATE TABLE t%s (id int PRIMARY KEY)', n) FROM generate_series(2, {tables}) n \gexec"
+        );
+        let psql = "cd / && runuser -u postgres -- psql -Xq -v ON_ERROR_STOP=1";
+        fed(&mut stage.lab().shell(stage.leader(), psql), &load).exits(0);
+        stage.wait_for_replay();
+        stage.wait_until_healthy();
+        upgrade::require_version(&mut stage, 17);
+        let rehearsal = stage.run(&[upgrade::REHEARSE, &["--json"]].concat()).exits(0).records("result").remove(0);
+        let pause = upgrade::change_version(&stage, upgrade::UPGRADE)["pause_ms"].clone();
+        eprintln!(
+            "{megabytes} MB, {tables} tables: pause {pause} ms, predicted {} ms, pg_upgrade alone {} ms",
+            rehearsal["predicted_pause_ms"], rehearsal["pg_upgrade_ms"]
+        );
+        let _pause = stage.safety().pause();
+        stage.run(upgrade::UNDO).exits(0);
+        stage.safety().accept_missing_rows(stage.lab());
+        upgrade::require_version(&mut stage, 15);
+        stage.run_services(stage.leader(), "quorate-backup");
     }
     stage.down();
 }

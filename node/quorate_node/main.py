@@ -1,7 +1,7 @@
 """The subcommands of the node program. Each imports only the modules that it needs.
 
     serve MARK                      answer quorate's requests for the duration of one command
-    task                            perform one backup or restore request of quorate
+    task                            perform one backup, restore or upgrade request of quorate
     backup SETTINGS... COMMAND...   the commands of /usr/local/sbin/quorate-backup
     slots DATA SOCKET [VERSION]     maintain the replication slots (quorate-slots.service)
     reload-pgbouncer SERVICE        reload a PgBouncer process (the ExecReload of its unit)

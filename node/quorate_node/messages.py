@@ -301,6 +301,7 @@ ProbeResult = dict[str, QueryResult]
 class PatroniLogins(TypedDict):
     rest_api: Optional[Login]
     etcd: Optional[Login]
+    replication: Optional[Login]
     key_prefix: str
 
 
@@ -444,7 +445,7 @@ HaproxyOperation = Union[ReloadStep, FollowLeader, HoldLeader]
 
 
 class PoolerStep(TypedDict):
-    kind: Literal["list_busy_servers", "renew"]
+    kind: Literal["list_busy_servers", "renew", "reconnect"]
 
 
 class PausePools(TypedDict):

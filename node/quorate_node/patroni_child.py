@@ -31,6 +31,7 @@ def print_logins(path: str) -> None:
     logins = {
         "rest_api": login(configuration.get("restapi", {}).get("authentication")),
         "etcd": login(configuration.get("etcd3")),
+        "replication": login(configuration.get("postgresql", {}).get("authentication", {}).get("replication")),
         "key_prefix": f"{configuration.get('namespace')}/{configuration.get('scope')}",
     }
     json.dump(logins, sys.stdout)

@@ -223,6 +223,10 @@ def perform(request: PoolerRequest) -> Response:
     with contextlib.closing(console):
         if operation["kind"] == "list_busy_servers":
             return {"rows": "".join(f"{server['remote_pid']}\n" for server in console.busy_servers())}
+        if operation["kind"] == "reconnect":
+            with without_logins(console, time.monotonic() + LOGIN_SECONDS):
+                console.run("RECONNECT")
+            return "done"
         if operation["kind"] == "pause":
             return pause(console, operation["seconds"], operation["timer_seconds"])
         if operation["kind"] == "drain":

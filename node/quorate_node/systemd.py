@@ -14,8 +14,8 @@ if TYPE_CHECKING:
 # Has a file for each unit, whose modification time is that of the unit's last reload.
 RELOAD_MARKERS = "/run/quorate/reloaded"
 
-# A restore in place keeps Patroni stopped with this drop-in.
-RESTORE_HOLD = "/etc/systemd/system/patroni.service.d/quorate-restore.conf"
+# A restore in place and a major upgrade keep Patroni stopped with these drop-ins.
+HOLDS = {f"/etc/systemd/system/patroni.service.d/quorate-{workflow}.conf" for workflow in ("restore", "upgrade")}
 
 # A suspended unit starts again after this time.
 SUSPEND_SECONDS = 150
@@ -34,7 +34,7 @@ def states(units: list[str], seconds: float) -> dict[str, UnitState]:
             "active": row.get("ActiveState", ""),
             "enabled": row.get("UnitFileState", ""),
             "restarts": int(row.get("NRestarts") or 0),
-            "is_held": RESTORE_HOLD in row.get("DropInPaths", "").split(),
+            "is_held": not HOLDS.isdisjoint(row.get("DropInPaths", "").split()),
         }
         for unit, row in show(units, ["ActiveState", "UnitFileState", "NRestarts", "DropInPaths"], seconds).items()
     }

@@ -14,7 +14,7 @@ import threading
 
 from .backup import texts
 from .backup.restore.privileges import as_postgres
-from .backup.site import CONFIGURATION, Site, configured_bin_dir
+from .backup.site import CONFIGURATION, Site, configured_directory
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -22,11 +22,13 @@ if TYPE_CHECKING:
 
     from .backup.restore.records import Step
     from .task_messages import BackupTask, InspectionRequest, TaskResult
+    from .upgrade.records import Step as UpgradeStep
 
     class Task(TypedDict, total=False):
         restore: Step
         inspect: InspectionRequest
         backup: BackupTask
+        upgrade: UpgradeStep
 
 
 def while_connected(function: Callable[[], object]) -> object:
@@ -43,9 +45,13 @@ def while_connected(function: Callable[[], object]) -> object:
 
 
 def perform(node: str, task: Task) -> object:
+    if "upgrade" in task:
+        from .upgrade.main import perform as perform_upgrade
+
+        return perform_upgrade(node, task["upgrade"])
     if not os.path.exists(CONFIGURATION):
         raise texts.Refusal("not_set_up")
-    site = Site(node, configured_bin_dir())
+    site = Site(node, configured_directory("bin_dir"))
     if "restore" in task:
         from .backup.restore.main import perform_request
 

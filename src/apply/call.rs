@@ -109,7 +109,7 @@ pub(super) fn patroni_request(
 
 /// Makes every HAProxy route to `leader` as soon as its Patroni reports the role, and no longer to `former` as soon as
 /// that server stops. It has no time limit: the caller watches the progress of the promotion.
-pub(super) async fn follow(run: &Run<'_>, leader: &NodeName, former: Option<&NodeName>) -> Result<(), ApplyError> {
+pub(crate) async fn follow(run: &Run<'_>, leader: &NodeName, former: Option<&NodeName>) -> Result<(), ApplyError> {
     let names = run.context.cluster.database_nodes().map(|node| &node.name);
     let former = match former {
         Some(name) => {

@@ -25,6 +25,7 @@ const RENEWAL_INTERVAL: Duration = Duration::from_secs(4);
 
 /// The time limit of each attempt to pause, in seconds. All other clients wait that long for the slowest transaction.
 const PAUSE_ATTEMPTS: [u64; 4] = [3, 3, 5, 8];
+const READ_PAUSE_SECONDS: u64 = 5;
 /// Between two attempts, the pools serve the clients that have waited.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 
@@ -178,6 +179,24 @@ pub(crate) async fn pause<'a>(run: &'a Run<'a>, leader: &NodeName) -> Result<Hol
     } else {
         pgbouncer::cannot_pause(leader, &open)
     }))
+}
+
+/// Pauses the pools for reads, before all servers stop. A proxy with a long transaction keeps serving, and its readers get errors.
+pub(crate) async fn pause_reads<'a>(run: &'a Run<'a>) -> Result<Hold<'a>, ApplyError> {
+    let hold = Hold::new(run, Pooler::Replicas, None);
+    let operation = PoolerOperation::Pause { seconds: READ_PAUSE_SECONDS, timer_seconds: TIMER_SECONDS };
+    let title = msg!("pausing {service}", service = hold.pooler.component());
+    on_proxies(run, hold.pooler, &request(hold.pooler, title, operation)).await?;
+    Ok(hold)
+}
+
+/// Makes all pools forget the server's parameters, such as its version, which PgBouncer sends to each new client.
+pub(crate) async fn reconnect(run: &Run<'_>) -> Result<(), ApplyError> {
+    let requests = Pooler::ALL.map(async |pooler| {
+        let title = msg!("replacing the server connections of {service}", service = pooler.component());
+        on_proxies(run, pooler, &request(pooler, title, PoolerOperation::Reconnect)).await.map(drop)
+    });
+    join_all(requests).await.into_iter().collect()
 }
 
 fn refusal(reason: &Message) -> ApplyError {

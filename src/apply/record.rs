@@ -150,7 +150,7 @@ async fn append(fleet: &Fleet, events: &Events, records: &[Record], is_request: 
 
 /// Saves the verified configuration as a generation on every host. Only database nodes store the dynamic configuration and the
 /// marks of the SQL roles, which are derived from their passwords.
-pub(super) async fn write_generation(run: &Run<'_>, run_id: &str) -> Result<u32, ApplyError> {
+pub(crate) async fn write_generation(run: &Run<'_>, run_id: &str) -> Result<u32, ApplyError> {
     let number = next_generation(run.context, run.observation);
     let salt = random_hex::<16>().map_err(ObserveError::from)?;
     let desired = &run.observation.desired;

@@ -46,7 +46,7 @@ pub(crate) fn failure(host: &Host, command: &Command, output: &Output) -> StepFa
 }
 
 /// Returns the last 20 lines that are not blank.
-pub(super) fn last_lines(text: &str) -> String {
+pub(crate) fn last_lines(text: &str) -> String {
     let all: Vec<&str> = text.lines().filter(|line| !line.trim().is_empty()).collect();
     all.get(all.len().saturating_sub(20)..).unwrap_or_default().join("\n")
 }

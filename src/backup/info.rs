@@ -15,9 +15,26 @@ pub(super) struct Stanza {
     repo: Vec<Repository>,
     #[serde(default)]
     pub(super) backup: Vec<Backup>,
+    /// A major upgrade adds an entry.
+    #[serde(default)]
+    db: Vec<Database>,
+}
+
+#[derive(Deserialize)]
+pub(super) struct Database {
+    id: u32,
+    #[serde(default)]
+    version: String,
 }
 
 impl Stanza {
+    /// Returns the PostgreSQL version of a backup from before a major upgrade.
+    pub(super) fn former_version(&self, backup: &Backup) -> Option<String> {
+        let id = backup.database.as_ref()?.id;
+        let is_former = self.db.iter().any(|later| later.id > id);
+        self.db.iter().find(|entry| is_former && entry.id == id).map(|entry| entry.version.clone())
+    }
+
     pub(super) fn is_readable(&self) -> bool {
         [STATUS_OK, STATUS_NO_BACKUP].contains(&self.status.code)
     }
@@ -49,6 +66,7 @@ pub(super) struct Backup {
     pub(super) info: Sizes,
     /// Whether the backup has page checksum errors. Older versions omit it.
     pub(super) error: Option<bool>,
+    pub(super) database: Option<Database>,
 }
 
 /// The start and the end of a backup, as Unix time.

@@ -32,6 +32,9 @@ pub struct BackupSet {
     pub corrupt_files: Vec<String>,
     /// Whether its manifest, or that of a backup that it depends on, is missing from the repository.
     pub incomplete: bool,
+    /// Its PostgreSQL version, if a major upgrade or its undo has followed it. `quorate restore` does not use such a backup.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub former_version: Option<String>,
 }
 
 impl BackupSet {
@@ -46,14 +49,15 @@ impl BackupSet {
         if !stanza.is_readable() {
             return Err(stanza.status_message().map_or_else(invalid, Message::verbatim));
         }
-        Ok(stanza.backup.into_iter().map(Self::of).collect())
+        Ok(stanza.backup.iter().map(|backup| Self::of(backup, stanza.former_version(backup))).collect())
     }
 
-    fn of(backup: info::Backup) -> Self {
-        let info::Backup { label, kind, timestamp, info, error } = backup;
+    fn of(backup: &info::Backup, former_version: Option<String>) -> Self {
+        let info::Backup { label, kind, timestamp, info, error, .. } = backup;
         Self {
-            label,
-            kind,
+            label: label.clone(),
+            kind: kind.clone(),
+            former_version,
             done: timestamp.stop,
             seconds: timestamp.stop.saturating_sub(timestamp.start),
             size: info.size,

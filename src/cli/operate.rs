@@ -27,12 +27,12 @@ pub(crate) struct NodeByNode {
     nodes: Vec<String>,
     /// Do not ask for confirmation
     #[arg(short, long)]
-    yes: bool,
+    pub(crate) yes: bool,
     #[command(flatten)]
     skip: Skip,
     /// Continue even if this preflight check fails (can be repeated)
     #[arg(long, value_name = "CHECK", value_parser = PossibleValuesParser::new(IGNORABLE))]
-    ignore: Vec<String>,
+    pub(crate) ignore: Vec<String>,
 }
 
 /// The checks for conditions that make a switchover slow or disruptive, but lose no data.

@@ -67,6 +67,7 @@ pub fn is_own_drop_in(path: &str) -> bool {
     let others = [
         super::patroni::RUNTIME,
         super::patroni::STORAGE_DROP_IN,
+        super::patroni::UPGRADE_HOLD,
         super::pgbackrest::HOLD,
         super::haproxy::LIFECYCLE_DROP_IN,
         super::haproxy::SYSCTL_DROP_IN,

@@ -54,7 +54,9 @@ pub use storage::{ExistingTablespace, Storage, StorageContent, StorageDirectory}
 pub use survey::{AddressFault, Disk, Firewalls, Kernel, Listener, Survey};
 pub use verifier::Verifier;
 pub use wal_position::WalPosition;
-pub use workflow::{REBOOT_VALID_SECONDS, StoredWorkflow, UnfinishedWorkflow, WorkflowRecord};
+pub use workflow::{
+    REBOOT_VALID_SECONDS, StoredWorkflow, UPGRADE_AWAITS_FINISH, UPGRADE_WORKFLOW, UnfinishedWorkflow, WorkflowRecord,
+};
 
 use crate::cluster::{Cluster, NodeName, NodeRole};
 use crate::message::{Message, msg};

@@ -292,7 +292,7 @@ pub struct Unit {
     pub enabled: String,
     /// `NRestarts`.
     pub restarts: u32,
-    /// Whether a restore in place keeps the unit stopped.
+    /// Whether a restore in place or a major upgrade keeps the unit stopped.
     #[serde(default)]
     pub is_held: bool,
 }

@@ -9,6 +9,12 @@ use crate::message::{Message, msg};
 /// How long the record of a reboot is valid. A later command is a new request, and reboots all of its hosts.
 pub const REBOOT_VALID_SECONDS: u64 = 24 * 3600;
 
+/// The name of the workflow of a major upgrade.
+pub const UPGRADE_WORKFLOW: &str = "upgrade";
+
+/// The stage in which a major upgrade waits for `--finish` or `--undo`.
+pub const UPGRADE_AWAITS_FINISH: &str = "await-finish";
+
 /// The stored record. Every version must keep the fields except `data`, so that an earlier release can name the commands.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
@@ -93,8 +99,21 @@ impl UnfinishedWorkflow {
         valid.max_by_key(|copy| copy.record.sequence).filter(|copy| !copy.record.is_canceled)
     }
 
+    /// Returns whether it is a major upgrade, which conflicts with every other change.
+    pub fn is_upgrade(&self) -> bool {
+        self.record.name == UPGRADE_WORKFLOW
+    }
+
+    /// Returns whether it is a major upgrade whose new version serves clients.
+    pub fn awaits_finish(&self) -> bool {
+        self.is_upgrade() && self.record.stage == UPGRADE_AWAITS_FINISH
+    }
+
     /// Names the workflow and its stage.
     pub fn description(&self) -> Message {
+        if self.awaits_finish() {
+            return msg!("the major upgrade has succeeded, and waits to be finished");
+        }
         msg!("`quorate {name}` has not finished (stage: {stage})", name = self.record.name, stage = self.record.stage)
     }
 
@@ -107,6 +126,9 @@ impl UnfinishedWorkflow {
                     "A newer release of quorate has started it. Use that release to continue it, or to run `quorate {cancel}`."
                 )
             }
+            Some(resume) if self.awaits_finish() => msg!(
+                "When your applications work, run `quorate {resume}`. Until then, quorate refuses other changes to the cluster."
+            ),
             Some(resume) => msg!(
                 "If it is no longer running, run `quorate {resume}` to continue it, or `quorate {cancel}` to cancel it."
             ),

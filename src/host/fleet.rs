@@ -287,6 +287,11 @@ impl Fleet {
         self.holder.is_some()
     }
 
+    /// Returns the id of this run in the history, while it holds the cluster lock.
+    pub fn run_id(&self) -> Option<&str> {
+        self.holder.as_ref().map(|holder| holder.run.as_str())
+    }
+
     /// Returns the connection to a node.
     pub fn host(&self, name: &NodeName) -> Option<&Host> {
         self.hosts.get(name)

@@ -111,8 +111,11 @@ impl Observation {
         // A restore in place has stopped all members.
         let is_stopped = matches!(operation, Operation::RestoreInPlace(..));
         let mut findings = if is_stopped { Vec::new() } else { self.checks(context).moment() };
-        let health = self.without_skipped_hosts(context, self.health.clone(), &[]);
-        findings.extend(operation.refusals(context.cluster, &self.cluster_state, &health));
+        // The other refusals would only report the node that a major upgrade keeps stopped.
+        if findings.iter().all(|finding| finding.id != "change.workflow") {
+            let health = self.without_skipped_hosts(context, self.health.clone(), &[]);
+            findings.extend(operation.refusals(context.cluster, &self.cluster_state, &health));
+        }
         self.refuse_during_workflow(context, findings)
     }
 
@@ -122,6 +125,7 @@ impl Observation {
         if let Err(ObserveError::Refused(refusals)) = &mut result
             && let Some(workflow) = self.cluster_state.workflow.as_ref().filter(|_| self.cluster_state.leader.is_none())
         {
+            refusals.retain(|refusal| refusal.id != "change.workflow");
             refusals.insert(0, workflow.refusal());
         }
         result

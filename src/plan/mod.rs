@@ -17,6 +17,7 @@ mod explanation;
 mod extensions;
 mod forecast;
 mod host;
+mod major_upgrade;
 mod missing;
 mod need;
 mod operation;
@@ -62,12 +63,16 @@ pub use edits::InventoryValues;
 pub use explanation::Explanation;
 pub use forecast::{Forecast, Forecasts, PackageUpgrade, PackageVersions, Transaction};
 pub use host::{HostView, Hosts, applied, left_out};
+pub use major_upgrade::{
+    MajorUpgrade, UPGRADE_CHECKS, UpgradePhase, UpgradeStates, collation_refusal, has_started, synchronous_standbys,
+    unfit_for_upgrade,
+};
 pub use missing::{NodePlan, unclear};
 pub use operation::{
     Operation, blocking_findings, named_candidate, no_candidate, not_ready, promotion_refusals, runtime_refusals,
     split_brain_risk,
 };
-pub use preflight::Preflight;
+pub use preflight::{Preflight, no_leader};
 pub use protection::{ProtectionKind, ProtectionLoss};
 pub use queries::{
     Applied, Entry, LiveFiles, ObservedNode, PendingPatch, UnitState, live_files, live_script, role_mark, state_args,

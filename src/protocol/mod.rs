@@ -13,6 +13,7 @@ mod runtime;
 mod services;
 mod startup;
 mod task;
+mod upgrade;
 mod validation;
 
 use std::collections::BTreeMap;
@@ -40,6 +41,7 @@ pub use services::{
 };
 pub use startup::*;
 pub use task::{BackupListing, BackupReport, BackupTask, InspectionRequest, Notice, TaskRequest, TaskResult};
+pub use upgrade::*;
 pub use validation::{CertificateDetails, CertificateFile, CertificateValidation, Rehearsal, RehearsalRequest};
 
 use crate::cluster::Secret;

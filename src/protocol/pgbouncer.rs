@@ -47,6 +47,8 @@ pub enum PoolerOperation {
     },
     /// Restarts the timers of a pause or a drain.
     Renew,
+    /// Replaces all server connections, each after its current transaction.
+    Reconnect,
     /// Ends a pause or a drain that has a timer. The pools are resumed when HAProxy routes to a suitable server, or at the time limit.
     Resume {
         /// The node that was drained.

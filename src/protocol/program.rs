@@ -102,6 +102,16 @@ const FILES: &[(&str, &str)] = files![
     "task",
     "tls",
     "unprivileged",
+    "upgrade/__init__",
+    "upgrade/afterwards",
+    "upgrade/checks",
+    "upgrade/instance",
+    "upgrade/layout",
+    "upgrade/main",
+    "upgrade/rehearsal",
+    "upgrade/service",
+    "upgrade/standby",
+    "upgrade/state",
 ];
 
 /// Returns the name and the source code of each module.
@@ -150,7 +160,8 @@ mod tests {
 
     #[test]
     fn every_module_is_embedded() {
-        let separate = ["haproxy_watch", "loader", "messages", "task_messages", "backup/restore/records"];
+        let separate =
+            ["haproxy_watch", "loader", "messages", "task_messages", "backup/restore/records", "upgrade/records"];
         let root = Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/node/quorate_node"));
         let mut paths = vec![root.to_owned()];
         while let Some(path) = paths.pop() {

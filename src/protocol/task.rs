@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::RestoreStep;
+use super::{RestoreStep, UpgradeStep};
 use crate::message::{Message, ToMessage};
 
 /// The request of a task.
@@ -17,6 +17,8 @@ pub enum TaskRequest {
     Inspect(InspectionRequest),
     /// A part of `quorate backup`.
     Backup(BackupTask),
+    /// One step of a major upgrade.
+    Upgrade(UpgradeStep),
 }
 
 /// The query to run on a restored copy.

@@ -36,6 +36,13 @@ pub fn backups(sets: &[BackupSet], style: Style) -> String {
             time(set.done),
             set.kind
         );
+        if let Some(version) = &set.former_version {
+            let note = msg!(
+                "this backup is from PostgreSQL {version}, before the major version was changed; only pgBackRest can restore it, with `--set={label}`",
+                label = set.label
+            );
+            let _ = writeln!(text, "  {}", style.translate(note));
+        }
         if set.incomplete {
             let warning = msg!("this backup cannot be restored: it or a backup that it depends on was deleted");
             let _ = writeln!(text, "  {}", style.warning(style.translate(warning)));
@@ -48,7 +55,7 @@ pub fn backups(sets: &[BackupSet], style: Style) -> String {
             let _ = writeln!(text, "  {}", style.warning(style.translate(warning)));
         }
     }
-    let summary = sets.iter().find(|set| !set.incomplete).map_or_else(|| msg!("No backup can be restored. Run `quorate backup now` to take a full backup."), |first| msg!(
+    let summary = sets.iter().find(|set| !set.incomplete && set.former_version.is_none()).map_or_else(|| msg!("No backup can be restored. Run `quorate backup now` to take a full backup."), |first| msg!(
         "The earliest recovery point is {time} UTC. Run `quorate backup check` to check the WAL archive for gaps, or `quorate restore --latest --rehearse` to test a restore.",
         time = time(first.done)
     ));

@@ -91,6 +91,7 @@ impl Invocation {
     fn is_needed(&self, option: &str, value: &str, arguments: &[&str]) -> bool {
         let current: Vec<&str> = self.command.split(' ').collect();
         let is_same = is_one_of(arguments, &[&self.command]);
+        let is_major_upgrade = arguments.starts_with(&["upgrade", "--major"]);
         match option {
             "-i" | "--templates" => true,
             "--skip-unreachable" if !value.is_empty() => {
@@ -100,11 +101,12 @@ impl Invocation {
                 let hosts_change = current.len() > 1 && is_one_of(arguments, &CHANGES);
                 // These options and arguments are refused together with `--skip-unreachable`.
                 let conflicts = arguments.contains(&"--forget-old")
+                    || is_major_upgrade
                     || (is_one_of(arguments, &["restart", "upgrade"]) && arguments.contains(&value));
                 is_accepted && !hosts_change && !conflicts
             }
             "--bundle" | "--allowed-signers" | "--signer" | "--ignore" => {
-                is_same || (is_one_of(&current, &CHANGES) && is_one_of(arguments, &CHANGES))
+                is_same || (is_one_of(&current, &CHANGES) && (is_one_of(arguments, &CHANGES) || is_major_upgrade))
             }
             _ => is_same,
         }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use crate::cluster::{Cluster, NodeName};
 use crate::component::checks::logs;
 use crate::component::{pgbackrest, store};
-use crate::health::{Answers, DaemonFailure, FailureMode, Finding, QueryResult, age};
+use crate::health::{Answers, DaemonFailure, FailureMode, Finding, QueryResult, UnfinishedWorkflow, age};
 use crate::message::{Message, ToMessage, msg};
 
 /// Judges the services of all nodes that answer; `silent` are those that do not.
@@ -28,8 +28,8 @@ pub(super) fn findings(cluster: &Cluster, answers: &Answers<'_>, silent: &BTreeS
         told.push(name.as_str());
         for (unit, state) in units {
             if state.active != "active" && state.is_held {
-                let text = msg!("a restore in place keeps Patroni stopped");
-                let finding = Finding::degraded(ID, name, text).remedy(pgbackrest::FINISH_RESTORE.to_message());
+                let (text, remedy) = held(answers);
+                let finding = Finding::degraded(ID, name, text).remedy(remedy);
                 wrong.push(Finding { unit: Some(unit.clone()), ..finding });
             } else if state.active != "active" {
                 let (text, remedy) =
@@ -53,6 +53,21 @@ pub(super) fn findings(cluster: &Cluster, answers: &Answers<'_>, silent: &BTreeS
     } else {
         Finding::ok(ID, "cluster", msg!("all services are running and enabled on {nodes}", nodes = told.join(", ")))
     }]
+}
+
+/// Returns the text and the hint for a Patroni that a workflow keeps stopped.
+fn held(answers: &Answers<'_>) -> (Message, Message) {
+    let records = answers.values().filter_map(|probe| probe.workflow.ok()?.as_ref());
+    match UnfinishedWorkflow::newest(records).filter(UnfinishedWorkflow::is_upgrade) {
+        Some(upgrade) if upgrade.awaits_finish() => (
+            msg!(
+                "this node keeps the data of the previous major version for `quorate upgrade --major --undo`, so it serves no clients and cannot be promoted"
+            ),
+            upgrade.hint(),
+        ),
+        Some(upgrade) => (msg!("a major upgrade keeps Patroni stopped"), upgrade.hint()),
+        None => (msg!("a restore in place keeps Patroni stopped"), pgbackrest::FINISH_RESTORE.to_message()),
+    }
 }
 
 /// Returns the text and the hint for a unit that is not running.

@@ -48,7 +48,8 @@ impl<'a, F> Driver<'a, F> {
     {
         let (sections, mut outcome) = (workflow.sections(), Outcome::UNCHANGED);
         for (index, section) in sections.iter().enumerate() {
-            match Box::pin(self.run_section(workflow, section, index + 1 == sections.len())).await {
+            let ends_record = index + 1 == sections.len() && !workflow.keeps_record();
+            match Box::pin(self.run_section(workflow, section, ends_record)).await {
                 Ok(result) => outcome = result.unwrap_or(outcome),
                 Err(error) => {
                     if index > 0 || self.state.owns_record.get() {

@@ -1,10 +1,11 @@
-//! Workflows: long operations that survive an interruption. [`restore`] and [`reboot`] each list their stages in their `mod.rs`.
+//! Workflows: long operations that survive an interruption. [`restore`], [`reboot`] and [`major_upgrade`] each list their stages in their `mod.rs`.
 //!
 //! A workflow is a list of [`Section`]s, and a section is a list of [`Stage`]s. The [`Driver`] connects, asks for confirmation, takes
 //! the cluster lock, writes the history and the record, and undoes stages after a failure. A repeated command starts at the first stage
 //! again, and each stage finds out from the hosts whether it is complete.
 
 mod driver;
+pub mod major_upgrade;
 pub mod reboot;
 mod record;
 pub mod restore;
@@ -47,6 +48,11 @@ pub trait Workflow: Sized {
     /// Returns whether a failed run has left work that must be continued or canceled. If not, the driver deletes its record.
     async fn is_unfinished(&self, _session: &Session<'_>) -> bool {
         true
+    }
+
+    /// Returns whether the record outlasts a successful run, because a later command ends the workflow.
+    fn keeps_record(&self) -> bool {
+        false
     }
 
     /// Removes and returns the reports that the stages have added.

@@ -29,10 +29,18 @@ impl<'a> Session<'a> {
         self.context.ok_or_else(out_of_order)
     }
 
+    /// Returns the inputs of `apply`'s steps for a stage that has observed the cluster itself.
+    pub(super) fn run_with<'o>(&self, observation: Option<&'o Observation>) -> Result<Run<'o>, ApplyError>
+    where
+        'a: 'o,
+    {
+        let observation = observation.ok_or_else(out_of_order)?;
+        Ok(Run { context: self.context()?, fleet: self.fleet, events: self.events, observation })
+    }
+
     /// Returns the inputs of `apply`'s steps, which only a stage of a planned section has.
     pub(super) fn run(&self) -> Result<Run<'a>, ApplyError> {
-        let observation = self.observation.ok_or_else(out_of_order)?;
-        Ok(Run { context: self.context()?, fleet: self.fleet, events: self.events, observation })
+        self.run_with(self.observation)
     }
 }
 

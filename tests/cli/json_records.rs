@@ -325,7 +325,7 @@ fn the_page_has_exactly_the_records_and_fields_of_the_code() {
         for field in first_cells.flat_map(code) {
             // Records such as `started` and `done` share a table.
             let siblings = sections().into_iter().filter(|(_, other)| *other == body);
-            let is_listed = literal("vec![(").chain(literal(")), (")).chain(literal("result[")).any(|key| key == field);
+            let is_listed = writers.contains(&format!("(\"{field}\", ")) || literal("result[").any(|key| key == field);
             let exists =
                 keys.contains(field) || is_listed || siblings.into_iter().any(|(kind, _)| fields[kind].contains(field));
             assert!(exists, "json.md has `{field}` of `{kind}`, but the code does not");

@@ -13,6 +13,7 @@ use crate::change::previous::previous_binary;
 use crate::change::stage::Stage;
 use crate::harness::{INVENTORY_FILES, Lab, Run, VERIFY, binary, lock};
 use crate::install;
+use crate::shards::upgrade;
 
 /// The file in a base's directory that identifies the binary that completed it.
 const COMPLETED_BY: &str = "completed-by";
@@ -38,6 +39,8 @@ pub(crate) enum Base {
     Vacated,
     /// A cluster with the oldest versions that can be built on those hosts.
     Older,
+    /// A cluster with PostgreSQL 15 on those hosts, which also have the packages of version 17.
+    Fifteen,
     /// The default installation of the previous release. A copy is not updated.
     Previous,
     /// Six hosts with only Debian's packages of PostgreSQL and pgBackRest. Every binary can use them.
@@ -52,6 +55,7 @@ impl Base {
             Self::Current => "base",
             Self::Vacated => "vacated",
             Self::Older => "older",
+            Self::Fifteen => "fifteen",
             Self::Packages => "packages",
         }
     }
@@ -141,6 +145,7 @@ impl Base {
                 copy_inventory(&lab, "first-", "");
                 lab
             }
+            Self::Fifteen => upgrade::install(Self::Vacated.copy(self.name()), |_| {}).into_lab(),
             Self::Older => Stage::install(Self::Vacated.copy(self.name()), |stage| {
                 for (key, version) in [("haproxy", "2.6.12"), ("keepalived", "2.2.7"), ("patroni", "4.1.4")] {
                     stage.set(&format!("{key}.version"), json!(version));

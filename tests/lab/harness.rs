@@ -289,8 +289,8 @@ impl Lab {
     /// Runs a psql script as the superuser on a host, whichever port its server has.
     pub(crate) fn psql(&self, node: &str, database: &str, script: &str) -> Run {
         const PSQL: &str = r#"cd / && port=$(sed -n 4p /var/run/postgresql/.s.PGSQL.*.lock) &&
-            exec timeout 60 setpriv --reuid=postgres --regid=postgres --init-groups /usr/lib/postgresql/*/bin/psql \
-                -XAtq -v ON_ERROR_STOP=1 -h /var/run/postgresql -p "$port" -d "$0""#;
+            exec timeout 60 setpriv --reuid=postgres --regid=postgres --init-groups \
+                $(ls /usr/lib/postgresql/*/bin/psql | head -n 1) -XAtq -v ON_ERROR_STOP=1 -h /var/run/postgresql -p "$port" -d "$0""#;
         fed(self.shell(node, PSQL).arg(database), script)
     }
 

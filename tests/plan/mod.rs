@@ -10,6 +10,7 @@ mod host_answers;
 mod host_checks;
 mod ipv6;
 mod locales;
+mod major_upgrade;
 mod memberships;
 mod pooler;
 mod preflight;

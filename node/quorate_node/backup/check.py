@@ -46,7 +46,7 @@ def check(site: Site, settings: Settings) -> bool:
             raise Refusal(*fault)
     else:
         raise Refusal("archiving_off")
-    directories.ensure_replaceable(site)
+    directories.ensure_replaceable(site.data)
     try:
         if shortage := space.shortage(site):
             texts.report("restore_would_not_fit", shortage.needed_mib, shortage.path, shortage.free_mib)

@@ -122,7 +122,12 @@ def parse_info(text: str) -> Info:
         current = clusters.get(max(clusters, default=None))
         archive_id = f"{current['version']}-{current['id']}" if current else None
         newest = next((archive["max"] for archive in stanza.get("archive", []) if archive["id"] == archive_id), None)
-        backups = [parse_backup(backup, clusters[backup["database"]["id"]]["system-id"]) for backup in stanza.get("backup", [])]
+        # The backups from before a major upgrade belong to another entry, with its own WAL.
+        backups = [
+            parse_backup(one, current["system-id"])
+            for one in stanza.get("backup", [])
+            if current and one["database"]["id"] == current["id"]
+        ]
         # The repository's own status has the error, and the stanza's only its category.
         message = (stanza.get("repo") or [stanza])[0]["status"].get("message", "").partition("\n")[0]
         return Info(stanza["status"]["code"], backups, current["system-id"] if current else None, archive_id, newest, message)

@@ -68,6 +68,10 @@ class Records:
             self.server.execute("DELETE FROM quorate.backup WHERE kind IN ('full', 'incr', 'expire')")
         self.note("repository", f"{marker} {self.repository}")
 
+    def forget_history(self) -> None:
+        """Deletes the records of the backups and restores of another major version. The repository stays the same."""
+        self.server.execute("DELETE FROM quorate.backup WHERE kind <> 'repository' AND kind NOT LIKE 'corrupt %'")
+
     def first_segment(self) -> str:
         """Returns the segment with which the last backup begins, or an empty text."""
         return self.server.execute("SELECT said FROM quorate.backup WHERE kind IN ('full', 'incr') ORDER BY at DESC LIMIT 1")

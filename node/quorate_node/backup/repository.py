@@ -23,6 +23,7 @@ FILE_INVALID = 28
 LOCKED = 50
 # The status codes of `pgbackrest info` for a stanza with and without a backup.
 USABLE = (0, 2)
+NO_STANZA = 1
 # The time limits in seconds: for a short request to the repository, for a backup that transfers no data, and for an expiry. The next
 # expiry continues where the previous one was stopped.
 RESPONSE_LIMIT = 300

@@ -10,12 +10,25 @@ PATRONI_CONFIGURATION = "/etc/patroni/patroni.yml"
 # pgBackRest's locks and spool directory, and the state of the backup program.
 STATE = "/var/lib/pgbackrest"
 
+SOCKET_DIRECTORY = "/var/run/postgresql"
 
-class Site:
+
+class Installation:
+    """The programs of one major version, and the socket of its server."""
+
+    def __init__(self, bin_dir: str, port: int, socket_dir: str = SOCKET_DIRECTORY) -> None:
+        self.bin_dir, self.port, self.socket_dir = bin_dir, port, socket_dir
+
+    def program(self, name: str) -> str:
+        """Returns the path of one of PostgreSQL's programs."""
+        return os.path.join(self.bin_dir, name)
+
+
+class Site(Installation):
     """One node of a cluster with backups."""
 
     def __init__(self, node: str, bin_dir: str, configuration: str = CONFIGURATION, state: str = STATE) -> None:
-        self.node, self.bin_dir, self.configuration, self.state = node, bin_dir, configuration, state
+        self.node, self.configuration, self.state = node, configuration, state
         sections = read_sections(configuration)
         stanzas = [name for name, options in sections.items() if "pg1-path" in options]
         if not stanzas:
@@ -23,8 +36,7 @@ class Site:
         self.stanza = stanzas[0]
         self.options = {**sections.get("global", {}), **sections[self.stanza]}
         self.data = self.options["pg1-path"].rstrip("/")
-        self.port = int(self.options.get("pg1-port", "5432"))
-        self.socket_dir = self.options.get("pg1-socket-path", "/var/run/postgresql")
+        super().__init__(bin_dir, int(self.options.get("pg1-port", "5432")), self.options.get("pg1-socket-path", SOCKET_DIRECTORY))
 
     @property
     def mount_marker(self) -> str | None:
@@ -38,10 +50,6 @@ class Site:
             return self.mount_marker is None or os.path.getsize(self.mount_marker) > 0
         except OSError:
             return False
-
-    def program(self, name: str) -> str:
-        """Returns the path of one of PostgreSQL's programs."""
-        return os.path.join(self.bin_dir, name)
 
 
 def read_sections(path: str) -> dict[str, dict[str, str]]:
@@ -58,13 +66,13 @@ def read_sections(path: str) -> dict[str, dict[str, str]]:
     return sections
 
 
-def configured_bin_dir() -> str:
-    """Returns the directory of PostgreSQL's programs from Patroni's configuration file."""
+def configured_directory(key: str) -> str:
+    """Returns `bin_dir` or `data_dir` from Patroni's configuration file."""
     # archive_command imports this module for every segment, and must not pay for `re`.
     import re
 
     with open(PATRONI_CONFIGURATION, encoding="utf-8") as file:
-        match = re.search(r"""^ *bin_dir: *['"]?(/[^'"\n]*?)['"]? *$""", file.read(), re.MULTILINE)
+        match = re.search(rf"""^ *{key}: *['"]?(/[^'"\n]*?)['"]? *$""", file.read(), re.MULTILINE)
     if not match:
-        raise OSError(f"{PATRONI_CONFIGURATION} does not set bin_dir")
+        raise OSError(f"{PATRONI_CONFIGURATION} does not set {key}")
     return match[1]

@@ -10,7 +10,7 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from typing import Any
 
-    from .site import Site
+    from .site import Installation
 
 
 class SqlError(OSError):
@@ -20,7 +20,7 @@ class SqlError(OSError):
 class Server:
     """A PostgreSQL server on this node: the cluster's own, or the one that listens in `socket_dir`. `seconds` limits each script."""
 
-    def __init__(self, site: Site, socket_dir: str | None = None, seconds: float | None = None) -> None:
+    def __init__(self, site: Installation, socket_dir: str | None = None, seconds: float | None = None) -> None:
         self.site, self.socket_dir, self.seconds = site, socket_dir or site.socket_dir, seconds
 
     def execute(self, script: str, database: str = "postgres", **variables: str) -> str:
@@ -57,7 +57,7 @@ class Server:
             return None
 
 
-def control_data(site: Site, directory: str) -> dict[str, str]:
+def control_data(site: Installation, directory: str) -> dict[str, str]:
     """Returns the fields of a data directory's pg_control, by the English names that pg_controldata prints."""
     command = [site.program("pg_controldata"), directory]
     result = subprocess.run(command, capture_output=True, encoding="utf-8", errors="replace", env={"LC_ALL": "C"})

@@ -1,4 +1,4 @@
-"""The messages of the backup and restore code. quorate translates them by their English text, like its own messages."""
+"""The messages of backups, restores and major upgrades. quorate translates them by their English text, like its own messages."""
 
 from __future__ import annotations
 
@@ -208,6 +208,40 @@ TEXTS = {
         "Stop Patroni on the node, and move {target} to another place.",
     ),
     "no_wal": Text("the WAL archive is empty, or could not be read"),
+    # Major upgrades.
+    "upgrade_directory": Text(
+        "{path} is a symbolic link or a mount point, or user postgres cannot rename it",
+        "The upgrade needs a second directory next to it. Move the data below the mount point, into a directory that postgres owns.",
+    ),
+    "upgrade_other_disk": Text(
+        "the new data directory {new} is not on the file system of {old}, so pg_upgrade cannot link the files",
+        "Mount the data disk on a directory that contains both, and keep the path of the old data directory.",
+    ),
+    "upgrade_taken": Text("{path} already exists, and the upgrade needs that name", "Check its content, then move it to another place."),
+    "upgrade_no_space": Text(
+        "not enough free space in {path}: {needed} MiB are needed, and {free} MiB are free",
+        "Free up space or enlarge the disk.",
+    ),
+    "upgrade_no_extension": Text(
+        "PostgreSQL {major} lacks these extensions, which the databases use: {names}",
+        "Add them to `postgresql.extensions`, install their packages on each database node, or drop them.",
+    ),
+    "upgrade_check": Text("PostgreSQL {major} cannot take over this cluster: {error}", "Correct the cause in the running cluster."),
+    "upgrade_missing_file": Text("the standby lacks the file {path}, which the leader has", "Run `quorate reinit` for this node."),
+    "upgrade_unarchived": Text("the leader could not archive its last WAL during the shutdown", "Run `quorate backup check`."),
+    "upgrade_behind": Text("the standby has stopped at the checkpoint {own}, but the leader at {checkpoint}"),
+    "upgrade_no_patroni": Text(
+        "Patroni has not started PostgreSQL as the leader in time",
+        "Run `journalctl -u patroni` on the node to see why.",
+    ),
+    "upgrade_has_started": Text(
+        "an earlier run has already continued the upgrade on this node",
+        "Run `quorate status` to see how to continue.",
+    ),
+    "upgrade_newer_release": Text("a newer release of quorate has started the upgrade", "Use that release to continue it."),
+    "upgrade_tablespaces_changed": Text("a tablespace was created or dropped during the copy", "Run the same command again."),
+    "upgrade_query": Text("the query failed on the upgraded copy: {error}"),
+    "upgrade_no_role": Text("database {database} has no role that could run the query without the privileges of a superuser"),
 }
 
 # The messages that `report` has printed. A task returns them to quorate.

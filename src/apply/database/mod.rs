@@ -4,7 +4,7 @@ pub(super) mod backlog;
 pub(super) mod bootstrap;
 mod candidate;
 pub(crate) mod extensions;
-pub(super) mod pause;
+pub(crate) mod pause;
 mod promotion;
 pub(super) mod reinit;
 pub(super) mod restart;

@@ -11,7 +11,7 @@ pub(super) mod forecast;
 mod openssl;
 pub(crate) mod os_update;
 mod packages;
-pub(super) mod prepare;
+pub(crate) mod prepare;
 pub(super) mod programs;
 mod proxy;
 #[cfg(test)]

@@ -45,6 +45,18 @@ pub(crate) const PROGRAM: &str = concat!(include_str!("archive.sh"), include_str
 /// The exit code of [`PROGRAM`] for a program that is unusable on the host.
 pub(crate) const UNFIT: i32 = 93;
 
+/// Performs only the preparation of the hosts: packages, programs and directories. No file of a service is staged.
+pub(crate) async fn hosts_only(run: &Run<'_>) -> Result<(), ApplyError> {
+    supply::check_bundle(run.context, run.observation)?;
+    run.observation.permitted_packages(run.context)?;
+    let (order, supplies) = (fetch_programs(run).await?, supply::supplies(run).await?);
+    let programs = packages_and_programs(run, &supplies, order).await?;
+    on_all(run.fleet, |host| async {
+        if preparation(run.observation, host).is_some() { install_programs(run, host, &programs).await } else { Ok(()) }
+    })
+    .await
+}
+
 /// Installs the packages while the programs are being built, and returns the programs.
 pub(crate) async fn packages_and_programs(
     run: &Run<'_>,

@@ -8,7 +8,7 @@ use crate::apply::error::ApplyError;
 use crate::apply::run::Run;
 use crate::cluster::{ComponentName, NodeName};
 use crate::component::{self, ClearedBy, HealthWait, Names, patroni};
-use crate::health::{Finding, Level, Scope};
+use crate::health::{Finding, Level, Scope, UnfinishedWorkflow};
 use crate::host::Fleet;
 use crate::message::{msg, phrase};
 use crate::observe::probe::{self, Depth};
@@ -117,7 +117,9 @@ pub(crate) async fn refresh_after_transient_faults(
 ) {
     let is_transient =
         |finding: &Finding| finding.level != Level::Ok && TRANSIENT.iter().any(|id| finding.id.starts_with(id));
-    if !observation.health.iter().any(is_transient) {
+    // A major upgrade keeps a node stopped until the user ends it.
+    let is_upgrading = observation.cluster_state.workflow.as_ref().is_some_and(UnfinishedWorkflow::is_upgrade);
+    if is_upgrading || !observation.health.iter().any(is_transient) {
         return;
     }
     // After a timeout, the updated findings report the faults.

@@ -87,7 +87,7 @@ pub(super) enum Command {
     Failover(failover::Failover),
     /// Restart PostgreSQL one node at a time
     Restart(restart::Restart),
-    /// Upgrade PostgreSQL to the latest minor version, one node at a time
+    /// Upgrade PostgreSQL to the latest minor version, or to a new major version
     Upgrade(upgrade::Upgrade),
     /// Reboot the hosts one at a time, optionally with operating system updates
     Reboot(reboot::Reboot),

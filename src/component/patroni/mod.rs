@@ -62,6 +62,9 @@ pub const DCS_USER: &str = "patroni";
 /// Where Patroni's file lies.
 pub const CONFIGURATION: &str = "/etc/patroni/patroni.yml";
 
+/// The drop-in with which a major upgrade keeps Patroni stopped.
+pub const UPGRADE_HOLD: &str = "/etc/systemd/system/patroni.service.d/quorate-upgrade.conf";
+
 /// The link that exists while Patroni's unit is enabled.
 pub const ENABLED_LINK: &str = "/etc/systemd/system/multi-user.target.wants/patroni.service";
 

@@ -13,7 +13,7 @@ keys!(Postgresql {
         Kind::Integer(*MAJOR_VERSIONS.start(), *MAJOR_VERSIONS.end()),
         "(the default version of the operating system)",
         "16",
-        "The PostgreSQL major version. quorate does not perform major version upgrades."
+        "The PostgreSQL major version. To raise it on an installed cluster, use `quorate upgrade --major`."
     ),
     packages: optional(
         choice!(PackageSource),

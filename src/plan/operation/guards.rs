@@ -325,7 +325,7 @@ pub fn promotion_refusals(state: &ClusterState, to: &NodeName) -> Vec<Finding> {
 }
 
 /// Reports a long transaction on the leader, which a switchover would abort.
-pub(super) fn transaction(state: &ClusterState, leader: &NodeName) -> Option<Finding> {
+pub(in crate::plan) fn transaction(state: &ClusterState, leader: &NodeName) -> Option<Finding> {
     let oldest = state.databases.get(leader)?.oldest.as_ref().filter(|oldest| oldest.seconds > TRANSACTION)?;
     // The preflight names the transactions of pooled clients.
     if crate::component::pgbouncer::blocking_transactions(state).iter().any(|pooled| pooled.pid == oldest.pid) {

@@ -7,7 +7,7 @@ use std::net::IpAddr;
 
 use crate::cluster::{Cluster, ComponentName, Node, NodeName, NodeRole, Version};
 use crate::component::{patroni, pgbackrest, rules};
-use crate::health::{ClusterState, Finding};
+use crate::health::{ClusterState, Finding, UnfinishedWorkflow};
 use crate::message::{Message, ToMessage, msg};
 use crate::plan::operation::guards::silent_leader_hint;
 use crate::plan::{Action, ActionKind, FileChanges, HostView, Origin, Plan, Preflight, Verb, shape};
@@ -16,7 +16,9 @@ impl Preflight<'_> {
     /// Changes that the table of changes refuses, each with what to do instead.
     pub(in crate::plan) fn changes(&self, node: &Node) -> Vec<Finding> {
         let refused = self.plan.map(|plan| plan.refused.as_slice()).unwrap_or_default();
-        let here = refused.iter().filter(|refusal| refusal.node == node.name);
+        // `identity` explains a major upgrade.
+        let is_upgrade = |rule: &str| rule == "patroni.identity" && self.raised_version(node).is_some();
+        let here = refused.iter().filter(|refusal| refusal.node == node.name && !is_upgrade(refusal.rule));
         let serving = self.cluster_state.map(|state| &state.voters.serving);
         let is_away = node.has_role(NodeRole::Voter)
             && serving.is_some_and(|serving| !serving.is_empty() && !serving.contains(&node.name));
@@ -42,15 +44,44 @@ impl Preflight<'_> {
     /// Refuses a change while a restore in place keeps the node's Patroni stopped.
     pub(in crate::plan) fn restoring(&self, node: &Node) -> Option<Finding> {
         let units = &self.hosts.get(&node.name)?.state.as_ref()?.units;
-        units.values().any(|unit| unit.is_held).then(|| {
+        (units.values().any(|unit| unit.is_held) && self.unfinished_upgrade().is_none()).then(|| {
             Finding::down("change.refused", &node.name, msg!("a restore in place keeps Patroni stopped"))
                 .remedy(pgbackrest::FINISH_RESTORE.to_message())
         })
     }
 
+    /// Refuses a change while the nodes have different major versions, or may have.
+    fn unfinished_upgrade(&self) -> Option<Finding> {
+        self.cluster_state?.workflow.as_ref().filter(|workflow| workflow.is_upgrade()).map(UnfinishedWorkflow::refusal)
+    }
+
+    /// Returns the major version that a node runs and that of the inventory, if the latter is higher.
+    fn raised_version(&self, node: &Node) -> Option<(u16, u16)> {
+        let host = self.hosts.get(&node.name)?;
+        let programs = host.state.as_ref()?.identity.get("bin_dir")?;
+        let running = programs.split(|c: char| !c.is_ascii_digit()).find_map(|digits| digits.parse().ok())?;
+        (running < host.postgresql).then_some((running, host.postgresql))
+    }
+
     /// Another data folder, another release or another place in etcd for a database that is there already: Patroni would not
     /// notice before its next start, and then begin a second database or find no programs for the first.
     pub(in crate::plan) fn identity(&self, node: &Node) -> Option<Finding> {
+        if let Some((from, to)) = self.raised_version(node) {
+            let is_first = self
+                .cluster
+                .nodes
+                .iter()
+                .find(|one| self.raised_version(one).is_some())
+                .is_some_and(|first| first.name == node.name);
+            let text = msg!(
+                "the inventory raises PostgreSQL from {from} to {to}; this is a major upgrade, which stops all servers for a short time, so `apply` never starts it"
+            );
+            let hint = msg!(
+                "Run `quorate upgrade --major --rehearse` to test the upgrade and to predict the pause, then `quorate upgrade --major`. To stay on this version, set `postgresql.version: {from}`."
+            );
+            return (is_first && self.unfinished_upgrade().is_none())
+                .then(|| Finding::down("change.identity", "cluster", text).remedy(hint));
+        }
         let live = &self.hosts.get(&node.name)?.state.as_ref()?.identity;
         let files = &self.desired?.nodes.get(&node.name)?.files;
         let file = files.iter().find(|file| file.path == patroni::CONFIGURATION)?;
@@ -66,7 +97,7 @@ impl Preflight<'_> {
             .collect();
         (!changed.is_empty()).then(|| {
             Finding::down("change.identity", &node.name, Message::clauses(changed)).remedy(msg!(
-                "Restore the previous value of `postgresql.version`, `postgresql.data_dir` or `patroni.namespace`. quorate cannot move a database or change its major version."
+                "Restore the previous value of `postgresql.version`, `postgresql.data_dir` or `patroni.namespace`. quorate cannot move a database or lower its major version."
             ))
         })
     }
@@ -90,6 +121,9 @@ impl Preflight<'_> {
         // Nor where the hosts of the leader and its standby are lost.
         if plan.actions.iter().any(|action| action.verb() == Verb::Failover) {
             return Vec::new();
+        }
+        if let Some(refusal) = self.unfinished_upgrade() {
+            return vec![refusal];
         }
         // An etcd that lost its certificates is cut off, and comes back by getting them.
         let of_silent = |action: &Action| {
@@ -253,7 +287,7 @@ impl Preflight<'_> {
 }
 
 /// Says that nobody leads, or that not all name the same one.
-pub(in crate::plan) fn no_leader() -> Finding {
+pub fn no_leader() -> Finding {
     Finding::down("change.leader", "cluster", msg!("the cluster has no leader that all members agree on"))
         .remedy(super::VERIFY_FIRST.to_message())
 }

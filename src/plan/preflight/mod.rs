@@ -12,7 +12,7 @@ mod slots;
 mod storage;
 mod system;
 
-pub(super) use changes::no_leader;
+pub use changes::no_leader;
 pub(super) use data::names;
 pub(super) use storage::missing_mount;
 

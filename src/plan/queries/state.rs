@@ -65,7 +65,7 @@ pub struct UnitState {
     pub program: String,
     /// Files of the host's own that change it.
     pub additions: Vec<String>,
-    /// Whether a restore in place keeps the unit stopped.
+    /// Whether a restore in place or a major upgrade keeps the unit stopped.
     pub is_held: bool,
 }
 
@@ -358,7 +358,9 @@ fn unit(block: &str, booted: f64) -> Option<(String, UnitState)> {
             .filter(|path| !is_own_drop_in(path))
             .map(str::to_owned)
             .collect(),
-        is_held: value("DropInPaths").split(' ').any(|path| path == HOLD),
+        is_held: value("DropInPaths")
+            .split(' ')
+            .any(|path| [HOLD, crate::component::patroni::UPGRADE_HOLD].contains(&path)),
     };
     Some(((*values.get("Id")?).to_owned(), state))
 }

@@ -109,12 +109,14 @@ data() {
     for link in "$postgresql".restored/pg_tblspc/* "$postgresql".before-restore/pg_tblspc/* "$postgresql"/pg_tblspc/*; do
         [ ! -L "$link" ] || readlink -f -- "$link"
     done | sort -u | while IFS= read -r location; do
-        for held in quorate.restored quorate.before-restore pgsql_tmp.quorate.restored pgsql_tmp.quorate.before-restore; do
+        for held in quorate.restored quorate.before-restore pgsql_tmp.quorate.restored pgsql_tmp.quorate.before-restore pgsql_tmp.quorate.upgrade; do
             [ ! -d "$location/$held" ] || line failed yes "$location/$held"
         done
     done
     # These directories are deleted after their tablespaces, so that an interrupted run still finds the links.
-    for failed in "$postgresql".restored "$postgresql".restore-state "$postgresql".before-restore; do [ ! -d "$failed" ] || line failed yes "$failed"; done
+    for failed in "$postgresql".restored "$postgresql".restore-state "$postgresql".before-restore "$postgresql".upgrade-rehearsal; do
+        [ ! -d "$failed" ] || line failed yes "$failed"
+    done
     # The WAL that a former leader has kept for the archive.
     for kept_wal in "$postgresql".unarchived-wal /var/lib/pgbackrest/unarchived-wal; do [ ! -d "$kept_wal" ] || line wal yes "$kept_wal"; done
     # The contents of postgresql.wal_dir, on a host on which it was applied. The WAL of a complete data directory follows below.

@@ -358,7 +358,7 @@ impl Stage {
         let psql = [
             "sh",
             "-c",
-            "exec /usr/lib/postgresql/*/bin/psql \"$@\"",
+            "exec $(ls /usr/lib/postgresql/*/bin/psql | head -n 1) \"$@\"",
             "sh",
             "-XAtq",
             "-h",

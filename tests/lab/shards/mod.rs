@@ -22,4 +22,5 @@ mod security;
 mod sequences;
 mod soak;
 mod topology;
+pub(crate) mod upgrade;
 mod workload;

@@ -23,7 +23,6 @@ from ..texts import Refusal
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from ..site import Site
     from .records import Plan
 
 # pg_rewind copies everything in a tablespace location, except names with this prefix. PostgreSQL deletes such files only below its own
@@ -186,15 +185,15 @@ class Directories:
         remove_tree(self.previous)
 
 
-def ensure_replaceable(site: Site) -> None:
-    """Raises a Refusal if a restore could not rename the data directory."""
-    data, parent = site.data, os.path.dirname(site.data)
+def ensure_replaceable(data: str, refusal: str = "") -> None:
+    """Raises a Refusal if a directory could not be renamed. The default messages are those of a restore."""
+    parent = os.path.dirname(data)
     if os.path.islink(data):
-        raise Refusal("data_is_link", data)
+        raise Refusal(refusal or "data_is_link", data)
     if os.path.exists(data) and os.stat(data).st_dev != os.stat(parent).st_dev:
-        raise Refusal("data_is_mount", data)
+        raise Refusal(refusal or "data_is_mount", data)
     if not os.access(parent, os.W_OK):
-        raise Refusal("parent_not_writable", parent)
+        raise Refusal(refusal, data) if refusal else Refusal("parent_not_writable", parent)
 
 
 def tablespaces(directory: str) -> dict[str, str]:

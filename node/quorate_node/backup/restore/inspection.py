@@ -18,7 +18,7 @@ from .directories import Directories
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from ...task_messages import InspectionRequest
-    from ..site import Site
+    from ..site import Installation, Site
 
 # The first field of TwoPhaseFileHeader, with which both a state file and the data of a PREPARE record begin.
 TWOPHASE_MAGIC = struct.pack("=I", 0x57F94534)
@@ -47,8 +47,9 @@ class QueryError(OSError):
 class Copy:
     """The restored copy and its server."""
 
-    def __init__(self, site: Site) -> None:
-        self.site, self.path = site, Path(Directories(site.data).copy)
+    def __init__(self, site: Installation, path: str) -> None:
+        """The server's socket is in `path`."""
+        self.site, self.path = site, Path(path)
 
     def psql(self, statement: str, database: str = "postgres", role: str = "postgres", options: str = "") -> str:
         """Runs a statement on the restored server. Recovery is paused, so a lock that is held now will never be released."""
@@ -166,7 +167,7 @@ def prepared_transactions(copy: Copy) -> list[dict[str, Any]]:
 
 
 def inspect(site: Site, request: InspectionRequest) -> dict[str, Any]:
-    copy = Copy(site)
+    copy = Copy(site, Directories(site.data).copy)
     invalid = copy.select("SELECT coalesce(json_agg(datname ORDER BY datname), '[]') FROM pg_database WHERE datconnlimit = -2")
     result = {"invalid_databases": invalid}
     try:

@@ -93,7 +93,7 @@ def plan_restore(site: Site, request: PrepareStep, progress: Progress, older_tha
             plan["purpose"], plan["is_released"] = purpose, False
             directories.save(plan)
             return plan
-    ensure_replaceable(site)
+    ensure_replaceable(site.data)
     if recovery_target == "undo":
         return plan_undo(site, request)
     if not was_taken:

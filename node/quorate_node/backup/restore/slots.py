@@ -13,7 +13,7 @@ from ..sql import Server
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from ..site import Site
+    from ..site import Installation
     from .records import Plan, Slot
     from .server import TemporaryServer
 
@@ -39,7 +39,7 @@ CHECKPOINT;
 """
 
 
-def read(site: Site, socket_dir: str | None = None) -> list[Slot]:
+def read(site: Installation, socket_dir: str | None = None) -> list[Slot]:
     slots: list[Slot] = Server(site, socket_dir).select(SLOTS)
     return slots
 

@@ -67,7 +67,7 @@ def status(site: Site, is_held: bool) -> NodeState:
 
 
 def check_replaceable(site: Site) -> None:
-    ensure_replaceable(site)
+    ensure_replaceable(site.data)
     Directories(site.data).ensure_no_previous_data()
 
 

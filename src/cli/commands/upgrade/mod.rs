@@ -1,8 +1,11 @@
 //! `quorate upgrade`.
 
+mod major;
+
 use std::collections::BTreeSet;
 use std::process::ExitCode;
 
+use clap::builder::PossibleValuesParser;
 use quorate::cluster::{ComponentName, Version};
 use quorate::component::releases;
 use quorate::message::{msg, phrase};
@@ -11,18 +14,21 @@ use quorate::plan::{self, Offer, Operation};
 use crate::cli::context::Context;
 use crate::cli::failure::Failure;
 use crate::cli::help;
-use crate::cli::operate::NodeByNode;
+use crate::cli::operate::{IGNORABLE, NodeByNode};
 use crate::cli::options::InvalidValue;
 
 /// Options of `upgrade`.
 #[derive(Debug, clap::Args)]
 #[command(after_help = details())]
+#[command(mut_arg("ignore", |ignore| ignore.value_parser(PossibleValuesParser::new(IGNORABLE.into_iter().chain(plan::UPGRADE_CHECKS)))))]
 pub(crate) struct Upgrade {
     /// Install this package version, such as 17.5, instead of the latest; an older version is allowed
     #[arg(long, value_name = "RELEASE", value_parser = release)]
     to: Option<String>,
     #[command(flatten)]
     on: NodeByNode,
+    #[command(flatten)]
+    major: major::Major,
 }
 
 fn details() -> String {
@@ -30,6 +36,9 @@ fn details() -> String {
         &[
             phrase!(
                 "Replicas are upgraded first, each one only when all other members are healthy. Then quorate switches over to an upgraded replica and upgrades the former leader."
+            ),
+            phrase!(
+                "For a major upgrade, raise `postgresql.version` in the inventory and add --major. It stops all servers for a short time, and keeps one standby on the old version until --finish."
             ),
             phrase!("To change the version of another service, set it in the inventory and run `quorate apply`."),
         ],
@@ -44,6 +53,7 @@ fn details() -> String {
                 "quorate upgrade --skip-unreachable db03",
                 phrase!("Upgrade while db03 is down; run the command again when db03 is back"),
             ),
+            ("quorate upgrade --major --rehearse", phrase!("Test a major upgrade on a copy, and predict its pause")),
         ],
     )
 }
@@ -68,8 +78,11 @@ fn warn_of_faults(context: &Context, verb: &Upgrade) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Brings another minor release of PostgreSQL.
+/// Installs another minor release of PostgreSQL, or performs a major upgrade.
 pub(crate) fn run(context: &Context, verb: &Upgrade) -> Result<ExitCode, Failure> {
+    if verb.major.is_requested(context)? {
+        return major::run(context, &verb.major, verb.on.yes, verb.on.ignore.iter().cloned().collect());
+    }
     let words = verb.to.as_ref().map_or_else(|| "upgrade".to_owned(), |release| format!("upgrade --to {release}"));
     warn_of_faults(context, verb)?;
     // What each is offered, its archives will say.

@@ -1,0 +1,48 @@
+"""The work on the leader after clients have returned. The postgres user runs these functions."""
+
+from __future__ import annotations
+
+import os
+
+from ..backup import pgbackrest, repository, take
+from ..backup.records import Records
+from ..backup.site import CONFIGURATION, Site
+from ..backup.sql import Server, SqlError, control_data
+from ..backup.texts import Refusal
+from .checks import DATABASES
+
+OUTDATED_EXTENSIONS = "SELECT coalesce(json_agg(name), '[]') FROM pg_available_extensions WHERE installed_version <> default_version"
+
+
+def adopt_backups(node: str, bin_dir: str) -> bool:
+    """Makes the stanza accept the running cluster. Returns whether a full backup is due. The earlier backups stay in the repository."""
+    if not os.path.exists(CONFIGURATION):
+        return False
+    site = Site(node, bin_dir)
+    directory = site.options.get("repo1-path", "")
+    with take.backup_lock(site, wait=True), repository.exit_if_hung(3 * repository.RESPONSE_LIMIT):
+        if not site.is_mounted():
+            raise Refusal("not_mounted", directory)
+        info = pgbackrest.info(site, seconds=repository.RESPONSE_LIMIT)
+        if info.status == repository.NO_STANZA or str(info.system_id) == control_data(site, site.data)["Database system identifier"]:
+            return not info.backups
+        records = Records(site, directory)
+        records.create_table()
+        records.forget_history()
+        try:
+            repository.run(site, directory, "stanza-upgrade", patience=repository.RESPONSE_LIMIT)
+        except repository.Locked:
+            raise OSError("another pgBackRest command holds the lock of the stanza") from None
+    return True
+
+
+def update_extensions(server: Server) -> list[dict[str, str]]:
+    """Returns the updates that failed. An extension keeps working in its previous version."""
+    failures = []
+    for database in server.select(DATABASES):
+        for extension in server.select(OUTDATED_EXTENSIONS, database):
+            try:
+                server.execute("""SET lock_timeout = '10s'; ALTER EXTENSION :"name" UPDATE""", database, name=extension)
+            except SqlError as error:
+                failures.append({"database": database, "extension": extension, "error": str(error)})
+    return failures

@@ -1,0 +1,242 @@
+"""Performs one step of a major upgrade as root. All work on the data runs in child processes as the postgres user."""
+
+from __future__ import annotations
+
+import contextlib
+import fcntl
+import functools
+import os
+import time
+
+from .. import patroni_control
+from ..backup.restore.privileges import as_postgres
+from ..backup.site import Installation, configured_directory
+from ..backup.sql import Server
+from ..backup.texts import Refusal
+from . import afterwards, checks, instance, layout, rehearsal, service, standby, state
+from .layout import Layout
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from .records import Prepare, Record, Step
+
+LOCK = "/run/quorate/upgrade.lock"
+
+CONSUMERS = """
+SELECT json_build_object(
+    'slots', (
+        SELECT coalesce(json_agg(json_build_object('name', slot_name, 'is_logical', slot_type = 'logical', 'is_active', active)), '[]')
+        FROM pg_replication_slots WHERE NOT temporary),
+    'subscriptions', (SELECT coalesce(json_agg(subname), '[]') FROM pg_subscription WHERE subenabled))
+"""
+
+
+class Node:
+    """A node on which an upgrade was prepared."""
+
+    def __init__(self, name: str, record: Record) -> None:
+        self.name, self.record, self.setup = name, record, record["setup"]
+        self.layout = Layout(self.setup, record["wal"])
+
+    def has_started(self) -> bool:
+        """Returns whether the new version has opened this node's files. The old version cannot use them after that."""
+        control, directories = self.record["control"], self.layout
+        if control is None or self.record["stage"] == "reverting":
+            return False
+
+        def differs() -> bool:
+            is_live = not os.path.exists(directories.staged) and layout.major_of(directories.new) == directories.new_major
+            return is_live and (layout.is_running(directories.new) or layout.control_checksum(directories.new) != control)
+
+        return self.record["stage"] == "completed" or as_postgres(differs)
+
+    def discard(self) -> None:
+        if self.record["stage"] == "prepared" and not state.is_held():
+            as_postgres(self.layout.discard)
+            state.forget()
+
+    def hold(self) -> None:
+        state.save(self.record, "stopping")
+        state.hold()
+
+    def stopped(self, checkpoint: str) -> str:
+        self.record["stopped_at"] = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime())
+        state.save(self.record, "stopped")
+        return checkpoint
+
+    def stop_leader(self) -> str:
+        return self.stopped(service.stop(lambda: service.stop_leader(self.setup)))
+
+    def stop_standby(self, checkpoint: str) -> None:
+        self.stopped(service.stop(lambda: service.stop_standby(self.setup, checkpoint)))
+        # On the fallback node, no later step would end it.
+        service.end_maintenance_timer()
+
+    def upgraded(self) -> None:
+        self.record["control"] = as_postgres(lambda: layout.control_checksum(self.layout.staged))
+        state.save(self.record, "upgraded")
+
+    def run_pg_upgrade(self) -> None:
+        if self.record["stage"] == "stopped":
+            old, new = self.layout.old, self.layout.staged
+            as_postgres(lambda: instance.pg_upgrade(self.setup, old, new))
+            with open(state.ARCHIVE, "wb") as archive:
+                as_postgres(lambda: rehearsal.pack(self.setup, old, new, archive.fileno()))
+                os.fsync(archive.fileno())
+            self.upgraded()
+
+    def link(self) -> None:
+        """Builds the new cluster of a standby, unless an earlier run has done so."""
+        if self.record["stage"] != "stopped":
+            return
+        directories = self.layout
+
+        def build() -> None:
+            directories.discard()
+            os.mkdir(directories.work, 0o700)
+            standby.unpack(archive, directories.old, directories.staged, directories.staged_wal)
+            instance.copy_configuration(directories.old, directories.staged)
+            instance.run(self.setup["new"], "initdb", "--sync-only", directories.staged)
+
+        with open(state.ARCHIVE, "rb") as archive:
+            as_postgres(build)
+        self.upgraded()
+
+    def swap(self) -> None:
+        """Changes to the new version, and starts Patroni. In maintenance mode, Patroni does not start PostgreSQL."""
+        if self.record["stage"] == "upgraded":
+            as_postgres(self.layout.swap)
+            state.use_files(is_new=True)
+        self.start_patroni()
+
+    def start_patroni(self) -> None:
+        service.start_patroni()
+        service.end_maintenance_timer()
+
+    def revert(self) -> None:
+        """Returns to the old version. An old server that is still running is not stopped."""
+        if self.record["control"] is not None and self.record["stage"] != "reverting":
+            state.hold()
+            if not self.has_started():
+                state.systemctl("stop", "patroni.service")
+            if self.has_started():
+                raise Refusal("upgrade_has_started")
+        state.save(self.record, "reverting")
+        as_postgres(self.layout.revert)
+        state.use_files(is_new=False)
+
+    def halt(self) -> None:
+        """Stops the server of either version, whose data is about to be deleted."""
+        state.hold()
+        state.systemctl("stop", "patroni.service")
+        for version in (self.setup["old"], self.setup["new"]):
+            with contextlib.suppress(OSError):  # Both versions can have the same directory.
+                as_postgres(functools.partial(service.stop_server, version, "immediate"))
+        if any(as_postgres(functools.partial(layout.is_running, data)) for data in (self.layout.old, self.layout.new)):
+            raise OSError("could not stop PostgreSQL")
+
+    def rebuild(self, is_new: bool) -> None:
+        """Deletes the data, and starts Patroni, which copies the leader's."""
+        self.halt()
+        as_postgres(lambda: self.layout.erase(is_new))
+        state.use_files(is_new)
+        self.start_patroni()
+        state.forget()
+
+    def complete(self) -> None:
+        as_postgres(self.layout.remove_previous)
+        state.remove_archive()
+        state.save(self.record, "completed")
+
+    def on_primary(self, kind: str) -> object:
+        """Performs a step only if this node is the leader, which may have changed since the start."""
+        version = self.setup["old" if self.setup["role"] == "fallback" else "new"]
+        server = Server(instance.installation(self.setup, version))
+        if as_postgres(server.is_in_recovery) is not False:
+            return None
+        if kind == "update_extensions":
+            return as_postgres(lambda: afterwards.update_extensions(server))
+        if kind == "analyze":
+            as_postgres(lambda: instance.analyze(version, server.site, is_quick=False))
+        elif as_postgres(lambda: afterwards.adopt_backups(self.name, version["bin_dir"])):
+            state.systemctl("start", "--no-block", "quorate-backup.service")
+        return []
+
+
+def status(name: str) -> dict[str, object]:
+    record, data = state.read(), configured_directory("data_dir")
+
+    def read_server() -> dict[str, object]:
+        is_running = layout.is_running(data)
+        is_primary = is_running and not os.path.exists(f"{data}/standby.signal")
+        found: dict[str, object] = {"major": layout.major_of(data), "is_running": is_running, "is_primary": is_primary}
+        if is_primary and (record is None or record["stage"] == "prepared"):
+            with open(f"{data}/postmaster.pid", encoding="utf-8") as file:
+                port = int(file.readlines()[3])
+            found.update(Server(Installation(bin_dir, port), seconds=60).select(CONSUMERS))
+        return found
+
+    bin_dir = configured_directory("bin_dir")
+    progress = record and {
+        "role": record["setup"]["role"],
+        "from": record["setup"]["old"]["major"],
+        "to": record["setup"]["new"]["major"],
+        "stage": record["stage"],
+        "stopped_at": record["stopped_at"],
+        "has_started": Node(name, record).has_started(),
+    }
+    return {**as_postgres(read_server), "is_held": state.is_held(), "progress": progress}
+
+
+def prepare(step: Prepare) -> list[str]:
+    setup, earlier = step["setup"], state.read()
+    if earlier is not None and earlier["stage"] != "prepared":
+        raise Refusal("upgrade_has_started")
+    wal = as_postgres(lambda: layout.wal_target(setup["old"]["data_dir"]))
+    record: Record = {"format": state.FORMAT, "setup": setup, "stage": "prepared", "wal": wal, "stopped_at": None, "control": None}
+    state.create(record, step["files"])
+    as_postgres(lambda: rehearsal.discard(setup))
+    return as_postgres(lambda: checks.prepare(setup, Layout(setup, wal)))
+
+
+@contextlib.contextmanager
+def locked() -> Iterator[None]:
+    """A step of a killed run may still be running."""
+    os.makedirs(os.path.dirname(LOCK), 0o700, exist_ok=True)
+    with open(LOCK, "ab") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        yield
+
+
+def perform(name: str, step: Step) -> object:
+    """A step does nothing on a node without a record, because that node has already completed a cleanup."""
+    os.umask(0o077)
+    if step["kind"] == "status":
+        return status(name)
+    if step["kind"] == "rehearse":
+        if (login := patroni_control.logins(step["setup"]["patroni_python"])["replication"]) is None:
+            raise OSError("patroni.yml has no login for replication")
+        return as_postgres(lambda: rehearsal.rehearse(step, login))
+    with locked():
+        if step["kind"] == "prepare":
+            return prepare(step)
+        if (record := state.read()) is None:
+            return None
+        node = Node(name, record)
+        if step["kind"] == "lead":
+            return service.lead(node.setup, node.setup["new" if step["is_new"] else "old"], name)
+        if step["kind"] in ("adopt_backups", "update_extensions", "analyze"):
+            return node.on_primary(step["kind"])
+        if step["kind"] == "mark":
+            state.save(record, step["stage"])
+        elif step["kind"] == "stop_standby":
+            node.stop_standby(step["checkpoint"])
+        elif step["kind"] == "rebuild":
+            node.rebuild(step["is_new"])
+        elif step["kind"] == "forget":
+            state.forget()
+        else:
+            return getattr(node, step["kind"])()
+        return None

@@ -1,0 +1,80 @@
+"""The types of the requests and results. src/protocol/upgrade.rs has the same types."""
+
+from __future__ import annotations
+
+from typing import Literal, TypedDict, Union
+
+Role = Literal["leader", "standby", "fallback"]
+Stage = Literal["prepared", "stopping", "stopped", "upgraded", "completed", "reverting", "undoing", "finishing"]
+
+
+class Version(TypedDict):
+    major: int
+    bin_dir: str
+    data_dir: str
+    # The patch of Patroni's dynamic configuration that changes to this version.
+    settings: dict[str, object]
+
+
+class Setup(TypedDict):
+    role: Role
+    old: Version
+    new: Version
+    port: int
+    patroni_url: str
+    patroni_python: str
+    # The number of synchronous standbys that the inventory's durability requires.
+    synchronous_standbys: int
+
+
+class Prepare(TypedDict):
+    kind: Literal["prepare"]
+    setup: Setup
+    # The content of each file that depends on the version.
+    files: dict[str, str]
+
+
+class Rehearse(TypedDict):
+    kind: Literal["rehearse"]
+    setup: Setup
+    database: str
+    query: str | None
+
+
+class Mark(TypedDict):
+    kind: Literal["mark"]
+    stage: Stage
+
+
+class StopStandby(TypedDict):
+    kind: Literal["stop_standby"]
+    checkpoint: str
+
+
+class VersionStep(TypedDict):
+    kind: Literal["lead", "rebuild"]
+    is_new: bool
+
+
+class PlainStep(TypedDict):
+    kind: Literal[
+        "status", "discard", "hold", "stop_leader", "run_pg_upgrade", "link", "swap", "start_patroni", "adopt_backups",
+        "update_extensions", "analyze", "complete", "revert", "halt", "forget",
+    ]  # fmt: skip
+
+
+Step = Union[Prepare, Rehearse, Mark, StopStandby, VersionStep, PlainStep]
+
+
+class Record(TypedDict):
+    """The state of the upgrade on this node."""
+
+    format: int
+    setup: Setup
+    stage: Stage
+    # The target of pg_wal, if that is a symbolic link.
+    wal: str | None
+    # When the old version was stopped.
+    stopped_at: str | None
+    # The checksum of the new pg_control before the first start.
+    control: str | None

@@ -1,0 +1,110 @@
+"""Upgrades a copy of this node's standby, and measures the parts of the pause. The postgres user runs these functions."""
+
+from __future__ import annotations
+
+import os
+import time
+
+from ..backup.restore import inspection
+from ..backup.restore.directories import NOT_REWOUND, remove_file, remove_tree, tablespaces
+from ..backup.sql import Server, control_data
+from ..backup.texts import Refusal
+from . import checks, instance, layout, standby
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from typing import Callable
+
+    from ..messages import Login
+    from .records import Rehearse, Setup, Version
+
+# The directory of the copy in each tablespace location.
+HOLDING = f"{NOT_REWOUND}quorate.upgrade"
+
+QUERY_MILLISECONDS = 300_000
+
+SIZES = "SELECT json_object_agg(oid, pg_tablespace_size(oid)) FROM pg_tablespace"
+
+
+def directory(setup: Setup) -> str:
+    return f"{setup['old']['data_dir']}.upgrade-rehearsal"
+
+
+def discard(setup: Setup) -> None:
+    """The servers of a rehearsal have ended with its job."""
+    for location in tablespaces(setup["old"]["data_dir"]).values():
+        remove_tree(f"{location}/{HOLDING}")
+    remove_tree(directory(setup))
+
+
+def copy(setup: Setup, login: Login, target: str) -> None:
+    data, live = setup["old"]["data_dir"], instance.installation(setup, setup["old"])
+    locations = tablespaces(data)
+    sizes = [(locations.get(oid, data), size) for oid, size in Server(live).select(SIZES).items()]
+    for path, _ in sizes:
+        on_this_disk = sum(size for other, size in sizes if os.stat(other).st_dev == os.stat(path).st_dev)
+        checks.require_space(path, on_this_disk + on_this_disk // 10 + checks.RESERVE_BYTES)
+    passfile = f"{directory(setup)}/pgpass"
+    with open(os.open(passfile, os.O_WRONLY | os.O_CREAT, 0o600), "w", encoding="utf-8") as file:
+        file.write("*:*:*:*:" + login["password"].replace("\\", "\\\\").replace(":", "\\:") + "\n")
+    escaped = [location.replace("=", "\\=") for location in locations.values()]
+    arguments = [f"--tablespace-mapping={location}={location}/{HOLDING}" for location in escaped]
+    arguments += [f"--host={live.socket_dir}", f"--port={live.port}", f"--username={login['name']}", f"--pgdata={target}"]
+    environment = {"PGPASSFILE": passfile, "PGOPTIONS": "-c wal_sender_timeout=10min"}
+    instance.run(setup["old"], "pg_basebackup", "-w", "--checkpoint=fast", "--no-manifest", *arguments, environment=environment)
+    remove_file(passfile)
+    # Recovery would create a new tablespace in the location of the live one.
+    if tablespaces(data) != locations:
+        raise Refusal("upgrade_tablespaces_changed")
+    remove_file(f"{target}/standby.signal")
+
+
+def milliseconds(action: Callable[[], None]) -> int:
+    started = time.monotonic()
+    action()
+    return round(1000 * (time.monotonic() - started))
+
+
+def pack(setup: Setup, old: str, new: str, descriptor: int) -> None:
+    segment = control_data(instance.installation(setup, setup["new"]), new)["Latest checkpoint's REDO WAL file"]
+    with open(descriptor, "wb", closefd=False) as output:
+        standby.pack(old, setup["old"]["major"], new, setup["new"]["major"], segment, output)
+
+
+def run_query(server: Server, request: Rehearse) -> dict[str, str] | None:
+    if request["query"] is None:
+        return None
+    query = inspection.run_query(
+        inspection.Copy(server.site, server.socket_dir),
+        {"database": request["database"], "query": request["query"], "timeout_ms": QUERY_MILLISECONDS},
+    )
+    if query["outcome"] == "no_role":
+        raise Refusal("upgrade_no_role", request["database"])
+    if query["outcome"] != "done":
+        raise Refusal("upgrade_query", query["message"])
+    return query
+
+
+def rehearse(request: Rehearse, login: Login) -> dict[str, object]:
+    setup = request["setup"]
+    old, new = f"{directory(setup)}/old", f"{directory(setup)}/new"
+    version: Version = setup["new"]
+    discard(setup)
+    os.mkdir(directory(setup), 0o700)
+    try:
+        copy(setup, login, old)
+        with instance.running(setup["old"], old):
+            pass
+        instance.create(setup, old, new, None)
+        try:
+            upgrade_ms = milliseconds(lambda: instance.pg_upgrade(setup, old, new, old_settings=instance.NO_WORKERS))
+        except OSError as error:
+            raise Refusal("upgrade_check", version["major"], error) from None
+        with open(os.devnull, "wb") as null:
+            pack_ms = milliseconds(lambda: pack(setup, old, new, null.fileno()))
+        with instance.running(version, new) as server:
+            analyze_ms = 0 if instance.keeps_statistics(version) else milliseconds(lambda: instance.analyze(version, server.site, True))
+            return {"upgrade_ms": upgrade_ms, "pack_ms": pack_ms, "analyze_ms": analyze_ms, "query": run_query(server, request)}
+    finally:
+        if not layout.is_running(old) and not layout.is_running(new):
+            discard(setup)

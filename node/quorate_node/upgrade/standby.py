@@ -1,0 +1,111 @@
+"""Upgrades a standby without a copy of its tables. The postgres user runs these functions.
+
+The leader packs the files that pg_upgrade has created. For a file that pg_upgrade has linked, the archive has only the old and the new
+name, and the standby links its own copy. PostgreSQL's manual describes the same method with rsync.
+"""
+
+from __future__ import annotations
+
+import gzip
+import os
+import re
+import shutil
+import tarfile
+
+from ..backup.restore.directories import tablespaces
+from ..backup.texts import Refusal
+from .layout import tablespace_directories
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+    from typing import IO
+
+RELATION_FILE = re.compile(r"(?P<relation>.*/[0-9]+)(?P<fork>_fsm|_vm)?(?P<segment>\.[0-9]+)?")
+
+# A standby gets these directories without their content.
+NOT_REPLICATED = ("pg_wal/", "pg_replslot/", "pg_stat/", "pg_stat_tmp/")
+
+# The mode of an entry for a link whose old file may be missing on a standby.
+OPTIONAL = 0o400
+
+
+def walk(data: str, major: int) -> Iterator[tuple[str, os.stat_result | None]]:
+    """Yields the directories and, with their status, the files of a cluster. The paths are relative to the data directory."""
+    names = {os.path.basename(path) for path in tablespace_directories(data, major)}
+    pending = [entry.name for entry in os.scandir(data) if entry.is_dir() and entry.name != "pg_upgrade_output.d"]
+    while pending:
+        directory = pending.pop()
+        if directory != "pg_wal" and os.path.dirname(directory) != "pg_tblspc":
+            yield directory, None
+        for entry in os.scandir(f"{data}/{directory}"):
+            # A tablespace location also has the directory of the other version.
+            if os.path.dirname(directory) == "pg_tblspc" and entry.name not in names:
+                continue
+            if entry.is_dir():
+                pending.append(f"{directory}/{entry.name}")
+            else:
+                yield f"{directory}/{entry.name}", entry.stat()
+
+
+def has_no_data(path: str) -> bool:
+    with open(path, "rb") as file:
+        return not any(file.read(8192))
+
+
+def pack(old: str, old_major: int, new: str, new_major: int, segment: str, output: IO[bytes]) -> None:
+    """`segment` is the WAL file with the last checkpoint of the new cluster."""
+    linked = {(status.st_dev, status.st_ino): path for path, status in walk(old, old_major) if status and status.st_nlink > 1}
+    entries = list(walk(new, new_major))
+    unlogged = {path.removesuffix("_init") for path, _ in entries if path.endswith("_init")}
+    entries += [("PG_VERSION", os.stat(f"{new}/PG_VERSION"))]
+    compressed = gzip.GzipFile(fileobj=output, mode="wb", compresslevel=1)
+    with compressed, tarfile.open(fileobj=compressed, mode="w|", bufsize=1 << 20) as archive:
+        for path, status in entries:
+            entry, relation = tarfile.TarInfo(path), RELATION_FILE.fullmatch(path)
+            if status is None:
+                entry.type = tarfile.DIRTYPE
+                archive.addfile(entry)
+            elif (relation and relation["relation"] in unlogged) or (path.startswith(NOT_REPLICATED) and path != f"pg_wal/{segment}"):
+                continue
+            elif source := linked.get((status.st_dev, status.st_ino)):
+                entry.type, entry.linkname = tarfile.LNKTYPE, source
+                # PostgreSQL rebuilds these two forks. The extension of a table is not in the WAL, so a standby can lack unused pages.
+                if relation and (relation["fork"] or (relation["segment"] and has_no_data(f"{new}/{path}"))):
+                    entry.mode = OPTIONAL
+                archive.addfile(entry)
+            else:
+                entry.size = status.st_size
+                with open(f"{new}/{path}", "rb") as file:
+                    archive.addfile(entry, file)
+
+
+def below(directory: str, path: str) -> str:
+    if path.startswith("/") or ".." in path.split("/"):
+        raise OSError(f"the archive has the invalid path {path!r}")
+    return f"{directory}/{path}"
+
+
+def unpack(source: IO[bytes], old: str, new: str, wal: str | None) -> None:
+    os.makedirs(f"{new}/pg_tblspc", 0o700)
+    os.mkdir(wal or f"{new}/pg_wal", 0o700)
+    if wal:
+        os.symlink(wal, f"{new}/pg_wal")
+    for oid, location in tablespaces(old).items():
+        os.symlink(location, f"{new}/pg_tblspc/{oid}")
+    with gzip.GzipFile(fileobj=source) as compressed:
+        with tarfile.open(fileobj=compressed, mode="r|") as archive:
+            for entry in archive:
+                path = below(new, entry.name)
+                if entry.isdir():
+                    os.makedirs(path, 0o700, exist_ok=True)
+                elif not entry.islnk():
+                    with open(path, "xb") as file:
+                        shutil.copyfileobj(archive.extractfile(entry) or source, file, 1 << 20)
+                elif os.path.exists(own := below(old, entry.linkname)):
+                    os.link(own, path)
+                elif entry.mode != OPTIONAL:
+                    raise Refusal("upgrade_missing_file", own)
+        # gzip verifies its checksum only at the end of the stream.
+        compressed.read()
+    open(f"{new}/standby.signal", "xb").close()

@@ -1,0 +1,95 @@
+"""The files of a major upgrade: the archive for the standbys, and the renames, interrupted at every call."""
+
+import io
+import itertools
+import os
+import tempfile
+import unittest
+from pathlib import Path
+
+from quorate_node.backup.texts import Refusal
+from quorate_node.upgrade import standby
+from quorate_node.upgrade.layout import Layout
+
+from .support import fast_directory
+from .test_restore_directories import is_interrupted
+
+SEGMENT = "000000010000000000000009"
+
+
+def write(directory, files):
+    for name, text in files.items():
+        path = Path(directory, name)
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_text(text)
+
+
+def tree(directory):
+    paths = [path for path in Path(directory).rglob("*") if path.is_symlink() or path.is_file()]
+    return {str(path.relative_to(directory)): os.readlink(path) if path.is_symlink() else path.read_text() for path in paths}
+
+
+class Archive(unittest.TestCase):
+    def upgrade(self, own_files):
+        """Returns the files of the upgraded standby."""
+        with tempfile.TemporaryDirectory(dir=fast_directory()) as root:
+            linked = ["base/5/20", "base/5/20_fsm", "base/5/30", "base/5/30_init"]
+            write(f"{root}/old", dict.fromkeys(linked, "leader"))
+            write(f"{root}/new", {"PG_VERSION": "17", "base/5/1259": "catalog", f"pg_wal/{SEGMENT}": "last", "pg_wal/other": "other"})
+            for name in linked:
+                os.link(f"{root}/old/{name}", f"{root}/new/{name}")
+            write(f"{root}/standby", dict.fromkeys(own_files, "standby"))
+            archive = io.BytesIO()
+            standby.pack(f"{root}/old", 15, f"{root}/new", 17, SEGMENT, archive)
+            archive.seek(0)
+            standby.unpack(archive, f"{root}/standby", f"{root}/upgraded", None)
+            self.assertTrue(os.path.samefile(f"{root}/standby/base/5/20", f"{root}/upgraded/base/5/20"))
+            return tree(f"{root}/upgraded")
+
+    def test_a_standby_links_its_own_tables_and_needs_no_maps_or_unlogged_data(self):
+        expected = {"PG_VERSION": "17", "base/5/1259": "catalog", f"pg_wal/{SEGMENT}": "last", "standby.signal": ""}
+        own = ["base/5/20", "base/5/30_init"]
+        self.assertEqual(self.upgrade(own), {**expected, **dict.fromkeys(own, "standby")})
+
+    def test_a_missing_table_is_refused(self):
+        with self.assertRaises(Refusal):
+            self.upgrade(["base/5/30_init"])
+
+
+class Renames(unittest.TestCase):
+    def cases(self):
+        """Yields a staged upgrade, the files of the old version, and the number of the call to interrupt."""
+        for new, number in itertools.product(("15/data", "17/data"), range(20)):
+            with self.subTest(new=new, call=number), tempfile.TemporaryDirectory(dir=fast_directory()) as root:
+                versions = {"old": {"major": 15, "data_dir": f"{root}/15/data"}, "new": {"major": 17, "data_dir": f"{root}/{new}"}}
+                layout = Layout(versions, f"{root}/wal")
+                os.mkdir(f"{root}/17")
+                for data, wal, major in ((layout.old, layout.wal, "15"), (layout.staged, layout.staged_wal, "17")):
+                    write(data, {"PG_VERSION": major, "global/pg_control": major})
+                    write(wal, {"segment": major})
+                    os.symlink(wal, f"{data}/pg_wal")
+                    if major == "15":
+                        before = tree(root)
+                yield layout, root, before, number
+
+    def test_an_interrupted_swap_continues(self):
+        for layout, root, _, number in self.cases():
+            self.assertTrue(is_interrupted(layout.swap, number) or number > 0)
+            layout.swap()
+            self.assertFalse(os.path.exists(f"{layout.previous}/global/pg_control"))
+            layout.remove_previous()
+            self.assertEqual(sorted(tree(root).values()), [layout.wal, "17", "17", "17"])
+            self.assertEqual(Path(layout.new, "pg_wal/segment").read_text(), "17")
+
+    def test_an_interrupted_swap_is_reverted(self):
+        for layout, root, before, number in self.cases():
+            is_interrupted(layout.swap, number)
+            layout.revert()
+            self.assertEqual(tree(root), before)
+
+    def test_an_interrupted_revert_continues(self):
+        for layout, root, before, number in self.cases():
+            layout.swap()
+            is_interrupted(layout.revert, number)
+            layout.revert()
+            self.assertEqual(tree(root), before)

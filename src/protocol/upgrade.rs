@@ -1,0 +1,204 @@
+//! The steps of a major upgrade on one node. `node/quorate_node/upgrade/records.py` has the same types.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use super::Password;
+
+/// The part that a database node has in an upgrade.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum UpgradeRole {
+    /// It runs `pg_upgrade`.
+    Leader,
+    /// It links its own files, and receives the others from the leader.
+    Standby,
+    /// It stays stopped on the old version.
+    Fallback,
+}
+
+/// How far a node has come. The first five stages follow each other.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum UpgradeStage {
+    /// The checks have run, and the old version serves clients.
+    Prepared,
+    /// Patroni cannot start again, but may still be running.
+    Stopping,
+    /// The old version has shut down at the leader's last checkpoint.
+    Stopped,
+    /// The files of the new version are complete.
+    Upgraded,
+    /// The files of the old version are deleted.
+    Completed,
+    /// The node returns to its own files of the old version.
+    Reverting,
+    /// The cluster returns to the data of the fallback node.
+    Undoing,
+    /// The data of the fallback node is given up.
+    Finishing,
+}
+
+/// One major version on a node.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct InstalledVersion {
+    /// Its number.
+    pub major: u16,
+    /// The directory of its programs.
+    pub bin_dir: String,
+    /// Its data directory.
+    pub data_dir: String,
+    /// The patch of Patroni's dynamic configuration that changes to this version.
+    pub settings: Value,
+}
+
+/// The facts that a node stores for all later steps.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UpgradeSetup {
+    /// The node's part.
+    pub role: UpgradeRole,
+    /// The running version.
+    pub old: InstalledVersion,
+    /// The version of the inventory.
+    pub new: InstalledVersion,
+    /// PostgreSQL's port.
+    pub port: u16,
+    /// The URL of the node's Patroni.
+    pub patroni_url: String,
+    /// The interpreter of Patroni.
+    pub patroni_python: String,
+    /// The number of synchronous standbys that the inventory's durability requires.
+    pub synchronous_standbys: u32,
+}
+
+/// One step. Running it twice is harmless, except for the two that stop the old version.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "kind", rename_all = "snake_case")]
+#[allow(missing_docs, reason = "the description of each variant covers its fields")]
+pub enum UpgradeStep {
+    /// Returns an [`UpgradeState`].
+    Status,
+    /// Tests the new version, and stores the setup and the `files` that depend on the version. Returns the ICU locales that change.
+    Prepare { setup: Box<UpgradeSetup>, files: BTreeMap<String, Password> },
+    /// Removes a preparation that no other step has followed.
+    Discard,
+    /// Upgrades a copy of a standby, runs `query` in its `database`, and returns a [`Rehearsed`].
+    Rehearse { setup: Box<UpgradeSetup>, database: String, query: Option<String> },
+    /// Keeps Patroni from starting again.
+    Hold,
+    /// Stops Patroni and PostgreSQL, and returns the location of the shutdown checkpoint.
+    StopLeader,
+    /// Stops Patroni, and PostgreSQL as soon as it has replayed `checkpoint`.
+    StopStandby { checkpoint: String },
+    /// Runs `pg_upgrade`, and packs its files for the standbys.
+    RunPgUpgrade,
+    /// Builds the new cluster of a standby from those files and its own.
+    Link,
+    /// Activates the directories and files of the new version, and starts Patroni.
+    Swap,
+    /// Ends the hold, and starts Patroni.
+    StartPatroni,
+    /// Starts PostgreSQL, and ends maintenance mode. Returns whether the leader has its synchronous standbys.
+    Lead { is_new: bool },
+    /// On a primary, upgrades the stanza and starts a full backup. Like the next two steps, it returns `None` on other nodes.
+    AdoptBackups,
+    /// On a primary, updates all extensions. Returns a [`FailedUpdate`] for each that fails.
+    UpdateExtensions,
+    /// On a primary, collects the planner statistics.
+    Analyze,
+    /// Deletes the files of the old version.
+    Complete,
+    /// Returns to the directories and files of the old version, unless the new one has started.
+    Revert,
+    /// Records `stage`.
+    Mark { stage: UpgradeStage },
+    /// Holds and stops Patroni, and stops PostgreSQL immediately.
+    Halt,
+    /// Deletes the data and the record, and lets Patroni copy the leader's data with the new or the old version.
+    Rebuild { is_new: bool },
+    /// Deletes the record.
+    Forget,
+}
+
+/// The server of a node, and its record of an upgrade.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
+#[serde(default)]
+pub struct UpgradeState {
+    /// The version of the data directory in Patroni's configuration, if it has data.
+    pub major: Option<u16>,
+    /// Whether a server runs on it.
+    pub is_running: bool,
+    /// Whether that server is a primary.
+    pub is_primary: bool,
+    /// Whether Patroni is kept from starting.
+    pub is_held: bool,
+    /// The replication slots of a primary before the upgrade.
+    pub slots: Vec<SlotUse>,
+    /// Its enabled subscriptions.
+    pub subscriptions: Vec<String>,
+    /// The record, if the node has one.
+    pub progress: Option<UpgradeProgress>,
+}
+
+/// A replication slot.
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+pub struct SlotUse {
+    /// Its name.
+    pub name: String,
+    /// Whether it is a logical slot.
+    pub is_logical: bool,
+    /// Whether a client is connected.
+    pub is_active: bool,
+}
+
+/// A node's record of an upgrade.
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+pub struct UpgradeProgress {
+    /// The node's part.
+    pub role: UpgradeRole,
+    /// The old major version.
+    pub from: u16,
+    /// The new major version.
+    pub to: u16,
+    /// How far the node has come.
+    pub stage: UpgradeStage,
+    /// When the old version was stopped, as RFC 3339.
+    pub stopped_at: Option<String>,
+    /// Whether the new version has opened the node's files.
+    pub has_started: bool,
+}
+
+/// The result of a rehearsal.
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+pub struct Rehearsed {
+    /// The duration of `pg_upgrade`.
+    pub upgrade_ms: u64,
+    /// The time to pack the files for the standbys.
+    pub pack_ms: u64,
+    /// The time to collect rough planner statistics.
+    pub analyze_ms: u64,
+    /// The result of the user's query.
+    pub query: Option<RehearsedQuery>,
+}
+
+/// The result of the user's query on the upgraded copy.
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+pub struct RehearsedQuery {
+    /// The role that ran it.
+    pub role: String,
+    /// The output of psql.
+    pub output: String,
+}
+
+/// An extension that stays in its previous version.
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+pub struct FailedUpdate {
+    /// Its database.
+    pub database: String,
+    /// Its name.
+    pub extension: String,
+    /// PostgreSQL's error.
+    pub error: String,
+}

@@ -1,0 +1,119 @@
+//! Finds out where the upgrade continues. For a new one, it chooses the nodes' parts and runs the checks that change nothing.
+
+use super::{FINISH, UNDO, UPGRADE, Upgrade, UpgradeReport, steps};
+use crate::apply::{self, ApplyError};
+use crate::cluster::{Cluster, PackageSource};
+use crate::health::Finding;
+use crate::message::{Message, msg};
+use crate::observe::{Observation, ObserveError, RunContext, VipWrite, observe};
+use crate::plan::{self, MajorUpgrade, UpgradePhase, UpgradeStates};
+use crate::workflow::{Session, Stage, StageKind};
+
+/// Runs before the confirmation, and again under the lock.
+pub(super) struct Survey;
+
+impl Stage<Upgrade> for Survey {
+    const NAME: &'static str = "survey";
+    const KIND: StageKind = StageKind::Check;
+
+    async fn run(&self, upgrade: &mut Upgrade, session: &Session<'_>) -> Result<(), ApplyError> {
+        let (states, phase) = steps::read_phase(session.fleet).await?;
+        match phase {
+            UpgradePhase::NotStarted => {}
+            UpgradePhase::Undoing => return Err(steps::continue_with(UNDO)),
+            UpgradePhase::Finishing => return Err(steps::continue_with(FINISH)),
+            UpgradePhase::Completed if upgrade.rehearsal.is_some() => return Err(steps::continue_with(FINISH)),
+            _ if upgrade.rehearsal.is_some() => return Err(steps::continue_with(UPGRADE)),
+            UpgradePhase::Interrupted | UpgradePhase::Switching | UpgradePhase::Completed => {
+                (upgrade.phase, upgrade.roles) = (phase, MajorUpgrade::recorded(&states));
+                if session.fleet.is_locked() {
+                    upgrade.new = Some(observed(session).await?);
+                }
+                return Ok(());
+            }
+        }
+        // The earlier survey has found another phase, so the user has confirmed nothing.
+        if upgrade.phase != phase {
+            return Err(ApplyError::changed_since_planning());
+        }
+        let confirmed = upgrade.roles.take();
+        let roles = Box::pin(check_cluster(upgrade, session, &states)).await?;
+        upgrade.roles = Some(match confirmed {
+            None => {
+                explain(upgrade, session.cluster, &roles);
+                roles
+            }
+            // The confirmed fallback node is still suitable if it has become the synchronous standby.
+            Some(confirmed) if (confirmed.from, &confirmed.leader) == (roles.from, &roles.leader) => confirmed,
+            Some(_) => return Err(ApplyError::changed_since_planning()),
+        });
+        Ok(())
+    }
+}
+
+/// Observes the cluster with the inventory as it is.
+pub(super) async fn observed(session: &Session<'_>) -> Result<Box<Observation>, ApplyError> {
+    Ok(Box::new(Box::pin(observe(session.context()?, session.fleet, session.events, VipWrite::Untested)).await?))
+}
+
+async fn check_cluster(
+    upgrade: &mut Upgrade,
+    session: &Session<'_>,
+    states: &UpgradeStates,
+) -> Result<MajorUpgrade, ApplyError> {
+    let (context, Session { fleet, events, .. }) = (session.context()?, *session);
+    let Some((leader, server, from)) =
+        states.iter().find_map(|(name, state)| state.is_primary.then_some((name, state, state.major?)))
+    else {
+        return Err(steps::refuse(plan::no_leader()));
+    };
+    let mut cluster = context.cluster.clone();
+    // That repository has every version. The host's own may have dropped the old one after an upgrade of the operating system.
+    (cluster.postgresql.version, cluster.postgresql.packages) = (Some(from), PackageSource::Pgdg);
+    let old_context = RunContext { cluster: &cluster, bundle: None, ..*context };
+    let new = Box::pin(apply::preview(context, fleet, events, VipWrite::Untested)).await?;
+    let to = new.hosts.get(leader).map_or(from, |host| host.postgresql);
+    if to <= from {
+        let text = msg!("the cluster runs PostgreSQL {from}, and the inventory has version {to}");
+        let hint = msg!(
+            "Set a higher `postgresql.version` in the inventory. For a minor version, run `quorate upgrade` without `--major`."
+        );
+        return Err(steps::refuse(Finding::down("upgrade.version", "cluster", text).remedy(hint)));
+    }
+    let old = Box::pin(observe(&old_context, fleet, events, VipWrite::Tested)).await?;
+    let unfit = plan::unfit_for_upgrade(&old.plan, &old.health);
+    if !unfit.is_empty() {
+        return Err(ObserveError::Refused(unfit).into());
+    }
+    if old.cluster_state.leader.as_ref() != Some(leader) {
+        return Err(ApplyError::changed_since_planning());
+    }
+    new.permitted_packages(context)?;
+    let roles = MajorUpgrade::choose(context.cluster, &old.cluster_state, leader, from, to);
+    let refusals = roles.refusals(context.cluster, &old.cluster_state, &old.health, server);
+    if upgrade.rehearsal.is_none() {
+        steps::permit(session, refusals)?;
+    } else if fleet.is_locked() {
+        warn(upgrade, refusals);
+    }
+    (upgrade.old, upgrade.new) = (Some(Box::new(old)), Some(Box::new(new)));
+    Ok(roles)
+}
+
+/// A rehearsal continues after the findings that `--ignore` accepts.
+pub(super) fn warn(upgrade: &mut Upgrade, findings: Vec<Finding>) {
+    let warning = |Finding { id, text, remedy, .. }| {
+        UpgradeReport::Warning(Message::lines([msg!("the upgrade would be refused ({id}): {text}"), remedy]))
+    };
+    upgrade.reports.extend(findings.into_iter().map(warning));
+}
+
+fn explain(upgrade: &mut Upgrade, cluster: &Cluster, roles: &MajorUpgrade) {
+    let nodes = upgrade.new.iter().flat_map(|new| new.plan.nodes.values());
+    let packages: std::collections::BTreeSet<&String> = nodes.flat_map(|node| &node.packages).collect();
+    let names = Message::list(packages.iter().map(Message::verbatim));
+    let installation = (!packages.is_empty())
+        .then(|| msg!("These packages are installed first, while the cluster keeps running: {names}."));
+    let effects = if upgrade.rehearsal.is_some() { Vec::new() } else { roles.effects(cluster) };
+    upgrade.reports.extend(installation.into_iter().chain(effects).map(UpgradeReport::Effect));
+}

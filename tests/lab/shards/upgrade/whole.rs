@@ -1,0 +1,113 @@
+//! One upgrade from its refusals to the life after it.
+
+use super::{FINISH, REHEARSE, UPGRADE, assert_finished, major, require_version, sql, text, upgrade_under_clients};
+use crate::change::stage::{NODES, Stage};
+use crate::change::table::APPLY;
+use crate::harness::until;
+
+/// No refusal interrupts a client.
+pub(super) fn refusals(stage: &mut Stage) {
+    let begin = stage.writer().good();
+    let refused = |stage: &Stage, verb, reason: &str| {
+        let text = text(&stage.run(verb).exits(5));
+        assert!(text.contains(reason), "{text}");
+    };
+    refused(stage, UPGRADE, "Set a higher `postgresql.version`");
+    require_version(stage, 17);
+    refused(stage, &["plan"], "quorate upgrade --major");
+    refused(stage, APPLY, "quorate upgrade --major");
+    let obstacles = [
+        ("SELECT pg_create_physical_replication_slot('tap', true)", "SELECT pg_drop_replication_slot('tap')", "tap"),
+        ("CREATE TABLE odd (one regproc)", "DROP TABLE odd", "public.odd.one"),
+        ("CREATE EXTENSION adminpack", "DROP EXTENSION adminpack", "adminpack"),
+        ("CREATE INDEX sorted ON stored (md5 COLLATE \"de-x-icu\")", "DROP INDEX sorted", "--ignore upgrade.collation"),
+    ];
+    for (create, remove, reason) in obstacles {
+        sql(stage, create);
+        refused(stage, UPGRADE, reason);
+        sql(stage, remove);
+    }
+    require_version(stage, 15);
+    stage.run(&["plan", "--exit-code"]).exits(0);
+    stage.writer().since(begin).assert_uninterrupted();
+}
+
+/// The rehearsal also installs a missing package of the new version.
+pub(super) fn rehearsal(stage: &mut Stage) {
+    stage.root("db02", "dpkg --purge postgresql-17-cron");
+    let begin = stage.writer().good();
+    require_version(stage, 17);
+    let query = "SELECT current_setting('server_version_num')::int / 10000 || ':' || count(*) FROM stored";
+    let run = stage.run(&[REHEARSE, &["--database", "lab", "--show", query, "--json"]].concat()).exits(0);
+    assert!(run.records("query")[0]["output"].as_str().is_some_and(|rows| rows.contains("17:10000")), "{}", run.out);
+    eprintln!("{}", run.records("result")[0]);
+    stage.writer().since(begin).assert_uninterrupted();
+    assert_eq!(major(stage), "15");
+    stage.root("db02", "dpkg --status postgresql-17-cron");
+    for node in NODES {
+        assert_eq!(stage.root(node, "find /var/lib/postgresql /srv/fast/pg /srv/wal/ -name '*upgrade*'"), "", "{node}");
+    }
+}
+
+pub(super) fn upgrade(stage: &mut Stage) {
+    let leader = stage.leader();
+    assert_ne!(sql(stage, "SELECT timeline_id FROM pg_control_checkpoint()"), "1");
+    let result = upgrade_under_clients(stage);
+    let fallback = result["fallback"].as_str().expect("a fallback node");
+    assert_eq!(stage.leader(), leader);
+    assert_eq!(sql(stage, "SELECT count(*) FROM pg_stat_replication WHERE sync_state <> 'async'"), "1");
+    assert_eq!(sql(stage, "SELECT count(*) FROM pg_stats WHERE tablename = 'stored'"), "2");
+    assert_eq!(
+        sql(stage, "SELECT count(*) FROM pg_available_extensions WHERE installed_version <> default_version"),
+        "0"
+    );
+
+    // The old version stays stopped, also after a reboot.
+    stage.switch_off(fallback);
+    until("the host to be off", || (stage.state(fallback) != "running").then_some(()));
+    stage.boot_host(fallback);
+    assert_eq!(stage.root(fallback, "systemctl start patroni; pgrep -c 'patroni|postgres' || true"), "0");
+    let status = text(&stage.run(&["status"]).exits(11));
+    assert!(status.contains("upgrade --major --finish") && status.contains(fallback), "{status}");
+    for verb in [APPLY, &["reinit", fallback, "--yes"]] {
+        assert!(text(&stage.run(verb).exits(5)).contains("upgrade --major --finish"));
+    }
+}
+
+pub(super) fn finish(stage: &mut Stage) {
+    let begin = stage.writer().good();
+    stage.run(FINISH).exits(0);
+    stage.writer().since(begin).assert_uninterrupted();
+    assert_finished(stage, &NODES);
+}
+
+/// Runs the commands of the guide.
+pub(super) fn old_backup(stage: &mut Stage) {
+    let guide = include_str!("../../../../docs/guides/major-upgrade.md");
+    let (_, section) = guide.split_once("## Restore a backup of the old version").expect("the section");
+    let commands = section.split("```sh\n").nth(1).and_then(|rest| rest.split("```").next()).expect("its commands");
+    let backups = stage.run(&["backup", "list", "--json"]).exits(0).records("backup");
+    let old = backups.iter().find(|backup| backup["former_version"] == "15").expect("a backup of version 15");
+    let commands = commands.replace("LABEL", old["label"].as_str().expect("a label")).replace("CLUSTER", "lab");
+    let script = format!("set -e; cd /\n{}", commands.replace("sudo -u postgres", "runuser -u postgres --"));
+    stage.root("db01", &script);
+    let query = "cd / && runuser -u postgres -- psql -XAt -p 5499 lab -c \
+        \"SELECT current_setting('server_version_num')::int / 10000, count(*) > 0 FROM benched\"";
+    // The table is younger than the backup, so its rows come from the archive.
+    until("the rows of the old version", || (stage.lab().root("db01", query).out.trim() == "15|t").then_some(()));
+    stage.root("db01", "kill -INT $(head -n 1 /var/lib/postgresql/old/data/postmaster.pid)");
+}
+
+pub(super) fn failover_and_restore(stage: &mut Stage) {
+    let former = stage.leader();
+    stage.switch_off(former);
+    until("another leader", || (stage.leader() != former).then_some(()));
+    stage.boot_host(former);
+    stage.wait_until_healthy();
+
+    let _pause = stage.safety().pause();
+    let time = stage.root(stage.leader(), "date -u +%FT%T.%6NZ");
+    sql(stage, "DELETE FROM stored");
+    stage.run(&["restore", "--time", &time, "--yes"]).exits(0);
+    assert_eq!(sql(stage, "SELECT count(*) FROM stored"), "10000");
+}
