@@ -35,6 +35,8 @@ WRITE_PAUSE, READ_PAUSE, SAMPLE_PAUSE = 0.02, 0.1, 0.05
 # A connection is closed if a statement has no response after this many seconds. HAProxy keeps the TCP connection to the client open
 # while its server is unreachable, so the TCP settings are not enough.
 READ_SECONDS, WRITE_SECONDS = 2, 10
+# A paused pool makes its clients wait. That is no error until PgBouncer's default `query_wait_timeout` has passed.
+POOLED_SECONDS = 120
 
 COMMON_SETTINGS = {
     "dbname": "postgres",
@@ -144,7 +146,7 @@ def start_client(driver: Any, client: MeasureClient) -> list[Session]:
     writer = Session(driver, "write", {**settings, "port": client["primary_port"]}, WRITE_SECONDS)
     reader = Session(driver, "read", {**settings, "port": client["replica_port"]}, READ_SECONDS)
     # PgBouncer rejects the parameter `options`.
-    pooled = Session(driver, "pooled", {**settings, "port": client.get("pooled_port"), "options": None}, WRITE_SECONDS)
+    pooled = Session(driver, "pooled", {**settings, "port": client.get("pooled_port"), "options": None}, POOLED_SECONDS)
     numbers = itertools.count()
 
     def write(session: Session) -> None:

@@ -333,11 +333,15 @@ class Failover(TypedDict):
     candidate: str
 
 
+class PrepareSwitchover(TypedDict):
+    kind: Literal["prepare_switchover"]
+    writer: OutageWriter
+
+
 class Switchover(TypedDict):
     kind: Literal["switchover"]
     leader: str
     candidate: str
-    writer: OutageWriter
 
 
 class ScheduleResume(TypedDict):
@@ -351,7 +355,7 @@ class PatroniRequest(TypedDict):
     url: str
     python: str
     seconds: int
-    operation: Union[PatroniAction, Restart, PatchConfig, Failover, Switchover, ScheduleResume]
+    operation: Union[PatroniAction, Restart, PatchConfig, Failover, PrepareSwitchover, Switchover, ScheduleResume]
 
 
 class EtcdAction(TypedDict):

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
     from typing import Literal
 
-    from .messages import HttpResponse, PatroniLogins, PatroniRequest, Response, ScheduleResume, Switchover
+    from .messages import HttpResponse, OutageWriter, PatroniLogins, PatroniRequest, Response, ScheduleResume, Switchover
 
 CONFIGURATION = "/etc/patroni/patroni.yml"
 
@@ -29,6 +29,9 @@ PAUSE_UNIT = "quorate-undo-pause"
 
 # The timer repeats its check at this interval while a primary runs without Patroni.
 RECHECK_SECONDS = 10
+
+# Holds the process that measures the next switchover, if there is one. It exits when its input ends.
+WRITERS: list[subprocess.Popen[bytes]] = []
 
 
 def source(module: str) -> str:
@@ -70,21 +73,34 @@ def send(request: PatroniRequest, method: str, path: str, body: Mapping[str, obj
     return {"status": reply["status"], "body": reply["text"], "gap_ms": None}
 
 
-def switch_over(request: PatroniRequest, operation: Switchover) -> HttpResponse:
-    """Requests a switchover while clients write through the VIP. A failure of the measurement does not fail the request."""
-    command = child_command(request["python"], "write")
-    with subprocess.Popen(command, bufsize=0, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as child:
-        try:
-            assert child.stdin is not None and child.stdout is not None
-            with contextlib.suppress(BrokenPipeError):
-                child.stdin.write(json.dumps(operation["writer"]).encode() + b"\n")
-            child.stdout.readline()
-            response = send(request, "POST", "/switchover", {"leader": operation["leader"], "candidate": operation["candidate"]})
-            with contextlib.suppress(ValueError, subprocess.TimeoutExpired):
-                response["gap_ms"] = json.loads(child.communicate(timeout=15)[0])
-            return response
-        finally:
+def stop_writer() -> None:
+    while WRITERS:
+        with WRITERS.pop() as child:
             child.kill()
+
+
+def prepare_switchover(request: PatroniRequest, writer: OutageWriter) -> None:
+    """Does the slow work before PgBouncer is paused: it reads the logins, and starts clients that write through the VIP."""
+    stop_writer()
+    command = child_command(request["python"], "write")
+    child = subprocess.Popen(command, bufsize=0, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
+    WRITERS.append(child)
+    assert child.stdin is not None and child.stdout is not None
+    with contextlib.suppress(BrokenPipeError):
+        child.stdin.write(json.dumps(writer).encode() + b"\n")
+    logins(request["python"])
+    child.stdout.readline()
+
+
+def switch_over(request: PatroniRequest, operation: Switchover) -> HttpResponse:
+    """A failure of the measurement does not fail the request."""
+    try:
+        response = send(request, "POST", "/switchover", {"leader": operation["leader"], "candidate": operation["candidate"]})
+        with contextlib.suppress(IndexError, ValueError, subprocess.TimeoutExpired):
+            response["gap_ms"] = json.loads(WRITERS[0].communicate(timeout=15)[0])
+        return response
+    finally:
+        stop_writer()
 
 
 def stop_resume_timer() -> None:
@@ -180,6 +196,9 @@ def perform(request: PatroniRequest) -> Response:
     operation = request["operation"]
     if operation["kind"] == "schedule_resume":
         schedule_resume(request, operation)
+        return "done"
+    if operation["kind"] == "prepare_switchover":
+        prepare_switchover(request, operation["writer"])
         return "done"
     if operation["kind"] == "cancel_resume":
         stop_resume_timer()

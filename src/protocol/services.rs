@@ -41,14 +41,17 @@ pub enum PatroniOperation {
         /// The replica.
         candidate: String,
     },
-    /// Switches over, and measures the write outage.
+    /// Starts the client that measures the write outage of the next switchover, and waits for its first commits.
+    PrepareSwitchover {
+        /// Its connection and statement.
+        writer: OutageWriter,
+    },
+    /// Switches over. The response has the write outage, if the switchover was prepared on this host.
     Switchover {
         /// The current leader.
         leader: String,
         /// The new leader.
         candidate: String,
-        /// The client that measures the outage.
-        writer: OutageWriter,
     },
     /// Starts a timer on the host that ends maintenance mode. It waits while the leader's PostgreSQL runs without Patroni.
     ScheduleResume {

@@ -106,6 +106,10 @@ impl World {
                 self.machines.get_mut(host).unwrap().pause = None;
                 done(true, 0.0)
             }
+            PatroniOperation::PrepareSwitchover { .. } => {
+                assert!(self.poolers.paused.is_empty(), "pooled clients wait for the preparation");
+                done(true, 0.0)
+            }
             _ if !self.patroni_answers(&node) => done(false, 0.0),
             PatroniOperation::PatchConfig { patch } => http(self.patch(&node, patch)),
             PatroniOperation::Wake => http(self.patch(&node, &json!({}))),

@@ -170,13 +170,14 @@ async fn switch_leader(
         step(run.events, host, Command::new("mark-handover", msg!("preparing the switchover"), script)).await?;
     }
     let moved = Box::pin(async {
+        let requester = start_measuring(run, leader, candidate).await?;
         let paused = pooler::pause(run, leader).await?;
         // Patroni answers the request up to a second after the promotion, so the pools do not wait for that.
         let route = async {
             promotion::route_when_writable(run, candidate, Some(leader)).await?;
             paused.release().await
         };
-        let request = request_switchover(run, leader, candidate, cluster_state);
+        let request = request_switchover(run, requester, leader, candidate, cluster_state);
         paused.during(async { tokio::try_join!(request, Box::pin(route)) }).await
     })
     .await;
@@ -189,23 +190,37 @@ async fn switch_leader(
     Ok(gap_ms)
 }
 
-/// Sends the request to the leader's Patroni. Only database nodes have Patroni's login and a PostgreSQL driver. One that
-/// is neither leader nor candidate is preferred, so that the measured outage is that of an ordinary client.
+/// Starts the client that measures the outage, and returns its host. This takes a while, so it precedes the pause.
+///
+/// Only database nodes have Patroni's login and a PostgreSQL driver. One that is neither leader nor candidate is preferred, so that
+/// the measured outage is that of an ordinary client.
+async fn start_measuring<'a>(
+    run: &'a Run<'_>,
+    leader: &NodeName,
+    candidate: &NodeName,
+) -> Result<&'a Host, ApplyError> {
+    let third = run.hosts_with(NodeRole::Database).find(|host| host.name != *leader && host.name != *candidate);
+    let host = third.map_or_else(|| run.host(candidate), Ok)?;
+    let operation = PatroniOperation::PrepareSwitchover { writer: outage_writer(run.context) };
+    let request =
+        call::patroni_request(run.observation, host, run.url(Endpoint::Patroni, leader)?, operation, SWITCHOVER_LIMIT);
+    call::send(host, &Call::new(msg!("preparing the switchover"), request).timeout(SWITCHOVER_LIMIT + MARGIN)).await?;
+    Ok(host)
+}
+
+/// Sends the request from `host` to the leader's Patroni.
 async fn request_switchover(
     run: &Run<'_>,
+    host: &Host,
     leader: &NodeName,
     candidate: &NodeName,
     cluster_state: &ClusterState,
 ) -> Result<Option<u64>, ApplyError> {
-    let third = run.hosts_with(NodeRole::Database).find(|host| host.name != *leader && host.name != *candidate);
-    let host = third.map_or_else(|| run.host(candidate), Ok)?;
     // The running Patroni may still use the previous TLS setting.
     let scheme = if cluster_state.api_in_the_clear.contains(leader) { "http" } else { "https" };
     let url = run.url(Endpoint::Patroni, leader)?;
     let place = url.split_once(':').map_or(&*url, |(_, place)| place);
-    let writer = outage_writer(run.context);
-    let operation =
-        PatroniOperation::Switchover { leader: leader.to_string(), candidate: candidate.to_string(), writer };
+    let operation = PatroniOperation::Switchover { leader: leader.to_string(), candidate: candidate.to_string() };
     let title = msg!("requesting the switchover from {leader} to {candidate}");
     request_leader_change(run, host, format!("{scheme}:{place}"), title, operation).await
 }
