@@ -77,7 +77,7 @@ cores() {
     for quota in /sys/fs/cgroup/cpu/quorate-lab/"$LAB"/db0?/cpu.cfs_quota_us; do echo $(($1 * 100000)) >"$quota"; done
 }
 
-apply() { "$quorate" apply -i "$1" --yes --max-impact restart-leader; }
+apply() { "$quorate" apply -i "$1" --yes --max-impact outage; }
 
 # installed KIND: bare hosts to a verified cluster. Without a cache each host has one core.
 installed() {

@@ -21,14 +21,14 @@ program() {
 }
 
 # Sets $inventory: the one that was named, or that of the lab `bench`, installed if it is not there yet. What an earlier bench has changed
-# is put back, by a restart if need be: nobody works on that cluster.
+# is put back, with an outage if need be: nobody works on that cluster.
 cluster() {
     inventory=${INVENTORY:-}
     [ -z "$inventory" ] || return 0
     [ "$(id -u)" = 0 ] || die "the lab needs root"
     "$quorate" lab up --name "$LAB" || die "the lab does not come up"
     inventory=$("$quorate" lab path --name "$LAB")/inventory.yml
-    "$quorate" apply -i "$inventory" --yes --max-impact restart-leader >/dev/null 2>&1 ||
+    "$quorate" apply -i "$inventory" --yes --max-impact outage >/dev/null 2>&1 ||
         die "the cluster could not be installed: $quorate apply -i $inventory"
 }
 

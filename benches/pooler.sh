@@ -9,8 +9,8 @@
 #   QUORATE=PATH     another program than a release build
 #   SETTINGS=YAML    further lines of the inventory
 #
-# pgbench runs outside the hosts, with 8 clients and its select-only script. All connections use TLS and SCRAM. During the switchovers,
-# 50 clients write 100 rows per second. A missed target is only reported. A client error fails the benchmark.
+# pgbench runs outside the hosts, with 8 clients and its select-only script. All connections use SCRAM, and by default TLS. During the
+# switchovers, 50 clients write 100 rows per second. A missed target is only reported. A client error fails the benchmark.
 set -eu
 cd "$(dirname "$0")/.."
 . benches/lib.sh
@@ -38,21 +38,32 @@ rate() {
     sed -n 's/^tps = \([0-9]*\).*/\1/p' "$log" >>"$folder/$name"
 }
 
-for _ in $(seq "$runs"); do
-    for path in "direct $leader 5432" "haproxy $vip 5000" "pgbouncer $vip 6432"; do
-        # shellcheck disable=SC2086 # three words
-        set -- $path
-        rate "$1.kept" "$2" "$3" -M prepared
-        rate "$1.connect" "$2" "$3" -C
+# each_path NAME [OPTION]...: measures the three paths in turn, and prints a row with their medians.
+each_path() {
+    row=$1
+    shift
+    for _ in $(seq "$runs"); do
+        rate "$row.direct" "$leader" 5432 "$@"
+        rate "$row.haproxy" "$vip" 5000 "$@"
+        rate "$row.pgbouncer" "$vip" 6432 "$@"
     done
-done
+    awk -v row="$row" -v direct="$(median "$folder/$row.direct")" -v proxied="$(median "$folder/$row.haproxy")" \
+        -v pooled="$(median "$folder/$row.pgbouncer")" \
+        'BEGIN {printf "%-42s %8d %8d %10d %6.1f\n", row, direct, proxied, pooled, pooled / proxied}'
+}
+
 machine
-printf '%-10s %16s %16s\n' path transactions/s connections/s
-for path in direct haproxy pgbouncer; do
-    printf '%-10s %16d %16d\n' "$path" "$(median "$folder/$path.kept")" "$(median "$folder/$path.connect")"
-done
-awk -v pooled="$(median "$folder/pgbouncer.connect")" -v direct="$(median "$folder/haproxy.connect")" \
-    'BEGIN {printf "connections/s, PgBouncer to HAProxy: %.1f (target: at least 5)\n", pooled / direct}'
+echo "The ratio is that of PgBouncer to HAProxy (target for connections: at least 5)."
+printf '%-42s %8s %8s %10s %6s\n' 'per second' direct haproxy pgbouncer ratio
+each_path transactions -M prepared
+each_path connections -C
+# pgbench shares the cores with the hosts, and spends most of its time on deriving its SCRAM key. The server's work is the same.
+nsenter "$namespace" psql -Xq -h "$vip" -p 5000 -v password="$PGPASSWORD" <<'END'
+SET scram_iterations = 1;
+ALTER ROLE lab PASSWORD :'password';
+END
+each_path 'connections, one SCRAM iteration' -C
+(PGSSLMODE=disable each_path 'connections, one SCRAM iteration, no TLS' -C)
 
 echo 'INSERT INTO pgbench_history (tid) VALUES (:client_id);' >"$folder/write.sql"
 for _ in $(seq "$switchovers"); do
