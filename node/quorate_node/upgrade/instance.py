@@ -9,10 +9,12 @@ import re
 import shutil
 import subprocess
 import tempfile
+import time
 
 from ..backup.restore.directories import remove_file
 from ..backup.site import Installation
 from ..backup.sql import Server, control_data
+from . import layout
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -114,6 +116,16 @@ def options(socket: str, **settings: str) -> str:
     return " ".join(f"-c {name}={value}" for name, value in every.items())
 
 
+def await_recovery(data: str) -> None:
+    """Without `hot_standby`, pg_ctl returns as soon as the recovery has begun."""
+    while layout.is_running(data):
+        with open(f"{data}/postmaster.pid", encoding="utf-8") as file:
+            if "ready" in map(str.strip, file):
+                return
+        time.sleep(0.05)
+    raise OSError("the server has exited")
+
+
 @contextlib.contextmanager
 def running(version: Version, data: str) -> Iterator[Server]:
     """Runs a temporary server, and shuts it down cleanly."""
@@ -121,6 +133,7 @@ def running(version: Version, data: str) -> Iterator[Server]:
         pg_ctl, log = ("pg_ctl", "-s", "-w", "-t", WAIT_SECONDS, "-D", data), f"{socket}/log"
         try:
             run(version, *pg_ctl, "-l", log, "-o", options(socket, port=str(PORT), unix_socket_directories=socket, **NO_WORKERS), "start")
+            await_recovery(data)
         except OSError:
             raise OSError(last_lines(log, 6).replace(f"{data}/", "")) from None
         try:

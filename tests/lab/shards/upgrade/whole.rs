@@ -35,6 +35,9 @@ pub(super) fn refusals(stage: &mut Stage) {
 /// The rehearsal also installs a missing package of the new version.
 pub(super) fn rehearsal(stage: &mut Stage) {
     stage.root("db02", "dpkg --purge postgresql-17-cron");
+    // The copy has to replay this WAL before pg_upgrade can use it.
+    sql(stage, "CREATE TABLE replayed AS SELECT generate_series(1, 1000000); DROP TABLE replayed");
+    stage.wait_for_replay();
     let begin = stage.writer().good();
     require_version(stage, 17);
     let query = "SELECT current_setting('server_version_num')::int / 10000 || ':' || count(*) FROM stored";
