@@ -13,6 +13,7 @@ use crate::change::previous::previous_binary;
 use crate::change::stage::Stage;
 use crate::harness::{INVENTORY_FILES, Lab, Run, VERIFY, binary, lock};
 use crate::install;
+use crate::name::Name;
 use crate::shards::{sites, upgrade};
 
 /// The file in a base's directory that identifies the binary that completed it.
@@ -49,12 +50,18 @@ pub(crate) enum Base {
     Packages,
 }
 
+impl From<Base> for Name {
+    fn from(base: Base) -> Self {
+        Self::shared(base.name())
+    }
+}
+
 impl Base {
-    pub(crate) fn name(self) -> &'static str {
+    fn name(self) -> &'static str {
         match self {
             Self::Previous if Self::Current.installer() == previous_binary() => Self::Current.name(),
             Self::Previous => "former",
-            Self::Current => "base",
+            Self::Current => "current",
             Self::Vacated => "vacated",
             Self::Older => "older",
             Self::Fifteen => "fifteen",
@@ -74,7 +81,7 @@ impl Base {
         let _lock = lock(self.name());
         let metadata = fs::metadata(self.installer()).expect("the binary exists");
         let identity = format!("{:?} {}", metadata.modified().expect("a modification time"), metadata.len());
-        let marker = Lab::directory_of(self.name()).join(COMPLETED_BY);
+        let marker = Lab::directory_of(self).join(COMPLETED_BY);
         if fs::read_to_string(&marker).is_ok_and(|recorded| recorded == identity || matches!(self, Self::Packages)) {
             return;
         }
@@ -89,12 +96,12 @@ impl Base {
 
     /// Returns a copy that is shut down.
     #[track_caller]
-    pub(crate) fn stopped_copy(self, name: &str) -> Lab {
+    pub(crate) fn stopped_copy(self, name: impl Into<Name>) -> Lab {
         self.ensure();
         let lab = {
             // The lab program refuses concurrent commands on one lab.
             let _lock = lock(self.name());
-            Lab::copy(self.name(), name)
+            Lab::copy(self, name)
         };
         fs::remove_file(lab.folder().join(COMPLETED_BY)).expect("the lab's directory can be written");
         lab
@@ -102,7 +109,7 @@ impl Base {
 
     /// Boots a copy. If it has a cluster, waits until that is healthy, and starts the safety checks.
     #[track_caller]
-    pub(crate) fn copy(self, name: &str) -> Lab {
+    pub(crate) fn copy(self, name: impl Into<Name>) -> Lab {
         let lab = self.stopped_copy(name);
         lab.boot();
         if !matches!(self, Self::Vacated | Self::Packages) {
@@ -120,19 +127,19 @@ impl Base {
     fn create(self) -> Lab {
         match self {
             Self::Current => {
-                let lab = install::on_bare_hosts(self.name());
+                let lab = install::on_bare_hosts(self);
                 copy_inventory(&lab, "", "first-");
                 Stage::install(lab, Stage::short_loop).into_lab()
             }
             Self::Previous => {
-                let mut stage = Stage::for_clients(Lab::fresh(self.name(), &[]));
+                let mut stage = Stage::for_clients(Lab::fresh(self, &[]));
                 stage.short_loop();
                 stage.run_previous(&["apply", "--yes"]).exits(0);
                 stage.watch();
                 stage.into_lab()
             }
             Self::Packages => {
-                let lab = Lab::fresh(self.name(), &["--nodes", "6"]);
+                let lab = Lab::fresh(self, &["--nodes", "6"]);
                 std::thread::scope(|threads| {
                     for host in lab.nodes() {
                         let lab = &lab;
@@ -142,15 +149,15 @@ impl Base {
                 lab
             }
             Self::Vacated => {
-                let lab = Self::Current.copy(self.name());
+                let lab = Self::Current.copy(self);
                 lab.stop_watching();
                 lab.verb(&["destroy", "--confirm", "lab"]).exits(0);
                 copy_inventory(&lab, "first-", "");
                 lab
             }
-            Self::Fifteen => upgrade::install(Self::Vacated.copy(self.name()), |_| {}).into_lab(),
-            Self::Sites => sites::install(self.name()),
-            Self::Older => Stage::install(Self::Vacated.copy(self.name()), |stage| {
+            Self::Fifteen => upgrade::install(Self::Vacated.copy(self), |_| {}).into_lab(),
+            Self::Sites => sites::install(self),
+            Self::Older => Stage::install(Self::Vacated.copy(self), |stage| {
                 for (key, version) in [("haproxy", "2.6.12"), ("keepalived", "2.2.7"), ("patroni", "4.1.4")] {
                     stage.set(&format!("{key}.version"), json!(version));
                 }

@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 
 use rustix::fs::{FlockOperation, flock};
 
+use crate::name::Name;
 use crate::safety::Safety;
 
 /// The deadline of every wait. It only ends a hang, so it is far longer than any wait on a busy machine.
@@ -28,9 +29,6 @@ pub(crate) const INVENTORY_FILES: [&str; 2] = ["inventory.yml", "inventory.secre
 /// The file in a lab's directory that [`Lab::verb`] mounts over `/etc/hosts`, if it exists.
 const HOSTS_FILE: &str = "control-machine.hosts";
 
-/// What the names of the suite's labs begin with; `scripts/labs.sh` removes all of these.
-const PREFIX: &str = "suite-";
-
 /// Returns the program under test. `QUORATE_LAB_BINARY` names another one, to confirm that a test fails without a fix.
 pub(crate) fn binary() -> PathBuf {
     std::env::var_os("QUORATE_LAB_BINARY").map_or_else(|| env!("CARGO_BIN_EXE_quorate").into(), PathBuf::from)
@@ -44,7 +42,7 @@ pub(crate) fn is_benchmark() -> bool {
 /// Waits for a lock that all test processes of this machine share. Dropping the file releases it.
 #[must_use]
 pub(crate) fn lock(name: &str) -> File {
-    let file = File::create(format!("/run/lock/quorate-{PREFIX}{name}")).expect("a lock file");
+    let file = File::create(format!("/run/lock/quorate-suite-{name}")).expect("a lock file");
     flock(&file, FlockOperation::LockExclusive).expect("a lock");
     file
 }
@@ -120,6 +118,7 @@ impl Drop for Lab {
         if std::thread::panicking() {
             self.report_safety();
             let _ = self.lab("stop", &[]);
+            eprintln!("the lab {} is kept for inspection", self.name);
         } else {
             assert!(!self.is_watched(), "the test has ended without `Lab::down`, which checks the invariants");
         }
@@ -127,12 +126,12 @@ impl Drop for Lab {
 }
 
 impl Lab {
-    fn named(name: &str) -> Self {
-        Self { name: format!("{PREFIX}{name}"), safety: Mutex::default() }
+    fn named(name: impl Into<Name>) -> Self {
+        Self { name: name.into().to_string(), safety: Mutex::default() }
     }
 
     /// Returns the directory of a lab, which need not exist.
-    pub(crate) fn directory_of(name: &str) -> PathBuf {
+    pub(crate) fn directory_of(name: impl Into<Name>) -> PathBuf {
         Self::named(name).folder()
     }
 
@@ -142,7 +141,7 @@ impl Lab {
 
     /// Boots a fresh lab. `options` go to `lab up`.
     #[track_caller]
-    pub(crate) fn fresh(name: &str, options: &[&str]) -> Self {
+    pub(crate) fn fresh(name: impl Into<Name>, options: &[&str]) -> Self {
         let lab = Self::named(name);
         lab.discard();
         lab.up(options);
@@ -170,8 +169,7 @@ impl Lab {
         self.lab("down", &[]).exits(0);
     }
 
-    /// Takes the cheaper of ssh's key exchanges: the suite logs in some ten thousand times, and the one that is safe from
-    /// quantum computers was a tenth of all that its labs computed.
+    /// Selects a cheap key exchange for SSH. The default post-quantum one costs much more CPU time, and every command logs in.
     fn log_in_quickly(&self) {
         let path = self.folder().join("ssh_config");
         let text = std::fs::read_to_string(&path).expect("the lab's ssh configuration");
@@ -212,7 +210,7 @@ impl Lab {
 
     /// Copies a lab that is shut down. The copy is shut down too.
     #[track_caller]
-    pub(crate) fn copy(from: &str, name: &str) -> Self {
+    pub(crate) fn copy(from: impl Into<Name>, name: impl Into<Name>) -> Self {
         let lab = Self::named(name);
         lab.discard();
         Self::named(from).lab("copy", &[&lab.name]).exits(0);

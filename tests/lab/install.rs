@@ -23,8 +23,8 @@ pub(crate) fn units_are_closed(lab: &Lab, older: f64) {
 }
 
 /// Installs on bare hosts, and demands that a second run changes nothing. What is left running is what other tests start from.
-pub(crate) fn on_bare_hosts(name: &str) -> Lab {
-    let lab = Lab::fresh(name, &[]);
+pub(crate) fn on_bare_hosts(base: Base) -> Lab {
+    let lab = Lab::fresh(base, &[]);
 
     let applied = lab.verb(&["apply"]).exits(0);
     assert!(applied.out.contains("0 warn, 0 fail"), "{}", applied.out);

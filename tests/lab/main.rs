@@ -24,6 +24,7 @@ mod forecast;
 mod harness;
 mod host;
 mod install;
+mod name;
 mod packages;
 mod pgdg;
 mod rhel;

@@ -90,9 +90,9 @@ fn write_inventories(stage: &Stage) {
 }
 
 /// Installs a cluster, gives it a past, and then adds the standby site without interrupting the writer.
-pub(crate) fn install(name: &str) -> Lab {
+pub(crate) fn install(base: Base) -> Lab {
     let second_subnet = OSAKA.nodes.map(|node| ["--second-subnet", node]).concat();
-    let lab = Lab::fresh(name, &[&["--nodes", "6"], &second_subnet[..]].concat());
+    let lab = Lab::fresh(base, &[&["--nodes", "6"], &second_subnet[..]].concat());
     let mut stage = Stage::install(lab, |stage| {
         stage.short_loop();
         stage.set("nodes", stage.get("nodes").as_array().expect("a list")[..3].into());
@@ -121,7 +121,7 @@ pub(crate) fn install(name: &str) -> Lab {
 pub(crate) fn copy(name: &str) -> Stage {
     let lab = Base::Sites.stopped_copy(name);
     // A copy of a lab starts with an empty shared directory.
-    let repository = Lab::directory_of(Base::Sites.name()).join("shared/.");
+    let repository = Lab::directory_of(Base::Sites).join("shared/.");
     Run::of(Command::new("cp").arg("-a").arg(repository).arg(lab.folder().join("shared"))).exits(0);
     lab.boot();
     let stage = Stage::for_clients(lab);

@@ -60,14 +60,9 @@ fn play(name: &str, mut sequence: Sequence) {
         file: directory.join(format!("{name}-failed.yml")),
     };
     eprint!("{}", performed.sequence);
-    // The name of a lab is short, and has few kinds of characters.
-    let lab: String = name
-        .to_lowercase()
-        .chars()
-        .filter(|letter| letter.is_ascii_alphanumeric() || *letter == '-')
-        .take(14)
-        .collect();
-    let mut soak = Soak::start(lab.trim_end_matches('-'), &sequence.cluster, log);
+    // The name of a lab allows few kinds of characters.
+    let lab: String = name.to_lowercase().chars().filter(char::is_ascii_alphanumeric).collect();
+    let mut soak = Soak::start(&lab, &sequence.cluster, log);
     for step in sequence.steps {
         performed.sequence.steps.push(step.clone());
         soak.perform(&step);
