@@ -85,6 +85,18 @@ impl Run {
         records.filter(|record| record["type"] == kind).collect()
     }
 
+    /// Returns the sorted ids of the findings of a command with `--json` that have one of these levels.
+    pub(crate) fn finding_ids(&self, levels: &[&str]) -> Vec<String> {
+        let errors = self.records("error");
+        let in_errors = errors.iter().flat_map(|error| error["findings"].as_array().cloned().unwrap_or_default());
+        let findings = self.records("finding").into_iter().chain(in_errors);
+        let findings = findings.filter(|finding| levels.iter().any(|level| finding["level"] == *level));
+        let mut ids: Vec<String> = findings.map(|finding| finding["id"].as_str().expect("an id").to_owned()).collect();
+        ids.sort();
+        ids.dedup();
+        ids
+    }
+
     /// Runs a command to its end, with nothing to read.
     pub(crate) fn of(command: &mut Command) -> Self {
         Self::with(command, Stdio::null())
@@ -101,6 +113,14 @@ impl Run {
     #[track_caller]
     pub(crate) fn exits(self, code: i32) -> Self {
         assert_eq!(self.code, code, "\n--- stdout\n{}\n--- stderr\n{}", self.out, self.err);
+        self
+    }
+
+    /// Requires one of several exit codes, for a command whose outcome depends on a race.
+    #[track_caller]
+    pub(crate) fn exits_with_any(self, codes: &[i32]) -> Self {
+        let Self { code, out, err, .. } = &self;
+        assert!(codes.contains(code), "exit code {code}, expected {codes:?}\n--- stdout\n{out}\n--- stderr\n{err}");
         self
     }
 }

@@ -246,7 +246,7 @@ pub(crate) fn after_a_cut(stage: &mut Stage) {
         std::thread::sleep(Duration::from_secs(50));
         let mark = writer.good();
         stage.line(cut, true);
-        stage.run(&["switchover", "--yes"]);
+        stage.run(&["switchover", "--yes"]).exits_with_any(&[0, 4, 5, 11]);
         stage.root(leader, "systemctl start keepalived");
         stage.wait_until_healthy();
         writer.since(mark).assert_interrupted_at_most(2);

@@ -49,13 +49,17 @@ pub(crate) fn updates_without_an_interruption() {
     let stage = Stage::copy_of(Base::Previous, "updated");
     let servers = || stage.everywhere("SELECT pg_postmaster_start_time(), pg_is_in_recovery()");
     let (before, holder, writer) = (servers(), stage.holder(), stage.writer());
+    // `is-active` would print `inactive` for a misspelled unit too, so the same query must find the unit before the update.
+    let guard = |node| stage.root(node, "systemctl show -P LoadState -P ActiveState quorate-api-guard");
+    assert_eq!(NODES.map(guard), ["loaded\nactive"; 3]);
     let mark = writer.good();
     stage.run(&["apply", "--yes"]).exits(0);
     writer.since(mark).assert_uninterrupted();
     assert_eq!((servers(), stage.holder()), (before, holder));
     for node in NODES {
         assert!(stage.root(node, "systemctl show -p ExecStop patroni").contains("prepare-stop"));
-        assert_eq!(stage.root(node, "systemctl is-active quorate-api-guard || true"), "inactive");
+        assert_eq!(guard(node), "not-found\ninactive");
+        stage.root(node, "test ! -e /etc/patroni/api-guard");
     }
     stage.run(&["plan", "--exit-code"]).exits(0);
     stage.down();

@@ -97,7 +97,7 @@ pub(crate) fn folders_exchanged(stage: &mut Stage) {
         stage.root(node, &format!("chmod 0750 {data} {data}/.."));
         let exchange = stage.by_account(node, "postgres", EXCHANGE, data);
         let attack = Client::of(exchange, "");
-        stage.run(APPLY);
+        stage.run(APPLY).exits_with_any(&[0, 5, 6, 9, 10, 11]);
         assert_eq!(stage.root(node, roots), before, "after {round} rounds");
         assert!(attack.stop(), "the link was never put in place");
     }

@@ -32,7 +32,7 @@ pub(crate) fn bucket(stage: &mut Stage) {
     stage.set("backup", json!({"repository": "s3://192.168.13.47:9000/pg/lab"}));
     stage.secret("backup_passphrase", "the-passphrase-of-backups");
     stage.secret("backup_login", "a-key:the-secret-of-the-bucket");
-    stage.run(APPLY);
+    stage.run(APPLY).exits_with_any(&[0, 11]);
     let refused = stage.run(&["backup", "now"]).exits(9);
     let why = "does not trust the certificate of 192.168.13.47 (self-signed certificate)";
     assert!(refused.err.contains(why), "{}", refused.err);
@@ -131,11 +131,11 @@ pub(crate) fn repository_faults(stage: &mut Stage) {
     writer.since(mark).assert_uninterrupted();
 
     stage.secret("backup_passphrase", "another-passphrase-than-before");
-    stage.run(APPLY);
+    stage.run(APPLY).exits_with_any(&[0, 11]);
     let refused = stage.run(&["backup", "now"]).exits(9);
     assert!(refused.err.contains("encrypted with a different `backup_passphrase`"), "{}", refused.err);
     stage.secret("backup_passphrase", "the-passphrase-of-backups");
-    stage.run(APPLY);
+    stage.run(APPLY).exits_with_any(&[0, 11]);
     stage.run(&["backup", "now"]).exits(0);
     stage.wait_until_healthy();
 }

@@ -261,10 +261,11 @@ impl Stage {
         run
     }
 
-    /// Demands that a run printed no secret and no escape byte.
+    /// Requires that a run did not panic, and printed no secret and no escape byte.
     #[track_caller]
     pub(crate) fn silent(&self, run: &Run) {
         let all = format!("{}{}", run.out, run.err);
+        assert!(!run.err.contains(" panicked at "), "{}", run.err);
         for (name, value) in &self.secrets {
             assert!(!all.contains(value.as_str()), "the secret {name} is printed");
         }

@@ -41,23 +41,11 @@ fn inspect(stage: &mut Stage, options: &[&str]) -> Run {
     run
 }
 
-/// Returns the ids of the findings of a command with `--json` that have one of these levels.
-fn ids(run: &Run, levels: &[&str]) -> Vec<String> {
-    let errors =
-        run.records("error").into_iter().flat_map(|error| error["findings"].as_array().cloned().unwrap_or_default());
-    let findings = run.records("finding").into_iter().chain(errors);
-    let findings = findings.filter(|finding| levels.iter().any(|level| finding["level"] == *level));
-    let mut ids: Vec<String> = findings.map(|finding| finding["id"].as_str().expect("an id").to_owned()).collect();
-    ids.sort();
-    ids.dedup();
-    ids
-}
-
 /// Requires that the cutover is refused for these reasons.
 #[track_caller]
 fn assert_refused(stage: &Stage, expected: &[&str]) {
     let run = stage.run(&[&CUTOVER[..], &["--json"]].concat()).exits(5);
-    assert_eq!(ids(&run, &["down"]), expected, "{run:?}");
+    assert_eq!(run.finding_ids(&["down"]), expected, "{run:?}");
     assert!(!is_promoted(stage));
 }
 
@@ -112,7 +100,7 @@ fn finish(mut stage: Stage, warnings: &[&str]) -> Stage {
     stage.run(&["plan", "--exit-code"]).exits(0);
     stage.run(&["backup", "now"]).exits(0);
     assert_eq!(
-        ids(&stage.run(&["verify", "--json"]), &["degraded", "down"]),
+        stage.run(&["verify", "--json"]).finding_ids(&["degraded", "down"]),
         warnings,
         "{}",
         stage.run(&["verify"]).out
@@ -125,7 +113,7 @@ fn finish(mut stage: Stage, warnings: &[&str]) -> Stage {
     stage.writer().good();
     stage.boot_host(leader);
     until("a healthy cluster", || {
-        (ids(&stage.run(&["verify", "--json"]), &["degraded", "down"]) == warnings).then_some(())
+        (stage.run(&["verify", "--json"]).finding_ids(&["degraded", "down"]) == warnings).then_some(())
     });
     stage.run(&["restore", "--latest", "--rehearse"]).exits(0);
     stage

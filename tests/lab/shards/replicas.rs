@@ -133,7 +133,7 @@ fn maintenance(stage: &mut Stage) {
     stage.run(&["reinit", DELAYED, "--yes"]).exits(0);
     assert_settled(stage, "db02");
     stage.set("postgresql.version", json!(18));
-    stage.run(&["upgrade", "--major", "--yes"]).exits(5);
+    super::upgrade::assert_refused(stage, "change.replica");
     stage.set("postgresql.version", Value::Null);
 }
 

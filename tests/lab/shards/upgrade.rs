@@ -84,6 +84,13 @@ fn text(run: &Run) -> String {
     format!("{} {}", run.out, run.err).split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
+/// Requires that the upgrade is refused with exactly this finding.
+#[track_caller]
+pub(super) fn assert_refused(stage: &Stage, id: &str) {
+    let run = stage.run(&[UPGRADE, &["--json"]].concat()).exits(5);
+    assert_eq!(run.finding_ids(&["down"]), [id], "{run:?}");
+}
+
 /// Runs a command that changes the version. The new version begins at timeline 1, so its commits are ordered on their own.
 #[track_caller]
 pub(crate) fn change_version(stage: &Stage, verb: &[&str]) -> Value {
@@ -145,6 +152,33 @@ fn interrupted_upgrades() {
         interruptions::killed_late_and_undone,
         interruptions::killed_finish
     ]);
+}
+
+#[test]
+fn refused_with_a_site_a_migration_or_a_special_replica() {
+    let mut stage = Stage::copy("obstacles");
+    let applied = stage.remembered();
+    stage.set("nodes", json!([{"name": "db04", "address": "192.168.14.49"}, {"name": "db05", "address": "192.168.14.50"}, {"name": "db06", "address": "192.168.14.51"}]));
+    stage.set("vip", json!("192.168.14.48"));
+    stage.set("site", json!({"name": "osaka", "other": "inventory.yml"}));
+    stage.set("postgresql.version", json!(18));
+    stage.set("postgresql.packages", json!("pgdg"));
+    stage.written("osaka");
+    for (key, value, id) in [
+        ("site", json!({"name": "tokyo", "other": "osaka.yml"}), "change.site"),
+        ("migrate", json!({"source": "192.168.13.60"}), "change.migration"),
+        ("nodes.2.delay", json!("1h"), "change.replica"),
+        ("nodes.2.tags.replicatefrom", json!("db02"), "change.replica"),
+    ] {
+        stage.restore(applied.clone());
+        stage.set("postgresql.version", json!(18));
+        stage.set("postgresql.packages", json!("pgdg"));
+        stage.set(key, value);
+        assert_refused(&stage, id);
+    }
+    stage.restore(applied);
+    stage.run(&["plan", "--exit-code"]).exits(0);
+    stage.down();
 }
 
 #[test]

@@ -120,7 +120,7 @@ fn connection_slots(stage: &mut Stage) {
 fn wraparound(stage: &mut Stage) {
     const ID: &str = "postgresql.wraparound";
     stage.set("postgresql.parameters.wal_level", json!("logical"));
-    stage.run(APPLY);
+    stage.run(APPLY).exits_with_any(&[0, 11]);
     let _pause = stage.safety().pause();
     let leader = stage.leader();
     let sql = |database, statement| stage.sql_in(database, leader, statement).expect(statement);

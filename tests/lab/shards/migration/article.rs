@@ -5,7 +5,7 @@ use std::fs;
 
 use serde_json::json;
 
-use super::{CUTOVER, assert_refused, finish, follow_source, ids, inspect, is_promoted, new_hosts};
+use super::{CUTOVER, assert_refused, finish, follow_source, inspect, is_promoted, new_hosts};
 use crate::change::kills::killed_when;
 use crate::change::stage::{NODES, Stage};
 use crate::harness::{fed, until};
@@ -113,7 +113,7 @@ fn prepare(stage: &mut Stage) {
     let password = password.to_str().expect("a path of ours");
     assert!(inspect(stage, &[&address]).exits(5).err.contains("--password-file"));
     let options = [&address, "--password-file", password, "--json"];
-    assert_eq!(ids(&inspect(stage, &options).exits(5), &["down"]), ["migration.role"]);
+    assert_eq!(inspect(stage, &options).exits(5).finding_ids(&["down"]), ["migration.role"]);
     assert_eq!(stage.get("migrate.source").as_array().map(Vec::len), Some(3));
     stage.secret("replication", "rep-postgres");
     let steps = inspect(stage, &options).exits(0).records("result").remove(0);

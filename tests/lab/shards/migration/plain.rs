@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use super::{CUTOVER, assert_refused, cut_over, finish, follow_source, ids, inspect, is_promoted, new_hosts};
+use super::{CUTOVER, assert_refused, cut_over, finish, follow_source, inspect, is_promoted, new_hosts};
 use crate::change::kills::killed_when;
 use crate::change::stage::{NODES, Stage};
 use crate::change::table::APPLY;
@@ -89,7 +89,7 @@ fn plain_server() {
 fn prepare(stage: &mut Stage, address: &str) {
     let changed_files = "find /etc /opt /var/lib -xdev -newer /run/before ! -path '/var/lib/postgresql/*' ! -path '/var/lib/systemd/*' ! -path '/var/lib/wtmpdb*' ! -path '/var/lib/lastlog*'";
     stage.root(SOURCE, "touch /run/before");
-    assert_eq!(ids(&inspect(stage, &[address, "--json"]).exits(5), &["down"]), ["migration.library"]);
+    assert_eq!(inspect(stage, &[address, "--json"]).exits(5).finding_ids(&["down"]), ["migration.library"]);
     assert_eq!(stage.root(SOURCE, changed_files), "");
     stage.lab().psql(SOURCE, "shop", "DROP FUNCTION own").exits(0);
     inspect(stage, &[]).exits(0);

@@ -50,7 +50,7 @@ fn a_standby_was_promoted_by_hand() {
     let segment = stage.sql(standby, "SELECT pg_walfile_name(pg_switch_wal())").expect("a primary");
     until_true(&stage, standby, &format!("SELECT last_archived_wal >= '{segment}' FROM pg_stat_archiver"));
     // The command may report the second primary, which Patroni then demotes and rewinds.
-    stage.run(&["resume"]);
+    stage.run(&["resume"]).exits_with_any(&[0, 11, 12]);
     stage.wait_until_healthy();
     assert_eq!((stage.leader(), timeline(&stage, leader)), (leader, own));
     sql(&stage, "INSERT INTO orders VALUES (2)");
