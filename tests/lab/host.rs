@@ -132,7 +132,22 @@ fn until_free(lab: &Lab) {
     until("the lock is free", || nodes.iter().all(free).then_some(()));
 }
 
+/// Replaces `timeout` with a script that ignores the time limit for a heartbeat, and leaves a mark when it does so.
+const WAIT_FOR_HEARTBEATS_FOR_EVER: &str = r#"set -e; mv /usr/bin/timeout /usr/bin/timeout.real
+cat >/usr/bin/timeout <<'END'
+#!/bin/sh
+[ "$1 $2" = '25 head' ] || exec /usr/bin/timeout.real "$@"
+touch /run/unlimited-wait
+shift
+exec "$@"
+END
+chmod 755 /usr/bin/timeout"#;
+
+/// The hosts have no timeout here, so only the end of the connection can free the lock.
 fn a_kill_frees_the_lock_at_once(lab: &Lab, inventory: &Path) {
+    for node in lab.nodes() {
+        lab.root(&node, WAIT_FOR_HEARTBEATS_FOR_EVER).exits(0);
+    }
     let mut other = other_run(inventory);
     for node in lab.nodes() {
         assert!(holders(lab, &node) > 0, "{node} is not locked");
@@ -145,13 +160,11 @@ fn a_kill_frees_the_lock_at_once(lab: &Lab, inventory: &Path) {
     );
 
     other.kill().expect("kill -9");
-    let killed = Instant::now();
     other.wait().expect("it is gone");
     until_free(lab);
-    let after = killed.elapsed();
-    eprintln!("host: free {:.2} s after kill -9", after.as_secs_f64());
-    // A host that missed the end of the connection would wait 25 s from the last heartbeat.
-    assert!(after < Duration::from_secs(15), "{after:?}");
+    for node in lab.nodes() {
+        lab.root(&node, "rm /run/unlimited-wait && mv /usr/bin/timeout.real /usr/bin/timeout").exits(0);
+    }
     // Twice: a run that ends gives it back before it ends.
     for _ in 0..2 {
         try_lock(inventory).expect("the lock was given back");

@@ -90,11 +90,11 @@ pub(crate) fn sftp_server(stage: &mut Stage) {
     stage.root("db03", "systemctl kill -s STOP kept");
     stage.sql(stage.leader(), "SELECT pg_create_restore_point('sent'), pg_switch_wal()").expect("a leader");
     switch_over_without_the_repository(stage);
-    // A shutdown does not wait for pgBackRest's `io-timeout` of 60 s.
-    let took = stage.root(stage.leader(), "date +%s; systemctl restart patroni; date +%s");
-    let times: Vec<u64> = took.lines().filter_map(|time| time.parse().ok()).collect();
-    eprintln!("a restart while the server hangs: {} s", times[1] - times[0]);
-    assert!(times[1] - times[0] < 60, "{took}");
+    // `archive_command` ends the archiver itself. The shutdown waits neither for pgBackRest's `io-timeout` nor until it is forced.
+    let restart = "since=$(date +%s); systemctl restart patroni; journalctl -u patroni --since @$since -o cat";
+    let journal = stage.root(stage.leader(), restart);
+    assert!(journal.contains("archive command failed with exit code 126"), "{journal}");
+    assert!(!journal.contains("timeout after") && !journal.contains("Forcing an immediate shutdown"), "{journal}");
     stage.root("db03", "systemctl kill -s CONT kept");
     stage.leader();
     stage.run(&["backup", "now"]).exits(0);

@@ -53,6 +53,11 @@ pub(super) fn session_mode(stage: &mut Stage) {
     assert!(!survives(in_session_mode) && survives(idle));
 }
 
+/// Returns whether the node program of a run of quorate is running on a host.
+fn serves_requests(stage: &Stage, node: &str) -> bool {
+    stage.root(node, "pgrep -fc ' quorate-node [0-9]+ serve ' || true") != "0"
+}
+
 /// Kills quorate at the start and at the end of each step. The timers on the proxies end the pause or the drain.
 pub(super) fn killed_runs(stage: &mut Stage) {
     let (writers, readers) = (Pgbench::writers(stage, 20), Pgbench::readers(stage, 5));
@@ -78,8 +83,8 @@ pub(super) fn killed_runs(stage: &mut Stage) {
                 .contains(".timer");
             !has_timer && console(stage, node, 6432, "SHOW STATE").contains("active|yes")
         };
-        // The last request may still be on its way when quorate is killed.
-        std::thread::sleep(std::time::Duration::from_secs(2));
+        // The last request may still be on its way when quorate is killed. It is complete once the node program has exited.
+        until("the node programs to exit", || (!NODES.into_iter().any(|node| serves_requests(stage, node))).then_some(()));
         until("the pools to serve", || NODES.into_iter().all(is_released).then_some(()));
         eprintln!("killed at line {lines} of `{step}`: all pools serve after {:.1} s", killed.elapsed().as_secs_f64());
         stage.wait_until_healthy();
