@@ -74,4 +74,4 @@ bench: root setup
 	@scripts/labs.sh
 
 clean-lab: root
-	@scripts/labs.sh demo
+	@scripts/labs.sh --bases demo

@@ -9,7 +9,7 @@ stage=scripts/stage.sh
 
 build() { $stage build scripts/cargo.sh test --no-run; }
 # Most lab tests copy this cluster, and the others use its builds from the cache.
-install() { scripts/labs.sh && $stage install scripts/run-tests.sh lab shards::basic::installation; }
+install() { scripts/labs.sh "$@" && $stage install scripts/run-tests.sh lab shards::basic::installation; }
 
 if (($# == 0)); then
     build
@@ -18,8 +18,9 @@ if (($# == 0)); then
     log=$(mktemp)
     { $stage lint scripts/lint.sh && $stage unit scripts/unit.sh; } >"$log" 2>&1 &
     code=0
+    # The installation is one of these tests, so no base of an earlier run is used.
     # With a third lab, the idle daemons would take more CPU time than the overlap saves.
-    install && NEXTEST_TEST_THREADS=${NEXTEST_TEST_THREADS:-2} $stage lab scripts/run-tests.sh lab shards::basic:: || code=$?
+    install --bases && NEXTEST_TEST_THREADS=${NEXTEST_TEST_THREADS:-2} $stage lab scripts/run-tests.sh lab shards::basic:: || code=$?
     # The labs of failed tests are kept for inspection.
     ((code)) || scripts/labs.sh
     wait "$!" || code=$?

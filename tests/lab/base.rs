@@ -1,13 +1,13 @@
 //! Labs that are installed once and shut down. Most tests start from a copy of one.
 //!
-//! Each test is a process of its own. The first one that needs a base creates it under a lock, and the others wait. A base is used
-//! only with the binary that installed it, and `scripts/test.sh` removes all labs before and after its run.
+//! Each test is a process of its own. The first one that needs a base creates it under a lock, and the others wait. A base is kept
+//! for later runs, until a source file changes that decides what is installed.
 
 use std::fs;
 use std::path::PathBuf;
 use std::process::Command;
 
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::change::previous::previous_binary;
 use crate::change::stage::Stage;
@@ -16,7 +16,7 @@ use crate::install;
 use crate::name::Name;
 use crate::shards::{sites, upgrade};
 
-/// The file in a base's directory that identifies the binary that completed it.
+/// The file in a base's directory that has its [`Base::key`]. It is written last.
 const COMPLETED_BY: &str = "completed-by";
 
 /// Installs the packages without Debian's own database cluster.
@@ -75,14 +75,28 @@ impl Base {
         if matches!(self, Self::Previous) { previous_binary() } else { base_binary().unwrap_or_else(binary) }
     }
 
-    /// Creates the base, unless this binary has already done so.
+    /// Returns a text that changes whenever the base must be created again. For this build, that is the checksum of the sources
+    /// that `scripts/run-tests.sh` computes. Any other program is identified by its file.
+    fn key(self) -> String {
+        if matches!(self, Self::Packages) {
+            return INSTALL_PACKAGES.to_owned();
+        }
+        let installer = self.installer();
+        let sources = std::env::var("QUORATE_LAB_SOURCES").ok();
+        sources.filter(|_| installer.as_os_str() == env!("CARGO_BIN_EXE_quorate")).unwrap_or_else(|| {
+            let metadata = fs::metadata(installer).expect("the binary exists");
+            format!("{:?} {}", metadata.modified().expect("a modification time"), metadata.len())
+        })
+    }
+
+    /// Creates the base, unless it is up to date.
     #[track_caller]
     pub(crate) fn ensure(self) {
         let _lock = lock(self.name());
-        let metadata = fs::metadata(self.installer()).expect("the binary exists");
-        let identity = format!("{:?} {}", metadata.modified().expect("a modification time"), metadata.len());
-        let marker = Lab::directory_of(self).join(COMPLETED_BY);
-        if fs::read_to_string(&marker).is_ok_and(|recorded| recorded == identity || matches!(self, Self::Packages)) {
+        let (key, marker) = (self.key(), Lab::directory_of(self).join(COMPLETED_BY));
+        // With another installer, the developer has chosen to keep the bases, whichever sources they came from.
+        let is_kept = base_binary().is_some() && !matches!(self, Self::Previous | Self::Packages);
+        if fs::read_to_string(&marker).is_ok_and(|recorded| recorded == key || is_kept) {
             return;
         }
         assert!(
@@ -91,7 +105,7 @@ impl Base {
             self.name()
         );
         self.create().stop();
-        fs::write(marker, identity).expect("the lab's directory can be written");
+        fs::write(marker, key).expect("the lab's directory can be written");
     }
 
     /// Returns a copy that is shut down.
@@ -132,7 +146,7 @@ impl Base {
                 Stage::install(lab, Stage::short_loop).into_lab()
             }
             Self::Previous => {
-                let mut stage = Stage::for_clients(Lab::fresh(self, &[]));
+                let mut stage = Stage::for_clients(hosts_with_packages(self, 3));
                 stage.short_loop();
                 stage.run_previous(&["apply", "--yes"]).exits(0);
                 stage.watch();
@@ -165,6 +179,20 @@ impl Base {
             .into_lab(),
         }
     }
+}
+
+/// Boots up to six hosts of Debian 13 that have the packages, for a test whose subject is not the installation.
+#[track_caller]
+pub(crate) fn hosts_with_packages(name: impl Into<Name>, count: usize) -> Lab {
+    let lab = Base::Packages.stopped_copy(name);
+    let path = lab.folder().join("lab.json");
+    let mut record: Value = serde_json::from_slice(&fs::read(&path).expect("the lab's record")).expect("JSON");
+    record["nodes"].as_array_mut().expect("a list").truncate(count);
+    fs::write(path, record.to_string()).expect("the lab's directory can be written");
+    // `lab up` writes the inventory of the remaining hosts.
+    fs::remove_file(lab.inventory()).expect("the lab's directory can be written");
+    lab.boot();
+    lab
 }
 
 /// Copies the inventory and its secrets from one prefix of their names to another.

@@ -173,10 +173,8 @@ pub(crate) fn a_mistake(stage: &mut Stage) {
 
 /// Gives PostgreSQL a small file system of its own on each host, before the installation.
 pub(crate) fn mount_own_disks(stage: &mut Stage) {
-    // The directory must belong to the account, which the package would create only later.
     let mount = format!(
-        "useradd -r -d /var/lib/postgresql -s /bin/bash postgres
-        mkdir -p {RELEASE} && mount -t tmpfs -o size=2304m tmpfs {RELEASE} && chown postgres: {RELEASE}"
+        "mkdir -p {RELEASE} && mount -t tmpfs -o size=2304m tmpfs {RELEASE} && chown postgres: {RELEASE}"
     );
     for node in NODES {
         stage.root(node, &mount);

@@ -6,12 +6,13 @@ use serde_json::{Value, json};
 
 use super::stage::{NODES, Stage};
 use super::table::APPLY;
-use crate::harness::{Lab, until};
+use crate::base::hosts_with_packages;
+use crate::harness::until;
 
 /// Three nodes become five, and three again; then one of them is lost, and another host takes its place.
 pub(crate) fn come_and_go() {
     let mut five = Value::Null;
-    let mut stage = Stage::install(Lab::fresh("grown", &["--nodes", "5"]), |stage| {
+    let mut stage = Stage::install(hosts_with_packages("grown", 5), |stage| {
         five = stage.get("nodes");
         stage.set("nodes", first(&five, 3));
         stage.set("firewall", json!({"mode": "close", "allow_from": ["192.168.13.1"]}));

@@ -7,8 +7,8 @@ use serde_json::json;
 
 use super::stage::{NODES, Stage};
 use super::workload::until_true;
-use crate::base::Base;
-use crate::harness::{Lab, Run, lock};
+use crate::base::{Base, hosts_with_packages};
+use crate::harness::{Run, lock};
 
 /// The file with the format version of a host's state.
 const FORMAT: &str = "/var/lib/quorate/format";
@@ -23,18 +23,16 @@ pub(crate) fn earliest_binary() -> PathBuf {
     release("0d85876", "QUORATE_LAB_EARLIEST")
 }
 
-/// Builds a release from the repository's history, unless an environment variable names its program.
+/// Returns the program of a release, unless an environment variable names it.
 fn release(commit: &str, variable: &str) -> PathBuf {
-    if let Some(path) = std::env::var_os(variable) {
-        return path.into();
-    }
-    let _lock = lock(commit);
-    let source = Path::new(env!("CARGO_TARGET_TMPDIR")).join(commit);
-    let build = r#"mkdir -p "$1" && git archive "$2" | tar -xC "$1" && cd "$1" && cargo build --locked --bin quorate --target-dir target --config 'profile.dev.package."*".opt-level=0' --config profile.dev.debug=false"#;
-    let mut command = Command::new("sh");
-    Run::of(command.args(["-c", build, "sh"]).arg(&source).arg(commit).current_dir(env!("CARGO_MANIFEST_DIR")))
-        .exits(0);
-    source.join("target/debug/quorate")
+    std::env::var_os(variable).map_or_else(
+        || {
+            let _lock = lock("releases");
+            let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("scripts/earlier-release.sh");
+            Run::of(Command::new(script).arg(commit)).exits(0).out.trim_end().into()
+        },
+        PathBuf::from,
+    )
 }
 
 impl Stage {
@@ -66,7 +64,7 @@ pub(crate) fn updates_without_an_interruption() {
 }
 
 pub(crate) fn gets_the_new_defaults() {
-    let mut stage = Stage::for_clients(Lab::fresh("previous", &[]));
+    let mut stage = Stage::for_clients(hosts_with_packages("previous", 3));
     stage.set("postgresql.parameters.wal_level", json!("logical"));
     Run::of(Command::new(earliest_binary()).args(["apply", "--yes", "-i"]).arg(stage.written("inventory"))).exits(0);
     stage.watch();

@@ -8,7 +8,8 @@ use super::previous::earliest_binary;
 use super::stage::{NODES, Stage};
 use super::table::APPLY;
 use super::workload::until_true;
-use crate::harness::{Lab, Run};
+use crate::base::hosts_with_packages;
+use crate::harness::Run;
 
 const FORGET: &[&str] = &["restore", "--forget", "--yes"];
 const UNDO: &[&str] = &["restore", "--undo", "--yes"];
@@ -22,7 +23,7 @@ fn expect_rows(stage: &Stage, rows: u32) {
 
 pub(crate) fn run() {
     let binary = earliest_binary();
-    let mut stage = Stage::for_clients(Lab::fresh("old-backups", &[]));
+    let mut stage = Stage::for_clients(hosts_with_packages("old-backups", 3));
     stage.short_loop();
     stage.set("backup", json!({"repository": "/mnt/shared"}));
     stage.secret("backup_passphrase", "the-passphrase-of-backups");

@@ -3,7 +3,7 @@
 use crate::change::scenario::parts;
 use crate::change::stage::Stage;
 use crate::change::{archiving, backlog, backups, recovery_target, replicas, repositories};
-use crate::harness::Lab;
+use crate::base::hosts_with_packages;
 
 #[test]
 fn repositories() {
@@ -54,5 +54,5 @@ fn failed_backups() {
 
 #[test]
 fn full_disk() {
-    Stage::install(Lab::fresh("disk", &[]), backups::mount_own_disks).play(parts![backups::a_full_disk]);
+    Stage::install(hosts_with_packages("disk", 3), backups::mount_own_disks).play(parts![backups::a_full_disk]);
 }

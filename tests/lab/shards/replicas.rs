@@ -8,14 +8,15 @@ use serde_json::{Value, json};
 use crate::change::scenario::parts;
 use crate::change::stage::Stage;
 use crate::change::table::APPLY;
-use crate::harness::{Lab, until};
+use crate::base::hosts_with_packages;
+use crate::harness::until;
 
 const DELAYED: &str = "db05";
 const DATA: &str = "/var/lib/postgresql/17/lab";
 
 #[test]
 fn five_nodes() {
-    let stage = Stage::install(Lab::fresh("replicas", &["--nodes", "5"]), |stage| {
+    let stage = Stage::install(hosts_with_packages("replicas", 5), |stage| {
         stage.short_loop();
         stage.set("postgresql.parameters.shared_buffers", json!("64MB"));
         stage.set("backup", json!({"repository": "/mnt/shared"}));

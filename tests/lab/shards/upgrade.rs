@@ -166,7 +166,7 @@ fn refused_with_a_site_a_migration_or_a_special_replica() {
     stage.written("osaka");
     for (key, value, id) in [
         ("site", json!({"name": "tokyo", "other": "osaka.yml"}), "change.site"),
-        ("migrate", json!({"source": "192.168.13.60"}), "change.migration"),
+        ("migrate", json!({"source": ["192.168.13.60"], "data_dir": "/srv/old"}), "change.migration"),
         ("nodes.2.delay", json!("1h"), "change.replica"),
         ("nodes.2.tags.replicatefrom", json!("db02"), "change.replica"),
     ] {
