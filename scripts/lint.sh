@@ -15,8 +15,6 @@ shellcheck -x .ci/run scripts/*.sh packaging/*.sh benches/*.sh templates/build/*
 find src lab/src -name '*.sh' -print0 | xargs -0 shellcheck --shell=sh --severity=warning --exclude=SC1007,SC2034
 scripts/lint-templates.sh
 scripts/lint-python.sh
-if command -v cargo-deny >/dev/null; then
-    cargo deny --workspace --locked --offline check bans licenses sources
-else
-    echo "lint: cargo-deny is not installed, so deny.toml was not checked" >&2
-fi
+# scripts/setup.sh installs cargo-deny here. The check reads the dependencies of all systems, so it may have to download some.
+PATH=$PATH:${XDG_CACHE_HOME:-$HOME/.cache}/quorate/deny/bin
+cargo deny --log-level error --workspace --locked check bans licenses sources

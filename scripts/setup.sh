@@ -30,14 +30,14 @@ if [ "$for_what" != build ] && [ "$for_what" != dist ]; then
     done
 fi
 
-# conda-forge has a build of it, and compiling it takes about ten minutes.
-install_nextest() {
-    version=0.9.132
-    directory=${XDG_CACHE_HOME:-$HOME/.cache}/quorate/nextest
-    if command -v cargo-nextest >/dev/null || [ -x "$directory/bin/cargo-nextest" ]; then return; fi
-    echo "setup: installing cargo-nextest $version in $directory"
-    command -v micromamba >/dev/null && micromamba create -qy -p "$directory" -c conda-forge "cargo-nextest=$version" && return
-    cargo install cargo-nextest --version "$version" --locked --debug --root "$directory"
+# install_cargo_plugin NAME VERSION: prefers conda-forge's build, because compiling a plugin takes up to ten minutes.
+install_cargo_plugin() {
+    plugin=cargo-$1 version=$2
+    directory=${XDG_CACHE_HOME:-$HOME/.cache}/quorate/$1
+    if command -v "$plugin" >/dev/null || [ -x "$directory/bin/$plugin" ]; then return; fi
+    echo "setup: installing $plugin $version in $directory"
+    command -v micromamba >/dev/null && micromamba create -qy -p "$directory" -c conda-forge "$plugin=$version" && return
+    cargo install "$plugin" --version "$version" --locked --debug --root "$directory"
 }
 
 # The S3 server of the lab tests. Debian 12's rclone is too old for that.
@@ -104,5 +104,6 @@ if [ -n "$packages" ]; then
     # The lists may be there and fresh enough; if not, they are fetched.
     install >/dev/null 2>&1 || { apt-get -q -o DPkg::Lock::Timeout=300 update && install; }
 fi
-if [ "$for_what" = test ] || [ "$for_what" = full ]; then install_nextest; fi
+if [ "$for_what" = test ] || [ "$for_what" = full ]; then install_cargo_plugin nextest 0.9.132; fi
+if [ "$for_what" != build ] && [ "$for_what" != dist ]; then install_cargo_plugin deny 0.19.0; fi
 if [ "$for_what" = full ]; then install_rclone; fi
