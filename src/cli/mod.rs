@@ -72,6 +72,7 @@ fn details() -> String {
 
 /// Runs the command line and returns the exit code.
 pub(crate) fn main() -> ExitCode {
+    quorate::host::set_build(env!("QUORATE_VERSION"));
     // A core dump would contain secrets.
     let _ = setrlimit(Resource::Core, Rlimit { current: Some(0), ..getrlimit(Resource::Core) });
     // Other users must not be able to write to inventories, to archives that the hosts install, or to SSH settings.

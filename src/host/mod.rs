@@ -5,6 +5,7 @@
 //! standard input, so that they do not appear in a process list. The output is framed by a random word, so that a login banner or a lost
 //! connection cannot be mistaken for a result.
 
+mod build;
 mod change;
 #[cfg(test)]
 mod change_tests;
@@ -36,6 +37,7 @@ mod state_format;
 mod sudo;
 mod unlock;
 
+pub use build::{build, set_build};
 pub use change::{FileDate, Mode, NOT_ACTIVATED, UNDONE, UnitChange, confirm, undo_now};
 pub use channel::Call;
 pub use error::HostError;

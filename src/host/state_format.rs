@@ -25,7 +25,7 @@ pub(super) fn check() -> String {
 
 /// Returns the content of `/var/lib/quorate/format`: the format, and the version of quorate that wrote the state.
 pub(super) fn mark() -> String {
-    format!("{STATE_FORMAT} {}", env!("QUORATE_VERSION"))
+    format!("{STATE_FORMAT} {}", super::build())
 }
 
 /// Remembers that a host has state in an unsupported format. The hosts of a fleet share one, so that a command does not continue on
@@ -98,7 +98,7 @@ mod tests {
             for before in [None, Some("1 0.0.1\n")] {
                 before.inspect(|text| machine.write(FILE, text));
                 assert!(machine.run(&append()).success());
-                assert_eq!(machine.read(FILE), Some(format!("1 {}\n", env!("QUORATE_VERSION"))));
+                assert_eq!(machine.read(FILE), Some(format!("1 {}\n", crate::host::build())));
             }
         }
     }

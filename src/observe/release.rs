@@ -41,7 +41,7 @@ pub(super) async fn accept_pending_changes(
 ) {
     let Some(applied) = plan::applied(&observation.hosts) else { return };
     let is_pending = findings.iter().any(|finding| finding.id == CONFIGURATION && finding.level == Level::Degraded);
-    let is_other_release = applied.build.as_deref() != Some(env!("QUORATE_VERSION"));
+    let is_other_release = applied.build.as_deref() != Some(crate::host::build());
     if !is_pending || !is_other_release || !is_untouched(context, fleet, observation, applied).await {
         return;
     }

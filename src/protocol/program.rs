@@ -175,7 +175,7 @@ mod tests {
             "sites/records",
             "upgrade/records",
         ];
-        let root = Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/node/quorate_node"));
+        let root = Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../node/quorate_node"));
         let mut paths = vec![root.to_owned()];
         while let Some(path) = paths.pop() {
             paths.extend(std::fs::read_dir(&path).into_iter().flatten().map(|entry| entry.unwrap().path()));

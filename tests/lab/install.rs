@@ -31,6 +31,8 @@ pub(crate) fn on_bare_hosts(base: Base) -> Lab {
     assert!(!applied.err.contains('\u{1b}'), "an escape byte in a pipe");
     lab.verb(&["verify"]).exits(0);
     units_are_closed(&lab, 0.0);
+    let version = lab.quorate(&["--version"]).exits(0).out;
+    assert_eq!(lab.root("db01", "cat /var/lib/quorate/format").exits(0).out, version.replace("quorate", "1"));
 
     let log = self_test::scenario(&lab.inventory(), async |scenario| scenario.second_plan().await);
     assert!(log.split_once("$ quorate apply").is_some_and(|(_, again)| again.contains("nothing to do")), "{log}");

@@ -136,7 +136,7 @@ cat chain.crt root.crt >.quorate-new-renewed.crt~";
     fn errors_of(folder: &Path, files: [&str; 2]) -> String {
         let [certificate, key] = files.map(|file| folder.join(file).display().to_string());
         let output = Command::new("python3")
-            .args(["-I", "-B", "-c", VALIDATE, concat!(env!("CARGO_MANIFEST_DIR"), "/node"), &certificate, &key])
+            .args(["-I", "-B", "-c", VALIDATE, concat!(env!("CARGO_MANIFEST_DIR"), "/../node"), &certificate, &key])
             .output()
             .unwrap();
         let said = String::from_utf8(output.stderr).unwrap();

@@ -173,9 +173,8 @@ pub(crate) fn a_mistake(stage: &mut Stage) {
 
 /// Gives PostgreSQL a small file system of its own on each host, before the installation.
 pub(crate) fn mount_own_disks(stage: &mut Stage) {
-    let mount = format!(
-        "mkdir -p {RELEASE} && mount -t tmpfs -o size=2304m tmpfs {RELEASE} && chown postgres: {RELEASE}"
-    );
+    let mount =
+        format!("mkdir -p {RELEASE} && mount -t tmpfs -o size=2304m tmpfs {RELEASE} && chown postgres: {RELEASE}");
     for node in NODES {
         stage.root(node, &mount);
     }

@@ -1,9 +1,9 @@
 //! Backups, WAL archiving, repositories, and replicas from a backup. Debian 13.
 
+use crate::base::hosts_with_packages;
 use crate::change::scenario::parts;
 use crate::change::stage::Stage;
 use crate::change::{archiving, backlog, backups, recovery_target, replicas, repositories};
-use crate::base::hosts_with_packages;
 
 #[test]
 fn repositories() {

@@ -5,10 +5,10 @@ mod metrics;
 
 use serde_json::{Value, json};
 
+use crate::base::hosts_with_packages;
 use crate::change::scenario::parts;
 use crate::change::stage::Stage;
 use crate::change::table::APPLY;
-use crate::base::hosts_with_packages;
 use crate::harness::until;
 
 const DELAYED: &str = "db05";

@@ -84,7 +84,9 @@ pub(super) fn killed_runs(stage: &mut Stage) {
             !has_timer && console(stage, node, 6432, "SHOW STATE").contains("active|yes")
         };
         // The last request may still be on its way when quorate is killed. It is complete once the node program has exited.
-        until("the node programs to exit", || (!NODES.into_iter().any(|node| serves_requests(stage, node))).then_some(()));
+        until("the node programs to exit", || {
+            (!NODES.into_iter().any(|node| serves_requests(stage, node))).then_some(())
+        });
         until("the pools to serve", || NODES.into_iter().all(is_released).then_some(()));
         eprintln!("killed at line {lines} of `{step}`: all pools serve after {:.1} s", killed.elapsed().as_secs_f64());
         stage.wait_until_healthy();
