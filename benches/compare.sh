@@ -4,7 +4,7 @@
 #   benches/compare.sh COMMIT [PART…]
 #   benches/compare.sh - [PART…]         measures only this commit
 #
-# Parts: size, cold, cached, look, setting, rolling, many, changes; all of them unless some are named. Each program has a lab of its own and installs its
+# Parts: size, cold, cached, look, setting, rolling, many, changes, steady; all of them unless some are named. Each program has a lab of its own and installs its
 # cluster there itself; this commit makes both labs, and only the one that is measured runs. Each figure is a row of its own: what, whose,
 # figure; medians stand at the end.
 # RUNS=N sets how often what is short is measured (12). An installation is measured once without a cache (cold) and three times with it.
@@ -16,7 +16,7 @@ cd "$(dirname "$0")/.."
 commit=- programs=new
 [ "$1" = - ] || commit=$(git rev-parse --short "$1^{commit}") programs="old new"
 shift
-[ $# -gt 0 ] || set -- size cold cached look setting rolling many changes
+[ $# -gt 0 ] || set -- size cold cached look setting rolling many changes steady
 runs=${RUNS:-12}
 [ "$(id -u)" = 0 ] || die "the lab needs root"
 unset INVENTORY QUORATE
@@ -199,6 +199,22 @@ tls: off"
     took_cpu "TLS on" apply "$changed"
 }
 
+# The idle cluster in thousandths of a core, a plan, and the write outages of three drills.
+steady() {
+    "$quorate" verify --wait 120 -i "$changed" >"$log" 2>&1 || { cat "$log" >&2; die "the cluster is not healthy"; }
+    python3 benches/idle.py "$LAB" 10 >"$folder/idle"
+    while read -r unit thousandths; do row "idle $unit" "$whose" "$thousandths"; done <"$folder/idle"
+    look
+    "$quorate" drill run switchover stop-haproxy stop-patroni --json --yes -i "$changed" >"$folder/drills" 2>"$log" ||
+        { cat "$log" "$folder/drills" >&2; die "a drill has failed"; }
+    python3 -c '
+import json, sys
+for record in map(json.loads, sys.stdin):
+    if record["type"] == "drill":
+        print(record["drill"], record["write_outage_ms"])' <"$folder/drills" >"$folder/outages"
+    while read -r drill outage; do row "$drill" "$whose" "$outage"; done <"$folder/outages"
+}
+
 # A look at a hundred targets, which are sshds on the three hosts.
 many() {
     took "100 cold ssh" cold_sshds 100
@@ -239,6 +255,7 @@ for part; do
         cached) for _ in 1 2 3; do both installed cached; done ;;
         look) turns "$runs" look ;;
         setting) turns "$runs" setting ;;
+        steady) turns "$runs" steady ;;
         rolling) turns $((runs / 3)) rolling ;;
         changes)
             for whose in $programs; do
