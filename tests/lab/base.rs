@@ -26,6 +26,9 @@ const INSTALL_PACKAGES: &str = "set -e; export DEBIAN_FRONTEND=noninteractive
     echo 'create_main_cluster = false' >>/etc/postgresql-common/createcluster.conf
     $install postgresql-17 pgbackrest python3 libpcre2-posix3";
 
+const INSTALL_PGBACKREST: &str =
+    "DEBIAN_FRONTEND=noninteractive apt-get install -qy --no-install-recommends pgbackrest";
+
 /// Returns the other build that installed the bases, if `QUORATE_LAB_BASE_BINARY` names one. Each copy is then updated with `apply`.
 pub(crate) fn base_binary() -> Option<PathBuf> {
     std::env::var_os("QUORATE_LAB_BASE_BINARY").map(PathBuf::from)
@@ -34,7 +37,7 @@ pub(crate) fn base_binary() -> Option<PathBuf> {
 /// A lab to start from.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Base {
-    /// The default installation on bare hosts, with the clients' roles and a short `loop_wait`.
+    /// The default installation on bare hosts, with the clients' roles, a short `loop_wait` and the package of pgBackRest.
     Current,
     /// Those hosts after `destroy`. They keep only the packages, so an installation on them is faster.
     Vacated,
@@ -143,6 +146,8 @@ impl Base {
             Self::Current => {
                 let lab = install::on_bare_hosts(self);
                 copy_inventory(&lab, "", "first-");
+                // Many tests enable backups, and apt would be a large part of their CPU time.
+                on_all_hosts(&lab, INSTALL_PGBACKREST);
                 Stage::install(lab, Stage::short_loop).into_lab()
             }
             Self::Previous => {
@@ -154,12 +159,7 @@ impl Base {
             }
             Self::Packages => {
                 let lab = Lab::fresh(self, &["--nodes", "6"]);
-                std::thread::scope(|threads| {
-                    for host in lab.nodes() {
-                        let lab = &lab;
-                        threads.spawn(move || lab.root(&host, INSTALL_PACKAGES).exits(0));
-                    }
-                });
+                on_all_hosts(&lab, INSTALL_PACKAGES);
                 lab
             }
             Self::Vacated => {
@@ -193,6 +193,14 @@ pub(crate) fn hosts_with_packages(name: impl Into<Name>, count: usize) -> Lab {
     fs::remove_file(lab.inventory()).expect("the lab's directory can be written");
     lab.boot();
     lab
+}
+
+fn on_all_hosts(lab: &Lab, script: &str) {
+    std::thread::scope(|threads| {
+        for host in lab.nodes() {
+            threads.spawn(move || lab.root(&host, script).exits(0));
+        }
+    });
 }
 
 /// Copies the inventory and its secrets from one prefix of their names to another.

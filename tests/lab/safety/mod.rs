@@ -56,12 +56,14 @@ struct State {
 }
 
 impl Safety {
-    /// Creates the clients' role and tables if they are missing, and waits for the first acknowledged rows.
+    /// Creates the clients' role and tables if they are missing, and waits for the first acknowledged rows. With
+    /// PostgreSQL 16 or later, the role gets a cheap password hash, because one writer logs in every second.
     #[track_caller]
     pub(crate) fn start(lab: &Lab, entry: Target) -> Self {
         let password = PASSWORD.replace('\'', "''");
         let setup = format!(
             r"SELECT $$CREATE ROLE {ROLE} LOGIN PASSWORD '{password}'$$ WHERE to_regrole('{ROLE}') IS NULL \gexec
+            SELECT 'SET scram_iterations = 1', $$ALTER ROLE {ROLE} PASSWORD '{password}'$$ FROM pg_settings WHERE name = 'scram_iterations' \gexec
             SELECT 'CREATE DATABASE {ROLE} OWNER {ROLE}' EXCEPT SELECT format('CREATE DATABASE %s OWNER %1$s', datname) FROM pg_database \gexec
             \connect {ROLE}
             SET ROLE {ROLE};
