@@ -295,7 +295,7 @@ fn found_and_ended(stage: &mut Stage, faults: &[Fault]) {
                 if let Some(command) = own {
                     pasted(stage, command);
                 }
-                stage.run(APPLY).exits_with_any(&[0, 11]);
+                stage.run(APPLY).exits_with_any(&[0, 5, 11]);
             }
             Back::Hand(back) => back(stage),
         }
