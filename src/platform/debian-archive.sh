@@ -36,7 +36,7 @@ key=$keys.asc own_key=/usr/share/keyrings/quorate-pgdg.asc
 if [ ! -e "$key" ]; then
     key=$own_key
     # shellcheck disable=SC2154 # set before this script
-    printf %s "$pgdg_key" | sed '1a Comment: Written by quorate' >"$key.new" && mv -f "$key.new" "$key" || exit 1
+    printf %s "$pgdg_key" | sed '1a Comment: Written by quorate' >"$key.new" && sync -d "$key.new" && mv -f "$key.new" "$key" || exit 1
 fi
 # shellcheck source=/dev/null
 suite=$(. /etc/os-release && echo "$VERSION_CODENAME")
@@ -52,7 +52,7 @@ refused() {
 # Writes the source for $base and downloads the package lists.
 add_source() {
     printf '# Made by quorate (postgresql.packages: pgdg).\nTypes: deb\nURIs: %s\nSuites: %s-pgdg\nComponents: main\nSigned-By: %s\n' \
-        "$base" "$suite" "$key" >"$file.new" && mv -f "$file.new" "$file" || exit 1
+        "$base" "$suite" "$key" >"$file.new" && sync -d "$file.new" && mv -f "$file.new" "$file" || exit 1
     apt_get update
 }
 not_found() { grep -A 1 "^Err:.* $suite-pgdg Release" "$log" | grep -q '^ *404 '; }

@@ -9,7 +9,7 @@ policy=/usr/sbin/policy-rc.d made_policy=
 if [ ! -e "$policy" ] || grep -q quorate "$policy"; then
     # Only our own call is refused: others install packages while this waits for apt's lock, and a host may be switched off before it is removed.
     printf '#!/bin/sh\n# Temporary file: keeps services from starting while quorate installs packages.\n[ -z "$QUORATE_INSTALLS" ] || exit 101\n' >"$policy" &&
-        chmod 755 "$policy" || exit 1
+        chmod 755 "$policy" && sync -d "$policy" || exit 1
     export QUORATE_INSTALLS=1
     made_policy=$policy
 fi
@@ -27,7 +27,7 @@ case " $*" in
     # Read when postgresql-NN is configured: without it a stray cluster "main" is made, takes the port and starts at boot.
     mkdir -p /etc/postgresql-common || exit 1
     printf '# Managed by quorate. Patroni creates the PostgreSQL cluster, so the package must not create one.\ncreate_main_cluster = false\n' \
-        >/etc/postgresql-common/createcluster.conf || exit 1
+        >/etc/postgresql-common/createcluster.conf && sync -d /etc/postgresql-common/createcluster.conf || exit 1
     ;;
 esac
 # Set where packages come from a bundle: see debian-local.sh.

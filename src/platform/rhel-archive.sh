@@ -40,7 +40,7 @@ named=$(sed -n "s|^$note||p" "$file" | head -n 1)
 named=${named:-$official}
 if [ "$base" != "$named" ] && grep -qF "$named" "$file"; then
     { [ "$base" = "$official" ] || echo "$note$base"; sed -e "\\|^$note|d" -e "s|$named|$base|g" "$file"; } >"$file.new" &&
-        mv -f "$file.new" "$file" || exit 1
+        sync -d "$file.new" && mv -f "$file.new" "$file" || exit 1
 fi
 # The file names a directory for each minor release, through variables that older versions of dnf and some distributions lack. The
 # directory of the host's own release is the next choice. That of the major release is the last one, because its packages are built on
@@ -52,7 +52,7 @@ variables='$releasever_major.$releasever_minor'
 # A repository that is unreachable says nothing about its directories.
 missing() { ! offered && grep -q 'Status code: 404' "$log"; }
 choose() {
-    { echo "$note$1"; sed -e "\\|^$note|d" -e "s|/rhel-$chosen-|/rhel-$1-|" "$file"; } >"$file.new" && mv -f "$file.new" "$file" || exit 1
+    { echo "$note$1"; sed -e "\\|^$note|d" -e "s|/rhel-$chosen-|/rhel-$1-|" "$file"; } >"$file.new" && sync -d "$file.new" && mv -f "$file.new" "$file" || exit 1
     chosen=$1
 }
 if [ -z "$chosen" ]; then

@@ -23,8 +23,8 @@ use crate::platform::{self, Platform};
 
 /// Marks the host as a node of this cluster. It runs first, so that another run does not mistake the new files for
 /// foreign ones.
-const CLAIM: &str =
-    r#"mkdir -p /var/lib/quorate && chmod 0700 /var/lib/quorate && printf '%s\n' "$1" >/var/lib/quorate/cluster"#;
+const CLAIM: &str = r#"mkdir -p /var/lib/quorate && chmod 0700 /var/lib/quorate && cd /var/lib/quorate &&
+    printf '%s\n' "$1" >cluster.new && flush cluster.new && mv -f cluster.new cluster && flush ."#;
 
 /// Masks units. Arguments: the units that are not masked yet.
 const MASK: &str = concat!(

@@ -52,7 +52,7 @@ fn a_program_is_put_in_its_place_only_if_it_is_whole_and_for_this_host_and_runs(
         let args = [root.to_str().unwrap(), sum, "debian-13-amd64", "bin/tool", "--version"];
         let input = bytes.to_vec();
         let mut child = Command::new("/bin/sh")
-            .args(["-c", PROGRAM, "sh"])
+            .args(["-c", &format!("{}{PROGRAM}", include_str!("../../host/flush.sh")), "sh"])
             .args(args)
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())

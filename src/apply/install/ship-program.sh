@@ -23,4 +23,5 @@ nobody() { if [ -O /proc/1 ]; then setpriv --reuid=65534 --regid=65534 --clear-g
 }
 rm -f "$new/.said"
 printf '%s\n' "$sum" >"$new/.quorate-sum"
-rm -rf "$root" && mv "$new" "$root"
+# After a power cut, the checksum must not mark empty files as complete.
+flush_tree "$new" && rm -rf "$root" && mv "$new" "$root" && flush "${root%/*}"
