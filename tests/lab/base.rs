@@ -127,7 +127,12 @@ impl Base {
     /// Boots a copy. If it has a cluster, waits until that is healthy, and starts the safety checks.
     #[track_caller]
     pub(crate) fn copy(self, name: impl Into<Name>) -> Lab {
-        let lab = self.stopped_copy(name);
+        self.boot(self.stopped_copy(name))
+    }
+
+    /// Like [`Self::copy`], for a copy that is shut down.
+    #[track_caller]
+    pub(crate) fn boot(self, lab: Lab) -> Lab {
         lab.boot();
         if !matches!(self, Self::Vacated | Self::Packages) {
             Run::of(Command::new(self.installer()).args(VERIFY).arg("-i").arg(lab.inventory())).exits(0);

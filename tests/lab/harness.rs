@@ -47,11 +47,6 @@ pub(crate) fn lock(name: &str) -> File {
     file
 }
 
-/// Returns the options for new hosts. Hosts that skip fsync do not slow down the other labs on the same disk.
-fn disk_options() -> &'static [&'static str] {
-    if is_benchmark() { &[] } else { &["--volatile"] }
-}
-
 /// A lab of its own name; it is removed when the test passed, and shut down but left for looking at when it failed.
 pub(crate) struct Lab {
     name: String,
@@ -168,9 +163,14 @@ impl Lab {
         lab
     }
 
+    /// Returns the options for new hosts. Hosts that skip fsync do not slow down the other labs on the same disk.
+    fn disk_options(&self) -> &'static [&'static str] {
+        if is_benchmark() || self.disk().exists() { &[] } else { &["--volatile"] }
+    }
+
     #[track_caller]
     fn up(&self, options: &[&str]) {
-        self.lab("up", &[options, disk_options()].concat()).exits(0);
+        self.lab("up", &[options, self.disk_options()].concat()).exits(0);
         self.log_in_quickly();
     }
 
@@ -212,7 +212,7 @@ impl Lab {
     /// Adds a host and boots it. `options` go to `lab add`. Returns the host's name.
     #[track_caller]
     pub(crate) fn add(&self, options: &[&str]) -> String {
-        let added = self.lab("add", &[options, disk_options(), &["--json"]].concat()).exits(0);
+        let added = self.lab("add", &[options, self.disk_options(), &["--json"]].concat()).exits(0);
         self.log_in_quickly();
 
         let result = added.records("result").pop().expect("a result record");
@@ -241,6 +241,12 @@ impl Lab {
     #[track_caller]
     pub(crate) fn stop(self) {
         self.stop_watching();
+        self.shut_down();
+    }
+
+    /// The same, without a check of the invariants.
+    #[track_caller]
+    pub(crate) fn shut_down(&self) {
         self.lab("stop", &[]).exits(0);
     }
 

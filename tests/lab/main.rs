@@ -27,6 +27,7 @@ mod install;
 mod name;
 mod packages;
 mod pgdg;
+mod power;
 mod rhel;
 mod rhel_outdated;
 mod rhel_packages;

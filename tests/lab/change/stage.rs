@@ -42,6 +42,11 @@ impl Stage {
         Self::of(base.copy(name))
     }
 
+    /// The same for a lab whose power can be cut.
+    pub(crate) fn copy_on_own_disk(base: Base, name: &str) -> Self {
+        Self::of(base.boot(base.stopped_copy(name).with_own_disk()))
+    }
+
     /// Starts the safety checks on an installed cluster, including the probe of each server.
     pub(crate) fn watch(&self) {
         self.lab.watch();

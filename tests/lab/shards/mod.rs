@@ -16,6 +16,7 @@ mod interruptions;
 mod migration;
 mod mistakes;
 mod pooler;
+mod power;
 mod release;
 mod replicas;
 mod restore;
