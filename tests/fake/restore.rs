@@ -115,7 +115,7 @@ impl World {
     /// Returns the result of a task.
     pub(super) fn task(&mut self, name: &NodeName, command: &Command) -> Value {
         let TaskRequest::Restore(step) = task_of(command).unwrap() else {
-            return json!({"done": {"invalid_databases": [], "prepared": []}});
+            return json!({"done": {"invalid_databases": [], "prepared": [], "subscriptions": []}});
         };
         let moves_data = matches!(step, RestoreStep::TakeData | RestoreStep::Empty | RestoreStep::Swap);
         if (moves_data || step == RestoreStep::Forget) && command.fence.is_none() {

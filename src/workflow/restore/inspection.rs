@@ -8,7 +8,7 @@ use serde::Deserialize;
 use super::{Restore, RestoreReport, steps};
 use crate::backup::{BackupError, Task, nodes};
 use crate::cluster::shell_word;
-use crate::message::{Phrase, ToMessage, phrase};
+use crate::message::{Phrase, ToMessage, msg, phrase};
 use crate::observe::{millis, psql};
 use crate::protocol::{InspectionRequest, TaskRequest};
 use crate::workflow::{Session, Stage, StageKind};
@@ -44,6 +44,8 @@ pub struct Inspection {
     pub prepared: Vec<PreparedTransaction>,
     /// Why the prepared transactions could not be listed.
     pub prepared_error: Option<String>,
+    /// The subscriptions, each as `DATABASE.NAME`.
+    subscriptions: Vec<String>,
     query: Option<Query>,
 }
 
@@ -101,7 +103,15 @@ impl Stage<Restore> for InspectCopy {
         };
         let inspection = session.events.step(host.name.as_str(), INSPECTING.to_message(), inspect).await?;
         let accepted = inspection.accept(checks);
+        // A publisher never sends a change again that the subscription has confirmed.
+        let skipped = (!inspection.subscriptions.is_empty() && !restore.is_rehearsal()).then(|| {
+            msg!(
+                "these subscriptions will skip the changes that they have received since the recovery target: {names}; after the restore, drop each one, empty its tables and create it again",
+                names = inspection.subscriptions.join(", ")
+            )
+        });
         restore.reports.push(RestoreReport::Inspected(inspection, restore.slots.clone()));
+        restore.reports.extend(skipped.map(RestoreReport::Warning));
         restore.reports.extend(accepted?.map(RestoreReport::Queried));
         Ok(())
     }

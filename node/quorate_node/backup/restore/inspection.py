@@ -39,6 +39,11 @@ SELECT to_json(coalesce(
 FROM pg_database d WHERE datname = current_database()
 """
 
+SUBSCRIPTIONS = """
+SELECT coalesce(json_agg(format('%s.%s', datname, subname) ORDER BY datname, subname), '[]')
+FROM pg_subscription JOIN pg_database d ON d.oid = subdbid
+"""
+
 
 class QueryError(OSError):
     """psql failed. The argument is its error output."""
@@ -169,7 +174,7 @@ def prepared_transactions(copy: Copy) -> list[dict[str, Any]]:
 def inspect(site: Site, request: InspectionRequest) -> dict[str, Any]:
     copy = Copy(site, Directories(site.data).copy)
     invalid = copy.select("SELECT coalesce(json_agg(datname ORDER BY datname), '[]') FROM pg_database WHERE datconnlimit = -2")
-    result = {"invalid_databases": invalid}
+    result = {"invalid_databases": invalid, "subscriptions": copy.select(SUBSCRIPTIONS)}
     try:
         result["prepared"] = prepared_transactions(copy)
     except (OSError, ValueError, struct.error) as error:
