@@ -26,6 +26,7 @@ mod host;
 mod install;
 mod name;
 mod packages;
+mod past;
 mod pgdg;
 mod power;
 mod rhel;

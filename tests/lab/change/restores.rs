@@ -9,6 +9,47 @@ use super::kills::killed_when;
 use super::stage::{NODES, Stage};
 use super::table::APPLY;
 use crate::harness::{Run, until};
+use crate::past::{Part, Past, SLOT};
+use crate::topology::storage::MOUNT;
+
+/// A restore of a database with a past loses only what it names. The test then follows the command's hints.
+pub(crate) fn with_a_past(stage: &mut Stage) {
+    for node in NODES {
+        stage.root(node, MOUNT);
+    }
+    Past::declare(stage);
+    with_backups(stage);
+    let mut past = Past::create(stage, &[]);
+    stage.set("postgresql.slots", Past::permanent_slot());
+    stage.run(APPLY).exits(0);
+    past.add_client(stage, &stage.safety().pause());
+    stage.run(&["backup", "now"]).exits(0);
+    stage.wait_until_healthy();
+
+    let pause = stage.safety().pause();
+    past.compare(stage, &pause, 2, &[]);
+    let time = stage.root(stage.leader(), "date -u +%FT%T.%6NZ");
+    stage.sql_in("lab", stage.leader(), "DROP TABLE past.elsewhere, past.words").expect("a leader");
+    let run = stage.run(&["restore", "--time", &time, "--yes"]).exits(11);
+    let said = run.err.split_whitespace().collect::<Vec<_>>().join(" ");
+    for loss in [SLOT, "since the recovery target: lab.outside", "unlogged tables are empty"] {
+        assert!(said.contains(loss), "{loss}: {said}");
+    }
+
+    past.drop_subscription(stage);
+    past.add(stage, Part::Subscription);
+    past.drop_client();
+    let slots = format!("FROM pg_replication_slots WHERE slot_name IN ('{SLOT}', 'quorate_{SLOT}')");
+    until("the drop of the slots", || {
+        stage.sql(stage.leader(), &format!("SELECT pg_drop_replication_slot(slot_name) {slots}"))
+    });
+    let count = format!("SELECT count(confirmed_flush_lsn) {slots}");
+    until("the new slots", || stage.sql(stage.leader(), &count).filter(|count| count == "2"));
+    past.add_client(stage, &pause);
+    past.compare(stage, &pause, 2, &[Part::UnloggedTable]);
+    past.drop_subscription(stage);
+    stage.run(&["restore", "--forget", "--yes"]).exits(0);
+}
 
 /// Two restores, of which the second is taken back. Between the backup and the moments, the cluster allowed more connections than before and after.
 /// No restore begins while a backup is being made.

@@ -29,6 +29,11 @@ fn recovery_targets() {
 }
 
 #[test]
+fn database_with_a_past() {
+    Stage::copy("past").play(parts![restores::with_a_past]);
+}
+
+#[test]
 fn undo() {
     Stage::copy("mistake").play(parts![backups::a_mistake, restores::interrupted, restores::two_restores]);
 }
