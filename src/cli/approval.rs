@@ -38,7 +38,7 @@ pub(crate) struct Approval {
     /// Allow all internal passwords of the cluster to change at once; without this option, such a change is refused because it suggests a wrong secrets file
     #[arg(long)]
     rotate_secrets: bool,
-    /// Allow a plan that disables or weakens backups, TLS, the firewall or durability, although `protect: true` is set
+    /// Allow a plan that disables or weakens backups, TLS, the firewall, durability or the standby site, although `protect: true` is set
     #[arg(long)]
     remove_protection: bool,
     /// After a successful run, delete old passwords and keys from the copies of earlier configurations that the hosts keep

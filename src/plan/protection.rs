@@ -1,4 +1,4 @@
-//! Finds the protection that a plan removes: backups, TLS, the firewall, and the durability of commits.
+//! Finds the protection that a plan removes: backups, TLS, the firewall, the durability of commits, and the standby site.
 //!
 //! The current state is compared with the final inventory, so every stage of a change reports what the whole change still removes.
 
@@ -6,11 +6,11 @@ use serde::Serialize;
 
 use super::edits::Edits;
 use super::{Difference, Plan, PlanInputs};
-use crate::cluster::{ComponentName, FirewallMode, Network, Tls, quantity, words};
+use crate::cluster::{ComponentName, FirewallMode, Network, SITE_SLOT, Tls, quantity, words};
 use crate::component::certificates::Purpose;
 use crate::component::rules::Place;
 use crate::component::{self, changes};
-use crate::health::plain;
+use crate::health::{Database, plain};
 use crate::message::{Message, msg};
 
 words! {
@@ -25,6 +25,8 @@ words! {
         Firewall = "firewall",
         /// Synchronous replication, and the parameters that a commit's safety depends on.
         Durability = "durability",
+        /// The standby site.
+        Site = "site",
         /// The inventory key `protect` itself.
         Protect = "protect",
     }
@@ -71,6 +73,7 @@ pub(super) fn losses(
     add(ProtectionKind::Tls, tls(situation, edits));
     add(ProtectionKind::Firewall, firewall(situation, edits));
     add(ProtectionKind::Durability, replication(situation, plan));
+    add(ProtectionKind::Site, standby_site(situation));
     if situation.was_protected() && !situation.cluster.protect {
         let text = msg!("removes `protect: true`: `quorate apply` no longer refuses plans that remove protection");
         add(ProtectionKind::Protect, vec![text]);
@@ -145,6 +148,16 @@ fn stops_archiving(changes: &[ParameterChange]) -> bool {
     let was_idle = methods().any(|one| !one.from.is_empty() && !stores(&one.from));
     (methods().any(|one| stores(&one.from)) && !methods().any(|one| stores(&one.to)))
         || (changes.iter().any(is_turned_off) && !was_idle)
+}
+
+/// Reports an inventory without `site`, unless the leader confirms that the standby site does not stream.
+fn standby_site(situation: PlanInputs<'_>) -> Vec<Message> {
+    let is_removed = situation.cluster.site.is_none() && has_file(situation, component::patroni::site::GUARD);
+    let streams = |leader: &Database| leader.replication.slots.get(SITE_SLOT).is_some_and(|slot| slot.active);
+    let text = msg!(
+        "cuts off the standby site, which is streaming: it gets no further changes, and nothing keeps both sites from accepting writes after its promotion"
+    );
+    if is_removed && situation.leader_database().is_none_or(streams) { vec![text] } else { Vec::new() }
 }
 
 fn tls(situation: PlanInputs<'_>, edits: &Edits) -> Vec<Message> {

@@ -16,7 +16,7 @@ use crate::message::msg;
 use crate::protocol::program;
 
 /// Fails while the other site has replaced this one.
-pub(super) const GUARD: &str = "/etc/patroni/site-guard.py";
+pub const GUARD: &str = "/etc/patroni/site-guard.py";
 /// The drop-in that runs the guard before Patroni starts.
 pub(in crate::component) const GUARD_DROP_IN: &str = "/etc/systemd/system/patroni.service.d/quorate-site.conf";
 

@@ -64,7 +64,7 @@ pub(in crate::inventory) const INVENTORY: &[Field] = &[
         Kind::Bool,
         "no",
         "yes",
-        "Makes `apply` and `rollback` refuse a plan that disables or weakens backups, TLS, the firewall or the durability of commits, unless you pass `--remove-protection`. Removing the key needs that option too. `quorate init` sets it.",
+        "Makes `apply` and `rollback` refuse a plan that disables or weakens backups, TLS, the firewall, the durability of commits or the standby site, unless you pass `--remove-protection`. Removing the key needs that option too. `quorate init` sets it.",
     ),
     optional(
         "durability",
