@@ -14,6 +14,8 @@ pub struct ClusterState {
     pub leader: Option<NodeName>,
     /// The workflow that has not finished.
     pub workflow: Option<super::UnfinishedWorkflow>,
+    /// The nodes whose Patroni a restore in place or a major upgrade keeps from starting. Only a query of the units finds them.
+    pub held: BTreeSet<NodeName>,
     /// Members that stream from it.
     pub streaming: BTreeSet<NodeName>,
     /// Of those, the synchronous standbys (of a quorum too): only they may take over without losing a commit.

@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::Finding;
+use crate::cluster::{Cluster, words};
 use crate::message::{Message, msg};
 
 /// How long the record of a reboot is valid. A later command is a new request, and reboots all of its hosts.
@@ -11,6 +12,21 @@ pub const REBOOT_VALID_SECONDS: u64 = 24 * 3600;
 
 /// The name of the workflow of a major upgrade.
 pub const UPGRADE_WORKFLOW: &str = "upgrade";
+
+words! {
+    /// The workflows that keep a record, by its `name`.
+    #[derive(Debug, Clone, Copy, PartialEq, Eq)]
+    #[allow(missing_docs, reason = "the word names the command")]
+    pub enum WorkflowKind {
+        Restore = "restore",
+        Reboot = "reboot",
+        Upgrade = "upgrade",
+        SiteSwitchover = "site",
+        Promotion = "site promote",
+        Rejoin = "site rejoin",
+        Cutover = "migrate cutover",
+    }
+}
 
 /// The stage in which a major upgrade waits for `--finish` or `--undo`.
 pub const UPGRADE_AWAITS_FINISH: &str = "await-finish";
@@ -27,7 +43,7 @@ pub struct WorkflowRecord {
     pub stage: String,
     /// The arguments of the command that continues the workflow. `None` if that command must not be repeated.
     pub resume: Option<String>,
-    /// The arguments of the command that cancels it.
+    /// The arguments of the command that cancels it. They are empty if it can only be continued.
     pub cancel: String,
     /// Increases with each write. The hosts' copies differ after an interrupted one.
     pub sequence: u64,
@@ -99,9 +115,30 @@ impl UnfinishedWorkflow {
         valid.max_by_key(|copy| copy.record.sequence).filter(|copy| !copy.record.is_canceled)
     }
 
-    /// Returns whether it is a major upgrade, which conflicts with every other change.
+    /// Returns the workflow, unless only a newer release knows it.
+    pub fn kind(&self) -> Option<WorkflowKind> {
+        WorkflowKind::of_word(&self.record.name)
+    }
+
+    /// Returns whether a newer release has written the record.
+    pub const fn is_newer(&self) -> bool {
+        self.record.version > WorkflowRecord::VERSION
+    }
+
+    /// Returns whether the record still applies. Without its section in the inventory, no command could end the workflow.
+    pub fn applies_to(&self, cluster: &Cluster) -> bool {
+        match self.kind() {
+            Some(WorkflowKind::SiteSwitchover | WorkflowKind::Promotion | WorkflowKind::Rejoin) => {
+                cluster.site.is_some()
+            }
+            Some(WorkflowKind::Cutover) => cluster.migrate.is_some(),
+            Some(WorkflowKind::Restore | WorkflowKind::Reboot | WorkflowKind::Upgrade) | None => true,
+        }
+    }
+
+    /// Returns whether it is a major upgrade.
     pub fn is_upgrade(&self) -> bool {
-        self.record.name == UPGRADE_WORKFLOW
+        self.kind() == Some(WorkflowKind::Upgrade)
     }
 
     /// Returns whether it is a major upgrade whose new version serves clients.
@@ -121,13 +158,19 @@ impl UnfinishedWorkflow {
     pub fn hint(&self) -> Message {
         let cancel = &self.record.cancel;
         match &self.record.resume {
-            _ if self.record.version > WorkflowRecord::VERSION => {
+            _ if self.is_newer() => {
                 msg!(
                     "A newer release of quorate has started it. Use that release to continue it, or to run `quorate {cancel}`."
                 )
             }
             Some(resume) if self.awaits_finish() => msg!(
-                "When your applications work, run `quorate {resume}`. Until then, quorate refuses other changes to the cluster."
+                "When your applications work, run `quorate {resume}`. To return to the old version, run `quorate {cancel}`. Until then, quorate refuses other changes to the cluster."
+            ),
+            Some(resume) if cancel.is_empty() => {
+                msg!("If it is no longer running, run `quorate {resume}` to continue it.")
+            }
+            Some(resume) if self.kind() == Some(WorkflowKind::SiteSwitchover) => msg!(
+                "If it is no longer running, run `quorate {resume}` to continue it, or `quorate {cancel}` to cancel it. If a host is lost for good, run `quorate site promote SITE` instead."
             ),
             Some(resume) => msg!(
                 "If it is no longer running, run `quorate {resume}` to continue it, or `quorate {cancel}` to cancel it."
@@ -148,7 +191,8 @@ impl Serialize for UnfinishedWorkflow {
     fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let WorkflowRecord { name, stage, resume, cancel, .. } = &self.record;
         let command = |words: &String| format!("quorate {words}");
-        serde_json::json!({"name": name, "stage": stage, "continue": resume.as_ref().map(command), "cancel": command(cancel)})
+        let cancel = (!cancel.is_empty()).then(|| command(cancel));
+        serde_json::json!({"name": name, "stage": stage, "continue": resume.as_ref().map(command), "cancel": cancel})
             .serialize(serializer)
     }
 }

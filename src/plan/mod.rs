@@ -4,6 +4,7 @@
 //! process and its last reload, so a run that is interrupted between writing a file and restarting its service loses nothing.
 
 mod action;
+pub mod admission;
 mod auth;
 mod chunked_requests;
 mod cold_start;

@@ -175,6 +175,7 @@ fn members(state: &ClusterState) -> Value {
         timeline: _,
         pending: _,
         paused: _,
+        held: _,
         settings: _,
         vip_holder: _,
         // These change in normal operation. Their effect on a plan is covered by its actions and by `changes`.
