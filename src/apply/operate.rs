@@ -51,7 +51,7 @@ pub(crate) async fn plan_operation(
 ) -> Result<(Operation, Observation), ApplyError> {
     stop_if_requested(events)?;
     events.send(Event::Phase { name: "observe" });
-    let mut observation = observe_settled(context, fleet, events, operation).await?;
+    let mut observation = Box::pin(observe_settled(context, fleet, events, operation)).await?;
     let operation = match operation {
         Operation::Upgrade(asked) => {
             Operation::Upgrade(upgrade::offers(context, fleet, events, &observation, asked).await?)
@@ -126,7 +126,7 @@ async fn replan(
     operation: &Operation,
     approved: &mut Observation,
 ) -> Result<(), ApplyError> {
-    let mut now = observe_settled(context, fleet, events, operation).await?;
+    let mut now = Box::pin(observe_settled(context, fleet, events, operation)).await?;
     let named = |action| named_candidate(context.cluster, &now.cluster_state, action).cloned();
     let operation = match operation {
         Operation::Switchover(None) => &Operation::Switchover(approved.plan.actions.iter().find_map(named)),

@@ -4,12 +4,14 @@ use std::collections::BTreeMap;
 
 use super::error::{BackupError, Task};
 use super::nodes;
+use crate::apply::ApplyError;
 use crate::cluster::{Cluster, NodeName};
 use crate::component::pgbackrest;
 use crate::health::{Database, Finding, Level, QueryResult, RepositoryFault};
 use crate::host::{Fleet, split_answers};
 use crate::message::{Message, Phrase, ToMessage, phrase};
-use crate::observe::psql;
+use crate::observe::{admit, psql};
+use crate::plan::admission::Command;
 use crate::protocol::{BackupReport, BackupTask};
 
 /// The title of [`take`].
@@ -41,6 +43,7 @@ pub struct Checked {
 
 /// Takes a backup. The task runs on every reachable database node, and does nothing on a replica.
 pub async fn take(cluster: &Cluster, is_full: bool) -> Result<Taken, BackupError> {
+    let conditions = admitted(cluster).await?;
     let answers = nodes::on_all::<BackupReport>(cluster, TAKING, BackupTask::Take { is_full }).await?;
     let Some((node, report)) = nodes::successful(answers.by_node)?.into_iter().find(|(_, report)| report.is_leader)
     else {
@@ -52,7 +55,16 @@ pub async fn take(cluster: &Cluster, is_full: bool) -> Result<Taken, BackupError
     // The archiver may not have recovered yet from a fault that this backup shows to be fixed.
     let (_, mut findings) = warnings(cluster).await?;
     findings.retain(|finding| [pgbackrest::CORRUPT, pgbackrest::EXPIRE].contains(&finding.id));
+    findings.extend(conditions);
     Ok(Taken { node, kind, report: text(&report), findings })
+}
+
+/// Fails if the admission table refuses a backup. Otherwise it returns the table's warnings.
+async fn admitted(cluster: &Cluster) -> Result<Vec<Finding>, BackupError> {
+    let (fleet, _) = Fleet::connect_database_nodes(cluster).await?;
+    let warnings = admit(cluster, &fleet, Command::Backup).await;
+    fleet.close().await;
+    Ok(warnings.map_err(ApplyError::from)?)
 }
 
 fn text(report: &BackupReport) -> Message {
@@ -61,12 +73,13 @@ fn text(report: &BackupReport) -> Message {
 
 /// Checks that every database node can read the repository. The leader also checks the WAL archive, and takes a backup if it has a gap.
 pub async fn check(cluster: &Cluster) -> Result<Checked, BackupError> {
+    let conditions = admitted(cluster).await?;
     let reports =
         nodes::successful(nodes::on_all::<BackupReport>(cluster, CHECKING, BackupTask::Check).await?.by_node)?;
     if !reports.values().any(|report| report.is_leader) {
         return Err(BackupError::NoLeader(Task::Check));
     }
-    let (_, findings) = warnings(cluster).await?;
+    let findings = [warnings(cluster).await?.1, conditions].concat();
     Ok(Checked { reports: reports.iter().map(|(node, report)| (node.clone(), text(report))).collect(), findings })
 }
 

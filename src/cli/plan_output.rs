@@ -37,7 +37,7 @@ pub(crate) fn show(context: &Context, input: &RunInput, observation: &Observatio
     }
     let manual = runtime::report(plan.runtime.iter().filter(|one| one.is_manual()));
     let has_manual = !manual.is_empty();
-    let bad = [observation.bad_versions(&input.cluster), manual].concat();
+    let bad = [observation.bad_versions(&input.cluster), manual, observation.warnings(&input.run_context())].concat();
     if context.json {
         let mut lines = context.json_lines("plan")?;
         write_losses(&mut lines, &explanation)?;
@@ -74,11 +74,16 @@ pub(super) fn show_explained(
     observation: &Observation,
     explanation: &Explanation,
 ) {
+    let warnings = observation.warnings(run);
     if !context.json {
+        if !warnings.is_empty() {
+            output::note(report::table(&warnings, false, context.err).trim_end());
+        }
         output::note(report::plan(run, observation, explanation, context.err).trim_end());
     } else if let Ok(mut lines) = context.json_lines("plan") {
         // As with progress records, a write error does not stop the run. Writing the last record reports it.
         let _ = write_losses(&mut lines, explanation)
+            .and_then(|()| warnings.iter().try_for_each(|warning| lines.record("finding", warning)))
             .and_then(|()| write_actions(&mut lines, observation, run.secrets))
             .and_then(|()| lines.record("summary", &SummaryRecord::of(observation, explanation)));
     }

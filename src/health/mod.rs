@@ -60,8 +60,7 @@ pub use survey::{AddressFault, Disk, Firewalls, Kernel, Listener, Survey};
 pub use verifier::Verifier;
 pub use wal_position::WalPosition;
 pub use workflow::{
-    REBOOT_VALID_SECONDS, StoredWorkflow, UPGRADE_AWAITS_FINISH, UPGRADE_WORKFLOW, UnfinishedWorkflow, WorkflowKind,
-    WorkflowRecord,
+    REBOOT_VALID_SECONDS, StoredWorkflow, UPGRADE_AWAITS_FINISH, UnfinishedWorkflow, WorkflowKind, WorkflowRecord,
 };
 
 use crate::cluster::{Cluster, NodeName, NodeRole};

@@ -3,15 +3,11 @@
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::Finding;
 use crate::cluster::{Cluster, words};
 use crate::message::{Message, msg};
 
 /// How long the record of a reboot is valid. A later command is a new request, and reboots all of its hosts.
 pub const REBOOT_VALID_SECONDS: u64 = 24 * 3600;
-
-/// The name of the workflow of a major upgrade.
-pub const UPGRADE_WORKFLOW: &str = "upgrade";
 
 words! {
     /// The workflows that keep a record, by its `name`.
@@ -179,11 +175,6 @@ impl UnfinishedWorkflow {
                 "It may have passed its point of no return, so do not repeat it. If it is no longer running, run `quorate {cancel}` to clean up, then check the cluster's data."
             ),
         }
-    }
-
-    /// Returns the refusal of a command that conflicts with the workflow.
-    pub fn refusal(&self) -> Finding {
-        Finding::down("change.workflow", "cluster", self.description()).remedy(self.hint())
     }
 }
 

@@ -255,7 +255,8 @@ async fn observe_hosts(
     let situation =
         PlanInputs { cluster: context.cluster, desired: &desired, hosts: &hosts, cluster_state: &cluster_state };
     let plan = Plan::make(situation);
-    Ok((Observation { hosts, desired, cluster_state, health, plan, detour: None, part: None, began }, absent))
+    let command = plan::admission::Command::Apply;
+    Ok((Observation { hosts, desired, cluster_state, health, plan, command, detour: None, part: None, began }, absent))
 }
 
 /// Returns all answers, or all failures.

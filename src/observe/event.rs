@@ -88,6 +88,9 @@ pub enum Event {
     },
     /// The running step of a host has processed more data.
     Progress(Transfer),
+    /// The command continues although the cluster is in this condition.
+    #[serde(rename = "finding")]
+    Warning(Finding),
     /// A judgement.
     Judged {
         /// All findings.
@@ -178,6 +181,13 @@ impl Events {
             _ => {}
         }
         let _ = self.sender.send(event);
+    }
+
+    /// Shows the warnings of the admission table.
+    pub(crate) fn warn(&self, warnings: Vec<Finding>) {
+        for warning in warnings {
+            self.send(Event::Warning(warning));
+        }
     }
 
     /// What a signal can stop the run by.

@@ -4,6 +4,7 @@
 //! follows; [`verify`] judges the same look, [`removal_view()`] asks what `destroy` would take away, and [`survey`] what one
 //! host is; [`Watch`] asks again and again. What a run waits for between two changes is asked here too (`probe`).
 
+mod admission;
 mod archive_mode;
 mod certificates;
 mod collect;
@@ -35,6 +36,7 @@ mod surveys;
 mod tls;
 mod watch;
 
+pub(crate) use admission::{admit, admit_in, brief_state};
 pub use certificates::certificates;
 pub(crate) use collect::observe_with;
 pub use collect::{VipWrite, all_or_error, observe, verify};

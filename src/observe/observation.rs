@@ -8,6 +8,7 @@ use super::{ObserveError, RunContext};
 use crate::cluster::{Cluster, ComponentName, Facts, NodeName};
 use crate::component::{Desired, Inputs};
 use crate::health::{ClusterState, ExpectedState, Finding, Level, Probes, Scope};
+use crate::plan::admission::{Command, Conditions};
 use crate::plan::{
     self, Forecasts, HostView, Hosts, IntermediateStage, ObservedNode, Operation, PackageVersions, Plan, PlanInputs,
     Preflight,
@@ -26,6 +27,8 @@ pub struct Observation {
     pub(crate) health: Vec<Finding>,
     /// The actions.
     pub plan: Plan,
+    /// The command that they belong to.
+    pub(crate) command: Command,
     /// Set if this plan leads only to an intermediate state.
     pub detour: Option<IntermediateStage>,
     /// The configuration of that intermediate state.
@@ -40,7 +43,7 @@ impl Observation {
     /// # Errors
     /// [`ObserveError::Refused`] with all that forbids it.
     pub fn permitted(&self, context: &RunContext<'_>) -> Result<(), ObserveError> {
-        self.refuse_during_workflow(context, self.preflight(context))
+        self.refuse_with_way_out(context, self.preflight(context))
     }
 
     /// As [`Observation::permitted`], for the checks of the packages alone.
@@ -108,25 +111,30 @@ impl Observation {
         self.cluster_state.paused &= !(ends && *operation == Operation::Pause);
         let actions = operation.actions(context.cluster, &self.cluster_state);
         self.plan = Plan { actions, ..Plan::default() };
-        // A restore in place has stopped all members.
-        let is_stopped = matches!(operation, Operation::RestoreInPlace(..));
-        let mut findings = if is_stopped { Vec::new() } else { self.checks(context).moment() };
-        // The other refusals would only report the node that a major upgrade keeps stopped.
-        if findings.iter().all(|finding| finding.id != "change.workflow") {
+        self.command = operation.command();
+        let admission = self.checks(context).admission(self.command);
+        let mut findings = admission.refusals.clone();
+        if !admission.is_refused_by_workflow() {
+            // A restore in place has stopped all members.
+            if self.command != Command::RestoreInPlace {
+                findings.extend(self.checks(context).moment());
+            }
             let health = self.without_skipped_hosts(context, self.health.clone(), &[]);
             findings.extend(operation.refusals(context.cluster, &self.cluster_state, &health));
         }
-        self.refuse_during_workflow(context, findings)
+        self.refuse_with_way_out(context, findings)
     }
 
-    /// As [`refuse`]. If the cluster has no leader, an unfinished workflow may have stopped it, so the refusal names that first.
-    fn refuse_during_workflow(&self, context: &RunContext<'_>, findings: Vec<Finding>) -> Result<(), ObserveError> {
+    /// Returns the warnings of the admission table for the plan.
+    pub fn warnings(&self, context: &RunContext<'_>) -> Vec<Finding> {
+        self.checks(context).admission(self.command).warnings
+    }
+
+    /// As [`refuse`], with the command that restores writes after an unfinished workflow.
+    fn refuse_with_way_out(&self, context: &RunContext<'_>, findings: Vec<Finding>) -> Result<(), ObserveError> {
         let mut result = refuse(context, findings);
-        if let Err(ObserveError::Refused(refusals)) = &mut result
-            && let Some(workflow) = self.cluster_state.workflow.as_ref().filter(|_| self.cluster_state.leader.is_none())
-        {
-            refusals.retain(|refusal| refusal.id != "change.workflow");
-            refusals.insert(0, workflow.refusal());
+        if let Err(ObserveError::Refused(refusals)) = &mut result {
+            Conditions::of(context.cluster, &self.cluster_state, None).name_way_out(refusals);
         }
         result
     }

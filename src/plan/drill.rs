@@ -4,7 +4,7 @@ use crate::cluster::{Cluster, Durability, Node, NodeName, NodeRole, Watchdog};
 use crate::component::patroni;
 use crate::health::drill::Drill;
 use crate::health::{ClusterState, Finding};
-use crate::message::{Message, ToMessage, msg};
+use crate::message::{Message, msg};
 
 /// A drill on a chosen node.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -25,11 +25,6 @@ impl PlannedDrill {
     /// # Errors
     /// The reason why the drill does not apply to this cluster, or why the cluster would not tolerate its fault.
     pub fn make(cluster: &Cluster, state: &ClusterState, drill: Drill) -> Result<Self, Box<Finding>> {
-        if state.paused {
-            let text = msg!("Patroni does not fail over while the cluster is in maintenance mode (paused)");
-            let remedy = super::preflight::RESUME_FIRST.to_message();
-            return Err(Finding::down("change.paused", "cluster", text).remedy(remedy).into());
-        }
         let leader = state.leader.as_ref().ok_or_else(super::preflight::no_leader)?;
         let situation = Tolerance { cluster, state, leader, drill };
         let targets = situation.targets();

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use super::admission::Command;
 use super::{Action, ActionKind, Impact, Origin, Reboot, Upgrade, database, reboot, shape, upgrade};
 use crate::cluster::{Cluster, Durability, NodeName, NodeRole};
 use crate::component::{patroni, postgresql};
@@ -45,6 +46,24 @@ pub enum Operation {
 }
 
 impl Operation {
+    /// Returns its row in the admission table.
+    pub const fn command(&self) -> Command {
+        match self {
+            Self::Switchover(_) => Command::Switchover,
+            Self::Failover(_) => Command::Failover,
+            Self::Restart(_) => Command::Restart,
+            Self::Upgrade(_) => Command::MinorUpgrade,
+            Self::Reboot(_) => Command::Reboot,
+            Self::Pause => Command::Pause,
+            Self::Resume => Command::Resume,
+            Self::Reinit(_) => Command::Reinit,
+            Self::Remove(_) | Self::RemoveRole(..) => Command::RemoveNode,
+            Self::Recover(_) => Command::RecoverEtcd,
+            Self::Restore(_) => Command::Restore,
+            Self::RestoreInPlace(..) => Command::RestoreInPlace,
+        }
+    }
+
     /// Returns whether something that was written can be gone by it.
     pub const fn gives_data_up(&self) -> bool {
         matches!(self, Self::Restore(_) | Self::RestoreInPlace(..) | Self::Failover(_) | Self::Recover(_))
@@ -182,15 +201,6 @@ impl Operation {
                 );
                 return vec![Finding::down("change.candidate", node, text).remedy(remedy)];
             }
-            // Patroni leaves PostgreSQL running then, whatever happens to itself.
-            Self::Restore(_) if cluster_state.paused => {
-                let finding = Finding::down(
-                    "change.paused",
-                    "cluster",
-                    msg!("cannot restore while the cluster is in maintenance mode (paused)"),
-                );
-                return vec![finding.remedy(super::preflight::RESUME_FIRST.to_message())];
-            }
             Self::Reinit(_) | Self::Restore(_) => return ill(health, patroni::LEADS),
             Self::Remove(nodes) => return needed(cluster, cluster_state, leader, nodes),
             Self::RemoveRole(node, role) => return needed_role(cluster, cluster_state, leader, node, *role),
@@ -297,7 +307,9 @@ fn restore(cluster: &Cluster, leader: &NodeName, moment: &str) -> Action {
     } else {
         msg!("reads and writes stop for a few seconds, and each replica is unavailable until it has been reinitialized")
     };
-    let lost = msg!("the database returns to its state at {moment}; the data that this replaces is kept on {leader}");
+    let lost = msg!(
+        "the database returns to its state at {moment}, and unlogged tables are empty; the data that this replaces is kept on {leader}"
+    );
     let site = cluster.site.as_ref().map(|_| {
         msg!(
             "afterwards, `quorate site rejoin {site}` returns the standby site to the same state",

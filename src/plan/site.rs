@@ -24,33 +24,13 @@ fn unknown(site: &SiteState) -> Finding {
     )
 }
 
-/// Where a switchover to a site begins. A run that was interrupted has left one of the later states.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum SwitchoverStart {
-    /// The other site is active.
-    Demotion,
-    /// Both sites are standbys.
-    CatchUp,
-    /// The site is configured as active, but has no primary yet.
-    Promotion,
-    /// The site is active.
-    Done,
-}
-
-impl SwitchoverStart {
-    /// Decides for a switchover to `sites.own`. The configuration counts, because a demoted primary keeps running for a moment.
-    pub fn of(sites: &Sites) -> Result<Self, Box<Finding>> {
-        let is_standby = |site: &SiteState| {
-            site.settings.is_object().then(|| is_standby_cluster(&site.settings)).ok_or_else(|| Box::new(unknown(site)))
-        };
-        match (is_standby(&sites.own)?, is_standby(&sites.other)?) {
-            (true, false) => Ok(Self::Demotion),
-            (true, true) => Ok(Self::CatchUp),
-            (false, true) if sites.other.has_primary => Err(Box::new(both_active(sites))),
-            (false, true) => Ok(if sites.own.has_primary { Self::Done } else { Self::Promotion }),
-            (false, false) => Err(Box::new(both_active(sites))),
-        }
+/// Returns why there can be no switchover to `sites.own`. The configuration counts, because a demoted primary keeps running for a moment.
+pub fn switchover_refusal(sites: &Sites) -> Option<Finding> {
+    if let Some(site) = [&sites.own, &sites.other].into_iter().find(|site| !site.settings.is_object()) {
+        return Some(unknown(site));
     }
+    let is_other_active = sites.other.has_primary || !is_standby_cluster(&sites.other.settings);
+    (is_other_active && !is_standby_cluster(&sites.own.settings)).then(|| both_active(sites))
 }
 
 fn both_active(sites: &Sites) -> Finding {

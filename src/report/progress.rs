@@ -118,6 +118,9 @@ impl<F: Fn(&str)> Progress<F> {
                     }
                 }
             }
+            Event::Warning(warning) => {
+                self.print(super::table(std::slice::from_ref(warning), false, self.style).trim_end());
+            }
             Event::ActionStarted { .. } | Event::Judged { .. } => {}
         }
     }

@@ -1,28 +1,30 @@
 //! `quorate migrate cutover`: promotes the cluster after the source of its migration has stopped. design/migration.md explains the method.
 //!
-//! It changes nothing before the promotion, and never changes the source. Patroni's configuration tells a repeated command where to continue.
+//! It changes nothing before the promotion, and never changes the source. Patroni's configuration shows which stages are complete.
 
+use std::rc::Rc;
 use std::time::Duration;
 
+use futures_util::future::LocalBoxFuture;
 use tokio::time::Instant;
 
 use super::site::Site;
-use super::stage::stages;
+use super::stage::{DeferSignals, stages};
 use super::{Hosts, Recording, Remark, Section, Session, Stage, StageKind, Workflow, task};
 use crate::apply::database::{roles, source};
 use crate::apply::poll::{Attempt, Pace, ensure_hosts_held, poll};
-use crate::apply::rollout::activate;
 use crate::apply::step::waiting_for;
 use crate::apply::wait::health;
 use crate::apply::{ApplyError, call};
-use crate::cluster::Migration;
+use crate::cluster::{Cluster, Migration};
 use crate::component::HealthWait;
 use crate::component::checks::migration::replication;
-use crate::health::{Finding, Level, Scope};
-use crate::host::Call;
+use crate::health::{Finding, Level, Scope, WorkflowKind};
+use crate::host::{Call, HostError};
 use crate::message::{msg, phrase};
-use crate::observe::ObserveError;
 use crate::observe::source::{Source, server_host};
+use crate::observe::{Observation, ObserveError};
+use crate::plan::admission::Command;
 use crate::plan::migration::CutoverView;
 use crate::protocol::{Request, SiteStep, UnitAction};
 
@@ -31,15 +33,23 @@ const WAIT_LIMIT: Duration = Duration::from_secs(3600);
 
 const REPORT_INTERVAL: Duration = Duration::from_secs(5);
 
+/// Connects to the source of a cluster's migration.
+pub type SourceConnector = Box<dyn Fn(&Cluster) -> LocalBoxFuture<'_, Result<Source, HostError>>>;
+
 /// The cutover of a migration.
 pub struct Cutover {
     migration: Migration,
+    connector: SourceConnector,
     /// Whether to wait until the source stops, instead of refusing.
     waits: bool,
     /// Whether the user has stated that the unseen hosts are off, or will be asked.
     accepts_unseen: bool,
     /// The hosts that the user was told about, because quorate cannot check them.
     unseen: Vec<String>,
+    /// The cluster, as observed under the lock.
+    observation: Option<Rc<Observation>>,
+    /// When this run saw the source stopped.
+    stopped: Option<Instant>,
     remarks: Vec<Remark>,
     /// The logical slots that the source has; `None` if the cluster was already promoted when the command began.
     pub lost_slots: Option<Vec<String>>,
@@ -51,9 +61,21 @@ pub struct Cutover {
 
 impl Cutover {
     /// Creates the cutover.
-    pub fn new(migration: Migration, waits: bool, accepts_unseen: bool) -> Self {
-        let (unseen, remarks, findings) = (Vec::new(), Vec::new(), Vec::new());
-        Self { migration, waits, accepts_unseen, unseen, remarks, lost_slots: None, promotion: None, findings }
+    pub fn new(migration: Migration, connector: SourceConnector, waits: bool, accepts_unseen: bool) -> Self {
+        let (unseen, observation, stopped, remarks, lost_slots, promotion, findings) = Default::default();
+        Self {
+            migration,
+            connector,
+            waits,
+            accepts_unseen,
+            unseen,
+            observation,
+            stopped,
+            remarks,
+            lost_slots,
+            promotion,
+            findings,
+        }
     }
 
     /// Returns the reasons not to promote now, except those that are ignored.
@@ -99,8 +121,8 @@ async fn view(cluster: &Site<'_>, source: &Source) -> Result<CutoverView, ApplyE
 }
 
 /// Observes the cluster, and connects to the source.
-async fn connect<'a>(session: &Session<'a>) -> Result<(Site<'a>, Source), ApplyError> {
-    let source = async { Source::connect(session.cluster).await.map_err(|error| ObserveError::from(error).into()) };
+async fn connect<'a>(cutover: &Cutover, session: &Session<'a>) -> Result<(Site<'a>, Source), ApplyError> {
+    let source = async { (cutover.connector)(session.cluster).await.map_err(|error| ObserveError::from(error).into()) };
     let (cluster, source) = tokio::try_join!(Box::pin(Site::observe(session, session.cluster)), Box::pin(source))?;
     // Without the configuration, a standby would pass for a cluster whose cutover has already been checked.
     if cluster.observation.cluster_state.settings.is_none() {
@@ -114,7 +136,11 @@ impl Workflow for Cutover {
     type Error = ApplyError;
     type Report = Remark;
 
-    const NAME: &'static str = "cutover";
+    const KIND: WorkflowKind = WorkflowKind::Cutover;
+
+    fn command(&self) -> Command {
+        Command::Cutover
+    }
 
     #[inline]
     fn sections(&self) -> Vec<Section<Self>> {
@@ -131,13 +157,19 @@ impl Workflow for Cutover {
                     )
                 })
             },
-            stages: stages![Promote, Finish],
+            stages: stages![
+                AwaitSource,
+                DeferSignals,
+                // The point of no return.
+                Promote,
+                Finish,
+            ],
         };
         vec![Section::Unlocked(Hosts::Reachable, stages![Survey]), promote]
     }
 
-    fn recording(&self) -> Recording {
-        Recording::Deleted
+    fn recording(&self) -> Option<Recording> {
+        Some(Recording { resume: Command::Cutover.to_string(), ..Recording::default() })
     }
 
     fn take_reports(&mut self) -> Vec<Remark> {
@@ -152,7 +184,7 @@ impl Stage<Cutover> for Survey {
     const KIND: StageKind = StageKind::Check;
 
     async fn run(&self, cutover: &mut Cutover, session: &Session<'_>) -> Result<(), ApplyError> {
-        let (cluster, source) = connect(session).await?;
+        let (cluster, source) = connect(cutover, session).await?;
         let (state, leader) = (&cluster.observation.cluster_state, cluster.leader()?);
         if !state.is_standby {
             source.close().await;
@@ -202,37 +234,50 @@ impl Stage<Cutover> for Survey {
     }
 }
 
-/// Checks the source again under the lock. The point of no return is the request that promotes the cluster.
-struct Promote;
+/// Checks the source again under the lock, and waits until it has stopped and the leader has all its WAL.
+struct AwaitSource;
 
-impl Stage<Cutover> for Promote {
-    const NAME: &'static str = "promote";
+impl Stage<Cutover> for AwaitSource {
+    const NAME: &'static str = "await-source";
+    const KIND: StageKind = StageKind::Check;
 
     async fn run(&self, cutover: &mut Cutover, session: &Session<'_>) -> Result<(), ApplyError> {
-        let (cluster, source) = connect(session).await?;
-        let (state, leader, run) = (&cluster.observation.cluster_state, cluster.leader()?, &cluster.run());
-        if state.databases.get(&leader.name).is_some_and(|leader| !leader.in_recovery) && !state.is_standby {
-            source.close().await;
-            return Ok(());
-        }
-        let mut stopped = None;
-        if state.is_standby {
+        let (cluster, source) = connect(cutover, session).await?;
+        if cluster.observation.cluster_state.is_standby {
             if cutover.lost_slots.is_none() {
                 return Err(ApplyError::changed_since_planning());
             }
             let before = cutover.stopped_source(&cluster, &source).await?;
-            stopped = Some(Instant::now());
+            cutover.stopped = Some(Instant::now());
             Box::pin(catch_up(&cluster, &before, session)).await?;
             // The replay may have taken long.
             if view(&cluster, &source).await?.source != before.source {
                 return Err(ApplyError::Stale(msg!("the source has changed during the cutover")));
             }
         }
-        let patch = crate::component::patroni::site::promotion(&cluster.observation.desired.dcs, None);
-        let promote = cluster.promote_with(run, patch, msg!("promoting the cluster"), false);
-        activate::activating(run, Box::pin(promote)).await?;
-        cutover.promotion = stopped.map(|time| time.elapsed());
         source.close().await;
+        cutover.observation = Some(cluster.observation);
+        Ok(())
+    }
+}
+
+struct Promote;
+
+impl Stage<Cutover> for Promote {
+    const NAME: &'static str = "promote";
+    const KIND: StageKind = StageKind::PointOfNoReturn;
+
+    async fn is_complete(&self, cutover: &Cutover, session: &Session<'_>) -> Result<bool, ApplyError> {
+        let cluster = Site::observed(session, session.cluster, cutover.observation.as_ref())?;
+        let state = &cluster.observation.cluster_state;
+        Ok(state.databases.get(&cluster.leader()?.name).is_some_and(|leader| !leader.in_recovery) && !state.is_standby)
+    }
+
+    async fn run(&self, cutover: &mut Cutover, session: &Session<'_>) -> Result<(), ApplyError> {
+        let cluster = Site::observed(session, session.cluster, cutover.observation.as_ref())?;
+        let patch = crate::component::patroni::site::promotion(&cluster.observation.desired.dcs, None);
+        Box::pin(cluster.promote_with(&cluster.run(), patch, msg!("promoting the cluster"), false)).await?;
+        cutover.promotion = cutover.stopped.map(|time| time.elapsed());
         Ok(())
     }
 }

@@ -1,9 +1,8 @@
-//! Runs a workflow: the connections, the confirmation, the lock, the history, the record, and the undo after a failure.
+//! Runs a workflow: the connections, the admission, the confirmation, the lock and the history. `sequence.rs` runs its stages.
 
-use super::stage::AnyStage;
 use super::{
-    Cause, Confirmation, Frontend, Hosts, Recording, RunState, Section, Session, StageKind, Stages, Workflow,
-    WorkflowError, record, session,
+    Cause, Confirmation, Frontend, Hosts, RunState, Section, Session, Stages, Workflow, WorkflowError, record,
+    sequence, session,
 };
 use crate::apply::operate::{approve_and_lock, plan_operation, remaining_findings};
 use crate::apply::record::{in_history, locked_and_recorded};
@@ -12,11 +11,11 @@ use crate::apply::run::Run;
 use crate::apply::step::{label, stop_if_requested};
 use crate::apply::{ApplyError, Outcome, other_runs};
 use crate::cluster::Cluster;
-use crate::health::{UnfinishedWorkflow, WorkflowRecord};
+use crate::health::{ClusterState, UnfinishedWorkflow};
 use crate::host::Fleet;
-use crate::message::ToMessage;
-use crate::observe::{Events, Observation, ObserveError, Operator, RunContext};
+use crate::observe::{Events, Observation, Operator, RunContext, admit_in, brief_state};
 use crate::plan::Action;
+use crate::plan::admission::{Condition, Conditions, Decision, decide};
 
 /// Runs one workflow once.
 pub struct Driver<'a, F> {
@@ -52,7 +51,7 @@ impl<'a, F> Driver<'a, F> {
             match Box::pin(self.run_section(workflow, section, ends_record)).await {
                 Ok(result) => outcome = result.unwrap_or(outcome),
                 Err(error) => {
-                    if index > 0 || self.state.owns_record.get() {
+                    if index > 0 || self.state.has_written_record.get() {
                         Box::pin(self.abandon(workflow)).await;
                     }
                     return Err(error);
@@ -69,7 +68,7 @@ impl<'a, F> Driver<'a, F> {
         F: Frontend<W>,
     {
         let Ok(fleet) = self.frontend.connect(Hosts::Reachable).await else { return };
-        let earlier = record::read(&fleet, false).await.ok().flatten().filter(|found| found.record.name == W::NAME);
+        let earlier = record::read(&fleet, false).await.ok().flatten().filter(|found| found.kind() == Some(W::KIND));
         let session = self.session(&fleet, earlier.as_ref());
         let cause = if self.state.is_declined.get() { Cause::Declined } else { Cause::LaterFailure };
         for section in workflow.sections().iter().rev().filter(|_| !self.state.has_passed_point_of_no_return.get()) {
@@ -79,7 +78,7 @@ impl<'a, F> Driver<'a, F> {
             }
         }
         let is_own = earlier.as_ref().is_some_and(|found| found.record.sequence <= self.state.sequence.get());
-        let may_delete = is_own && self.state.owns_record.get() && workflow.recording() != Recording::Deleted;
+        let may_delete = is_own && self.state.has_written_record.get();
         if may_delete && fleet.left_out().is_empty() && !workflow.is_unfinished(&session).await {
             let _ = record::delete(&fleet).await;
         }
@@ -106,9 +105,9 @@ impl<'a, F> Driver<'a, F> {
         };
         let mut fleet = self.frontend.connect(hosts).await?;
         let run_list = async |workflow: &mut W, fleet: &Fleet, stages: &Stages<W>| {
-            let earlier = self.read_record(workflow, fleet, hosts).await?;
+            let earlier = self.admit(workflow, fleet, hosts).await?;
             self.run_stages(workflow, &self.session(fleet, earlier.as_ref()), stages).await?;
-            Ok(self.finish(fleet, is_last).await?)
+            Ok(self.finish::<W>(fleet, is_last).await?)
         };
         let result = match section {
             Section::Unlocked(_, stages) => run_list(workflow, &fleet, stages).await.map(|()| None),
@@ -131,7 +130,7 @@ impl<'a, F> Driver<'a, F> {
                     };
                     let perform = async |run: &Run<'_>, run_id: &str| {
                         let outcome = self.perform_plan(workflow, run, run_id, *stages, afterwards).await?;
-                        self.finish(run.fleet, is_last).await.map(|()| Some(outcome))
+                        self.finish::<W>(run.fleet, is_last).await.map(|()| Some(outcome))
                     };
                     approve_and_lock(context, &mut fleet, self.events, &operation, observation, approve, perform).await
                 };
@@ -155,7 +154,7 @@ impl<'a, F> Driver<'a, F> {
     where
         F: Frontend<W>,
     {
-        let earlier = self.read_record(workflow, run.fleet, Hosts::All).await?;
+        let earlier = self.admit(workflow, run.fleet, Hosts::All).await?;
         let session = Session { observation: Some(run.observation), ..self.session(run.fleet, earlier.as_ref()) };
         let actions = async {
             for action in &run.observation.plan.actions {
@@ -176,7 +175,6 @@ impl<'a, F> Driver<'a, F> {
         Ok(Outcome { changed: true, findings, ..Outcome::UNCHANGED })
     }
 
-    /// Runs a list of stages. After a failure before the point of no return, it undoes those that have started, the last one first.
     async fn run_stages<W: Workflow>(
         &self,
         workflow: &mut W,
@@ -186,66 +184,7 @@ impl<'a, F> Driver<'a, F> {
     where
         F: Frontend<W>,
     {
-        for (index, stage) in stages.0.iter().enumerate() {
-            let result = self.run_stage(workflow, session, stage.as_ref()).await;
-            for report in workflow.take_reports() {
-                self.frontend.show(report).await;
-            }
-            if result.is_err() && !self.state.has_passed_point_of_no_return.get() {
-                stage.undo(workflow, session, Cause::OwnFailure).await?;
-                for earlier in stages.0.iter().take(index).rev() {
-                    earlier.undo(workflow, session, Cause::LaterFailure).await?;
-                }
-            }
-            result?;
-        }
-        Ok(())
-    }
-
-    async fn run_stage<W: Workflow>(
-        &self,
-        workflow: &mut W,
-        session: &Session<'_>,
-        stage: &dyn AnyStage<W>,
-    ) -> Result<(), W::Error>
-    where
-        F: Frontend<W>,
-    {
-        let (name, kind, title) = stage.describe();
-        if !stage.is_complete(workflow, session).await? {
-            self.state.enter(kind, session.fleet.is_locked());
-            self.record_stage(workflow, session.fleet, name, kind).await?;
-            self.frontend.at_boundary(name);
-            match title {
-                Some(title) => self.events.step("", title.to_message(), stage.run(workflow, session)).await?,
-                None => stage.run(workflow, session).await?,
-            }
-            self.frontend.at_boundary(name);
-        }
-        if kind == StageKind::PointOfNoReturn {
-            self.state.has_passed_point_of_no_return.set(true);
-        }
-        Ok(())
-    }
-
-    async fn record_stage<W: Workflow>(
-        &self,
-        workflow: &W,
-        fleet: &Fleet,
-        name: &str,
-        kind: StageKind,
-    ) -> Result<(), ApplyError> {
-        match kind {
-            // If this fails, `finish` tries again.
-            StageKind::Closing => drop(self.delete_record(fleet).await),
-            StageKind::Check => {}
-            // The record of the point of no return stays valid, and a failure to write must not stop the remaining stages.
-            _ if self.state.has_passed_point_of_no_return.get() => {}
-            StageKind::Change | StageKind::PointOfNoReturn => {
-                self.write_record(workflow, fleet, name, kind).await?;
-            }
-        }
-        Ok(())
+        sequence::run(workflow, stages, session, self.frontend, self.state).await
     }
 
     async fn confirm<W: Workflow>(&self, confirmation: Confirmation<'_>) -> Result<(), ApplyError>
@@ -261,73 +200,39 @@ impl<'a, F> Driver<'a, F> {
         Session { cluster: self.cluster, fleet, events: self.events, earlier, context: self.context, observation: None }
     }
 
-    /// Returns the record of this workflow. Refuses to continue if another workflow is unfinished.
-    async fn read_record<W: Workflow>(
+    /// Consults the admission table at the beginning of a section. Returns the record of the workflow that this one continues or ends.
+    async fn admit<W: Workflow>(
         &self,
         workflow: &W,
         fleet: &Fleet,
         hosts: Hosts,
     ) -> Result<Option<UnfinishedWorkflow>, ApplyError> {
-        let recording = workflow.recording();
-        if recording == Recording::None || self.state.has_passed_point_of_no_return.get() {
-            return Ok(None);
-        }
-        let Some(found) = record::read(fleet, hosts == Hosts::All).await? else { return Ok(None) };
-        if found.record.name == W::NAME && found.record.version <= WorkflowRecord::VERSION {
-            self.state.sequence.set(found.record.sequence.max(self.state.sequence.get()));
-            self.state.owns_record.set(self.state.owns_record.get() || recording == Recording::Deleted);
-            return Ok(Some(found));
-        }
-        if recording == Recording::Deleted && found.record.name != W::NAME {
-            return Ok(None);
-        }
+        let (cluster, command) = (workflow.site().unwrap_or(self.cluster), workflow.command());
+        let (found, state) =
+            tokio::join!(record::read(fleet, hosts == Hosts::All), Box::pin(brief_state(cluster, fleet)));
+        let found = found?;
+        let sequence = found.as_ref().map_or(0, |found| found.record.sequence);
+        self.state.sequence.set(sequence.max(self.state.sequence.get()));
+        let state = ClusterState { workflow: found.filter(|found| found.applies_to(cluster)), ..state };
         // The other workflow may be running. This run's own lock says nothing about that.
-        let holder = if fleet.is_locked() { None } else { other_runs::lock_holder(fleet).await };
-        Err(holder.unwrap_or_else(|| ObserveError::Refused(vec![found.refusal()]).into()))
-    }
-
-    async fn write_record<W: Workflow>(
-        &self,
-        workflow: &W,
-        fleet: &Fleet,
-        stage: &str,
-        kind: StageKind,
-    ) -> Result<(), ApplyError> {
-        let Recording::Kept { resume, cancel, valid_seconds, data } = workflow.recording() else { return Ok(()) };
-        self.state.sequence.set(self.state.sequence.get().saturating_add(1));
-        self.state.owns_record.set(true);
-        let record = WorkflowRecord {
-            version: WorkflowRecord::VERSION,
-            name: W::NAME.to_owned(),
-            stage: stage.to_owned(),
-            resume: (kind != StageKind::PointOfNoReturn).then_some(resume),
-            cancel,
-            sequence: self.state.sequence.get(),
-            valid_seconds,
-            is_canceled: false,
-            data,
-        };
-        record::write(fleet, &record).await
-    }
-
-    async fn delete_record(&self, fleet: &Fleet) -> Result<(), ApplyError> {
-        if !self.state.owns_record.get() {
-            return Ok(());
+        if !fleet.is_locked()
+            && Conditions::of(cluster, &state, None).admit(command).is_refused_by_workflow()
+            && let Some(holder) = other_runs::lock_holder(fleet).await
+        {
+            return Err(holder);
         }
-        if fleet.left_out().is_empty() {
-            record::delete(fleet).await?;
-        } else {
-            let (version, sequence) = (WorkflowRecord::VERSION, self.state.sequence.get().saturating_add(1));
-            record::write(fleet, &WorkflowRecord { version, sequence, is_canceled: true, ..WorkflowRecord::default() })
-                .await?;
+        let warnings = admit_in(cluster, &state, command)?;
+        if !self.state.has_warned.replace(true) {
+            self.events.warn(warnings);
         }
-        self.state.owns_record.set(false);
-        Ok(())
+        let ended = state.workflow.filter(|found| decide(command, Condition::of_workflow(found)) == Decision::End);
+        self.state.owns_record.set(self.state.owns_record.get() || ended.is_some());
+        Ok(ended)
     }
 
-    /// Deletes the record after the last section. Past the point of no return, an error would only invite the user to repeat the command.
-    async fn finish(&self, fleet: &Fleet, is_last: bool) -> Result<(), ApplyError> {
-        let deleted = if is_last { self.delete_record(fleet).await } else { Ok(()) };
-        if self.state.has_passed_point_of_no_return.get() { Ok(()) } else { deleted }
+    /// Deletes the record after the last section. If the command must not be repeated, an error would only invite the user to repeat it.
+    async fn finish<W: Workflow>(&self, fleet: &Fleet, is_last: bool) -> Result<(), ApplyError> {
+        let deleted = if is_last { record::end(fleet, self.state).await } else { Ok(()) };
+        if !W::IS_REPEATABLE && self.state.has_passed_point_of_no_return.get() { Ok(()) } else { deleted }
     }
 }

@@ -1,8 +1,8 @@
 //! Workflows: long operations that survive an interruption. [`restore`], [`reboot`], [`major_upgrade`], [`site`] and [`cutover`] list their stages.
 //!
-//! A workflow is a list of [`Section`]s, and a section is a list of [`Stage`]s. The [`Driver`] connects, asks for confirmation, takes
-//! the cluster lock, writes the history and the record, and undoes stages after a failure. A repeated command starts at the first stage
-//! again, and each stage finds out from the hosts whether it is complete.
+//! A workflow is a list of [`Section`]s, and a section is a list of [`Stage`]s. The [`Driver`] connects, consults the admission table,
+//! asks for confirmation, takes the cluster lock, and writes the history and the record. It skips the stages that the hosts report as
+//! complete, and undoes stages after a failure before the point of no return.
 
 pub mod cutover;
 mod driver;
@@ -10,6 +10,7 @@ pub mod major_upgrade;
 pub mod reboot;
 mod record;
 pub mod restore;
+mod sequence;
 mod session;
 pub mod site;
 mod stage;
@@ -19,13 +20,16 @@ mod task;
 pub use driver::Driver;
 use serde_json::Value;
 pub use session::Session;
-pub use stage::{Cause, Stage, StageKind, Stages};
+pub use stage::{Cause, Enclosed, Stage, StageKind, Stages};
 pub use state::RunState;
 
 use crate::apply::ApplyError;
+use crate::cluster::Cluster;
+use crate::health::WorkflowKind;
 use crate::host::Fleet;
 use crate::message::Message;
 use crate::observe::Observation;
+use crate::plan::admission::Command;
 use crate::plan::{Action, Operation};
 
 /// A request, with the state that its stages share.
@@ -37,7 +41,18 @@ pub trait Workflow: Sized {
     type Report;
 
     /// The name in the record. A workflow and the one that cancels it have the same name.
-    const NAME: &'static str;
+    const KIND: WorkflowKind;
+
+    /// Whether the same command continues the workflow after its point of no return. If not, it would start a new one.
+    const IS_REPEATABLE: bool = true;
+
+    /// Returns its row in the admission table.
+    fn command(&self) -> Command;
+
+    /// Returns the site whose conditions count, if it runs on the hosts of both sites.
+    fn site(&self) -> Option<&Cluster> {
+        None
+    }
 
     /// Returns all stages, in their order.
     ///
@@ -45,8 +60,15 @@ pub trait Workflow: Sized {
     /// optimize, and that takes several minutes.
     fn sections(&self) -> Vec<Section<Self>>;
 
-    /// Returns what the driver does with the record on the hosts. It is called again before each write.
-    fn recording(&self) -> Recording;
+    /// Returns the content of its record, unless it keeps none. It is called again before each write.
+    fn recording(&self) -> Option<Recording> {
+        None
+    }
+
+    /// Returns the error of a run whose stages were undone after `cause`.
+    fn error_after_undo(&self, cause: Self::Error, undone: Result<(), Self::Error>) -> Self::Error {
+        undone.err().unwrap_or(cause)
+    }
 
     /// Returns whether a failed run has left work that must be continued or canceled. If not, the driver deletes its record.
     async fn is_unfinished(&self, _session: &Session<'_>) -> bool {
@@ -91,24 +113,17 @@ impl WorkflowError for ApplyError {
     }
 }
 
-/// The use of the record on the hosts.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Recording {
-    /// The workflow leaves the cluster unchanged. It has no record, and conflicts with no other workflow.
-    None,
-    /// The workflow has a record until it ends, and is refused while a workflow of another name has one.
-    Kept {
-        /// The arguments of the command that continues it.
-        resume: String,
-        /// The arguments of the command that cancels it.
-        cancel: String,
-        /// The age at which the record is ignored.
-        valid_seconds: Option<u64>,
-        /// The state that it cannot query from the hosts again.
-        data: Value,
-    },
-    /// The workflow ends an unfinished one of the same name, and deletes its record.
-    Deleted,
+/// What a workflow keeps on the hosts until it ends. It replaces the record of any other workflow.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Recording {
+    /// The arguments of the command that continues it.
+    pub resume: String,
+    /// The arguments of the command that cancels it; empty if there is none.
+    pub cancel: String,
+    /// The age at which the record is ignored.
+    pub valid_seconds: Option<u64>,
+    /// The state that it cannot query from the hosts again.
+    pub data: Value,
 }
 
 /// Stages that share their connections, and the cluster lock if they need it.

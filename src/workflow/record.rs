@@ -1,5 +1,6 @@
 //! Reads and writes the record of a workflow on the connected hosts. `health::WorkflowRecord` is its format.
 
+use super::{Recording, RunState, StageKind, Workflow};
 use crate::apply::ApplyError;
 use crate::apply::step::failure;
 use crate::health::{StoredWorkflow, UnfinishedWorkflow, WorkflowRecord};
@@ -26,8 +27,59 @@ pub(super) async fn read(fleet: &Fleet, needs_all: bool) -> Result<Option<Unfini
     Ok(UnfinishedWorkflow::newest(&copies))
 }
 
+/// Updates the record before a stage runs.
+pub(super) async fn begin_stage<W: Workflow>(
+    workflow: &W,
+    fleet: &Fleet,
+    state: &RunState,
+    name: &str,
+    kind: StageKind,
+) -> Result<(), ApplyError> {
+    // The record then stays that of the point of no return, and a failure to write cannot stop the remaining stages.
+    let is_final = !W::IS_REPEATABLE && state.has_passed_point_of_no_return.get();
+    match (kind, workflow.recording()) {
+        // If this fails, the driver tries again at the end.
+        (StageKind::Closing, _) => drop(end(fleet, state).await),
+        (StageKind::Check, _) | (_, None) => {}
+        _ if is_final => {}
+        (_, Some(Recording { resume, cancel, valid_seconds, data })) => {
+            state.sequence.set(state.sequence.get().saturating_add(1));
+            state.owns_record.set(true);
+            state.has_written_record.set(true);
+            let record = WorkflowRecord {
+                version: WorkflowRecord::VERSION,
+                name: W::KIND.to_string(),
+                stage: name.to_owned(),
+                resume: (W::IS_REPEATABLE || kind != StageKind::PointOfNoReturn).then_some(resume),
+                cancel,
+                sequence: state.sequence.get(),
+                valid_seconds,
+                is_canceled: false,
+                data,
+            };
+            write(fleet, &record).await?;
+        }
+    }
+    Ok(())
+}
+
+/// Ends the record, if this run has written it or ends its workflow. An unreachable host keeps its copy, so a canceled record outranks that.
+pub(super) async fn end(fleet: &Fleet, state: &RunState) -> Result<(), ApplyError> {
+    if !state.owns_record.get() {
+        return Ok(());
+    }
+    if fleet.left_out().is_empty() {
+        delete(fleet).await?;
+    } else {
+        let (version, sequence) = (WorkflowRecord::VERSION, state.sequence.get().saturating_add(1));
+        write(fleet, &WorkflowRecord { version, sequence, is_canceled: true, ..WorkflowRecord::default() }).await?;
+    }
+    state.owns_record.set(false);
+    Ok(())
+}
+
 /// Stores the record. One copy is enough: a full disk or a lost proxy must not stop a workflow while the cluster is down.
-pub(super) async fn write(fleet: &Fleet, record: &WorkflowRecord) -> Result<(), ApplyError> {
+async fn write(fleet: &Fleet, record: &WorkflowRecord) -> Result<(), ApplyError> {
     let text = serde_json::to_string(record).map_err(|error| ApplyError::Bug(Message::verbatim(error)))?;
     let results = on_all(fleet, &command(msg!("saving the progress of the operation")).args(["write", &text])).await;
     if results.iter().any(Result::is_ok) { Ok(()) } else { results.into_iter().collect() }

@@ -4,6 +4,7 @@ use futures_util::future::LocalBoxFuture;
 
 use super::{Session, Workflow};
 use crate::message::Phrase;
+use crate::observe::Event;
 
 /// How a stage relates to the record and to the point of no return.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -12,7 +13,9 @@ pub enum StageKind {
     Check,
     /// It changes the hosts. The record is written before it runs.
     Change,
-    /// A change after which no stage is undone. From its start on, the record tells the user not to repeat the command.
+    /// A change that lasts while the following stages run, up to and including the point of no return. See [`Stage::enclose`].
+    Enclosing,
+    /// A change after which no stage is undone. Once it is complete, a repeated command skips all changes before it.
     PointOfNoReturn,
     /// The cluster completes this work even without quorate, so the record is deleted before it runs.
     Closing,
@@ -25,6 +28,8 @@ pub enum Cause {
     OwnFailure,
     /// A later stage has failed, or a signal has stopped the run.
     LaterFailure,
+    /// The point of no return has failed. It may have taken effect all the same.
+    PointOfNoReturnFailed,
     /// The user has declined a confirmation.
     Declined,
 }
@@ -47,13 +52,49 @@ pub trait Stage<W: Workflow> {
     /// Performs the stage.
     async fn run(&self, workflow: &mut W, session: &Session<'_>) -> Result<(), W::Error>;
 
-    /// Reverses the stage. It must do nothing if the stage has not run.
+    /// Runs the stages that a [`StageKind::Enclosing`] stage encloses, after [`Self::run`].
+    async fn enclose(
+        &self,
+        workflow: &mut W,
+        _session: &Session<'_>,
+        stages: &dyn Enclosed<W>,
+    ) -> Result<(), W::Error> {
+        stages.run(workflow).await
+    }
+
+    /// Reverses the stage. It must do nothing if no run has begun the stage.
     async fn undo(&self, _workflow: &mut W, _session: &Session<'_>, _cause: Cause) -> Result<(), W::Error> {
         Ok(())
     }
 }
 
-type Step<'a, W, T = ()> = LocalBoxFuture<'a, Result<T, <W as Workflow>::Error>>;
+/// The stages that another one encloses.
+pub trait Enclosed<W: Workflow> {
+    /// Runs them, and undoes them after a failure.
+    fn run<'a>(&'a self, workflow: &'a mut W) -> Step<'a, W>;
+}
+
+/// Lets a signal take effect only after the point of no return, because clients cannot write meanwhile.
+pub(super) struct DeferSignals;
+
+impl<W: Workflow> Stage<W> for DeferSignals {
+    const NAME: &'static str = "switch";
+    const KIND: StageKind = StageKind::Enclosing;
+
+    async fn run(&self, _: &mut W, session: &Session<'_>) -> Result<(), W::Error> {
+        session.events.send(Event::Phase { name: "activate" });
+        Ok(())
+    }
+
+    async fn enclose(&self, workflow: &mut W, session: &Session<'_>, stages: &dyn Enclosed<W>) -> Result<(), W::Error> {
+        session.events.set_serving(true);
+        let result = stages.run(workflow).await;
+        session.events.set_serving(false);
+        result
+    }
+}
+
+pub(super) type Step<'a, W, T = ()> = LocalBoxFuture<'a, Result<T, <W as Workflow>::Error>>;
 
 /// [`Stage`] as a trait object.
 pub(super) trait AnyStage<W: Workflow> {
@@ -61,6 +102,8 @@ pub(super) trait AnyStage<W: Workflow> {
     fn is_complete<'a>(&'a self, workflow: &'a W, session: &'a Session<'a>) -> Step<'a, W, bool>;
     fn run<'a>(&'a self, workflow: &'a mut W, session: &'a Session<'a>) -> Step<'a, W>;
     fn undo<'a>(&'a self, workflow: &'a mut W, session: &'a Session<'a>, cause: Cause) -> Step<'a, W>;
+    fn enclose<'a>(&'a self, workflow: &'a mut W, session: &'a Session<'a>, stages: &'a dyn Enclosed<W>)
+    -> Step<'a, W>;
 }
 
 impl<W: Workflow, S: Stage<W>> AnyStage<W> for S {
@@ -78,6 +121,15 @@ impl<W: Workflow, S: Stage<W>> AnyStage<W> for S {
 
     fn undo<'a>(&'a self, workflow: &'a mut W, session: &'a Session<'a>, cause: Cause) -> Step<'a, W> {
         Box::pin(Stage::undo(self, workflow, session, cause))
+    }
+
+    fn enclose<'a>(
+        &'a self,
+        workflow: &'a mut W,
+        session: &'a Session<'a>,
+        stages: &'a dyn Enclosed<W>,
+    ) -> Step<'a, W> {
+        Box::pin(Stage::enclose(self, workflow, session, stages))
     }
 }
 

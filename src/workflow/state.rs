@@ -2,7 +2,7 @@
 
 use std::cell::Cell;
 
-use super::StageKind;
+use super::{StageKind, Workflow};
 
 /// How far a run has come. The caller owns it, because a signal drops the driver's future.
 #[derive(Default)]
@@ -11,6 +11,8 @@ pub struct RunState {
     pub(super) sequence: Cell<u64>,
     /// Whether the hosts have a record that this run must delete at its end.
     pub(super) owns_record: Cell<bool>,
+    pub(super) has_written_record: Cell<bool>,
+    pub(super) has_warned: Cell<bool>,
     pub(super) has_passed_point_of_no_return: Cell<bool>,
     pub(super) is_declined: Cell<bool>,
     pub(super) is_changing_under_lock: Cell<bool>,
@@ -19,12 +21,12 @@ pub struct RunState {
 }
 
 impl RunState {
-    pub(super) fn enter(&self, kind: StageKind, is_locked: bool) {
+    pub(super) fn enter<W: Workflow>(&self, kind: StageKind, is_locked: bool) {
         if kind != StageKind::Check {
             self.has_begun_change.set(true);
             self.is_changing_under_lock.set(is_locked);
         }
-        if kind == StageKind::PointOfNoReturn {
+        if kind == StageKind::PointOfNoReturn && !W::IS_REPEATABLE {
             self.has_begun_point_of_no_return.set(true);
         }
     }

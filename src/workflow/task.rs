@@ -52,6 +52,21 @@ pub(super) fn refuse(finding: Finding) -> ApplyError {
     ObserveError::Refused(vec![finding]).into()
 }
 
+/// Returns the error of a failed action. `undone` says whether it was rolled back.
+pub(super) fn rolled_back(
+    action: &str,
+    place: Message,
+    cause: ApplyError,
+    undone: Result<bool, ApplyError>,
+) -> ApplyError {
+    let (action, cause) = (action.to_owned(), Box::new(cause));
+    match undone {
+        Ok(true) => ApplyError::RolledBack { action, place, cause },
+        Ok(false) => *cause,
+        Err(again) => ApplyError::RollbackFailed { action, place, cause, again: Box::new(again) },
+    }
+}
+
 /// Fails if any of the findings is not ignored.
 pub(super) fn permit(session: &Session<'_>, mut findings: Vec<Finding>) -> Result<(), ApplyError> {
     let ignored = session.context()?.ignored;

@@ -100,7 +100,6 @@ fn a_moment_at_which_it_would_harm_is_refused() {
         (&Operation::Pause, changed(|state| state.leader = None), (vec!["change.leader"], "")),
         // Nobody takes over before the pause ends.
         (&Operation::Resume, changed(|state| (state.paused, state.leader) = (true, None)), none),
-        (&Operation::Restore(String::new()), changed(|state| state.paused = true), (vec!["change.paused"], "resume")),
     ] {
         let (found, text) = refused(operation, &state, &[]);
         assert_eq!(found, ids, "{operation:?}: {text}");

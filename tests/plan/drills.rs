@@ -43,13 +43,6 @@ fn each_drill_hits_the_node_that_has_the_duty() {
 }
 
 #[test]
-fn a_paused_cluster_allows_no_drill() {
-    let mut look = Look::of(common::cluster_with("pgbouncer: on"));
-    look.cluster_state.paused = true;
-    assert_eq!(refused(&look, "change.paused"), Drill::WORDS);
-}
-
-#[test]
 fn etcd_must_keep_its_quorum() {
     let mut look = Look::settled();
     look.cluster_state.voters.serving = [name("db01"), name("db02")].into();

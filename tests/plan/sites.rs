@@ -8,7 +8,7 @@ use quorate::component::checks::site::{conflict, replication};
 use quorate::component::patroni;
 use quorate::health::{ClusterState, Level, MemberReport, SiteState, Sites};
 use quorate::plan::site::{
-    SwitchoverStart, is_following, promotion_refusal, promotion_time, rejoin_refusal, unready_standby,
+    is_following, promotion_refusal, promotion_time, rejoin_refusal, switchover_refusal, unready_standby,
 };
 use quorate::plan::{Impact, Preflight};
 use serde_json::{Value, json};
@@ -84,18 +84,18 @@ fn an_inventory_without_the_section_does_not_promote_a_standby_site() {
 fn a_switchover_continues_from_each_state_that_an_interruption_leaves() {
     let still_running = site("tokyo", primary(100), following());
     let promoting = || site("osaka", standby_leader(), json!({}));
-    for (target, source, start) in [
-        (standby("osaka"), active("tokyo", 0), Some(SwitchoverStart::Demotion)),
-        (standby("osaka"), still_running.clone(), Some(SwitchoverStart::CatchUp)),
-        (standby("osaka"), standby("tokyo"), Some(SwitchoverStart::CatchUp)),
-        (promoting(), standby("tokyo"), Some(SwitchoverStart::Promotion)),
-        (active("osaka", 1), standby("tokyo"), Some(SwitchoverStart::Done)),
-        (promoting(), still_running, None),
-        (active("osaka", 1), active("tokyo", 0), None),
-        (standby("osaka"), SiteState::default(), None),
+    for (target, source, is_allowed) in [
+        (standby("osaka"), active("tokyo", 0), true),
+        (standby("osaka"), still_running.clone(), true),
+        (standby("osaka"), standby("tokyo"), true),
+        (promoting(), standby("tokyo"), true),
+        (active("osaka", 1), standby("tokyo"), true),
+        (promoting(), still_running, false),
+        (active("osaka", 1), active("tokyo", 0), false),
+        (standby("osaka"), SiteState::default(), false),
     ] {
         let sites = both(target, source);
-        assert_eq!(SwitchoverStart::of(&sites).ok(), start, "{sites:?}");
+        assert_eq!(switchover_refusal(&sites).is_none(), is_allowed, "{sites:?}");
     }
 }
 

@@ -154,7 +154,28 @@ fn an_unreadable_former_inventory_hides_no_loss() {
     let to = "tls: off\ndurability: async";
     let mut look = changing(&format!("protect: true\nfirewall: close\n{BACKUP}"), to);
     look.nodes.values_mut().filter_map(|node| node.applied.as_mut()).for_each(|applied| applied.inventory.clear());
-    assert_eq!(explain(&look, to).losses.iter().map(|loss| loss.kind).collect::<Vec<_>>(), ProtectionKind::ALL);
+    let kinds: Vec<_> = explain(&look, to).losses.iter().map(|loss| loss.kind.as_str()).collect();
+    assert_eq!(kinds, ["backups", "tls", "firewall", "durability", "protect"]);
+}
+
+#[test]
+fn removing_the_site_is_a_loss_while_its_standby_streams() {
+    for (is_streaming, expected) in [(Some(true), true), (None, true), (Some(false), false)] {
+        let mut look = changing("protect: true", "protect: true");
+        for applied in look.nodes.values_mut().filter_map(|node| node.applied.as_mut()) {
+            applied.sums.insert(quorate::component::patroni::site::GUARD.to_owned(), String::new());
+        }
+        match is_streaming {
+            Some(active) => {
+                let slots = &mut look.cluster_state.databases.values_mut().next().unwrap().replication.slots;
+                slots.entry("quorate_site".to_owned()).or_default().active = active;
+            }
+            None => look.cluster_state.databases.clear(),
+        }
+        let explanation = explain(&look, "protect: true");
+        let is_lost = explanation.losses.iter().any(|loss| loss.kind == ProtectionKind::Site);
+        assert_eq!((is_lost, explanation.needs_option()), (expected, expected), "{is_streaming:?}");
+    }
 }
 
 #[test]

@@ -14,7 +14,7 @@ use crate::component::KeepsRunning;
 use crate::host::journal::{self, Record};
 use crate::host::{Command, Fleet, Host, HostError};
 use crate::message::{Message, msg};
-use crate::observe::{Event, Events, ObserveError, RemovalView, RunContext, removal_view};
+use crate::observe::{Event, Events, ObserveError, RemovalView, RunContext, admit, removal_view};
 use crate::plan::{self, DataFate, KEPT, RemovalItem, RemovalKind, RemovalStage, RemovalStep};
 
 /// The time limit for deleting data directories, which can contain millions of files.
@@ -52,6 +52,7 @@ pub async fn destroy(
     if seen.removal.is_empty() {
         return Ok(Destroyed { removal_view: seen, changed: false, folders: Vec::new(), journal: None });
     }
+    events.warn(admit(context.cluster, fleet, plan::admission::Command::Destroy).await?);
     lock::wait_for_approval(fleet, events, seen.removal.steps.len(), approve(&seen)).await?;
     lock::with_lock(context.operator, fleet, async |fleet, run_id| {
         locked_destroy(context, fleet, events, data, seen, run_id).await

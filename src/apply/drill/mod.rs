@@ -18,7 +18,8 @@ use crate::health::drill::{Drill, DrillNode, DrillReport, DrillResult, Unfinishe
 use crate::health::{Finding, Level, Verdict};
 use crate::host::Fleet;
 use crate::message::{Message, ToMessage, msg};
-use crate::observe::{Event, Events, Observation, ObserveError, RunContext, VipWrite, observe};
+use crate::observe::{Event, Events, Observation, ObserveError, RunContext, VipWrite, admit, observe};
+use crate::plan::admission::Command;
 use crate::plan::{Operation, Plan, PlannedDrill};
 
 /// The drills that an operator has asked for.
@@ -81,6 +82,7 @@ pub async fn drill(
     approve: impl AsyncFnOnce(&[PlannedDrill], &[UntestedDrill]) -> Result<(), ApplyError>,
 ) -> Result<DrillOutcome, ApplyError> {
     events.send(Event::Phase { name: "observe" });
+    events.warn(admit(context.cluster, fleet, Command::Drill).await?);
     let mut observation = observe_healthy(context, fleet, events).await?;
     let (mut approved, mut refusals) = (Vec::new(), BTreeMap::new());
     for drill in order.drills.iter().filter(|drill| !order.skips || drill.applies_to(context.cluster)) {
@@ -172,6 +174,7 @@ async fn run_all(
     let Run { context, fleet, events, .. } = *run;
     for drill in approved.iter().map(|planned| planned.drill) {
         stop_if_requested(events)?;
+        admit(context.cluster, fleet, Command::Drill).await?;
         let mut observation = observe_healthy(context, fleet, events).await?;
         let planned = match prepare(context, fleet, events, &mut observation, drill).await? {
             Ok(planned) => planned,

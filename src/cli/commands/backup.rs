@@ -46,9 +46,6 @@ fn details() -> String {
 /// Runs a `backup` command.
 pub(crate) fn run(context: &Context, verb: &Backup) -> Result<ExitCode, Failure> {
     let cluster = with_backups(context)?;
-    if matches!(verb, Backup::Now(_) | Backup::Check) {
-        super::site::require_active(context, &cluster)?;
-    }
     match verb {
         Backup::Now(now) => take(context, &cluster, now.full),
         Backup::Check => check(context, &cluster),

@@ -124,7 +124,6 @@ fn run_drills(context: &Context, verb: &Run) -> Result<ExitCode, Failure> {
     verb.html.as_deref().map(check_writable).transpose()?;
     let words = format!("drill run {}", verb.names.join(" "));
     let input = RunInput::read(context, &words, verb.ignore.iter().cloned().collect())?;
-    super::site::require_active(context, &input.cluster)?;
     let run = input.run_context();
     let (outcome, _) = progress::follow(context, "drill run", async |events| {
         let mut fleet = input.connect(context).await?;

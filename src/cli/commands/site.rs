@@ -90,22 +90,6 @@ pub(crate) fn run(context: &Context, verb: &Site) -> Result<ExitCode, Failure> {
     }
 }
 
-/// Fails if the inventory is that of a standby site, or of a migration before its cutover.
-pub(super) fn require_active(context: &Context, cluster: &Cluster) -> Result<(), Failure> {
-    if !cluster.can_be_standby() || !context.step(CHECKING_HOSTS, site_state(cluster))?.is(SiteRole::Standby) {
-        return Ok(());
-    }
-    let (site, other_site) = (cluster.site_name(), cluster.other_site_name());
-    let finding = if cluster.migrate.is_some() {
-        Finding::down("change.migration", "cluster", msg!("the migration is not finished"))
-            .remedy(msg!("Run this command after `quorate migrate cutover`."))
-    } else {
-        Finding::down("change.site", "cluster", msg!("{site} is the standby site"))
-            .remedy(msg!("Run this command with the inventory of the active site, {other_site}."))
-    };
-    Err(quorate::observe::ObserveError::Refused(vec![finding]).into())
-}
-
 /// Returns the inventory of the site with this name. The default is the site of `cluster`.
 fn named(cluster: &Cluster, name: Option<&str>) -> Result<Cluster, Failure> {
     if cluster.site.is_none() {

@@ -46,8 +46,13 @@ impl Source {
     pub async fn connect(cluster: &Cluster) -> Result<Self, HostError> {
         let (mut fleet, unreachable) = Fleet::connect(&cluster.with_source_hosts()).await?;
         fleet.leave_out(unreachable);
+        Ok(Self::on(fleet, cluster))
+    }
+
+    /// Returns the source of a cluster's migration on these hosts.
+    pub fn on(fleet: Fleet, cluster: &Cluster) -> Self {
         let data_dir = cluster.migrate.as_ref().map(|migration| migration.data_dir.display().to_string());
-        Ok(Self { fleet, data_dir: data_dir.unwrap_or_default() })
+        Self { fleet, data_dir: data_dir.unwrap_or_default() }
     }
 
     /// Reads all hosts.

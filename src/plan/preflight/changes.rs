@@ -6,9 +6,10 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use crate::cluster::{Cluster, ComponentName, Node, NodeName, NodeRole, Version};
-use crate::component::{patroni, pgbackrest, rules};
+use crate::component::{patroni, rules};
 use crate::health::{ClusterState, Finding, UnfinishedWorkflow};
 use crate::message::{Message, ToMessage, msg};
+use crate::plan::admission::{Admission, Command, Condition, Conditions};
 use crate::plan::operation::guards::silent_leader_hint;
 use crate::plan::{Action, ActionKind, FileChanges, HostView, Origin, Plan, Preflight, Verb, shape};
 
@@ -41,20 +42,6 @@ impl Preflight<'_> {
         .collect()
     }
 
-    /// Refuses a change while a restore in place keeps the node's Patroni stopped.
-    pub(in crate::plan) fn restoring(&self, node: &Node) -> Option<Finding> {
-        let units = &self.hosts.get(&node.name)?.state.as_ref()?.units;
-        (units.values().any(|unit| unit.is_held) && self.unfinished_upgrade().is_none()).then(|| {
-            Finding::down("change.refused", &node.name, msg!("a restore in place keeps Patroni stopped"))
-                .remedy(pgbackrest::FINISH_RESTORE.to_message())
-        })
-    }
-
-    /// Refuses a change while the nodes have different major versions, or may have.
-    fn unfinished_upgrade(&self) -> Option<Finding> {
-        self.cluster_state?.workflow.as_ref().filter(|workflow| workflow.is_upgrade()).map(UnfinishedWorkflow::refusal)
-    }
-
     /// Returns the major version that a node runs and that of the inventory, if the latter is higher.
     fn raised_version(&self, node: &Node) -> Option<(u16, u16)> {
         let host = self.hosts.get(&node.name)?;
@@ -79,7 +66,8 @@ impl Preflight<'_> {
             let hint = msg!(
                 "Run `quorate upgrade --major --rehearse` to test the upgrade and to predict the pause, then `quorate upgrade --major`. To stay on this version, set `postgresql.version: {from}`."
             );
-            return (is_first && self.unfinished_upgrade().is_none())
+            let workflow = self.cluster_state.and_then(|state| state.workflow.as_ref());
+            return (is_first && !workflow.is_some_and(UnfinishedWorkflow::is_upgrade))
                 .then(|| Finding::down("change.identity", "cluster", text).remedy(hint));
         }
         let live = &self.hosts.get(&node.name)?.state.as_ref()?.identity;
@@ -102,16 +90,30 @@ impl Preflight<'_> {
         })
     }
 
-    /// A cluster that is paused by its operator, or that could not lose one voter more, is not changed piece by piece.
+    /// Looks a command up in the admission table. A plan that changes no service is always admitted.
+    pub fn admission(&self, command: Command) -> Admission {
+        let Some((plan, state)) = self.plan.zip(self.cluster_state).filter(|(plan, _)| changes_services(plan)) else {
+            return Admission::default();
+        };
+        let candidate = plan.actions.iter().find_map(|action| match &action.kind {
+            ActionKind::Failover { to } => Some(to),
+            _ => None,
+        });
+        let mut conditions = Conditions::of(self.cluster, state, candidate);
+        // `apply` ends the maintenance mode that an interrupted run has left.
+        if plan.actions.iter().any(|action| action.verb() == Verb::Resume) {
+            conditions.present.remove(&Condition::Maintenance);
+        }
+        conditions.admit(command)
+    }
+
+    /// Refuses to change a cluster piece by piece that could not lose one voter more.
     pub fn moment(&self) -> Vec<Finding> {
         let (Some(plan), Some(cluster_state)) = (self.plan, self.cluster_state) else { return Vec::new() };
-        let touching: Vec<&str> = plan.serving().map(|action| action.id.as_str()).collect();
         // An operator ends a pause whatever else is wrong: without a leader, it is what keeps another one from taking over.
         let resumes_only =
             plan.actions.iter().all(|action| action.verb() == Verb::Resume && action.origin == Origin::Operator);
-        // Clearing a manual state stops no service, and may be what ends an outage.
-        let clears_only = plan.serving().all(|action| action.verb() == Verb::Clear);
-        if touching.is_empty() || resumes_only || clears_only {
+        if resumes_only || !changes_services(plan) {
             return Vec::new();
         }
         // Without a majority, none of the rest could be as it should.
@@ -121,9 +123,6 @@ impl Preflight<'_> {
         // Nor where the hosts of the leader and its standby are lost.
         if plan.actions.iter().any(|action| action.verb() == Verb::Failover) {
             return Vec::new();
-        }
-        if let Some(refusal) = self.unfinished_upgrade() {
-            return vec![refusal];
         }
         // An etcd that lost its certificates is cut off, and comes back by getting them.
         let of_silent = |action: &Action| {
@@ -135,14 +134,6 @@ impl Preflight<'_> {
         }
         let mut findings = readiness::refusals(self.cluster, plan, cluster_state);
         findings.extend(self.unknown_units(plan));
-        let resumes = plan.actions.iter().any(|action| action.verb() == Verb::Resume);
-        if cluster_state.paused && !resumes {
-            let text = msg!(
-                "the cluster is in maintenance mode (paused), so Patroni would not fail over if one of these actions failed: {actions}",
-                actions = touching.join(", ")
-            );
-            findings.push(Finding::down("change.paused", "cluster", text).remedy(super::RESUME_FIRST.to_message()));
-        }
         let away: Vec<&NodeName> = crate::plan::left_out(self.cluster, self.hosts).collect();
         let shuts_out = self.shuts_out(plan, cluster_state);
         // A cluster that only has to be started is, as far as it goes.
@@ -284,6 +275,11 @@ impl Preflight<'_> {
         };
         self.cluster.nodes.iter().filter_map(moved).collect()
     }
+}
+
+/// Clearing a manual state does not count: it stops no service, and may be what ends an outage.
+fn changes_services(plan: &Plan) -> bool {
+    plan.serving().any(|action| action.verb() != Verb::Clear)
 }
 
 /// Says that nobody leads, or that not all name the same one.

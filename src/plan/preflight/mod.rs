@@ -21,6 +21,7 @@ pub(super) use storage::missing_mount;
 
 use std::collections::BTreeMap;
 
+use super::admission::Command;
 use super::{Hosts, Plan, host};
 use crate::cluster::{Cluster, Node, NodeName, NodeRole};
 use crate::component::{self, Desired, PreflightHost};
@@ -28,8 +29,6 @@ use crate::health::{ClusterState, Finding, Level, Survey};
 use crate::message::{Message, Phrase, ToMessage, msg, phrase};
 use crate::platform;
 
-/// The hint for a cluster in maintenance mode.
-pub(super) const RESUME_FIRST: Phrase = phrase!("Confirm that the maintenance is finished, then run `quorate resume`.");
 /// The hint for a cluster that has to be repaired first.
 pub(super) const VERIFY_FIRST: Phrase = phrase!("Run `quorate verify` and fix the problems that it reports first.");
 /// The hint for a host that does not have its node's address.
@@ -125,14 +124,15 @@ impl Preflight<'_> {
             findings.extend(self.data(node));
             findings.extend(self.changes(node));
             findings.extend(self.identity(node));
-            findings.extend(self.restoring(node));
         }
         findings.extend(self.clocks());
         findings.extend(self.mixed());
         findings.extend(self.site());
         findings.extend(self.migration());
         findings.extend(self.delayed_replicas());
-        findings.extend(self.moment());
+        let admission = self.admission(Command::Apply);
+        let moment = if admission.is_refused_by_workflow() { Vec::new() } else { self.moment() };
+        findings.extend(admission.refusals.into_iter().chain(moment));
         findings.extend(self.taken_out());
         findings.extend(self.shape());
         findings.extend(self.moved());

@@ -6,7 +6,7 @@ use crate::cluster::{POOLER_ROLE, SITE_SLOT};
 use crate::component::checks::site::conflict;
 use crate::component::postgresql::ORDERED;
 use crate::component::{patroni, rules};
-use crate::health::{ClusterState, Finding, SiteRole, SiteState, is_standby_cluster};
+use crate::health::{ClusterState, Finding, SiteRole, SiteState};
 use crate::message::{Message, msg};
 use crate::plan::{Plan, Preflight};
 
@@ -19,13 +19,7 @@ fn refuse(text: Message, hint: Message) -> Finding {
 impl Preflight<'_> {
     pub(super) fn site(&self) -> Option<Finding> {
         let (plan, state) = self.plan.filter(|plan| !plan.is_empty()).zip(self.cluster_state)?;
-        if self.cluster.site.is_none() {
-            let is_standby = state.settings.as_ref().is_some_and(is_standby_cluster);
-            return (is_standby && self.cluster.migrate.is_none()).then(|| {
-                Finding::down("change.standby", "cluster", msg!("this cluster is a standby cluster, and would be promoted because its inventory has neither `site` nor `migrate`"))
-                    .remedy(msg!("Restore that section. If `standby_cluster` was added to Patroni's configuration by mistake, add `--ignore change.standby`."))
-            });
-        }
+        self.cluster.site.as_ref()?;
         if self.cluster.other_site().is_none() {
             let hint = msg!("Add the section `site` to the current inventory, and apply that first.");
             return Some(refuse(msg!("the inventory of the other site is unknown"), hint));

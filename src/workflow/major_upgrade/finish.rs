@@ -6,12 +6,13 @@ use crate::apply::run::Run;
 use crate::apply::wait::health;
 use crate::apply::{ApplyError, record};
 use crate::cluster::NodeName;
-use crate::health::UPGRADE_WORKFLOW;
+use crate::health::WorkflowKind;
 use crate::message::msg;
+use crate::plan::admission::Command;
 use crate::plan::{self, UpgradePhase};
 use crate::protocol::{UpgradeRole, UpgradeStage, UpgradeStep};
 use crate::workflow::stage::stages;
-use crate::workflow::{Hosts, Recording, Section, Session, Stage, StageKind, Workflow};
+use crate::workflow::{Hosts, Section, Session, Stage, StageKind, Workflow};
 
 /// A replica may need this many seconds for its copy. The wait fails earlier if the copy makes no progress.
 pub(super) const COPY_SECONDS: u64 = 24 * 3600;
@@ -30,7 +31,7 @@ impl Workflow for FinishUpgrade {
     type Error = ApplyError;
     type Report = Remark;
 
-    const NAME: &'static str = UPGRADE_WORKFLOW;
+    const KIND: WorkflowKind = WorkflowKind::Upgrade;
 
     #[inline]
     fn sections(&self) -> Vec<Section<Self>> {
@@ -46,8 +47,8 @@ impl Workflow for FinishUpgrade {
         vec![Section::Unlocked(Hosts::All, stages![CheckUpgrade]), finish]
     }
 
-    fn recording(&self) -> Recording {
-        Recording::Deleted
+    fn command(&self) -> Command {
+        Command::FinishUpgrade
     }
 
     fn take_reports(&mut self) -> Vec<Remark> {

@@ -1,6 +1,6 @@
 //! `quorate upgrade --major`: upgrades PostgreSQL with `pg_upgrade --link`. design/major-upgrade.md explains the method.
 //!
-//! Each node records its own stage, and [`UpgradePhase`] derives from these records where a command continues.
+//! Each node records its own stage, and [`UpgradePhase`] sums these records up. They show which stages are complete.
 
 mod afterwards;
 mod finish;
@@ -11,6 +11,7 @@ mod survey;
 mod switch;
 mod undo;
 
+use std::rc::Rc;
 use std::time::Duration;
 
 pub use finish::FinishUpgrade;
@@ -21,15 +22,16 @@ use self::afterwards::{AdoptBackups, Analyze, AwaitFinish, AwaitStandbys, Remove
 use self::prepare::{DiscardPreparation, InstallPackages, PrepareNodes};
 use self::rehearse::UpgradeCopy;
 use self::survey::Survey;
-use self::switch::{RollBackEarlierRun, SwitchVersion};
+use self::switch::{HoldCluster, PausePools, RequirePgUpgrade, StartNewVersion, UpgradeLeader, UpgradeStandbys};
 use super::session::out_of_order;
-use super::stage::stages;
-use super::{Hosts, Recording, Remark, Section, Session, Workflow};
+use super::stage::{DeferSignals, stages};
+use super::{Hosts, Recording, Remark, Section, Session, Workflow, task};
 use crate::apply::ApplyError;
-use crate::health::UPGRADE_WORKFLOW;
+use crate::health::WorkflowKind;
 use crate::message::msg;
 use crate::observe::Observation;
-use crate::plan::{MajorUpgrade, UpgradePhase};
+use crate::plan::admission::Command;
+use crate::plan::{MajorUpgrade, UpgradePhase, UpgradeStates};
 
 /// The arguments of the command that starts or continues an upgrade.
 pub const UPGRADE: &str = "upgrade --major";
@@ -38,14 +40,19 @@ pub const FINISH: &str = "upgrade --major --finish";
 /// The arguments of the command that returns to the old version.
 pub const UNDO: &str = "upgrade --major --undo";
 
+const ACTION: &str = "cluster/postgresql/upgrade-major";
+
 /// A major upgrade, or its rehearsal.
 pub struct Upgrade {
     rehearsal: Option<RehearsalRequest>,
     phase: UpgradePhase,
+    /// The state of the nodes when this run took the lock.
+    states: UpgradeStates,
+    is_rolled_back: bool,
     /// The cluster, compared with the inventory at the old version. Only an upgrade that has not started has it.
-    old: Option<Box<Observation>>,
+    old: Option<Rc<Observation>>,
     /// The cluster, compared with the inventory as it is.
-    new: Option<Box<Observation>>,
+    new: Option<Rc<Observation>>,
     reports: Vec<Remark>,
     /// The versions, and the part of each node.
     pub roles: Option<MajorUpgrade>,
@@ -59,7 +66,11 @@ impl Workflow for Upgrade {
     type Error = ApplyError;
     type Report = Remark;
 
-    const NAME: &'static str = UPGRADE_WORKFLOW;
+    const KIND: WorkflowKind = WorkflowKind::Upgrade;
+
+    fn command(&self) -> Command {
+        if self.rehearsal.is_some() { Command::RehearseUpgrade } else { Command::MajorUpgrade }
+    }
 
     #[inline]
     fn sections(&self) -> Vec<Section<Self>> {
@@ -79,18 +90,23 @@ impl Workflow for Upgrade {
         }
         let upgrade = Section::Locked {
             hosts: Hosts::All,
-            action: "cluster/postgresql/upgrade-major",
+            action: ACTION,
             question: |upgrade: &Self| {
                 (upgrade.phase == UpgradePhase::NotStarted)
                     .then(|| msg!("To start the upgrade, type the cluster name:"))
             },
             stages: stages![
                 Survey,
-                RollBackEarlierRun,
                 InstallPackages,
                 PrepareNodes,
-                // The point of no return is inside this stage: the first start of the new version.
-                SwitchVersion,
+                DeferSignals,
+                HoldCluster,
+                RequirePgUpgrade,
+                PausePools,
+                UpgradeLeader,
+                UpgradeStandbys,
+                // The point of no return.
+                StartNewVersion,
                 AdoptBackups,
                 AwaitStandbys,
                 UpdateExtensions,
@@ -102,17 +118,17 @@ impl Workflow for Upgrade {
         vec![survey, upgrade]
     }
 
-    fn recording(&self) -> Recording {
-        if self.rehearsal.is_some() {
-            return Recording::None;
-        }
+    fn recording(&self) -> Option<Recording> {
         let resume = if self.phase == UpgradePhase::Completed { FINISH } else { UPGRADE };
-        Recording::Kept {
+        self.rehearsal.is_none().then(|| Recording {
             resume: resume.to_owned(),
             cancel: UNDO.to_owned(),
-            valid_seconds: None,
-            data: serde_json::Value::Null,
-        }
+            ..Recording::default()
+        })
+    }
+
+    fn error_after_undo(&self, cause: ApplyError, undone: Result<(), ApplyError>) -> ApplyError {
+        task::rolled_back(ACTION, msg!("all database nodes"), cause, undone.map(|()| self.is_rolled_back))
     }
 
     async fn is_unfinished(&self, session: &Session<'_>) -> bool {
@@ -135,6 +151,8 @@ impl Upgrade {
         Self {
             rehearsal,
             phase: UpgradePhase::NotStarted,
+            states: UpgradeStates::new(),
+            is_rolled_back: false,
             old: None,
             new: None,
             reports: Vec::new(),

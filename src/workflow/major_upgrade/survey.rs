@@ -27,7 +27,7 @@ impl Stage<Upgrade> for Survey {
             UpgradePhase::Interrupted | UpgradePhase::Switching | UpgradePhase::Completed => {
                 (upgrade.phase, upgrade.roles) = (phase, MajorUpgrade::recorded(&states));
                 if session.fleet.is_locked() {
-                    upgrade.new = Some(observed(session).await?);
+                    (upgrade.new, upgrade.states) = (Some(observed(session).await?.into()), states);
                 }
                 return Ok(());
             }
@@ -67,26 +67,6 @@ async fn check_cluster(
     else {
         return Err(steps::refuse(plan::no_leader()));
     };
-    if context.cluster.site.is_some() && upgrade.rehearsal.is_none() {
-        let text = msg!("a standby site cannot follow a major upgrade");
-        let hint = msg!(
-            "Destroy the standby site, remove `site` from the inventory of the active site, and apply the change there. Then create the standby site again."
-        );
-        return Err(steps::refuse(Finding::down("change.site", "cluster", text).remedy(hint)));
-    }
-    if context.cluster.migrate.is_some() && upgrade.rehearsal.is_none() {
-        let hint = msg!("Run `quorate migrate cutover`, then remove `migrate` from the inventory and apply that.");
-        let text = msg!("the migration is not finished");
-        return Err(steps::refuse(Finding::down("change.migration", "cluster", text).remedy(hint)));
-    }
-    let special = context.cluster.database_nodes().find(|node| node.is_special_replica());
-    if let Some(node) = special.map(|node| &node.name).filter(|_| upgrade.rehearsal.is_none()) {
-        let text = msg!("{node} is a delayed or cascading replica, which cannot follow a major upgrade");
-        let hint = msg!(
-            "With the current version in the inventory, remove `delay` and `replicatefrom`, and apply that. Add them again after the upgrade."
-        );
-        return Err(steps::refuse(Finding::down("change.replica", node, text).remedy(hint)));
-    }
     let mut cluster = context.cluster.clone();
     // That repository has every version. The host's own may have dropped the old one after an upgrade of the operating system.
     (cluster.postgresql.version, cluster.postgresql.packages) = (Some(from), PackageSource::Pgdg);
@@ -116,7 +96,7 @@ async fn check_cluster(
     } else if fleet.is_locked() {
         warn(upgrade, refusals);
     }
-    (upgrade.old, upgrade.new) = (Some(Box::new(old)), Some(Box::new(new)));
+    (upgrade.old, upgrade.new) = (Some(old.into()), Some(new.into()));
     Ok(roles)
 }
 

@@ -1,7 +1,6 @@
 //! The pause: stops the old version, upgrades the files and starts the new version. A failure before that start is rolled back.
-//!
-//! This is one stage, because the pools must stay paused through all of its steps and through a rollback.
 
+use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -12,7 +11,6 @@ use super::steps::{self, UPGRADE_JOB, databases, others, perform, query};
 use super::{Remark, Upgrade};
 use crate::apply::database::{pause, sql};
 use crate::apply::members::client;
-use crate::apply::rollout::activate;
 use crate::apply::run::Run;
 use crate::apply::step::step;
 use crate::apply::{ApplyError, call, pooler};
@@ -20,9 +18,10 @@ use crate::backup::TIME_LIMIT;
 use crate::cluster::NodeName;
 use crate::host::Command;
 use crate::message::{Message, msg};
+use crate::observe::Observation;
 use crate::plan::{self, MajorUpgrade, UpgradePhase};
 use crate::protocol::{UpgradeRole, UpgradeStage, UpgradeStep};
-use crate::workflow::{Session, Stage};
+use crate::workflow::{Cause, Enclosed, Session, Stage, StageKind};
 
 /// Patroni's keys that describe the data of the other version. The dynamic configuration is kept.
 const STALE_KEYS: [&str; 7] = ["status", "sync", "failover", "failsafe", "leader", "history", "initialize"];
@@ -31,80 +30,119 @@ const DOWNLOAD: &str = "cat /var/lib/quorate/upgrade/standby.tar.gz";
 /// The node verifies the checksum in the archive.
 const UPLOAD: &str = "cat >/var/lib/quorate/upgrade/standby.tar.gz";
 
-/// Brings the old version back after a run that was interrupted too early to continue.
-pub(super) struct RollBackEarlierRun;
+impl Upgrade {
+    /// Returns the observation whose programs are running, or were when the pause began.
+    fn observation(&self) -> Option<&Rc<Observation>> {
+        self.old.as_ref().or(self.new.as_ref())
+    }
 
-impl Stage<Upgrade> for RollBackEarlierRun {
-    const NAME: &'static str = "roll-back";
+    fn run<'a>(&'a self, session: &Session<'a>) -> Result<Run<'a>, ApplyError> {
+        session.run_with(self.observation().map(Rc::as_ref))
+    }
+
+    /// Returns whether a node has yet to create the files of the new version.
+    fn lacks_new_files(&self, node: &NodeName) -> bool {
+        let record = self.states.get(node).and_then(|state| state.progress.as_ref());
+        record.is_none_or(|record| record.stage <= UpgradeStage::Stopped)
+    }
+}
+
+/// Keeps Patroni from starting or failing over, and runs the checkpoints that shorten the pause.
+pub(super) struct HoldCluster;
+
+impl Stage<Upgrade> for HoldCluster {
+    const NAME: &'static str = "hold-cluster";
+
+    async fn is_complete(&self, upgrade: &Upgrade, _: &Session<'_>) -> Result<bool, ApplyError> {
+        Ok(upgrade.phase != UpgradePhase::NotStarted)
+    }
+
+    async fn run(&self, upgrade: &mut Upgrade, session: &Session<'_>) -> Result<(), ApplyError> {
+        let (run, leader) = (&upgrade.run(session)?, &upgrade.roles()?.leader);
+        perform(run.events, databases(run.fleet), msg!("keeping Patroni from starting again"), &UpgradeStep::Hold)
+            .await?;
+        Box::pin(pause::pause_with_timer(run, leader)).await?;
+        sql::checkpoint(run, leader).await?;
+        join_all(others(run.fleet, leader).map(|host| sql::checkpoint(run, &host.name))).await.into_iter().collect()
+    }
+
+    /// The nodes know whether a failed start of the new version has opened their files, and the rollback asks them.
+    async fn undo(&self, upgrade: &mut Upgrade, session: &Session<'_>, _: Cause) -> Result<(), ApplyError> {
+        upgrade.is_rolled_back = Box::pin(roll_back(&upgrade.run(session)?)).await?;
+        Ok(())
+    }
+}
+
+/// Fails if an earlier run was interrupted too early to continue, so that the old version returns.
+pub(super) struct RequirePgUpgrade;
+
+impl Stage<Upgrade> for RequirePgUpgrade {
+    const NAME: &'static str = "require-pg-upgrade";
+    const KIND: StageKind = StageKind::Check;
 
     async fn is_complete(&self, upgrade: &Upgrade, _: &Session<'_>) -> Result<bool, ApplyError> {
         Ok(upgrade.phase != UpgradePhase::Interrupted)
     }
 
-    async fn run(&self, upgrade: &mut Upgrade, session: &Session<'_>) -> Result<(), ApplyError> {
-        let run = session.run_with(upgrade.new.as_deref())?;
+    async fn run(&self, _: &mut Upgrade, _: &Session<'_>) -> Result<(), ApplyError> {
         let problem = msg!("an earlier run was interrupted before pg_upgrade had finished");
-        let interrupted = async { Err(ApplyError::ServiceDefect { problem, hint: Message::default() }) };
-        activate::activating(&run, or_roll_back(&run, interrupted)).await
+        Err(ApplyError::ServiceDefect { problem, hint: Message::default() })
     }
 }
 
-pub(super) struct SwitchVersion;
+/// Lets pooled clients wait until the new version has started, or the old one has returned.
+pub(super) struct PausePools;
 
-impl Stage<Upgrade> for SwitchVersion {
-    const NAME: &'static str = "switch-version";
+impl Stage<Upgrade> for PausePools {
+    const NAME: &'static str = "pause-pools";
+    const KIND: StageKind = StageKind::Enclosing;
 
     async fn is_complete(&self, upgrade: &Upgrade, _: &Session<'_>) -> Result<bool, ApplyError> {
-        Ok(upgrade.phase == UpgradePhase::Completed)
+        Ok(upgrade.phase != UpgradePhase::NotStarted)
     }
 
     async fn run(&self, upgrade: &mut Upgrade, session: &Session<'_>) -> Result<(), ApplyError> {
-        let (roles, mut result) = (upgrade.roles()?, (None, true));
-        let run = &session.run_with(upgrade.old.as_deref().or(upgrade.new.as_deref()))?;
-        let work = async {
-            result = match upgrade.phase {
-                UpgradePhase::NotStarted => {
-                    Box::pin(switch(run, roles)).await.map(|(pause, is_safe)| (Some(pause), is_safe))?
-                }
-                _ => (None, Box::pin(continue_switch(run, roles)).await?),
-            };
+        Box::pin(pooler::prepare_pause(&upgrade.run(session)?, &upgrade.roles()?.leader)).await
+    }
+
+    async fn enclose(
+        &self,
+        upgrade: &mut Upgrade,
+        session: &Session<'_>,
+        stages: &dyn Enclosed<Upgrade>,
+    ) -> Result<(), ApplyError> {
+        let (observation, leader) = (upgrade.observation().cloned(), upgrade.roles()?.leader.clone());
+        let run = &session.run_with(observation.as_deref())?;
+        let paused = async {
+            let started = Instant::now();
+            Box::pin(pooler::pause(run, &leader)).await?.during(stages.run(upgrade)).await?;
+            upgrade.pause = Some(started.elapsed());
             Ok(())
         };
-        activate::activating(run, or_roll_back(run, work)).await?;
-        let (pause, has_standbys) = result;
-        upgrade.pause = pause;
-        if !has_standbys {
-            upgrade
-                .reports
-                .push(Remark::Warning(msg!("writes have resumed before the leader had a synchronous standby")));
-        }
-        Ok(())
+        pooler::pause_reads(run).await?.during(Box::pin(paused)).await
     }
 }
 
-/// Returns the duration of the pause, and whether the leader had its synchronous standbys at the end of it.
-async fn switch(run: &Run<'_>, roles: &MajorUpgrade) -> Result<(Duration, bool), ApplyError> {
-    let leader = &roles.leader;
-    perform(run.events, databases(run.fleet), msg!("keeping Patroni from starting again"), &UpgradeStep::Hold).await?;
-    Box::pin(pause::pause_with_timer(run, leader)).await?;
-    sql::checkpoint(run, leader).await?;
-    join_all(others(run.fleet, leader).map(|host| sql::checkpoint(run, &host.name)))
-        .await
-        .into_iter()
-        .collect::<Result<(), _>>()?;
-    Box::pin(pooler::prepare_pause(run, leader)).await?;
-    let reads = pooler::pause_reads(run).await?;
-    let paused = async {
-        let started = Instant::now();
-        let writes = Box::pin(pooler::pause(run, leader)).await?;
-        let upgrade = async {
-            stop_and_upgrade(run, leader).await?;
-            start(run, roles, true).await
-        };
-        let has_standbys = writes.during(or_roll_back(run, upgrade)).await?;
-        Ok((started.elapsed(), has_standbys))
-    };
-    reads.during(Box::pin(paused)).await
+/// Stops all servers and runs `pg_upgrade`, or waits for the job of an earlier run.
+pub(super) struct UpgradeLeader;
+
+impl Stage<Upgrade> for UpgradeLeader {
+    const NAME: &'static str = "upgrade-leader";
+
+    async fn is_complete(&self, upgrade: &Upgrade, _: &Session<'_>) -> Result<bool, ApplyError> {
+        Ok(plan::has_started(&upgrade.states))
+    }
+
+    async fn run(&self, upgrade: &mut Upgrade, session: &Session<'_>) -> Result<(), ApplyError> {
+        let (run, leader) = (&upgrade.run(session)?, &upgrade.roles()?.leader);
+        if upgrade.phase == UpgradePhase::NotStarted {
+            return stop_and_upgrade(run, leader).await;
+        }
+        if upgrade.lacks_new_files(leader) {
+            run_pg_upgrade(run, leader).await?;
+        }
+        delete_stale_keys(run).await
+    }
 }
 
 /// The standbys stop while `pg_upgrade` runs. Its own servers accept no connection, so the standbys get no further WAL.
@@ -124,25 +162,40 @@ async fn run_pg_upgrade(run: &Run<'_>, leader: &NodeName) -> Result<(), ApplyErr
         .await
 }
 
-async fn continue_switch(run: &Run<'_>, roles: &MajorUpgrade) -> Result<bool, ApplyError> {
-    let states = steps::read_all(run.fleet).await?;
-    let is_stopped = |name: &NodeName| {
-        states
-            .get(name)
-            .and_then(|state| state.progress.as_ref())
-            .is_some_and(|record| record.stage == UpgradeStage::Stopped)
-    };
-    if is_stopped(&roles.leader) {
-        run_pg_upgrade(run, &roles.leader).await?;
+/// Builds the new cluster on the standbys, and starts Patroni with the new version on all upgraded nodes.
+pub(super) struct UpgradeStandbys;
+
+impl Stage<Upgrade> for UpgradeStandbys {
+    const NAME: &'static str = "upgrade-standbys";
+
+    async fn run(&self, upgrade: &mut Upgrade, session: &Session<'_>) -> Result<(), ApplyError> {
+        let roles = upgrade.roles()?;
+        let needs_files = roles.standbys.iter().any(|node| upgrade.lacks_new_files(node));
+        Box::pin(link_and_swap(&upgrade.run(session)?, roles, needs_files)).await
     }
-    if !plan::has_started(&states) {
-        delete_stale_keys(run).await?;
-    }
-    start(run, roles, roles.standbys.iter().any(is_stopped)).await
 }
 
-/// Upgrades the standbys, and starts the new version. Returns whether the leader has its synchronous standbys.
-async fn start(run: &Run<'_>, roles: &MajorUpgrade, needs_files: bool) -> Result<bool, ApplyError> {
+/// Starts the new version, which changes the files that it shares with the old one.
+pub(super) struct StartNewVersion;
+
+impl Stage<Upgrade> for StartNewVersion {
+    const NAME: &'static str = "start-new-version";
+    const KIND: StageKind = StageKind::PointOfNoReturn;
+
+    async fn is_complete(&self, upgrade: &Upgrade, _: &Session<'_>) -> Result<bool, ApplyError> {
+        Ok(upgrade.phase == UpgradePhase::Completed)
+    }
+
+    async fn run(&self, upgrade: &mut Upgrade, session: &Session<'_>) -> Result<(), ApplyError> {
+        if !lead(&upgrade.run(session)?, &upgrade.roles()?.leader, true).await? {
+            let warning = msg!("writes have resumed before the leader had a synchronous standby");
+            upgrade.reports.push(Remark::Warning(warning));
+        }
+        Ok(())
+    }
+}
+
+async fn link_and_swap(run: &Run<'_>, roles: &MajorUpgrade, needs_files: bool) -> Result<(), ApplyError> {
     let (events, leader, major) = (run.events, run.host(&roles.leader)?, roles.to);
     let swap = async |host| {
         perform(events, [host], msg!("starting Patroni with PostgreSQL {major}"), &UpgradeStep::Swap).await
@@ -164,8 +217,7 @@ async fn start(run: &Run<'_>, roles: &MajorUpgrade, needs_files: bool) -> Result
     };
     let (swapped, upgraded, reconnected) =
         tokio::join!(Box::pin(swap(leader)), Box::pin(standbys), Box::pin(pooler::reconnect(run)));
-    swapped.and(upgraded).and(reconnected)?;
-    lead(run, &roles.leader, true).await
+    swapped.and(upgraded).and(reconnected)
 }
 
 /// Starts PostgreSQL on a node whose Patroni is running, and routes HAProxy to it. Returns whether it has its synchronous standbys.
@@ -183,21 +235,6 @@ pub(super) async fn delete_stale_keys(run: &Run<'_>) -> Result<(), ApplyError> {
         run.context.cluster.database_nodes().map(|node| format!("members/{}", node.name)).collect();
     let keys: Vec<&str> = STALE_KEYS.into_iter().chain(members.iter().map(String::as_str)).collect();
     client::delete_keys(run, &client::voter(run, None)?.name, &keys).await
-}
-
-/// Runs `work`, and returns to the old version if it fails before the new one has started.
-async fn or_roll_back<T>(run: &Run<'_>, work: impl Future<Output = Result<T, ApplyError>>) -> Result<T, ApplyError> {
-    let cause = match Box::pin(work).await {
-        Err(error @ (ApplyError::RolledBack { .. } | ApplyError::RollbackFailed { .. })) => return Err(error),
-        Err(error) => Box::new(error),
-        done => return done,
-    };
-    let (action, place) = ("cluster/postgresql/upgrade-major".to_owned(), msg!("all database nodes"));
-    Err(match Box::pin(roll_back(run)).await {
-        Ok(true) => ApplyError::RolledBack { action, place, cause },
-        Ok(false) => *cause,
-        Err(again) => ApplyError::RollbackFailed { action, place, cause, again: Box::new(again) },
-    })
 }
 
 /// Starts the old version on each node's own files. Returns false, and changes nothing, if the new version has started.

@@ -4,15 +4,16 @@
 
 use super::finish::COPY_SECONDS;
 use super::steps::{self, databases, others, perform};
-use super::{FINISH, Remark, afterwards, prepare, survey, switch};
+use super::{FINISH, Remark, UNDO, afterwards, prepare, survey, switch};
 use crate::apply::rollout::activate;
 use crate::apply::run::Run;
 use crate::apply::wait::health;
 use crate::apply::{ApplyError, pooler};
 use crate::cluster::NodeName;
-use crate::health::{Finding, UPGRADE_WORKFLOW};
+use crate::health::{Finding, WorkflowKind};
 use crate::message::{ToMessage, msg};
 use crate::observe::Observation;
+use crate::plan::admission::Command;
 use crate::plan::{self, UpgradePhase};
 use crate::protocol::{UpgradeRole, UpgradeStage, UpgradeStep};
 use crate::workflow::stage::stages;
@@ -34,7 +35,7 @@ impl Workflow for UndoUpgrade {
     type Error = ApplyError;
     type Report = Remark;
 
-    const NAME: &'static str = UPGRADE_WORKFLOW;
+    const KIND: WorkflowKind = WorkflowKind::Upgrade;
 
     #[inline]
     fn sections(&self) -> Vec<Section<Self>> {
@@ -47,8 +48,13 @@ impl Workflow for UndoUpgrade {
         vec![Section::Unlocked(Hosts::All, stages![FindWayBack]), undo]
     }
 
-    fn recording(&self) -> Recording {
-        Recording::Deleted
+    fn command(&self) -> Command {
+        Command::UndoUpgrade
+    }
+
+    /// Once it has begun, only this command restores writes.
+    fn recording(&self) -> Option<Recording> {
+        Some(Recording { resume: UNDO.to_owned(), ..Recording::default() })
     }
 
     fn take_reports(&mut self) -> Vec<Remark> {

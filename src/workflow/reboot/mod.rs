@@ -14,7 +14,9 @@ use super::stage::stages;
 use super::{Hosts, Recording, Section, Session, Stages, Workflow};
 use crate::apply::ApplyError;
 use crate::cluster::NodeName;
-use crate::health::REBOOT_VALID_SECONDS;
+use crate::health::{REBOOT_VALID_SECONDS, WorkflowKind};
+use crate::plan::admission::Command;
+
 use crate::plan::{self, Action, ActionKind, Operation, RebootRequest};
 
 /// A rolling reboot. It has no point of no return: it can be canceled between any two hosts.
@@ -32,7 +34,11 @@ impl Workflow for Reboot {
     type Error = ApplyError;
     type Report = ();
 
-    const NAME: &'static str = "reboot";
+    const KIND: WorkflowKind = WorkflowKind::Reboot;
+
+    fn command(&self) -> Command {
+        Command::Reboot
+    }
 
     #[inline]
     fn sections(&self) -> Vec<Section<Self>> {
@@ -48,13 +54,13 @@ impl Workflow for Reboot {
         ]
     }
 
-    fn recording(&self) -> Recording {
-        Recording::Kept {
+    fn recording(&self) -> Option<Recording> {
+        Some(Recording {
             resume: self.words.clone(),
             cancel: "reboot --cancel".to_owned(),
             valid_seconds: Some(REBOOT_VALID_SECONDS),
             data: serde_json::json!(self.progress),
-        }
+        })
     }
 
     async fn is_unfinished(&self, _: &Session<'_>) -> bool {
@@ -106,7 +112,7 @@ impl Workflow for CancelReboot {
     type Error = ApplyError;
     type Report = ();
 
-    const NAME: &'static str = Reboot::NAME;
+    const KIND: WorkflowKind = WorkflowKind::Reboot;
 
     #[inline]
     fn sections(&self) -> Vec<Section<Self>> {
@@ -115,7 +121,7 @@ impl Workflow for CancelReboot {
         vec![Section::Locked { hosts, action, question: |_| None, stages: stages![progress::FindRecord] }]
     }
 
-    fn recording(&self) -> Recording {
-        Recording::Deleted
+    fn command(&self) -> Command {
+        Command::CancelReboot
     }
 }

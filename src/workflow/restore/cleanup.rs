@@ -7,17 +7,19 @@ use futures_util::future::join_all;
 use super::choice::claim;
 use super::steps::{self, FORGETTING, Node};
 use super::target::Target;
-use super::{Restore, copy, in_place, job};
+use super::{copy, in_place, job};
 use crate::backup::set_aside::{self, Listing};
 use crate::backup::{BackupError, Task};
 use crate::cluster::{Cluster, NodeName, NodeRole};
 use crate::health::SetAsideKind::{BeforeRestore, RestoredCopy};
+use crate::health::WorkflowKind;
 use crate::host::{Fleet, Host};
 use crate::message::{Phrase, msg};
 use crate::observe::Events;
+use crate::plan::admission::Command;
 use crate::protocol::{RestorePurpose, RestoreStep};
 use crate::workflow::stage::stages;
-use crate::workflow::{Hosts, Recording, Section, Session, Stage, Workflow};
+use crate::workflow::{Hosts, Section, Session, Stage, Workflow};
 
 /// The work that [`CancelRestore`] has ended.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -42,7 +44,7 @@ impl Workflow for CancelRestore {
     type Error = BackupError;
     type Report = ();
 
-    const NAME: &'static str = Restore::NAME;
+    const KIND: WorkflowKind = WorkflowKind::Restore;
 
     #[inline]
     fn sections(&self) -> Vec<Section<Self>> {
@@ -54,8 +56,8 @@ impl Workflow for CancelRestore {
         }]
     }
 
-    fn recording(&self) -> Recording {
-        Recording::Deleted
+    fn command(&self) -> Command {
+        Command::CancelRestore
     }
 }
 
@@ -146,7 +148,7 @@ impl Workflow for ForgetRestore {
     type Error = BackupError;
     type Report = ();
 
-    const NAME: &'static str = Restore::NAME;
+    const KIND: WorkflowKind = WorkflowKind::Restore;
 
     #[inline]
     fn sections(&self) -> Vec<Section<Self>> {
@@ -160,8 +162,8 @@ impl Workflow for ForgetRestore {
         }]
     }
 
-    fn recording(&self) -> Recording {
-        Recording::Deleted
+    fn command(&self) -> Command {
+        Command::ForgetRestore
     }
 }
 

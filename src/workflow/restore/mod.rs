@@ -34,8 +34,10 @@ use super::stage::stages;
 use super::{Hosts, Recording, Section, Session, Workflow, WorkflowError};
 use crate::apply::ApplyError;
 use crate::backup::{BackupError, Task};
+use crate::health::WorkflowKind;
 use crate::message::{Message, ToMessage, msg};
 use crate::plan::Operation;
+use crate::plan::admission::Command;
 pub use crate::protocol::RestorePurpose;
 use crate::protocol::Verified;
 
@@ -83,7 +85,16 @@ impl Workflow for Restore {
     type Error = BackupError;
     type Report = RestoreReport;
 
-    const NAME: &'static str = "restore";
+    const KIND: WorkflowKind = WorkflowKind::Restore;
+    const IS_REPEATABLE: bool = false;
+
+    fn command(&self) -> Command {
+        match self.request.purpose {
+            RestorePurpose::Replace => Command::Restore,
+            RestorePurpose::InPlace => Command::RestoreInPlace,
+            RestorePurpose::Rehearsal | RestorePurpose::Scheduled => Command::RehearseRestore,
+        }
+    }
 
     #[inline]
     fn sections(&self) -> Vec<Section<Self>> {
@@ -133,13 +144,10 @@ impl Workflow for Restore {
         }
     }
 
-    fn recording(&self) -> Recording {
-        if self.is_rehearsal() {
-            return Recording::None;
-        }
-        // The node that has the copy stores the stage of its recovery.
-        let data = serde_json::Value::Null;
-        Recording::Kept { resume: self.words.clone(), cancel: "restore --cancel".to_owned(), valid_seconds: None, data }
+    /// The node that has the copy stores the stage of its recovery, so the record has no data.
+    fn recording(&self) -> Option<Recording> {
+        let (resume, cancel) = (self.words.clone(), "restore --cancel".to_owned());
+        (!self.is_rehearsal()).then(|| Recording { resume, cancel, ..Recording::default() })
     }
 
     async fn is_unfinished(&self, session: &Session<'_>) -> bool {

@@ -1,12 +1,14 @@
 //! `quorate site`: the three commands that change which site is active. design/sites.md explains the method.
 //!
 //! They connect to the hosts of both sites, so the lock, the history and the record cover both. The role of a site is in Patroni's
-//! dynamic configuration, from which each command finds out where to continue.
+//! dynamic configuration, which shows the stages that are complete.
 
+mod demotion;
 mod promote;
 mod rejoin;
 mod switchover;
 
+use std::rc::Rc;
 use std::time::Duration;
 
 pub use promote::PromoteSite;
@@ -14,6 +16,7 @@ pub use rejoin::RejoinSite;
 pub use switchover::SiteSwitchover;
 
 use super::Session;
+use super::session::out_of_order;
 use super::task::{self, Task};
 use crate::apply::run::Run;
 use crate::apply::wait::{health, site};
@@ -26,9 +29,6 @@ use crate::message::{Message, msg};
 use crate::observe::{Events, Observation, ObserveError, RunContext, VipWrite, observe};
 use crate::plan;
 use crate::protocol::{LocalPatroni, SiteStep, TaskRequest};
-
-/// The name in the record. A promotion and a rejoin end an interrupted switchover.
-const NAME: &str = "site";
 
 /// After this time, HAProxy's own health checks find the new primary.
 const ROUTING_LIMIT: Duration = Duration::from_secs(5);
@@ -44,14 +44,24 @@ pub(super) struct Site<'a> {
     pub(super) context: RunContext<'a>,
     pub(super) fleet: Fleet,
     pub(super) events: &'a Events,
-    pub(super) observation: Box<Observation>,
+    pub(super) observation: Rc<Observation>,
 }
 
 impl<'a> Site<'a> {
     pub(super) async fn observe(session: &Session<'a>, cluster: &'a Cluster) -> Result<Self, ApplyError> {
         let (context, fleet) = (RunContext { cluster, ..*session.context()? }, session.fleet.part(cluster));
-        let observation = Box::new(Box::pin(observe(&context, &fleet, session.events, VipWrite::Untested)).await?);
+        let observation = Rc::new(Box::pin(observe(&context, &fleet, session.events, VipWrite::Untested)).await?);
         Ok(Self { context, fleet, events: session.events, observation })
+    }
+
+    /// Returns the site as an earlier stage has observed it.
+    pub(super) fn observed(
+        session: &Session<'a>,
+        cluster: &'a Cluster,
+        observation: Option<&Rc<Observation>>,
+    ) -> Result<Self, ApplyError> {
+        let (context, fleet) = (RunContext { cluster, ..*session.context()? }, session.fleet.part(cluster));
+        Ok(Self { context, fleet, events: session.events, observation: observation.cloned().ok_or_else(out_of_order)? })
     }
 
     pub(super) fn run(&self) -> Run<'_> {

@@ -1,18 +1,21 @@
 //! `quorate site promote`: makes the standby site active after the loss of the other one.
 
+use std::rc::Rc;
+
 use futures_util::future::join_all;
 
-use super::{NAME, Site};
+use super::Site;
 use crate::apply::ApplyError;
-use crate::apply::rollout::activate;
 use crate::apply::wait::health;
 use crate::cluster::{Cluster, NodeRole};
 use crate::component::patroni;
-use crate::health::{Finding, Level, SiteRole};
+use crate::health::{Finding, Level, SiteRole, WorkflowKind};
 use crate::message::{Message, msg};
+use crate::observe::Observation;
+use crate::plan::admission::Command;
 use crate::plan::site::{promotion_refusal, promotion_time};
 use crate::protocol::SiteStep;
-use crate::workflow::stage::stages;
+use crate::workflow::stage::{DeferSignals, stages};
 use crate::workflow::{Hosts, Recording, Remark, Section, Session, Stage, StageKind, Workflow, task};
 
 /// A promotion of the standby site.
@@ -22,6 +25,8 @@ pub struct PromoteSite {
     accepts_unreachable: bool,
     /// The database nodes of the other site that the user was told about, because they cannot be stopped.
     unreachable: Vec<String>,
+    /// The site, as observed under the lock.
+    observation: Option<Rc<Observation>>,
     remarks: Vec<Remark>,
     /// Whether the site was a standby or fenced when the command began.
     pub was_standby: bool,
@@ -34,8 +39,8 @@ pub struct PromoteSite {
 impl PromoteSite {
     /// Creates the promotion of `site`.
     pub fn new(site: Cluster, accepts_unreachable: bool) -> Self {
-        let (unreachable, remarks, findings) = (Vec::new(), Vec::new(), Vec::new());
-        Self { site, accepts_unreachable, unreachable, remarks, was_standby: false, last_commit: None, findings }
+        let (unreachable, observation, remarks, was_standby, last_commit, findings) = Default::default();
+        Self { site, accepts_unreachable, unreachable, observation, remarks, was_standby, last_commit, findings }
     }
 
     /// Returns the database nodes of the other site that are not connected. Without its inventory, that is the whole site.
@@ -43,6 +48,10 @@ impl PromoteSite {
         let missing = self.site.remote_database_nodes().filter(|node| session.fleet.host(&node.name).is_none());
         let whole_site = self.site.other_site().is_none().then(|| self.site.other_site_name());
         missing.map(|node| node.name.to_string()).chain(whole_site).collect()
+    }
+
+    fn observed<'a>(&'a self, session: &Session<'a>) -> Result<Site<'a>, ApplyError> {
+        Site::observed(session, &self.site, self.observation.as_ref())
     }
 
     async fn observe<'a>(&'a self, session: &Session<'a>) -> Result<Site<'a>, ApplyError> {
@@ -56,7 +65,15 @@ impl Workflow for PromoteSite {
     type Error = ApplyError;
     type Report = Remark;
 
-    const NAME: &'static str = NAME;
+    const KIND: WorkflowKind = WorkflowKind::Promotion;
+
+    fn command(&self) -> Command {
+        Command::SitePromote
+    }
+
+    fn site(&self) -> Option<&Cluster> {
+        Some(&self.site)
+    }
 
     #[inline]
     fn sections(&self) -> Vec<Section<Self>> {
@@ -70,14 +87,20 @@ impl Workflow for PromoteSite {
                     Some(msg!("To confirm that these hosts are off and to promote the site, type the cluster name:"))
                 }
             },
-            stages: stages![FenceAndPromote, AwaitSite],
+            stages: stages![
+                CheckAgain,
+                DeferSignals,
+                FenceOtherSite,
+                // The point of no return.
+                Promote,
+                AwaitSite,
+            ],
         };
         vec![Section::Unlocked(Hosts::Reachable, stages![Survey]), promote]
     }
 
-    /// No other unfinished workflow may prevent a promotion, and a repeated command needs no record.
-    fn recording(&self) -> Recording {
-        Recording::Deleted
+    fn recording(&self) -> Option<Recording> {
+        Some(Recording { resume: format!("site promote {}", self.site.site_name()), ..Recording::default() })
     }
 
     fn take_reports(&mut self) -> Vec<Remark> {
@@ -128,42 +151,60 @@ impl Stage<PromoteSite> for Survey {
     }
 }
 
-struct FenceAndPromote;
+/// Fails if the promotion would now have other effects than the user has confirmed.
+struct CheckAgain;
 
-impl Stage<PromoteSite> for FenceAndPromote {
-    const NAME: &'static str = "promote";
+impl Stage<PromoteSite> for CheckAgain {
+    const NAME: &'static str = "check-again";
+    const KIND: StageKind = StageKind::Check;
 
     async fn run(&self, promotion: &mut PromoteSite, session: &Session<'_>) -> Result<(), ApplyError> {
         let site = Box::pin(promotion.observe(session)).await?;
-        let (own, run) = (&site.sites()?.own, &site.run());
-        if own.has_primary {
-            return Ok(());
-        }
-        let is_standby = !own.is(SiteRole::Active);
         let is_confirmed = promotion.was_standby
             && promotion.unreachable(session).iter().all(|node| promotion.unreachable.contains(node));
-        if is_standby && !is_confirmed {
+        if !site.sites()?.own.is(SiteRole::Active) && !is_confirmed {
             return Err(ApplyError::changed_since_planning());
         }
-        let work = async {
-            let others = session
-                .fleet
-                .with_role(NodeRole::Database)
-                .filter(|host| is_standby && site.fleet.host(&host.name).is_none());
-            task::perform(
-                session.events,
-                others,
-                msg!("stopping Patroni and PostgreSQL until the site rejoins"),
-                &SiteStep::Fence,
-            )
-            .await?;
-            if own.is(SiteRole::Fenced) {
-                Box::pin(reactivate(&site)).await
-            } else {
-                Box::pin(site.promote(run, true)).await
-            }
-        };
-        activate::activating(run, work).await
+        promotion.observation = Some(site.observation);
+        Ok(())
+    }
+}
+
+struct FenceOtherSite;
+
+impl Stage<PromoteSite> for FenceOtherSite {
+    const NAME: &'static str = "fence";
+
+    /// The site is configured as active only after this stage.
+    async fn is_complete(&self, promotion: &PromoteSite, session: &Session<'_>) -> Result<bool, ApplyError> {
+        Ok(promotion.observed(session)?.sites()?.own.is(SiteRole::Active))
+    }
+
+    async fn run(&self, promotion: &mut PromoteSite, session: &Session<'_>) -> Result<(), ApplyError> {
+        let others =
+            session.fleet.with_role(NodeRole::Database).filter(|host| promotion.site.node(&host.name).is_none());
+        let title = msg!("stopping Patroni and PostgreSQL until the site rejoins");
+        task::perform(session.events, others, title, &SiteStep::Fence).await
+    }
+}
+
+struct Promote;
+
+impl Stage<PromoteSite> for Promote {
+    const NAME: &'static str = "promote";
+    const KIND: StageKind = StageKind::PointOfNoReturn;
+
+    async fn is_complete(&self, promotion: &PromoteSite, session: &Session<'_>) -> Result<bool, ApplyError> {
+        Ok(promotion.observed(session)?.sites()?.own.has_primary)
+    }
+
+    async fn run(&self, promotion: &mut PromoteSite, session: &Session<'_>) -> Result<(), ApplyError> {
+        let site = promotion.observed(session)?;
+        if site.sites()?.own.is(SiteRole::Fenced) {
+            Box::pin(reactivate(&site)).await
+        } else {
+            Box::pin(site.promote(&site.run(), true)).await
+        }
     }
 }
 

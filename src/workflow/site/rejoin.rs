@@ -2,13 +2,14 @@
 
 use futures_util::future::join_all;
 
-use super::{NAME, Site, require_all_hosts};
+use super::{Site, require_all_hosts};
 use crate::apply::ApplyError;
 use crate::apply::members::client;
 use crate::cluster::{Cluster, Endpoint, NodeName, NodeRole};
 use crate::component::patroni;
-use crate::health::{Finding, SiteRole, Sites};
+use crate::health::{Finding, SiteRole, Sites, WorkflowKind};
 use crate::message::msg;
+use crate::plan::admission::Command;
 use crate::plan::site::{is_following, rejoin_refusal};
 use crate::protocol::{SiteStep, StoppedData};
 use crate::workflow::session::out_of_order;
@@ -21,6 +22,8 @@ const STALE_KEYS: [&str; 6] = ["status", "sync", "failover", "failsafe", "leader
 /// The return of a site as the standby.
 pub struct RejoinSite {
     site: Cluster,
+    /// The arguments of the command.
+    words: String,
     keeps_data: bool,
     /// Both sites before any change. It is `None` if the site already follows the other one.
     sites: Option<Sites>,
@@ -33,8 +36,9 @@ pub struct RejoinSite {
 
 impl RejoinSite {
     /// Creates the workflow for `site`. Without `keeps_data`, the commits that only this site has are discarded.
-    pub const fn new(site: Cluster, keeps_data: bool) -> Self {
-        Self { site, keeps_data, sites: None, remarks: Vec::new(), kept: None, findings: Vec::new() }
+    pub fn new(site: Cluster, keeps_data: bool) -> Self {
+        let words = format!("site rejoin {}{}", site.site_name(), if keeps_data { "" } else { " --discard" });
+        Self { site, words, keeps_data, sites: None, remarks: Vec::new(), kept: None, findings: Vec::new() }
     }
 
     /// Returns whether the site had to be changed.
@@ -57,7 +61,11 @@ impl Workflow for RejoinSite {
     type Error = ApplyError;
     type Report = Remark;
 
-    const NAME: &'static str = NAME;
+    const KIND: WorkflowKind = WorkflowKind::Rejoin;
+
+    fn command(&self) -> Command {
+        Command::SiteRejoin
+    }
 
     #[inline]
     fn sections(&self) -> Vec<Section<Self>> {
@@ -67,14 +75,20 @@ impl Workflow for RejoinSite {
             question: |rejoin: &Self| {
                 rejoin.was_needed().then(|| msg!("To make the site the standby, type the cluster name:"))
             },
-            stages: stages![Fence, KeepData, Follow, AwaitStreaming],
+            stages: stages![
+                CheckAgain,
+                Fence,
+                KeepData,
+                // The point of no return.
+                Follow,
+                AwaitStreaming,
+            ],
         };
         vec![Section::Unlocked(Hosts::Reachable, stages![Survey]), rejoin]
     }
 
-    /// The site stays fenced until its last stages, and `status` names this command meanwhile.
-    fn recording(&self) -> Recording {
-        Recording::Deleted
+    fn recording(&self) -> Option<Recording> {
+        Some(Recording { resume: self.words.clone(), ..Recording::default() })
     }
 
     fn take_reports(&mut self) -> Vec<Remark> {
@@ -105,10 +119,12 @@ impl Stage<RejoinSite> for Survey {
     }
 }
 
-struct Fence;
+/// Fails if the site's role has changed since the confirmation.
+struct CheckAgain;
 
-impl Stage<RejoinSite> for Fence {
-    const NAME: &'static str = "fence";
+impl Stage<RejoinSite> for CheckAgain {
+    const NAME: &'static str = "check-again";
+    const KIND: StageKind = StageKind::Check;
 
     async fn is_complete(&self, rejoin: &RejoinSite, _: &Session<'_>) -> Result<bool, ApplyError> {
         Ok(!rejoin.was_needed())
@@ -119,6 +135,16 @@ impl Stage<RejoinSite> for Fence {
         if role(Box::pin(rejoin.check(session)).await?.as_ref()) != role(rejoin.sites.as_ref()) {
             return Err(ApplyError::changed_since_planning());
         }
+        Ok(())
+    }
+}
+
+struct Fence;
+
+impl Stage<RejoinSite> for Fence {
+    const NAME: &'static str = "fence";
+
+    async fn run(&self, _: &mut RejoinSite, session: &Session<'_>) -> Result<(), ApplyError> {
         let title = msg!("stopping Patroni and PostgreSQL until the site rejoins");
         task::perform(session.events, session.fleet.with_role(NodeRole::Database), title, &SiteStep::Fence).await
     }
@@ -130,7 +156,7 @@ impl Stage<RejoinSite> for KeepData {
     const NAME: &'static str = "keep-data";
 
     async fn is_complete(&self, rejoin: &RejoinSite, _: &Session<'_>) -> Result<bool, ApplyError> {
-        Ok(!rejoin.was_needed() || !rejoin.keeps_data)
+        Ok(!rejoin.keeps_data)
     }
 
     async fn run(&self, rejoin: &mut RejoinSite, session: &Session<'_>) -> Result<(), ApplyError> {
@@ -156,10 +182,12 @@ impl Stage<RejoinSite> for KeepData {
     }
 }
 
+/// Starts the site as a standby. Patroni then rewinds its nodes, which discards the commits that only they have.
 struct Follow;
 
 impl Stage<RejoinSite> for Follow {
     const NAME: &'static str = "follow";
+    const KIND: StageKind = StageKind::PointOfNoReturn;
 
     async fn is_complete(&self, rejoin: &RejoinSite, _: &Session<'_>) -> Result<bool, ApplyError> {
         Ok(!rejoin.was_needed())

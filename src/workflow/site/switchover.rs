@@ -1,28 +1,28 @@
 //! `quorate site switchover`. The target is promoted only after it has replayed the last WAL of the demoted site.
 
+use std::rc::Rc;
 use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::{NAME, Site, require_all_hosts};
+use super::demotion::{demote, end_of_wal};
+use super::{Site, require_all_hosts};
 use crate::apply::database::switchover::{CHECK_TIMELINES, UNMARK};
 use crate::apply::database::{backlog, sql};
-use crate::apply::rollout::activate;
 use crate::apply::run::Run;
-use crate::apply::step::{step, waiting_for};
-use crate::apply::wait::{health, state};
+use crate::apply::step::step;
+use crate::apply::wait::health;
 use crate::apply::{ApplyError, pooler};
 use crate::cluster::Cluster;
-use crate::component::patroni;
-use crate::health::{Finding, Sites};
+use crate::health::{Finding, Sites, WorkflowKind};
 use crate::host::Command;
 use crate::message::{Message, msg};
-use crate::observe::RunContext;
-use crate::observe::probe::{self, Depth};
-use crate::plan::site::{self as decide, SwitchoverStart};
+use crate::observe::Observation;
+use crate::plan::admission;
+use crate::plan::site as decide;
 use crate::protocol::SiteStep;
-use crate::workflow::stage::stages;
-use crate::workflow::{Hosts, Recording, Remark, Section, Session, Stage, StageKind, Workflow, task};
+use crate::workflow::stage::{DeferSignals, stages};
+use crate::workflow::{Cause, Enclosed, Hosts, Recording, Remark, Section, Session, Stage, StageKind, Workflow, task};
 
 const ACTION: &str = "cluster/site/switchover";
 
@@ -31,7 +31,9 @@ pub struct SiteSwitchover {
     /// The site that becomes active.
     target: Cluster,
     source: Cluster,
-    start: Option<SwitchoverStart>,
+    /// The source and the target, as the last survey has observed them.
+    observations: Option<(Rc<Observation>, Rc<Observation>)>,
+    progress: Progress,
     remarks: Vec<Remark>,
     /// Whether this run has promoted the target.
     pub has_promoted: bool,
@@ -41,18 +43,21 @@ pub struct SiteSwitchover {
     pub findings: Vec<Finding>,
 }
 
+/// What a run knows about the source.
+#[derive(Default)]
+struct Progress {
+    /// Whether it was configured as the active site at the last survey.
+    was_active: bool,
+    /// The position that the target must reach.
+    end_of_wal: Option<u64>,
+    is_active_again: bool,
+}
+
 impl SiteSwitchover {
     /// Creates the switchover from `source` to `target`.
-    pub const fn new(source: Cluster, target: Cluster) -> Self {
-        Self {
-            target,
-            source,
-            start: None,
-            remarks: Vec::new(),
-            has_promoted: false,
-            pause: None,
-            findings: Vec::new(),
-        }
+    pub fn new(source: Cluster, target: Cluster) -> Self {
+        let (observations, progress, remarks, has_promoted, pause, findings) = Default::default();
+        Self { target, source, observations, progress, remarks, has_promoted, pause, findings }
     }
 
     /// Returns the source and the target.
@@ -60,22 +65,17 @@ impl SiteSwitchover {
         tokio::try_join!(Box::pin(Site::observe(session, &self.source)), Box::pin(Site::observe(session, &self.target)))
     }
 
-    /// Also decides where to begin, and refuses if the sites are not ready.
-    async fn check<'a>(&'a self, session: &Session<'a>) -> Result<(Site<'a>, Site<'a>, SwitchoverStart), ApplyError> {
-        require_all_hosts(session.fleet)?;
-        let (source, target) = self.observe(session).await?;
-        // Each site reports its own role, because the query between the sites has a short time limit.
-        let roles = Sites { other: source.sites()?.own.clone(), ..target.sites()?.clone() };
-        let start = SwitchoverStart::of(&roles).map_err(|refusal| task::refuse(*refusal))?;
-        if start == SwitchoverStart::Demotion {
-            let unready = |site: &Site<'_>| {
-                decide::unready_site(site.context.cluster, &site.observation.plan, &site.observation.health)
-            };
-            let refusals =
-                [&source, &target].into_iter().flat_map(unready).chain(decide::unready_standby(target.sites()?));
-            task::permit(session, refusals.collect())?;
-        }
-        Ok((source, target, start))
+    fn source<'a>(&'a self, session: &Session<'a>) -> Result<Site<'a>, ApplyError> {
+        Site::observed(session, &self.source, self.observations.as_ref().map(|(source, _)| source))
+    }
+
+    fn target<'a>(&'a self, session: &Session<'a>) -> Result<Site<'a>, ApplyError> {
+        Site::observed(session, &self.target, self.observations.as_ref().map(|(_, target)| target))
+    }
+
+    /// Returns the hosts of both sites with the source's leader. The proxies of both route to the primary, and hold pooled clients.
+    fn both<'a>(&self, session: &Session<'a>) -> Result<Site<'a>, ApplyError> {
+        Site::observed(session, session.cluster, self.observations.as_ref().map(|(source, _)| source))
     }
 }
 
@@ -83,7 +83,15 @@ impl Workflow for SiteSwitchover {
     type Error = ApplyError;
     type Report = Remark;
 
-    const NAME: &'static str = NAME;
+    const KIND: WorkflowKind = WorkflowKind::SiteSwitchover;
+
+    fn command(&self) -> admission::Command {
+        admission::Command::SiteSwitchover
+    }
+
+    fn site(&self) -> Option<&Cluster> {
+        Some(&self.target)
+    }
 
     #[inline]
     fn sections(&self) -> Vec<Section<Self>> {
@@ -91,23 +99,30 @@ impl Workflow for SiteSwitchover {
             hosts: Hosts::Reachable,
             action: ACTION,
             question: |switchover: &Self| {
-                (switchover.start == Some(SwitchoverStart::Demotion))
-                    .then(|| msg!("To switch the sites, type the cluster name:"))
+                switchover.progress.was_active.then(|| msg!("To switch the sites, type the cluster name:"))
             },
-            // The point of no return is inside `Switch`: the request that promotes the target.
-            stages: stages![Switch, AwaitSites],
+            stages: stages![
+                Survey,
+                DeferSignals,
+                PausePools,
+                Demote,
+                CatchUp,
+                // The point of no return.
+                Promote,
+                AwaitSites,
+            ],
         };
         vec![Section::Unlocked(Hosts::Reachable, stages![Survey]), switch]
     }
 
-    fn recording(&self) -> Recording {
+    fn recording(&self) -> Option<Recording> {
         let to = |site: &Cluster| format!("site switchover --to {}", site.site_name());
-        Recording::Kept {
-            resume: to(&self.target),
-            cancel: to(&self.source),
-            valid_seconds: None,
-            data: serde_json::Value::Null,
-        }
+        Some(Recording { resume: to(&self.target), cancel: to(&self.source), ..Recording::default() })
+    }
+
+    fn error_after_undo(&self, cause: ApplyError, undone: Result<(), ApplyError>) -> ApplyError {
+        let place = Message::verbatim(self.source.site_name());
+        task::rolled_back(ACTION, place, cause, undone.map(|()| self.progress.is_active_again))
     }
 
     /// The record only names the commands. It stays while no site has a primary.
@@ -121,6 +136,7 @@ impl Workflow for SiteSwitchover {
     }
 }
 
+/// Refuses if the sites are not ready. It runs before the confirmation, and again under the lock.
 struct Survey;
 
 impl Stage<SiteSwitchover> for Survey {
@@ -128,133 +144,144 @@ impl Stage<SiteSwitchover> for Survey {
     const KIND: StageKind = StageKind::Check;
 
     async fn run(&self, switchover: &mut SiteSwitchover, session: &Session<'_>) -> Result<(), ApplyError> {
-        let (source, target, start) = Box::pin(switchover.check(session)).await?;
-        let mut effects = Vec::new();
-        if start == SwitchoverStart::Demotion {
-            let primary = source.observation.cluster_state.databases.get(&source.leader()?.name);
-            effects = decide::switchover_effects(target.context.cluster, target.sites()?, primary);
+        require_all_hosts(session.fleet)?;
+        let (source, target) = Box::pin(switchover.observe(session)).await?;
+        // Each site reports its own role, because the query between the sites has a short time limit.
+        let roles = Sites { other: source.sites()?.own.clone(), ..target.sites()?.clone() };
+        decide::switchover_refusal(&roles).map_or(Ok(()), |refusal| Err(task::refuse(refusal)))?;
+        let (is_active, mut effects) = (!source.observation.cluster_state.is_standby, Vec::new());
+        if is_active {
+            let unready = |site: &Site<'_>| {
+                decide::unready_site(site.context.cluster, &site.observation.plan, &site.observation.health)
+            };
+            let refusals =
+                [&source, &target].into_iter().flat_map(unready).chain(decide::unready_standby(target.sites()?));
+            task::permit(session, refusals.collect())?;
+            if !session.fleet.is_locked() {
+                let primary = source.observation.cluster_state.databases.get(&source.leader()?.name);
+                effects = decide::switchover_effects(target.context.cluster, target.sites()?, primary);
+            } else if !switchover.progress.was_active {
+                return Err(ApplyError::changed_since_planning());
+            }
         }
-        drop((source, target));
-        (switchover.start, switchover.remarks) = (Some(start), effects.into_iter().map(Remark::Effect).collect());
+        switchover.observations = Some((source.observation, target.observation));
+        (switchover.progress.was_active, switchover.remarks) =
+            (is_active, effects.into_iter().map(Remark::Effect).collect());
         Ok(())
     }
 }
 
-/// Demotes one site and promotes the other. This is one stage, because the pools stay paused through both and through a rollback.
-struct Switch;
+/// Lets pooled clients wait until one of the sites has a primary again.
+struct PausePools;
 
-impl Stage<SiteSwitchover> for Switch {
-    const NAME: &'static str = "switch";
+impl Stage<SiteSwitchover> for PausePools {
+    const NAME: &'static str = "pause-pools";
+    const KIND: StageKind = StageKind::Enclosing;
+
+    async fn is_complete(&self, switchover: &SiteSwitchover, _: &Session<'_>) -> Result<bool, ApplyError> {
+        Ok(!switchover.progress.was_active)
+    }
 
     async fn run(&self, switchover: &mut SiteSwitchover, session: &Session<'_>) -> Result<(), ApplyError> {
-        let (source, target, start) = Box::pin(switchover.check(session)).await?;
-        if start == SwitchoverStart::Demotion && switchover.start != Some(start) {
-            return Err(ApplyError::changed_since_planning());
+        let (source, both) = (switchover.source(session)?, switchover.both(session)?);
+        let leader = &source.leader()?.name;
+        backlog::drain_before_switchover(&source.run(), leader).await?;
+        Box::pin(pooler::prepare_pause(&both.run(), leader)).await?;
+        sql::checkpoint(&both.run(), leader).await?;
+        let mark = Command::new("mark-handover", msg!("preparing the switchover"), CHECK_TIMELINES);
+        step(session.events, switchover.target(session)?.leader()?, mark).await.map(drop)
+    }
+
+    async fn enclose(
+        &self,
+        switchover: &mut SiteSwitchover,
+        session: &Session<'_>,
+        stages: &dyn Enclosed<SiteSwitchover>,
+    ) -> Result<(), ApplyError> {
+        let (both, started) = (switchover.both(session)?, Instant::now());
+        let run: &Run<'_> = &both.run();
+        let paused =
+            async { Box::pin(pooler::pause(run, &both.leader()?.name)).await?.during(stages.run(switchover)).await };
+        let result = Box::pin(paused).await;
+        switchover.pause = Some(started.elapsed());
+        // A failure is harmless, because the marker expires.
+        let unmark = Command::new("unmark-handover", msg!("cleaning up after the switchover"), UNMARK);
+        let _ = switchover.target(session)?.leader()?.run(&unmark).await;
+        result
+    }
+}
+
+struct Demote;
+
+impl Stage<SiteSwitchover> for Demote {
+    const NAME: &'static str = "demote";
+
+    async fn is_complete(&self, switchover: &SiteSwitchover, _: &Session<'_>) -> Result<bool, ApplyError> {
+        Ok(!switchover.progress.was_active)
+    }
+
+    async fn run(&self, switchover: &mut SiteSwitchover, session: &Session<'_>) -> Result<(), ApplyError> {
+        switchover.progress.end_of_wal = Some(demote(&switchover.source(session)?).await?);
+        Ok(())
+    }
+
+    /// The source stays a standby if the target may have been promoted. It also does if an earlier run has demoted it and one of its
+    /// nodes is missing now, because only that node may have the last commits.
+    async fn undo(
+        &self,
+        switchover: &mut SiteSwitchover,
+        session: &Session<'_>,
+        cause: Cause,
+    ) -> Result<(), ApplyError> {
+        let Progress { was_active, end_of_wal, .. } = switchover.progress;
+        if cause != Cause::PointOfNoReturnFailed && (was_active || end_of_wal.is_some()) {
+            Box::pin(switchover.source(session)?.promote(&switchover.both(session)?.run(), false)).await?;
+            switchover.progress.is_active_again = true;
         }
-        // The proxies of both sites route to the primary, and hold pooled clients.
-        let context = RunContext { cluster: session.cluster, ..*session.context()? };
-        let both = &Run { context: &context, fleet: session.fleet, ..source.run() };
-        let mut pause = None;
-        let work = async {
-            match start {
-                SwitchoverStart::Demotion => pause = Some(Box::pin(switch(both, &source, &target)).await?),
-                SwitchoverStart::CatchUp => {
-                    let end = Box::pin(end_of_wal(&source)).await?;
-                    Box::pin(or_return(both, &source, catch_up(&target, end))).await?;
-                    Box::pin(target.promote(both, false)).await?;
-                }
-                SwitchoverStart::Promotion => Box::pin(target.promote(both, false)).await?,
-                SwitchoverStart::Done => {}
-            }
-            Ok(())
-        };
-        activate::activating(both, work).await?;
-        drop((source, target));
-        (switchover.pause, switchover.has_promoted) = (pause, start != SwitchoverStart::Done);
         Ok(())
     }
 }
 
-/// Returns how long writes were stopped.
-async fn switch(both: &Run<'_>, source: &Site<'_>, target: &Site<'_>) -> Result<Duration, ApplyError> {
-    let (leader, candidate) = (&source.leader()?.name, target.leader()?);
-    backlog::drain_before_switchover(&source.run(), leader).await?;
-    Box::pin(pooler::prepare_pause(both, leader)).await?;
-    sql::checkpoint(both, leader).await?;
-    step(both.events, candidate, Command::new("mark-handover", msg!("preparing the switchover"), CHECK_TIMELINES))
-        .await?;
-    let started = Instant::now();
-    let switched = async {
-        let paused = Box::pin(pooler::pause(both, leader)).await?;
-        let work = async {
-            Box::pin(or_return(both, source, async { catch_up(target, demote(source).await?).await })).await?;
-            Box::pin(target.promote(both, false)).await
-        };
-        paused.during(work).await.map(|()| started.elapsed())
-    };
-    let result = Box::pin(switched).await;
-    // A failure is harmless, because the marker expires.
-    let _ = candidate.run(&Command::new("unmark-handover", msg!("cleaning up after the switchover"), UNMARK)).await;
-    result
-}
+/// Waits until the target has replayed all WAL of the source.
+struct CatchUp;
 
-/// Returns the WAL position that the target must reach.
-async fn demote(source: &Site<'_>) -> Result<u64, ApplyError> {
-    let (cluster, host) = (source.context.cluster, source.leader()?);
-    let patch = patroni::site::demotion(cluster, &source.observation.desired.dcs);
-    let title = msg!("demoting the site {site}", site = cluster.site_name());
-    let step = SiteStep::Demote { patroni: source.patroni(host)?, patch };
-    match task::query::<Option<u64>>(source.events, host, title, &step).await? {
-        Some(checkpoint) => Ok(checkpoint.saturating_add(1)),
-        None => Box::pin(end_of_wal(source)).await,
+impl Stage<SiteSwitchover> for CatchUp {
+    const NAME: &'static str = "catch-up";
+
+    /// The target is configured as active only after this stage.
+    async fn is_complete(&self, switchover: &SiteSwitchover, session: &Session<'_>) -> Result<bool, ApplyError> {
+        Ok(!switchover.target(session)?.observation.cluster_state.is_standby)
+    }
+
+    async fn run(&self, switchover: &mut SiteSwitchover, session: &Session<'_>) -> Result<(), ApplyError> {
+        let lsn = match switchover.progress.end_of_wal {
+            Some(lsn) => lsn,
+            None => Box::pin(end_of_wal(&switchover.source(session)?)).await?,
+        };
+        switchover.progress.end_of_wal = Some(lsn);
+        let target = switchover.target(session)?;
+        let step = SiteStep::CatchUp { patroni: target.patroni(target.leader()?)?, lsn };
+        task::perform(session.events, [target.leader()?], msg!("replaying the last WAL of the other site"), &step).await
     }
 }
 
-/// Waits until all database nodes of a demoted site run as standbys, and returns the end of their WAL.
-async fn end_of_wal(site: &Site<'_>) -> Result<u64, ApplyError> {
-    let (run, end) = (&site.run(), std::cell::Cell::new(0));
-    let until = msg!("all nodes of {site} to run as standbys", site = run.context.cluster.site_name());
-    let wait = state::wait_until_clear(run, until.clone(), None, async || {
-        let probes = probe::ask(run.context, run.fleet, Depth::Health).await;
-        let mut missing = Vec::new();
-        for node in run.context.cluster.database_nodes().map(|node| &node.name) {
-            let status = probes.get(node).and_then(|probe| probe.as_ref().ok()?.patroni.ok());
-            match status.and_then(|http| http.body.pointer("/xlog/replayed_location")?.as_u64()) {
-                Some(replayed) => end.set(end.get().max(replayed)),
-                None => {
-                    missing.push(Finding::degraded(
-                        patroni::REPLICAS,
-                        node,
-                        msg!("{node} is not running as a standby"),
-                    ));
-                }
-            }
-        }
-        if missing.is_empty() { Ok(()) } else { Err(missing) }
-    });
-    run.events.step("", waiting_for(&until), Box::pin(wait)).await?;
-    Ok(end.get())
-}
+struct Promote;
 
-async fn catch_up(target: &Site<'_>, lsn: u64) -> Result<(), ApplyError> {
-    let host = target.leader()?;
-    let step = SiteStep::CatchUp { patroni: target.patroni(host)?, lsn };
-    task::perform(target.events, [host], msg!("replaying the last WAL of the other site"), &step).await
-}
+impl Stage<SiteSwitchover> for Promote {
+    const NAME: &'static str = "promote";
+    const KIND: StageKind = StageKind::PointOfNoReturn;
 
-/// Runs `work`, and promotes the demoted site again if it fails.
-async fn or_return(
-    both: &Run<'_>,
-    source: &Site<'_>,
-    work: impl Future<Output = Result<(), ApplyError>>,
-) -> Result<(), ApplyError> {
-    let Err(cause) = Box::pin(work).await else { return Ok(()) };
-    let (action, place, cause) =
-        (ACTION.to_owned(), Message::verbatim(source.context.cluster.site_name()), Box::new(cause));
-    Err(match Box::pin(source.promote(both, false)).await {
-        Ok(()) => ApplyError::RolledBack { action, place, cause },
-        Err(again) => ApplyError::RollbackFailed { action, place, cause, again: Box::new(again) },
-    })
+    async fn is_complete(&self, switchover: &SiteSwitchover, session: &Session<'_>) -> Result<bool, ApplyError> {
+        let target = switchover.target(session)?;
+        // A demoted primary keeps running for a moment.
+        Ok(target.sites()?.own.has_primary && !target.observation.cluster_state.is_standby)
+    }
+
+    async fn run(&self, switchover: &mut SiteSwitchover, session: &Session<'_>) -> Result<(), ApplyError> {
+        Box::pin(switchover.target(session)?.promote(&switchover.both(session)?.run(), false)).await?;
+        switchover.has_promoted = true;
+        Ok(())
+    }
 }
 
 struct AwaitSites;

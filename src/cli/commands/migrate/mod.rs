@@ -7,6 +7,7 @@ use std::process::ExitCode;
 use clap::builder::PossibleValuesParser;
 use quorate::apply::{ApplyError, Outcome};
 use quorate::message::{Message, msg, phrase};
+use quorate::observe::source::Source;
 use quorate::plan::migration::CUTOVER_CHECKS;
 use quorate::workflow::cutover;
 use serde_json::json;
@@ -69,7 +70,8 @@ fn cut_over(context: &Context, options: &Cutover) -> Result<ExitCode, Failure> {
     context.begin_json("migrate")?;
     let command =
         WorkflowCommand { context, cluster: &input.cluster, input: Some(&input), words: WORDS, yes: options.yes };
-    let mut workflow = cutover::Cutover::new(migration, options.wait, options.source_is_off || !options.yes);
+    let connector: cutover::SourceConnector = Box::new(|cluster| Box::pin(Source::connect(cluster)));
+    let mut workflow = cutover::Cutover::new(migration, connector, options.wait, options.source_is_off || !options.yes);
     let with_warning = |mut failure: Failure| {
         failure.hints = vec![msg!(
             "Repeat `quorate migrate cutover` to continue. Start the source again only if `quorate status` still shows the line `migration`."

@@ -157,9 +157,6 @@ pub(crate) fn run(context: &Context, verb: &Restore) -> Result<ExitCode, Failure
     let only_deletes = verb.what.forget || verb.what.cancel;
     let cluster = if only_deletes { context.cluster_to_ask()? } else { super::backup::with_backups(context)? };
     context.begin_json("restore")?;
-    if !only_deletes && !verb.rehearse {
-        super::site::require_active(context, &cluster)?;
-    }
     let command = WorkflowCommand { context, cluster: &cluster, input: None, words: "", yes: verb.yes };
     let (target, mut words) = match &verb.what.time {
         Some(time) => (Target::time(time)?, format!("restore --time '{time}'")),
