@@ -8,7 +8,7 @@
 mod addresses;
 mod as_written;
 mod causes;
-mod corpus;
+pub(crate) mod corpus;
 mod encodings;
 mod generated;
 mod hostile;

@@ -1,6 +1,7 @@
 //! The planner and the preflight checks.
 
 mod actions;
+mod admission;
 mod costs;
 mod difference;
 mod drills;
