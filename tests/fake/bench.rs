@@ -30,6 +30,8 @@ pub(crate) struct Bench {
     pub(crate) bundle: Option<Bundle>,
     /// The checks that `--ignore` names.
     pub(crate) ignored: BTreeSet<String>,
+    /// The hosts of a workflow that needs those of both sites.
+    pub(crate) hosts: Option<Box<Cluster>>,
     _cache: tempfile::TempDir,
 }
 
@@ -71,6 +73,7 @@ impl Bench {
             bundle: None,
             ignored: BTreeSet::new(),
             cluster,
+            hosts: None,
             _cache: cache,
         };
         bench.dcs = bench.fill();
@@ -171,7 +174,7 @@ impl Bench {
         let setting =
             RunContext { cluster, secrets, templates, catalogue, store, operator, ignored: &self.ignored, bundle };
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().start_paused(true).build().unwrap();
-        world.with(World::begin);
+        world.sites().iter().for_each(|site| site.with(World::begin));
         world.with(|world| world.follow(cluster));
         runtime.block_on(work(&setting))
     }

@@ -19,6 +19,9 @@ impl World {
                 self.start_restore_job(host, &definition.key);
             }
             JobOperation::Forget { name } if name == "restore" => self.forget_restore_job(host),
+            JobOperation::Start { name, .. } if name == "upgrade" => self.start_pg_upgrade(),
+            JobOperation::Forget { name } if name == "upgrade" => self.end_pg_upgrade(true),
+            JobOperation::Start { name, .. } if name == "site-rejoin" => self.keep_site_data(),
             _ => {}
         }
         let jobs = &mut self.machines.get_mut(host).unwrap().jobs;

@@ -18,9 +18,11 @@ mod removal_view;
 mod restore;
 mod roles;
 mod services;
+mod site;
 mod state;
 pub(crate) mod sweep;
 mod undo;
+mod upgrade;
 mod workflow;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -36,6 +38,8 @@ use quorate::host::{Answer, Call, Command, Fleet, Hold, Host, HostError, Output,
 use quorate::protocol::{JobState, Request, Response};
 pub(crate) use restore::{Data, RestoreNode, task_of};
 use serde_json::Value;
+pub(crate) use site::SOURCE_CHECKPOINT;
+pub(crate) use upgrade::VERSIONS;
 
 /// How a command fails.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -165,6 +169,8 @@ pub(crate) struct World {
     pub(crate) job_result: JobState,
     pub(crate) restores: BTreeMap<NodeName, RestoreNode>,
     pub(crate) workflows: workflow::Workflows,
+    pub(crate) upgrades: upgrade::Upgrades,
+    pub(crate) site: site::Site,
     /// Hosts without power.
     off: BTreeSet<NodeName>,
     /// What was seen and must not be.
@@ -216,6 +222,13 @@ pub(crate) type ArchiveRows = fn(u64) -> String;
 
 #[derive(Clone)]
 pub(crate) struct Shared(pub(crate) Arc<Mutex<World>>);
+
+/// Two sites refer to each other, so this prints nothing.
+impl std::fmt::Debug for Shared {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        formatter.write_str("Shared")
+    }
+}
 
 struct Line(NodeName, Shared);
 
@@ -341,6 +354,8 @@ impl Shared {
             job_seconds: 1.0,
             job_result: JobState::Succeeded,
             workflows: workflow::Workflows::default(),
+            upgrades: upgrade::Upgrades::default(),
+            site: site::Site::default(),
             off: BTreeSet::new(),
             violations: Vec::new(),
             serving: false,
@@ -354,15 +369,21 @@ impl Shared {
         Self(Arc::new(Mutex::new(world)))
     }
 
+    fn host(&self, name: NodeName) -> Host {
+        let roles = self.with(|world| NodeRole::ALL.into_iter().filter(|role| world.has_role(&name, *role)).collect());
+        Host::new(name.clone(), Box::new(Line(name, self.clone()))).with_roles(roles)
+    }
+
+    /// Returns the hosts of both sites.
+    pub(crate) fn fleet_of_both_sites(&self) -> Fleet {
+        let sites = self.sites();
+        Fleet::new(sites.iter().flat_map(|site| site.machines().into_keys().map(|name| site.host(name))))
+    }
+
     pub(crate) fn fleet(&self) -> Fleet {
         let (off, names): (Vec<NodeName>, Vec<NodeName>) =
             self.with(|world| world.machines.keys().cloned().partition(|name| world.off.contains(name)));
-        let on = names.into_iter().map(|name| {
-            let roles =
-                self.with(|world| NodeRole::ALL.into_iter().filter(|role| world.has_role(&name, *role)).collect());
-            Host::new(name.clone(), Box::new(Line(name, self.clone()))).with_roles(roles)
-        });
-        let mut fleet = Fleet::new(on);
+        let mut fleet = Fleet::new(names.into_iter().map(|name| self.host(name)));
         let silence = |host: String| HostError::Unreachable {
             host,
             reason: quorate::message::Message::verbatim("no route to host"),
@@ -493,7 +514,7 @@ impl World {
 
     /// Notes a command, and says whether it arrives: `None`, or how it fails.
     fn strikes(&mut self, name: &NodeName, command: &Command) -> Option<Fault> {
-        if self.dead {
+        if self.dead || self.of_other_site(|other| other.dead) == Some(true) {
             return Some(Fault::Dead);
         }
         self.now();
@@ -603,7 +624,10 @@ impl World {
             | "forget-pooler" | "copy-begun" | "allow-copy" | "mark-copy" | "unmark-copy" | "automatic-updates" => {
                 at_once(0, String::new())
             }
-            "backup" | "store-bytecode" => at_once(0, String::new()),
+            "server-host" => at_once(0, "identifier 1\nstate 5\ncheckpoint 1\ntimeline 00000001\n".to_owned()),
+            "job-output" if args[0] == "upgrade" => at_once(0, r#"{"done": null}"#.to_owned()),
+            "job-output" if args[0] == "site-rejoin" => at_once(0, r#"{"done": "/srv/kept"}"#.to_owned()),
+            "backup" | "store-bytecode" | "upgrade-files" => at_once(0, String::new()),
             "afterwards" => {
                 self.schedule_patroni_start(name);
                 at_once(0, String::new())

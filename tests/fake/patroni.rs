@@ -125,6 +125,7 @@ impl World {
         let unit = self.machines[name].units.get("patroni.service");
         unit.is_some_and(|unit| unit.active && !unit.sick && self.clock >= unit.busy_until)
             && self.members[name].joined()
+            && !self.site.fenced.contains(name)
     }
 
     /// Keeps a node's Patroni from responding for some time.

@@ -40,6 +40,11 @@ impl World {
         let refused = json!({"error": "connection refused"});
         let mut told = json!({"sql": Value::Null});
         told["set_aside"] = json!({"ok": {"has_restore_program": true, "data": []}});
+        let record = self.workflows.records.get(name);
+        told["workflow"] = json!({"ok": record.map(|(_, text)| json!({"age": 0, "text": text}))});
+        if let Some(answer) = request.site.as_ref().and_then(|_| self.site_answer(name)) {
+            told["site"] = answer;
+        }
         if request.vip.is_some() {
             told["vip"] = json!({"ok": self.vip.as_ref() == Some(name)});
         }
@@ -79,6 +84,7 @@ impl World {
                     "active": if state.active { "active" } else { "inactive" },
                     "enabled": if state.enabled { "enabled" } else { "disabled" },
                     "restarts": 0,
+                    "is_held": unit == "patroni.service" && self.is_held(name),
                 });
             }
             told["units"] = json!({"ok": units});
@@ -107,6 +113,11 @@ impl World {
             }
         }
         Some(told)
+    }
+
+    fn is_held(&self, name: &NodeName) -> bool {
+        self.restores.get(name).is_some_and(|node| node.is_held)
+            || self.upgrades.nodes.get(name).is_some_and(|node| node.is_held)
     }
 
     fn etcd_answers(&self, name: &NodeName) -> [Option<Value>; 4] {
@@ -139,7 +150,7 @@ impl World {
         listed.map(member).chain(unstarted).collect()
     }
 
-    fn patroni_says(&self, name: &NodeName) -> [Option<Value>; 3] {
+    pub(super) fn patroni_says(&self, name: &NodeName) -> [Option<Value>; 3] {
         if !self.patroni_answers(name) {
             return [None, None, None];
         }
@@ -163,6 +174,7 @@ impl World {
         if leads {
             self.show_stage(&mut own);
         }
+        self.show_site(&mut own, leads);
         // The REST API reports this before the HA loop has read it.
         if self.dcs["pause"] == true {
             own["pause"] = json!(true);
@@ -229,7 +241,7 @@ impl World {
             for node in self.database_nodes() {
                 let leads = self.leader.as_ref() == Some(node) && !self.members[node].is_away(self.clock);
                 let serves_reads = self.stale_reads(node).map_or(self.streams(node), |reads| reads != Reads::Excluded);
-                let up = !blind && if primary { leads } else { serves_reads };
+                let up = !blind && if primary { leads && !self.is_standby() } else { serves_reads };
                 rows.push(json!({
                     "pxname": section, "svname": node, "status": if up { "UP" } else { "DOWN" },
                     "check_status": "L7OK", "check_code": "200", "addr": "",
@@ -263,13 +275,13 @@ impl World {
     /// What PostgreSQL says of itself; nothing while it is away.
     fn database(&self, name: &NodeName, asked: &[&str]) -> Option<Value> {
         let member = &self.members[name];
-        if !member.joined() || member.is_away(self.clock) {
+        if !member.joined() || member.is_away(self.clock) || self.site.fenced.contains(name) {
             return None;
         }
         let mut text = String::new();
         let mut row = |fields: &[&str]| writeln!(text, "{}", json!(fields)).unwrap();
         let truth = |is: bool| if is { "true" } else { "false" };
-        row(&["server", truth(self.leader.as_ref() != Some(name))]);
+        row(&["server", truth(self.leader.as_ref() != Some(name) || self.is_standby())]);
         if let Some((since, rows)) = self.archive.filter(|_| self.leader.as_ref() == Some(name)) {
             let rows = rows(std::time::Duration::from_secs_f64(self.clock - since).as_secs());
             rows.lines().for_each(|line| row(&line.split('|').collect::<Vec<_>>()));

@@ -114,8 +114,14 @@ impl World {
 
     /// Returns the result of a task.
     pub(super) fn task(&mut self, name: &NodeName, command: &Command) -> Value {
-        let TaskRequest::Restore(step) = task_of(command).unwrap() else {
-            return json!({"done": {"invalid_databases": [], "prepared": [], "subscriptions": []}});
+        let done = |result: Option<Value>| {
+            result.map_or_else(|| json!({"failed": "the fake refuses the step"}), |value| json!({"done": value}))
+        };
+        let step = match task_of(command).unwrap() {
+            TaskRequest::Restore(step) => step,
+            TaskRequest::Upgrade(step) => return done(self.upgrade_step(name, &step)),
+            TaskRequest::Site(step) => return done(self.site_step(name, step)),
+            _ => return json!({"done": {"invalid_databases": [], "prepared": [], "subscriptions": []}}),
         };
         let moves_data = matches!(step, RestoreStep::TakeData | RestoreStep::Empty | RestoreStep::Swap);
         if (moves_data || step == RestoreStep::Forget) && command.fence.is_none() {
@@ -130,7 +136,7 @@ impl World {
         if !self.restores.values().any(has_a_database) {
             self.violation(format!("{step:?} has deleted the last database"));
         }
-        result.map_or_else(|| json!({"failed": "the fake refuses the step"}), |value| json!({"done": value}))
+        done(result)
     }
 }
 

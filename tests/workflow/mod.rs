@@ -2,8 +2,11 @@
 
 #![allow(clippy::unwrap_used, reason = "a test that can't be set up has failed")]
 
+mod interruption;
+mod major_upgrade;
 mod reboot;
 mod restore;
+mod standby;
 
 use std::cell::{Cell, RefCell};
 
@@ -21,6 +24,7 @@ use crate::fake::sweep::Sweep;
 struct User<'a> {
     world: &'a Shared,
     declines: bool,
+    connects_to_both_sites: Cell<bool>,
     /// The number of the stage boundary at which quorate is killed.
     killed_at: Cell<Option<usize>>,
     /// The stage of each boundary that was reached.
@@ -29,32 +33,48 @@ struct User<'a> {
 
 impl<'a> User<'a> {
     fn new(world: &'a Shared) -> Self {
-        Self { world, declines: false, killed_at: Cell::default(), boundaries: RefCell::default() }
+        Self {
+            world,
+            declines: false,
+            connects_to_both_sites: Cell::default(),
+            killed_at: Cell::default(),
+            boundaries: RefCell::default(),
+        }
     }
 
     /// Runs a workflow. Afterwards, the hosts have time to release the lock and to run their timers.
     fn run<W: Workflow>(&self, bench: &Bench, workflow: &mut W) -> Result<Outcome, W::Error> {
+        self.connects_to_both_sites.set(bench.hosts.is_some());
         let result = bench.within(self.world, async |context| {
             let (events, _received) = Events::channel();
             Box::pin(
-                Driver::new(context.cluster, context.operator, Some(context), &events, self, &RunState::default())
-                    .run(workflow),
+                Driver::new(
+                    bench.hosts.as_deref().unwrap_or(context.cluster),
+                    context.operator,
+                    Some(context),
+                    &events,
+                    self,
+                    &RunState::default(),
+                )
+                .run(workflow),
             )
             .await
         });
-        self.world.with(|world| {
-            world.assert_fault_fired();
-            world.resume_suspended_units();
-            world.pass(60.0);
-            world.start_scheduled_patronis();
-        });
+        for site in self.world.sites() {
+            site.with(|world| {
+                world.assert_fault_fired();
+                world.resume_suspended_units();
+                world.pass(60.0);
+                world.start_scheduled_patronis();
+            });
+        }
         result
     }
 }
 
 impl<W: Workflow> Frontend<W> for User<'_> {
     async fn connect(&self, _: Hosts) -> Result<Fleet, ApplyError> {
-        Ok(self.world.fleet())
+        Ok(if self.connects_to_both_sites.get() { self.world.fleet_of_both_sites() } else { self.world.fleet() })
     }
 
     async fn confirm(&self, _: Confirmation<'_>) -> Result<(), ApplyError> {
