@@ -88,7 +88,7 @@ fn reported_outages() {
 /// Measures the pause of a major upgrade beside its prediction, and beside a plain `pg_upgrade --link` of the same files.
 #[test]
 fn major_upgrade() {
-    let mut stage = upgrade::with_a_past(Stage::copy_of(Base::Fifteen, "bench-upgrade"));
+    let mut stage = upgrade::with_pooler_and_backups(Stage::copy_of(Base::Fifteen, "bench-upgrade"));
     let sizes: &[(&str, u32, u32)] = &[("small", 100, 100), ("many", 100, 10_000), ("large", 5000, 100)];
     for (_, megabytes, tables) in selected(sizes, |(name, ..)| name) {
         // With this fill factor, a page of 8 KiB has one row. So the data is loaded and archived quickly.

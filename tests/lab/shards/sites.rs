@@ -15,7 +15,9 @@ use crate::change::scenario::parts;
 use crate::change::stage::{NODES, Stage, VIP};
 use crate::change::table::APPLY;
 use crate::harness::{Lab, Run, VERIFY, fed, until};
+use crate::past::Past;
 use crate::safety::Target;
+use crate::topology::storage::MOUNT;
 
 /// One of the two sites. The stage's own inventory is that of [`TOKYO`], and the other one is derived from it.
 #[derive(Debug, Clone, Copy)]
@@ -93,6 +95,9 @@ fn write_inventories(stage: &Stage) {
 pub(crate) fn install(base: Base) -> Lab {
     let second_subnet = OSAKA.nodes.map(|node| ["--second-subnet", node]).concat();
     let lab = Lab::fresh(base, &[&["--nodes", "6"], &second_subnet[..]].concat());
+    for node in lab.nodes() {
+        lab.root(&node, MOUNT).exits(0);
+    }
     let mut stage = Stage::install(lab, |stage| {
         stage.short_loop();
         stage.set("nodes", stage.get("nodes").as_array().expect("a list")[..3].into());
@@ -100,7 +105,7 @@ pub(crate) fn install(base: Base) -> Lab {
         stage.set("pgbouncer", json!({"pool_size": 20}));
         stage.set("backup", json!({"repository": "/mnt/shared"}));
         stage.set("postgresql.parameters.shared_buffers", json!("128MB"));
-        stage.set("postgresql.parameters.wal_level", json!("logical"));
+        Past::declare(stage);
         stage.secret("backup_passphrase", "the-passphrase-of-backups");
     });
     stage.run(&["backup", "now"]).exits(0);
@@ -124,7 +129,8 @@ pub(crate) fn copy(name: &str) -> Stage {
     let repository = Lab::directory_of(Base::Sites).join("shared/.");
     Run::of(Command::new("cp").arg("-a").arg(repository).arg(lab.folder().join("shared"))).exits(0);
     lab.boot();
-    let stage = Stage::for_clients(lab);
+    let mut stage = Stage::for_clients(lab);
+    Past::declare(&mut stage);
     until("a primary", || TOKYO.has_primary(&stage).then_some(()));
     for site in [TOKYO, OSAKA] {
         if base_binary().is_some() {

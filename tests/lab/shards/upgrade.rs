@@ -12,6 +12,7 @@ use crate::change::scenario::parts;
 use crate::change::stage::{NODES, Stage};
 use crate::change::table::APPLY;
 use crate::harness::{Lab, Run, until};
+use crate::past::Past;
 use crate::topology::storage::MOUNT;
 
 pub(crate) const UPGRADE: &[&str] = &["upgrade", "--major", "--yes"];
@@ -46,8 +47,7 @@ pub(crate) fn install(lab: Lab, change: impl FnOnce(&mut Stage)) -> Stage {
         stage.short_loop();
         require_version(stage, 15);
         stage.set("postgresql.wal_dir", json!("/srv/wal"));
-        stage.set("postgresql.tablespaces", json!([{"name": "fast", "location": "/srv/fast/pg", "owner": "lab"}]));
-        stage.set("postgresql.databases.0.extensions", json!(["pg_cron", "pg_stat_statements", "amcheck"]));
+        Past::declare(stage);
         stage.set("postgresql.parameters.shared_buffers", json!("128MB"));
         change(stage);
     });
@@ -62,7 +62,7 @@ pub(crate) fn require_version(stage: &mut Stage, major: u16) {
 }
 
 /// Adds PgBouncer and backups, and moves the cluster to a later timeline.
-pub(crate) fn with_a_past(mut stage: Stage) -> Stage {
+pub(crate) fn with_pooler_and_backups(mut stage: Stage) -> Stage {
     stage.set("pgbouncer", json!({"pool_size": 20}));
     with_backups(&mut stage);
     stage.run(&["backup", "now"]).exits(0);
@@ -101,12 +101,12 @@ pub(crate) fn change_version(stage: &Stage, verb: &[&str]) -> Value {
 }
 
 /// Upgrades while pooled clients write and read, and requires that none has an error.
-fn upgrade_under_clients(stage: &mut Stage) -> Value {
+fn upgrade_under_clients(stage: &mut Stage, verb: &[&str]) -> Value {
     let (writers, readers) = (Pgbench::writers(stage, 20), Pgbench::readers(stage, 5));
     let last_row = |stage: &Stage| sql(stage, "SELECT count(*) FROM benched");
     sql(stage, "TRUNCATE scratch; INSERT INTO scratch SELECT generate_series(1, 100)");
     require_version(stage, 17);
-    let result = change_version(stage, UPGRADE);
+    let result = change_version(stage, verb);
     let rows = last_row(stage);
     until("a pooled write to the new version", || (last_row(stage) != rows).then_some(()));
     eprintln!("{result}: {} writes and {} reads without an error", writers.finish_writers(stage), readers.finish());
@@ -124,7 +124,7 @@ fn assert_finished(stage: &Stage, nodes: &[&str]) {
     for node in nodes {
         let check = "cd / && runuser -u postgres -- /usr/lib/postgresql/17/bin/pg_amcheck --heapallindexed -d lab";
         // A standby cannot read an unlogged table.
-        stage.root(node, &format!("{check} --exclude-table scratch"));
+        stage.root(node, &format!("{check} --exclude-table '*.scratch'"));
         assert_eq!(stage.sql_in("lab", node, sum), Some(sql(stage, sum)), "{node}");
         let old = "find /var/lib/postgresql /srv/wal /srv/fast /var/lib/quorate /etc/systemd/system -maxdepth 3 \
             \\( -name '*upgrade*' -not -name 'apt-*' -o -name 'PG_15_*' -o -path '*/15/lab/*' \\)";
@@ -134,11 +134,10 @@ fn assert_finished(stage: &Stage, nodes: &[&str]) {
 
 #[test]
 fn whole_upgrade() {
-    with_a_past(Stage::copy_of(Base::Fifteen, "upgrade")).play(parts![
+    with_pooler_and_backups(Stage::copy_of(Base::Fifteen, "upgrade")).play(parts![
         whole::refusals,
         whole::rehearsal,
-        whole::upgrade,
-        whole::finish,
+        whole::upgrade_and_finish,
         whole::old_backup,
         whole::failover_and_restore
     ]);
@@ -146,7 +145,7 @@ fn whole_upgrade() {
 
 #[test]
 fn interrupted_upgrades() {
-    with_a_past(Stage::copy_of(Base::Fifteen, "upgrade-kills")).play(parts![
+    with_pooler_and_backups(Stage::copy_of(Base::Fifteen, "upgrade-kills")).play(parts![
         interruptions::killed_early,
         interruptions::power_off,
         interruptions::killed_late_and_undone,
@@ -184,8 +183,8 @@ fn refused_with_a_site_a_migration_or_a_special_replica() {
 #[test]
 fn two_nodes_and_a_witness() {
     let stage = install(Base::Vacated.copy("upgrade-pair"), |stage| stage.set("nodes.2.roles", json!(["etcd"])));
-    let mut stage = with_a_past(stage);
-    assert_eq!(upgrade_under_clients(&mut stage)["fallback"], Value::Null);
+    let mut stage = with_pooler_and_backups(stage);
+    assert_eq!(upgrade_under_clients(&mut stage, UPGRADE)["fallback"], Value::Null);
     assert!(text(&stage.run(UNDO).exits(5)).contains("no standby has kept the old one"));
     stage.run(FINISH).exits(0);
     assert_finished(&stage, &NODES[..2]);

@@ -7,16 +7,18 @@ use crate::change::kills::killed_when;
 use crate::change::stage::{NODES, Stage};
 use crate::change::table::APPLY;
 use crate::harness::{fed, until};
+use crate::past::{Part, Past};
 use crate::safety::{Mode, Target};
 use crate::topology::storage::MOUNT;
 
 const SOURCE: &str = "db04";
 
 const INSTALL: &str = "set -e; export DEBIAN_FRONTEND=noninteractive; rm -f /usr/sbin/policy-rc.d
-    apt-get -q update; apt-get install -qy --no-install-recommends postgresql-17 postgresql-17-hypopg
+    apt-get -q update; apt-get install -qy --no-install-recommends postgresql-17 postgresql-17-hypopg postgresql-17-cron
     install -d -o postgres /srv/fast/pg
     pg_conftool set listen_addresses '*'; pg_conftool set wal_level logical; pg_conftool set archive_mode on
-    pg_conftool set shared_preload_libraries pg_stat_statements; pg_conftool set max_connections 150
+    pg_conftool set shared_preload_libraries pg_stat_statements,pg_cron; pg_conftool set cron.database_name lab
+    pg_conftool set cron.use_background_workers on; pg_conftool set max_connections 150
     echo 'host all all samenet md5' >>/etc/postgresql/17/main/pg_hba.conf
     systemctl restart postgresql@17-main";
 
@@ -63,6 +65,8 @@ fn plain_server() {
     stage.lab().psql(SOURCE, "postgres", PAST).exits(0);
     let address = stage.lab().host_field(SOURCE, "address");
     stage.lab().watch_through(Target { hosts: vec![address.clone()], port: 5432 });
+    let mut past = Past::create(&stage, &[]);
+    past.add_client(&stage, &stage.safety().pause());
 
     prepare(&mut stage, &address);
     let applied = follow_source(&mut stage);
@@ -73,10 +77,12 @@ fn plain_server() {
 
     refusals_and_kills(&stage);
     let result = cut_over(&stage, &[], || control(&stage, "stop"));
-    assert_eq!(result["lost_slots"], json!(["audit"]));
+    assert_eq!(result["lost_slots"], json!(["audit", "feed"]));
+    past.drop_client();
     killed_when(&stage, &CUTOVER, |line| line.contains("updating roles"));
     until("the lock", || (stage.run(&CUTOVER).code != 6).then_some(()));
     let stage = finish(stage, &[]);
+    past.compare(&stage, &stage.safety().pause(), 2, &[Part::UnloggedTable]);
     stage.client(Mode::Login, 6432, 1).good();
     let facts = "SELECT count(*), current_setting('work_mem'), current_setting('max_connections') FROM orders";
     assert_eq!(stage.lab().psql("db01", "shop", facts).out.trim(), "200000|9MB|150");

@@ -7,6 +7,7 @@ use crate::change::kills::killed_when;
 use crate::change::stage::Stage;
 use crate::change::table::APPLY;
 use crate::harness::until;
+use crate::past::{Part, Past};
 
 const BETWEEN_SITES: &str = r#"iifname "br0" oifname "br1" drop; iifname "br1" oifname "br0" drop;"#;
 const TO_TOKYO: &str = r#"oifname "br0" drop;"#;
@@ -77,6 +78,7 @@ pub(super) fn reachable_site_and_killed_runs(stage: &mut Stage) {
     let old = if TOKYO.has_primary(stage) { TOKYO } else { OSAKA };
     let new = old.other();
     stage.safety().follow(new.entry());
+    let mut past = Past::create(stage, &[]);
     let commands: [(_, &[&str]); 2] = [
         (["site", "promote", new.name, "--yes"], &["stopping Patroni and PostgreSQL", "promoting the site"]),
         (
@@ -88,11 +90,16 @@ pub(super) fn reachable_site_and_killed_runs(stage: &mut Stage) {
         for step in steps {
             eprintln!("killing `{}` at `{step}`", verb.join(" "));
             killed_when(stage, &verb, |line| line.contains(step));
+            assert!(text(&old.run(stage, &["status"])).contains(&verb[..3].join(" ")));
         }
         TOKYO.run(stage, &verb).exits(0);
         assert!(new.has_primary(stage) && !old.has_primary(stage));
     }
     assert_roles(stage, new);
+    // From a backup before the promotion, a plain restore follows the timeline of the old site.
+    new.run(stage, &["backup", "now"]).exits(0);
+    past.compare(stage, &stage.safety().pause(), 5, &[Part::UnloggedTable]);
+    past.drop_subscription(stage);
 }
 
 /// A restore at the active site, which the standby site then follows.

@@ -6,18 +6,23 @@ use super::{OSAKA, Site, TOKYO, assert_restorable, assert_roles, text};
 use crate::change::kills::{broken_when, killed_when};
 use crate::change::stage::Stage;
 use crate::harness::Run;
+use crate::past::{Part, Past};
 use crate::shards::pooler::applications::Pgbench;
 
 fn switch_to(site: Site) -> [&'static str; 5] {
     ["site", "switchover", "--to", site.name, "--yes"]
 }
 
-/// Pooled clients get no error.
+/// Pooled clients get no error, and a database with a past loses only what the command names.
 pub(super) fn there_and_back(stage: &mut Stage) {
-    TOKYO.sql(stage, "SELECT pg_create_logical_replication_slot('audit', 'pgoutput')");
+    let mut past = Past::create(stage, &[]);
+    past.add_client(stage, &stage.safety().pause());
     let writers = Pgbench::writers(stage, 20);
     let run = TOKYO.run(stage, &["site", "switchover", "--yes"]).exits(0);
-    assert!(text(&run).contains("must copy the data again: audit"), "{}", run.err);
+    for loss in ["must copy the data again: feed", "lose all their rows: lab.past.scratch"] {
+        assert!(text(&run).contains(loss), "{}", run.err);
+    }
+    past.drop_client();
     eprintln!("{}{}", run.err, run.out);
     stage.writer().good();
     assert_roles(stage, OSAKA);
@@ -29,6 +34,12 @@ pub(super) fn there_and_back(stage: &mut Stage) {
     assert_roles(stage, TOKYO);
     eprintln!("{result}: {} pooled writes without an error", writers.finish_writers(stage));
     assert_restorable(stage, TOKYO);
+    past.compare(stage, &stage.safety().pause(), 5, &[Part::UnloggedTable]);
+    past.drop_subscription(stage);
+    // The slot has stayed on the former leader.
+    for node in TOKYO.nodes {
+        stage.sql(node, "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE database = 'lab'");
+    }
 }
 
 /// The standby site stops replaying after the checks have passed.

@@ -1,9 +1,13 @@
 //! One upgrade from its refusals to the life after it.
 
-use super::{FINISH, REHEARSE, UPGRADE, assert_finished, major, require_version, sql, text, upgrade_under_clients};
+use super::{
+    FINISH, REHEARSE, UPGRADE, assert_finished, assert_refused, major, require_version, sql, text,
+    upgrade_under_clients,
+};
 use crate::change::stage::{NODES, Stage};
 use crate::change::table::APPLY;
 use crate::harness::until;
+use crate::past::{Part, Past, SLOT};
 
 /// No refusal interrupts a client.
 pub(super) fn refusals(stage: &mut Stage) {
@@ -52,10 +56,38 @@ pub(super) fn rehearsal(stage: &mut Stage) {
     }
 }
 
-pub(super) fn upgrade(stage: &mut Stage) {
+/// The upgrade of a database with a past. It follows the hints of the refusals.
+pub(super) fn upgrade_and_finish(stage: &mut Stage) {
+    // A subscription that writes during `pg_upgrade` damages the standbys, and the upgrade deletes the log directory.
+    let mut past = Past::create(stage, &[Part::LogDirectory]);
+    past.add_client(stage, &stage.safety().pause());
+    require_version(stage, 17);
+    assert_refused(stage, "upgrade.slots");
+    past.drop_subscription(stage);
+    past.drop_client();
+    let drop_slot = format!("SELECT pg_drop_replication_slot('{SLOT}')");
+    until("the slot to be free", || stage.sql_in("lab", stage.leader(), &drop_slot));
+    assert_refused(stage, "upgrade.collation");
+
+    upgrade(stage);
+    sql(stage, "REINDEX TABLE past.words");
+    past.add(stage, Part::Subscription);
+    let pause = stage.safety().pause();
+    past.add_client(stage, &pause);
+    past.compare(stage, &pause, 1, &[]);
+    drop(pause);
+
+    finish(stage);
+    past.compare(stage, &stage.safety().pause(), 2, &[]);
+    past.drop_subscription(stage);
+    past.drop_client();
+    until("the slot to be free", || stage.sql_in("lab", stage.leader(), &drop_slot));
+}
+
+fn upgrade(stage: &mut Stage) {
     let leader = stage.leader();
     assert_ne!(sql(stage, "SELECT timeline_id FROM pg_control_checkpoint()"), "1");
-    let result = upgrade_under_clients(stage);
+    let result = upgrade_under_clients(stage, &[UPGRADE, &["--ignore", "upgrade.collation"]].concat());
     let fallback = result["fallback"].as_str().expect("a fallback node");
     assert_eq!(stage.leader(), leader);
     assert_eq!(sql(stage, "SELECT count(*) FROM pg_stat_replication WHERE sync_state <> 'async'"), "1");
@@ -72,12 +104,12 @@ pub(super) fn upgrade(stage: &mut Stage) {
     assert_eq!(stage.root(fallback, "systemctl start patroni; pgrep -c 'patroni|postgres' || true"), "0");
     let status = text(&stage.run(&["status"]).exits(11));
     assert!(status.contains("upgrade --major --finish") && status.contains(fallback), "{status}");
-    for verb in [APPLY, &["reinit", fallback, "--yes"]] {
+    for verb in [APPLY, &["reinit", fallback, "--yes"], &["failover", fallback, "--yes"]] {
         assert!(text(&stage.run(verb).exits(5)).contains("upgrade --major --finish"));
     }
 }
 
-pub(super) fn finish(stage: &mut Stage) {
+fn finish(stage: &mut Stage) {
     let begin = stage.writer().good();
     stage.run(FINISH).exits(0);
     stage.writer().since(begin).assert_uninterrupted();
