@@ -45,7 +45,7 @@ remove_unused_key() { grep -qsF "$own_key" "$file" || rm -f "$own_key"; }
 refused() {
     tail -n 20 "$log" >&2
     echo "$base: $1" >&2
-    if [ -s "$former" ]; then cat "$former" >"$file"; else rm -f "$file"; fi
+    if [ -s "$former" ]; then cat "$former" >"$file.new" && sync -d "$file.new" && mv -f "$file.new" "$file"; else rm -f "$file"; fi
     remove_unused_key
     exit 1
 }

@@ -15,7 +15,7 @@ keep() {
             apt-get -q -o APT::Sandbox::User=root -o Acquire::http::Timeout=20 -o Acquire::https::Timeout=20 download "$package=$installed" ||
             [ "$package" != "$server" ] || return
     done
-    mv "$kept/.new" "$kept/$installed"
+    sync -d "$kept"/.new/* && mv "$kept/.new" "$kept/$installed"
 }
 # Nobody offers it any more: then there is no way back, and newer packages matter more.
 [ -d "$kept/$installed" ] || (keep "$@" >/dev/null 2>&1) || rm -rf "$kept/.new"

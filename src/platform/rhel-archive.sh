@@ -32,7 +32,8 @@ if [ ! -e "$file" ]; then
     transaction install "$base/reporpms/EL-$major-$(uname -m)/pgdg-redhat-repo-latest.noarch.rpm" || failed
 fi
 # The host's own updates go on where the archive can't be reached: by a proxy that only quorate was told of, or a mirror that lacks some releases.
-grep -q '^skip_if_unavailable' "$file" || sed -i 's/^\[.*\]$/&\nskip_if_unavailable=1/' "$file" || exit 1
+grep -q '^skip_if_unavailable' "$file" ||
+    { sed 's/^\[.*\]$/&\nskip_if_unavailable=1/' "$file" >"$file.new" && sync -d "$file.new" && mv -f "$file.new" "$file"; } || exit 1
 # The package names the project's own address; a mirror serves the same below its own, and the file says which one it is, so that another
 # can take its place. The keys lie on the host: who signs stays the same.
 note='# Read by quorate from a mirror (postgresql.repository): '

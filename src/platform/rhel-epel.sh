@@ -12,7 +12,8 @@ run -q repoquery --available --whatprovides "$requirement" && grep -q "^${requir
 major=$(. /etc/os-release && echo "${VERSION_ID%%.*}")
 transaction install "$base/epel-release-latest-$major.noarch.rpm" && {
     # The host's own updates go on where EPEL can't be reached: by a proxy that only quorate was told of.
-    sed -i 's/^\[.*\]$/&\nskip_if_unavailable=1/' /etc/yum.repos.d/epel.repo
+    file=/etc/yum.repos.d/epel.repo
+    sed 's/^\[.*\]$/&\nskip_if_unavailable=1/' "$file" >"$file.new" && sync -d "$file.new" && mv -f "$file.new" "$file"
     exit
 }
 code=$?

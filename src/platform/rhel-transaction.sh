@@ -130,6 +130,6 @@ keep_packages() {
     rm -rf "$kept/.new" && mkdir -p "$kept/.new" || return
     # shellcheck disable=SC2046 # package names
     run --setopt=keepcache=True --downloadonly --downloaddir="$kept/.new" reinstall -- $(siblings "$1") &&
-        [ -e "$kept/.new/$(rpm -q "$1").rpm" ] && mv "$kept/.new" "$keep"
+        [ -e "$kept/.new/$(rpm -q "$1").rpm" ] && sync -d "$kept"/.new/* && mv "$kept/.new" "$keep"
     rm -rf "$kept/.new"
 }
