@@ -132,6 +132,11 @@ impl UnfinishedWorkflow {
         }
     }
 
+    /// Returns whether it promotes a standby cluster. While that cluster streams from a primary, nothing needs to be continued.
+    pub fn is_promotion(&self) -> bool {
+        matches!(self.kind(), Some(WorkflowKind::Promotion | WorkflowKind::Cutover))
+    }
+
     /// Returns whether it is a major upgrade.
     pub fn is_upgrade(&self) -> bool {
         self.kind() == Some(WorkflowKind::Upgrade)
@@ -159,6 +164,9 @@ impl UnfinishedWorkflow {
                     "A newer release of quorate has started it. Use that release to continue it, or to run `quorate {cancel}`."
                 )
             }
+            Some(resume) if self.awaits_finish() && cancel.is_empty() => msg!(
+                "When your applications work, run `quorate {resume}`. Until then, quorate refuses other changes to the cluster."
+            ),
             Some(resume) if self.awaits_finish() => msg!(
                 "When your applications work, run `quorate {resume}`. To return to the old version, run `quorate {cancel}`. Until then, quorate refuses other changes to the cluster."
             ),
@@ -166,7 +174,7 @@ impl UnfinishedWorkflow {
                 msg!("If it is no longer running, run `quorate {resume}` to continue it.")
             }
             Some(resume) if self.kind() == Some(WorkflowKind::SiteSwitchover) => msg!(
-                "If it is no longer running, run `quorate {resume}` to continue it, or `quorate {cancel}` to cancel it. If a host is lost for good, run `quorate site promote SITE` instead."
+                "If it is no longer running, run `quorate {resume}` to continue it, or `quorate {cancel}` to cancel it. If a host is lost for good, run `quorate site promote SITE` for the site that last accepted writes."
             ),
             Some(resume) => msg!(
                 "If it is no longer running, run `quorate {resume}` to continue it, or `quorate {cancel}` to cancel it."

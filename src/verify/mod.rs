@@ -46,7 +46,9 @@ pub fn cluster_state(cluster: &Cluster, probes: &Probes) -> ClusterState {
         health.fill_state(cluster, &answers, &mut cluster_state);
     }
     let records = answers.values().filter_map(|probe| probe.workflow.ok()?.as_ref());
-    cluster_state.workflow = UnfinishedWorkflow::newest(records).filter(|workflow| workflow.applies_to(cluster));
+    let is_streaming = || component::checks::site::own_state(cluster, &answers).is_streaming;
+    cluster_state.workflow = UnfinishedWorkflow::newest(records)
+        .filter(|workflow| workflow.applies_to(cluster) && !(workflow.is_promotion() && is_streaming()));
     let held =
         answers.iter().filter(|(_, probe)| probe.units.ok().is_some_and(|all| all.values().any(|unit| unit.is_held)));
     cluster_state.held = held.map(|(name, _)| (*name).clone()).collect();

@@ -11,7 +11,7 @@ use crate::apply::run::Run;
 use crate::apply::step::{label, stop_if_requested};
 use crate::apply::{ApplyError, Outcome, other_runs};
 use crate::cluster::Cluster;
-use crate::health::{ClusterState, UnfinishedWorkflow};
+use crate::health::{ClusterState, UnfinishedWorkflow, WorkflowKind};
 use crate::host::Fleet;
 use crate::observe::{Events, Observation, Operator, RunContext, admit_in, brief_state};
 use crate::plan::Action;
@@ -225,8 +225,12 @@ impl<'a, F> Driver<'a, F> {
         if !self.state.has_warned.replace(true) {
             self.events.warn(warnings);
         }
+        let has_record = state.workflow.is_some();
         let ended = state.workflow.filter(|found| decide(command, Condition::of_workflow(found)) == Decision::End);
         self.state.owns_record.set(self.state.owns_record.get() || ended.is_some());
+        // The record of these workflows only names their command, but that of a restore or a reboot has its progress.
+        let needs_no_record = matches!(W::KIND, WorkflowKind::Promotion | WorkflowKind::Rejoin | WorkflowKind::Cutover);
+        self.state.keeps_other_record.set(needs_no_record && has_record && ended.is_none());
         Ok(ended)
     }
 

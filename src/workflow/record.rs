@@ -41,7 +41,7 @@ pub(super) async fn begin_stage<W: Workflow>(
         // If this fails, the driver tries again at the end.
         (StageKind::Closing, _) => drop(end(fleet, state).await),
         (StageKind::Check, _) | (_, None) => {}
-        _ if is_final => {}
+        _ if is_final || state.keeps_other_record.get() => {}
         (_, Some(Recording { resume, cancel, valid_seconds, data })) => {
             state.sequence.set(state.sequence.get().saturating_add(1));
             state.owns_record.set(true);

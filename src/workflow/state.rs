@@ -11,6 +11,8 @@ pub struct RunState {
     pub(super) sequence: Cell<u64>,
     /// Whether the hosts have a record that this run must delete at its end.
     pub(super) owns_record: Cell<bool>,
+    /// Whether the hosts have the record of another workflow, which this run must not replace.
+    pub(super) keeps_other_record: Cell<bool>,
     pub(super) has_written_record: Cell<bool>,
     pub(super) has_warned: Cell<bool>,
     pub(super) has_passed_point_of_no_return: Cell<bool>,

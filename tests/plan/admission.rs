@@ -29,7 +29,7 @@ fn example(condition: Condition) -> Example {
     let plain = ClusterState { leader: Some(name("db01")), settings: Some(json!({})), ..ClusterState::default() };
     let standby =
         ClusterState { settings: Some(json!({"standby_cluster": {"host": "a"}})), is_standby: true, ..plain.clone() };
-    let held = ClusterState { held: [name("db03")].into(), ..ClusterState::default() };
+    let held = ClusterState { held: [name("db03")].into(), mute: [name("db03")].into(), ..ClusterState::default() };
     let migrating = || cluster_with("migrate: {source: [192.168.13.60], data_dir: /srv/old}");
     let with_replica = |key: &str| {
         let text = format!(
@@ -71,6 +71,10 @@ fn example(condition: Condition) -> Example {
         Condition::Upgrade => unfinished(cluster(3), "upgrade", "switch"),
         Condition::UpgradeAwaitsFinish => unfinished(cluster(3), "upgrade", "await-finish"),
         Condition::SiteSwitchover => unfinished(tokyo(), "site", "switch"),
+        Condition::NoPrimarySite => {
+            let (cluster, state, id, hint) = unfinished(tokyo(), "site", "switch");
+            (cluster, ClusterState { leader: None, ..state }, id, hint)
+        }
         Condition::Promotion => unfinished(tokyo(), "site promote", "switch"),
         Condition::Rejoin => unfinished(tokyo(), "site rejoin", "fence"),
         Condition::Cutover => unfinished(migrating(), "migrate cutover", "switch"),
@@ -97,7 +101,7 @@ fn every_refusal_and_every_warning_has_its_id_and_names_the_next_step() {
         let example = example(condition);
         let mut conditions = example.conditions();
         assert!(
-            conditions.present.contains(&condition) && conditions.present.len() <= 2,
+            conditions.present.contains(&condition) && conditions.present.len() <= 3,
             "{condition:?}: {:?}",
             conditions.present
         );
@@ -158,7 +162,9 @@ fn a_failover_is_refused_only_for_a_held_node_or_a_possible_second_writer() {
     assert_eq!(refusing.collect::<Vec<_>>(), [Condition::Fenced, Condition::UnknownRole, Condition::HeldCandidate]);
 
     let Example { cluster, state, .. } = example(Condition::UpgradeAwaitsFinish);
-    let state = ClusterState { leader: None, held: [name("db03")].into(), ..state };
+    // The Patroni of db02 has not stopped yet.
+    let (held, mute) = ([name("db02"), name("db03")].into(), [name("db03")].into());
+    let state = ClusterState { leader: None, held, mute, ..state };
     for (node, is_refused) in [("db02", false), ("db03", true)] {
         let plan = Plan { actions: Operation::Failover(name(node)).actions(&cluster, &state), ..Plan::default() };
         let hosts = &quorate::plan::Hosts::new();
@@ -168,6 +174,20 @@ fn a_failover_is_refused_only_for_a_held_node_or_a_possible_second_writer() {
         assert_eq!(refusals.len(), usize::from(is_refused), "{refusals:?}");
         assert!(refusals.iter().all(|refusal| refusal.remedy.english().contains("quorate back")), "{refusals:?}");
     }
+}
+
+#[test]
+fn a_leftover_fence_allows_a_failover_while_the_other_site_is_a_standby() {
+    for (other, is_refused) in [(Some(SiteRole::Standby), false), (Some(SiteRole::Active), true), (None, true)] {
+        let mut example = Example { candidate: Some(name("db02")), ..example(Condition::Fenced) };
+        example.state.sites.as_mut().unwrap().other.role = other;
+        assert_eq!(example.conditions().admit(Command::Failover).refusals.len(), usize::from(is_refused), "{other:?}");
+    }
+}
+
+#[test]
+fn a_lost_node_can_be_removed_after_a_site_switchover_was_rolled_back() {
+    assert_eq!(example(Condition::SiteSwitchover).conditions().admit(Command::RemoveNode).refusals, []);
 }
 
 #[test]

@@ -123,6 +123,16 @@ fn an_interrupted_promotion_can_be_repeated(sweep: Sweep) {
 }
 sweep!(an_interrupted_promotion_can_be_repeated);
 
+#[test]
+fn a_promotion_keeps_the_record_of_a_reboot() {
+    let Sites { osaka, bench, hosts, .. } = &Sites::new();
+    let text =
+        r#"{"version": 1, "name": "reboot", "stage": "reboot", "resume": "reboot", "cancel": "reboot --cancel"}"#;
+    hosts.with(|world| world.workflows.records.insert(NodeName::new("db01").unwrap(), (world.clock, text.to_owned())));
+    User::new(hosts).run(bench, &mut PromoteSite::new(osaka.clone(), false)).unwrap();
+    assert_eq!((primaries(hosts), next_command(hosts).as_deref()), (vec![false, true], Some("reboot")));
+}
+
 fn an_interrupted_rejoin_can_be_repeated(sweep: Sweep) {
     let Sites { tokyo, osaka, bench, hosts } = &Sites::new();
     User::new(hosts).run(bench, &mut PromoteSite::new(osaka.clone(), false)).unwrap();

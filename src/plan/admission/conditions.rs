@@ -53,6 +53,10 @@ impl Condition {
     }
 }
 
+const fn has_primary(state: &ClusterState) -> bool {
+    state.leader.is_some() && !state.is_standby
+}
+
 fn delayed(cluster: &Cluster) -> Option<&Node> {
     cluster.database_nodes().find(|node| node.delay.is_some())
 }
@@ -65,7 +69,10 @@ impl<'a> Conditions<'a> {
     /// Derives the conditions. `candidate` is the node that a failover would promote.
     pub fn of(cluster: &'a Cluster, state: &'a ClusterState, candidate: Option<&'a NodeName>) -> Self {
         let (workflow, own_site) = (state.workflow.as_ref(), state.sites.as_ref().map(|sites| &sites.own));
-        let is_fenced = own_site.is_some_and(|site| site.is(SiteRole::Fenced));
+        let other_site = state.sites.as_ref().map(|sites| &sites.other);
+        // A host that was off when its site became active again still has its fence. That must not prevent a failover.
+        let is_sole_writer = candidate.is_some() && other_site.is_some_and(|site| site.is(SiteRole::Standby));
+        let is_fenced = own_site.is_some_and(|site| site.is(SiteRole::Fenced)) && !is_sole_writer;
         // A fence or a hold explains why no member responds.
         let is_role_known = state.settings.is_some() || own_site.is_some_and(|site| site.role.is_some());
         let is_standby = state.settings.as_ref().is_some_and(is_standby_cluster);
@@ -89,7 +96,13 @@ impl<'a> Conditions<'a> {
         let mut present: BTreeSet<Condition> = of_cluster.map(|(condition, _)| condition).collect();
         present.extend(workflow.map(Condition::of_workflow));
         present.extend(workflow.filter(|workflow| workflow.is_newer()).map(|_| Condition::NewerRelease));
-        present.extend(candidate.filter(|node| state.held.contains(*node)).map(|_| Condition::HeldCandidate));
+        // A hold only prevents the next start. Until Patroni stops, its standby keeps streaming.
+        let is_kept_stopped = |node: &&NodeName| state.held.contains(*node) && state.mute.contains(*node);
+        present.extend(candidate.filter(is_kept_stopped).map(|_| Condition::HeldCandidate));
+        let has_writer = has_primary(state) || other_site.is_some_and(|site| site.has_primary);
+        if present.contains(&Condition::SiteSwitchover) && !has_writer {
+            present.insert(Condition::NoPrimarySite);
+        }
         Self { cluster, state, candidate, present }
     }
 
@@ -111,8 +124,7 @@ impl<'a> Conditions<'a> {
     /// Puts the unfinished workflow first among the refusals of a command if the cluster accepts no writes. Its hint names the
     /// command that restores them.
     pub fn name_way_out(&self, refusals: &mut Vec<Finding>) {
-        let has_primary = self.state.leader.is_some() && !self.state.is_standby;
-        if let Some(workflow) = self.workflow().filter(|_| !refusals.is_empty() && !has_primary) {
+        if let Some(workflow) = self.workflow().filter(|_| !refusals.is_empty() && !has_primary(self.state)) {
             refusals.retain(|refusal| *refusal != workflow);
             refusals.insert(0, workflow);
         }
@@ -194,7 +206,8 @@ impl<'a> Conditions<'a> {
             | Condition::Promotion
             | Condition::Rejoin
             | Condition::Cutover
-            | Condition::NewerRelease => return self.workflow(),
+            | Condition::NewerRelease
+            | Condition::NoPrimarySite => return self.workflow(),
         };
         Some(Finding::down(id, "cluster", text).remedy(hint))
     }

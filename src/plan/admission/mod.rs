@@ -73,6 +73,7 @@ words! {
         Rejoin = "The rejoin of a site is unfinished",
         Cutover = "A cutover is unfinished",
         NewerRelease = "A newer release of quorate has an unfinished operation",
+        NoPrimarySite = "An unfinished site switchover has left no site with a primary",
     }
 }
 
@@ -96,40 +97,40 @@ pub const fn decide(command: Command, condition: Condition) -> Decision {
     use Decision::{Allow as o, End as E, Refuse as R, Warn as W};
     let row: [Decision; Condition::ALL.len()] = match command {
         //                           SecondSite    Migration  DelayedReplica    Restore        SiteSwitchover  NewerRelease
-        //                           |  StandbySite|  FollowsSource             |  Reboot      |  Promotion    |
-        //                           |  |  Fenced  |  |  UndeclaredStandby      |  |  Upgrade  |  |  Rejoin    |
-        //                           |  |  |  UnknownRole     |  CascadingReplica  |  |  UpgradeAwaitsFinish   |
-        //                           |  |  |  |    |  |  |    |  |  Maintenance |  |  |  |     |  |  |  Cutover|
-        //                           |  |  |  |    |  |  |    |  |  |  StoppedForRestore |     |  |  |  |      |
-        //                           |  |  |  |    |  |  |    |  |  |  |  HeldCandidate  |     |  |  |  |      |
-        Command::Apply           => [E, o, W, E,   E, o, R,   E, E, R, R, o,    W, W, R, R,    W, W, W, W,     W],
-        Command::Switchover      => [o, o, R, R,   o, o, o,   o, o, R, W, o,    W, W, R, R,    W, W, W, W,     W],
-        Command::Failover        => [o, o, R, R,   o, o, o,   o, o, o, W, R,    W, W, W, W,    W, W, W, W,     W],
-        Command::Restart         => [o, o, R, R,   o, o, o,   o, o, R, W, o,    W, W, R, R,    W, W, W, W,     W],
-        Command::MinorUpgrade    => [o, o, R, R,   o, o, o,   o, o, R, W, o,    W, W, R, R,    W, W, W, W,     W],
-        Command::Reboot          => [o, o, R, o,   o, o, o,   o, o, R, W, o,    R, E, R, R,    R, W, W, W,     R],
-        Command::CancelReboot    => [o, o, o, o,   o, o, o,   o, o, o, o, o,    o, E, o, o,    o, o, o, o,     R],
-        Command::Pause           => [o, o, R, R,   o, o, o,   o, o, o, W, o,    W, W, R, R,    W, W, W, W,     W],
-        Command::Resume          => [o, o, o, o,   o, o, o,   o, o, E, o, o,    o, o, R, o,    o, o, o, o,     W],
-        Command::Reinit          => [o, o, R, R,   o, o, o,   o, o, R, W, o,    W, W, R, R,    R, W, W, W,     W],
-        Command::RemoveNode      => [o, o, R, R,   o, o, o,   o, o, R, W, o,    W, W, R, R,    R, W, W, W,     W],
-        Command::RecoverEtcd     => [o, o, W, E,   o, o, o,   o, o, o, W, o,    W, W, W, W,    W, W, W, W,     W],
-        Command::Drill           => [o, R, R, R,   o, R, o,   o, o, R, W, o,    W, W, W, W,    W, W, W, W,     W],
-        Command::Backup          => [o, R, R, W,   o, R, o,   o, o, o, W, o,    W, o, o, o,    W, W, W, W,     W],
-        Command::Restore         => [o, R, R, R,   o, R, o,   W, o, R, R, o,    E, R, R, R,    R, W, W, W,     R],
-        Command::RestoreInPlace  => [o, R, R, R,   o, R, o,   W, o, R, E, o,    E, R, R, R,    R, W, W, W,     R],
-        Command::RehearseRestore => [o, o, o, o,   o, o, o,   o, o, o, R, o,    o, o, o, o,    o, o, o, o,     W],
-        Command::CancelRestore   => [o, o, o, o,   o, o, o,   o, o, o, E, E,    E, o, o, o,    o, o, o, o,     R],
-        Command::ForgetRestore   => [o, o, o, o,   o, o, o,   o, o, o, o, o,    E, o, o, o,    o, o, o, o,     R],
-        Command::MajorUpgrade    => [R, o, o, o,   R, o, o,   R, R, R, W, o,    R, R, E, E,    R, W, W, W,     R],
-        Command::RehearseUpgrade => [o, o, o, o,   o, o, o,   o, o, R, W, o,    W, W, W, R,    W, W, W, W,     W],
-        Command::FinishUpgrade   => [o, o, o, o,   o, o, o,   o, o, o, o, E,    o, o, E, E,    o, o, o, o,     R],
-        Command::UndoUpgrade     => [o, o, o, o,   o, o, o,   o, o, o, o, E,    o, o, E, E,    o, o, o, o,     R],
-        Command::SiteSwitchover  => [o, E, R, R,   o, o, o,   o, o, W, W, o,    R, R, R, R,    E, E, E, W,     R],
-        Command::SitePromote     => [o, E, E, R,   o, o, o,   o, o, o, W, o,    W, W, R, R,    E, E, E, W,     W],
-        Command::SiteRejoin      => [o, o, E, E,   o, o, o,   o, o, o, W, o,    W, W, R, R,    E, E, E, W,     W],
-        Command::Cutover         => [o, o, o, o,   o, E, o,   o, o, o, W, o,    W, W, R, R,    W, W, W, E,     W],
-        Command::Destroy         => [o, o, o, o,   o, o, o,   o, o, o, o, o,    o, o, W, W,    o, o, o, o,     W],
+        //                           |  StandbySite|  FollowsSource             |  Reboot      |  Promotion    |  NoPrimarySite
+        //                           |  |  Fenced  |  |  UndeclaredStandby      |  |  Upgrade  |  |  Rejoin    |  |
+        //                           |  |  |  UnknownRole     |  CascadingReplica  |  |  UpgradeAwaitsFinish   |  |
+        //                           |  |  |  |    |  |  |    |  |  Maintenance |  |  |  |     |  |  |  Cutover|  |
+        //                           |  |  |  |    |  |  |    |  |  |  StoppedForRestore |     |  |  |  |      |  |
+        //                           |  |  |  |    |  |  |    |  |  |  |  HeldCandidate  |     |  |  |  |      |  |
+        Command::Apply           => [E, o, W, E,   E, o, R,   E, E, R, R, o,    W, W, R, R,    W, W, W, W,     W, o],
+        Command::Switchover      => [o, o, R, R,   o, o, o,   o, o, R, W, o,    W, W, R, R,    W, W, W, W,     W, o],
+        Command::Failover        => [o, o, R, R,   o, o, o,   o, o, o, W, R,    W, W, W, W,    W, W, W, W,     W, o],
+        Command::Restart         => [o, o, R, R,   o, o, o,   o, o, R, W, o,    W, W, R, R,    W, W, W, W,     W, o],
+        Command::MinorUpgrade    => [o, o, R, R,   o, o, o,   o, o, R, W, o,    W, W, R, R,    W, W, W, W,     W, o],
+        Command::Reboot          => [o, o, R, o,   o, o, o,   o, o, R, W, o,    R, E, R, R,    R, W, W, W,     R, o],
+        Command::CancelReboot    => [o, o, o, o,   o, o, o,   o, o, o, o, o,    o, E, o, o,    o, o, o, o,     R, o],
+        Command::Pause           => [o, o, R, R,   o, o, o,   o, o, o, W, o,    W, W, R, R,    W, W, W, W,     W, o],
+        Command::Resume          => [o, o, o, o,   o, o, o,   o, o, E, o, o,    o, o, R, o,    o, o, o, o,     W, o],
+        Command::Reinit          => [o, o, R, R,   o, o, o,   o, o, R, W, o,    W, W, R, R,    W, W, W, W,     W, R],
+        Command::RemoveNode      => [o, o, R, R,   o, o, o,   o, o, R, W, o,    W, W, R, R,    W, W, W, W,     W, R],
+        Command::RecoverEtcd     => [o, o, W, E,   o, o, o,   o, o, o, W, o,    W, W, W, W,    W, W, W, W,     W, o],
+        Command::Drill           => [o, R, R, R,   o, R, o,   o, o, R, W, o,    W, W, W, W,    W, W, W, W,     W, o],
+        Command::Backup          => [o, R, R, W,   o, R, o,   o, o, o, W, o,    W, o, o, o,    W, W, W, W,     W, o],
+        Command::Restore         => [o, R, R, R,   o, R, o,   W, o, R, R, o,    E, R, R, R,    R, W, W, W,     R, o],
+        Command::RestoreInPlace  => [o, R, R, R,   o, R, o,   W, o, R, E, o,    E, R, R, R,    R, W, W, W,     R, o],
+        Command::RehearseRestore => [o, o, o, o,   o, o, o,   o, o, o, R, o,    o, o, o, o,    o, o, o, o,     W, o],
+        Command::CancelRestore   => [o, o, o, o,   o, o, o,   o, o, o, E, E,    E, o, o, o,    o, o, o, o,     R, o],
+        Command::ForgetRestore   => [o, o, o, o,   o, o, o,   o, o, o, o, o,    E, o, o, o,    o, o, o, o,     R, o],
+        Command::MajorUpgrade    => [R, o, o, o,   R, o, o,   R, R, R, W, o,    R, R, E, E,    R, W, W, W,     R, o],
+        Command::RehearseUpgrade => [o, o, o, o,   o, o, o,   o, o, R, W, o,    W, W, W, R,    W, W, W, W,     W, o],
+        Command::FinishUpgrade   => [o, o, o, o,   o, o, o,   o, o, o, o, E,    o, o, E, E,    o, o, o, o,     R, o],
+        Command::UndoUpgrade     => [o, o, o, o,   o, o, o,   o, o, o, o, E,    o, o, E, E,    o, o, o, o,     R, o],
+        Command::SiteSwitchover  => [o, E, R, R,   o, o, o,   o, o, W, W, o,    R, R, R, R,    E, E, E, W,     R, E],
+        Command::SitePromote     => [o, E, E, R,   o, o, o,   o, o, o, W, o,    W, W, R, R,    E, E, E, W,     W, E],
+        Command::SiteRejoin      => [o, o, E, E,   o, o, o,   o, o, o, W, o,    W, W, R, R,    E, E, E, W,     W, E],
+        Command::Cutover         => [o, o, o, o,   o, E, o,   o, o, o, W, o,    W, W, R, R,    W, W, W, E,     W, o],
+        Command::Destroy         => [o, o, o, o,   o, o, o,   o, o, o, o, o,    o, o, W, W,    o, o, o, o,     W, o],
     };
     row[condition as usize]
 }

@@ -100,8 +100,9 @@ impl Preflight<'_> {
             _ => None,
         });
         let mut conditions = Conditions::of(self.cluster, state, candidate);
-        // `apply` ends the maintenance mode that an interrupted run has left.
-        if plan.actions.iter().any(|action| action.verb() == Verb::Resume) {
+        // `apply` ends the maintenance mode that an interrupted run has left. `resume` needs etcd, so its repair comes first.
+        let resumes = plan.actions.iter().any(|action| action.verb() == Verb::Resume);
+        if resumes || plan.serving().all(|action| repairs_etcd(state, action)) {
             conditions.present.remove(&Condition::Maintenance);
         }
         conditions.admit(command)
@@ -124,11 +125,7 @@ impl Preflight<'_> {
         if plan.actions.iter().any(|action| action.verb() == Verb::Failover) {
             return Vec::new();
         }
-        // An etcd that lost its certificates is cut off, and comes back by getting them.
-        let of_silent = |action: &Action| {
-            let serves = action.node().is_none_or(|node| cluster_state.voters.serving.contains(node));
-            action.verb() == Verb::Write && action.component() == Some(ComponentName::Etcd) && !serves
-        };
+        let of_silent = |action: &Action| repairs_etcd(cluster_state, action);
         if plan.serving().all(of_silent) {
             return Vec::new();
         }
@@ -334,4 +331,10 @@ fn needed(
         Finding::down("host.answers", name, text)
             .remedy(remedy.unwrap_or_else(|| msg!("Make the host reachable first."))),
     )
+}
+
+/// Returns whether an action writes the files of an etcd member that does not serve. A member that has lost its certificates needs that.
+fn repairs_etcd(state: &ClusterState, action: &Action) -> bool {
+    let serves = action.node().is_none_or(|node| state.voters.serving.contains(node));
+    action.verb() == Verb::Write && action.component() == Some(ComponentName::Etcd) && !serves
 }

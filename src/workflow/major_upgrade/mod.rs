@@ -120,9 +120,10 @@ impl Workflow for Upgrade {
 
     fn recording(&self) -> Option<Recording> {
         let resume = if self.phase == UpgradePhase::Completed { FINISH } else { UPGRADE };
+        let can_undo = resume == UPGRADE || self.roles.as_ref().is_some_and(|roles| roles.fallback.is_some());
         self.rehearsal.is_none().then(|| Recording {
             resume: resume.to_owned(),
-            cancel: UNDO.to_owned(),
+            cancel: if can_undo { UNDO } else { "" }.to_owned(),
             ..Recording::default()
         })
     }
