@@ -80,7 +80,12 @@ fn cut_everywhere(sweep: Sweep, fault: Fault) {
         let after = format!("{fault:?} at command {at}, {id:?}");
         let code = bench.destroy(&world, DataFate::Goes).map_or_else(|error| error.exit_code(), |_| 0);
         let looks = matches!(*id, "survey" | "leftovers" | "lock");
-        let expected: &[u8] = if looks { &[1, 4] } else { &[9] };
+        let expected: &[u8] = match *id {
+            // Its result is only needed for a warning about an unfinished workflow.
+            "probe" => &[0, 4],
+            _ if looks => &[1, 4],
+            _ => &[9],
+        };
         assert!(expected.contains(&code), "{after}: exit code {code}, expected {expected:?}");
         if looks && fault != Fault::Dead {
             assert_eq!(world.machines(), untouched, "{after}: something was touched");

@@ -26,7 +26,7 @@ const MAY_IMPORT: &[(&str, &[&str])] = &[
         "apply",
         &["artifact", "cluster", "component", "health", "host", "observe", "plan", "platform", "protocol", "verify"],
     ),
-    ("backup", &["apply", "cluster", "component", "health", "host", "observe", "protocol"]),
+    ("backup", &["apply", "cluster", "component", "health", "host", "observe", "plan", "protocol"]),
     ("workflow", &["apply", "backup", "cluster", "component", "health", "host", "observe", "plan", "protocol"]),
     ("report", &["backup", "cluster", "health", "host", "observe", "plan"]),
     ("selftest", &["cluster", "health", "host", "inventory"]),

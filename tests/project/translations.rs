@@ -180,6 +180,7 @@ const NOT_MESSAGES: &[(&str, &str)] = &[
     ("inventory/schema/", "descriptions for the generated reference and the JSON Schema"),
     ("component/changes_table.rs", "a generated page of the manual"),
     ("component/releases.rs", "a generated page of the manual"),
+    ("plan/admission/mod.rs", "a generated page of the manual"),
     ("report/monitoring.rs", "Prometheus metrics are English"),
     ("report/alerts.rs", "Prometheus alerts are English"),
     ("component/format.rs", "these errors become part of the template engine's English report"),
