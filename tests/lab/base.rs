@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 
 use crate::change::previous::previous_binary;
 use crate::change::stage::Stage;
-use crate::harness::{INVENTORY_FILES, Lab, Run, VERIFY, binary, lock};
+use crate::harness::{INVENTORY_FILES, Lab, Run, VERIFY, binary, lock, until};
 use crate::install;
 use crate::name::Name;
 use crate::shards::{sites, upgrade};
@@ -135,8 +135,16 @@ impl Base {
     pub(crate) fn boot(self, lab: Lab) -> Lab {
         lab.boot();
         if !matches!(self, Self::Vacated | Self::Packages) {
-            Run::of(Command::new(self.installer()).args(VERIFY).arg("-i").arg(lab.inventory())).exits(0);
-            if base_binary().is_some() && !matches!(self, Self::Previous) {
+            // Some defaults depend on the size of the disk, so the plan of such a copy is not empty.
+            let has_other_disk = lab.disk().exists();
+            let check = if has_other_disk { &["status"] } else { VERIFY };
+            let run = || Run::of(Command::new(self.installer()).args(check).arg("-i").arg(lab.inventory()));
+            if has_other_disk {
+                until("a healthy cluster", || (run().code == 0).then_some(()));
+            } else {
+                run().exits(0);
+            }
+            if has_other_disk || (base_binary().is_some() && !matches!(self, Self::Previous)) {
                 lab.verb(&["apply", "--yes"]).exits(0);
             }
             lab.watch();

@@ -31,14 +31,12 @@ fn first_installation() {
         stage.root("db01", "timeout 300 sh -c 'until test -e /usr/bin/pg_ctlcluster; do sleep 0.05; done'");
     });
     stage.cut_power_during(APPLY, &[DONE, "creating directories"]);
-    stage.cut_power_during(APPLY, &[STARTED, "the first node to become the leader"]);
+    // Patroni is enabled, and initdb has created files whose content is not on the disk yet.
     stage.cut_power_after(APPLY, &[STARTED, "the first node to become the leader"], |stage| {
-        stage.root(
-            "db01",
-            "timeout 300 sh -c 'until ls /var/lib/postgresql/17/lab/global/pg_control; do sleep 0.02; done'",
-        );
+        let wait = "timeout 300 sh -c 'until test -e global/pg_control; do sleep 0.02; done'";
+        stage.root("db01", &format!("cd /var/lib/postgresql/17/lab && {wait} && sync . global"));
     });
-    stage.cut_power_during(APPLY, &[DONE, "the first node to become the leader"]);
+    stage.cut_power_during(APPLY, &[DONE, "db02", "starting patroni"]);
     stage.run(APPLY).exits(0);
 
     // The finished installation is on the disks too.
