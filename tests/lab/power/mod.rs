@@ -46,9 +46,10 @@ impl Lab {
         until("the hosts to end", || {
             (self.in_directory(&format!("{UNMOUNT_ROOTS}; umount hosts")).code == 0).then_some(())
         });
-        // Until the kernel has released the device, a new mount would get the file system that was shut down.
-        until("the loop device", || self.in_directory("losetup -j disk.img").exits(0).out.is_empty().then_some(()));
-        self.in_directory(MOUNT).exits(0);
+        // Another mount namespace can keep the file system that was shut down, and a new mount of the same image would get it.
+        let detach =
+            r#"[ -z "$(losetup -j disk.img)" ] || { cp --sparse=always disk.img copy.img; mv copy.img disk.img; }"#;
+        self.in_directory(&format!("{detach}; {MOUNT}")).exits(0);
     }
 }
 
