@@ -45,6 +45,13 @@ fn pool_sizes_follow_max_connections_and_stay_within_the_limits_of_haproxy() {
 }
 
 #[test]
+fn a_client_that_connects_during_a_pause_waits_as_long_as_a_connected_one() {
+    let look = Look::of(cluster_with("pgbouncer: {query_wait_timeout: 10min}"));
+    let text = file(&look, "/etc/pgbouncer-rw/pgbouncer.ini");
+    assert!(text.contains("\nquery_wait_timeout = 600\n") && text.contains("\nclient_login_timeout = 605\n"), "{text}");
+}
+
+#[test]
 fn the_allowlist_is_enforced_by_pgbouncer_too() {
     let look = Look::of(cluster_with("pgbouncer: on\nhaproxy: {allow_from: [10.1.0.0/16, 10.9.9.9]}"));
     let rules = file(&look, "/etc/pgbouncer-ro/hba");
