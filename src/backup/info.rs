@@ -25,14 +25,17 @@ pub(super) struct Database {
     id: u32,
     #[serde(default)]
     version: String,
+    #[serde(rename = "system-id")]
+    system_id: Option<u64>,
 }
 
 impl Stanza {
-    /// Returns the PostgreSQL version of a backup from before a major upgrade.
+    /// Returns the PostgreSQL version of a backup from before a major upgrade that was not undone.
     pub(super) fn former_version(&self, backup: &Backup) -> Option<String> {
         let id = backup.database.as_ref()?.id;
-        let is_former = self.db.iter().any(|later| later.id > id);
-        self.db.iter().find(|entry| is_former && entry.id == id).map(|entry| entry.version.clone())
+        let (own, current) =
+            (self.db.iter().find(|entry| entry.id == id)?, self.db.iter().max_by_key(|entry| entry.id)?);
+        ((&own.version, own.system_id) != (&current.version, current.system_id)).then(|| own.version.clone())
     }
 
     pub(super) fn is_readable(&self) -> bool {

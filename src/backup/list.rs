@@ -32,7 +32,7 @@ pub struct BackupSet {
     pub corrupt_files: Vec<String>,
     /// Whether its manifest, or that of a backup that it depends on, is missing from the repository.
     pub incomplete: bool,
-    /// Its PostgreSQL version, if a major upgrade or its undo has followed it. `quorate restore` does not use such a backup.
+    /// Its PostgreSQL version, if that is not the running one. `quorate restore` does not use such a backup.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub former_version: Option<String>,
 }

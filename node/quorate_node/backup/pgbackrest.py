@@ -62,6 +62,14 @@ class Info(NamedTuple):
     newest_segment: str | None
     # The description of the status.
     message: str = ""
+    # An undone major upgrade leaves earlier entries of the same cluster: their backups, and their directories in the archive.
+    earlier_backups: tuple[Backup, ...] = ()
+    earlier_archives: tuple[str, ...] = ()
+
+    def with_earlier_entries(self) -> Info:
+        """Returns everything that a restore can use. `Archive` reads the joined names as one archive."""
+        archive_id = self.archive_id and " ".join([*self.earlier_archives, self.archive_id])
+        return self._replace(backups=[*self.earlier_backups, *self.backups], archive_id=archive_id, earlier_backups=(), earlier_archives=())
 
 
 def command(site: Site, *arguments: str, log_level: str = "error") -> list[str]:
@@ -111,8 +119,8 @@ def info(site: Site, label: str | None = None, seconds: float | None = None) -> 
     summary, text = info(site, seconds=seconds), run(site, f"--set={label}", "info", seconds=seconds)
     tablespaces = {int(oid): location for oid, location in re.findall(r"^.* \(([0-9]+)\) => (/.*)$", text, re.MULTILINE)}
     corrupt = [file for files in re.findall(r"^ *error list: (.*)$", text, re.MULTILINE) for file in files.split(", ")]
-    backups = [backup._replace(tablespaces=tablespaces, corrupt_files=corrupt) for backup in summary.backups if backup.label == label]
-    return summary._replace(backups=backups)
+    found = [backup for backup in (*summary.earlier_backups, *summary.backups) if backup.label == label]
+    return summary._replace(backups=[one._replace(tablespaces=tablespaces, corrupt_files=corrupt) for one in found], earlier_backups=())
 
 
 def parse_info(text: str) -> Info:
@@ -122,15 +130,19 @@ def parse_info(text: str) -> Info:
         current = clusters.get(max(clusters, default=None))
         archive_id = f"{current['version']}-{current['id']}" if current else None
         newest = next((archive["max"] for archive in stanza.get("archive", []) if archive["id"] == archive_id), None)
+        identity = {number: (cluster["version"], cluster["system-id"]) for number, cluster in sorted(clusters.items())}
+        earlier = [number for number in identity if current and number != current["id"] and identity[number] == identity[current["id"]]]
+
         # The backups from before a major upgrade belong to another entry, with its own WAL.
-        backups = [
-            parse_backup(one, current["system-id"])
-            for one in stanza.get("backup", [])
-            if current and one["database"]["id"] == current["id"]
-        ]
+        def backups_of(numbers: list[int]) -> list[Backup]:
+            found = [(one, one["database"]["id"]) for one in stanza.get("backup", [])]
+            return [parse_backup(one, identity[number][1]) for one, number in found if number in numbers]
+
         # The repository's own status has the error, and the stanza's only its category.
         message = (stanza.get("repo") or [stanza])[0]["status"].get("message", "").partition("\n")[0]
-        return Info(stanza["status"]["code"], backups, current["system-id"] if current else None, archive_id, newest, message)
+        backups, system_id = (backups_of([current["id"]]), current["system-id"]) if current else ([], None)
+        archives = tuple(f"{identity[number][0]}-{number}" for number in earlier)
+        return Info(stanza["status"]["code"], backups, system_id, archive_id, newest, message, tuple(backups_of(earlier)), archives)
     except (ValueError, LookupError, TypeError) as error:
         raise OSError(f"could not read the output of `pgbackrest info`: {error!r}") from None
 
@@ -155,22 +167,28 @@ class Archive:
     """The WAL archive of one cluster. It has a directory for each 4 GB of WAL on a timeline, and is never listed recursively."""
 
     def __init__(self, site: Site, archive_id: str, seconds: float | None = None) -> None:
-        self.site, self.path, self.seconds = site, f"archive/{site.stanza}/{archive_id}", seconds
+        self.site, self.seconds = site, seconds
+        self.paths = [f"archive/{site.stanza}/{name}" for name in archive_id.split()]
         self.listed: tuple[str, set[str]] = ("", set())
+
+    def names(self, directory: str = "") -> dict[str, str]:
+        """Returns the entries of a directory, each with its path."""
+        paths = [f"{path}/{directory}".rstrip("/") for path in self.paths]
+        return {name: f"{path}/{name}" for path in paths for name in run(self.site, "repo-ls", path, seconds=self.seconds).split()}
 
     def timelines(self) -> list[int]:
         """Returns the timelines that have a history file, in ascending order."""
-        names = run(self.site, "repo-ls", self.path, seconds=self.seconds).split()
-        return sorted(wal.timeline_of(name) for name in names if re.fullmatch(r"[0-9A-F]{8}\.history", name))
+        return sorted(wal.timeline_of(name) for name in self.names() if re.fullmatch(r"[0-9A-F]{8}\.history", name))
 
     def history(self, timeline: int) -> str:
         """Returns the content of a history file."""
-        return run(self.site, "repo-get", f"{self.path}/{wal.history_name(timeline)}", seconds=self.seconds)
+        name = wal.history_name(timeline)
+        path = self.names().get(name) if len(self.paths) > 1 else None
+        return run(self.site, "repo-get", path or f"{self.paths[-1]}/{name}", seconds=self.seconds)
 
     def has_segment(self, segment: str) -> bool:
         """Lists the segment's directory, unless the previous call has listed it."""
         directory = segment[:16]
         if self.listed[0] != directory:
-            names = run(self.site, "repo-ls", f"{self.path}/{directory}", seconds=self.seconds).split()
-            self.listed = (directory, {name[:24] for name in names if ARCHIVED_SEGMENT.fullmatch(name)})
+            self.listed = (directory, {name[:24] for name in self.names(directory) if ARCHIVED_SEGMENT.fullmatch(name)})
         return segment in self.listed[1]

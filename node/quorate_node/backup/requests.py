@@ -46,7 +46,7 @@ def list_backups(site: Site) -> BackupListing:
         listing["incomplete"] = chain.incomplete(site)
         # pgBackRest lists the files only for one backup at a time.
         for label in (backup["label"] for backup in json.loads(listing["info"])[0]["backup"] if backup.get("error")):
-            listing["corrupt_files"][label] = pgbackrest.info(site, label).backups[-1].corrupt_files
+            listing["corrupt_files"][label] = pgbackrest.info(site, label).with_earlier_entries().backups[-1].corrupt_files
     return listing
 
 

@@ -147,7 +147,7 @@ def newest_in_history(backups: list[pgbackrest.Backup], history: wal.History, ne
 
 def choose(site: Site, plan: Plan, older_than: str | None) -> ChosenBackup:
     """Returns the history to follow, and its newest backup from before the target."""
-    info, segment_bytes = pgbackrest.info(site), plan["live"]["segment_bytes"]
+    info, segment_bytes = pgbackrest.info(site).with_earlier_entries(), plan["live"]["segment_bytes"]
     if not info.backups or not info.archive_id:
         raise Refusal("no_backup")
     timelines = Timelines(site, info.archive_id, segment_bytes)
@@ -166,7 +166,7 @@ def choose(site: Site, plan: Plan, older_than: str | None) -> ChosenBackup:
     is_rehearsal = plan["purpose"] in ("rehearsal", "scheduled")
     if is_rehearsal and history.timeline != first_timeline and history.timeline not in timelines.history_files:
         raise Refusal("no_history", history.timeline)
-    details = [detail for detail in pgbackrest.info(site, backup.label).backups if detail.label == backup.label]
+    details = [detail for detail in pgbackrest.info(site, backup.label).with_earlier_entries().backups if detail.label == backup.label]
     if not details:
         raise Refusal("no_backup")
     return {

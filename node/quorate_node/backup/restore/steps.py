@@ -223,7 +223,7 @@ def take_data(site: Site) -> None:
 
 def highest_timeline(site: Site, plan: Plan) -> int:
     """Returns the highest timeline in use. The replicas have archived their remaining WAL, which can include a timeline of their own."""
-    archive_id = plan["backup"]["archive_id"] if plan["backup"] else pgbackrest.info(site).archive_id
+    archive_id = plan["backup"]["archive_id"] if plan["backup"] else pgbackrest.info(site).with_earlier_entries().archive_id
     if not archive_id:
         raise Refusal("no_backup")
     return max([plan["live"]["timeline"], *Timelines(site, archive_id, plan["live"]["segment_bytes"]).numbers])

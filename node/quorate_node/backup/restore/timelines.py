@@ -37,7 +37,9 @@ class Timelines:
 
     def files(self, directory: str) -> list[ArchivedFile]:
         """Lists a directory of the archive, sorted by name."""
-        listing = json.loads(pgbackrest.run(self.site, "--output=json", "repo-ls", f"{self.archive.path}/{directory}".rstrip("/")))
+        listing = {}
+        for path in self.archive.paths:
+            listing.update(json.loads(pgbackrest.run(self.site, "--output=json", "repo-ls", f"{path}/{directory}".rstrip("/"))))
         return sorted(ArchivedFile(name, entry.get("time", 0)) for name, entry in listing.items())
 
     def last_segment(self, timeline: int) -> ArchivedFile | None:
