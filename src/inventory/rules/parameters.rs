@@ -151,7 +151,10 @@ fn by_version(context: &Context<'_>, parameter: &Parameter, whose: Whose, versio
             Some(version) => msg!("the parameter `{name}` no longer exists in PostgreSQL {version}"),
             None => msg!("the parameter `{name}` no longer exists in any supported PostgreSQL version"),
         };
-        return Some(at(Code::DROPPED_PARAMETER, title).why(why).help(replaced.unwrap_or(REMOVE).to_message()));
+        let order =
+            versions.map(|_| msg!("Before a major upgrade, apply that change with the old `postgresql.version`."));
+        let help = Message::sentences([replaced.unwrap_or(REMOVE).to_message()].into_iter().chain(order));
+        return Some(at(Code::DROPPED_PARAMETER, title).why(why).help(help));
     }
     let (since, _) = versions?;
     let version = version.filter(|version| *version < since)?;
