@@ -1,20 +1,23 @@
 """The files of a major upgrade: the archive for the standbys, and the renames, interrupted at every call."""
 
+import contextlib
 import io
 import itertools
 import os
 import tempfile
 import unittest
 from pathlib import Path
+from unittest import mock
 
 from quorate_node.backup.texts import Refusal
-from quorate_node.upgrade import standby
+from quorate_node.upgrade import instance, readiness, standby
 from quorate_node.upgrade.layout import Layout
 
 from .support import fast_directory
 from .test_restore_directories import is_interrupted
 
 SEGMENT = "000000010000000000000009"
+USER_FILES = {"notes.txt": "mine", "core": "mine", "conf.d/a.conf": "mine", "log/2020/audit.log": "mine"}
 
 
 def write(directory, files):
@@ -59,7 +62,7 @@ class Archive(unittest.TestCase):
 class Renames(unittest.TestCase):
     def cases(self):
         """Yields a staged upgrade, the files of the old version, and the number of the call to interrupt."""
-        for new, number in itertools.product(("15/data", "17/data"), range(20)):
+        for new, number in itertools.product(("15/data", "17/data"), range(32)):
             with self.subTest(new=new, call=number), tempfile.TemporaryDirectory(dir=fast_directory()) as root:
                 versions = {"old": {"major": 15, "data_dir": f"{root}/15/data"}, "new": {"major": 17, "data_dir": f"{root}/{new}"}}
                 layout = Layout(versions, f"{root}/wal")
@@ -69,7 +72,9 @@ class Renames(unittest.TestCase):
                     write(wal, {"segment": major})
                     os.symlink(wal, f"{data}/pg_wal")
                     if major == "15":
+                        write(data, USER_FILES)
                         before = tree(root)
+                write(layout.staged, {"notes.txt": "outdated copy", "conf.d/a.conf": "outdated copy"})
                 yield layout, root, before, number
 
     def test_an_interrupted_swap_continues(self):
@@ -78,7 +83,8 @@ class Renames(unittest.TestCase):
             layout.swap()
             self.assertFalse(os.path.exists(f"{layout.previous}/global/pg_control"))
             layout.remove_previous()
-            self.assertEqual(sorted(tree(root).values()), [layout.wal, "17", "17", "17"])
+            self.assertEqual(sorted(tree(root).values()), [layout.wal, "17", "17", "17", *USER_FILES.values()])
+            self.assertLessEqual(USER_FILES.items(), tree(layout.new).items())
             self.assertEqual(Path(layout.new, "pg_wal/segment").read_text(), "17")
 
     def test_an_interrupted_swap_is_reverted(self):
@@ -93,3 +99,38 @@ class Renames(unittest.TestCase):
             is_interrupted(layout.revert, number)
             layout.revert()
             self.assertEqual(tree(root), before)
+
+    def test_an_interrupted_undo_keeps_the_files_of_the_user(self):
+        for layout, root, _, number in self.cases():
+            layout.swap()
+            is_interrupted(lambda layout=layout: layout.erase(False), number)
+            layout.erase(False)
+            self.assertEqual({path.partition("kept-")[2][2:]: text for path, text in tree(root).items()}, USER_FILES)
+
+    def test_the_files_that_an_earlier_release_has_left_behind_are_moved(self):
+        for layout, _, _, _ in self.cases():
+            layout.swap()
+            write(layout.previous, {"log/older.log": "older", "dumps/a": "dump"})
+            layout.remove_previous()
+            self.assertLessEqual({**USER_FILES, "log/older.log": "older", "dumps/a": "dump"}.items(), tree(layout.new).items())
+
+
+class Guards(unittest.TestCase):
+    def test_a_write_to_a_linked_file_fails_the_upgrade(self):
+        for written, is_refused in (("base/5/1259", False), ("base/5/20000", True)):
+            with self.subTest(written), tempfile.TemporaryDirectory(dir=fast_directory()) as root:
+
+                def pg_upgrade(_setup, old, new, _is_check, written=written):
+                    write(old, {written: "changed"})
+                    os.link(f"{old}/base/5/20000", new)
+
+                for name in ("base/5/1259", "base/5/20000"):
+                    write(f"{root}/old", {name: "old"})
+                    os.utime(f"{root}/old/{name}", (0, 0))
+                outcome = self.assertRaises(Refusal) if is_refused else contextlib.nullcontext()
+                with mock.patch.object(instance, "pg_upgrade", pg_upgrade), outcome:
+                    instance.upgrade_unchanged({"old": {"major": 15}}, f"{root}/old", f"{root}/link")
+
+    def test_versions_compare_by_their_numbers(self):
+        versions = ["2.9", "2.53", "2.53.1", "2.55.0dev", "10.0"]
+        self.assertEqual(sorted(reversed(versions), key=readiness.numbers), versions)

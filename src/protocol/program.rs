@@ -114,10 +114,12 @@ const FILES: &[(&str, &str)] = files![
     "upgrade/instance",
     "upgrade/layout",
     "upgrade/main",
+    "upgrade/readiness",
     "upgrade/rehearsal",
     "upgrade/service",
     "upgrade/standby",
     "upgrade/state",
+    "upgrade/user_files",
 ];
 
 /// Returns the name and the source code of each module.

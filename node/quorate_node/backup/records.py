@@ -68,9 +68,10 @@ class Records:
             self.server.execute("DELETE FROM quorate.backup WHERE kind IN ('full', 'incr', 'expire')")
         self.note("repository", f"{marker} {self.repository}")
 
-    def forget_history(self) -> None:
+    def forget_history(self, keeps_restores: bool) -> None:
         """Deletes the records of the backups and restores of another major version. The repository stays the same."""
-        self.server.execute("DELETE FROM quorate.backup WHERE kind <> 'repository' AND kind NOT LIKE 'corrupt %'")
+        kept = " AND kind NOT LIKE 'left %'" if keeps_restores else ""
+        self.server.execute(f"DELETE FROM quorate.backup WHERE kind <> 'repository' AND kind NOT LIKE 'corrupt %'{kept}")
 
     def first_segment(self) -> str:
         """Returns the segment with which the last backup begins, or an empty text."""

@@ -227,6 +227,55 @@ TEXTS = {
         "Add them to `postgresql.extensions`, install their packages on each database node, or drop them.",
     ),
     "upgrade_check": Text("PostgreSQL {major} cannot take over this cluster: {error}", "Correct the cause in the running cluster."),
+    "upgrade_no_library": Text(
+        "PostgreSQL {major} cannot load the library {name}: {error}",
+        "Install its package for the new version on each database node, or drop the functions that use it.",
+    ),
+    "upgrade_setting": Text(
+        "PostgreSQL {major} rejects the parameter {name} in {path}: {error}",
+        "Remove it from that file. If the inventory sets it, remove it there, and apply that with the old version.",
+    ),
+    "upgrade_altered_setting": Text(
+        "PostgreSQL {major} rejects the parameter {name} in {path}: {error}",
+        "Run `ALTER SYSTEM RESET {name}` on this node.",
+    ),
+    "upgrade_role_setting": Text(
+        "PostgreSQL {major} lacks the parameter {name}, which is set for {owner}",
+        "Run `ALTER {owner} RESET {name}`.",
+    ),
+    "upgrade_inside": Text(
+        "the tablespace or WAL directory {path} is inside a data directory, which the upgrade renames",
+        "Move its content to a location outside the data directory.",
+    ),
+    "upgrade_immovable": Text(
+        "{path} is a mount point, or user postgres cannot write to it, so it cannot move to the new data directory",
+        "Move it out of the data directory. You can leave a symbolic link.",
+    ),
+    "upgrade_old_program": Text(
+        "{program} {installed} does not support PostgreSQL {major}",
+        "Upgrade it to {oldest} or later on each database node first.",
+    ),
+    "upgrade_no_archiving": Text(
+        "the leader has archived no WAL for {seconds} s, and the upgrade must archive all WAL of the old version",
+        "Run `quorate backup check`, or repair your own `archive_command`.",
+    ),
+    "upgrade_no_replay": Text(
+        "the standby has replayed no new WAL for {seconds} s, and the pause would wait for it",
+        "On this node, end the queries that block the replay, and remove any `recovery_min_apply_delay`.",
+    ),
+    "upgrade_replay_paused": Text(
+        "WAL replay is paused on this standby, and the pause of the upgrade would wait for it",
+        "Stop the program that pauses it, and run `SELECT pg_wal_replay_resume()` on this node.",
+    ),
+    "upgrade_not_paused": Text("this node is no longer the leader, or maintenance mode has ended"),
+    "upgrade_written": Text(
+        "the table file {path} was changed while pg_upgrade ran, so the standbys would have other data",
+        "Find the extension or program that writes without a client, and disable it for the upgrade.",
+    ),
+    "upgrade_broken_fallback": Text(
+        "PostgreSQL {major} cannot start on the fallback node: {error}",
+        "Install the packages of that version again, and mount its disks.",
+    ),
     "upgrade_missing_file": Text("the standby lacks the file {path}, which the leader has", "Run `quorate reinit` for this node."),
     "upgrade_unarchived": Text("the leader could not archive its last WAL during the shutdown", "Run `quorate backup check`."),
     "upgrade_behind": Text("the standby has stopped at the checkpoint {own}, but the leader at {checkpoint}"),

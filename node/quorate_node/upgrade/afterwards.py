@@ -13,8 +13,24 @@ from .checks import DATABASES
 
 OUTDATED_EXTENSIONS = "SELECT coalesce(json_agg(name), '[]') FROM pg_available_extensions WHERE installed_version <> default_version"
 
+# pg_upgrade drops the tables of a subscription from versions before 17. Once enabled, it would confirm changes without applying them.
+EMPTIED_SUBSCRIPTIONS = """
+SELECT coalesce(json_agg(json_build_array(subname, subslotname)), '[]') FROM pg_subscription s JOIN pg_database d ON d.oid = subdbid
+WHERE datname = current_database() AND NOT subenabled AND NOT EXISTS (SELECT FROM pg_subscription_rel WHERE srsubid = s.oid)
+"""
 
-def adopt_backups(node: str, bin_dir: str) -> bool:
+
+def detach_subscriptions(server: Server) -> list[str]:
+    """PostgreSQL refuses to enable a subscription without a slot. Returns each one as DATABASE.NAME, with its former slot."""
+    detach = """SET synchronous_commit = local; ALTER SUBSCRIPTION :"name" SET (slot_name = NONE)"""
+    databases = server.select("SELECT json_agg(datname) FROM pg_database WHERE oid IN (SELECT subdbid FROM pg_subscription)")
+    found = [(database, *row) for database in databases or [] for row in server.select(EMPTIED_SUBSCRIPTIONS, database)]
+    for database, name, _ in found:
+        server.execute(detach, database, name=name)
+    return [f"{database}.{name} (slot_name = {slot or 'NONE'})" for database, name, slot in found]
+
+
+def adopt_backups(node: str, bin_dir: str, is_undo: bool) -> bool:
     """Makes the stanza accept the running cluster. Returns whether a full backup is due. The earlier backups stay in the repository."""
     if not os.path.exists(CONFIGURATION):
         return False
@@ -28,7 +44,7 @@ def adopt_backups(node: str, bin_dir: str) -> bool:
             return not info.backups
         records = Records(site, directory)
         records.create_table()
-        records.forget_history()
+        records.forget_history(keeps_restores=is_undo)
         try:
             repository.run(site, directory, "stanza-upgrade", patience=repository.RESPONSE_LIMIT)
         except repository.Locked:

@@ -7,21 +7,26 @@ import shutil
 
 from ..backup.sql import Server, SqlError
 from ..backup.texts import Refusal
-from . import instance
+from . import instance, user_files
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
+    from collections.abc import Iterator
+    from typing import Any
+
     from .layout import Layout
-    from .records import Setup
+    from .records import Setup, Version
 
 # An invalid database has the connection limit -2.
 DATABASES = "SELECT json_agg(datname) FROM pg_database WHERE datallowconn AND datconnlimit <> -2"
 
+LIBRARIES = "SELECT json_agg(DISTINCT probin) FROM pg_proc WHERE oid >= 16384 AND probin IS NOT NULL"
+
 # Both versions use the host's C library, so only the collations of ICU can change. The column of their locale has several names.
-CONTENTS = """
+CONTENTS = f"""
 SELECT json_build_object(
     'extensions', (SELECT json_agg(extname) FROM pg_extension),
-    'libraries', (SELECT json_agg(DISTINCT probin) FROM pg_proc WHERE oid >= 16384 AND probin IS NOT NULL),
+    'libraries', ({LIBRARIES}),
     'catalog_bytes', (SELECT sum(pg_total_relation_size(oid)) FROM pg_class
         WHERE oid < 16384 AND relkind = 'r' AND relname <> 'pg_largeobject'),
     'collations', (SELECT json_object_agg(locale, version) FROM (
@@ -30,6 +35,20 @@ SELECT json_build_object(
         UNION
         SELECT coalesce(j ->> 'datlocale', j ->> 'daticulocale'), j ->> 'datcollversion'
         FROM pg_database d, to_jsonb(d) j WHERE datname = current_database() AND j ->> 'datlocprovider' = 'i') used (locale, version)))
+"""
+
+FILE_SETTINGS = """
+SELECT json_agg(json_build_object('name', name, 'value', setting, 'file', sourcefile, 'line', sourceline)) FROM pg_file_settings
+WHERE name IS NOT NULL
+"""
+
+# pg_upgrade finds these only when it restores the schema, which is during the pause.
+ROLE_SETTINGS = """
+SELECT json_agg(json_build_array(split_part(setting, '=', 1), CASE
+    WHEN setrole = 0 AND setdatabase <> 0 THEN format('DATABASE %I', datname)
+    ELSE concat('ROLE ', coalesce(nullif(setrole, 0)::regrole::text, 'ALL'), ' IN DATABASE ' || quote_ident(datname)) END))
+FROM pg_db_role_setting LEFT JOIN pg_database ON pg_database.oid = setdatabase, unnest(setconfig) setting
+WHERE split_part(setting, '=', 1) NOT LIKE '%.%'
 """
 
 COLLATION_VERSION = """
@@ -53,32 +72,85 @@ def require_space(directory: str, needed: int) -> None:
         raise Refusal("upgrade_no_space", directory, needed >> 20, free >> 20)
 
 
-def prepare(setup: Setup, layout: Layout) -> list[str]:
-    """Tests the new version on this node. Only the leader keeps the new cluster. Returns the ICU locales whose version changes."""
+def settings_error(version: Version, data: str, settings: list[dict[str, Any]]) -> str | None:
+    """Lets a new cluster read these settings instead of its configuration, and returns the first line of its error."""
+    with open(f"{data}/postgresql.auto.conf", "w", encoding="utf-8") as file:
+        for setting in settings:
+            value = setting["value"].replace("\\", "\\\\").replace("'", "''").replace("\n", "\\n")
+            file.write(f"{setting['name']} = '{value}'\n")
+    try:
+        instance.run(version, "postgres", "-C", "port", "-D", data, "-c", "log_line_prefix=")
+    except OSError as error:
+        return str(error).splitlines()[0].partition(":  ")[2].partition(" in file ")[0] or str(error)
+    return None
+
+
+def configure(setup: Setup, layout: Layout, live: Server) -> Iterator[Refusal]:
+    """Copies the configuration to the new cluster without the settings that it rejects, so that the other checks can run."""
+    settings = live.select(FILE_SETTINGS) or []
+    suspects = settings if settings_error(setup["new"], layout.staged, settings) else []
+    rejected = [(one, error) for one in suspects if (error := settings_error(setup["new"], layout.staged, [one]))]
+    settings_error(setup["new"], layout.staged, [])
+    user_files.copy_configuration(layout.old, layout.staged)
+    for setting, error in rejected:
+        name, path = setting["name"], setting["file"]
+        token = "upgrade_altered_setting" if path.endswith("/postgresql.auto.conf") else "upgrade_setting"
+        yield Refusal(token, setup["new"]["major"], name, path, error)
+        copy = os.path.join(layout.staged, os.path.relpath(path, layout.old))
+        # A link would lead to the live file.
+        if os.path.realpath(copy).startswith(f"{os.path.realpath(layout.staged)}/") and os.path.isfile(copy):
+            with open(copy, "rb") as file:
+                lines = [b"\n" if number == setting["line"] else line for number, line in enumerate(file, 1)]
+            os.unlink(copy)
+            with open(copy, "wb") as file:
+                file.writelines(lines)
+
+
+def missing_parts(major: int, live: Server, new: Server, contents: list[dict[str, Any]]) -> Iterator[Refusal]:
+    """Yields the extensions, libraries and parameters that the databases use, and that the new version lacks."""
+    available = new.select("SELECT json_agg(name) FROM pg_available_extensions")
+    if missing := sorted({name for found in contents for name in found["extensions"]} - set(available)):
+        yield Refusal("upgrade_no_extension", major, ", ".join(missing))
+    for library in sorted({name for found in contents for name in found["libraries"] or []}):
+        try:
+            new.execute("LOAD :'library'", library=library)
+        except SqlError as error:
+            if os.path.basename(library) not in missing:
+                yield Refusal("upgrade_no_library", major, library, str(error).partition(":  ")[2] or error)
+    for name, owner in live.select(ROLE_SETTINGS) or []:
+        if new.execute("SELECT current_setting(:'name', true) IS NULL", name=name) == "t":
+            yield Refusal("upgrade_role_setting", major, name, owner)
+
+
+def prepare(setup: Setup, layout: Layout, runs_check: bool) -> tuple[list[Refusal], list[str]]:
+    """Tests the new version on this node. Returns all obstacles, and the ICU locales whose version changes."""
     layout.discard()
-    layout.check()
+    obstacles, changed, major = list(layout.obstacles()), [], setup["new"]["major"]
     live = Server(instance.installation(setup, setup["old"]))
     contents = [live.select(CONTENTS, database) for database in live.select(DATABASES)]
     copied = size_of(f"{layout.old}/pg_xact") + size_of(f"{layout.old}/pg_multixact")
-    require_space(layout.old, CATALOG_COPIES * sum(found["catalog_bytes"] for found in contents) + copied + RESERVE_BYTES)
-    os.mkdir(layout.work, 0o700)
     try:
+        require_space(layout.old, CATALOG_COPIES * sum(found["catalog_bytes"] for found in contents) + copied + RESERVE_BYTES)
+        # `discard` deletes nothing beside the data of an earlier upgrade, and it would delete what has the name of a new directory.
+        if any(obstacle.token in ("upgrade_taken", "upgrade_directory") for obstacle in obstacles):
+            return obstacles, []
+        os.mkdir(layout.work, 0o700)
         instance.create(setup, layout.old, layout.staged, layout.staged_wal)
+        obstacles += configure(setup, layout, live)
         with instance.running(setup["new"], layout.staged) as new:
-            available = new.select("SELECT json_agg(name) FROM pg_available_extensions")
-            if missing := sorted({name for found in contents for name in found["extensions"]} - set(available)):
-                raise Refusal("upgrade_no_extension", setup["new"]["major"], ", ".join(missing))
-            for library in sorted({name for found in contents for name in found["libraries"] or []}):
-                new.execute("LOAD :'library'", library=library)
+            obstacles += missing_parts(major, live, new, contents)
             used = {(locale, version) for found in contents for locale, version in (found["collations"] or {}).items()}
             changed = sorted({locale for locale, version in used if collation_version(new, locale) != version})
-        if setup["role"] == "leader":
+        if runs_check:
             instance.pg_upgrade(setup, layout.old, layout.staged, is_check=True)
-        else:
-            layout.discard()
+    except Refusal as refusal:
+        obstacles.append(refusal)
     except OSError as error:
-        raise Refusal("upgrade_check", setup["new"]["major"], error) from None
-    return changed
+        obstacles.append(Refusal("upgrade_check", major, error))
+    # Only the leader needs the new cluster.
+    if setup["role"] != "leader":
+        layout.discard()
+    return obstacles, changed
 
 
 def collation_version(server: Server, locale: str) -> str | None:

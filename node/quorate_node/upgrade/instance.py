@@ -5,8 +5,6 @@ from __future__ import annotations
 import contextlib
 import glob
 import os
-import re
-import shutil
 import subprocess
 import tempfile
 import time
@@ -14,7 +12,8 @@ import time
 from ..backup.restore.directories import remove_file
 from ..backup.site import Installation
 from ..backup.sql import Server, control_data
-from . import layout
+from ..backup.texts import Refusal
+from . import layout, standby
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -34,10 +33,21 @@ ISOLATION = {
     "log_destination": "stderr",
     "log_statement": "none",
     "archive_command": "",
+    # Subscriptions, scheduled jobs and other background workers would write.
+    "max_worker_processes": "0",
+    "autovacuum": "off",
+    "hot_standby": "off",
 }
 
-# Without these, a copy would run the scheduled jobs and the subscriptions of the live cluster.
-NO_WORKERS = {"max_worker_processes": "0", "autovacuum": "off", "archive_mode": "off", "hot_standby": "off"}
+# A login trigger could write, and a logical slot would wait for standbys that cannot connect.
+ISOLATION_SINCE_17 = {"event_triggers": "off", "synchronized_standby_slots": ""}
+
+# A mirror has no client, so pg_upgrade would find changes that it has not consumed.
+ADVANCE_MIRRORS = """
+SELECT pg_replication_slot_advance(mirror.slot_name, own.confirmed_flush_lsn)
+FROM pg_replication_slots mirror JOIN pg_replication_slots own ON mirror.slot_name = 'quorate_' || own.slot_name
+WHERE mirror.database = current_database() AND mirror.confirmed_flush_lsn < own.confirmed_flush_lsn
+"""
 
 # The port only names the socket, which is in a private directory.
 PORT = 50432
@@ -45,8 +55,8 @@ PORT = 50432
 # The time limit for pg_ctl. Recovery and checkpoints take longer in a larger database.
 WAIT_SECONDS = str(7 * 86400)
 
-# The files in a data directory that describe one cluster or one run of its server.
-OWN_FILES = re.compile(r"PG_VERSION|postmaster\..*|backup_(label|manifest).*|tablespace_map.*|current_logfiles|.*\.signal|core(\..*)?")
+# How long pooled clients wait for the rough planner statistics.
+STATISTICS_SECONDS = 15
 
 TEMPLATE = """
 SELECT to_jsonb(d) || jsonb_build_object('encoding', pg_encoding_to_char(encoding)) FROM pg_database d WHERE datname = 'template0'
@@ -75,7 +85,7 @@ def run(version: Version, program: str, *arguments: str, directory: str = "/", e
 
 
 def create(setup: Setup, old: str, new: str, wal: str | None) -> None:
-    """Runs initdb with the options of the running cluster, and copies the configuration of `old`."""
+    """Runs initdb with the options of the running cluster."""
     programs = installation(setup, setup["old"])
     template, control = Server(programs).select(TEMPLATE), control_data(programs, old)
     options = [f"--encoding={template['encoding']}", f"--lc-collate={template['datcollate']}", f"--lc-ctype={template['datctype']}"]
@@ -87,18 +97,6 @@ def create(setup: Setup, old: str, new: str, wal: str | None) -> None:
         options.append("--no-data-checksums")
     options += [f"--wal-segsize={int(control['Bytes per WAL segment']) >> 20}", *([f"--waldir={wal}"] if wal else [])]
     run(setup["new"], "initdb", "--no-sync", "--auth=peer", "--username=postgres", *options, new)
-    copy_configuration(old, new)
-
-
-def copy_configuration(old: str, new: str) -> None:
-    """Copies the files at the top of a data directory, which include those of ALTER SYSTEM and Patroni, and included files below it."""
-    names = [entry.name for entry in os.scandir(old) if entry.is_file() and not OWN_FILES.fullmatch(entry.name)]
-    directories = [entry.name for entry in os.scandir(old) if entry.is_dir() and not os.path.exists(f"{new}/{entry.name}")]
-    names += [f"{directory}/{name}" for directory in directories for name in os.listdir(f"{old}/{directory}") if name.endswith(".conf")]
-    for name in names:
-        os.makedirs(os.path.dirname(f"{new}/{name}"), 0o700, exist_ok=True)
-        remove_file(f"{new}/{name}")
-        shutil.copy2(f"{old}/{name}", f"{new}/{name}", follow_symlinks=False)
 
 
 @contextlib.contextmanager
@@ -111,8 +109,9 @@ def private_socket() -> Iterator[str]:
         yield directory
 
 
-def options(socket: str, **settings: str) -> str:
-    every = {**ISOLATION, "hba_file": f"{socket}/hba", "ident_file": f"{socket}/ident", **settings}
+def options(version: Version, socket: str, **settings: str) -> str:
+    files = {"hba_file": f"{socket}/hba", "ident_file": f"{socket}/ident"}
+    every = {**ISOLATION, **(ISOLATION_SINCE_17 if version["major"] >= 17 else {}), **files, **settings}
     return " ".join(f"-c {name}={value}" for name, value in every.items())
 
 
@@ -127,15 +126,16 @@ def await_recovery(data: str) -> None:
 
 
 @contextlib.contextmanager
-def running(version: Version, data: str) -> Iterator[Server]:
+def running(version: Version, data: str, flags: str = "", **settings: str) -> Iterator[Server]:
     """Runs a temporary server, and shuts it down cleanly."""
     with private_socket() as socket:
         pg_ctl, log = ("pg_ctl", "-s", "-w", "-t", WAIT_SECONDS, "-D", data), f"{socket}/log"
+        settings = {"port": str(PORT), "unix_socket_directories": socket, "archive_mode": "off", **settings}
         try:
-            run(version, *pg_ctl, "-l", log, "-o", options(socket, port=str(PORT), unix_socket_directories=socket, **NO_WORKERS), "start")
+            run(version, *pg_ctl, "-l", log, "-o", f"{flags} {options(version, socket, **settings)}", "start")
             await_recovery(data)
-        except OSError:
-            raise OSError(last_lines(log, 6).replace(f"{data}/", "")) from None
+        except OSError as error:
+            raise OSError(last_lines(log, 6).replace(f"{data}/", "") if os.path.exists(log) else str(error)) from None
         try:
             yield Server(Installation(version["bin_dir"], PORT, socket))
         finally:
@@ -147,17 +147,40 @@ def last_lines(path: str, count: int) -> str:
         return "\n".join([line for line in file.read().splitlines() if line.strip()][-count:])
 
 
-def pg_upgrade(setup: Setup, old: str, new: str, is_check: bool = False, old_settings: dict[str, str] | None = None) -> None:
+def pg_upgrade(setup: Setup, old: str, new: str, is_check: bool = False, **old_settings: str) -> None:
     """A check can run while the old server does. pg_upgrade writes its files into the parent directory of `new`."""
     with private_socket() as socket:
         arguments = ["--link", f"--old-bindir={setup['old']['bin_dir']}", f"--old-datadir={old}", f"--new-datadir={new}"]
         arguments += [f"--old-port={setup['port']}", f"--new-port={PORT}", f"--socketdir={socket}", f"--jobs={os.cpu_count() or 1}"]
-        arguments += [f"--old-options={options(socket, **(old_settings or {}))}", f"--new-options={options(socket, archive_mode='off')}"]
+        arguments.append(f"--old-options={options(setup['old'], socket, **old_settings)}")
+        arguments.append(f"--new-options={options(setup['new'], socket, archive_mode='off')}")
         try:
             run(setup["new"], "pg_upgrade", *arguments, *(["--check"] if is_check else []), directory=os.path.dirname(new))
         except OSError as error:
             raise OSError(explain_failure(str(error), os.path.dirname(new))) from None
     remove_file(f"{new}/postmaster.opts")
+
+
+def upgrade_unchanged(setup: Setup, old: str, new: str, **old_settings: str) -> None:
+    """Runs pg_upgrade, and fails if a linked file has changed meanwhile. The standbys would link their older copy of it."""
+
+    def files() -> dict[str, os.stat_result]:
+        return {path: status for path, status in standby.walk(old, setup["old"]["major"]) if status}
+
+    before = {path: status.st_mtime_ns for path, status in files().items()}
+    if setup["old"]["major"] >= 17 and glob.glob(f"{glob.escape(old)}/pg_replslot/quorate_*"):
+        advance_mirrors(setup["old"], old)
+    pg_upgrade(setup, old, new, False, **old_settings)
+    for path, status in files().items():
+        if status.st_nlink > 1 and status.st_mtime_ns != before.get(path):
+            raise Refusal("upgrade_written", path)
+
+
+def advance_mirrors(version: Version, data: str) -> None:
+    """`-b` also disables the vacuum against wraparound. A rollback must still archive the WAL of this server."""
+    with running(version, data, "-b", archive_mode="on", max_slot_wal_keep_size="-1") as server:
+        for database in server.select("SELECT json_agg(DISTINCT database) FROM pg_replication_slots WHERE slot_type = 'logical'") or []:
+            server.execute(ADVANCE_MIRRORS, database)
 
 
 def explain_failure(output: str, directory: str) -> str:
@@ -167,15 +190,28 @@ def explain_failure(output: str, directory: str) -> str:
     lines = [" ".join(line.split()) for line in lines[last_success + 1 :] if line.strip() and line != "Failure, exiting"]
     paths = glob.glob(f"{glob.escape(directory)}/*.*") + glob.glob(f"{glob.escape(directory)}/*/pg_upgrade_output.d/**/*.*", recursive=True)
     named = [path for path in paths if path.endswith((".txt", ".log")) and os.path.basename(path) in output]
-    return "\n".join([*lines[:10], *(last_lines(path, 8) for path in named[-1:])])
+    # A .txt file lists the objects that fail a check, and a log ends with its error.
+    return "\n".join([*lines[:40], *(last_lines(path, 100 if path.endswith(".txt") else 8) for path in named)])
 
 
-def analyze(version: Version, server: Installation, is_quick: bool) -> None:
-    """The quick variant is the first stage of `vacuumdb --analyze-in-stages`. Its time depends on the number of tables only."""
-    settings = "-c statement_timeout=0 -c synchronous_commit=local -c default_transaction_read_only=off"
-    settings += " -c default_statistics_target=1 -c vacuum_cost_delay=0" if is_quick else ""
-    connection = [f"--host={server.socket_dir}", f"--port={server.port}", f"--jobs={min(os.cpu_count() or 1, 4) if is_quick else 1}"]
-    run(version, "vacuumdb", "--all", "--analyze-only", "--quiet", *connection, environment={"PGOPTIONS": settings})
+ANALYZE_SETTINGS = "-c statement_timeout=0 -c synchronous_commit=local -c default_transaction_read_only=off"
+
+
+def analyze_arguments(server: Installation) -> list[str]:
+    return ["--all", "--analyze-only", "--quiet", f"--host={server.socket_dir}", f"--port={server.port}"]
+
+
+def analyze(version: Version, server: Installation) -> None:
+    run(version, "vacuumdb", *analyze_arguments(server), environment={"PGOPTIONS": ANALYZE_SETTINGS})
+
+
+def analyze_roughly(version: Version, server: Installation) -> None:
+    """Runs the first stage of `vacuumdb --analyze-in-stages`, which continues in the background after the time limit."""
+    command = [f"{version['bin_dir']}/vacuumdb", *analyze_arguments(server), "--skip-locked", f"--jobs={min(os.cpu_count() or 1, 4)}"]
+    settings = f"{ANALYZE_SETTINGS} -c default_statistics_target=1 -c vacuum_cost_delay=0"
+    null, environment = subprocess.DEVNULL, {**os.environ, "PGUSER": "postgres", "PGOPTIONS": settings}
+    with contextlib.suppress(subprocess.TimeoutExpired):
+        subprocess.Popen(command, stdin=null, stdout=null, stderr=null, env=environment).wait(STATISTICS_SECONDS)
 
 
 def keeps_statistics(version: Version) -> bool:

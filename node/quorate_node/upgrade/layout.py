@@ -5,7 +5,7 @@ With OLD as the data directory of the old version, and WAL as the target of its 
     OLD.upgrade/data      WAL.upgrade          the new cluster, until it becomes the data directory
     OLD.before-upgrade    WAL.before-upgrade   the old cluster after that; it shares its tables with the new one through hard links
 
-The two versions have separate directories in each tablespace location.
+The two versions have separate directories in each tablespace location. The user's files move with the data directory.
 """
 
 from __future__ import annotations
@@ -17,9 +17,12 @@ import os
 from ..backup.restore.directories import ensure_replaceable, remove_file, remove_tree, rename, tablespaces
 from ..backup.spool import sync_directory
 from ..backup.texts import Refusal
+from . import user_files
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
+    from collections.abc import Iterator
+
     from .records import Setup
 
 
@@ -30,20 +33,27 @@ class Layout:
         self.work, self.previous = f"{self.old}.upgrade", f"{self.old}.before-upgrade"
         self.staged, self.staged_wal = f"{self.work}/data", wal and f"{wal}.upgrade"
 
-    def check(self) -> None:
-        """Raises a Refusal if the directories cannot be renamed, or if one of the new names is taken."""
-        ensure_replaceable(self.old, "upgrade_directory")
-        if self.wal:
-            ensure_replaceable(self.wal, "upgrade_directory")
+    def obstacles(self) -> Iterator[Refusal]:
+        """Yields the reasons why the directories cannot be renamed, and the new names that are taken."""
+        for directory in filter(None, (self.old, self.wal)):
+            try:
+                ensure_replaceable(directory, "upgrade_directory")
+            except Refusal as refusal:
+                yield refusal
+        roots = tuple(f"{os.path.realpath(data)}/" for data in (self.old, self.new))
+        for location in filter(None, (*tablespaces(self.old).values(), self.wal)):
+            if f"{os.path.realpath(location)}/".startswith(roots) or f"{location}/".startswith((f"{self.old}/", f"{self.new}/")):
+                yield Refusal("upgrade_inside", location)
+        yield from (Refusal("upgrade_immovable", path) for path in user_files.immovable(self.old))
         if os.path.exists(f"{self.old}.before-restore/PG_VERSION"):
-            raise Refusal("previous_data", f"{self.old}.before-restore")
+            yield Refusal("previous_data", f"{self.old}.before-restore")
         if os.stat(os.path.dirname(self.new)).st_dev != os.stat(self.old).st_dev or os.path.ismount(self.new):
-            raise Refusal("upgrade_other_disk", self.new, self.old)
+            yield Refusal("upgrade_other_disk", self.new, self.old)
         taken = [self.previous, *tablespace_directories(self.old, self.new_major), *([f"{self.wal}.before-upgrade"] if self.wal else [])]
         if self.new != self.old and os.path.isdir(self.new) and os.listdir(self.new):
             taken.append(self.new)
         for path in filter(os.path.lexists, taken):
-            raise Refusal("upgrade_taken", path)
+            yield Refusal("upgrade_taken", path)
 
     def is_swapped(self) -> bool:
         return os.path.exists(self.previous) and not os.path.exists(self.staged)
@@ -64,6 +74,7 @@ class Layout:
                 rename(self.staged_wal, self.wal)
             link_wal(self.previous, f"{self.wal}.before-upgrade")
             link_wal(self.staged, self.wal)
+        user_files.move(self.previous, self.staged, replaces_copies=True)
         rename(self.staged, self.new)
 
     def revert(self) -> None:
@@ -71,6 +82,7 @@ class Layout:
         if os.path.exists(self.previous):
             if self.is_swapped():
                 rename(self.new, self.staged)
+            user_files.move(self.staged, self.previous)
             if self.wal and self.staged_wal:
                 if os.path.exists(f"{self.wal}.before-upgrade"):
                     if os.path.exists(self.wal):
@@ -90,13 +102,18 @@ class Layout:
 
     def remove_previous(self) -> None:
         """Deletes the old cluster. It is useless once the new one has changed the shared files."""
+        # The swap of an earlier release has left the user's files behind.
+        if major_of(self.new) == self.new_major and self.is_swapped():
+            user_files.merge(self.previous, self.new)
         for path in [*tablespace_directories(self.previous, self.old_major), self.wal and f"{self.wal}.before-upgrade"]:
             remove_tree(path or "")
         remove_tree(self.previous)
         remove_tree(self.work)
 
     def erase(self, is_new: bool) -> None:
-        """Deletes the data of both versions, and leaves an empty data directory for one of them."""
+        """Deletes the data of both versions, and leaves an empty data directory for one of them. The way back keeps the user's files."""
+        for data in () if is_new else (self.previous, self.staged, self.old, self.new):
+            user_files.set_aside(data, self.old)
         self.remove_previous()
         for data in (self.old, self.new):
             for major in (self.old_major, self.new_major):
@@ -113,6 +130,11 @@ def major_of(data: str) -> int | None:
             return int(file.read())
     except (FileNotFoundError, ValueError):
         return None
+
+
+def history_files(data: str) -> list[str]:
+    """An empty history file only reserves the number of a timeline."""
+    return [os.path.basename(path) for path in glob.glob(f"{glob.escape(data)}/pg_wal/*.history") if os.path.getsize(path)]
 
 
 def wal_target(data: str) -> str | None:

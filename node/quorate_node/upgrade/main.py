@@ -9,27 +9,35 @@ import os
 import time
 
 from .. import patroni_control
+from ..backup import texts, wal
 from ..backup.restore.privileges import as_postgres
-from ..backup.site import Installation, configured_directory
-from ..backup.sql import Server
+from ..backup.site import PATRONI_CONFIGURATION, Installation, configured_directory
+from ..backup.sql import Server, control_data
 from ..backup.texts import Refusal
-from . import afterwards, checks, instance, layout, rehearsal, service, standby, state
+from . import afterwards, checks, instance, layout, readiness, rehearsal, service, standby, state, user_files
 from .layout import Layout
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
+    from ..task_messages import Notice
     from .records import Prepare, Record, Step
 
 LOCK = "/run/quorate/upgrade.lock"
 
-CONSUMERS = """
+SUBSCRIPTIONS = """
+SELECT coalesce(json_agg(datname || '.' || subname ORDER BY datname, subname), '[]')
+FROM pg_subscription JOIN pg_database ON pg_database.oid = subdbid
+"""
+
+CONSUMERS = f"""
 SELECT json_build_object(
     'slots', (
         SELECT coalesce(json_agg(json_build_object('name', slot_name, 'is_logical', slot_type = 'logical', 'is_active', active)), '[]')
         FROM pg_replication_slots WHERE NOT temporary),
-    'subscriptions', (SELECT coalesce(json_agg(subname), '[]') FROM pg_subscription WHERE subenabled))
+    'subscriptions', ({SUBSCRIPTIONS}),
+    'prepared', (SELECT coalesce(json_agg(json_build_array(database, quote_literal(gid))), '[]') FROM pg_prepared_xacts))
 """
 
 
@@ -63,10 +71,29 @@ class Node:
 
     def stopped(self, checkpoint: str) -> str:
         self.record["stopped_at"] = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime())
+        if self.setup["role"] == "fallback":
+            self.record["histories"] = as_postgres(lambda: layout.history_files(self.layout.old))
         state.save(self.record, "stopped")
         return checkpoint
 
+    def write_wal(self) -> str:
+        return as_postgres(lambda: readiness.write_wal(self.setup))
+
+    def await_wal(self, position: str) -> list[Notice]:
+        wait = readiness.await_archive if self.setup["role"] == "leader" else readiness.await_replay
+        try:
+            as_postgres(lambda: wait(self.setup, position))
+        except Refusal as refusal:
+            return [notice(refusal)]
+        return []
+
+    def test_fallback(self) -> None:
+        if state.is_held():
+            state.systemctl("stop", "patroni.service")
+            as_postgres(lambda: readiness.test_fallback(self.setup))
+
     def stop_leader(self) -> str:
+        service.require_paused_leader(self.setup, self.name)
         return self.stopped(service.stop(lambda: service.stop_leader(self.setup)))
 
     def stop_standby(self, checkpoint: str) -> None:
@@ -81,7 +108,7 @@ class Node:
     def run_pg_upgrade(self) -> None:
         if self.record["stage"] == "stopped":
             old, new = self.layout.old, self.layout.staged
-            as_postgres(lambda: instance.pg_upgrade(self.setup, old, new))
+            as_postgres(lambda: instance.upgrade_unchanged(self.setup, old, new))
             with open(state.ARCHIVE, "wb") as archive:
                 as_postgres(lambda: rehearsal.pack(self.setup, old, new, archive.fileno()))
                 os.fsync(archive.fileno())
@@ -97,7 +124,7 @@ class Node:
             directories.discard()
             os.mkdir(directories.work, 0o700)
             standby.unpack(archive, directories.old, directories.staged, directories.staged_wal)
-            instance.copy_configuration(directories.old, directories.staged)
+            user_files.copy_configuration(directories.old, directories.staged)
             instance.run(self.setup["new"], "initdb", "--sync-only", directories.staged)
 
         with open(state.ARCHIVE, "rb") as archive:
@@ -158,20 +185,43 @@ class Node:
             return None
         if kind == "update_extensions":
             return as_postgres(lambda: afterwards.update_extensions(server))
+        if kind == "detach_subscriptions":
+            return as_postgres(lambda: afterwards.detach_subscriptions(server))
         if kind == "analyze":
-            as_postgres(lambda: instance.analyze(version, server.site, is_quick=False))
-        elif as_postgres(lambda: afterwards.adopt_backups(self.name, version["bin_dir"])):
+            as_postgres(lambda: instance.analyze(version, server.site))
+        elif as_postgres(lambda: afterwards.adopt_backups(self.name, version["bin_dir"], is_undo=version == self.setup["old"])):
             state.systemctl("start", "--no-block", "quorate-backup.service")
         return []
 
 
+def notice(refusal: Refusal) -> Notice:
+    return texts.notice(refusal.token, *refusal.values)
+
+
+def rank(programs: Installation, data: str) -> list[int]:
+    """Orders stopped servers by how current their data is: by timeline, a primary before its standbys, and by WAL position."""
+    control = control_data(programs, data)
+    timeline = max(int(control["Latest checkpoint's TimeLineID"]), int(control["Min recovery ending loc's timeline"]))
+    return [timeline, int(not os.path.exists(f"{data}/standby.signal")), wal.parse_lsn(control["Minimum recovery ending location"])]
+
+
 def status(name: str) -> dict[str, object]:
+    # The host may have been reinstalled.
+    if not os.path.exists(PATRONI_CONFIGURATION):
+        return {}
     record, data = state.read(), configured_directory("data_dir")
 
     def read_server() -> dict[str, object]:
         is_running = layout.is_running(data)
-        is_primary = is_running and not os.path.exists(f"{data}/standby.signal")
+        is_standby = os.path.exists(f"{data}/standby.signal")
+        is_primary = is_running and not is_standby
         found: dict[str, object] = {"major": layout.major_of(data), "is_running": is_running, "is_primary": is_primary}
+        # Patroni also starts a former primary as a standby.
+        was_promoted = record is not None and "histories" in record and not set(layout.history_files(data)) <= set(record["histories"])
+        found.update(is_standby=is_standby and not was_promoted, data_dir=data, user_files=user_files.names(data))
+        if record and record["stage"] == "undoing" and not is_running:
+            with contextlib.suppress(OSError):  # The data is partly deleted.
+                found["rank"] = rank(Installation(bin_dir, 0), data)
         if is_primary and (record is None or record["stage"] == "prepared"):
             with open(f"{data}/postmaster.pid", encoding="utf-8") as file:
                 port = int(file.readlines()[3])
@@ -185,20 +235,27 @@ def status(name: str) -> dict[str, object]:
         "to": record["setup"]["new"]["major"],
         "stage": record["stage"],
         "stopped_at": record["stopped_at"],
+        "subscriptions": record.get("subscriptions", []),
         "has_started": Node(name, record).has_started(),
     }
     return {**as_postgres(read_server), "is_held": state.is_held(), "progress": progress}
 
 
-def prepare(step: Prepare) -> list[str]:
+def prepare(name: str, step: Prepare) -> dict[str, object]:
     setup, earlier = step["setup"], state.read()
     if earlier is not None and earlier["stage"] != "prepared":
         raise Refusal("upgrade_has_started")
-    wal = as_postgres(lambda: layout.wal_target(setup["old"]["data_dir"]))
-    record: Record = {"format": state.FORMAT, "setup": setup, "stage": "prepared", "wal": wal, "stopped_at": None, "control": None}
+    target = as_postgres(lambda: layout.wal_target(setup["old"]["data_dir"]))
+    record: Record = {"format": state.FORMAT, "setup": setup, "stage": "prepared", "wal": target, "stopped_at": None, "control": None}
+    record["subscriptions"] = as_postgres(lambda: Server(instance.installation(setup, setup["old"])).select(SUBSCRIPTIONS))
     state.create(record, step["files"])
-    as_postgres(lambda: rehearsal.discard(setup))
-    return as_postgres(lambda: checks.prepare(setup, Layout(setup, wal)))
+
+    def check() -> dict[str, object]:
+        rehearsal.discard(setup)
+        obstacles, locales = checks.prepare(setup, Layout(setup, target), step["runs_check"])
+        return {"obstacles": [*map(notice, [*readiness.outdated_programs(setup, name), *obstacles])], "locales": locales}
+
+    return as_postgres(check)
 
 
 @contextlib.contextmanager
@@ -221,13 +278,15 @@ def perform(name: str, step: Step) -> object:
         return as_postgres(lambda: rehearsal.rehearse(step, login))
     with locked():
         if step["kind"] == "prepare":
-            return prepare(step)
+            return prepare(name, step)
         if (record := state.read()) is None:
             return None
         node = Node(name, record)
         if step["kind"] == "lead":
-            return service.lead(node.setup, node.setup["new" if step["is_new"] else "old"], name)
-        if step["kind"] in ("adopt_backups", "update_extensions", "analyze"):
+            return service.lead(node.setup, node.setup["new" if step["is_new"] else "old"], name, is_alone=record["stage"] == "undoing")
+        if step["kind"] == "await_wal":
+            return node.await_wal(step["position"])
+        if step["kind"] in ("adopt_backups", "detach_subscriptions", "update_extensions", "analyze"):
             return node.on_primary(step["kind"])
         if step["kind"] == "mark":
             state.save(record, step["stage"])

@@ -32,6 +32,8 @@ class Prepare(TypedDict):
     setup: Setup
     # The content of each file that depends on the version.
     files: dict[str, str]
+    # Whether this node runs `pg_upgrade --check`.
+    runs_check: bool
 
 
 class Rehearse(TypedDict):
@@ -51,6 +53,11 @@ class StopStandby(TypedDict):
     checkpoint: str
 
 
+class AwaitWal(TypedDict):
+    kind: Literal["await_wal"]
+    position: str
+
+
 class VersionStep(TypedDict):
     kind: Literal["lead", "rebuild"]
     is_new: bool
@@ -59,14 +66,23 @@ class VersionStep(TypedDict):
 class PlainStep(TypedDict):
     kind: Literal[
         "status", "discard", "hold", "stop_leader", "run_pg_upgrade", "link", "swap", "start_patroni", "adopt_backups",
-        "update_extensions", "analyze", "complete", "revert", "halt", "forget",
+        "update_extensions", "analyze", "complete", "revert", "halt", "forget", "write_wal", "test_fallback", "detach_subscriptions",
     ]  # fmt: skip
 
 
-Step = Union[Prepare, Rehearse, Mark, StopStandby, VersionStep, PlainStep]
+Step = Union[Prepare, Rehearse, Mark, StopStandby, AwaitWal, VersionStep, PlainStep]
 
 
-class Record(TypedDict):
+class LaterFields(TypedDict, total=False):
+    """The record of an earlier release lacks these."""
+
+    # The subscriptions of the old version, each as DATABASE.NAME.
+    subscriptions: list[str]
+    # The history files of the old version when it was stopped. A promotion adds one.
+    histories: list[str]
+
+
+class Record(LaterFields):
     """The state of the upgrade on this node."""
 
     format: int

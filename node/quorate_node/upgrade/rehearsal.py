@@ -9,7 +9,7 @@ from ..backup.restore import inspection
 from ..backup.restore.directories import NOT_REWOUND, remove_file, remove_tree, tablespaces
 from ..backup.sql import Server, control_data
 from ..backup.texts import Refusal
-from . import checks, instance, layout, standby
+from . import checks, instance, layout, standby, user_files
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -96,14 +96,15 @@ def rehearse(request: Rehearse, login: Login) -> dict[str, object]:
         with instance.running(setup["old"], old):
             pass
         instance.create(setup, old, new, None)
+        user_files.copy_configuration(old, new)
         try:
-            upgrade_ms = milliseconds(lambda: instance.pg_upgrade(setup, old, new, old_settings=instance.NO_WORKERS))
+            upgrade_ms = milliseconds(lambda: instance.upgrade_unchanged(setup, old, new, archive_mode="off"))
         except OSError as error:
             raise Refusal("upgrade_check", version["major"], error) from None
         with open(os.devnull, "wb") as null:
             pack_ms = milliseconds(lambda: pack(setup, old, new, null.fileno()))
         with instance.running(version, new) as server:
-            analyze_ms = 0 if instance.keeps_statistics(version) else milliseconds(lambda: instance.analyze(version, server.site, True))
+            analyze_ms = 0 if instance.keeps_statistics(version) else milliseconds(lambda: instance.analyze_roughly(version, server.site))
             return {"upgrade_ms": upgrade_ms, "pack_ms": pack_ms, "analyze_ms": analyze_ms, "query": run_query(server, request)}
     finally:
         if not layout.is_running(old) and not layout.is_running(new):

@@ -143,7 +143,14 @@ class Member:
         return wait_until(is_met, seconds)
 
 
-def lead(setup: Setup, version: Version, name: str) -> bool:
+def require_paused_leader(setup: Setup, name: str) -> None:
+    """Outside maintenance mode, a Patroni that stops gives up the leader lock, and a standby is promoted."""
+    status = Member(setup, name).get("/patroni")
+    if not status.get("pause") or status.get("role") not in ("primary", "master"):
+        raise Refusal("upgrade_not_paused")
+
+
+def lead(setup: Setup, version: Version, name: str, is_alone: bool) -> bool:
     """Starts this node's server, and ends maintenance mode. Returns whether the leader has its synchronous standbys.
 
     Outside maintenance mode, Patroni would start the server as a standby and promote it, which empties the unlogged tables.
@@ -164,7 +171,7 @@ def lead(setup: Setup, version: Version, name: str) -> bool:
 
     if not member.drive_until(is_writable, PATRONI_SECONDS):
         raise Refusal("upgrade_no_patroni")
-    if member.leader() != name:
+    if member.leader() != name or is_alone:
         return True
     with collecting_statistics(setup, version):
         needed = setup["synchronous_standbys"] if setup["role"] == "leader" else 0
@@ -177,7 +184,7 @@ def collecting_statistics(setup: Setup, version: Version) -> Iterator[None]:
     is_needed = version == setup["new"] and not instance.keeps_statistics(version)
     if is_needed and (child := os.fork()) == 0:
         try:
-            as_postgres(lambda: instance.analyze(version, instance.installation(setup, version), is_quick=True))
+            as_postgres(lambda: instance.analyze_roughly(version, instance.installation(setup, version)))
         finally:
             os._exit(0)
     yield

@@ -14,6 +14,7 @@ import tarfile
 
 from ..backup.restore.directories import tablespaces
 from ..backup.texts import Refusal
+from . import user_files
 from .layout import tablespace_directories
 
 TYPE_CHECKING = False
@@ -33,7 +34,8 @@ OPTIONAL = 0o400
 def walk(data: str, major: int) -> Iterator[tuple[str, os.stat_result | None]]:
     """Yields the directories and, with their status, the files of a cluster. The paths are relative to the data directory."""
     names = {os.path.basename(path) for path in tablespace_directories(data, major)}
-    pending = [entry.name for entry in os.scandir(data) if entry.is_dir() and entry.name != "pg_upgrade_output.d"]
+    left_out = {"pg_upgrade_output.d", *user_files.names(data)}
+    pending = [entry.name for entry in os.scandir(data) if entry.is_dir() and entry.name not in left_out]
     while pending:
         directory = pending.pop()
         if directory != "pg_wal" and os.path.dirname(directory) != "pg_tblspc":
